@@ -1,56 +1,63 @@
 //! The bridge: one loop, which keeps both sides up to date and sends what the domain says.
 
 mod entities;
+mod events;
 
 use crate::domain::member::Member;
 use crate::error::{link, Result};
-use crate::format::token::{self, Token};
-use crate::link::lane::Lane;
+use crate::format::{frame, token};
+use crate::inward::arrivals::Arrivals;
+use crate::inward::receptions::Receptions;
+use crate::inward::requests::Requests;
+use crate::link::clocks::Clocks;
 use crate::link::links::{links, Links};
+use crate::link::post::Post;
 use crate::link::session::{open, LinkOptions};
-use crate::routes::arrivals::Arrivals;
-use crate::routes::calls::Calls;
-use crate::routes::departures::Departures;
+use crate::outward::calls::Calls;
+use crate::outward::departures::Departures;
 use crate::routes::entity::Entity;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::{Event, Inbox};
+use crate::routes::names::BridgeName;
 use crate::routes::nodes::Nodes;
-use crate::routes::requests::Requests;
-use crate::routes::traffic::Traffic;
+use crate::routes::policy::TopicSetting;
+use crate::routes::rules::Refusal;
+use crate::routes::sites::Sites;
+use crate::routes::traffic::{Counters, Traffic};
 use crate::routes::view::View;
 use crate::status::{Status, Teller, TopicStatus};
 use shoal_rmw::{wait, GuardCondition, Waitable};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::JoinHandle;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use zenoh::pubsub::Subscriber;
-use zenoh::sample::SampleKind;
+use zenoh::sample::{Sample, SampleKind};
 use zenoh::{Session, Wait};
 
 /// While a large system starts, the graph changes all the time. Looking at it takes at most one part in this many of
-/// the bridge's time.
+/// the bridge's time, but is not put off for longer than [`TICK`].
 const SHARE: u32 = 10;
 
-/// Zenoh's routers compute their routes a moment after they have met. Until then messages are lost. So what is new on the
-/// network waits for this time after a router has come.
-const ROUTES: Duration = Duration::from_secs(1);
+/// How often the bridge writes its status, and removes what has gone from the network.
+const TICK: Duration = Duration::from_secs(1);
 
-/// Routers may come one after the other. What is new does not wait longer than this.
-const LONGEST_WAIT: Duration = Duration::from_secs(5);
-
-/// How often the status is published, if it has changed.
-const STATUS: Duration = Duration::from_secs(1);
+/// How long a bridge that ends waits for a busy link.
+const LAST_WORDS: Duration = Duration::from_secs(2);
 
 /// What a bridge connects.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Options {
     /// `ROS_DOMAIN_ID` on this computer.
     pub domain_id: usize,
+    /// What other bridges call it.
+    pub name: BridgeName,
     /// What crosses, and under which names.
     pub view: View,
+    /// How much of a link topics may use.
+    pub topics: Vec<TopicSetting>,
+    /// How long publishers and subscriptions stay whose link is lost.
+    pub patience: Duration,
     /// Whom it meets.
     pub link: LinkOptions,
 }
@@ -70,37 +77,51 @@ impl Stop {
     }
 }
 
-/// Connects a domain with the network, until it is dropped.
-pub struct Bridge {
-    options: Options,
-    _tokens: Subscriber<()>,
-    entities: HashMap<String, Entity>,
+/// What the bridge knows of the network's graph.
+#[derive(Default)]
+struct Network {
+    sites: Sites,
     nodes: Nodes,
-    arrivals: Arrivals,
-    departures: Departures,
-    calls: Calls,
-    requests: Requests,
-    exports: Exports,
-    events: Receiver<Event>,
-    inbox: Inbox,
-    member: Member,
-    lane: Lane,
-    /// The thread of the lane.
-    sending: Option<JoinHandle<()>>,
-    session: Session,
-    asked: Arc<AtomicBool>,
-    links: Arc<Mutex<Links>>,
-    /// What is new on the network, and since when it waits for routes.
+    /// These three are by token.
+    entities: HashMap<String, Entity>,
+    refused: HashMap<String, Refusal>,
+    /// The entities whose tokens have gone, and when.
+    absent: HashMap<String, Instant>,
+    /// What is new, and since when it waits for routes.
     postponed: Vec<Event>,
     since: Option<Instant>,
     /// When to show what was left to another bridge.
     deferred: Option<Instant>,
+}
+
+/// Connects a domain with the network, until it is closed.
+pub struct Bridge {
+    options: Options,
+    network: Network,
+    exports: Exports,
+    /// What the network may not see of the domain.
+    hidden: Vec<Refusal>,
+    departures: Departures,
+    calls: Calls,
+    arrivals: Arrivals,
+    receptions: Receptions,
+    /// What these two have brought.
+    arrived: Counters,
+    requests: Requests,
+    events: Receiver<Event>,
+    inbox: Inbox,
+    member: Member,
+    post: Post,
+    links: Arc<Mutex<Links>>,
+    clocks: Clocks,
+    teller: Teller,
+    asked: Arc<AtomicBool>,
     /// The domain has changed since the last look.
     is_due: bool,
     /// Not before this.
     next_look: Instant,
-    teller: Teller,
-    next_status: Instant,
+    next_tick: Instant,
+    _token: zenoh::liveliness::LivelinessToken,
 }
 
 impl Bridge {
@@ -110,37 +131,36 @@ impl Bridge {
     /// The domain cannot be joined, an endpoint cannot be used, or an address is in use.
     pub fn start(options: Options) -> Result<Self> {
         let member = Member::join(options.domain_id)?;
-        let teller = Teller::new(&member.node)?;
         let session = open(&options.link)?;
-        let called = member.called.clone();
-        let links = links(&session, move || called.trigger())?;
-        let (lane, sending) = Lane::start().map_err(link("cannot start a thread"))?;
-        let (inbox, events) = Inbox::new(member.called.clone());
+        let (domain, site, called) = (options.view.domain_id, member.site, member.called.clone());
+        let (inbox, events) = Inbox::new(called.clone());
+        let receptions = Receptions::new(&session, frame::address(domain, site), &inbox)?;
+        let own = frame::bridge_token(domain, site, member.context.id(), options.name.as_str());
+        watch(&session, frame::bridge_tokens(domain), &inbox, |key, is_alive| Event::Bridge { key, is_alive })?;
+        watch(&session, token::all(domain), &inbox, |key, is_alive| Event::Token { key, is_alive })?;
         let mut bridge = Self {
-            _tokens: tokens(&session, options.view.domain_id, &inbox)?,
-            options,
-            entities: HashMap::new(),
-            nodes: Nodes::default(),
-            arrivals: Arrivals::default(),
-            departures: Departures::default(),
+            network: Network::default(),
+            exports: Exports::new(site, &options.view),
+            hidden: Vec::new(),
+            departures: Departures::new(options.topics.clone()),
             calls: Calls::default(),
+            arrivals: Arrivals::default(),
+            receptions,
+            arrived: Counters::default(),
             requests: Requests::default(),
-            exports: Exports::default(),
             events,
             inbox,
             member,
-            lane,
-            sending: Some(sending),
-            session,
+            post: Post::new(session.clone(), domain, site, called.clone())?,
+            links: links(&session, move || called.trigger())?,
+            clocks: Clocks::new(&session)?,
+            teller: Teller::new(),
             asked: Arc::default(),
-            links,
-            postponed: Vec::new(),
-            since: None,
-            deferred: None,
             is_due: true,
             next_look: Instant::now(),
-            teller,
-            next_status: Instant::now(),
+            next_tick: Instant::now(),
+            _token: session.liveliness().declare_token(own).wait().map_err(link("cannot show the bridge to others"))?,
+            options,
         };
         bridge.look()?;
         let Options { domain_id, link: LinkOptions { listen, connect, .. }, .. } = &bridge.options;
@@ -150,15 +170,15 @@ impl Bridge {
         Ok(bridge)
     }
 
-    /// Leaves both sides, after everything that was taken has been sent.
+    /// Leaves both sides all at once, as a bridge that is killed does. So both wait for a successor.
     pub fn close(mut self) {
-        let (sending, session) = (self.sending.take(), self.session.clone());
-        // With the last copy of the lane, its thread ends as soon as it has done everything.
-        drop(self);
-        sending.into_iter().for_each(|sending| drop(sending.join()));
-        if let Err(reason) = session.close().wait() {
+        self.post.drain(LAST_WORDS);
+        if let Err(reason) = self.post.session.close().wait() {
             log::warn!("cannot close the Zenoh session: {reason}");
         }
+        self.cut_off_publishers();
+        // This fails only in a forked child.
+        let _ = self.member.context.shutdown();
     }
 
     /// Ends it later.
@@ -169,40 +189,38 @@ impl Bridge {
     /// Works until it is [stopped](Stop::stop).
     ///
     /// # Errors
-    /// The domain was removed, or Zenoh has ended.
+    /// The registry of the domain is damaged.
     pub fn run(&mut self) -> Result<()> {
         while !self.asked.load(Ordering::Relaxed) {
             if self.is_due && self.next_look <= Instant::now() {
                 self.look()?;
             }
-            self.handle_events()?;
-            if self.deferred.take_if(|at| *at <= Instant::now()).is_some() {
+            let routes = self.handle_events();
+            if self.network.deferred.take_if(|at| *at <= Instant::now()).is_some() {
                 self.settle();
             }
-            let link = (&self.session, &self.lane);
-            let more = self.departures.forward(link, &self.exports);
-            self.calls.forward(link, &self.exports);
-            self.requests.answer(&self.lane);
-            let tick = self.departures.tick(&self.session).into_iter().chain(self.expire()).min();
-            self.tell();
-            if !more {
-                self.sleep(tick)?;
+            if self.next_tick <= Instant::now() {
+                self.next_tick = Instant::now() + TICK;
+                self.expire();
+                self.tell();
             }
+            let sending = self.departures.forward(&mut self.post, &self.exports)?;
+            self.calls.forward(&self.post, &self.exports, &self.inbox);
+            self.requests.answer(&self.post.calls);
+            let receiving = self.receptions.tick(&mut self.post, &self.network.sites);
+            let moments = [routes, sending, receiving, self.network.deferred, self.is_due.then_some(self.next_look)];
+            self.sleep(moments.into_iter().flatten().fold(self.next_tick, Instant::min))?;
         }
         Ok(())
     }
 
     /// Waits until there is something to do.
-    fn sleep(&mut self, tick: Option<Instant>) -> Result<()> {
-        let look = self.is_due.then_some(self.next_look);
-        let routes = if self.postponed.is_empty() { None } else { self.routes_come() };
-        let until = tick.into_iter().chain(look).chain(routes).chain(self.deferred).chain([self.next_status]).min();
-        let time = until.map(|until| until.saturating_duration_since(Instant::now()));
+    fn sleep(&mut self, until: Instant) -> Result<()> {
         let guards = [Waitable::Guard(self.member.node.graph_guard()), Waitable::Guard(&self.member.called)];
-        let routes = self.departures.waitables().chain(self.calls.waitables()).chain(self.requests.waitables());
-        let items: Vec<_> = guards.into_iter().chain(routes).collect();
+        let items = guards.into_iter().chain(self.departures.waitables()).chain(self.requests.waitables());
+        let items: Vec<_> = items.collect();
         let mut ready = vec![false; items.len()];
-        wait(&self.member.context, &items, &mut ready, time)?;
+        wait(&self.member.context, &items, &mut ready, Some(until.saturating_duration_since(Instant::now())))?;
         self.is_due |= ready[0];
         Ok(())
     }
@@ -211,92 +229,53 @@ impl Bridge {
     fn look(&mut self) -> Result<()> {
         let begun = Instant::now();
         self.is_due = false;
-        let entries = self.member.entries()?;
-        let own = self.options.view.outwards(&entries);
-        self.exports.survey(&self.options.view, &entries, &own);
-        // Who sees a service may ask it at once, and who sees a subscription may send at once.
-        self.requests.follow(&self.session, &self.exports.served, &self.inbox);
-        self.arrivals.follow(&self.session, &self.exports.read, &self.inbox);
-        self.exports.show(&self.session, &own)?;
-        self.nodes.refresh(self.member.context.id(), &entries);
-        self.departures.forget(&self.exports);
+        let (entries, session) = (self.member.entries()?, &self.post.session);
+        self.hidden.clear();
+        let own = self.options.view.outwards(self.member.site, &entries, &mut self.hidden);
+        self.exports.survey(&self.options.view, &entries, &own, &self.member.context.wishes());
+        // A client that sees a service may ask at once, and a publisher that sees a subscription may send at once.
+        self.requests.follow(session, &self.exports.served, &self.inbox);
+        let fed = self.receptions.follow(&self.exports);
+        self.arrivals.follow(session, &self.exports, &fed, &self.inbox);
+        self.exports.show(session, &own);
+        self.network.nodes.refresh(self.member.context.id(), &entries);
         self.settle();
-        self.next_look = Instant::now() + begun.elapsed() * SHARE;
+        self.next_look = Instant::now() + TICK.min(begun.elapsed() * SHARE);
         Ok(())
     }
 
-    fn handle_events(&mut self) -> Result<()> {
-        self.postponed.extend(self.events.try_iter());
-        if self.routes_come().is_some() {
-            return Ok(());
-        }
-        self.since = None;
-        let events = std::mem::take(&mut self.postponed);
-        let comes = |event: &Event| match event {
-            Event::Token { key, is_alive: true } => Token::parse(key).is_some_and(|t| !self.exports.is_own(&t.node)),
-            _ => false,
-        };
-        let any_comes = events.iter().any(comes);
-        if any_comes {
-            // Another bridge of this domain may have told of a process that this one has not seen yet.
-            self.look()?;
-        }
-        for event in events {
-            match event {
-                Event::Token { key, is_alive: true } => self.come(key),
-                Event::Token { key, is_alive: false } => self.go(&key),
-                Event::History { topic, place } => self.arrivals.fetch(&self.session, &topic, &place),
-                Event::Request(query) => self.requests.ask(query),
-            }
-        }
-        if any_comes {
-            self.arrivals.follow(&self.session, &self.exports.read, &self.inbox);
-            self.settle();
-        }
-        Ok(())
-    }
-
-    /// Until when something that is new has to wait.
-    fn routes_come(&mut self) -> Option<Instant> {
-        let since = *self.since.get_or_insert_with(Instant::now);
-        let met = self.links.lock().unwrap_or_else(PoisonError::into_inner).met;
-        met.map(|met| (met + ROUTES).min(since + LONGEST_WAIT)).filter(|ready| *ready > Instant::now())
-    }
-
-    /// Publishes the status, if it is time.
+    /// Writes the status.
     fn tell(&mut self) {
-        if self.next_status > Instant::now() {
-            return;
-        }
-        self.next_status = Instant::now() + STATUS;
         let topic = |direction: &str, (name, traffic): (&str, Traffic)| TopicStatus {
             name: name.to_owned(),
             direction: direction.to_owned(),
             traffic,
+            per_second: Traffic::default(),
         };
-        let arriving = self.arrivals.traffic().map(|crossing| topic("in", crossing));
-        let departing = self.departures.traffic().map(|crossing| topic("out", crossing));
+        let arriving = self.arrived.totals().map(|crossing| topic("in", crossing));
+        let departing = self.departures.counters.totals().map(|crossing| topic("out", crossing));
         let mut topics: Vec<_> = arriving.chain(departing).collect();
-        topics.sort_by(|one, other| (&one.name, &one.direction).cmp(&(&other.name, &other.direction)));
-        let nodes = self.entities.values().filter(|entity| entity.token.endpoint.is_none() && entity.node.is_some());
-        self.teller.tell(Status {
+        topics.sort_by(|one, other| one.name.cmp(&other.name));
+        let status = Status {
             pid: std::process::id(),
+            name: self.options.name.as_str().to_owned(),
             listen: self.options.link.listen.clone(),
             connect: self.options.link.connect.clone(),
-            links: self.session.info().links().wait().map(|link| link.dst().to_string()).collect(),
-            remote_nodes: nodes.count(),
+            links: self.clocks.measure(&self.post.session),
+            remotes: self.network.sites.names(),
+            remote_nodes: self.network.nodes.count(),
             topics,
-        });
+            ..Status::default()
+        };
+        self.teller.tell_refused(&self.member.context, self.hidden.iter().chain(self.network.refused.values()));
+        self.teller.tell(&self.member.context, status);
     }
 }
 
-/// Hears of all entities of the network.
-fn tokens(session: &Session, domain: usize, inbox: &Inbox) -> Result<Subscriber<()>> {
+/// Tells the loop of the tokens under a key that are there, come and go.
+fn watch(session: &Session, key: String, inbox: &Inbox, event: fn(String, bool) -> Event) -> Result<()> {
     let inbox = inbox.clone();
-    let tell = move |token: zenoh::sample::Sample| {
-        let (key, is_alive) = (token.key_expr().to_string(), token.kind() == SampleKind::Put);
-        inbox.tell(Event::Token { key, is_alive });
-    };
-    let tokens = session.liveliness().declare_subscriber(token::all(domain)).history(true).callback(tell);
-    tokens.wait().map_err(link("cannot listen for nodes on the network"))
+    let tell = move |token: Sample| inbox.tell(event(token.key_expr().to_string(), token.kind() == SampleKind::Put));
+    let tokens = session.liveliness().declare_subscriber(key).history(true).callback(tell);
+    tokens.background().wait().map_err(link("cannot listen for nodes on the network"))
 }

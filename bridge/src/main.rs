@@ -2,10 +2,11 @@
 #![forbid(unsafe_code)]
 
 use clap::Parser;
-use shoal_bridge::{status, Bridge, Settings, Stop, TopicStatus, Traffic};
+use shoal_bridge::{status, Bridge, Settings, Stop};
 use shoal_rmw::{Context, ContextOptions, Discovery};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
+use std::io::{ErrorKind, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -45,7 +46,8 @@ impl log::Log for Teller {
 
     fn log(&self, record: &log::Record<'_>) {
         if self.enabled(record.metadata()) {
-            eprintln!("shoal bridge: {}", record.args());
+            // The bridge goes on if its terminal has gone.
+            let _ = writeln!(std::io::stderr(), "shoal bridge: {}", record.args());
         }
     }
 
@@ -86,26 +88,16 @@ fn run(cli: Cli) -> Result<(), Box<dyn std::error::Error>> {
 fn show(domain_id: usize, as_json: bool) -> Result<(), Box<dyn std::error::Error>> {
     let (enclave, discovery) = ("/".into(), Discovery::SystemDefault);
     let options = ContextOptions { domain_id, enclave, discovery, security_enforced: false };
-    let bridges = status(&Context::new(options)?)?;
-    if as_json {
-        println!("{}", serde_json::to_string_pretty(&bridges)?);
+    let (bridges, mut out) = (status(&*Context::new(options)?)?, std::io::stdout().lock());
+    let written = if as_json {
+        writeln!(out, "{}", serde_json::to_string_pretty(&bridges)?)
     } else if bridges.is_empty() {
-        println!("no bridge in domain {domain_id}; start one with `shoal bridge`");
-    }
-    for bridge in bridges.iter().filter(|_| !as_json) {
-        let or_none = |list: &[String]| if list.is_empty() { "nobody".to_owned() } else { list.join(", ") };
-        println!(
-            "bridge {}: shows {} nodes of other computers, connected with {}",
-            bridge.pid,
-            bridge.remote_nodes,
-            or_none(&bridge.links)
-        );
-        for TopicStatus { name, direction, traffic } in &bridge.topics {
-            let Traffic { messages, bytes, dropped } = traffic;
-            println!("  {direction:3} {name}: {messages} messages, {bytes} bytes, {dropped} dropped");
-        }
-    }
-    Ok(())
+        writeln!(out, "no bridge in domain {domain_id}; start one with `shoal bridge`")
+    } else {
+        bridges.iter().try_for_each(|bridge| write!(out, "{bridge}"))
+    };
+    // The reader of a pipe may have seen enough.
+    written.or_else(|reason| if reason.kind() == ErrorKind::BrokenPipe { Ok(()) } else { Err(reason.into()) })
 }
 
 /// Has a thread of its own pass signals on.

@@ -2,15 +2,21 @@
 
 use crate::bridge::Options;
 use crate::link::session::{LinkOptions, TlsOptions};
-use crate::routes::names::Namespace;
+use crate::routes::names::{BridgeName, Namespace};
+use crate::routes::policy::TopicSetting;
 use crate::routes::rules::{Rule, Rules};
 use crate::routes::view::View;
 use serde::de::{Deserialize, Deserializer, Error as _};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
+use std::time::Duration;
 
 /// Where the bridge listens if it is told nothing: only programs on this computer reach it.
 const LOOPBACK: &str = "tcp/127.0.0.1:7447";
+
+/// No file of settings or certificates is longer.
+const LONGEST_FILE: u64 = 1 << 20;
 
 /// What stands as a text in a file.
 #[derive(Clone, Debug)]
@@ -53,6 +59,34 @@ impl FromStr for Endpoint {
     }
 }
 
+/// How long a lost link may take to come back.
+#[derive(Clone, Copy, Debug, serde::Deserialize)]
+#[serde(try_from = "f64")]
+pub struct Patience(Duration);
+
+impl Default for Patience {
+    fn default() -> Self {
+        Self(Duration::from_secs(30))
+    }
+}
+
+impl TryFrom<f64> for Patience {
+    type Error = String;
+
+    fn try_from(seconds: f64) -> Result<Self, Self::Error> {
+        seconds.to_string().parse()
+    }
+}
+
+impl FromStr for Patience {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let time = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        time.map(Self).ok_or_else(|| format!("'{text}' is no time: give seconds, such as 30"))
+    }
+}
+
 /// What a user says. What is said on the command line counts more than a file; lists are added.
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
@@ -70,6 +104,16 @@ pub struct Settings {
     /// Do not let these cross
     #[arg(long, value_name = "NAME")]
     pub deny: Vec<Text<Rule>>,
+    /// How topics go out to each other computer, such as /camera/**,rate=5. Also: bytes=2M (a second),
+    /// priority=high|normal|low|background, congestion=drop|block, to=BRIDGE
+    #[arg(long, value_name = "NAME,KEY=VALUE")]
+    pub topic: Vec<Text<TopicSetting>>,
+    /// What other bridges call this one (default: the name of this computer)
+    #[arg(long, value_name = "BRIDGE")]
+    pub name: Option<Text<BridgeName>>,
+    /// How long a lost link may take to come back before its streams are broken (default: 30)
+    #[arg(long, value_name = "SECONDS", allow_negative_numbers = true)]
+    pub patience: Option<Patience>,
     /// The domain ID on the network (default: the same as here)
     #[arg(long, value_name = "ID")]
     pub network_domain: Option<usize>,
@@ -112,6 +156,38 @@ pub enum SettingsError {
     /// An endpoint needs certificates.
     #[error("{0} needs certificates: give --tls-authority, --tls-certificate and --tls-key")]
     NoCertificates(String),
+    /// There are certificates, and no endpoint uses them.
+    #[error("no address uses the certificates, so nothing would be encrypted: write tls/HOST:PORT")]
+    Unencrypted,
+}
+
+fn read_text(path: &Path) -> Result<String, SettingsError> {
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(LONGEST_FILE + 1).read_to_end(&mut bytes));
+    let text = match read.map_err(|reason| SettingsError::Read { path: path.to_owned(), reason })? as u64 {
+        0..=LONGEST_FILE => shoal_rmw::toml_text(&bytes).map(str::to_owned),
+        _ => Err(format!("it has more than {LONGEST_FILE} bytes; name another file")),
+    };
+    text.map_err(|reason| SettingsError::Content { path: path.to_owned(), reason })
+}
+
+/// Zenoh reads the files only when it connects, and would try for ever.
+fn check_tls<'a>(tls: &TlsOptions, mut endpoints: impl Iterator<Item = &'a String>) -> Result<(), SettingsError> {
+    if !endpoints.any(|endpoint| endpoint.starts_with("tls/")) {
+        return Err(SettingsError::Unencrypted);
+    }
+    for (path, what) in [(&tls.authority, "CERTIFICATE"), (&tls.certificate, "CERTIFICATE"), (&tls.key, "PRIVATE KEY")]
+    {
+        match read_text(path) {
+            Ok(text) if text.contains(&format!("{what}-----")) => {}
+            Err(unreadable @ SettingsError::Read { .. }) => return Err(unreadable),
+            _ => {
+                let reason = format!("it has no line BEGIN {what}; name a PEM file that has one");
+                return Err(SettingsError::Content { path: path.clone(), reason });
+            }
+        }
+    }
+    Ok(())
 }
 
 impl Settings {
@@ -120,13 +196,8 @@ impl Settings {
     /// # Errors
     /// It cannot be read, or something in it is wrong.
     pub fn read(path: &Path) -> Result<Self, SettingsError> {
-        let path = path.to_owned();
-        match std::fs::read_to_string(&path) {
-            Ok(text) => {
-                toml::from_str(&text).map_err(|reason| SettingsError::Content { path, reason: reason.to_string() })
-            }
-            Err(reason) => Err(SettingsError::Read { path, reason }),
-        }
+        let settings = toml::from_str(&read_text(path)?);
+        settings.map_err(|reason| SettingsError::Content { path: path.to_owned(), reason: reason.to_string() })
     }
 
     /// Adds what a file says.
@@ -140,6 +211,9 @@ impl Settings {
             connect: both(file.connect, self.connect),
             allow: both(file.allow, self.allow),
             deny: both(file.deny, self.deny),
+            topic: both(file.topic, self.topic),
+            name: self.name.or(file.name),
+            patience: self.patience.or(file.patience),
             network_domain: self.network_domain.or(file.network_domain),
             namespace: self.namespace.or(file.namespace),
             tls_authority: self.tls_authority.or(file.tls_authority),
@@ -173,7 +247,13 @@ impl Settings {
             namespace: self.namespace.map(|Text(namespace)| namespace).unwrap_or_default(),
             rules: Rules { allow: rules(self.allow), deny: rules(self.deny) },
         };
-        Ok(Options { domain_id, view, link: LinkOptions { listen, connect, tls } })
+        if let Some(tls) = &tls {
+            check_tls(tls, listen.iter().chain(&connect))?;
+        }
+        let name = self.name.map(|Text(name)| name).unwrap_or_default();
+        let topics = self.topic.into_iter().map(|Text(setting)| setting).collect();
+        let Patience(patience) = self.patience.unwrap_or_default();
+        Ok(Options { domain_id, name, view, topics, patience, link: LinkOptions { listen, connect, tls } })
     }
 }
 

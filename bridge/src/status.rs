@@ -1,75 +1,105 @@
-//! What a bridge says of itself. It publishes that as a latched text in its domain, so everybody there can read it.
+//! What a bridge says of itself. It writes that as notes into its domain, where `shoal top` reads them, too.
 
-use crate::domain::message::text;
+use crate::link::clocks::Neighbour;
+use crate::routes::rules::Refusal;
 use crate::routes::traffic::Traffic;
-use shoal_rmw::{
-    Context, Durability, Node, Publisher, Qos, Reliability, Result, Subscription, SubscriptionOptions, TypeInfo,
-};
-use std::sync::Arc;
+use shoal_rmw::{graph, read_note, Context, Result};
+use std::collections::{BTreeSet, HashMap};
+use std::time::Instant;
 
-/// The topic. `ros2 topic echo` shows it, too.
-const TOPIC: &str = "/_shoal_bridge/status";
+/// The notes: the status as JSON, and apart from it what is refused, which is long and seldom changes.
+const STATUS: &str = "bridge";
+const REFUSED: &str = "refused";
 
-/// The hash of `std_msgs/msg/String`.
-const STRING: &str = "RIHS01_df668c740482bbd48fb39d76a70dfd4bd59db1288021743503259e948f6b1a18";
+/// So many refusals are logged.
+const LOGGED: usize = 20;
 
 /// What crosses of one topic.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TopicStatus {
     /// Its name in the domain.
     pub name: String,
     /// `in` from the network, `out` to it.
     pub direction: String,
-    /// Since when somebody reads it.
+    /// Since the bridge was started.
     #[serde(flatten)]
     pub traffic: Traffic,
+    /// In the last second.
+    pub per_second: Traffic,
 }
 
 /// What a bridge does.
-#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
+#[serde(default)]
 pub struct Status {
     /// The process.
     pub pid: u32,
+    /// What other bridges call it.
+    pub name: String,
     /// Where others may connect.
     pub listen: Vec<String>,
     /// Where it connects.
     pub connect: Vec<String>,
-    /// Whom it is connected with, by address.
-    pub links: Vec<String>,
+    /// What it is connected with.
+    pub links: Vec<Neighbour>,
+    /// The names of the other computers with a bridge that it reaches, also through others.
+    pub remotes: Vec<String>,
     /// How many nodes of the network are in the domain.
     pub remote_nodes: usize,
-    /// The topics that cross, by name.
+    /// The topics of which something has crossed or was dropped, by name.
     pub topics: Vec<TopicStatus>,
+    /// What its rules keep from crossing.
+    pub refused: BTreeSet<Refusal>,
 }
 
-fn type_info() -> TypeInfo {
-    let hash = crate::format::names::parse_hash(STRING);
-    TypeInfo { name: "std_msgs/msg/String".into(), hash, fixed_size: None, loanable_size: None }
-}
-
-fn latched() -> Qos {
-    Qos { depth: 1, durability: Durability::TransientLocal, reliability: Reliability::Reliable, ..Qos::default() }
-}
-
-/// Publishes the status of one bridge.
+/// Writes the notes of one bridge.
 pub(crate) struct Teller {
-    publisher: Arc<Publisher>,
     last: Status,
+    at: Instant,
+    refused: BTreeSet<Refusal>,
+    logged: BTreeSet<Refusal>,
+}
+
+fn write(context: &Context, name: &str, value: &impl serde::Serialize) {
+    if let Err(reason) = context.write_note(name, &serde_json::to_vec(value).unwrap_or_default()) {
+        log::warn!("cannot write the status to {}: {reason}", context.dir().path().display());
+    }
 }
 
 impl Teller {
-    pub(crate) fn new(node: &Arc<Node>) -> Result<Self> {
-        Ok(Self { publisher: Publisher::new(node, TOPIC, type_info(), latched())?, last: Status::default() })
+    pub(crate) fn new() -> Self {
+        Self { last: Status::default(), at: Instant::now(), refused: BTreeSet::new(), logged: BTreeSet::new() }
     }
 
-    /// Publishes a status that is new.
-    pub(crate) fn tell(&mut self, status: Status) {
+    /// Adds the rates to a status, and writes it if it is new.
+    pub(crate) fn tell(&mut self, context: &Context, mut status: Status) {
+        let seconds = std::mem::replace(&mut self.at, Instant::now()).elapsed().as_secs_f64();
+        let before = self.last.topics.iter().map(|topic| ((&topic.name, &topic.direction), topic.traffic));
+        let before: HashMap<_, _> = before.collect();
+        let rates = status.topics.iter().map(|topic| {
+            topic.traffic.since(before.get(&(&topic.name, &topic.direction)).copied().unwrap_or_default(), seconds)
+        });
+        let rates: Vec<_> = rates.collect();
+        status.topics.iter_mut().zip(rates).for_each(|(topic, rate)| topic.per_second = rate);
         if status != self.last {
-            let said = serde_json::to_string(&status).unwrap_or_default();
-            if let Err(reason) = self.publisher.publish(&text::Sent(&said)) {
-                log::warn!("cannot publish the status: {reason}");
-            }
+            write(context, STATUS, &status);
             self.last = status;
+        }
+    }
+
+    /// Says what is refused now.
+    pub(crate) fn tell_refused<'a>(&mut self, context: &Context, refused: impl Iterator<Item = &'a Refusal>) {
+        let refused: BTreeSet<_> = refused.collect();
+        if refused.iter().copied().eq(&self.refused) {
+            return;
+        }
+        self.refused = refused.into_iter().cloned().collect();
+        write(context, REFUSED, &self.refused);
+        for refusal in &self.refused {
+            if self.logged.len() < LOGGED && self.logged.insert(refusal.clone()) {
+                let more = if self.logged.len() == LOGGED { "; `shoal bridge --status` lists the others" } else { "" };
+                log::info!("{refusal}{more}");
+            }
         }
     }
 }
@@ -78,16 +108,40 @@ impl Teller {
 ///
 /// # Errors
 /// The context was shut down, or belongs to a parent process.
-pub fn status(context: &Arc<Context>) -> Result<Vec<Status>> {
-    let node = Node::new(context, "_shoal_bridge_status", "/")?;
-    let qos = Qos { depth: 1000, ..latched() };
-    let subscription = Subscription::new(&node, TOPIC, type_info(), qos, SubscriptionOptions::default())?;
-    let mut all = std::collections::BTreeMap::new();
-    loop {
-        let mut message = Vec::new();
-        let Some(info) = subscription.take_serialized(&mut message)? else { return Ok(all.into_values().collect()) };
+pub fn status(context: &Context) -> Result<Vec<Status>> {
+    let contexts: BTreeSet<_> = graph::entries(context)?.iter().map(|entry| entry.ctx_id).collect();
+    let read = |bridge| {
         // A newer version may say something else.
-        let said = text::read(&message).and_then(|said| serde_json::from_str(said).ok());
-        said.into_iter().for_each(|said: Status| drop(all.insert(info.gid, said)));
+        let status: Status = serde_json::from_slice(&read_note(context.dir(), bridge, STATUS)?).ok()?;
+        let refused = read_note(context.dir(), bridge, REFUSED).and_then(|note| serde_json::from_slice(&note).ok());
+        Some(Status { refused: refused.unwrap_or_default(), ..status })
+    };
+    Ok(contexts.into_iter().filter_map(read).collect())
+}
+
+impl std::fmt::Display for Status {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        writeln!(
+            f,
+            "bridge {} (process {}): shows {} nodes of other computers",
+            self.name, self.pid, self.remote_nodes
+        )?;
+        if self.links.is_empty() {
+            let listens = self.listen.iter().map(|endpoint| format!("listens on {endpoint}"));
+            let tries = self.connect.iter().map(|endpoint| format!("tries {endpoint}"));
+            writeln!(f, "  not connected: {}", listens.chain(tries).collect::<Vec<_>>().join(", "))?;
+        }
+        for Neighbour { address, round_trip_seconds, clock_ahead_seconds } in &self.links {
+            let trip = round_trip_seconds.map(|trip| format!(", round trip {:.1} ms", trip * 1e3)).unwrap_or_default();
+            let clock = clock_ahead_seconds.map(|ahead| format!(", its clock {ahead:+.3} s")).unwrap_or_default();
+            writeln!(f, "  connected with {address}{trip}{clock}")?;
+        }
+        if !self.remotes.is_empty() {
+            writeln!(f, "  reaches the bridges {}", self.remotes.join(", ").escape_debug())?;
+        }
+        for TopicStatus { name, direction, traffic, per_second } in &self.topics {
+            writeln!(f, "  {direction:3} {}: {traffic}; a second: {per_second}", name.escape_debug())?;
+        }
+        self.refused.iter().try_for_each(|refusal| writeln!(f, "  {refusal}"))
     }
 }

@@ -4,7 +4,7 @@ use std::ffi::c_char;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use shoal_rmw::filter::{Filter, SampleFilter};
+use shoal_rmw::filter::{Filter, Portable, SampleFilter};
 use shoal_rmw::Incoming;
 
 use crate::boundary::{Failure, In, InOut};
@@ -49,7 +49,9 @@ impl Condition {
         let filter = Filter::compile(&self.expression, &self.parameters, &**message)
             .map_err(|e| Failure::error(format!("{e}; the expression is: {}", self.expression)))?;
         let scratch = Scratch::new(message).map_err(|e| Failure::bad_alloc(e.to_string()))?;
-        Ok(Arc::new(ContentFilter { filter, scratch: Mutex::new(scratch) }))
+        let Condition { expression, parameters } = self.clone();
+        let portable = Portable { expression, parameters, types: message.described() };
+        Ok(Arc::new(ContentFilter { filter, scratch: Mutex::new(scratch), portable }))
     }
 }
 
@@ -87,6 +89,7 @@ pub fn write(
 struct ContentFilter {
     filter: Filter<Field>,
     scratch: Mutex<Scratch>,
+    portable: Portable,
 }
 
 impl SampleFilter for ContentFilter {
@@ -97,5 +100,9 @@ impl SampleFilter for ContentFilter {
             // The subscription gets the sample, so that taking it reports what is wrong with it.
             Err(_) => true,
         }
+    }
+
+    fn portable(&self) -> Option<Portable> {
+        Some(self.portable.clone())
     }
 }

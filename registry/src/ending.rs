@@ -39,11 +39,20 @@ impl Registry {
     /// Finishes an own publisher's stream after its last committed sample. The caller then notifies the readers, as
     /// after a commit. A slot that is not our own is left alone.
     pub fn finish(&self, s: SlotId) {
+        self.end(s, HotCell::finish);
+    }
+
+    /// As [`finish`](Self::finish), but readers find the stream broken.
+    pub fn break_off(&self, s: SlotId) {
+        self.end(s, HotCell::break_off);
+    }
+
+    fn end(&self, s: SlotId, how: fn(&HotCell)) {
         // Hold the lock throughout: an own slot stays our own until this context leaves.
         let left = self.left.read();
         let held = !*left && self.slot_state(s).is_some() && self.owns(s.index);
         if let Some(hot) = self.map.hot(s.index).filter(|_| held) {
-            hot.finish();
+            how(hot);
         }
     }
 

@@ -91,6 +91,13 @@ impl Registry {
         self.wake_watchers();
     }
 
+    /// Tells everybody that something has changed which an own slot says outside of the registry.
+    pub fn tell_graph(&self, s: SlotId) {
+        if let Some((word, kind)) = self.word(s.index).and_then(|word| Some((word, word.kind()?))) {
+            self.announce(kind, word.topic());
+        }
+    }
+
     /// Tells everybody that this slot entered or left the graph.
     pub(crate) fn announce_slot(&self, index: u32, word: Word) {
         if let Some(kind) = word.kind() {

@@ -1,132 +1,172 @@
 //! Nodes and endpoints of the network, and what stands for them in the domain.
 
 use super::Bridge;
+use crate::error::Result;
 use crate::format::token::{self, Token};
+use crate::inward::stand_in::{Parting, StandIn};
 use crate::routes::entity::Entity;
-use shoal_rmw::Kind;
+use shoal_rmw::{Kind, Relay};
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
-/// A token may pass the last messages of its publisher. So what stands for a publisher or a reliable subscription stays
-/// for this time after its token has gone.
+/// A token may pass the last messages of its publisher, or the news that its link is lost. So what stands for a
+/// publisher or a subscription stays for this time after its token has gone.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// As long stays what is gone because a connection was lost. If it comes back, it goes on where it was.
-const CUT_OFF: Duration = Duration::from_secs(30);
+/// So long the tokens of a site may take after one of its bridges has come.
+const RETURN: Duration = Duration::from_secs(6);
 
 /// So long a bridge leaves new nodes to another one that comes first.
 const DEFER: Duration = Duration::from_secs(3);
 
 impl Bridge {
     /// An entity is on the network. It is ignored if it is of this domain.
-    pub(super) fn come(&mut self, key: String) {
-        if let Some(entity) = self.entities.get_mut(&key) {
-            entity.left = None;
-            let topic = entity.topic.iter();
-            return topic.for_each(|topic| self.departures.cut_off(topic, &key, false));
+    pub(super) fn come(&mut self, key: &str) {
+        if let Some(entity) = self.network.entities.get(key) {
+            self.network.absent.remove(key);
+            return self.departures.note(entity, false);
         }
-        let Some(token) = Token::parse(&key) else { return };
-        let view = &self.options.view;
-        if let Some(seen) = view.inwards(&token).filter(|token| !self.exports.is_own(&token.node)) {
-            let topic = token.endpoint.map(|endpoint| view.key(&endpoint));
-            self.entities
-                .insert(key.clone(), Entity { topic, token: seen, node: None, came: Instant::now(), left: None });
-            self.show(&key);
-        }
+        let is_foreign = |token: &Token| token.node.site != Some(self.member.site);
+        let (Some(original), view) = (Token::parse(key).filter(is_foreign), &self.options.view) else { return };
+        let token = match view.inwards(&original) {
+            Ok(Some(token)) => token,
+            Ok(None) => return,
+            Err(refusal) => return drop(self.network.refused.insert(key.to_owned(), refusal)),
+        };
+        let topic = original.endpoint.as_ref().map(|endpoint| view.key(endpoint)).unwrap_or_default();
+        let entity = Entity { gid: token::gid(key), topic, original, token, node: None, came: Instant::now() };
+        self.exports.meets_humble |= entity.has_no_hash();
+        self.is_due = true;
+        self.network.entities.insert(key.to_owned(), entity);
+        self.show(key);
     }
 
     pub(super) fn go(&mut self, key: &str) {
-        match self.entities.get_mut(key).filter(|entity| entity.lingers()) {
+        self.network.refused.remove(key);
+        match self.network.entities.get(key).filter(|entity| entity.lingers()) {
             Some(entity) => {
-                entity.left = Some(Instant::now());
-                entity.topic.iter().for_each(|topic| self.departures.cut_off(topic, key, true));
+                self.network.absent.insert(key.to_owned(), Instant::now());
+                self.departures.note(entity, true);
             }
-            None => self.remove(key),
+            None => self.remove(key, Parting::Left),
         }
     }
 
-    fn remove(&mut self, key: &str) {
-        self.hide(key);
+    fn remove(&mut self, key: &str, parting: Parting) {
+        self.hide(key, parting);
         self.requests.remove(&token::gid(key));
-        self.entities.remove(key);
+        self.network.entities.remove(key);
+        self.network.absent.remove(key);
     }
 
-    /// Removes what has lingered long enough, and says when there is more to do.
-    pub(super) fn expire(&mut self) -> Option<Instant> {
-        let lost = self.links.lock().unwrap_or_else(PoisonError::into_inner).lost;
-        let end = |left: Instant| {
-            let is_cut_off = lost.is_some_and(|lost| lost + LINGER > left && left + LINGER > lost);
-            left + if is_cut_off { CUT_OFF } else { LINGER }
-        };
-        let ends: Vec<_> = self.entities.iter().filter_map(|(key, e)| Some((key.clone(), end(e.left?)))).collect();
-        let (over, later): (Vec<_>, Vec<_>) = ends.into_iter().partition(|(_, end)| *end <= Instant::now());
-        over.iter().for_each(|(key, _)| self.remove(key));
-        later.into_iter().map(|(_, end)| end).min()
-    }
-
-    /// Shows in the domain what another bridge has left, and hides what another one shows.
-    pub(super) fn settle(&mut self) {
-        let own = self.member.context.id();
-        let is_elsewhere = |entity: &Entity| self.nodes.is_elsewhere(own, &entity.token.node);
-        let changed = self.entities.iter().filter(|(_, entity)| is_elsewhere(entity) == entity.node.is_some());
-        let changed: Vec<_> = changed.map(|(key, _)| key.clone()).collect();
-        for key in changed {
-            self.hide(&key);
-            self.show(&key);
+    /// Removes what has lingered long enough.
+    pub(super) fn expire(&mut self) {
+        for (key, since) in self.network.absent.clone() {
+            self.parting(&key, since).into_iter().for_each(|parting| self.remove(&key, parting));
         }
-        // Who asks there gets an answer from the bridge that shows it.
-        for (key, entity) in &self.entities {
-            if self.nodes.is_elsewhere(own, &entity.token.node) && entity.is_client() {
-                self.requests.leave(token::gid(key));
+        self.network.sites.forget(self.options.patience);
+    }
+
+    /// How an entity goes whose token has gone. `None`: not yet. If it comes back, it goes on where it was.
+    fn parting(&mut self, key: &str, since: Instant) -> Option<Parting> {
+        let entity = self.network.entities.get(key).filter(|_| since.elapsed() >= LINGER)?;
+        let cut_off = |since: Instant| (since.elapsed() >= self.options.patience).then_some(Parting::CutOff);
+        let Some(site) = entity.site() else {
+            let lost = self.links.lock().unwrap_or_else(PoisonError::into_inner).lost;
+            let is_cut_off = lost.is_some_and(|lost| lost + LINGER > since);
+            return if is_cut_off { cut_off(since) } else { Some(Parting::Left) };
+        };
+        let changed = self.network.sites.changed(site).unwrap_or(since);
+        if self.network.sites.name(site).is_none() {
+            return cut_off(changed);
+        }
+        let may_return = since < changed + LINGER && changed.elapsed() < RETURN;
+        (!may_return && !self.receptions.expects_more(entity.id())).then_some(Parting::Left)
+    }
+
+    /// The streams of the network end here with the bridge.
+    pub(super) fn cut_off_publishers(&mut self) {
+        let publishers = self.network.entities.iter().filter(|(_, entity)| entity.kind() == Kind::Publisher);
+        let publishers: Vec<_> = publishers.map(|(key, _)| key.clone()).collect();
+        publishers.iter().for_each(|key| self.hide(key, Parting::CutOff));
+    }
+
+    /// Shows in the domain what another bridge has left, and hides what another one shows. An endpoint of Humble is
+    /// shown anew when the domain knows the hash of its type.
+    pub(super) fn settle(&mut self) {
+        let mut changed = Vec::new();
+        for (key, entity) in &self.network.entities {
+            let is_elsewhere = self.network.nodes.is_elsewhere(self.member.context.id(), &entity.token.node);
+            let humble = entity.token.endpoint.as_ref().filter(|_| entity.has_no_hash());
+            let gets_hash =
+                humble.is_some_and(|old| self.exports.hash_for(old).is_some_and(|new| new != old.type_hash));
+            if is_elsewhere == entity.node.is_some() || gets_hash {
+                changed.push(key.clone());
+            }
+        }
+        changed.iter().for_each(|key| self.hide(key, Parting::Replaced));
+        changed.iter().for_each(|key| self.show(key));
+        // A client gets its answers from the bridge that shows it.
+        for client in self.network.entities.values().filter(|entity| entity.kind() == Kind::Client) {
+            if self.network.nodes.is_elsewhere(self.member.context.id(), &client.token.node) {
+                self.requests.leave(client.gid);
             }
         }
     }
 
     /// Shows an entity in the domain, unless another bridge does so.
     fn show(&mut self, key: &str) {
-        let Some(entity) = self.entities.get_mut(key) else { return };
-        let Token { node, endpoint } = &entity.token;
-        let own = self.member.context.id();
-        if self.nodes.is_elsewhere(own, node) {
+        let (Some(entity), own) = (self.network.entities.get(key), self.member.context.id()) else { return };
+        if self.network.nodes.is_elsewhere(own, &entity.token.node) {
             return;
         }
         let later = entity.came + DEFER;
-        if self.nodes.defers(own) && later > Instant::now() {
-            self.deferred = self.deferred.into_iter().chain([later]).min();
-            return;
-        }
-        let shown = self.nodes.get(&self.member.context, node).map_err(Into::into).and_then(|node| {
-            let (Some(endpoint), Some(topic)) = (endpoint, &entity.topic) else { return Ok(node) };
-            match endpoint.kind {
-                Kind::Publisher => self.arrivals.add(topic, token::gid(key), &node, endpoint.clone())?,
-                Kind::Subscription => {
-                    let (link, exports, own) = ((&self.session, &self.lane), &self.exports, &self.member.node);
-                    self.departures.add(link, exports, own, (topic, key), (&node, endpoint))?;
-                }
-                Kind::Service => self.calls.add(topic, key, &node, endpoint)?,
-                Kind::Client => self.requests.add(topic, token::gid(key), &node, endpoint)?,
-                Kind::Node => {}
-            }
-            Ok::<_, crate::Error>(node)
-        });
-        match shown {
-            Ok(node) => entity.node = Some(node),
-            Err(reason) => log::warn!("cannot show {} in the domain: {reason}", entity.token.node.name),
+        if self.network.nodes.defers(own, &entity.token.node) && later > Instant::now() {
+            self.network.deferred = self.network.deferred.into_iter().chain([later]).min();
+        } else if let Err(reason) = self.stand_for(key) {
+            // Each try changes the graph, which would bring the next one. So there is only this one.
+            log::warn!("cannot show {key:?} in the domain: {}", reason.to_string().escape_debug());
+            self.remove(key, Parting::Left);
         }
     }
 
-    fn hide(&mut self, key: &str) {
-        let Some(entity) = self.entities.get_mut(key) else { return };
-        if let (Some(_), Some(endpoint), Some(topic)) = (entity.node.take(), &entity.token.endpoint, &entity.topic) {
-            match endpoint.kind {
-                Kind::Publisher => self.arrivals.remove(topic, &token::gid(key)),
-                Kind::Subscription => {
-                    self.departures.remove((&self.session, &self.lane), &self.exports, topic, key);
+    fn stand_for(&mut self, key: &str) -> Result<()> {
+        let Some(entity) = self.network.entities.get_mut(key) else { return Ok(()) };
+        let node = self.network.nodes.get(&self.member.context, &entity.token.node)?;
+        entity.node = Some(node.clone());
+        if let (true, Some(endpoint)) = (entity.has_no_hash(), &mut entity.token.endpoint) {
+            endpoint.type_hash = self.exports.hash_for(endpoint).unwrap_or(endpoint.type_hash);
+        }
+        let Some(endpoint) = &entity.token.endpoint else { return Ok(()) };
+        match endpoint.kind {
+            Kind::Publisher => {
+                let (stand_in, counter) = (StandIn::new(&node, endpoint)?, self.arrived.of(&endpoint.name));
+                match entity.site() {
+                    Some(site) => self.receptions.add(site, entity, stand_in, counter, &self.exports),
+                    None => self.arrivals.add(&self.post.session, &entity.topic, entity.gid, stand_in, counter),
                 }
-                Kind::Service => self.calls.remove(topic, key),
-                Kind::Client => self.requests.remove(&token::gid(key)),
-                Kind::Node => {}
             }
+            Kind::Subscription => {
+                let relay = Relay::new(&node, &endpoint.name, &endpoint.type_info(), endpoint.qos)?;
+                self.departures.add(entity, &endpoint.name, relay, &self.network.sites);
+            }
+            Kind::Service => self.calls.add(&entity.topic, entity.gid, &node, endpoint, &self.inbox)?,
+            Kind::Client => self.requests.add(&entity.topic, entity.gid, &node, endpoint)?,
+            Kind::Node => {}
+        }
+        Ok(())
+    }
+
+    fn hide(&mut self, key: &str, parting: Parting) {
+        let Some(entity) = self.network.entities.get_mut(key) else { return };
+        let Some(_node) = entity.node.take() else { return };
+        match (entity.kind(), entity.site()) {
+            (Kind::Publisher, Some(_)) => self.receptions.remove(entity.id(), parting),
+            (Kind::Publisher, None) => self.arrivals.remove(&entity.topic, &entity.gid, parting),
+            (Kind::Subscription, _) => self.departures.remove(entity),
+            (Kind::Service, _) => self.calls.remove(&entity.topic, &entity.gid),
+            (Kind::Client, _) => self.requests.remove(&entity.gid),
+            (Kind::Node, _) => {}
         }
     }
 }

@@ -1,10 +1,8 @@
 //! A message that came from the network, on its way into the domain.
 
 use shoal_rmw::{Encapsulation, Error, Outgoing, Relayed, Result};
-use std::io::Read;
+use std::io::{Read, Seek, SeekFrom};
 use zenoh::bytes::ZBytes;
-
-pub(crate) mod text;
 
 /// Bytes before the body.
 const HEADER: usize = size_of::<Encapsulation>();
@@ -12,6 +10,9 @@ const HEADER: usize = size_of::<Encapsulation>();
 /// A serialized message with its header. It is copied once, into shared memory.
 pub(crate) struct Arrived<'a> {
     payload: &'a ZBytes,
+    /// Where it begins in the payload.
+    at: usize,
+    length: usize,
     header: Encapsulation,
     relayed: Option<Relayed>,
 }
@@ -19,15 +20,31 @@ pub(crate) struct Arrived<'a> {
 impl<'a> Arrived<'a> {
     /// `None`: it is too short for a message.
     pub(crate) fn new(payload: &'a ZBytes, relayed: Option<Relayed>) -> Option<Self> {
-        let mut header = [0; HEADER];
-        payload.reader().read_exact(&mut header).ok()?;
-        Some(Self { payload, header, relayed })
+        Self::part(payload, 0, payload.len(), relayed)
     }
+
+    /// The same for one of several messages in a payload.
+    pub(crate) fn part(payload: &'a ZBytes, at: usize, length: usize, relayed: Option<Relayed>) -> Option<Self> {
+        let mut header = [0; HEADER];
+        let fits = length >= HEADER && at.checked_add(length)? <= payload.len();
+        (fits && read(payload, at, &mut header).is_ok()).then_some(Self { payload, at, length, header, relayed })
+    }
+
+    /// Bytes, with the header.
+    pub(crate) fn length(&self) -> usize {
+        self.length
+    }
+}
+
+fn read(payload: &ZBytes, at: usize, out: &mut [u8]) -> std::io::Result<()> {
+    let mut reader = payload.reader();
+    reader.seek(SeekFrom::Start(at as u64))?;
+    reader.read_exact(out)
 }
 
 impl Outgoing for Arrived<'_> {
     fn size(&self) -> Result<usize> {
-        Ok(self.payload.len() - HEADER)
+        Ok(self.length - HEADER)
     }
 
     fn encapsulation(&self) -> Encapsulation {
@@ -35,8 +52,7 @@ impl Outgoing for Arrived<'_> {
     }
 
     fn write(&self, out: &mut [u8]) -> Result<usize> {
-        let mut reader = self.payload.reader();
-        let read = reader.read_exact(&mut [0; HEADER]).and_then(|()| reader.read_exact(out));
+        let read = read(self.payload, self.at + HEADER, out);
         read.map_err(|reason| Error::Other(reason.to_string())).map(|()| out.len())
     }
 

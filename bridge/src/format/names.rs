@@ -51,6 +51,11 @@ pub fn data_key(domain: usize, name: &str, type_name: &str, hash: &TypeHash) -> 
     format!("{domain}/{}/{}/{}", name.trim_matches('/'), to_dds(type_name), hash_text(hash))
 }
 
+/// The second key of a topic. ROS 2 Lyrical sends volatile messages with a `uint8[]` there.
+pub fn buffer_key(data_key: &str) -> String {
+    format!("{data_key}/_buf_cpu")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

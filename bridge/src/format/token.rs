@@ -5,14 +5,21 @@
 //! ```
 //!
 //! For an endpoint `/<name>/<type>/<type hash>/<profile>` follow. Inside a part, `/` is written as `%`.
+//!
+//! A bridge adds `/backends:cpu:` for a subscription, and at the end its site. `rmw_zenoh_cpp` ignores what it does not
+//! know.
 
 use super::attachment::Gid;
+use super::frame::{Site, VERSION};
 use super::names::{from_dds, hash_text, parse_hash, to_dds, TypeHash};
 use super::profile;
-use shoal_rmw::{Kind, Qos};
+use shoal_rmw::{Kind, Qos, TypeInfo};
 use xxhash_rust::xxh3::xxh3_128;
 
 const SPACE: &str = "@ros2_lv";
+
+/// Without this, publishers of ROS 2 Lyrical send a subscription no messages with a `uint8[]`.
+const BACKENDS: &str = "/backends:cpu:";
 
 const KINDS: [(Kind, &str); 5] = [
     (Kind::Node, "NN"),
@@ -37,6 +44,8 @@ pub struct NodeToken {
     pub namespace: String,
     /// Name without namespace.
     pub name: String,
+    /// `None`: it runs on `rmw_zenoh_cpp`.
+    pub site: Option<Site>,
 }
 
 /// What an endpoint says besides.
@@ -54,6 +63,13 @@ pub struct EndpointToken {
     pub type_hash: TypeHash,
     /// The profile in use.
     pub qos: Qos,
+}
+
+impl EndpointToken {
+    /// Its type, as the domain describes one.
+    pub fn type_info(&self) -> TypeInfo {
+        TypeInfo { name: self.type_name.clone(), hash: self.type_hash, fixed_size: None, loanable_size: None }
+    }
 }
 
 /// An entity of the graph.
@@ -88,6 +104,12 @@ fn kind_text(kind: Kind) -> &'static str {
 impl Token {
     /// Writes the key.
     pub fn to_key(&self) -> String {
+        let Some(site) = self.node.site else { return self.plain_key() };
+        let reads = self.endpoint.as_ref().is_some_and(|endpoint| endpoint.kind == Kind::Subscription);
+        format!("{}{}/{VERSION}:{site:x}", self.plain_key(), if reads { BACKENDS } else { "" })
+    }
+
+    fn plain_key(&self) -> String {
         let Token { node, endpoint } = self;
         let id = endpoint.as_ref().map_or(&node.id, |endpoint| &endpoint.id);
         let kind = kind_text(endpoint.as_ref().map_or(Kind::Node, |endpoint| endpoint.kind));
@@ -101,6 +123,7 @@ impl Token {
 
     /// Reads a key. Newer versions may add parts at the end. `None`: it is no token, or of a kind that is not known.
     pub fn parse(key: &str) -> Option<Token> {
+        let (key, site) = split_site(key);
         let mut parts = key.split('/');
         let mut next = || parts.next().filter(|part| !part.is_empty());
         if next()? != SPACE {
@@ -111,11 +134,12 @@ impl Token {
         let text = next()?;
         let kind = KINDS.iter().find(|(_, known)| *known == text)?.0;
         let [enclave, namespace, name] = [next()?, next()?, next()?].map(plain);
-        let node = NodeToken { domain, session, id: node_id, enclave, namespace, name };
+        let node = NodeToken { domain, session, id: node_id, enclave, namespace, name, site };
         if kind == Kind::Node {
             return Some(Token { node, endpoint: None });
         }
-        let name = plain(next()?);
+        // A wildcard in a key would stand for topics that the rules deny.
+        let name = Some(plain(next()?)).filter(|name| name.starts_with('/') && !key.contains('*'))?;
         let type_name = from_dds(next()?)?;
         let type_hash = parse_hash(next()?);
         let qos = profile::from_text(next()?)?;
@@ -123,9 +147,17 @@ impl Token {
     }
 }
 
+/// A key without its site, and the site.
+fn split_site(key: &str) -> (&str, Option<Site>) {
+    let split = key.rsplit_once('/').and_then(|(before, last)| {
+        Some((before, Some(Site::from_str_radix(last.strip_prefix(VERSION)?.strip_prefix(':')?, 16).ok()?)))
+    });
+    split.unwrap_or((key, None))
+}
+
 /// The GID of the entity with this token.
 pub fn gid(key: &str) -> Gid {
-    xxh3_128(key.as_bytes()).to_le_bytes()
+    xxh3_128(split_site(key).0.as_bytes()).to_le_bytes()
 }
 
 #[cfg(test)]
@@ -158,6 +190,14 @@ mod tests {
     }
 
     #[test]
+    fn a_bridge_adds_its_site_which_is_no_part_of_the_gid() {
+        let plain = format!("@ros2_lv/2/8b20/0/10/MS/%/%/n/%t/a::msg::dds_::B_/{HASH}/::,7:,:,:,,/backends:cpu:");
+        let key = format!("{plain}/shoal1:ab");
+        let token = Token::parse(&key).expect("a token");
+        assert_eq!((token.node.site, token.to_key(), gid(&key)), (Some(0xab), key, gid(&plain)));
+    }
+
+    #[test]
     fn what_is_no_token_is_refused() {
         for key in [
             "",
@@ -167,6 +207,8 @@ mod tests {
             "@ros2_lv/0/1/0/0/NN/%//n",
             "@ros2_lv/0/1/0/1/MP/%/%/n/%t/String/h/::,7:,:,:,,",
             "@ros2_lv/0/1/0/1/MP/%/%/n/%t",
+            "@ros2_lv/0/1/0/1/MP/%/%/n/é/a::msg::dds_::B_/h/::,7:,:,:,,",
+            "@ros2_lv/0/1/0/1/SS/%/%/n/%$*/a::msg::dds_::B_/h/::,7:,:,:,,",
             "0/chatter/std_msgs::msg::dds_::String_/h",
         ] {
             assert_eq!(Token::parse(key), None, "{key}");

@@ -1,31 +1,73 @@
-//! A thread for what may take long on a slow link: latched messages, requests and responses.
+//! Threads that send. Zenoh makes a sender wait while the link is busy, and the loop of the bridge must not wait.
 //!
-//! Zenoh makes a sender wait while the link is busy. So long messages neither hold up the loop of the bridge nor
-//! Zenoh's own threads, and live messages of topics, which have a higher priority, pass them.
+//! Each site has a lane for each priority. So a slow link holds up no other one, and short messages pass long ones.
 
-use std::sync::mpsc::{sync_channel, SyncSender};
-use std::thread::JoinHandle;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{channel, Receiver, Sender};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use zenoh::qos::Priority;
 
-/// How many may wait. Then who adds one waits, too.
-const LENGTH: usize = 1024;
+/// Zenoh sends a lower priority only while no higher one waits, and closes a link on which it waits too long. So a lane
+/// that has filled the link for this long pauses for those below it, for at most [`PAUSE`].
+const TURN: Duration = Duration::from_secs(4);
+const PAUSE: Duration = Duration::from_secs(1);
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// Does one thing after the other.
+/// How many jobs of each priority are not done, in all lanes together.
+#[derive(Default)]
+pub(crate) struct Jobs([AtomicUsize; Priority::Background as usize + 1]);
+
+impl Jobs {
+    pub(crate) fn of(&self, priority: Priority) -> usize {
+        self.0[priority as usize].load(Ordering::Relaxed)
+    }
+
+    /// Waits until those below a priority are done, for at most `longest`.
+    pub(crate) fn wait_for_those_below(&self, priority: Priority, longest: Duration) {
+        let begun = Instant::now();
+        let below = &self.0[priority as usize + 1..];
+        while below.iter().any(|jobs| jobs.load(Ordering::Relaxed) > 0) && begun.elapsed() < longest {
+            std::thread::sleep(Duration::from_millis(5));
+        }
+    }
+}
+
+/// Does one job after the other.
 #[derive(Clone)]
-pub(crate) struct Lane(SyncSender<Job>);
+pub(crate) struct Lane {
+    waiting: Sender<Job>,
+    priority: Priority,
+    jobs: Arc<Jobs>,
+}
 
 impl Lane {
     /// Starts the thread. It ends when the last copy of the lane is gone.
-    pub(crate) fn start() -> std::io::Result<(Self, JoinHandle<()>)> {
-        let (jobs, waiting) = sync_channel::<Job>(LENGTH);
-        let thread = std::thread::Builder::new().name("shoal-bridge-tx".into());
-        let thread = thread.spawn(move || waiting.into_iter().for_each(|job| job()))?;
-        Ok((Self(jobs), thread))
+    pub(crate) fn start(priority: Priority, jobs: &Arc<Jobs>) -> std::io::Result<Self> {
+        let ((waiting, next), counted) = (channel(), jobs.clone());
+        std::thread::Builder::new().name("shoal-bridge-tx".into()).spawn(move || work(&next, priority, &counted))?;
+        Ok(Self { waiting, priority, jobs: jobs.clone() })
     }
 
     pub(crate) fn add(&self, job: impl FnOnce() + Send + 'static) {
+        self.jobs.0[self.priority as usize].fetch_add(1, Ordering::Relaxed);
         // The thread ends after the last copy of the lane. So it is gone only if a job panicked, which said so.
-        let _ = self.0.send(Box::new(job));
+        let _ = self.waiting.send(Box::new(job));
+    }
+}
+
+fn work(next: &Receiver<Job>, priority: Priority, jobs: &Jobs) {
+    let (mut busy, mut done) = (Duration::ZERO, Instant::now());
+    for job in next {
+        let begun = Instant::now();
+        job();
+        jobs.0[priority as usize].fetch_sub(1, Ordering::Relaxed);
+        busy = busy.saturating_sub(begun - done) + begun.elapsed();
+        if busy > TURN {
+            jobs.wait_for_those_below(priority, PAUSE);
+            busy = Duration::ZERO;
+        }
+        done = Instant::now();
     }
 }

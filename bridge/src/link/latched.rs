@@ -113,17 +113,16 @@ impl Latched {
         self.kept.answered.load(Ordering::Relaxed)
     }
 
-    /// When [`remind`](Self::remind) has something to do.
-    pub(crate) fn next_reminder(&self) -> Option<Instant> {
-        self.reminder.map(|(at, _)| at)
-    }
-
-    /// Tells the number of the last message, if it is time.
-    pub(crate) fn remind(&mut self, session: &Session) {
+    /// Tells the number of the last message, if it is time. Says when there is more to do.
+    pub(crate) fn remind(&mut self, (session, lane): (&Session, &Lane)) -> Option<Instant> {
         if let Some((_, number)) = self.reminder.take_if(|(at, _)| *at <= Instant::now()) {
-            if let Err(reason) = session.put(&self.place, number.to_le_bytes()).wait() {
-                log::warn!("cannot tell readers of {} its last number: {reason}", self.kept.key);
-            }
+            let (session, place) = (session.clone(), self.place.clone());
+            lane.add(move || {
+                if let Err(reason) = session.put(&place, number.to_le_bytes()).wait() {
+                    log::warn!("cannot tell the last number of {place}: {reason}");
+                }
+            });
         }
+        self.reminder.map(|(at, _)| at)
     }
 }

@@ -33,10 +33,20 @@ const QUERY_TIMEOUT: u64 = 600_000;
 /// Opens a session that meets exactly the others that the options name: it neither sends to multicast addresses nor
 /// connects to what others tell it of.
 pub fn open(options: &LinkOptions) -> Result<Session> {
+    super::failures::log_them();
+    let retry = json!({ "period_init_ms": 250, "period_max_ms": 2000, "period_increase_factor": 2 });
+    // Lanes may wait, and drop what has to be dropped where it is counted. The times are microseconds.
+    let queue = json!({
+        "size": { "interactive_low": 4, "data_high": 4, "data": 4, "data_low": 4, "background": 4 },
+        "congestion_control": {
+            "drop": { "wait_before_drop": 5_000_000, "max_wait_before_drop_fragments": 20_000_000 },
+            "block": { "wait_before_close": 20_000_000 },
+        },
+    });
     let mut config = json!({
         "mode": "router",
         "listen": { "endpoints": options.listen },
-        "connect": { "endpoints": options.connect, "timeout_ms": -1, "exit_on_failure": false },
+        "connect": { "endpoints": options.connect, "timeout_ms": -1, "exit_on_failure": false, "retry": retry },
         "scouting": {
             "delay": 0,
             "multicast": { "enabled": false },
@@ -44,6 +54,7 @@ pub fn open(options: &LinkOptions) -> Result<Session> {
         },
         "timestamping": { "enabled": true },
         "queries_default_timeout": QUERY_TIMEOUT,
+        "transport": { "link": { "tx": { "queue": queue } } },
         "adminspace": { "enabled": false },
     });
     if let Some(TlsOptions { authority, certificate, key }) = &options.tls {

@@ -3,97 +3,147 @@
 //! Their tokens are made from their identities in the domain, so two bridges of one domain say the same.
 
 use super::view::{session_name, View};
-use crate::error::{link, Result};
 use crate::format::attachment::Gid;
-use crate::format::token::{self, NodeToken, Token};
-use shoal_rmw::{Detail, Kind, Qos};
-use std::collections::hash_map::Entry;
+use crate::format::frame::{self, Id, Site};
+use crate::format::names::TypeHash;
+use crate::format::token::{self, EndpointToken, NodeToken, Token};
+use shoal_rmw::{Detail, Kind, Qos, Wish};
 use std::collections::{HashMap, HashSet};
 use zenoh::liveliness::LivelinessToken;
 use zenoh::session::{EntityGlobalId, ZenohId};
 use zenoh::{Session, Wait};
 
-/// A publisher or client of the domain, as its messages name it on the network.
-#[derive(Clone, Copy, Debug)]
+/// The node of a publisher that has come and left before the bridge saw it.
+const UNKNOWN_NODE: &str = "_unknown";
+
+/// A publisher of the domain, as its messages name it on the network.
 pub(crate) struct Sender {
+    pub(crate) token: String,
     pub(crate) gid: Gid,
+    /// What Zenoh knows it by: its context, and its number there.
     pub(crate) source: EntityGlobalId,
     pub(crate) qos: Qos,
 }
 
-struct Export {
-    sender: Sender,
-    _token: LivelinessToken,
+/// A subscription of the domain.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Reader {
+    /// In the domain, and on the network.
+    pub(crate) gid: Gid,
+    pub(crate) id: Id,
+    pub(crate) qos: Qos,
+    pub(crate) wish: Option<Wish>,
 }
 
 /// What the network is told of the domain.
 #[derive(Default)]
 pub(crate) struct Exports {
-    /// By their GIDs in the domain.
-    shown: HashMap<Gid, Export>,
-    /// Whom the network may not hear, by their GIDs in the domain.
-    hidden: HashSet<Gid>,
+    site: Site,
+    /// The tokens, by the GIDs in the domain.
+    shown: HashMap<Gid, (String, Option<LivelinessToken>)>,
+    /// Everything in the domain, also what the network may not hear.
+    known: HashSet<Gid>,
     /// The network may hear only some nodes.
     is_guarded: bool,
-    /// The contexts of the domain, as tokens name them.
-    sessions: HashSet<String>,
-    /// The keys of topics that somebody in the domain reads.
-    pub(crate) read: HashSet<String>,
-    /// The keys of services that somebody in the domain offers.
+    /// The hashes that the domain uses, by the names of topics and services and by those of their types.
+    hashes: HashMap<(String, String), TypeHash>,
+    /// The network has endpoints without type hashes. So each topic and service has a second key.
+    pub(crate) meets_humble: bool,
+    /// The subscriptions of the domain, by the keys of their topics.
+    pub(crate) read: HashMap<String, Vec<Reader>>,
+    /// The keys of the domain's services.
     pub(crate) served: HashSet<String>,
 }
 
-/// What Zenoh knows a sender by: its context, and its number there.
-fn source(gid: &Gid) -> EntityGlobalId {
-    let number = u32::from_le_bytes([gid[8], gid[9], gid[10], gid[11]]);
-    EntityGlobalId::new(ZenohId::try_from(&gid[..8]).unwrap_or_default(), number)
-}
-
 impl Exports {
+    pub(crate) fn new(site: Site, view: &View) -> Self {
+        Self { site, is_guarded: view.rules.are_about_nodes(), ..Self::default() }
+    }
+
     /// Notes what there is. `entries`: everything in the domain; `own`: what of it the network may see.
-    pub(crate) fn survey(&mut self, view: &View, entries: &[Detail], own: &[(&Detail, Token)]) {
-        self.sessions = entries.iter().map(|entry| session_name(entry.ctx_id)).collect();
-        let seen: HashSet<_> = own.iter().map(|(entity, _)| entity.gid).collect();
-        self.hidden = entries.iter().map(|entry| entry.gid).filter(|gid| !seen.contains(gid)).collect();
-        self.is_guarded = view.rules.are_about_nodes();
-        let keys = |kind| {
-            let endpoints = own.iter().filter_map(|(_, token)| token.endpoint.as_ref());
-            endpoints.filter(move |endpoint| endpoint.kind == kind).map(|endpoint| view.key(endpoint)).collect()
-        };
-        (self.read, self.served) = (keys(Kind::Subscription), keys(Kind::Service));
+    pub(crate) fn survey(
+        &mut self,
+        view: &View,
+        entries: &[Detail],
+        own: &[(&Detail, Token)],
+        wishes: &HashMap<Gid, Wish>,
+    ) {
+        self.known = entries.iter().map(|entry| entry.gid).collect();
+        (self.read, self.served, self.hashes) = Default::default();
+        for (entity, token) in own {
+            let Some(endpoint) = &token.endpoint else { continue };
+            let humble =
+                self.meets_humble.then(|| EndpointToken { type_hash: TypeHash::default(), ..endpoint.clone() });
+            let keys = humble.iter().chain([endpoint]).map(|endpoint| view.key(endpoint));
+            match entity.kind {
+                Kind::Service => self.served.extend(keys),
+                Kind::Subscription => {
+                    let (id, wish) = (frame::id(&token::gid(&token.to_key())), wishes.get(&entity.gid).cloned());
+                    let reader = Reader { gid: entity.gid, id, qos: entity.qos, wish };
+                    keys.for_each(|key| self.read.entry(key).or_default().push(reader.clone()));
+                }
+                Kind::Node | Kind::Publisher | Kind::Client => {}
+            }
+            if self.meets_humble {
+                self.hashes.insert((entity.name.clone(), entity.type_name.clone()), entity.type_hash);
+            }
+        }
     }
 
     /// Tells the network of everything in `own`, and of nothing else.
-    pub(crate) fn show(&mut self, session: &Session, own: &[(&Detail, Token)]) -> Result<()> {
+    pub(crate) fn show(&mut self, session: &Session, own: &[(&Detail, Token)]) {
         let living: HashSet<_> = own.iter().map(|(entity, _)| entity.gid).collect();
         self.shown.retain(|gid, _| living.contains(gid));
         for (entity, token) in own {
-            if let Entry::Vacant(place) = self.shown.entry(entity.gid) {
+            self.shown.entry(entity.gid).or_insert_with(|| {
                 let key = token.to_key();
-                let sender = Sender { gid: token::gid(&key), source: source(&entity.gid), qos: entity.qos };
-                let told = session.liveliness().declare_token(key).wait();
-                let token = told.map_err(link(format!("cannot show {} to the network", entity.name)))?;
-                place.insert(Export { sender, _token: token });
-            }
+                let told = session.liveliness().declare_token(key.clone()).wait();
+                (
+                    key,
+                    told.inspect_err(|reason| log::warn!("cannot show {:?} to the network: {reason}", entity.name))
+                        .ok(),
+                )
+            });
         }
-        Ok(())
     }
 
-    /// Whether a token is of the domain itself.
-    pub(crate) fn is_own(&self, token: &NodeToken) -> bool {
-        self.sessions.contains(&token.session)
+    pub(crate) fn readers(&self, key: &str) -> &[Reader] {
+        self.read.get(key).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether a publisher or client is still there, by its GID in the domain.
-    pub(crate) fn has(&self, gid: &Gid) -> bool {
-        self.shown.contains_key(gid)
+    /// The hash with which an endpoint of Humble matches those of the domain. It has its name in the domain.
+    pub(crate) fn hash_for(&self, endpoint: &EndpointToken) -> Option<TypeHash> {
+        self.hashes.get(&(endpoint.name.clone(), endpoint.type_name.clone())).copied()
     }
 
-    /// A publisher or client by its GID in the domain. `None`: the network may not hear it.
-    pub(crate) fn sender(&self, gid: &Gid) -> Option<Sender> {
-        // It may have come and left before the bridge saw it. Its last words cross all the same.
-        let stranger = || Sender { gid: *gid, source: source(gid), qos: Qos::default() };
-        let is_unheard = self.is_guarded || self.hidden.contains(gid);
-        self.shown.get(gid).map(|export| export.sender).or_else(|| (!is_unheard).then(stranger))
+    /// Whether the last survey has found an entity, by its GID in the domain.
+    pub(crate) fn knows(&self, gid: &Gid) -> bool {
+        self.known.contains(gid)
+    }
+
+    /// An endpoint may have come and left before the bridge saw it. Its last words cross all the same, unless its node
+    /// may have been one that is denied.
+    fn is_stranger(&self, gid: &Gid) -> bool {
+        !self.is_guarded && !self.knows(gid)
+    }
+
+    /// The GID of a client on the network, by that in the domain. `None`: the network may not hear it.
+    pub(crate) fn client(&self, gid: &Gid) -> Option<Gid> {
+        self.shown.get(gid).map(|(key, _)| token::gid(key)).or(self.is_stranger(gid).then_some(*gid))
+    }
+
+    /// A publisher by its GID in the domain. `reader`: one of its subscriptions on the network. `None`: the network may
+    /// not hear it.
+    pub(crate) fn sender(&self, gid: &Gid, reader: &Token, qos: Qos) -> Option<Sender> {
+        let (context, number) = (u128::from_le_bytes(*gid) as u64, (u128::from_le_bytes(*gid) >> 64) as u32);
+        let stranger = || {
+            let (session, id, site) = (session_name(context), number.to_string(), Some(self.site));
+            let endpoint = reader.endpoint.clone().map(|of| EndpointToken { id, kind: Kind::Publisher, qos, ..of });
+            let (id, namespace, name) = ("0".into(), "/".into(), UNKNOWN_NODE.into());
+            Token { node: NodeToken { session, id, namespace, name, site, ..reader.node.clone() }, endpoint }.to_key()
+        };
+        let token = self.shown.get(gid).map(|(key, _)| key.clone()).or_else(|| self.is_stranger(gid).then(stranger))?;
+        let source = EntityGlobalId::new(ZenohId::try_from(&gid[..8]).unwrap_or_default(), number);
+        Some(Sender { gid: token::gid(&token), token, source, qos })
     }
 }

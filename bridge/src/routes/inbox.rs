@@ -1,9 +1,20 @@
-//! What Zenoh's threads tell the loop of the bridge.
+//! What other threads tell the loop of the bridge.
 
-use shoal_rmw::GuardCondition;
+use crate::format::frame::{Frame, Id};
+use shoal_rmw::{GuardCondition, ServiceInfo};
 use std::sync::mpsc::{Receiver, Sender};
 use std::sync::Arc;
+use zenoh::bytes::ZBytes;
 use zenoh::query::Query;
+
+/// A request of the domain on its way to the network.
+#[derive(Clone)]
+pub(crate) struct Request {
+    /// Of the service.
+    pub(crate) key: String,
+    pub(crate) info: ServiceInfo,
+    pub(crate) body: ZBytes,
+}
 
 /// Something for the loop to do.
 pub(crate) enum Event {
@@ -13,6 +24,12 @@ pub(crate) enum Event {
         key: String,
         is_alive: bool,
     },
+    /// The same for another bridge.
+    Bridge { key: String, is_alive: bool },
+    /// Another bridge says something.
+    Frame(Frame),
+    /// Entries of this publisher's feed have come.
+    Received(Id),
     /// Latched messages of a topic can be had from one source.
     History {
         /// The topic's key.
@@ -22,6 +39,10 @@ pub(crate) enum Event {
     },
     /// A client of the network asks a service of the domain.
     Request(Query),
+    /// A client of the domain asks the service with this key.
+    Asked(String),
+    /// No answer can come any more to the request for the result of an action.
+    Unanswered(Request),
 }
 
 /// Tells the loop something, from any thread.

@@ -1,4 +1,4 @@
-//! How names of the domain and of the network differ: by a namespace.
+//! What the network calls a domain: a namespace before its names, and the name of its bridge.
 
 /// Puts a namespace before the names of the domain. On the network, only names inside it belong to this domain.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,6 +42,35 @@ impl std::str::FromStr for Namespace {
             "/" => Ok(Self::default()),
             _ if is_right => Ok(Self(text.to_owned())),
             _ => Err(wrong()),
+        }
+    }
+}
+
+/// What other bridges call a bridge. By default that is the name of its computer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BridgeName(String);
+
+impl BridgeName {
+    /// The text.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl Default for BridgeName {
+    fn default() -> Self {
+        let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+        host.trim().parse().unwrap_or_else(|_| Self("unnamed".into()))
+    }
+}
+
+impl std::str::FromStr for BridgeName {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match (1..=64).contains(&text.len()) && text.chars().all(|c| c.is_alphanumeric() || "._-".contains(c)) {
+            true => Ok(Self(text.to_owned())),
+            false => Err(format!("'{text}' is no name of a bridge: use 1 to 64 letters, digits, '.', '_' and '-'")),
         }
     }
 }

@@ -52,11 +52,55 @@ impl FromStr for Rule {
 impl Rule {
     fn covers(&self, class: Class, name: &str) -> bool {
         let is_meant = self.class.map_or(class != Class::Node, |own| own == class);
-        is_meant && parts_match(&self.parts, &name[1..].split('/').collect::<Vec<_>>())
+        is_meant && parts_match(&self.parts, &name.trim_start_matches('/').split('/').collect::<Vec<_>>())
+    }
+
+    pub(super) fn covers_topic(&self, name: &str) -> bool {
+        let (class, short) = classify(Kind::Publisher, name);
+        self.covers(Class::Topic, name) || self.covers(class, short)
+    }
+
+    pub(super) fn is_of_topics(&self) -> bool {
+        !matches!(self.class, Some(Class::Node | Class::Service))
     }
 
     fn is_of_nodes(&self) -> bool {
         self.class == Some(Class::Node)
+    }
+}
+
+impl std::fmt::Display for Rule {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}", self.class.map_or("", prefix), self.parts.join("/"))
+    }
+}
+
+fn prefix(class: Class) -> &'static str {
+    CLASSES.iter().find(|(_, known)| *known == class).map_or("", |(prefix, _)| prefix)
+}
+
+/// What rules call an endpoint.
+fn classify(kind: Kind, name: &str) -> (Class, &str) {
+    match name.split_once(ACTION) {
+        Some((action, _)) => (Class::Action, action),
+        None if matches!(kind, Kind::Service | Kind::Client) => (Class::Service, name),
+        None => (Class::Topic, name),
+    }
+}
+
+/// Something that may not cross, and why.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+pub struct Refusal {
+    /// As a rule would name it, for example `topic:/scan`.
+    pub name: String,
+    /// The rule that denies it. `None`: no rule allows it.
+    pub denied_by: Option<String>,
+}
+
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let why = self.denied_by.as_ref().map_or("no --allow names it".into(), |rule| format!("--deny {rule}"));
+        write!(f, "{} does not cross: {why}", self.name.escape_debug())
     }
 }
 
@@ -90,17 +134,19 @@ pub struct Rules {
 
 impl Rules {
     /// Whether a node may be seen on the other side. `name`: with its namespace.
-    pub fn permit_node(&self, name: &str) -> bool {
+    pub(super) fn permit_node(&self, name: &str) -> Result<(), Refusal> {
         self.permit(Class::Node, name)
     }
 
     /// Whether an endpoint may, if its node may.
-    pub fn permit_endpoint(&self, kind: Kind, name: &str) -> bool {
-        let is_service = matches!(kind, Kind::Service | Kind::Client);
-        match name.split_once(ACTION) {
-            Some((action, _)) => self.permit(Class::Action, action),
-            None => self.permit(if is_service { Class::Service } else { Class::Topic }, name),
-        }
+    pub(super) fn permit_endpoint(&self, kind: Kind, name: &str) -> Result<(), Refusal> {
+        let (class, name) = classify(kind, name);
+        self.permit(class, name)
+    }
+
+    /// Whether a node is seen although none of its endpoints is. So what a link costs grows with what is allowed.
+    pub(super) fn show_bare_nodes(&self) -> bool {
+        self.allow.is_empty() || self.allow.iter().any(Rule::is_of_nodes)
     }
 
     /// Whether some nodes may not be seen.
@@ -108,11 +154,14 @@ impl Rules {
         self.allow.iter().chain(&self.deny).any(Rule::is_of_nodes)
     }
 
-    fn permit(&self, class: Class, name: &str) -> bool {
+    fn permit(&self, class: Class, name: &str) -> Result<(), Refusal> {
         let of_class = |rule: &&Rule| rule.is_of_nodes() == (class == Class::Node);
         let mut allowed = self.allow.iter().filter(of_class).peekable();
         let is_allowed = allowed.peek().is_none() || allowed.any(|rule| rule.covers(class, name));
-        is_allowed && !self.deny.iter().any(|rule| rule.covers(class, name))
+        match self.deny.iter().find(|rule| rule.covers(class, name)) {
+            None if is_allowed => Ok(()),
+            rule => Err(Refusal { name: format!("{}{name}", prefix(class)), denied_by: rule.map(Rule::to_string) }),
+        }
     }
 }
 
@@ -127,7 +176,7 @@ mod tests {
 
     fn topics(rules: &Rules) -> Vec<&'static str> {
         let names = ["/scan", "/camera/left/image", "/camera/info", "/fib/_action/status"];
-        names.into_iter().filter(|name| rules.permit_endpoint(Kind::Publisher, name)).collect()
+        names.into_iter().filter(|name| rules.permit_endpoint(Kind::Publisher, name).is_ok()).collect()
     }
 
     #[test]
@@ -138,13 +187,16 @@ mod tests {
         assert_eq!(topics(&rules(&[], &["/c*a/**", "/fib"])), ["/scan"]);
         assert_eq!(topics(&rules(&["action:/fib"], &[])), ["/fib/_action/status"]);
         assert_eq!(topics(&rules(&["service:/scan"], &[])).len(), 0);
-        assert!(rules(&["service:/scan"], &[]).permit_endpoint(Kind::Client, "/scan"));
+        assert!(rules(&["service:/scan"], &[]).permit_endpoint(Kind::Client, "/scan").is_ok());
     }
 
     #[test]
     fn nodes_have_rules_of_their_own() {
         let rules = rules(&["node:/arm/*"], &["node:/arm/secret"]);
-        assert!(rules.permit_node("/arm/driver") && !rules.permit_node("/arm/secret") && !rules.permit_node("/talker"));
+        let said = |name| rules.permit_node(name).map_err(|refusal| refusal.to_string());
+        assert_eq!(said("/arm/driver"), Ok(()));
+        assert_eq!(said("/arm/secret"), Err("node:/arm/secret does not cross: --deny node:/arm/secret".into()));
+        assert_eq!(said("/talker"), Err("node:/talker does not cross: no --allow names it".into()));
         assert_eq!(topics(&rules).len(), 4);
     }
 

@@ -1,11 +1,12 @@
 //! What one side sees of the other: which entities, and under which names.
 
 use super::names::Namespace;
-use super::rules::Rules;
+use super::rules::{Refusal, Rules};
+use crate::format::frame::Site;
 use crate::format::names::data_key;
 use crate::format::token::{EndpointToken, NodeToken, Token};
 use shoal_rmw::{remote_identity, Detail, Kind};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 /// How the domain and the network see each other.
 #[derive(Clone, Debug, Default)]
@@ -28,24 +29,31 @@ fn full_name(namespace: &str, name: &str) -> String {
 }
 
 impl View {
-    /// The domain's own entities that the network may see, with their tokens.
-    pub(crate) fn outwards<'a>(&self, entries: &'a [Detail]) -> Vec<(&'a Detail, Token)> {
-        let own = || entries.iter().filter(|entry| remote_identity(entry).is_none());
-        let nodes = own().filter(|entry| entry.kind == Kind::Node);
-        let nodes = nodes.filter(|node| self.rules.permit_node(&full_name(&node.type_name, &node.name)));
-        let nodes: HashMap<_, _> = nodes.map(|node| (node.slot, self.node_token(node))).collect();
-        let token = |entity: &Detail| match entity.kind {
-            Kind::Node => nodes.get(&entity.slot).map(|node| Token { node: node.clone(), endpoint: None }),
-            kind => {
-                let node = nodes.get(&entity.node?)?.clone();
-                let endpoint = self.rules.permit_endpoint(kind, &entity.name).then(|| self.endpoint_token(entity))?;
-                Some(Token { node, endpoint: Some(endpoint) })
-            }
-        };
-        own().filter_map(|entity| Some((entity, token(entity)?))).collect()
+    /// The domain's own entities that the network may see, with their tokens. Adds the others to `refused`.
+    pub(crate) fn outwards<'a>(
+        &self,
+        site: Site,
+        entries: &'a [Detail],
+        refused: &mut Vec<Refusal>,
+    ) -> Vec<(&'a Detail, Token)> {
+        let mut passes = |verdict: Result<(), Refusal>| verdict.map_err(|refusal| refused.push(refusal)).is_ok();
+        let own = entries.iter().filter(|entry| remote_identity(entry).is_none());
+        let (mut nodes, endpoints): (Vec<_>, Vec<_>) = own.partition(|entry| entry.kind == Kind::Node);
+        nodes.retain(|node| passes(self.rules.permit_node(&full_name(&node.type_name, &node.name))));
+        let tokens: HashMap<_, _> = nodes.iter().map(|node| (node.slot, self.node_token(site, node))).collect();
+        let endpoints = endpoints.into_iter().filter_map(|entity| {
+            let node =
+                tokens.get(&entity.node?).filter(|_| passes(self.rules.permit_endpoint(entity.kind, &entity.name)))?;
+            Some((entity, Token { node: node.clone(), endpoint: Some(self.endpoint_token(entity)) }))
+        });
+        let endpoints: Vec<_> = endpoints.collect();
+        let used: HashSet<_> = endpoints.iter().filter_map(|(entity, _)| entity.node).collect();
+        nodes.retain(|node| used.contains(&node.slot) || self.rules.show_bare_nodes());
+        let nodes = nodes.into_iter().map(|node| (node, Token { node: tokens[&node.slot].clone(), endpoint: None }));
+        nodes.chain(endpoints).collect()
     }
 
-    fn node_token(&self, node: &Detail) -> NodeToken {
+    fn node_token(&self, site: Site, node: &Detail) -> NodeToken {
         NodeToken {
             domain: self.domain_id,
             session: session_name(node.ctx_id),
@@ -53,6 +61,7 @@ impl View {
             enclave: "/".into(),
             namespace: self.namespace.to_network(&node.type_name),
             name: node.name.clone(),
+            site: Some(site),
         }
     }
 
@@ -67,19 +76,20 @@ impl View {
         }
     }
 
-    /// An entity of the network with its names in the domain. `None`: the domain may not see it.
-    pub(crate) fn inwards(&self, token: &Token) -> Option<Token> {
+    /// An entity of the network with its names in the domain. `Ok(None)`: it is of no concern to the domain.
+    pub(crate) fn inwards(&self, token: &Token) -> Result<Option<Token>, Refusal> {
         let Token { node, endpoint } = token;
         let is_inside = |name: &str| self.namespace.to_domain(name);
         // A node outside the namespace may have endpoints inside it.
         let namespace = is_inside(&node.namespace).unwrap_or_else(|| node.namespace.clone());
         let node = NodeToken { namespace, ..node.clone() };
-        if !self.rules.permit_node(&full_name(&node.namespace, &node.name)) {
-            return None;
-        }
-        let Some(endpoint) = endpoint else { return Some(Token { node, endpoint: None }) };
-        let name = is_inside(&endpoint.name).filter(|name| self.rules.permit_endpoint(endpoint.kind, name))?;
-        Some(Token { node, endpoint: Some(EndpointToken { name, ..endpoint.clone() }) })
+        self.rules.permit_node(&full_name(&node.namespace, &node.name))?;
+        let Some(endpoint) = endpoint else {
+            return Ok(self.rules.show_bare_nodes().then_some(Token { node, endpoint: None }));
+        };
+        let Some(name) = is_inside(&endpoint.name) else { return Ok(None) };
+        self.rules.permit_endpoint(endpoint.kind, &name)?;
+        Ok(Some(Token { node, endpoint: Some(EndpointToken { name, ..endpoint.clone() }) }))
     }
 
     /// The key under which messages of this endpoint travel. `endpoint`: as the network names it.

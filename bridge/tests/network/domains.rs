@@ -2,18 +2,8 @@
 
 use crate::common::services::{echo, response};
 use crate::common::*;
+use crate::pair::until_taken;
 use crate::running::{endpoint, until, Running};
-use shoal_rmw::Subscription;
-
-/// Takes until there are so many messages.
-fn until_taken(subscription: &Subscription, count: usize) -> Vec<Vec<u8>> {
-    let mut all = Vec::new();
-    until("the messages", || {
-        all.extend(take_all(subscription));
-        (all.len() >= count).then_some(())
-    });
-    all
-}
 
 #[test]
 fn two_domains_share_topics_latched_messages_and_services() {

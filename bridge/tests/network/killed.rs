@@ -1,33 +1,12 @@
 //! The program `shoal-bridge`: killed and started again, and its status.
 
 use crate::common::*;
+use crate::pair::{pair, until_taken};
 use crate::peer::Peer;
+use crate::program::{program, Process};
 use crate::running::{endpoint, until};
-use std::process::{Child, Command, Output, Stdio};
-
-fn program(domain: usize, arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_shoal-bridge"));
-    // The folder of the domain is in the environment of this process.
-    command.args(arguments).env("ROS_DOMAIN_ID", domain.to_string()).stdin(Stdio::null());
-    command
-}
-
-/// Ends with the test.
-struct Process(Child);
-
-impl Process {
-    fn start(domain: usize, endpoint: &str) -> Process {
-        let arguments = ["--connect", endpoint, "--network-domain", "0"];
-        Process(program(domain, &arguments).spawn().expect("the program starts"))
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.0.kill().expect("it runs");
-        self.0.wait().expect("it has ended");
-    }
-}
+use std::process::Output;
+use zenoh::Wait;
 
 fn said(Output { stdout, stderr, .. }: &Output) -> String {
     [stdout, stderr].map(|bytes| String::from_utf8_lossy(bytes)).concat()
@@ -41,7 +20,7 @@ fn latched_messages_come_once_however_often_the_bridge_is_killed() {
     let (listener, subscription) = (peer.listener("/up", latched(10)), subscription(&near, "/down", latched(10)));
     let mut taken = Vec::new();
     for round in 1..=5u8 {
-        let bridge = Process::start(domain, &endpoint);
+        let bridge = Process::start(domain, &["--connect", &endpoint]);
         send(&up, [round]);
         down.say(&[round]);
         until("the messages of this round", || {
@@ -60,7 +39,7 @@ fn the_status_counts_what_crosses() {
     let (peer, near) = (Peer::listen(&endpoint), node(&context(domain), "near"));
     let none = program(domain, &["--status"]).output().expect("it runs");
     assert!(none.status.success() && said(&none).contains("no bridge"), "{}", said(&none));
-    let _bridge = Process::start(domain, &endpoint);
+    let _bridge = Process::start(domain, &["--connect", &endpoint]);
     let (up, listener) = (publisher(&near, "/up", latched(10)), peer.listener("/up", latched(10)));
     send(&up, [1]);
     until("the message", || (!listener.bodies().is_empty()).then_some(()));
@@ -73,12 +52,42 @@ fn the_status_counts_what_crosses() {
 }
 
 #[test]
+fn the_status_has_the_round_trip_time_and_the_clock_of_another_bridge() {
+    let pair = pair(&[], &[]);
+    let link =
+        until("a round trip", || pair.laptop.status().links.pop().filter(|link| link.round_trip_seconds.is_some()));
+    assert_eq!((&link.address, link.clock_ahead_seconds.is_some()), (&pair.cable.endpoint, true));
+    until("its name", || (pair.laptop.status().remotes == ["robot"]).then_some(()));
+}
+
+#[test]
+fn a_clock_that_differs_is_told_once_and_costs_no_message() {
+    let (domain, endpoint) = (domain(), endpoint());
+    let (peer, near) = (Peer::listen(&endpoint), node(&context(domain), "near"));
+    let clock = peer.session.declare_queryable(format!("@/{}/router/clock", peer.session.zid()));
+    let clock = clock.callback(|query| query.reply(query.key_expr(), 0f64.to_le_bytes()).wait().expect("it is sent"));
+    let (_clock, bridge) = (clock.wait().expect("a queryable"), Process::start(domain, &["--connect", &endpoint]));
+    // The messages of the peer are of 1970.
+    let qos = shoal_rmw::Qos { lifespan: 3_600_000_000_000, ..depth(10) };
+    let (subscription, mut talkers) = (subscription(&near, "/t", qos), [(); 2].map(|()| peer.talker("/t", qos)));
+    until("the publishers", || (subscription.matched_publishers().expect("the graph") == 2).then_some(()));
+    talkers.iter_mut().for_each(|talker| talker.say(&[1]));
+    assert_eq!(until_taken(&subscription, 2), [[1], [1]]);
+    assert_eq!((bridge.until_said("the clock of tcp/"), bridge.until_said("the clock of a publisher")), (1, 1));
+}
+
+#[test]
 fn wrong_settings_say_what_is_wrong() {
     let domain = domain();
     for (arguments, word) in [
         (&["--connect", "7447"][..], "HOST:PORT"),
         (&["--allow", "scan"], "'scan' names nothing"),
         (&["--connect", "tls/127.0.0.1:1"], "needs certificates"),
+        (&["--topic", "/t,rate=fast"], "'rate=fast' cannot be used"),
+        (&["--patience", "-1"], "'-1' is no time"),
+        (&["--config", "/dev/zero"], "has more than"),
+        (&["--tls-authority=a", "--tls-certificate=b", "--tls-key=c"], "nothing would be encrypted"),
+        (&["--connect=tls/127.0.0.1:1", "--tls-authority=/dev/null", "--tls-certificate=b", "--tls-key=c"], "PEM"),
         (&["--config", "/nowhere.toml"], "/nowhere.toml"),
     ] {
         let output = program(domain, arguments).output().expect("it runs");

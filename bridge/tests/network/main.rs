@@ -1,11 +1,19 @@
-//! A domain of this process, a bridge, and a peer on loopback that speaks as `rmw_zenoh_cpp` does.
+//! Bridges on loopback: between domains of this process, and with a peer that speaks as `rmw_zenoh_cpp` does.
 
+mod bad_links;
+mod cable;
 #[path = "../../../rmw/tests/common/mod.rs"]
 mod common;
+mod distributions;
 mod domains;
 mod killed;
+mod pair;
 mod peer;
+mod program;
 mod running;
 mod scene;
 mod services;
+mod streams;
+mod tls;
 mod topics;
+mod wanted;

@@ -2,7 +2,7 @@
 
 use crate::common::bytes_type;
 use shoal_bridge::format::attachment::{Attachment, Gid};
-use shoal_bridge::format::names::data_key;
+use shoal_bridge::format::names::{data_key, TypeHash};
 use shoal_bridge::format::token::{self, EndpointToken, NodeToken, Token};
 use shoal_rmw::{Durability, Kind, Qos, Reliability};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -22,6 +22,8 @@ const HEADER: [u8; 4] = [0, 1, 0, 0];
 /// A session with one node, `/far`.
 pub struct Peer {
     pub session: Session,
+    /// Of the type of its endpoints.
+    pub hash: TypeHash,
     next: AtomicU32,
 }
 
@@ -54,7 +56,11 @@ impl Peer {
             }}"#
         );
         let session = zenoh::open(Config::from_json5(&config).expect("a configuration")).wait().expect("a session");
-        Peer { session, next: AtomicU32::new(1) }
+        Peer { session, hash: bytes_type().hash, next: AtomicU32::new(1) }
+    }
+
+    pub fn key(&self, name: &str) -> String {
+        data_key(0, name, &bytes_type().name, &self.hash)
     }
 
     /// Shows an endpoint of the node, and returns its token and GID.
@@ -67,16 +73,17 @@ impl Peer {
             enclave: "/".into(),
             namespace: "/".into(),
             name: "far".into(),
+            site: None,
         };
         let ty = bytes_type();
-        let endpoint = EndpointToken { id, kind, name: name.into(), type_name: ty.name, type_hash: ty.hash, qos };
+        let endpoint = EndpointToken { id, kind, name: name.into(), type_name: ty.name, type_hash: self.hash, qos };
         let key = Token { node, endpoint: Some(endpoint) }.to_key();
         let gid = token::gid(&key);
         (self.session.liveliness().declare_token(key).wait().expect("a token"), gid)
     }
 
     pub fn talker(&self, topic: &str, qos: Qos) -> Talker {
-        let builder = self.session.declare_publisher(key(topic));
+        let builder = self.session.declare_publisher(self.key(topic));
         let publisher = if qos.durability == Durability::TransientLocal {
             let kept = builder.cache(CacheConfig::default().max_samples(qos.depth as usize)).publisher_detection();
             let heartbeat = MissDetectionConfig::default().sporadic_heartbeat(Duration::from_millis(500));
@@ -97,7 +104,7 @@ impl Peer {
             assert_eq!(payload[..4], HEADER);
             hearing.lock().expect("nobody panics").push((attachment, payload[4..].to_vec()));
         };
-        let builder = self.session.declare_subscriber(key(topic)).callback(hear).advanced();
+        let builder = self.session.declare_subscriber(self.key(topic)).callback(hear).advanced();
         let subscriber = if qos.durability == Durability::TransientLocal {
             let history = HistoryConfig::default().detect_late_publishers().max_samples(qos.depth as usize);
             let latched = builder.history(history).subscriber_detection();
@@ -111,11 +118,6 @@ impl Peer {
         let (token, _) = self.show(Kind::Subscription, topic, qos);
         Listener { heard, _subscriber: subscriber.expect("a subscriber"), _token: token }
     }
-}
-
-pub fn key(name: &str) -> String {
-    let ty = bytes_type();
-    data_key(0, name, &ty.name, &ty.hash)
 }
 
 impl Talker {
@@ -151,21 +153,21 @@ pub struct Caller {
 
 impl Peer {
     pub fn server(&self, service: &str, first: u8) -> Server {
-        let own_key = key(service);
+        let own_key = self.key(service);
         let answer = move |query: zenoh::query::Query| {
             let attachment = Attachment::of(query.attachment()).expect("each request says who asks");
             let request = query.payload().expect("a request").to_bytes();
             let response = [&HEADER[..], &[first], &request[4..]].concat();
             query.reply(&own_key, response).attachment(attachment.to_bytes()).wait().expect("it is sent");
         };
-        let queryable = self.session.declare_queryable(key(service)).complete(true).callback(answer).wait();
+        let queryable = self.session.declare_queryable(self.key(service)).complete(true).callback(answer).wait();
         let (token, _) = self.show(Kind::Service, service, Qos::default());
         Server { _queryable: queryable.expect("a queryable"), _token: token }
     }
 
     pub fn caller(&self, service: &str) -> Caller {
         let (token, gid) = self.show(Kind::Client, service, Qos::default());
-        Caller { session: self.session.clone(), key: key(service), gid, sequence: 0, _token: token }
+        Caller { session: self.session.clone(), key: self.key(service), gid, sequence: 0, _token: token }
     }
 }
 

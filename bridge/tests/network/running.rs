@@ -1,6 +1,6 @@
 //! Bridges that run beside the tests.
 
-use shoal_bridge::{Bridge, LinkOptions, Options, Stop};
+use shoal_bridge::{Bridge, LinkOptions, Options, Settings, Stop};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ impl Running {
     }
 
     fn with(domain_id: usize, link: LinkOptions) -> Running {
-        let options = Options { domain_id, link, ..Options::default() };
+        let options = Options { domain_id, link, ..Settings::default().options(0).expect("the defaults are right") };
         let mut bridge = Bridge::start(options).expect("a bridge");
         let stop = bridge.stopper();
         let thread = std::thread::spawn(move || {

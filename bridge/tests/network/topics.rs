@@ -1,27 +1,15 @@
 //! Topics cross both ways, once and in order.
 
 use crate::common::*;
+use crate::pair::{until_matched, until_taken};
 use crate::peer::Listener;
 use crate::running::{until, until_or, Running};
 use crate::scene::scene;
-use shoal_rmw::{graph, Kind, Publisher, Subscription};
-
-fn until_matched(publisher: &Publisher, count: usize) {
-    until("the subscription", || (publisher.matched_subscriptions().expect("the graph") == count).then_some(()));
-}
+use shoal_rmw::{graph, Kind};
 
 fn until_heard(listener: &Listener, count: usize) -> Vec<Vec<u8>> {
     let look = || Some(listener.bodies()).filter(|bodies| bodies.len() >= count);
     until_or(look, || format!("{count} messages, only {:?}", listener.bodies()))
-}
-
-fn until_taken(subscription: &Subscription, count: usize) -> Vec<Vec<u8>> {
-    let mut all = Vec::new();
-    until("the messages", || {
-        all.extend(take_all(subscription));
-        (all.len() >= count).then_some(())
-    });
-    all
 }
 
 /// Sends numbers until one arrives. So what comes after that finds the way open.
@@ -86,7 +74,10 @@ fn each_side_sees_the_nodes_of_the_other() {
         (near.len() == 2).then_some(near)
     });
     let publisher = tokens.iter().find(|key| key.contains("/MP/")).expect("its token");
-    assert!(publisher.ends_with(":1:,5:,:,:,,") && publisher.contains("/near/%up/test::msg::dds_::Bytes_/RIHS01_0707"));
+    assert!(
+        publisher.contains("/:1:,5:,:,:,,/shoal1:")
+            && publisher.contains("/near/%up/test::msg::dds_::Bytes_/RIHS01_0707")
+    );
 }
 
 #[test]

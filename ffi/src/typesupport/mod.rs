@@ -14,6 +14,7 @@ mod fields;
 mod introspection;
 mod load;
 mod lookup;
+mod portable;
 mod scratch;
 mod types;
 

@@ -219,8 +219,8 @@ impl HotCell {
         ending::last(self.asserted(), DIED, self.head())
     }
 
-    /// Marks the publisher's process as dead. Only its reaper does this. The kernel told the reaper of the death, so
-    /// the reaper also sees everything that the process stored before.
+    /// Marks the publisher's process as dead. Its reaper does this: the kernel told it of the death, so it also
+    /// sees everything that the process stored before. Or the publisher does, for one on another computer.
     pub(crate) fn break_off(&self) {
         ending::finish(self.asserted(), DIED);
     }

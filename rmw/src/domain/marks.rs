@@ -15,6 +15,12 @@ pub(crate) fn class_bit(slot: SlotId) -> u64 {
     unread::class_of(slot.index)
 }
 
+/// The key under which a relay's table of acknowledgements says how far the samples of a publisher have arrived on the
+/// other computer.
+pub(crate) fn arrived_key(publisher: SlotId) -> u64 {
+    publisher.word() | 1 << 62
+}
+
 pub(crate) fn is_drained(hot: &HotCell, bit: u64) -> bool {
     unread::is_drained(hot.pending(), hot.draining(), bit)
 }

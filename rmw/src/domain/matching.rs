@@ -41,12 +41,12 @@ pub(crate) struct Channel {
 }
 
 /// Reliable and KEEP_ALL.
-pub(crate) fn is_lossless(qos: &Qos) -> bool {
+pub fn is_lossless(qos: &Qos) -> bool {
     qos.history == History::KeepAll && qos.reliability == Reliability::Reliable
 }
 
 /// How many samples a profile keeps.
-pub(crate) fn kept(history: History, depth: u32) -> u32 {
+pub fn kept(history: History, depth: u32) -> u32 {
     match history {
         History::KeepLast => depth,
         History::KeepAll => KEEP_ALL_DEPTH,

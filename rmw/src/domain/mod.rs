@@ -8,6 +8,7 @@ pub mod graph;
 pub(crate) mod marks;
 pub(crate) mod matching;
 pub mod neighbours;
+pub(crate) mod notes;
 pub(crate) mod notice;
 pub(crate) mod peers;
 pub(crate) mod place;

@@ -92,6 +92,14 @@ impl Service {
         sent
     }
 
+    /// Lets this service [respond](Self::respond) to a client whose request an earlier one has taken.
+    pub fn take_over(&self, client: [u8; 16]) {
+        let context = self.data_reader.context();
+        if let Some(found) = context.registry().entries_of(&[Kind::Client]).find(|entry| entry.gid == client) {
+            self.responses.lock().remember(context, client, found.slot);
+        }
+    }
+
     /// Sets what is called for new requests, or clears it (`None`). The first call is for requests that came before,
     /// can still be taken, and were not reported. Returns once no call of the earlier callback runs, unless the caller
     /// is in that call.

@@ -18,7 +18,6 @@ use crate::entities::node::Node;
 use crate::reading::data_reader::state::Taken;
 use crate::reading::data_reader::{DataReader, DataReaderPlan};
 use crate::reading::loan::{Copier, Holder, Loans};
-use crate::values::bounds::Bounds;
 use crate::values::error::Result;
 use crate::values::filter::SampleFilter;
 use crate::values::loanable::Loanable;
@@ -63,25 +62,6 @@ impl Subscription {
         options: SubscriptionOptions,
     ) -> Result<Arc<Self>> {
         let bounds = node.context().config().bounds(topic);
-        Self::join(node, topic, ty, qos, options, bounds)
-    }
-
-    /// As [`new`](Self::new), with [bounds](crate::SubscriptionBounds::set) from the first sample on.
-    ///
-    /// # Errors
-    /// As [`new`](Self::new); a bound is out of range.
-    pub fn new_bounded(node: &Arc<Node>, topic: &str, ty: TypeInfo, qos: Qos, bounds: Bounds) -> Result<Arc<Self>> {
-        Self::join(node, topic, ty, qos, SubscriptionOptions::default(), Some(bounds))
-    }
-
-    fn join(
-        node: &Arc<Node>,
-        topic: &str,
-        ty: TypeInfo,
-        qos: Qos,
-        options: SubscriptionOptions,
-        bounds: Option<Bounds>,
-    ) -> Result<Arc<Self>> {
         let ignore_local = options.ignore_local_publications;
         let flags = if ignore_local { FLAG_IGNORE_LOCAL } else { 0 };
         let entered = enter(node, Entry { kind: Kind::Subscription, name: topic, ty: &ty, qos: &qos, flags })?;

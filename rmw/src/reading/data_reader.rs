@@ -19,6 +19,7 @@ mod known_journals;
 mod loans;
 mod passed;
 pub(crate) mod queues;
+pub(crate) mod relay;
 mod relayed;
 mod seen;
 mod source;
@@ -45,6 +46,7 @@ use crate::values::bounds::Limits;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
 use crate::values::filter::SampleFilter;
+use crate::values::wish::Wish;
 use passed::Filtering;
 use state::{Delivery, State};
 
@@ -194,6 +196,13 @@ impl DataReader {
         }
     }
 
+    /// Tells bridges what the reader wants. `None`: every sample.
+    fn tell_wish(&self, state: &mut State, wish: Option<Wish>) {
+        if std::mem::replace(&mut state.has_wish, wish.is_some()) || wish.is_some() {
+            self.context.tell_wish(self.slot, wish.as_ref());
+        }
+    }
+
     /// Samples that this reader should have received, and did not.
     pub(crate) fn lost(&self) -> u64 {
         self.state.lock().lost
@@ -204,6 +213,7 @@ impl Drop for DataReader {
     fn drop(&mut self) {
         if !self.retired.load(Ordering::Relaxed) && self.context.must_withdraw() {
             self.leave_work();
+            self.tell_wish(&mut self.state.lock(), None);
             self.context.registry().withdraw(self.slot);
             if let Some(acks) = &mut self.state.get_mut().acks {
                 acks.free(&mut self.context.arena().lock());

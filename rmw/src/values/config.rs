@@ -96,7 +96,7 @@ impl Config {
             Error::InvalidArgument(format!("SHOAL_CONFIG={path}: {problem}; correct the file, or unset SHOAL_CONFIG"))
         };
         let bytes = std::fs::read(path).map_err(|error| wrong(&error))?;
-        text(&bytes).and_then(Self::parse).map_err(|error| wrong(&error))
+        toml_text(&bytes).and_then(Self::parse).map_err(|error| wrong(&error))
     }
 
     fn parse(text: &str) -> std::result::Result<Config, String> {
@@ -144,7 +144,10 @@ impl Config {
 }
 
 /// The bytes as text. TOML is UTF-8, but some editors save UTF-16 or a code page of their own.
-fn text(bytes: &[u8]) -> std::result::Result<&str, String> {
+///
+/// # Errors
+/// They are not UTF-8: the line, and what to do.
+pub fn toml_text(bytes: &[u8]) -> std::result::Result<&str, String> {
     if bytes.contains(&0) {
         return Err("line 1: this is not UTF-8, but looks like UTF-16; save it as UTF-8".to_owned());
     }

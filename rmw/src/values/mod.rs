@@ -13,3 +13,4 @@ pub(crate) mod label;
 pub(crate) mod loanable;
 pub(crate) mod message;
 pub(crate) mod relayed;
+pub(crate) mod wish;

@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use shoal_shm::wait::Outcome;
 
-use super::wait::{look, InterruptMode, Waitable, LAST_TRIGGER};
+use super::interrupt_mode::InterruptMode;
+use super::wait::{look, Waitable, LAST_TRIGGER};
 
 /// How often the wait looks at the conditions.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(5);

@@ -5,14 +5,13 @@
 //!
 //! So one of the two sees the other. Nothing is consumed before the wait ends, and only what is reported is consumed.
 
-use std::cell::Cell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use shoal_registry::Registry;
 use shoal_shm::doorbell::{DoorbellId, Parked};
 use shoal_shm::futex::{wait_any, Deadline};
-use shoal_shm::wait::{interruption, Outcome};
+use shoal_shm::wait::Outcome;
 use smallvec::{smallvec, SmallVec};
 
 use crate::domain::adaptive_spin::{self, Pause};
@@ -20,11 +19,13 @@ use crate::domain::context::Context;
 use crate::domain::marks::LOOK_FOR_THE_DEAD;
 use crate::entities::client::Client;
 use crate::entities::events::Event;
+use crate::entities::extensions::relay::Relay;
 use crate::entities::guard_condition::GuardCondition;
 use crate::entities::service::Service;
 use crate::entities::subscription::Subscription;
 use crate::reading::data_reader::DataReader;
 use crate::values::error::{Error, Result};
+use crate::waiting::interrupt_mode::InterruptMode;
 
 /// How long a wait gives guard conditions to report a shutdown.
 pub(super) const LAST_TRIGGER: Duration = Duration::from_secs(1);
@@ -34,6 +35,8 @@ pub(super) const LAST_TRIGGER: Duration = Duration::from_secs(1);
 pub enum Waitable<'a> {
     /// A sample can be taken.
     Subscription(&'a Subscription),
+    /// A publisher has something new.
+    Relay(&'a Relay),
     /// A request can be taken.
     Service(&'a Service),
     /// A response can be taken.
@@ -43,37 +46,6 @@ pub enum Waitable<'a> {
     Guard(&'a GuardCondition),
     /// Something happened that was not taken yet. If the event has a callback, this was called for it and has returned.
     Event(Event<'a>),
-}
-
-/// What an interruption of the process (`shoal_shm::wait::Interrupt`) and the end of a stream do to waits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum InterruptMode {
-    /// Each ends one wait. An interruption ends one wait of each thread. For callers that know nothing of them and wait
-    /// again.
-    Once,
-    /// Both end every wait, until the process is resumed and the outcome of the stream is taken.
-    UntilResumed,
-}
-
-thread_local! {
-    /// Number of the last interruption that ended a wait of this thread in [`InterruptMode::Once`].
-    static TOLD: Cell<u64> = const { Cell::new(0) };
-}
-
-impl InterruptMode {
-    /// Whether the wait of this thread has to end. In [`InterruptMode::Once`] it says so only once.
-    pub(super) fn is_interrupted(self) -> bool {
-        let pending = self.would_interrupt();
-        if pending && self == InterruptMode::Once {
-            TOLD.set(interruption().count);
-        }
-        pending
-    }
-
-    fn would_interrupt(self) -> bool {
-        let now = interruption();
-        now.raised && (self == InterruptMode::UntilResumed || TOLD.get() != now.count)
-    }
 }
 
 /// The result of a look at one item.
@@ -95,6 +67,7 @@ impl Waitable<'_> {
                         InterruptMode::UntilResumed => data_reader.stream_outcome().is_some(),
                     })
             }
+            Waitable::Relay(relay) => relay.has_news(),
             Waitable::Service(service) => service.has_data(),
             Waitable::Client(client) => client.has_data(),
             Waitable::Guard(guard) => guard.is_set(),
@@ -126,6 +99,7 @@ impl Waitable<'_> {
     fn context_registry(&self) -> Option<&Arc<Registry>> {
         match self {
             Waitable::Subscription(subscription) => Some(subscription.registry()),
+            Waitable::Relay(relay) => Some(relay.data_reader().context().registry()),
             Waitable::Service(service) => Some(service.registry()),
             Waitable::Client(client) => Some(client.registry()),
             Waitable::Guard(guard) => guard.registry(),
@@ -145,6 +119,7 @@ impl Waitable<'_> {
     fn listen(&self, doorbell: DoorbellId) {
         match self {
             Waitable::Subscription(subscription) => subscription.listen(doorbell),
+            Waitable::Relay(relay) => relay.data_reader().listen(doorbell),
             Waitable::Service(service) => service.listen(doorbell),
             Waitable::Client(client) => client.listen(doorbell),
             Waitable::Event(event) => event.listen(doorbell),
@@ -171,7 +146,7 @@ impl Waitable<'_> {
                 streams_of(subscription).is_some() || subscription.data_reader().has_open_work()
             }
             Waitable::Guard(guard) => guard.needs_the_living(),
-            Waitable::Service(_) | Waitable::Client(_) => false,
+            Waitable::Relay(_) | Waitable::Service(_) | Waitable::Client(_) => false,
         }
     }
 

@@ -10,7 +10,7 @@ mod state;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use shoal_registry::{HotCell, Kind, Qos, SlotId};
+use shoal_registry::{HotCell, Kind, Qos, Registry, SlotId};
 use shoal_shm::crash_point;
 use shoal_shm::ring::Writer;
 use shoal_shm::work_cell::Table;
@@ -150,9 +150,10 @@ impl DataWriter {
     fn send_now(&self, state: &mut State, size: usize, content: Content<'_>) -> Result<u64> {
         let (registry, offer, hot) = (self.context.registry(), self.offer(), self.hot()?);
         let unread = state.readers.deepest_unread(registry, offer.bit());
+        let backlog = state.readers.backlog(&self.context, &offer, state.head()?, size);
         // Items of a queue that were read may still be given to another consumer, until they are acknowledged.
-        let drained = unread == 0 && state.queue.is_none();
-        let window = state.in_memory(self.window(state, unread), size);
+        let drained = unread == 0 && backlog <= 1 && state.queue.is_none();
+        let window = state.in_memory(self.window(state, unread).max(backlog), size);
         let State { writer: Some(writer), readers, scratch, loans, flow, queue, journal, .. } = state else {
             return Err(Error::ShutDown);
         };
@@ -206,12 +207,21 @@ impl DataWriter {
     /// Ends the stream: nothing can be sent any more, and readers find the end behind the last sample. A second call
     /// does nothing.
     pub(crate) fn finish(&self) -> Result<()> {
+        self.end(Registry::finish)
+    }
+
+    /// As [`finish`](Self::finish), but readers find the stream broken.
+    pub(crate) fn break_off(&self) -> Result<()> {
+        self.end(Registry::break_off)
+    }
+
+    fn end(&self, how: fn(&Registry, SlotId)) -> Result<()> {
         let _using = self.context.using()?;
         let registry = self.context.registry();
         let offer = self.offer();
         let state = &mut *self.state.lock();
         if !std::mem::replace(&mut state.finished, true) {
-            registry.finish(self.slot);
+            how(registry, self.slot);
             crash_point!("stream.finished");
             let head = state.head()?;
             state.readers.refresh_after_commit(registry, &offer, head);

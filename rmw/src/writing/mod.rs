@@ -1,6 +1,7 @@
 //! Writing: rings, the readers that match, how far they have read, and waiting for them.
 
 pub(crate) mod back_pressure;
+mod backlog;
 pub(crate) mod data_writer;
 pub(crate) mod readers;
 pub(crate) mod responses;

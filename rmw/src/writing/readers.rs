@@ -3,6 +3,8 @@
 //! A match maps no memory: marks, parked bits and hazards lie in the registry file. Only the progress of reliable
 //! KEEP_ALL readers lies in their own memory ([`shoal_shm::credit`]).
 
+use std::collections::BTreeSet;
+
 use shoal_registry::{Durability, History, Kind, Qos, Registry, Reliability, SlotId, SlotState};
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
@@ -10,10 +12,11 @@ use shoal_shm::unread::{self, Asked};
 
 use crate::domain::adaptive_spin;
 use crate::domain::context::Context;
-use crate::domain::marks::{class_bit, is_drained};
+use crate::domain::marks::{arrived_key, class_bit, is_drained};
 use crate::domain::matching::{are_both_remote, is_lossless, kept, requested_is_met, Channel, FLAG_IGNORE_LOCAL};
 use crate::domain::peers::PeerViews;
 use crate::domain::sender::names_to_ring;
+use crate::writing::backlog::Backlog;
 
 /// A data writer as its readers see it.
 pub(crate) struct Offer<'a> {
@@ -47,7 +50,9 @@ pub(crate) struct Reader {
     /// The publisher waits before more than that are unread.
     waited_for: bool,
     /// Reliable and KEEP_ALL, as the data writer is: it may not miss a sample.
-    lossless: bool,
+    pub(crate) lossless: bool,
+    /// It is a reliable subscription on another computer: the flags of its registration, by which it is known again.
+    far: Option<u64>,
     /// It joined behind this sample, and needs no earlier one, whatever its table says.
     start: u64,
     /// What it is known to have read, whatever its table says.
@@ -59,7 +64,7 @@ pub(crate) struct Reader {
 impl Reader {
     /// The last sample that it no longer needs; `None`: it is gone. A reader that has not said how far it is needs all
     /// samples since it joined.
-    fn done(&mut self, context: &Context, offer: &Offer<'_>) -> Option<u64> {
+    pub(crate) fn done(&mut self, context: &Context, offer: &Offer<'_>) -> Option<u64> {
         let registry = context.registry();
         let table = registry.hot(self.slot.index)?.ack_table();
         let said = read_by(&self.views.reach(context.peers()), table, offer.slot.word());
@@ -79,6 +84,8 @@ pub(crate) struct Readers {
     known_read: u64,
     /// The last commit after which it looked for new readers.
     looked_after: u64,
+    /// Made when the first reliable subscription on another computer matches.
+    backlog: Option<Box<Backlog>>,
 }
 
 impl Readers {
@@ -106,6 +113,7 @@ impl Readers {
 
     #[cold]
     fn refresh_slow(&mut self, registry: &Registry, offer: &Offer<'_>) {
+        let far = self.far_readers();
         let before = self.forget();
         self.deepest = 0;
         self.known_read = 0;
@@ -131,6 +139,8 @@ impl Readers {
                 let is_latched = [offer.qos.durability, requested.durability()] == [Durability::TransientLocal; 2];
                 let start = self.start(&before, found.slot, is_latched);
                 let views = PeerViews::new(context_id);
+                let is_far = reliable && requested.is_remote() && offer.readers == Kind::Subscription;
+                let far = is_far.then(|| registry.detail(found.slot)).flatten().map(|detail| detail.flags);
                 self.list.push(Reader {
                     slot: found.slot,
                     context,
@@ -140,6 +150,7 @@ impl Readers {
                     depth,
                     waited_for,
                     lossless,
+                    far,
                     start,
                     known: 0,
                     views,
@@ -148,6 +159,35 @@ impl Readers {
         });
         self.list.sort_by_key(|reader| reader.context);
         self.given_up.retain(|slot| self.list.iter().any(|reader| reader.slot == *slot));
+        self.settle_backlog(registry, &far);
+    }
+
+    /// The reliable readers on other computers: the flags of each, and the index and id of its bridge's context.
+    fn far_readers(&self) -> BTreeSet<(u64, u16, u64)> {
+        self.list.iter().filter_map(|reader| Some((reader.far?, reader.context, reader.context_id))).collect()
+    }
+
+    /// A reader on another computer that has gone with its bridge may come back with the next one.
+    fn settle_backlog(&mut self, registry: &Registry, before: &BTreeSet<(u64, u16, u64)>) {
+        let now = self.far_readers();
+        for (flags, ..) in before.difference(&now).filter(|(_, index, id)| !registry.context_alive(*index, *id)) {
+            self.backlog.get_or_insert_default().orphan(*flags);
+        }
+        for (flags, ..) in now {
+            self.backlog.get_or_insert_default().adopt(registry.dir(), flags);
+        }
+    }
+
+    /// How many samples have to stay for other computers, with one of `size` bytes that is about to follow `head`.
+    #[inline]
+    pub(crate) fn backlog(&mut self, context: &Context, offer: &Offer<'_>, head: u64, size: usize) -> u32 {
+        let Some(backlog) = &mut self.backlog else { return 0 };
+        let arrived = self.list.iter_mut().filter(|reader| reader.far.is_some()).map(|reader| {
+            let table = context.registry().hot(reader.slot.index)?.ack_table();
+            read_by(&reader.views.reach(context.peers()), table, arrived_key(offer.slot))
+        });
+        let least = arrived.map(|arrived| arrived.unwrap_or(0)).min();
+        backlog.add(size, least.and_then(|least| head.checked_sub(least)))
     }
 
     /// The last sample that a reader does not need in any case. `before` is the result of [`forget`](Self::forget).

@@ -9,5 +9,6 @@ mod loans;
 mod lossless;
 mod many_publishers;
 mod progress;
+mod relays;
 mod remote;
 mod samples;

@@ -63,10 +63,15 @@ pub(crate) fn unlink_at(dir: &File, name: &str, flags: libc::c_int) -> io::Resul
 
 /// Renames a file or directory, unless the new name is taken (EEXIST).
 pub(crate) fn rename_new(dir: &File, from: &str, to: &str) -> io::Result<()> {
+    rename(dir, from, to, libc::RENAME_NOREPLACE)
+}
+
+/// Renames a file or directory, with the flags of `renameat2`.
+pub(crate) fn rename(dir: &File, from: &str, to: &str, flags: libc::c_uint) -> io::Result<()> {
     let (from, to) = (c_name(from)?, c_name(to)?);
     let fd = dir.as_raw_fd();
     // SAFETY: as in open_at, for both names.
-    retry(|| unsafe { libc::renameat2(fd, from.as_ptr(), fd, to.as_ptr(), libc::RENAME_NOREPLACE) }).map(drop)
+    retry(|| unsafe { libc::renameat2(fd, from.as_ptr(), fd, to.as_ptr(), flags) }).map(drop)
 }
 
 /// Reserves the pages under a byte range, so that writing there cannot fail. Makes the file as long as that needs.
@@ -97,7 +102,7 @@ pub(super) fn in_steps(len: u64, mut reserve: impl FnMut(u64, u64) -> io::Result
 }
 
 /// How many bytes are free in the file's file system. `None` if it has no limit.
-fn room(file: &File) -> Option<u64> {
+pub(crate) fn room(file: &File) -> Option<u64> {
     // SAFETY: all zeros is a valid value of this plain structure.
     let mut found: libc::statvfs64 = unsafe { std::mem::zeroed() };
     // SAFETY: an open descriptor, and a result that lives through the call.

@@ -4,6 +4,8 @@
 //! that returns a view is defined in the file of the view. So `publisher.rs` and `subscription.rs` contain only what
 //! ROS has.
 
+pub(crate) mod relay;
+pub(crate) mod relayed_queue;
 pub(crate) mod stream;
 pub(crate) mod stream_reader;
 pub(crate) mod stream_writer;

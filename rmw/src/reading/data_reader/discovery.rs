@@ -10,7 +10,7 @@ use shoal_shm::{credit, ring};
 use super::source::{class_order, Source};
 use super::state::State;
 use super::DataReader;
-use crate::domain::marks::{class_bit, hot_cell, LOOK_FOR_THE_DEAD};
+use crate::domain::marks::{arrived_key, class_bit, hot_cell, LOOK_FOR_THE_DEAD};
 use crate::domain::matching::{are_both_remote, kept, offer_is_enough, Channel};
 use crate::values::error::Result;
 
@@ -30,7 +30,7 @@ impl DataReader {
         }
     }
 
-    fn writers_now(&self) -> u64 {
+    pub(super) fn writers_now(&self) -> u64 {
         self.context.registry().writers_generation(self.channel.topic)
     }
 
@@ -116,7 +116,10 @@ impl DataReader {
     /// Replaces the table of acknowledgements, after the sources have changed.
     pub(super) fn tell_progress(&self, state: &mut State) {
         let Some(acks) = &mut state.acks else { return };
-        let read: Vec<_> = state.sources.iter().map(|source| (source.slot.word(), source.done())).collect();
+        let mut read: Vec<_> = state.sources.iter().map(|source| (source.slot.word(), source.done())).collect();
+        if state.is_relay {
+            read.extend(state.sources.iter().map(|source| (arrived_key(source.slot), source.arrived)));
+        }
         let Ok(hot) = hot_cell(self.context.registry(), self.slot) else { return };
         let made = acks.rebuild(&mut self.context.arena().lock(), hot.ack_table(), &read);
         self.untold.store(made.is_err(), Ordering::Relaxed);
@@ -190,6 +193,7 @@ impl DataReader {
             bound,
             counted,
             watermark,
+            arrived: 0,
             waiting,
             held,
             next,

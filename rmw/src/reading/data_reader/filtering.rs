@@ -22,6 +22,7 @@ use crate::domain::matching::is_lossless;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
 use crate::values::filter::SampleFilter;
+use crate::values::wish::Wish;
 
 /// A filtered reader has its publishers keep this many times its depth, and at least [`REACH_LEAST`] samples.
 const REACH_FACTOR: u64 = 4;
@@ -35,6 +36,9 @@ impl DataReader {
         let state = &mut *self.state.lock();
         if filter.is_some() {
             state.check_takes()?;
+        }
+        if !state.delivery.is_shared() {
+            self.tell_wish(state, filter.as_ref().and_then(|filter| filter.portable()).map(Wish::Filter));
         }
         let filtering = &mut *self.filtering.lock();
         let stale = filter.is_some();

@@ -32,6 +32,8 @@ pub(super) struct Source {
     pub(super) counted: u64,
     /// The last sequence that was read, looked at or given up.
     pub(super) watermark: u64,
+    /// Of a relay: the last sample that has arrived on the other computer, as the data writer's ring counts.
+    pub(super) arrived: u64,
     /// The oldest sample that has passed the reader's filter and was not taken yet.
     pub(super) waiting: Option<u64>,
     /// The oldest sample that the user has taken, but not yet reported as consumed. Only for users that report this.
@@ -73,6 +75,7 @@ impl Source {
             bound: last,
             counted: last,
             watermark: last,
+            arrived: 0,
             waiting: None,
             held: None,
             next: None,

@@ -112,6 +112,10 @@ pub(super) struct State {
     pub(super) counting: Counting,
     pub(super) streams: Streams,
     pub(super) relayed: SeenRelayed,
+    /// It stands for a subscription on another computer. So its table also says how far samples have arrived there.
+    pub(super) is_relay: bool,
+    /// A note tells bridges what it wants.
+    pub(super) has_wish: bool,
     /// Indices of the sources with unread samples. Kept between takes, so that a take allocates nothing.
     pub(super) ready: Vec<usize>,
 }
@@ -138,6 +142,8 @@ impl State {
             counting: Counting::default(),
             streams: Streams::default(),
             relayed: SeenRelayed::default(),
+            is_relay: false,
+            has_wish: false,
             ready: Vec::new(),
         }
     }

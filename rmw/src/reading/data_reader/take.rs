@@ -258,7 +258,7 @@ impl DataReader {
     }
 
     /// Tells observers of the domain how many samples were taken and missed. A service has no word for that.
-    fn tell_intake(&self, state: &State) {
+    pub(super) fn tell_intake(&self, state: &State) {
         let own = self.context.registry().hot(self.slot.index).filter(|_| self.data_writers == Kind::Publisher);
         if let Some(hot) = own {
             hot.tell_intake(Intake { taken: state.taken as u32, missed: state.missed as u32 });

@@ -20,6 +20,7 @@ use crate::domain::matching::is_lossless;
 use crate::domain::queue;
 use crate::values::error::{Error, Result};
 use crate::values::message::Sink;
+use crate::values::wish::Wish;
 
 /// How many items one call may claim and find unreadable before it gives up for now.
 const MISSES: usize = 64;
@@ -46,6 +47,7 @@ impl DataReader {
         }
         if !state.delivery.is_shared() {
             state.delivery = Delivery::Shared(Work::default());
+            self.tell_wish(state, Some(Wish::Work));
         }
         self.working.store(true, Ordering::Relaxed);
         // From now on threads that wait or make calls have to look for killed processes and leases.

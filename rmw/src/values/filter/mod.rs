@@ -30,6 +30,7 @@ mod evaluate;
 mod lexer;
 mod parser;
 mod pattern;
+mod portable;
 mod schema;
 #[cfg(test)]
 mod tests;
@@ -39,6 +40,7 @@ use std::fmt::Debug;
 
 pub use ast::{Path, Segment};
 pub use error::{Fault, FilterError};
+pub use portable::{Element, Member, Portable, SerializedFilter};
 pub use schema::{Fields, Schema, Unresolved};
 pub use value::{Type, Value};
 
@@ -76,4 +78,9 @@ impl<F> Filter<F> {
 pub trait SampleFilter: Debug + Send + Sync {
     /// Whether the sample passes. A sample that cannot be decoded must pass, so that the subscription gets the error.
     fn accepts(&self, sample: Incoming) -> bool;
+
+    /// The same filter for other computers. Without one they send every sample.
+    fn portable(&self) -> Option<Portable> {
+        None
+    }
 }

@@ -10,6 +10,10 @@ use crate::domain::queue;
 use crate::values::error::{Error, Result};
 
 impl DataWriter {
+    pub(crate) fn is_acknowledged(&self, item: u64) -> bool {
+        self.state.lock().queue.as_ref().is_some_and(|queue| queue.is_done(item))
+    }
+
     /// Makes the samples of this data writer, which has sent none, the items of a queue.
     pub(crate) fn begin_queue(&self, window: usize, lease: Duration) -> Result<()> {
         let qos = &self.qos;

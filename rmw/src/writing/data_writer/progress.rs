@@ -45,6 +45,25 @@ impl DataWriter {
         self.lags(state, head)
     }
 
+    /// The reliable readers that have not consumed everything, each with the last sample that it has. The first call
+    /// asks the readers to say so.
+    pub(crate) fn behind(&self) -> Result<Vec<([u8; 16], u64)>> {
+        self.ask_progress()?;
+        let _using = self.context.using()?;
+        let (registry, offer, state) = (self.context.registry(), self.offer(), &mut *self.state.lock());
+        let head = state.head()?;
+        state.readers.refresh_if_moved(registry, &offer);
+        let readers = state.readers.list_mut().iter_mut().filter(|reader| reader.joined && reader.reliable);
+        let behind = readers.filter_map(|reader| {
+            // A lossless reader may have taken everything, and still hold credit.
+            let cell =
+                registry.hot(reader.slot.index).filter(|cell| reader.lossless || !is_drained(cell, offer.bit()))?;
+            let done = reader.done(&self.context, &offer).filter(|done| *done < head)?;
+            Some((gid(reader.context_id, Kind::Subscription, cell.owner().1), done))
+        });
+        Ok(behind.collect())
+    }
+
     /// Waits until each matched reliable reader has taken what was sent before the call, for at most `budget` (`None`:
     /// for ever). Returns [`Outcome::Ready`], or why the wait ended and which readers are still behind.
     pub(crate) fn flush(&self, budget: Option<Duration>) -> Result<(Outcome, Vec<ReaderLag>)> {

@@ -29,9 +29,14 @@ impl<T> Order<T> {
         Self { latched, last: None, held: BTreeMap::new(), waits: false, missing: 0 }
     }
 
+    /// Whether no message was delivered yet.
+    pub(super) fn is_new(&self) -> bool {
+        self.last.is_none()
+    }
+
     /// Whether the publisher may still have a message from before this one, and was not asked for it.
     pub(super) fn needs_history(&self, sequence: i64) -> bool {
-        self.latched > 0 && !self.waits && sequence > self.last.unwrap_or(0) + 1
+        self.latched > 0 && !self.waits && sequence > self.last.unwrap_or(0).saturating_add(1)
     }
 
     /// Holds messages back until [`release`](Self::release), because earlier ones are on their way.
@@ -78,7 +83,7 @@ impl<T> Order<T> {
     fn deliver(&mut self) -> Vec<Next<T>> {
         let next: Vec<_> = std::mem::take(&mut self.held).into_values().collect();
         for Next { sequence, .. } in &next {
-            let gap = self.last.map_or(0, |last| sequence - last - 1);
+            let gap = self.last.map_or(0, |last| sequence.saturating_sub(last) - 1);
             self.missing += u64::try_from(gap).unwrap_or(0);
             self.last = Some(*sequence);
         }

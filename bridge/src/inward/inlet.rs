@@ -1,24 +1,35 @@
-//! A topic of the network that somebody in the domain reads.
+//! A topic that the domain reads, as `rmw_zenoh_cpp` sends it.
 //!
 //! Zenoh's threads publish into the domain themselves, so no message waits for the loop of the bridge.
 
-use super::inbox::{Event, Inbox};
 use super::order::{Next, Order};
-use super::traffic::Traffic;
 use crate::domain::message::Arrived;
 use crate::format::attachment::{Attachment, Gid};
 use crate::format::history;
+use crate::format::names::buffer_key;
 use crate::link::ask::ask;
-use shoal_rmw::{Durability, Publisher, Relayed};
+use crate::link::clocks::{wall, warn_of_skew};
+use crate::routes::inbox::{Event, Inbox};
+use crate::routes::traffic::{Counter, Traffic};
+use shoal_rmw::{kept, Durability, Publisher, Relayed};
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::time::{Duration, Instant};
 use zenoh::bytes::ZBytes;
 use zenoh::pubsub::Subscriber;
 use zenoh::sample::{Locality, Sample, SampleKind};
 use zenoh::{Session, Wait};
 
-/// How many messages are kept whose publisher is not known yet.
-const EARLY: usize = 64;
+/// How many messages are kept whose publisher is not known yet, with how many bytes, and for how long.
+const EARLY: usize = 256;
+const EARLY_BYTES: usize = 16 << 20;
+const LONGEST_EARLY: Duration = Duration::from_secs(5);
+
+/// Of so many publishers without a stream the history is remembered.
+const MISSED: usize = 4096;
+
+/// A live message whose time differs by more seconds than this shows that the clocks differ.
+const SKEW: f64 = 10.0;
 
 struct Message {
     source_timestamp: i64,
@@ -32,28 +43,31 @@ struct Stream {
     order: Order<Message>,
     /// Where its latched messages can be had, once a message has told that.
     place: Option<String>,
-    traffic: Traffic,
+    counter: Counter,
+}
+
+/// Where the latched messages of the publisher of this one can be had.
+fn place_of(key: &str, message: &Sample) -> Option<String> {
+    let source = message.source_info()?.source_id();
+    Some(history::of_source(key, &source.zid().to_string(), source.eid()))
 }
 
 impl Stream {
     fn note_place(&mut self, key: &str, message: &Sample) {
-        if let (None, Some(info)) = (&self.place, message.source_info()) {
-            let source = info.source_id();
-            self.place = Some(history::of_source(key, &source.zid().to_string(), source.eid()));
-        }
+        self.place = self.place.take().or_else(|| place_of(key, message));
     }
 
     fn publish(&mut self, next: Vec<Next<Message>>) {
-        self.traffic.dropped += self.order.take_missing();
+        self.counter.add(Traffic::dropped(self.order.take_missing()));
         for Next { sequence, is_history, message } in next {
             let Message { source_timestamp, payload } = message;
             let relayed = Relayed { origin: self.origin, sequence: sequence as u32, is_history, source_timestamp };
             let Some(arrived) = Arrived::new(&payload, Some(relayed)) else { continue };
             match self.publisher.publish(&arrived) {
-                Ok(_) => self.traffic += Traffic { messages: 1, bytes: payload.len() as u64, dropped: 0 },
+                Ok(_) => self.counter.add(Traffic::message(payload.len())),
                 Err(reason) => {
                     log::warn!("a message from the network is lost: {reason}");
-                    self.traffic.dropped += 1;
+                    self.counter.add(Traffic::dropped(1));
                 }
             }
         }
@@ -64,13 +78,28 @@ impl Stream {
 struct State {
     streams: HashMap<Gid, Stream>,
     /// Messages that came before the token of their publisher.
-    early: VecDeque<Sample>,
+    early: VecDeque<(Instant, Sample)>,
     /// How many queries for latched messages are under way.
     asking: usize,
-    /// An answer had latched messages of a publisher that was not known yet.
-    has_more: bool,
-    /// Of publishers that have left.
-    before: Traffic,
+    /// Where the latched messages of publishers can be had that have no stream now.
+    missed: HashMap<Gid, String>,
+}
+
+impl State {
+    fn miss(&mut self, gid: Gid, place: String) {
+        if self.missed.len() >= MISSED {
+            self.missed.clear();
+        }
+        self.missed.insert(gid, place);
+    }
+
+    fn keep_early(&mut self, came: Instant, message: Sample) {
+        let mut bytes: usize = self.early.iter().map(|(_, early)| early.payload().len()).sum();
+        while self.early.len() >= EARLY || bytes > EARLY_BYTES {
+            bytes -= self.early.pop_front().map_or(bytes, |(_, early)| early.payload().len());
+        }
+        self.early.push_back((came, message));
+    }
 }
 
 /// What Zenoh's threads use.
@@ -83,47 +112,59 @@ struct Shared {
 /// Receives a topic as long as it exists.
 pub(super) struct Inlet {
     shared: Arc<Shared>,
-    _subscribers: Vec<Subscriber<()>>,
+    _messages: [Subscriber<()>; 2],
+    /// They hear of latched messages, from the first latched publisher on.
+    sources: Option<[Subscriber<()>; 2]>,
 }
 
 impl Inlet {
     pub(super) fn open(session: &Session, key: &str, inbox: &Inbox) -> zenoh::Result<Self> {
         let shared = Arc::new(Shared { key: key.to_owned(), inbox: inbox.clone(), state: Mutex::default() });
-        let sources = history::all(key);
-        let (found, reminded, received) = (shared.clone(), shared.clone(), shared.clone());
-        // The sources first: then the loop knows that there is history before a live message comes.
+        let subscribe = |key: String| {
+            let (shared, messages) = (shared.clone(), session.declare_subscriber(key).allowed_origin(Locality::Remote));
+            messages.callback(move |message| shared.live(&mut shared.lock(), Instant::now(), message)).wait()
+        };
+        Ok(Self { _messages: [subscribe(key.to_owned())?, subscribe(buffer_key(key))?], shared, sources: None })
+    }
+
+    fn watch_sources(&self, session: &Session) -> zenoh::Result<[Subscriber<()>; 2]> {
+        let (sources, found, reminded) = (history::all(&self.shared.key), self.shared.clone(), self.shared.clone());
         let source = session.liveliness().declare_subscriber(sources.clone()).history(true);
         let source = source.callback(move |token| found.found(&token)).wait()?;
         let reminder = session.declare_subscriber(sources).allowed_origin(Locality::Remote);
-        let reminder = reminder.callback(move |reminder| reminded.reminded(&reminder)).wait()?;
-        let messages = session.declare_subscriber(key.to_owned()).allowed_origin(Locality::Remote);
-        let messages = messages.callback(move |message| received.live(message)).wait()?;
-        Ok(Self { shared, _subscribers: vec![source, reminder, messages] })
+        Ok([source, reminder.callback(move |reminder| reminded.reminded(&reminder)).wait()?])
     }
 
     /// From now on the messages of this publisher go to the domain through `publisher`.
-    pub(super) fn add(&self, gid: Gid, publisher: Arc<Publisher>) {
-        let qos = publisher.qos();
-        let latched = if qos.durability == Durability::TransientLocal { qos.depth.max(1) as usize } else { 0 };
+    pub(super) fn add(&mut self, session: &Session, gid: Gid, publisher: &Arc<Publisher>, counter: &Counter) {
+        let (qos, key) = (publisher.qos(), &self.shared.key);
+        let latched =
+            if qos.durability == Durability::TransientLocal { kept(qos.history, qos.depth) as usize } else { 0 };
+        if latched > 0 && self.sources.is_none() {
+            let sources = self.watch_sources(session);
+            self.sources =
+                sources.inspect_err(|reason| log::warn!("cannot look for the history of {key}: {reason}")).ok();
+        }
         let origin = u32::from_le_bytes([gid[0], gid[1], gid[2], gid[3]]);
-        let mut state = self.shared.lock();
+        let state = &mut *self.shared.lock();
         let mut order = Order::new(latched);
         if state.asking > 0 {
             order.wait();
         }
-        state.streams.insert(gid, Stream { publisher, origin, order, place: None, traffic: Traffic::default() });
-        if latched > 0 && std::mem::take(&mut state.has_more) {
-            self.shared.wait_for(&mut state, history::all(&self.shared.key));
+        let (publisher, counter) = (publisher.clone(), counter.clone());
+        state.streams.insert(gid, Stream { publisher, origin, order, place: None, counter });
+        if let Some(place) = state.missed.remove(&gid) {
+            self.shared.wait_for(state, place);
         }
-        let early = std::mem::take(&mut state.early);
-        drop(state);
-        early.into_iter().for_each(|message| self.shared.live(message));
+        let early = std::mem::take(&mut state.early).into_iter().filter(|(came, _)| came.elapsed() < LONGEST_EARLY);
+        early.for_each(|(came, message)| self.shared.live(state, came, message));
     }
 
     pub(super) fn remove(&self, gid: &Gid) {
-        let mut state = self.shared.lock();
-        let left = state.streams.remove(gid);
-        left.into_iter().for_each(|stream| state.before += stream.traffic);
+        let state = &mut *self.shared.lock();
+        // It may be shown anew.
+        let place = state.streams.remove(gid).and_then(|stream| stream.place);
+        place.into_iter().for_each(|place| state.miss(*gid, place));
     }
 
     /// Asks for the latched messages of one source.
@@ -132,14 +173,6 @@ impl Inlet {
         if let Err(reason) = ask(session, place, move |messages| shared.kept(messages)) {
             log::warn!("cannot ask for the latched messages of {}: {reason}", self.shared.key);
         }
-    }
-
-    /// How much has come.
-    pub(super) fn traffic(&self) -> Traffic {
-        let state = self.shared.lock();
-        let mut all = state.before;
-        state.streams.values().for_each(|stream| all += stream.traffic);
-        all
     }
 }
 
@@ -176,20 +209,18 @@ impl Shared {
         }
     }
 
-    fn live(&self, message: Sample) {
+    fn live(&self, state: &mut State, came: Instant, message: Sample) {
         let Some(Attachment { sequence, source_timestamp, gid }) = Attachment::of(message.attachment()) else {
             log::debug!("a message of {} says nothing of its publisher", self.key);
             return;
         };
-        let mut guard = self.lock();
-        let state = &mut *guard;
-        let Some(stream) = state.streams.get_mut(&gid) else {
-            if state.early.len() == EARLY {
-                state.early.pop_front();
-            }
-            state.early.push_back(message);
-            return;
-        };
+        let Some(stream) = state.streams.get_mut(&gid) else { return state.keep_early(came, message) };
+        // Later messages may have waited for the link.
+        let ahead = stream.order.is_new().then(|| source_timestamp as f64 / 1e9 - wall());
+        if let Some(ahead) = ahead.filter(|ahead| ahead.abs() > SKEW) {
+            static SAID: Once = Once::new();
+            SAID.call_once(|| warn_of_skew(&format!("a publisher of {}", self.key), ahead));
+        }
         if stream.order.needs_history(sequence) {
             self.wait_for(state, history::all(&self.key));
         }
@@ -205,7 +236,7 @@ impl Shared {
         for message in messages {
             let Some(attachment) = Attachment::of(message.attachment()) else { continue };
             let Some(stream) = state.streams.get_mut(&attachment.gid) else {
-                state.has_more = true;
+                state.miss(attachment.gid, place_of(&self.key, &message).unwrap_or_else(|| history::all(&self.key)));
                 continue;
             };
             stream.note_place(&self.key, &message);

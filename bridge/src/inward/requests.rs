@@ -1,12 +1,11 @@
 //! Requests of the network to services of the domain. For each client there, one in the domain stands for it.
 
-use super::arrivals::type_of;
-use super::inbox::{Event, Inbox};
 use crate::domain::message::Arrived;
 use crate::error::Result;
 use crate::format::attachment::{Attachment, Gid};
 use crate::format::token::EndpointToken;
 use crate::link::lane::Lane;
+use crate::routes::inbox::{Event, Inbox};
 use shoal_rmw::{Client, Node, Waitable};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -104,7 +103,7 @@ impl Requests {
 
     /// Shows a client in the domain.
     pub(crate) fn add(&mut self, key: &str, gid: Gid, node: &Arc<Node>, endpoint: &EndpointToken) -> Result<()> {
-        let client = Client::new(node, &endpoint.name, type_of(endpoint), endpoint.qos)?;
+        let client = Client::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
         self.clients.insert(gid, Far { key: key.to_owned(), client, unanswered: VecDeque::new() });
         self.elsewhere.remove(&gid);
         self.ask_again();
@@ -151,12 +150,12 @@ impl Requests {
 
     /// Passes responses on.
     pub(crate) fn answer(&mut self, lane: &Lane) {
-        self.clients.values_mut().for_each(|client| client.answer(lane));
+        self.clients.values_mut().filter(|far| !far.unanswered.is_empty()).for_each(|client| client.answer(lane));
         self.early.retain(|(at, ..)| at.elapsed() < LONGEST_EARLY);
     }
 
     /// What ends the wait of the loop.
     pub(crate) fn waitables(&self) -> impl Iterator<Item = Waitable<'_>> {
-        self.clients.values().map(|far| Waitable::Client(&far.client))
+        self.clients.values().filter(|far| !far.unanswered.is_empty()).map(|far| Waitable::Client(&far.client))
     }
 }

@@ -1,0 +1,97 @@
+//! Does what other threads tell the loop.
+
+use super::Bridge;
+use crate::format::frame::{parse_bridge_token, Frame, Says};
+use crate::routes::inbox::Event;
+use std::sync::PoisonError;
+use std::time::{Duration, Instant};
+
+/// Zenoh's routers compute their routes a moment after they have met. Until then messages are lost. So what is new on the
+/// network waits for this time after a router has come.
+const ROUTES: Duration = Duration::from_secs(1);
+
+/// Routers may come one after the other. What is new does not wait longer than this.
+const LONGEST_WAIT: Duration = Duration::from_secs(5);
+
+/// How many events are handled before messages have their turn.
+const AT_ONCE: usize = 1024;
+
+impl Bridge {
+    /// Says when there is more to do.
+    pub(super) fn handle_events(&mut self) -> Option<Instant> {
+        let events: Vec<_> = self.events.try_iter().take(AT_ONCE).collect();
+        let (more, routes) = ((events.len() == AT_ONCE).then(Instant::now), self.routes_come());
+        if routes.is_none() {
+            self.network.since = None;
+            std::mem::take(&mut self.network.postponed).into_iter().for_each(|event| self.handle(event));
+        }
+        for event in events {
+            match event {
+                Event::Token { .. } | Event::History { .. } if routes.is_some() => self.network.postponed.push(event),
+                event => self.handle(event),
+            }
+        }
+        more.or(routes)
+    }
+
+    /// Until when something that is new has to wait.
+    fn routes_come(&mut self) -> Option<Instant> {
+        let since = *self.network.since.get_or_insert_with(Instant::now);
+        let met = self.links.lock().unwrap_or_else(PoisonError::into_inner).met;
+        met.map(|met| (met + ROUTES).min(since + LONGEST_WAIT)).filter(|ready| *ready > Instant::now())
+    }
+
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Bridge { key, is_alive } => self.meet(&key, is_alive),
+            Event::Token { key, is_alive: true } => self.come(&key),
+            Event::Token { key, is_alive: false } => self.go(&key),
+            Event::Frame(frame) => self.hear(frame),
+            Event::Received(feed) => self.receptions.note(feed),
+            Event::History { topic, place } => self.arrivals.fetch(&self.post.session, &topic, &place),
+            Event::Request(query) => self.requests.ask(query),
+            Event::Asked(key) => self.calls.note(key),
+            Event::Unanswered(request) => self.calls.repeat(request),
+        }
+    }
+
+    /// Another bridge has come or gone.
+    fn meet(&mut self, key: &str, is_alive: bool) {
+        let Some((site, name)) = parse_bridge_token(key).filter(|(site, _)| *site != self.member.site) else { return };
+        let sites = &mut self.network.sites;
+        sites.note(site, key, is_alive.then_some(name));
+        self.departures.reach(site, sites);
+        if sites.name(site).is_none() {
+            self.post.forget(site);
+        }
+    }
+
+    /// All bridges of this domain get a frame. The one that shows the nodes of its site answers.
+    fn hear(&mut self, frame: Frame) {
+        let is_elsewhere = self.network.nodes.is_site_elsewhere(self.member.context.id(), frame.from);
+        if is_elsewhere || self.network.sites.name(frame.from).is_none() {
+            return;
+        }
+        self.post.heard(frame.from);
+        match &frame.says {
+            Says::Offer(offer) if !self.admit(&offer.token) => {
+                self.post.answer(frame.from, frame.feed, frame.round, Says::Refuse);
+            }
+            Says::Offer(_) | Says::Entries(_) | Says::Closed => self.receptions.hear(frame, &mut self.post),
+            Says::Ask | Says::Accept(_) | Says::Refuse | Says::Receipt(_) => {
+                self.departures.hear(frame, &mut self.post)
+            }
+        }
+    }
+
+    /// Shows a publisher that offers a feed, also without its token. False: the rules keep it out.
+    fn admit(&mut self, key: &str) -> bool {
+        if self.network.entities.contains_key(key) || self.network.refused.contains_key(key) {
+            return self.network.entities.contains_key(key);
+        }
+        self.come(key);
+        let is_admitted = self.network.entities.contains_key(key);
+        self.go(key);
+        is_admitted
+    }
+}

@@ -1,0 +1,199 @@
+//! What bridges say to each other, beyond the format of `rmw_zenoh_cpp`.
+//!
+//! A *site* is a domain on one computer. A *feed* brings the stream of one publisher to one site, as numbered entries.
+//!
+//! 1. The sender offers the feed. That begins a *round*.
+//! 2. The receiver accepts, and says which entry it has last. The sender goes on behind that one.
+//! 3. The receiver takes only the entry that is next, and answers with receipts. For any other entry it asks for a new
+//!    round.
+//! 4. Offers and asks are repeated until they are answered. A sender that misses a receipt adds an empty entry.
+//!
+//! So any frame may be lost, and either bridge may be killed: the other one knows where the stream was.
+//!
+//! A frame is the attachment of a Zenoh sample, in the encoding of `postcard`. The payload has its messages.
+
+use super::attachment::Gid;
+use serde::{Deserialize, Serialize};
+use shoal_rmw::Wish;
+use std::time::Duration;
+use zenoh::bytes::ZBytes;
+
+/// Names this format in keys and tokens. Bridges with different ones speak as `rmw_zenoh_cpp` does.
+pub const VERSION: &str = "shoal1";
+
+/// An [`Accept`] names at most so many readers.
+pub const READERS: usize = 16;
+
+/// A domain on one computer. All its bridges have the same number for it.
+pub type Site = u64;
+
+/// An endpoint on the network.
+pub type Id = u64;
+
+/// The first half of a GID on the network, which is a hash.
+pub fn id(gid: &Gid) -> Id {
+    u128::from_le_bytes(*gid) as u64
+}
+
+/// Where the bridges of a site get frames.
+pub fn address(domain: usize, site: Site) -> String {
+    format!("@{VERSION}/{domain}/{site:x}")
+}
+
+/// The liveliness token of a bridge.
+pub fn bridge_token(domain: usize, site: Site, bridge: u64, name: &str) -> String {
+    format!("{}/{bridge:x}/{name}", address(domain, site))
+}
+
+/// The tokens of all bridges.
+pub fn bridge_tokens(domain: usize) -> String {
+    format!("@{VERSION}/{domain}/*/*/*")
+}
+
+/// The site and the name in the token of a bridge.
+pub fn parse_bridge_token(key: &str) -> Option<(Site, &str)> {
+    let mut parts = key.split('/');
+    Some((Site::from_str_radix(parts.nth(2)?, 16).ok()?, parts.nth(1)?))
+}
+
+/// One word about a feed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Frame {
+    /// The site of the bridge that says it.
+    pub from: Site,
+    /// The publisher.
+    pub feed: Id,
+    /// The last round of which that bridge knows.
+    pub round: u32,
+    /// What it says.
+    pub says: Says,
+}
+
+/// What a frame says.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Says {
+    /// The sender begins a round.
+    Offer(Offer),
+    /// The sender goes on.
+    Entries(Vec<Entry>),
+    /// The sender has no such feed.
+    Closed,
+    /// The receiver wants an offer.
+    Ask,
+    /// The receiver takes an offer.
+    Accept(Accept),
+    /// The receiver's rules keep this publisher out.
+    Refuse,
+    /// The receiver says how far it is.
+    Receipt(Receipt),
+}
+
+/// Describes a publisher.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Offer {
+    /// Its liveliness token, which may not have come yet, or have gone already.
+    pub token: String,
+    /// By this, subscriptions know its messages again. Successive publishers of a journal have the same.
+    pub origin: u32,
+    /// It carries a work queue with this lease.
+    pub lease: Option<Duration>,
+}
+
+/// Describes the readers of a site.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Accept {
+    /// `None`: the receiver has nothing, and expects entry 1.
+    pub receipt: Option<Receipt>,
+    /// The subscriptions that match, or [`READERS`] of them.
+    pub readers: Vec<Id>,
+    /// Those that do not want every message.
+    pub wishes: Vec<(Id, Wish)>,
+}
+
+/// A place in a feed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position {
+    /// The last entry, from 1.
+    pub number: u64,
+    /// The publisher's last message that has crossed or was left out.
+    pub sequence: u64,
+    /// How many of its days have ended.
+    pub days: u64,
+}
+
+/// One step of a feed.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Entry {
+    /// Where the feed is behind it.
+    pub position: Position,
+    /// How many messages the sender has dropped since the entry before.
+    pub dropped: u64,
+    /// What has happened.
+    pub item: Item,
+}
+
+/// What happens in a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Item {
+    /// Nothing that readers see.
+    Nothing,
+    /// The publisher has sent a message.
+    Message {
+        /// How many bytes of the payload it takes.
+        length: usize,
+        /// Nanoseconds since 1970.
+        source_timestamp: i64,
+        /// Only subscriptions that ask for history get it.
+        is_history: bool,
+    },
+    /// It has ended a day.
+    EndOfDay,
+    /// It has finished its stream.
+    Finished,
+    /// Its process has died.
+    Broken,
+    /// It has left the graph.
+    Left,
+}
+
+/// How far a site has come.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Receipt {
+    /// What has arrived.
+    pub position: Position,
+    /// The reliable subscriptions that have not taken all of that, each with the last message that it has.
+    pub behind: Vec<(Id, u64)>,
+    /// The items of a work queue that have arrived, and are not acknowledged.
+    pub open: Vec<u64>,
+}
+
+impl Frame {
+    /// The attachment.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        // Nothing in a frame can fail to be written to a vector.
+        postcard::to_extend(self, Vec::new()).unwrap_or_default()
+    }
+
+    /// The opposite of [`to_bytes`](Self::to_bytes). `None`: something else is attached, or nothing.
+    pub fn of(attached: Option<&ZBytes>) -> Option<Self> {
+        postcard::from_bytes(&attached?.to_bytes()).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Bridges of different releases meet. Other bytes need another [`VERSION`].
+    #[test]
+    fn a_frame_has_these_bytes() {
+        let item = Item::Message { length: 300, source_timestamp: 4, is_history: true };
+        let entry = Entry { position: Position { number: 4, sequence: 5, days: 6 }, dropped: 7, item };
+        let frame = Frame { from: 1, feed: 2, round: 3, says: Says::Entries(vec![entry]) };
+        let bytes = frame.to_bytes();
+        assert_eq!(bytes, [1, 2, 3, 1, 1, 4, 5, 6, 7, 1, 0xac, 2, 8, 1]);
+        assert!((0..bytes.len()).all(|length| Frame::of(Some(&bytes[..length].into())).is_none()));
+        assert_eq!(Frame::of(Some(&bytes.into())), Some(frame));
+        assert_eq!(parse_bridge_token(&bridge_token(3, 0xab, 9, "laptop")), Some((0xab, "laptop")));
+    }
+}

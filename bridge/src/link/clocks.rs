@@ -1,0 +1,131 @@
+//! Measures the round-trip time of each link, and compares the clock at its other end.
+//!
+//! The question lies in the admin space of the neighbour. A bridge answers with its time. `rmw_zenohd` answers that it
+//! has nothing, which takes a round trip, too.
+
+use crate::error::{link, Result};
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
+use zenoh::handlers::CallbackDrop;
+use zenoh::qos::{CongestionControl, Priority};
+use zenoh::query::Reply;
+use zenoh::sample::Locality;
+use zenoh::session::ZenohId;
+use zenoh::{Session, Wait};
+
+/// How often a link is measured, and how long an answer may take.
+const INTERVAL: Duration = Duration::from_secs(10);
+
+/// Clocks may differ by so many seconds before the bridge says so.
+const SKEW: f64 = 0.5;
+
+/// What is known of a link.
+#[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Neighbour {
+    /// The other end.
+    pub address: String,
+    /// `None`: it does not answer.
+    pub round_trip_seconds: Option<f64>,
+    /// How far its clock is ahead of this computer's. `None`: it is no bridge.
+    pub clock_ahead_seconds: Option<f64>,
+}
+
+#[derive(Default)]
+struct Measured {
+    neighbour: Neighbour,
+    asked: Option<Instant>,
+    /// The bridge has said that the clocks differ.
+    has_warned: bool,
+}
+
+#[derive(Clone, Default)]
+struct Shared(Arc<Mutex<Measured>>);
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, Measured> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The neighbours, by their Zenoh sessions.
+pub(crate) struct Clocks(HashMap<ZenohId, Shared>);
+
+/// Seconds since 1970.
+pub(crate) fn wall() -> f64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64()
+}
+
+/// Says that another clock differs by so many seconds.
+pub(crate) fn warn_of_skew(whose: &str, ahead: f64) {
+    let side = if ahead > 0.0 { "ahead of" } else { "behind" };
+    log::warn!(
+        "the clock of {whose} is {:.1} s {side} this computer's. No message is lost for that, but time stamps do not \
+         fit: set both clocks with chrony or PTP",
+        ahead.abs()
+    );
+}
+
+fn key(of: ZenohId) -> String {
+    format!("@/{of}/router/clock")
+}
+
+impl Clocks {
+    /// Begins to answer neighbours.
+    pub(crate) fn new(session: &Session) -> Result<Self> {
+        let own = key(session.zid());
+        let clock = session.declare_queryable(own.clone());
+        let clock = clock.callback(move |query| drop(query.reply(&own, wall().to_le_bytes()).wait()));
+        clock.background().wait().map_err(link("cannot tell the time to neighbours"))?;
+        Ok(Self(HashMap::new()))
+    }
+
+    /// What is known of each link. It asks again where that is due.
+    pub(crate) fn measure(&mut self, session: &Session) -> Vec<Neighbour> {
+        let mut before = std::mem::take(&mut self.0);
+        for link in session.info().links().wait() {
+            let shared = before.remove(link.zid()).unwrap_or_default();
+            shared.lock().neighbour.address = link.dst().to_string();
+            if shared.lock().asked.is_none_or(|asked| asked.elapsed() > INTERVAL) {
+                ask(session, *link.zid(), &shared);
+            }
+            self.0.insert(*link.zid(), shared);
+        }
+        let mut all: Vec<_> = self.0.values().map(|shared| shared.lock().neighbour.clone()).collect();
+        all.sort_by(|one, other| one.address.cmp(&other.address));
+        all
+    }
+}
+
+fn ask(session: &Session, neighbour: ZenohId, shared: &Shared) {
+    let (asked, asker) = (Instant::now(), std::thread::current().id());
+    shared.lock().asked = Some(asked);
+    let (answered, ended) = (shared.clone(), shared.clone());
+    let callback = move |reply: Reply| {
+        let time = reply.result().ok().and_then(|time| time.payload().to_bytes().as_ref().try_into().ok());
+        time.into_iter().for_each(|time| answered.lock().compare(f64::from_le_bytes(time), asked.elapsed()));
+    };
+    let drop = move || match std::thread::current().id() == asker {
+        // Zenoh has no route yet, and has sent nothing.
+        true => ended.lock().asked = None,
+        false => {
+            let took = Some(asked.elapsed()).filter(|took| *took < INTERVAL);
+            ended.lock().neighbour.round_trip_seconds = took.map(|took| took.as_secs_f64());
+        }
+    };
+    let question = session.get(key(neighbour)).priority(Priority::RealTime).congestion_control(CongestionControl::Drop);
+    // If this fails, the next look asks again.
+    let _ =
+        question.allowed_destination(Locality::Remote).timeout(INTERVAL).with(CallbackDrop { callback, drop }).wait();
+}
+
+impl Measured {
+    fn compare(&mut self, time: f64, round_trip: Duration) {
+        let one_way = round_trip.as_secs_f64() / 2.0;
+        let ahead = time + one_way - wall();
+        self.neighbour.clock_ahead_seconds = Some(ahead);
+        if ahead.abs() > SKEW + one_way && !std::mem::replace(&mut self.has_warned, true) {
+            warn_of_skew(&self.neighbour.address, ahead);
+        }
+    }
+}

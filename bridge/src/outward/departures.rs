@@ -1,0 +1,88 @@
+//! All topics that have a subscription on the network.
+
+use super::route::Route;
+use super::source::Audience;
+use crate::format::frame::{Frame, Says, Site};
+use crate::link::post::Post;
+use crate::routes::entity::Entity;
+use crate::routes::exports::Exports;
+use crate::routes::policy::{Policy, TopicSetting};
+use crate::routes::sites::Sites;
+use crate::routes::traffic::Counters;
+use shoal_rmw::{Relay, Result, Waitable};
+use std::collections::HashMap;
+use std::time::Instant;
+
+pub(crate) struct Departures {
+    /// By site and key.
+    routes: HashMap<(Option<Site>, String), Route>,
+    settings: Vec<TopicSetting>,
+    pub(crate) counters: Counters,
+}
+
+fn place(subscription: &Entity) -> (Option<Site>, String) {
+    (subscription.site(), subscription.topic.clone())
+}
+
+/// Tells a route whether the network reaches its site, and under which name.
+fn reach(route: &mut Route, settings: &[TopicSetting], sites: &Sites) {
+    let to = route.audience.site.map_or(Some(None), |site| sites.name(site).map(Some));
+    route.reach(to.map(|to| Policy::of(settings, &route.name, to)));
+}
+
+impl Departures {
+    pub(crate) fn new(settings: Vec<TopicSetting>) -> Self {
+        Self { routes: HashMap::new(), settings, counters: Counters::default() }
+    }
+
+    /// Begins to send to a subscription. `name`: its topic in the domain.
+    pub(crate) fn add(&mut self, subscription: &Entity, name: &str, relay: Relay, sites: &Sites) {
+        let route = self.routes.entry(place(subscription)).or_insert_with(|| {
+            let (site, key) = place(subscription);
+            let audience = Audience { site, key, token: subscription.original.clone(), relays: HashMap::new() };
+            let mut route = Route::new(name.to_owned(), audience, self.counters.of(name));
+            reach(&mut route, &self.settings, sites);
+            route
+        });
+        route.add(subscription.id(), relay);
+    }
+
+    pub(crate) fn remove(&mut self, subscription: &Entity) {
+        let place = place(subscription);
+        if self.routes.get_mut(&place).is_some_and(|route| !route.remove(subscription.id())) {
+            self.routes.remove(&place);
+        }
+    }
+
+    /// Notes whether the token of an entity has gone.
+    pub(crate) fn note(&mut self, entity: &Entity, is_absent: bool) {
+        self.routes.get_mut(&place(entity)).into_iter().for_each(|route| route.note(entity.id(), is_absent));
+    }
+
+    /// A bridge of a site has come or gone.
+    pub(crate) fn reach(&mut self, site: Site, sites: &Sites) {
+        let routes = self.routes.values_mut().filter(|route| route.audience.site == Some(site));
+        routes.for_each(|route| reach(route, &self.settings, sites));
+    }
+
+    /// Takes what the receiver of a feed says.
+    pub(crate) fn hear(&mut self, Frame { from, feed, round, says }: Frame, post: &mut Post) {
+        match self.routes.values_mut().find(|route| route.audience.site == Some(from) && route.has_feed(feed)) {
+            Some(route) => route.hear(feed, round, says),
+            None => post.answer(from, feed, round, Says::Closed),
+        }
+    }
+
+    /// Sends what has come, and says when there is more to do.
+    pub(crate) fn forward(&mut self, post: &mut Post, exports: &Exports) -> Result<Option<Instant>> {
+        let now = Instant::now();
+        self.routes
+            .values_mut()
+            .try_fold(None, |next, route| Ok(route.forward(now, post, exports)?.into_iter().chain(next).min()))
+    }
+
+    /// What ends the wait of the loop.
+    pub(crate) fn waitables(&self) -> impl Iterator<Item = Waitable<'_>> {
+        self.routes.values().flat_map(|route| route.audience.relays.values()).map(Waitable::Relay)
+    }
+}

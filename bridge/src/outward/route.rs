@@ -1,0 +1,128 @@
+//! One topic on its way to one site. A relay stands for each subscription there, and each message crosses once.
+
+use super::cursor::Turn;
+use super::source::{Audience, Source};
+use crate::format::attachment::Gid;
+use crate::format::frame::{Id, Says};
+use crate::link::post::Post;
+use crate::routes::exports::Exports;
+use crate::routes::policy::{Budget, Policy};
+use crate::routes::traffic::Counter;
+use shoal_rmw::{Relay, Result};
+use std::collections::{BTreeMap, HashSet};
+use std::time::{Duration, Instant};
+
+/// When to try again after an error.
+const AGAIN: Duration = Duration::from_secs(1);
+
+pub(super) struct Route {
+    /// In the domain.
+    pub(super) name: String,
+    pub(super) audience: Audience,
+    /// By the GIDs of the publishers in the domain.
+    sources: BTreeMap<Gid, Source>,
+    /// The publisher that has last used up the budget. The one behind it comes first.
+    last: Gid,
+    /// The subscriptions whose tokens have gone. They may come back with their link.
+    absent: HashSet<Id>,
+    /// `None`: the network does not reach the site. Messages wait with their publishers.
+    budget: Option<Budget>,
+    counter: Counter,
+    due: Option<Instant>,
+    is_held_up: bool,
+}
+
+impl Route {
+    pub(super) fn new(name: String, audience: Audience, counter: Counter) -> Self {
+        let (sources, last, absent) = Default::default();
+        Self { name, audience, sources, last, absent, budget: None, counter, due: None, is_held_up: false }
+    }
+
+    /// Notes how the topic goes to the site. `None`: the network does not reach it.
+    pub(super) fn reach(&mut self, policy: Option<Policy>) {
+        self.budget = policy.map(Budget::new);
+        self.sources.values_mut().for_each(Source::resume);
+        self.due = Some(Instant::now());
+    }
+
+    /// Whether no subscription on `rmw_zenoh_cpp` is there to get messages.
+    fn is_deserted(&self) -> bool {
+        self.audience.site.is_none() && self.absent.len() == self.audience.relays.len()
+    }
+
+    pub(super) fn add(&mut self, reader: Id, relay: Relay) {
+        if self.is_deserted() {
+            // It is for the others, and may be commands that are long outdated.
+            self.sources.values_mut().for_each(Source::drop_backlog);
+        }
+        self.audience.relays.insert(reader, relay);
+    }
+
+    /// False: it was the last subscription.
+    pub(super) fn remove(&mut self, reader: Id) -> bool {
+        self.sources.retain(|_, source| source.remove(reader));
+        self.audience.relays.remove(&reader);
+        self.note(reader, false);
+        !self.audience.relays.is_empty()
+    }
+
+    /// Notes whether the token of a subscription has gone.
+    pub(super) fn note(&mut self, reader: Id, is_absent: bool) {
+        match is_absent && self.audience.relays.contains_key(&reader) {
+            true => self.absent.insert(reader),
+            false => self.absent.remove(&reader),
+        };
+        self.due = Some(Instant::now());
+    }
+
+    pub(super) fn has_feed(&self, feed: Id) -> bool {
+        self.sources.values().any(|source| source.is_feed(feed))
+    }
+
+    /// Takes what the receiver of a feed says.
+    pub(super) fn hear(&mut self, feed: Id, round: u32, says: Says) {
+        if let Some(source) = self.sources.values_mut().find(|source| source.is_feed(feed)) {
+            source.hear(round, says, &self.counter);
+            self.due = Some(Instant::now());
+        }
+    }
+
+    /// Sends what is next, and says when there is more to do.
+    pub(super) fn forward(&mut self, now: Instant, post: &mut Post, exports: &Exports) -> Result<Option<Instant>> {
+        if !self.look()? && !self.is_held_up && self.due.is_none_or(|due| due > now) {
+            return Ok(self.due);
+        }
+        (self.due, self.is_held_up) = (None, false);
+        let is_deserted = self.is_deserted();
+        let Some(budget) = self.budget.as_mut().filter(|_| !is_deserted) else { return Ok(None) };
+        let mut turn = Turn { now, post, budget, counter: &self.counter };
+        let (last, audience) = (self.last, &self.audience);
+        for is_behind_last in [true, false] {
+            for (gid, source) in self.sources.iter_mut().filter(|(gid, _)| (**gid > last) == is_behind_last) {
+                let spent = turn.budget.spent_until(now);
+                let next =
+                    source.send(&mut turn, audience, exports).inspect(|_| self.is_held_up |= source.is_held_up());
+                let next = next.inspect_err(|reason| log::warn!("cannot send {}: {reason}", self.name));
+                self.due = self.due.into_iter().chain(next.unwrap_or(Some(now + AGAIN))).min();
+                if turn.budget.spent_until(now) != spent {
+                    self.last = *gid;
+                }
+            }
+        }
+        self.sources.retain(|_, source| source.confirm(audience));
+        Ok(self.due)
+    }
+
+    /// Finds out how far the publishers have come. False: nothing is new.
+    fn look(&mut self) -> Result<bool> {
+        let mut any = false;
+        for (reader, relay) in self.audience.relays.iter_mut().filter(|(_, relay)| relay.has_news()) {
+            for course in relay.look()? {
+                let new = || Source::new(course, relay.qos_of(course.slot).unwrap_or(*relay.qos()));
+                self.sources.entry(course.gid).or_insert_with(new).see(*reader, course);
+                any = true;
+            }
+        }
+        Ok(any)
+    }
+}

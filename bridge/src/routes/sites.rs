@@ -1,0 +1,49 @@
+//! The other sites that the network reaches, by the tokens of their bridges.
+
+use crate::format::frame::Site;
+use std::collections::{BTreeMap, HashMap};
+use std::time::{Duration, Instant};
+
+struct Known {
+    /// The name of each bridge, by its token.
+    bridges: BTreeMap<String, String>,
+    /// When one came or went.
+    changed: Instant,
+}
+
+#[derive(Default)]
+pub(crate) struct Sites(HashMap<Site, Known>);
+
+impl Sites {
+    /// A bridge of this name has come. `None`: it has gone.
+    pub(crate) fn note(&mut self, site: Site, token: &str, name: Option<&str>) {
+        let known = self.0.entry(site).or_insert_with(|| Known { bridges: BTreeMap::new(), changed: Instant::now() });
+        known.changed = Instant::now();
+        match name {
+            Some(name) => known.bridges.insert(token.to_owned(), name.to_owned()),
+            None => known.bridges.remove(token),
+        };
+    }
+
+    /// Forgets the sites that have been gone for this long.
+    pub(crate) fn forget(&mut self, after: Duration) {
+        self.0.retain(|_, known| !known.bridges.is_empty() || known.changed.elapsed() < after);
+    }
+
+    /// `None`: the network does not reach it.
+    pub(crate) fn name(&self, site: Site) -> Option<&str> {
+        self.0.get(&site)?.bridges.values().next().map(String::as_str)
+    }
+
+    /// When a bridge of it last came or went.
+    pub(crate) fn changed(&self, site: Site) -> Option<Instant> {
+        self.0.get(&site).map(|known| known.changed)
+    }
+
+    /// The names of those that are reached, sorted.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let mut names: Vec<_> = self.0.keys().filter_map(|site| self.name(*site)).map(str::to_owned).collect();
+        names.sort();
+        names
+    }
+}

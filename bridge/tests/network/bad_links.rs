@@ -1,0 +1,106 @@
+//! Links that are lost and bridges that are killed, between two computers.
+
+use crate::common::services::{echo, response};
+use crate::common::*;
+use crate::pair::{pair, until_matched, until_taken, Pair};
+use crate::running::until;
+use shoal_rmw::{Publisher, Qos, Reliability};
+
+fn send_all(publisher: &Publisher, bodies: &[Vec<u8>]) {
+    for body in bodies {
+        send(publisher, body.clone());
+    }
+}
+
+/// Sends before, during and after a fault, twice.
+fn nothing_is_lost(begin: fn(&mut Pair), end: fn(&mut Pair)) {
+    let mut pair = pair(&[], &[]);
+    let topics = [("/volatile", depth(1)), ("/latched", latched(1))].map(|(name, qos)| {
+        (publisher(&pair.robot.node, name, qos), subscription(&pair.laptop.node, name, Qos { depth: 1000, ..qos }))
+    });
+    for (publisher, subscription) in &topics {
+        until_matched(publisher, 1);
+        send(publisher, []);
+        until_taken(subscription, 1);
+    }
+    for round in 0..2 {
+        let bodies: Vec<_> = (0..150).map(|number| [round, number].repeat(1 + usize::from(number) * 10)).collect();
+        topics.iter().for_each(|(publisher, _)| send_all(publisher, &bodies[..50]));
+        begin(&mut pair);
+        // This reaps a bridge that was killed.
+        drop(context(pair.robot.domain));
+        topics.iter().for_each(|(publisher, _)| send_all(publisher, &bodies[50..100]));
+        end(&mut pair);
+        topics.iter().for_each(|(publisher, _)| send_all(publisher, &bodies[100..]));
+        assert!(topics.iter().all(|(_, subscription)| until_taken(subscription, 150) == bodies), "round {round}");
+    }
+}
+
+#[test]
+fn reliable_topics_survive_a_link_that_swallows_them() {
+    nothing_is_lost(|pair| pair.cable.swallow(), |pair| pair.cable.plug_in());
+}
+
+#[test]
+fn reliable_topics_survive_the_death_of_the_sending_bridge() {
+    nothing_is_lost(|pair| pair.robot.bridge = None, |pair| pair.robot.start_bridge());
+}
+
+#[test]
+fn reliable_topics_survive_a_restart_of_the_sending_bridge() {
+    nothing_is_lost(|pair| pair.robot.bridge.take().expect("it runs").stop(), |pair| pair.robot.start_bridge());
+}
+
+#[test]
+fn reliable_topics_survive_the_death_of_the_receiving_bridge() {
+    nothing_is_lost(|pair| pair.laptop.bridge = None, |pair| pair.laptop.start_bridge());
+}
+
+#[test]
+fn both_sides_count_what_best_effort_has_lost() {
+    let pair = pair(&[], &[]);
+    let (publisher, subscription) = pair.topic("/t", Qos { reliability: Reliability::BestEffort, ..depth(2) });
+    send(&publisher, [0]);
+    until_taken(&subscription, 1);
+    pair.cable.swallow();
+    send_all(&publisher, &(1..=50).map(|number| vec![number]).collect::<Vec<_>>());
+    pair.cable.plug_in();
+    assert_eq!(until_taken(&subscription, 2), [[49], [50]]);
+    let counted = [&pair.robot, &pair.laptop].map(|computer| computer.until_counted("/t", 51));
+    assert_eq!(counted.map(|traffic| (traffic.messages, traffic.dropped)), [(3, 48); 2]);
+}
+
+#[test]
+fn a_new_subscription_gets_no_commands_that_waited_for_an_earlier_one() {
+    let pair = pair(&[], &[]);
+    let (publisher, earlier) = pair.topic("/t", depth(10));
+    send(&publisher, [0]);
+    until_taken(&earlier, 1);
+    pair.cable.pull();
+    send(&publisher, [1]);
+    let before = publisher.stream().lag().expect("the graph")[0].gid;
+    drop(earlier);
+    let new = subscription(&pair.laptop.node, "/t", depth(10));
+    pair.cable.plug_in();
+    until("the new one", || publisher.stream().lag().expect("the graph").into_iter().find(|lag| lag.gid != before));
+    send(&publisher, [2]);
+    assert_eq!(until_taken(&new, 1), [[2]]);
+}
+
+#[test]
+fn the_result_of_an_action_comes_although_the_link_was_lost() {
+    const RESULT: &str = "/dock/_action/get_result";
+    let pair = pair(&[], &[]);
+    let (service, client) = (service(&pair.robot.node, RESULT), client(&pair.laptop.node, RESULT));
+    until("the service", || client.server_available().expect("the graph").then_some(()));
+    client.send(&Bytes(vec![5])).expect("sent");
+    until("the request", || service.has_data().then_some(()));
+    pair.cable.pull();
+    echo(&service);
+    pair.cable.plug_in();
+    let answer = until("the result", || {
+        echo(&service);
+        response(&client)
+    });
+    assert_eq!(answer, (vec![5], 1));
+}

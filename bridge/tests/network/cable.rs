@@ -1,0 +1,90 @@
+//! A connection on loopback that a test can pull.
+
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
+
+#[derive(Default)]
+struct Shared {
+    /// What is sent is lost.
+    is_dead: AtomicBool,
+    is_dropped: AtomicBool,
+    /// What both sides have sent.
+    bytes: AtomicUsize,
+    ends: Mutex<Vec<TcpStream>>,
+}
+
+pub struct Cable {
+    /// Where the other bridge connects.
+    pub endpoint: String,
+    shared: Arc<Shared>,
+}
+
+fn connect(endpoint: &str) -> std::io::Result<TcpStream> {
+    TcpStream::connect(endpoint.trim_start_matches("tcp/"))
+}
+
+fn pass_on(from: &TcpStream, to: &TcpStream, shared: &Arc<Shared>) {
+    let [mut from, mut to, kept] = [from, to, to].map(|end| end.try_clone().expect("a descriptor"));
+    to.set_nodelay(true).expect("it is TCP");
+    shared.ends.lock().expect("no thread panics").push(kept);
+    let shared = shared.clone();
+    std::thread::spawn(move || {
+        let mut buffer = vec![0; 1 << 16];
+        while let Ok(length @ 1..) = from.read(&mut buffer) {
+            shared.bytes.fetch_add(length, SeqCst);
+            if !shared.is_dead.load(SeqCst) && to.write_all(&buffer[..length]).is_err() {
+                break;
+            }
+        }
+        let _ = to.shutdown(Shutdown::Both);
+    });
+}
+
+impl Cable {
+    pub fn to(target: &str) -> Cable {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
+        let endpoint = format!("tcp/{}", listener.local_addr().expect("it is bound"));
+        let cable = Cable { endpoint, shared: Arc::default() };
+        let (shared, target) = (cable.shared.clone(), target.to_owned());
+        std::thread::spawn(move || {
+            for near in listener.incoming().flatten().take_while(|_| !shared.is_dropped.load(SeqCst)) {
+                if let Some(Ok(far)) = (!shared.is_dead.load(SeqCst)).then(|| connect(&target)) {
+                    pass_on(&near, &far, &shared);
+                    pass_on(&far, &near, &shared);
+                }
+            }
+        });
+        cable
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.shared.bytes.load(SeqCst)
+    }
+
+    /// From now on it loses everything, and neither side knows.
+    pub fn swallow(&self) {
+        self.shared.is_dead.store(true, SeqCst);
+    }
+
+    /// Both sides learn that it is dead.
+    pub fn pull(&self) {
+        self.swallow();
+        self.shared.ends.lock().expect("no thread panics").drain(..).for_each(|end| drop(end.shutdown(Shutdown::Both)));
+    }
+
+    pub fn plug_in(&self) {
+        self.pull();
+        self.shared.is_dead.store(false, SeqCst);
+    }
+}
+
+impl Drop for Cable {
+    fn drop(&mut self) {
+        self.shared.is_dropped.store(true, SeqCst);
+        self.pull();
+        // This ends the thread that listens.
+        let _ = connect(&self.endpoint);
+    }
+}

@@ -1,0 +1,53 @@
+//! What `rmw_zenoh_cpp` of Humble and of Lyrical does otherwise.
+
+use crate::common::services::{echo, response};
+use crate::common::*;
+use crate::pair::{until_matched, until_taken};
+use crate::running::until;
+use crate::scene::scene;
+use shoal_bridge::format::attachment::Attachment;
+use shoal_rmw::{graph, Kind};
+use zenoh::Wait;
+
+#[test]
+fn endpoints_without_a_type_hash_match_those_of_the_domain() {
+    let mut scene = scene();
+    scene.peer.hash = (0, [0; 32]);
+    let (mut talker, listener) = (scene.peer.talker("/down", latched(1)), scene.peer.listener("/up", depth(10)));
+    let (_server, mut caller) = (scene.peer.server("/far", 7), scene.peer.caller("/near"));
+    talker.say(&[1]);
+    // The domain learns the hashes only after that.
+    until("the far client", || graph::endpoints(&scene.context, Kind::Client, "/near").expect("the graph").pop());
+    let near = node(&scene.context, "near");
+    let (up, service, client) = (publisher(&near, "/up", depth(10)), service(&near, "/near"), client(&near, "/far"));
+    assert_eq!(until_taken(&subscription(&near, "/down", latched(1)), 1), [[1]]);
+    until_matched(&up, 1);
+    send(&up, [2]);
+    assert_eq!(until("the message", || listener.bodies().pop()), [2]);
+
+    until("the service", || client.server_available().expect("the graph").then_some(()));
+    client.send(&Bytes(vec![3])).expect("sent");
+    assert_eq!(until("the answer", || response(&client)).0, [7, 3]);
+    let call = std::thread::spawn(move || caller.call(&[4]));
+    until("the request", || service.has_data().then(|| echo(&service)));
+    assert_eq!(call.join().expect("an answer"), [[4]]);
+}
+
+#[test]
+fn a_publisher_that_sees_a_subscription_may_send_at_once_and_under_the_key_of_buffers() {
+    let scene = scene();
+    let subscription = subscription(&node(&scene.context, "near"), "/image", depth(10));
+    let key = format!("{}/_buf_cpu", scene.peer.key("/image"));
+    let publisher = scene.peer.session.declare_publisher(key).wait().expect("a publisher");
+    // With this the routers know each other.
+    let _earlier = scene.peer.talker("/earlier", depth(1));
+    until("a node", || graph::endpoints(&scene.context, Kind::Publisher, "/earlier").expect("the graph").pop());
+    until("a subscription that takes buffers", || {
+        let tokens = scene.peer.session.liveliness().get("@ros2_lv/0/**/backends:cpu:/*").wait().expect("tokens");
+        tokens.iter().next().filter(|_| publisher.matching_status().wait().expect("a status").matching())
+    });
+    let (_token, gid) = scene.peer.show(Kind::Publisher, "/image", depth(10));
+    let attachment = Attachment { sequence: 1, source_timestamp: 1, gid };
+    publisher.put([0, 1, 0, 0, 9]).attachment(attachment.to_bytes()).wait().expect("it is sent");
+    assert_eq!(until_taken(&subscription, 1), [[9]]);
+}

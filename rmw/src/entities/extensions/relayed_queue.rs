@@ -1,0 +1,92 @@
+//! A work queue whose items a bridge claims for consumers on another computer.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use shoal_registry::SlotId;
+use shoal_shm::credit;
+use shoal_shm::work_cell::{Claim, Seen, Table};
+
+use crate::domain::context::Context;
+use crate::domain::queue;
+use crate::entities::extensions::relay::Relay;
+use crate::values::error::Result;
+
+/// Claims items as any consumer does. It gives back what it still has when it is dropped.
+pub struct RelayedQueue {
+    context: Arc<Context>,
+    slot: SlotId,
+    table: Table,
+    /// The last item up to which all are acknowledged.
+    floor: u64,
+    claims: BTreeMap<u64, Claim>,
+}
+
+impl Relay {
+    /// The work queue of a publisher. It has made one before its first sample, or never does.
+    ///
+    /// # Errors
+    /// This process cannot map the queue now, or it is damaged.
+    pub fn queue(&self, publisher: SlotId) -> Result<Option<RelayedQueue>> {
+        let context = self.data_reader().context().clone();
+        let Some(owner) = context.registry().detail(publisher) else { return Ok(None) };
+        let table = queue::open(context.dir(), owner.ctx_id, owner.endpoint)?;
+        Ok(table.map(|table| RelayedQueue { context, slot: publisher, table, floor: 0, claims: BTreeMap::new() }))
+    }
+}
+
+impl RelayedQueue {
+    /// How long a claim holds.
+    pub fn lease(&self) -> Duration {
+        Duration::from_micros(self.table.clock().lease)
+    }
+
+    /// The last item up to which all are acknowledged, by any consumer. `head` is the last one that was sent.
+    pub fn floor(&mut self, head: u64) -> u64 {
+        self.floor = self.table.done_up_to(self.floor, head);
+        self.floor
+    }
+
+    /// Claims the oldest item up to `head` that is free.
+    pub fn claim(&mut self, head: u64) -> Option<u64> {
+        let items = (self.floor(head) + 1..=head).take(self.table.window() as usize);
+        let _using = self.context.using().ok()?;
+        let (registry, clock) = (self.context.registry(), self.table.clock());
+        let (item, claim) = items.filter(|item| !self.claims.contains_key(item)).find_map(|item| {
+            let cell = self.table.cell(item)?;
+            let Seen::Open(seen) = cell.look(item, clock, |member| registry.is_member(member)) else { return None };
+            Some((item, cell.take(seen, item, registry.member(), clock)?))
+        })?;
+        self.claims.insert(item, claim);
+        Some(item)
+    }
+
+    /// Acknowledges an item, unless another consumer has claimed it since.
+    pub fn acknowledge(&mut self, item: u64) {
+        let (Some(claim), Ok(_using)) = (self.claims.remove(&item), self.context.using()) else { return };
+        let registry = self.context.registry();
+        let (Some(cell), Some(publisher)) = (self.table.cell(item), registry.hot(self.slot.index)) else { return };
+        if cell.ack(claim) {
+            if credit::is_awaited(item, publisher.wake_at()) {
+                registry.wake_blocked(publisher);
+            }
+            // It may have been the last item. Then the other consumers have to find the end.
+            registry.mark_readers(self.slot);
+        }
+    }
+
+    /// Gives an item back, so that any consumer can claim it.
+    pub fn give_back(&mut self, item: u64) {
+        let (Some(claim), Ok(_using)) = (self.claims.remove(&item), self.context.using()) else { return };
+        if self.table.cell(item).is_some_and(|cell| cell.give_back(claim)) {
+            self.context.registry().mark_readers(self.slot);
+        }
+    }
+}
+
+impl Drop for RelayedQueue {
+    fn drop(&mut self) {
+        self.claims.keys().copied().collect::<Vec<_>>().into_iter().for_each(|item| self.give_back(item));
+    }
+}

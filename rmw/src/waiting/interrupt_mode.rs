@@ -1,0 +1,36 @@
+//! Whether an interruption ends one wait of each thread, or all of them.
+
+use std::cell::Cell;
+
+use shoal_shm::wait::interruption;
+
+/// What an interruption of the process (`shoal_shm::wait::Interrupt`) and the end of a stream do to waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InterruptMode {
+    /// Each ends one wait. An interruption ends one wait of each thread. For callers that know nothing of them and wait
+    /// again.
+    Once,
+    /// Both end every wait, until the process is resumed and the outcome of the stream is taken.
+    UntilResumed,
+}
+
+thread_local! {
+    /// Number of the last interruption that ended a wait of this thread in [`InterruptMode::Once`].
+    static TOLD: Cell<u64> = const { Cell::new(0) };
+}
+
+impl InterruptMode {
+    /// Whether the wait of this thread has to end. In [`InterruptMode::Once`] it says so only once.
+    pub(super) fn is_interrupted(self) -> bool {
+        let pending = self.would_interrupt();
+        if pending && self == InterruptMode::Once {
+            TOLD.set(interruption().count);
+        }
+        pending
+    }
+
+    pub(super) fn would_interrupt(self) -> bool {
+        let now = interruption();
+        now.raised && (self == InterruptMode::UntilResumed || TOLD.get() != now.count)
+    }
+}

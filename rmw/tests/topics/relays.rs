@@ -1,0 +1,78 @@
+//! A relay stands for a subscription on another computer. Publishers keep for it what has not arrived there.
+
+use crate::common::queues::worker;
+use crate::common::*;
+use shoal_rmw::{Context, Course, Node, Outcome, Publisher, Qos, Relay, Reliability, Wish};
+use std::sync::Arc;
+
+fn relay(bridge: &Arc<Context>, qos: Qos) -> (Relay, Course) {
+    let node = Node::new_remote(bridge, "far", "/", 5).expect("a node can be created");
+    let mut relay = Relay::new(&node, "/t", &bytes_type(), qos).expect("a relay");
+    let course = relay.look().expect("the context lives").pop().expect("the publisher");
+    (relay, course)
+}
+
+/// Sends samples that are too long for a slot, and returns the number of the last one.
+fn send_some(publisher: &Publisher, count: usize) -> u64 {
+    (0..count).fold(0, |_, _| send(publisher, [0; 1000]))
+}
+
+fn oldest((relay, course): &(Relay, Course), head: u64) -> u64 {
+    relay.peek(course.slot, 1..=head, &mut Vec::new()).expect("the context lives").expect("a sample").sequence
+}
+
+#[test]
+fn a_publisher_keeps_what_has_not_arrived_and_counts_what_is_not_taken() {
+    let domain = domain();
+    let publisher = publisher(&node(&context(domain), "near"), "/t", depth(1));
+    let far = relay(&context(domain), depth(1));
+    assert_eq!(oldest(&far, send_some(&publisher, 100)), 1);
+    far.0.confirm(far.1.slot, 20, 90);
+    assert_eq!(oldest(&far, send_some(&publisher, 1)), 91);
+    assert_eq!(publisher.stream().lag().expect("the graph")[0].messages, Some(81));
+}
+
+#[test]
+fn for_best_effort_it_keeps_the_depth() {
+    let domain = domain();
+    let publisher = publisher(&node(&context(domain), "near"), "/t", depth(1));
+    let far = relay(&context(domain), Qos { reliability: Reliability::BestEffort, ..depth(3) });
+    assert_eq!(oldest(&far, send_some(&publisher, 100)), 98);
+}
+
+#[test]
+fn a_backlog_outlives_its_bridge_but_not_its_subscription() {
+    for (bridge_ends, expected) in [(true, 1), (false, 20)] {
+        let domain = domain();
+        let (publisher, bridge) = (publisher(&node(&context(domain), "near"), "/t", depth(1)), context(domain));
+        let first = relay(&bridge, depth(1));
+        send_some(&publisher, 10);
+        if bridge_ends {
+            bridge.shutdown().expect("it is no fork");
+        }
+        drop(first);
+        let head = send_some(&publisher, 10);
+        assert_eq!(oldest(&relay(&context(domain), depth(1)), head), expected);
+    }
+}
+
+#[test]
+fn a_stream_that_is_broken_off_ends_behind_its_samples() {
+    let near = node(&context(domain()), "near");
+    let (publisher, subscription) = (publisher(&near, "/t", depth(1)), subscription(&near, "/t", depth(1)));
+    let event = || subscription.streams().take_event().expect("the context lives").map(|event| event.outcome);
+    send(&publisher, [1]);
+    publisher.stand_in().break_off().expect("the context lives");
+    drop(publisher);
+    assert_eq!((event(), take_all(&subscription), event()), (None, vec![vec![1]], Some(Outcome::Broken)));
+}
+
+#[test]
+fn a_wish_goes_with_its_subscription() {
+    let domain = domain();
+    let (near, bridge) = (context(domain), context(domain));
+    let worker = worker(&near);
+    assert_eq!(bridge.wishes(), [(worker.gid(), Wish::Work)].into());
+    drop(worker);
+    assert!(files(domain).iter().all(|name| !name.contains("wish")), "{:?}", files(domain));
+}
