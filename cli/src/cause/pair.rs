@@ -30,8 +30,11 @@ fn other_definition(sender: End<'_>, reader: End<'_>) -> Option<Finding> {
     let ty = &reader.detail.type_name;
     let package = ty.split('/').next().unwrap_or(ty);
     let (a, b) = (reader.node(), sender.node());
-    let what =
-        format!("{a} and {b} were built with different definitions of {ty}, so they do not understand each other");
+    let [of_a, of_b] = [reader.detail, sender.detail].map(|end| shoal_rmw::type_hash_text(&end.type_hash));
+    let what = format!(
+        "{a} and {b} were built with different definitions of {ty}, so they do not understand each other: the type \
+         hashes are {of_a} and {of_b}"
+    );
     let advice = format!("build both with the same version of {package}, and start them again");
     Some(wrong(what, advice).cause("type-hash"))
 }

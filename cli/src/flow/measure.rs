@@ -4,8 +4,8 @@ use crate::sight::traffic::Counters;
 use crate::snapshot::Snapshot;
 use shoal_registry::{qos_compatible, Detail, Kind, Observer, SlotId};
 use shoal_rmw::observe::{Lag, Peek};
-use shoal_rmw::Newest;
-use std::collections::HashMap;
+use shoal_rmw::{read_note, remote_identity, Newest};
+use std::collections::{BTreeSet, HashMap};
 use std::time::Instant;
 
 /// A domain at one moment.
@@ -17,6 +17,7 @@ pub struct Measurement {
     pub(super) newest: HashMap<SlotId, Newest>,
     /// The lag of each reader behind the publisher that it is furthest behind.
     pub(super) lags: HashMap<SlotId, Lag>,
+    pub(super) bridges: Vec<serde_json::Value>,
 }
 
 impl Measurement {
@@ -27,8 +28,17 @@ impl Measurement {
         let senders = snapshot.live.iter().filter(|d| is_sender(d.kind));
         let newest = senders.filter_map(|sender| Some((sender.slot, peek.newest(observer, sender)?))).collect();
         let lags = lags(observer, &peek, &snapshot);
-        Measurement { at: Instant::now(), snapshot, counters, newest, lags }
+        let at = Instant::now();
+        Measurement { at, bridges: bridges(observer, &snapshot), snapshot, counters, newest, lags }
     }
+}
+
+/// The status of each bridge that lives, as `shoal bridge --status --json` prints it.
+fn bridges(observer: &Observer, snapshot: &Snapshot) -> Vec<serde_json::Value> {
+    let remote = snapshot.nodes().filter(|node| remote_identity(node).is_some());
+    let contexts: BTreeSet<_> = remote.map(|node| node.ctx_id).collect();
+    let notes = contexts.into_iter().filter_map(|context| read_note(observer.dir(), context, "bridge"));
+    notes.filter_map(|note| serde_json::from_slice(&note).ok()).collect()
 }
 
 pub fn is_sender(kind: Kind) -> bool {

@@ -6,7 +6,9 @@
 //! - `meter`: measuring once, or again and again
 //! - `words`: the traffic as a person would describe it
 //! - `json`: the same for programs
+//! - `bridges`: what crosses to other computers
 
+pub mod bridges;
 pub mod json;
 mod measure;
 mod meter;

@@ -25,6 +25,7 @@ impl Traffic {
             topics: change.flows([Kind::Publisher, Kind::Subscription]),
             services: change.flows([Kind::Client, Kind::Service]),
             processes: change.processes(),
+            bridges: now.bridges.clone(),
         }
     }
 }

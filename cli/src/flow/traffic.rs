@@ -111,6 +111,8 @@ pub struct Traffic {
     pub topics: Vec<Flow>,
     pub services: Vec<Flow>,
     pub processes: Vec<Process>,
+    /// The status of each bridge.
+    pub bridges: Vec<serde_json::Value>,
 }
 
 impl Traffic {

@@ -112,5 +112,6 @@ fn facts(traffic: &Traffic) -> Value {
         "services": traffic.services.iter().map(json::flow).collect::<Vec<_>>(),
         "contexts": processes.collect::<Vec<_>>(),
         "troubles": json::troubles(traffic),
+        "bridges": traffic.bridges,
     })
 }

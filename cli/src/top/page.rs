@@ -4,7 +4,7 @@ use super::line::{Line, Tone};
 use super::memory::Growth;
 use super::rows::{rows, Rows};
 use super::view::{Table, View};
-use crate::flow::{words, Traffic};
+use crate::flow::{bridges, words, Traffic};
 use crate::text::{bytes, count, fit, folded, width_of};
 use crate::usual::is_usual;
 use std::collections::HashMap;
@@ -16,7 +16,7 @@ pub fn nobody(domain: &str) -> Line {
 /// Everything, for a pipe or a file.
 pub fn printout(traffic: &Traffic, view: &View, width: usize) -> Vec<Line> {
     let nobody_grows = HashMap::new();
-    let mut lines = vec![summary(traffic, width)];
+    let mut lines = summary(traffic, width);
     lines.extend(troubles(traffic, &nobody_grows, width, usize::MAX));
     lines.push(Line::new("", Tone::Plain));
     let Rows { heading, lines: rows } = rows(traffic, view, &nobody_grows, width);
@@ -32,7 +32,7 @@ pub fn screen(
     growing: &HashMap<u64, Growth>,
     (width, height): (usize, usize),
 ) -> Vec<Line> {
-    let mut lines = vec![summary(traffic, width)];
+    let mut lines = summary(traffic, width);
     lines.extend(troubles(traffic, growing, width, height / 4));
     lines.push(Line::new("", Tone::Plain));
     let Rows { heading, lines: rows } = rows(traffic, view, growing, width);
@@ -47,7 +47,7 @@ pub fn screen(
     lines
 }
 
-fn summary(traffic: &Traffic, width: usize) -> Line {
+fn summary(traffic: &Traffic, width: usize) -> Vec<Line> {
     let messages: f64 = traffic.topics.iter().map(|flow| flow.per_second()).sum();
     let text = format!(
         "domain {}: {}, {}, {} messages/s, {} of shared memory",
@@ -57,7 +57,8 @@ fn summary(traffic: &Traffic, width: usize) -> Line {
         words::rate(messages),
         bytes(traffic.memory)
     );
-    Line::new(fit(&text, width), Tone::Heading)
+    let bridges = traffic.bridges.iter().map(|status| Line::new(fit(&bridges::summary(status), width), Tone::Plain));
+    [Line::new(fit(&text, width), Tone::Heading)].into_iter().chain(bridges).collect()
 }
 
 /// What a person should know first: who cannot keep up, and whose memory grows.
@@ -71,7 +72,8 @@ fn troubles(traffic: &Traffic, growing: &HashMap<u64, Growth>, width: usize, mos
         let (bytes, seconds) = (bytes(growth.bytes), growth.time.as_secs());
         Some((format!("the memory of {who} grows: {bytes} more in {seconds} s"), Tone::Watch))
     });
-    let all: Vec<(String, Tone)> = slow.chain(grows).collect();
+    let drops = traffic.bridges.iter().flat_map(bridges::drops).map(|said| (said, Tone::Watch));
+    let all: Vec<(String, Tone)> = slow.chain(drops).chain(grows).collect();
     // The last line says how many are missing.
     let shown = if all.len() <= most { all.len() } else { most.saturating_sub(1) };
     let more = all.len() - shown;

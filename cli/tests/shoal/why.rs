@@ -34,7 +34,12 @@ fn types_and_their_definitions_are_compared() {
     let plans = ["a; pub /x type=Int32", "b; sub /x type=String"];
     check(&plans, &["x"], "type", &["/b expects test/msg/String on /x, but /a publishes test/msg/Int32"]);
     let plans = ["a; pub /x hash=1", "b; sub /x hash=2"];
-    check(&plans, &["x"], "type-hash", &["different definitions of test/msg/Bytes", "same version of test"]);
+    check(
+        &plans,
+        &["x"],
+        "type-hash",
+        &["different definitions of test/msg/Bytes", "same version of test", "RIHS01_0101", "RIHS01_0202"],
+    );
 }
 
 #[test]
