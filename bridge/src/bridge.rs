@@ -4,12 +4,13 @@ mod entities;
 mod events;
 
 use crate::domain::member::Member;
-use crate::error::{link, Result};
+use crate::error::{link, Error, Result};
 use crate::format::{frame, token};
 use crate::inward::arrivals::Arrivals;
 use crate::inward::receptions::Receptions;
 use crate::inward::requests::Requests;
-use crate::link::clocks::Clocks;
+use crate::link::clocks::{wall, Clocks};
+use crate::link::failures::{self, Watchdog};
 use crate::link::links::{links, Links};
 use crate::link::post::Post;
 use crate::link::session::{open, LinkOptions};
@@ -114,6 +115,7 @@ pub struct Bridge {
     post: Post,
     links: Arc<Mutex<Links>>,
     clocks: Clocks,
+    watchdog: Watchdog,
     teller: Teller,
     asked: Arc<AtomicBool>,
     /// The domain has changed since the last look.
@@ -131,18 +133,19 @@ impl Bridge {
     /// The domain cannot be joined, an endpoint cannot be used, or an address is in use.
     pub fn start(options: Options) -> Result<Self> {
         let member = Member::join(options.domain_id)?;
+        failures::log_them();
         let session = open(&options.link)?;
         let (domain, site, called) = (options.view.domain_id, member.site, member.called.clone());
         let (inbox, events) = Inbox::new(called.clone());
         let receptions = Receptions::new(&session, frame::address(domain, site), &inbox)?;
         let own = frame::bridge_token(domain, site, member.context.id(), options.name.as_str());
-        watch(&session, frame::bridge_tokens(domain), &inbox, |key, is_alive| Event::Bridge { key, is_alive })?;
+        watch(&session, frame::bridge_tokens(), &inbox, |key, is_alive| Event::Bridge { key, is_alive })?;
         watch(&session, token::all(domain), &inbox, |key, is_alive| Event::Token { key, is_alive })?;
         let mut bridge = Self {
             network: Network::default(),
             exports: Exports::new(site, &options.view),
             hidden: Vec::new(),
-            departures: Departures::new(options.topics.clone()),
+            departures: Departures::new(member.context.clone(), options.topics.clone()),
             calls: Calls::default(),
             arrivals: Arrivals::default(),
             receptions,
@@ -154,6 +157,7 @@ impl Bridge {
             post: Post::new(session.clone(), domain, site, called.clone())?,
             links: links(&session, move || called.trigger())?,
             clocks: Clocks::new(&session)?,
+            watchdog: Watchdog::default(),
             teller: Teller::new(),
             asked: Arc::default(),
             is_due: true,
@@ -189,7 +193,7 @@ impl Bridge {
     /// Works until it is [stopped](Stop::stop).
     ///
     /// # Errors
-    /// The registry of the domain is damaged.
+    /// The registry of the domain is damaged, or [`Error::Outlived`].
     pub fn run(&mut self) -> Result<()> {
         while !self.asked.load(Ordering::Relaxed) {
             if self.is_due && self.next_look <= Instant::now() {
@@ -199,18 +203,30 @@ impl Bridge {
             if self.network.deferred.take_if(|at| *at <= Instant::now()).is_some() {
                 self.settle();
             }
-            if self.next_tick <= Instant::now() {
-                self.next_tick = Instant::now() + TICK;
-                self.expire();
-                self.tell();
-            }
             let sending = self.departures.forward(&mut self.post, &self.exports)?;
+            if self.next_tick <= Instant::now() {
+                self.tick()?;
+            }
             self.calls.forward(&self.post, &self.exports, &self.inbox);
             self.requests.answer(&self.post.calls);
             let receiving = self.receptions.tick(&mut self.post, &self.network.sites);
             let moments = [routes, sending, receiving, self.network.deferred, self.is_due.then_some(self.next_look)];
             self.sleep(moments.into_iter().flatten().fold(self.next_tick, Instant::min))?;
         }
+        Ok(())
+    }
+
+    fn tick(&mut self) -> Result<()> {
+        self.next_tick = Instant::now() + TICK;
+        if self.member.context.dir().is_removed() {
+            return Err(Error::Outlived("the files of the domain were removed"));
+        }
+        if self.watchdog.has_given_up(&self.post.session, &self.options.link) {
+            return Err(Error::Outlived("Zenoh no longer tries to connect"));
+        }
+        self.expire();
+        self.departures.write_ledgers();
+        self.tell();
         Ok(())
     }
 
@@ -258,6 +274,7 @@ impl Bridge {
         topics.sort_by(|one, other| one.name.cmp(&other.name));
         let status = Status {
             pid: std::process::id(),
+            time: wall(),
             name: self.options.name.as_str().to_owned(),
             listen: self.options.link.listen.clone(),
             connect: self.options.link.connect.clone(),

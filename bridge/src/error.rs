@@ -6,6 +6,9 @@ pub enum Error {
     /// The domain in shared memory.
     #[error(transparent)]
     Domain(#[from] shoal_rmw::Error),
+    /// This bridge cannot go on, but a new one can.
+    #[error("{0}")]
+    Outlived(&'static str),
     /// Zenoh refuses something.
     #[error("{what}: {reason}")]
     Link {

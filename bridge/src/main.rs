@@ -2,13 +2,14 @@
 #![forbid(unsafe_code)]
 
 use clap::Parser;
-use shoal_bridge::{status, Bridge, Settings, Stop};
+use shoal_bridge::{status, Bridge, Error, Settings, Stop};
 use shoal_rmw::{Context, ContextOptions, Discovery};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::io::{ErrorKind, Write};
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 /// Connect this domain with other computers over Eclipse Zenoh, in the format of rmw_zenoh_cpp
 #[derive(Parser)]
@@ -77,11 +78,14 @@ fn run(cli: Cli) -> Result<(), Box<dyn std::error::Error>> {
     }
     let file = cli.config.as_deref().map(Settings::read).transpose()?;
     let options = cli.settings.over(file.unwrap_or_default()).options(cli.domain)?;
+    let program = std::env::current_exe()?;
     let mut bridge = Bridge::start(options)?;
     obey(bridge.stopper())?;
-    bridge.run()?;
+    let outcome = bridge.run();
     bridge.close();
-    Ok(())
+    let Err(Error::Outlived(reason)) = outcome else { return Ok(outcome?) };
+    log::warn!("{reason}; the bridge starts anew");
+    Err(Command::new(program).args(std::env::args_os().skip(1)).exec().into())
 }
 
 /// Prints the status of each bridge in the domain.

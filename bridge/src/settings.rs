@@ -6,8 +6,10 @@ use crate::routes::names::{BridgeName, Namespace};
 use crate::routes::policy::TopicSetting;
 use crate::routes::rules::{Rule, Rules};
 use crate::routes::view::View;
-use serde::de::{Deserialize, Deserializer, Error as _};
+use serde::de::{Deserialize, Deserializer, Error as _, Visitor};
+use std::collections::BTreeSet;
 use std::io::Read;
+use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
@@ -32,8 +34,29 @@ impl<T: FromStr> FromStr for Text<T> {
 
 impl<'de, T: FromStr<Err: std::fmt::Display>> Deserialize<'de> for Text<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+        deserializer.deserialize_str(Parser(PhantomData))
     }
+}
+
+/// An error of a visitor has the line of its own value, also within a list.
+struct Parser<T>(PhantomData<T>);
+
+impl<T: FromStr<Err: std::fmt::Display>> Visitor<'_> for Parser<T> {
+    type Value = Text<T>;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a text in quotes")
+    }
+
+    fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<Text<T>, E> {
+        text.parse().map_err(E::custom)
+    }
+}
+
+/// A user who takes the last name out of `allow` does not mean to allow everything.
+fn not_empty<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Text<Rule>>, D::Error> {
+    let rules = Some(Vec::deserialize(deserializer)?).filter(|rules| !rules.is_empty());
+    rules.ok_or_else(|| D::Error::custom("this list is empty: name what may cross, or leave it out to allow all"))
 }
 
 /// An address and a port, with `tcp/` or `tls/` before it.
@@ -51,7 +74,7 @@ impl FromStr for Endpoint {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (protocol, address) = text.split_once('/').unwrap_or(("tcp", text));
         let port = address.rsplit_once(':').filter(|(host, _)| !host.is_empty()).map(|(_, port)| port.parse::<u16>());
-        let is_plain = !address.contains(['/', '?', '#', ' ']);
+        let is_plain = !address.contains(['/', '?', '#', ' ', ',']);
         match (protocol, port) {
             ("tcp" | "tls", Some(Ok(_))) if is_plain => Ok(Self(format!("{protocol}/{address}"))),
             _ => Err(EndpointError(text.to_owned())),
@@ -100,6 +123,7 @@ pub struct Settings {
     pub connect: Vec<Text<Endpoint>>,
     /// Let only these cross: /scan, /camera/**, service:/reset, action:/dock or node:/talker
     #[arg(long, value_name = "NAME")]
+    #[serde(deserialize_with = "not_empty")]
     pub allow: Vec<Text<Rule>>,
     /// Do not let these cross
     #[arg(long, value_name = "NAME")]
@@ -191,13 +215,16 @@ fn check_tls<'a>(tls: &TlsOptions, mut endpoints: impl Iterator<Item = &'a Strin
 }
 
 impl Settings {
-    /// Reads a TOML file.
+    /// Reads a TOML file. Paths in it begin at its folder.
     ///
     /// # Errors
     /// It cannot be read, or something in it is wrong.
     pub fn read(path: &Path) -> Result<Self, SettingsError> {
-        let settings = toml::from_str(&read_text(path)?);
-        settings.map_err(|reason| SettingsError::Content { path: path.to_owned(), reason: reason.to_string() })
+        let wrong = |reason: toml::de::Error| SettingsError::Content { path: path.into(), reason: reason.to_string() };
+        let mut settings: Self = toml::from_str(&read_text(path)?).map_err(wrong)?;
+        let files = [&mut settings.tls_authority, &mut settings.tls_certificate, &mut settings.tls_key];
+        files.into_iter().flatten().for_each(|file| *file = path.with_file_name(&file));
+        Ok(settings)
     }
 
     /// Adds what a file says.
@@ -232,7 +259,9 @@ impl Settings {
             (Some(authority), Some(certificate), Some(key)) => Some(TlsOptions { authority, certificate, key }),
             _ => return Err(SettingsError::Tls),
         };
-        let texts = |endpoints: Vec<Text<Endpoint>>| endpoints.into_iter().map(|Text(Endpoint(text))| text).collect();
+        let texts = |endpoints: Vec<Text<Endpoint>>| {
+            Vec::from_iter(endpoints.into_iter().map(|Text(Endpoint(text))| text).collect::<BTreeSet<_>>())
+        };
         let (mut listen, connect): (Vec<String>, Vec<String>) = (texts(self.listen), texts(self.connect));
         if listen.is_empty() && connect.is_empty() {
             listen.push(LOOPBACK.to_owned());
@@ -298,6 +327,7 @@ mod tests {
         let wrong = |text| toml::from_str::<Settings>(text).expect_err("wrong").to_string();
         let said = wrong("connect = ['laptop:7447']\nallow = ['scan']\n");
         assert!(said.contains("line 2") && said.contains("'scan' names nothing"), "{said}");
+        assert!(wrong("deny = [\n'/a',\n'b',\n]").contains("line 3") && wrong("allow = []").contains("empty"));
         let said = wrong("conect = []\n");
         assert!(said.contains("line 1") && said.contains("conect"), "{said}");
     }

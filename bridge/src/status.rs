@@ -1,6 +1,6 @@
 //! What a bridge says of itself. It writes that as notes into its domain, where `shoal top` reads them, too.
 
-use crate::link::clocks::Neighbour;
+use crate::link::clocks::{wall, Neighbour};
 use crate::routes::rules::Refusal;
 use crate::routes::traffic::Traffic;
 use shoal_rmw::{graph, read_note, Context, Result};
@@ -10,6 +10,9 @@ use std::time::Instant;
 /// The notes: the status as JSON, and apart from it what is refused, which is long and seldom changes.
 const STATUS: &str = "bridge";
 const REFUSED: &str = "refused";
+
+/// A status that is older by so many seconds is outdated.
+const SILENCE: f64 = 5.0;
 
 /// So many refusals are logged.
 const LOGGED: usize = 20;
@@ -34,6 +37,8 @@ pub struct TopicStatus {
 pub struct Status {
     /// The process.
     pub pid: u32,
+    /// When it has said this, in seconds since 1970. It does so each second.
+    pub time: f64,
     /// What other bridges call it.
     pub name: String,
     /// Where others may connect.
@@ -61,8 +66,9 @@ pub(crate) struct Teller {
 }
 
 fn write(context: &Context, name: &str, value: &impl serde::Serialize) {
+    static SAID: std::sync::Once = std::sync::Once::new();
     if let Err(reason) = context.write_note(name, &serde_json::to_vec(value).unwrap_or_default()) {
-        log::warn!("cannot write the status to {}: {reason}", context.dir().path().display());
+        SAID.call_once(|| log::warn!("cannot write the status to {}: {reason}", context.dir().path().display()));
     }
 }
 
@@ -71,7 +77,7 @@ impl Teller {
         Self { last: Status::default(), at: Instant::now(), refused: BTreeSet::new(), logged: BTreeSet::new() }
     }
 
-    /// Adds the rates to a status, and writes it if it is new.
+    /// Adds the rates to a status, and writes it.
     pub(crate) fn tell(&mut self, context: &Context, mut status: Status) {
         let seconds = std::mem::replace(&mut self.at, Instant::now()).elapsed().as_secs_f64();
         let before = self.last.topics.iter().map(|topic| ((&topic.name, &topic.direction), topic.traffic));
@@ -81,10 +87,8 @@ impl Teller {
         });
         let rates: Vec<_> = rates.collect();
         status.topics.iter_mut().zip(rates).for_each(|(topic, rate)| topic.per_second = rate);
-        if status != self.last {
-            write(context, STATUS, &status);
-            self.last = status;
-        }
+        write(context, STATUS, &status);
+        self.last = status;
     }
 
     /// Says what is refused now.
@@ -126,6 +130,9 @@ impl std::fmt::Display for Status {
             "bridge {} (process {}): shows {} nodes of other computers",
             self.name, self.pid, self.remote_nodes
         )?;
+        if let silence @ SILENCE.. = wall() - self.time {
+            writeln!(f, "  has said nothing for {silence:.0} s: it is stopped, or hangs. This was its last word:")?;
+        }
         if self.links.is_empty() {
             let listens = self.listen.iter().map(|endpoint| format!("listens on {endpoint}"));
             let tries = self.connect.iter().map(|endpoint| format!("tries {endpoint}"));

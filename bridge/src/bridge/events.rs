@@ -57,7 +57,19 @@ impl Bridge {
 
     /// Another bridge has come or gone.
     fn meet(&mut self, key: &str, is_alive: bool) {
-        let Some((site, name)) = parse_bridge_token(key).filter(|(site, _)| *site != self.member.site) else { return };
+        let other = parse_bridge_token(key).filter(|(_, site, _)| *site != self.member.site);
+        let (Some((domain, site, name)), own) = (other, self.options.view.domain_id) else { return };
+        match (is_alive, domain == own) {
+            (true, true) => log::info!("reaches the bridge {name:?}"),
+            (true, false) => {
+                return log::info!(
+                    "the bridge {name:?} is in domain {domain} and this one in {own}, so nothing crosses between them; \
+                     to join it, give --network-domain {domain}"
+                )
+            }
+            (false, true) => {}
+            (false, false) => return,
+        }
         let sites = &mut self.network.sites;
         sites.note(site, key, is_alive.then_some(name));
         self.departures.reach(site, sites);

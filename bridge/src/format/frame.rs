@@ -45,15 +45,15 @@ pub fn bridge_token(domain: usize, site: Site, bridge: u64, name: &str) -> Strin
     format!("{}/{bridge:x}/{name}", address(domain, site))
 }
 
-/// The tokens of all bridges.
-pub fn bridge_tokens(domain: usize) -> String {
-    format!("@{VERSION}/{domain}/*/*/*")
+/// The tokens of the bridges of all domains.
+pub fn bridge_tokens() -> String {
+    format!("@{VERSION}/*/*/*/*")
 }
 
-/// The site and the name in the token of a bridge.
-pub fn parse_bridge_token(key: &str) -> Option<(Site, &str)> {
+/// The domain, the site and the name in the token of a bridge.
+pub fn parse_bridge_token(key: &str) -> Option<(usize, Site, &str)> {
     let mut parts = key.split('/');
-    Some((Site::from_str_radix(parts.nth(2)?, 16).ok()?, parts.nth(1)?))
+    Some((parts.nth(1)?.parse().ok()?, Site::from_str_radix(parts.next()?, 16).ok()?, parts.nth(1)?))
 }
 
 /// One word about a feed.
@@ -194,6 +194,6 @@ mod tests {
         assert_eq!(bytes, [1, 2, 3, 1, 1, 4, 5, 6, 7, 1, 0xac, 2, 8, 1]);
         assert!((0..bytes.len()).all(|length| Frame::of(Some(&bytes[..length].into())).is_none()));
         assert_eq!(Frame::of(Some(&bytes.into())), Some(frame));
-        assert_eq!(parse_bridge_token(&bridge_token(3, 0xab, 9, "laptop")), Some((0xab, "laptop")));
+        assert_eq!(parse_bridge_token(&bridge_token(3, 0xab, 9, "laptop")), Some((3, 0xab, "laptop")));
     }
 }

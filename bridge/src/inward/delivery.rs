@@ -47,7 +47,7 @@ impl Delivery {
     /// Publishes an entry, whose message begins at byte `at` of the payload.
     ///
     /// # Errors
-    /// A subscription has no room for it now.
+    /// It may not be lost, and there is no room for it now.
     pub(super) fn deliver(
         &mut self,
         publisher: &Publisher,
@@ -94,7 +94,11 @@ impl Delivery {
         match publisher.publish(message) {
             Ok(own) if self.nature.lease.is_some() => self.open.push((own, sequence)),
             Ok(own) => self.note_numbers(own, sequence.wrapping_sub(own)),
-            Err(reason) if self.nature.lease.is_some() || matches!(reason, Error::Timeout(_)) => return Err(reason),
+            Err(reason @ (Error::Timeout(_) | Error::Alloc { .. })) if is_lossless(publisher.qos()) => {
+                log::warn!("a message from the network has to wait: {reason}");
+                return Err(reason);
+            }
+            Err(reason) if self.nature.lease.is_some() => return Err(reason),
             Err(reason) => {
                 log::warn!("a message from the network is lost: {reason}");
                 return Ok(Traffic::dropped(1));

@@ -5,7 +5,7 @@ use super::stand_in::{Parting, StandIn};
 use crate::format::frame::{Accept, Entry, Id, Item, Offer, Receipt, Says, Site, READERS};
 use crate::routes::exports::Reader;
 use crate::routes::traffic::Counter;
-use shoal_rmw::{is_lossless, qos_compatible, Qos, Wish};
+use shoal_rmw::{is_lossless, qos_compatible, Qos, Reliability, Wish};
 use std::time::{Duration, Instant};
 use zenoh::bytes::ZBytes;
 
@@ -97,6 +97,10 @@ impl Reception {
         if before.position.is_some() || before.nature.lease.is_some() {
             stand_in.renew();
         }
+        if self.qos.reliability == Reliability::Reliable {
+            // So subscriptions tell their progress from the first message on.
+            let _ = stand_in.publisher.stand_in().behind();
+        }
         if let Some(Err(reason)) = nature.lease.map(|lease| stand_in.publisher.stream().make_queue(ITEMS, lease)) {
             log::warn!("cannot share the work of {}: {reason}", stand_in.endpoint.name);
             self.delivery.nature.lease = None;
@@ -171,13 +175,13 @@ impl Reception {
         }
     }
 
-    /// Whether the sender may still have entries. If it has none, it answers the next frame so.
+    /// Whether the sender may still have entries, or miss a receipt. If not, it answers the next frame so.
     pub(super) fn expects_more(&mut self) -> bool {
         (self.told, self.due) = (None, Some(Instant::now()));
         if self.state == State::Open && self.delivery.position.is_none() {
             self.ask();
         }
-        self.state != State::Idle && self.stand_in.is_some()
+        self.state != State::Idle
     }
 
     pub(super) fn part(&mut self, parting: Parting) {

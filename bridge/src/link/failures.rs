@@ -1,30 +1,57 @@
 //! Says why a connection does not come about. Zenoh tries again and again, and tells the reason only to `tracing`.
 
+use super::reasons::plain;
+use super::session::LinkOptions;
 use std::collections::HashSet;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
+use zenoh::{Session, Wait};
 
 /// So many different reasons are told.
 const MOST: usize = 100;
+
+/// After so many looks, a second apart, without a link and without a try, Zenoh has given up.
+const LOOKS: u32 = 20;
+
+/// Moves whenever Zenoh tries to connect.
+static TRIES: AtomicU64 = AtomicU64::new(0);
+
+/// Zenoh may forget an endpoint whose new link comes while it still closes the old one. This finds that out.
+#[derive(Default)]
+pub(crate) struct Watchdog {
+    tries: u64,
+    looks: u32,
+}
+
+impl Watchdog {
+    pub(crate) fn has_given_up(&mut self, session: &Session, options: &LinkOptions) -> bool {
+        let port = |address: &str| address.rsplit(':').next().and_then(|port| port.parse::<u16>().ok());
+        let is_accepted = |own: &str| options.listen.iter().any(|endpoint| port(endpoint) == port(own));
+        let made = session.info().links().wait().filter(|link| !is_accepted(link.src().address().as_str())).count();
+        let (tries, wanted) = (TRIES.load(Ordering::Relaxed), options.connect.len());
+        let is_idle = std::mem::replace(&mut self.tries, tries) == tries && made < wanted;
+        self.looks = if is_idle { self.looks + 1 } else { 0 };
+        self.looks > LOOKS
+    }
+}
 
 /// The reasons that were told.
 #[derive(Default)]
 struct Failures(Mutex<HashSet<String>>);
 
 /// From now on the process logs each reason once.
-pub(super) fn log_them() {
+pub(crate) fn log_them() {
     // This fails for the second bridge of a process, whose failures are logged all the same.
     let _ = tracing::subscriber::set_global_default(Failures::default());
 }
 
-/// The endpoint and the reason in Zenoh's words, without places in its source and ports that change with each try.
+/// What Zenoh says of a try that has failed.
 fn failure(said: &str) -> Option<String> {
     let (endpoint, reason) = said.strip_prefix("Unable to connect to configured peer ")?.split_once("! ")?;
-    let reason = reason.split(" at /").next()?.split(". Retry in").next()?;
-    let parts: Vec<_> = reason.split(": ").filter(|part| !part.contains(" link")).collect();
-    Some(format!("cannot connect to {endpoint}: {}", parts.join(": ").trim_start_matches('[')))
+    Some(format!("cannot connect to {endpoint}: {}", plain(reason)))
 }
 
 impl Subscriber for Failures {
@@ -33,11 +60,12 @@ impl Subscriber for Failures {
     }
 
     fn event(&self, event: &Event<'_>) {
+        TRIES.fetch_add(1, Ordering::Relaxed);
         event.record(&mut |_: &Field, said: &dyn std::fmt::Debug| {
             let Some(failure) = failure(&format!("{said:?}")) else { return };
             let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             if told.len() < MOST && told.insert(failure.clone()) {
-                log::warn!("{failure}; it keeps trying");
+                log::warn!("{failure}. The bridge keeps trying");
             }
         });
     }

@@ -1,5 +1,6 @@
 //! Opening the Zenoh session.
 
+use super::reasons::plain;
 use crate::error::{link, Result};
 use serde_json::json;
 use std::path::PathBuf;
@@ -33,7 +34,6 @@ const QUERY_TIMEOUT: u64 = 600_000;
 /// Opens a session that meets exactly the others that the options name: it neither sends to multicast addresses nor
 /// connects to what others tell it of.
 pub fn open(options: &LinkOptions) -> Result<Session> {
-    super::failures::log_them();
     let retry = json!({ "period_init_ms": 250, "period_max_ms": 2000, "period_increase_factor": 2 });
     // Lanes may wait, and drop what has to be dropped where it is counted. The times are microseconds.
     let queue = json!({
@@ -69,5 +69,8 @@ pub fn open(options: &LinkOptions) -> Result<Session> {
     }
     let config = Config::from_json5(&config.to_string()).map_err(link("these options cannot be used for Zenoh"))?;
     let place = if options.listen.is_empty() { "no endpoint".to_owned() } else { options.listen.join(", ") };
-    zenoh::open(config).wait().map_err(link(format!("cannot listen on {place}")))
+    zenoh::open(config)
+        .wait()
+        .map_err(|reason| plain(&reason.to_string()))
+        .map_err(link(format!("cannot listen on {place}")))
 }

@@ -51,6 +51,8 @@ pub(super) struct Cursor {
     pub(super) days: u64,
     /// Messages up to this one are history.
     pub(super) bound: u64,
+    /// Messages up to this one may have arrived already. So they do not count as dropped.
+    pub(super) unsure: u64,
     /// Only so many of the newest messages cross. `None`: all that the publisher has.
     pub(super) newest: Option<u64>,
     /// Live messages that were left out, and not counted yet.
@@ -62,7 +64,17 @@ pub(super) struct Cursor {
 impl Cursor {
     pub(super) fn new(course: Course) -> Self {
         let (sequence, days) = (course.bound, course.days_before);
-        Self { course, sequence, days, bound: 0, newest: None, dropped: 0, has_ended: false, has_left: false }
+        Self {
+            course,
+            sequence,
+            days,
+            bound: 0,
+            unsure: 0,
+            newest: None,
+            dropped: 0,
+            has_ended: false,
+            has_left: false,
+        }
     }
 
     /// Goes on behind this message and this end of a day.
@@ -78,7 +90,7 @@ impl Cursor {
 
     /// Leaves out the messages up to this one.
     pub(super) fn drop_to(&mut self, sequence: u64) {
-        self.dropped += sequence.saturating_sub(self.sequence.max(self.bound));
+        self.dropped += sequence.saturating_sub(self.sequence.max(self.bound).max(self.unsure));
         self.sequence = self.sequence.max(sequence);
     }
 

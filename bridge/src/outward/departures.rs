@@ -1,5 +1,6 @@
 //! All topics that have a subscription on the network.
 
+use super::ledger::{self, Ledger};
 use super::route::Route;
 use super::source::Audience;
 use crate::format::frame::{Frame, Says, Site};
@@ -9,13 +10,17 @@ use crate::routes::exports::Exports;
 use crate::routes::policy::{Policy, TopicSetting};
 use crate::routes::sites::Sites;
 use crate::routes::traffic::Counters;
-use shoal_rmw::{Relay, Result, Waitable};
+use shoal_rmw::{Context, Relay, Result, Waitable};
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Instant;
 
 pub(crate) struct Departures {
     /// By site and key.
     routes: HashMap<(Option<Site>, String), Route>,
+    /// Of each site that has routes: what an earlier bridge has left, until a route takes it.
+    inherited: HashMap<Site, Ledger>,
+    context: Arc<Context>,
     settings: Vec<TopicSetting>,
     pub(crate) counters: Counters,
 }
@@ -31,16 +36,18 @@ fn reach(route: &mut Route, settings: &[TopicSetting], sites: &Sites) {
 }
 
 impl Departures {
-    pub(crate) fn new(settings: Vec<TopicSetting>) -> Self {
-        Self { routes: HashMap::new(), settings, counters: Counters::default() }
+    pub(crate) fn new(context: Arc<Context>, settings: Vec<TopicSetting>) -> Self {
+        Self { routes: HashMap::new(), inherited: HashMap::new(), context, settings, counters: Counters::default() }
     }
 
     /// Begins to send to a subscription. `name`: its topic in the domain.
     pub(crate) fn add(&mut self, subscription: &Entity, name: &str, relay: Relay, sites: &Sites) {
         let route = self.routes.entry(place(subscription)).or_insert_with(|| {
             let (site, key) = place(subscription);
+            let read = |site: &Site| ledger::read(&self.context, *site).unwrap_or_default();
+            let page = site.and_then(|site| self.inherited.entry(site).or_insert_with_key(read).remove(&key));
             let audience = Audience { site, key, token: subscription.original.clone(), relays: HashMap::new() };
-            let mut route = Route::new(name.to_owned(), audience, self.counters.of(name));
+            let mut route = Route::new(name.to_owned(), audience, page.unwrap_or_default(), self.counters.of(name));
             reach(&mut route, &self.settings, sites);
             route
         });
@@ -79,6 +86,16 @@ impl Departures {
         self.routes
             .values_mut()
             .try_fold(None, |next, route| Ok(route.forward(now, post, exports)?.into_iter().chain(next).min()))
+    }
+
+    /// Writes down for a successor how far the feeds have come.
+    pub(crate) fn write_ledgers(&mut self) {
+        self.inherited.retain(|site, _| {
+            let routes = self.routes.iter().filter(|((of, _), _)| *of == Some(*site));
+            let ledger: Ledger = routes.map(|((_, key), route)| (key.clone(), route.page())).collect();
+            ledger::write(&self.context, *site, &ledger);
+            !ledger.is_empty()
+        });
     }
 
     /// What ends the wait of the loop.

@@ -135,10 +135,14 @@ impl Feed {
             // What was kept for a subscription that has gone meanwhile is not for its successor.
             let present = bounds.iter().filter(|(reader, _)| readers.len() >= READERS || readers.contains(reader));
             let Some(bound) = present.map(|(_, bound)| *bound).min() else { return };
+            if self.arrived.is_none() {
+                cursor.unsure = cursor.course.bound;
+            }
             let arrived = self.arrived.get_or_insert(Position { days: cursor.days, ..Position::default() });
             (arrived.sequence, self.number) = (arrived.sequence.max(bound), 0);
             cursor.go_to(arrived.sequence, arrived.days);
             cursor.add_history(self.history);
+            self.behind = bounds.keys().map(|reader| (*reader, cursor.sequence)).collect();
         }
         self.in_flight.clear();
         (self.bytes, self.is_open, self.reminder, self.pause) = (0, true, Some(Instant::now()), PAUSE);

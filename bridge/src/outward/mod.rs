@@ -4,6 +4,7 @@
 //! - `work`, `feed`: that stream on its way to another bridge
 //! - `outlet`: the same on its way to `rmw_zenoh_cpp`
 //! - `source`: one of the two, and the subscriptions for which it sends
+//! - `ledger`: what a bridge leaves to its successor
 //! - `route`, `departures`: the publishers of a topic, and all topics
 //! - `calls`: requests to services on the network
 
@@ -11,6 +12,7 @@ pub(crate) mod calls;
 mod cursor;
 pub(crate) mod departures;
 mod feed;
+mod ledger;
 mod outlet;
 mod route;
 mod source;

@@ -1,6 +1,7 @@
 //! One topic on its way to one site. A relay stands for each subscription there, and each message crosses once.
 
 use super::cursor::Turn;
+use super::ledger::Page;
 use super::source::{Audience, Source};
 use crate::format::attachment::Gid;
 use crate::format::frame::{Id, Says};
@@ -15,6 +16,9 @@ use std::time::{Duration, Instant};
 /// When to try again after an error.
 const AGAIN: Duration = Duration::from_secs(1);
 
+/// How often a publisher looks whether the one before it in its journal is done.
+const SUCCESSOR: Duration = Duration::from_millis(20);
+
 pub(super) struct Route {
     /// In the domain.
     pub(super) name: String,
@@ -27,15 +31,17 @@ pub(super) struct Route {
     absent: HashSet<Id>,
     /// `None`: the network does not reach the site. Messages wait with their publishers.
     budget: Option<Budget>,
+    /// What an earlier bridge has left.
+    inherited: Page,
     counter: Counter,
     due: Option<Instant>,
     is_held_up: bool,
 }
 
 impl Route {
-    pub(super) fn new(name: String, audience: Audience, counter: Counter) -> Self {
+    pub(super) fn new(name: String, audience: Audience, inherited: Page, counter: Counter) -> Self {
         let (sources, last, absent) = Default::default();
-        Self { name, audience, sources, last, absent, budget: None, counter, due: None, is_held_up: false }
+        Self { name, audience, sources, last, absent, budget: None, inherited, counter, due: None, is_held_up: false }
     }
 
     /// Notes how the topic goes to the site. `None`: the network does not reach it.
@@ -75,6 +81,11 @@ impl Route {
         self.due = Some(Instant::now());
     }
 
+    pub(super) fn page(&self) -> Page {
+        let arrived = self.sources.iter().filter_map(|(gid, source)| Some((*gid, source.arrived()?)));
+        Page { readers: self.audience.relays.keys().copied().collect(), arrived: arrived.collect() }
+    }
+
     pub(super) fn has_feed(&self, feed: Id) -> bool {
         self.sources.values().any(|source| source.is_feed(feed))
     }
@@ -97,8 +108,15 @@ impl Route {
         let Some(budget) = self.budget.as_mut().filter(|_| !is_deserted) else { return Ok(None) };
         let mut turn = Turn { now, post, budget, counter: &self.counter };
         let (last, audience) = (self.last, &self.audience);
+        // Subscriptions would take the messages of an earlier publisher of a journal for old ones, if they came later.
+        let journals: Vec<_> = self.sources.values().filter_map(Source::journal).collect();
+        let is_successor = |(journal, base)| journals.iter().any(|earlier| earlier.0 == journal && earlier.1 < base);
         for is_behind_last in [true, false] {
             for (gid, source) in self.sources.iter_mut().filter(|(gid, _)| (**gid > last) == is_behind_last) {
+                if source.journal().is_some_and(is_successor) {
+                    self.due = self.due.into_iter().chain([now + SUCCESSOR]).min();
+                    continue;
+                }
                 let spent = turn.budget.spent_until(now);
                 let next =
                     source.send(&mut turn, audience, exports).inspect(|_| self.is_held_up |= source.is_held_up());
@@ -119,7 +137,9 @@ impl Route {
         for (reader, relay) in self.audience.relays.iter_mut().filter(|(_, relay)| relay.has_news()) {
             for course in relay.look()? {
                 let new = || Source::new(course, relay.qos_of(course.slot).unwrap_or(*relay.qos()));
-                self.sources.entry(course.gid).or_insert_with(new).see(*reader, course);
+                let arrived =
+                    self.inherited.arrived.get(&course.gid).filter(|_| self.inherited.readers.contains(reader));
+                self.sources.entry(course.gid).or_insert_with(new).see(*reader, course, arrived.copied());
                 any = true;
             }
         }

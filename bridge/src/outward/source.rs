@@ -27,7 +27,9 @@ pub(super) struct Audience {
 enum Way {
     /// The bridge has not looked at the graph since the publisher came.
     Unknown,
-    /// The rules of one side keep the publisher from crossing.
+    /// The rules of this bridge keep the publisher from crossing.
+    Hidden,
+    /// Those of the other one do. Its successor may have others.
     Refused,
     Feed(Box<Feed>),
     Outlet(Box<Outlet>),
@@ -47,8 +49,8 @@ impl Source {
         Self { cursor: Cursor::new(course), qos, bounds: Bounds::new(), way: Way::Unknown, has_progress: false }
     }
 
-    /// Takes what the relay of a subscription has seen.
-    pub(super) fn see(&mut self, reader: Id, course: Course) {
+    /// Takes what the relay of a subscription has seen. `arrived`: how far an earlier bridge had come with it.
+    pub(super) fn see(&mut self, reader: Id, course: Course, arrived: Option<u64>) {
         if course.journal != 0 && self.cursor.course.journal == 0 {
             // The publisher has begun a journal before its first message, so all numbers are others.
             let bounds = self.bounds.keys().map(|reader| (*reader, course.bound)).collect();
@@ -56,7 +58,7 @@ impl Source {
         }
         self.cursor.course.update(course);
         self.has_progress |= !self.bounds.contains_key(&reader);
-        self.bounds.entry(reader).or_insert(course.bound);
+        self.bounds.entry(reader).or_insert(arrived.unwrap_or(course.bound));
     }
 
     /// A subscription has left. False: it was the last one.
@@ -69,9 +71,30 @@ impl Source {
     /// The site is reached again.
     pub(super) fn resume(&mut self) {
         self.has_progress = true;
-        if let Way::Feed(feed) = &mut self.way {
-            feed.offer_again(Instant::now());
+        match &mut self.way {
+            Way::Feed(feed) => feed.offer_again(Instant::now()),
+            Way::Refused => {
+                self.bounds.values_mut().for_each(|bound| *bound = self.cursor.course.head);
+                self.way = Way::Unknown;
+            }
+            Way::Unknown | Way::Hidden | Way::Outlet(_) => {}
         }
+    }
+
+    /// The last message that the site does not need any more.
+    pub(super) fn arrived(&self) -> Option<u64> {
+        let (reader, bound) = self.bounds.iter().min_by_key(|(_, bound)| **bound)?;
+        match &self.way {
+            Way::Feed(feed) => Some(feed.progress(&self.cursor, *reader).map_or(*bound, |(_, arrived)| arrived)),
+            Way::Unknown => Some(*bound),
+            Way::Hidden | Way::Refused | Way::Outlet(_) => None,
+        }
+    }
+
+    /// Its journal, and where it begins there.
+    pub(super) fn journal(&self) -> Option<(u64, u64)> {
+        let Course { journal, base, .. } = self.cursor.course;
+        (journal != 0).then_some((journal, base))
     }
 
     /// Drops what waits, but for the history.
@@ -114,7 +137,11 @@ impl Source {
         }
         let before = self.cursor.sequence;
         let (next, goes_by_cursor) = match &mut self.way {
-            Way::Unknown | Way::Refused => return Ok(None),
+            Way::Unknown | Way::Hidden => return Ok(None),
+            Way::Refused => {
+                self.cursor.sequence = self.cursor.course.head;
+                (None, true)
+            }
             Way::Feed(feed) => (feed.send(turn, &mut self.cursor, relay, &self.bounds)?, feed.shares_work()),
             Way::Outlet(outlet) => (outlet.send(turn, &mut self.cursor, relay)?, true),
         };
@@ -140,7 +167,7 @@ impl Source {
 
     fn find_way(&mut self, turn: &Turn<'_>, audience: &Audience, exports: &Exports, relay: &Relay) -> Result<Way> {
         let sender = exports.sender(&self.cursor.course.gid, &audience.token, self.qos);
-        let Some(sender) = sender else { return Ok(Way::Refused) };
+        let Some(sender) = sender else { return Ok(Way::Hidden) };
         self.has_progress = true;
         if audience.site.is_some() {
             let track = Track::new(audience.site, turn.budget.policy.priorities(history(&self.qos) > 0));
@@ -156,18 +183,18 @@ impl Source {
         let (cursor, slot) = (&self.cursor, self.cursor.course.slot);
         let is_over = match &self.way {
             Way::Unknown => false,
-            Way::Refused => true,
+            Way::Hidden => true,
             Way::Feed(feed) => cursor.is_over() && feed.has_arrived(),
-            Way::Outlet(_) => cursor.course.has_left && !cursor.has_messages(),
+            Way::Refused | Way::Outlet(_) => cursor.course.has_left && !cursor.has_messages(),
         };
         if is_over {
             self.relays(audience).for_each(|relay| relay.forget(slot));
         } else if std::mem::take(&mut self.has_progress) {
             for reader in self.bounds.keys() {
                 let progress = match &self.way {
-                    Way::Unknown | Way::Refused => None,
+                    Way::Unknown | Way::Hidden => None,
                     Way::Feed(feed) => feed.progress(cursor, *reader),
-                    Way::Outlet(_) => Some((cursor.sequence, cursor.sequence)),
+                    Way::Refused | Way::Outlet(_) => Some((cursor.sequence, cursor.sequence)),
                 };
                 let Some(((taken, arrived), relay)) = progress.zip(audience.relays.get(reader)) else { continue };
                 // The publisher needs no backlog of messages that would be dropped.

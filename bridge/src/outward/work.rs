@@ -27,7 +27,7 @@ impl Work {
     /// Claims an item for entry `number`, and appends it to `out`. `Ok(None)`: no consumer or no item is free.
     pub(super) fn next(
         &mut self,
-        cursor: &Cursor,
+        cursor: &mut Cursor,
         relay: &Relay,
         number: u64,
         out: &mut Vec<u8>,
@@ -37,6 +37,11 @@ impl Work {
         let read = relay.peek(cursor.course.slot, item..=item, out);
         let Ok(Some(found)) = read else {
             self.queue.give_back(item);
+            if read.is_ok() && cursor.course.has_left && self.queue.floor(cursor.course.head) < item {
+                // The items have gone with their publisher.
+                cursor.drop_to(cursor.course.head);
+                self.consumers = 0;
+            }
             return read.map(|_| None);
         };
         self.sent.push((item, number));

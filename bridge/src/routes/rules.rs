@@ -29,8 +29,8 @@ pub struct Rule {
 /// Why a text is no rule.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "'{0}' names nothing: write a name with / at the beginning, such as /scan or /camera/**; before it may stand topic:, \
-     service:, action: or node:"
+    "'{0}' names nothing: write one name, such as /scan or /camera/**. Each part begins with /, and is ** or has \
+     letters, digits, _ and *. Before the name may stand topic:, service:, action: or node:"
 )]
 pub struct RuleError(String);
 

@@ -2,9 +2,9 @@
 
 use crate::common::services::{echo, response};
 use crate::common::*;
-use crate::pair::{pair, until_matched, until_taken, Pair};
+use crate::pair::{pair, until_matched, until_taken, Computer, Pair};
 use crate::running::until;
-use shoal_rmw::{Publisher, Qos, Reliability};
+use shoal_rmw::{JournalOptions, Publisher, Qos, Reliability};
 
 fn send_all(publisher: &Publisher, bodies: &[Vec<u8>]) {
     for body in bodies {
@@ -23,6 +23,8 @@ fn nothing_is_lost(begin: fn(&mut Pair), end: fn(&mut Pair)) {
         send(publisher, []);
         until_taken(subscription, 1);
     }
+    // The bridge writes its ledger before its status.
+    pair.robot.until_counted("/latched", 1);
     for round in 0..2 {
         let bodies: Vec<_> = (0..150).map(|number| [round, number].repeat(1 + usize::from(number) * 10)).collect();
         topics.iter().for_each(|(publisher, _)| send_all(publisher, &bodies[..50]));
@@ -54,6 +56,44 @@ fn reliable_topics_survive_a_restart_of_the_sending_bridge() {
 #[test]
 fn reliable_topics_survive_the_death_of_the_receiving_bridge() {
     nothing_is_lost(|pair| pair.laptop.bridge = None, |pair| pair.laptop.start_bridge());
+}
+
+#[test]
+fn reliable_topics_survive_the_death_of_both_bridges() {
+    nothing_is_lost(
+        |pair| (pair.robot.bridge, pair.laptop.bridge) = (None, None),
+        |pair| [&mut pair.robot, &mut pair.laptop].into_iter().for_each(Computer::start_bridge),
+    );
+}
+
+#[test]
+fn a_bridge_whose_domain_is_removed_serves_the_nodes_that_start_then() {
+    let pair = pair(&[], &[]);
+    pair.topic("/before", depth(1));
+    until("the removal", || std::fs::remove_dir_all(pair.robot.node.context().dir().path()).ok());
+    let publisher = publisher(&node(&context(pair.robot.domain), "new"), "/t", latched(1));
+    send(&publisher, [1]);
+    assert_eq!(until_taken(&subscription(&pair.laptop.node, "/t", latched(1)), 1), [[1]]);
+}
+
+#[test]
+fn successive_publishers_of_a_journal_cross_in_order() {
+    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("journal-{}", std::process::id()));
+    let pair = pair(&[], &[]);
+    let (_, subscription) = pair.topic("/t", depth(10_000));
+    pair.cable.pull();
+    let bodies: Vec<_> = (0..3000u16).map(|number| number.to_le_bytes().to_vec()).collect();
+    for of_one in bodies.chunks(1000) {
+        let publisher = publisher(&pair.robot.node, "/t", latched(1));
+        publisher
+            .stream()
+            .make_journal(&JournalOptions { folder: folder.clone(), bytes: None, age: None, sync: false })
+            .expect("a journal");
+        send_all(&publisher, of_one);
+    }
+    pair.cable.plug_in();
+    assert!(until_taken(&subscription, bodies.len()) == bodies);
+    std::fs::remove_dir_all(folder).expect("it is there");
 }
 
 #[test]

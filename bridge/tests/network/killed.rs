@@ -79,11 +79,13 @@ fn a_clock_that_differs_is_told_once_and_costs_no_message() {
 #[test]
 fn wrong_settings_say_what_is_wrong() {
     let domain = domain();
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
     for (arguments, word) in [
         (&["--connect", "7447"][..], "HOST:PORT"),
         (&["--allow", "scan"], "'scan' names nothing"),
         (&["--connect", "tls/127.0.0.1:1"], "needs certificates"),
         (&["--topic", "/t,rate=fast"], "'rate=fast' cannot be used"),
+        (&["--listen", &taken.local_addr().expect("it is bound").to_string()], "the port is in use"),
         (&["--patience", "-1"], "'-1' is no time"),
         (&["--config", "/dev/zero"], "has more than"),
         (&["--tls-authority=a", "--tls-certificate=b", "--tls-key=c"], "nothing would be encrypted"),

@@ -101,6 +101,20 @@ fn a_flush_waits_for_the_far_reader_and_says_how_far_it_is() {
 }
 
 #[test]
+fn a_flush_waits_for_history_too() {
+    let pair = pair(&[], &[]);
+    let publisher = publisher(&pair.robot.node, "/t", latched(10));
+    send(&publisher, vec![1; 20 << 20]);
+    let subscription = subscription(&pair.laptop.node, "/t", latched(10));
+    until_matched(&publisher, 1);
+    until("the history", || {
+        until_behind(&publisher, 1);
+        take(&subscription)
+    });
+    assert_eq!(publisher.stream().flush(Some(LOST)).expect("the context lives").0, Outcome::Ready);
+}
+
+#[test]
 fn credit_comes_back_when_the_far_consumer_has_consumed() {
     let pair = pair(&[], &[]);
     let (publisher, consumer) = pair.topic("/t", keep_all());

@@ -39,6 +39,6 @@ fn both_sides_check_the_certificate_of_the_other() {
     let (stranger, doubter) =
         (computer("stranger", "--connect", "other", "fleet"), computer("doubter", "--connect", "fleet", "other"));
     stranger.bridge.as_ref().expect("it runs").until_said("cannot connect to tls/");
-    doubter.bridge.as_ref().expect("it runs").until_said("invalid peer certificate");
+    doubter.bridge.as_ref().expect("it runs").until_said("has not signed its certificate");
     assert_eq!((stranger.status().links, doubter.status().links), (vec![], vec![]));
 }

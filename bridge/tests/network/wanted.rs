@@ -3,6 +3,7 @@
 use crate::common::queues::LOST;
 use crate::common::*;
 use crate::pair::{pair, until_matched, until_taken, Computer};
+use crate::program::Process;
 use crate::running::until;
 use shoal_rmw::filter::{Element, Member, Portable, SampleFilter};
 use shoal_rmw::{graph, Incoming, Kind, Outcome, Subscription, SubscriptionOptions};
@@ -97,7 +98,7 @@ fn behind_a_limit_the_newest_message_crosses_or_with_block_all() {
 
 #[test]
 fn rules_hold_both_ways_and_say_what_they_refuse() {
-    let pair = pair(&["--allow", "/open/**", "--deny", "/open/s*"], &["--deny", "node:/stranger"]);
+    let mut pair = pair(&["--allow", "/open/**", "--deny", "/open/s*"], &["--deny", "node:/stranger"]);
     let _out = publisher(&node(pair.robot.node.context(), "hidden"), "/open/secret", depth(1));
     let _in = publisher(&pair.laptop.node, "/cmd_vel", depth(1));
     let (allowed, subscription) = pair.topic("/open/t", depth(10));
@@ -115,6 +116,14 @@ fn rules_hold_both_ways_and_say_what_they_refuse() {
     assert_eq!(graph::count(pair.robot.node.context(), Kind::Publisher, "/cmd_vel").expect("the graph"), 0);
     let nodes = graph::node_names(pair.laptop.node.context()).expect("the graph");
     assert!(nodes.iter().all(|node| !["hidden", "stranger"].contains(&node.name.as_str())), "{nodes:?}");
+
+    pair.laptop.bridge = None;
+    pair.laptop.bridge = Some(Process::start(pair.laptop.domain, &["--connect", &pair.cable.endpoint]));
+    let (first, _) = until("a message without the rule", || {
+        send(&stranger, [3]);
+        take(&subscription)
+    });
+    assert_eq!(first, [3]);
 }
 
 #[test]

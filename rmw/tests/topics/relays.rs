@@ -33,6 +33,18 @@ fn a_publisher_keeps_what_has_not_arrived_and_counts_what_is_not_taken() {
 }
 
 #[test]
+fn a_new_relay_is_behind_until_it_is_confirmed() {
+    let domain = domain();
+    let publisher = publisher(&node(&context(domain), "near"), "/t", depth(1));
+    let head = send_some(&publisher, 1);
+    let (relay, course) = relay(&context(domain), depth(1));
+    let flush = || publisher.stream().flush(Some(std::time::Duration::ZERO)).expect("the context lives").0;
+    assert_eq!(flush(), Outcome::TimedOut);
+    relay.confirm(course.slot, head, head);
+    assert_eq!(flush(), Outcome::Ready);
+}
+
+#[test]
 fn for_best_effort_it_keeps_the_depth() {
     let domain = domain();
     let publisher = publisher(&node(&context(domain), "near"), "/t", depth(1));

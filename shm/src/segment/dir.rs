@@ -149,12 +149,14 @@ impl DomainDir {
         self.create_file(name, Sharing::Written)
     }
 
-    /// Writes an ordinary file, or replaces it in one step. If the process dies meanwhile, `<name>.new` may stay.
+    /// Writes an ordinary file, or replaces it in one step. If the process dies meanwhile, `<name>.new` stays until
+    /// the next call.
     ///
     /// # Errors
     /// The system's. The old file stays then.
     pub fn replace(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         let new = format!("{name}.new");
+        let _ = self.unlink(&new);
         let written = io::Write::write_all(&mut self.create_new(&new)?, bytes);
         written.and_then(|()| sys::rename(&self.dir, &new, name, 0)).inspect_err(|_| drop(self.unlink(&new)))
     }

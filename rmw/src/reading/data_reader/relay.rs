@@ -23,6 +23,8 @@ pub struct Course {
     pub gid: [u8; 16],
     /// The identity of its journal; 0: it has none.
     pub journal: u64,
+    /// The journal's last message before the publisher's first one.
+    pub base: u64,
     /// Its last sample when the relay joined.
     pub bound: u64,
     /// How many of its days had ended then.
@@ -34,7 +36,6 @@ pub struct Course {
     /// It has left the graph.
     pub has_left: bool,
     days: Option<Days>,
-    base: u64,
 }
 
 impl Course {
@@ -57,6 +58,12 @@ impl DataReader {
         self.context.registry().want(self.slot, Interest::ENDINGS);
         let state = &mut *self.state.lock();
         state.sources.retain(|source| !source.is_left());
+        // The subscription may be older than this bridge. So it is behind until its computer has said otherwise.
+        for source in state.sources.iter_mut().filter(|source| !source.muted) {
+            source.watermark = source.watermark.min(source.bound.saturating_sub(1));
+            state.active |= class_bit(source.slot);
+        }
+        unread::keep(hot_cell(self.context.registry(), self.slot)?.draining(), state.active);
         state.acks.get_or_insert_default();
         state.is_relay = true;
         self.tell_progress(state);
