@@ -27,11 +27,12 @@ use crate::routes::sites::Sites;
 use crate::routes::traffic::{Counters, Traffic};
 use crate::routes::view::View;
 use crate::status::{Status, Teller, TopicStatus};
+use parking_lot::Mutex;
 use shoal_rmw::{wait, GuardCondition, Waitable};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use zenoh::sample::{Sample, SampleKind};
 use zenoh::{Session, Wait};
@@ -71,6 +72,11 @@ pub struct Stop {
 }
 
 impl Stop {
+    /// Whether [`stop`](Self::stop) was called.
+    pub fn is_asked(&self) -> bool {
+        self.asked.load(Ordering::Relaxed)
+    }
+
     /// The bridge leaves both sides, and its loop returns.
     pub fn stop(&self) {
         self.asked.store(true, Ordering::Relaxed);
@@ -208,6 +214,7 @@ impl Bridge {
                 self.tick()?;
             }
             self.calls.forward(&self.post, &self.exports, &self.inbox);
+            self.is_due |= self.calls.are_early() && self.post.has_room_for_calls();
             self.requests.answer(&self.post.calls);
             let receiving = self.receptions.tick(&mut self.post, &self.network.sites);
             let moments = [routes, sending, receiving, self.network.deferred, self.is_due.then_some(self.next_look)];

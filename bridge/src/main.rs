@@ -80,10 +80,14 @@ fn run(cli: Cli) -> Result<(), Box<dyn std::error::Error>> {
     let options = cli.settings.over(file.unwrap_or_default()).options(cli.domain)?;
     let program = std::env::current_exe()?;
     let mut bridge = Bridge::start(options)?;
-    obey(bridge.stopper())?;
+    let stop = bridge.stopper();
+    obey(stop.clone())?;
     let outcome = bridge.run();
     bridge.close();
     let Err(Error::Outlived(reason)) = outcome else { return Ok(outcome?) };
+    if stop.is_asked() {
+        return Ok(());
+    }
     log::warn!("{reason}; the bridge starts anew");
     Err(Command::new(program).args(std::env::args_os().skip(1)).exec().into())
 }

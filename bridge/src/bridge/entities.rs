@@ -6,7 +6,6 @@ use crate::format::token::{self, Token};
 use crate::inward::stand_in::{Parting, StandIn};
 use crate::routes::entity::Entity;
 use shoal_rmw::{Kind, Relay};
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 /// A token may pass the last messages of its publisher, or the news that its link is lost. So what stands for a
@@ -72,7 +71,7 @@ impl Bridge {
         let entity = self.network.entities.get(key).filter(|_| since.elapsed() >= LINGER)?;
         let cut_off = |since: Instant| (since.elapsed() >= self.options.patience).then_some(Parting::CutOff);
         let Some(site) = entity.site() else {
-            let lost = self.links.lock().unwrap_or_else(PoisonError::into_inner).lost;
+            let lost = self.links.lock().lost;
             let is_cut_off = lost.is_some_and(|lost| lost + LINGER > since);
             return if is_cut_off { cut_off(since) } else { Some(Parting::Left) };
         };
@@ -124,7 +123,7 @@ impl Bridge {
         if self.network.nodes.defers(own, &entity.token.node) && later > Instant::now() {
             self.network.deferred = self.network.deferred.into_iter().chain([later]).min();
         } else if let Err(reason) = self.stand_for(key) {
-            // Each try changes the graph, which would bring the next one. So there is only this one.
+            // Each try changes the graph, and each look at the graph would try again.
             log::warn!("cannot show {key:?} in the domain: {}", reason.to_string().escape_debug());
             self.remove(key, Parting::Left);
         }

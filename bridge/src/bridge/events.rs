@@ -3,7 +3,6 @@
 use super::Bridge;
 use crate::format::frame::{parse_bridge_token, Frame, Says};
 use crate::routes::inbox::Event;
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 /// Zenoh's routers compute their routes a moment after they have met. Until then messages are lost. So what is new on the
@@ -37,7 +36,7 @@ impl Bridge {
     /// Until when something that is new has to wait.
     fn routes_come(&mut self) -> Option<Instant> {
         let since = *self.network.since.get_or_insert_with(Instant::now);
-        let met = self.links.lock().unwrap_or_else(PoisonError::into_inner).met;
+        let met = self.links.lock().met;
         met.map(|met| (met + ROUTES).min(since + LONGEST_WAIT)).filter(|ready| *ready > Instant::now())
     }
 
@@ -49,7 +48,7 @@ impl Bridge {
             Event::Frame(frame) => self.hear(frame),
             Event::Received(feed) => self.receptions.note(feed),
             Event::History { topic, place } => self.arrivals.fetch(&self.post.session, &topic, &place),
-            Event::Request(query) => self.requests.ask(query),
+            Event::Request(query) => self.requests.ask(query, &self.post.calls),
             Event::Asked(key) => self.calls.note(key),
             Event::Unanswered(request) => self.calls.repeat(request),
         }
@@ -102,7 +101,8 @@ impl Bridge {
             return self.network.entities.contains_key(key);
         }
         self.come(key);
-        let is_admitted = self.network.entities.contains_key(key);
+        // If it cannot be shown now, the next offer tries again.
+        let is_admitted = !self.network.refused.contains_key(key);
         self.go(key);
         is_admitted
     }

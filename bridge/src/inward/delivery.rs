@@ -55,18 +55,17 @@ impl Delivery {
         entry: &Entry,
         (payload, at): (&ZBytes, usize),
     ) -> Result<Traffic> {
+        let may_lose = !is_lossless(publisher.qos()) || !readers.iter().any(|reader| is_lossless(&reader.qos));
         let mut traffic = Traffic::dropped(entry.dropped);
         if let Item::Message { length, source_timestamp, is_history } = entry.item {
             let (origin, sequence) = self.identity(publisher, entry.position);
             let relayed = Relayed { origin, sequence, is_history, source_timestamp };
             traffic += match Arrived::part(payload, at, length, Some(relayed)) {
-                Some(message) => self.publish(publisher, entry.position.sequence, &message)?,
+                Some(message) => self.publish(publisher, entry.position.sequence, &message, may_lose)?,
                 None => Traffic::dropped(1),
             };
         }
-        let qos = publisher.qos();
-        let loses = traffic.dropped > 0 && is_lossless(qos) && qos.lifespan == Qos::INFINITE;
-        self.has_hole |= loses && readers.iter().any(|reader| is_lossless(&reader.qos));
+        self.has_hole |= traffic.dropped > 0 && !may_lose && publisher.qos().lifespan == Qos::INFINITE;
         // A new round repeats the end of a stream, which does nothing then.
         let _ = match entry.item {
             Item::EndOfDay => publisher.stream().end_of_day(),
@@ -86,7 +85,13 @@ impl Delivery {
         }
     }
 
-    fn publish(&mut self, publisher: &Publisher, sequence: u64, message: &Arrived<'_>) -> Result<Traffic> {
+    fn publish(
+        &mut self,
+        publisher: &Publisher,
+        sequence: u64,
+        message: &Arrived<'_>,
+        may_lose: bool,
+    ) -> Result<Traffic> {
         // The successor of a killed bridge claims its items again.
         if self.open.iter().any(|(_, item)| *item == sequence) {
             return Ok(Traffic::default());
@@ -94,7 +99,7 @@ impl Delivery {
         match publisher.publish(message) {
             Ok(own) if self.nature.lease.is_some() => self.open.push((own, sequence)),
             Ok(own) => self.note_numbers(own, sequence.wrapping_sub(own)),
-            Err(reason @ (Error::Timeout(_) | Error::Alloc { .. })) if is_lossless(publisher.qos()) => {
+            Err(reason @ (Error::Timeout(_) | Error::Alloc { .. })) if !may_lose => {
                 log::warn!("a message from the network has to wait: {reason}");
                 return Err(reason);
             }

@@ -11,9 +11,10 @@ use crate::link::ask::ask;
 use crate::link::clocks::{wall, warn_of_skew};
 use crate::routes::inbox::{Event, Inbox};
 use crate::routes::traffic::{Counter, Traffic};
+use parking_lot::{Mutex, MutexGuard};
 use shoal_rmw::{kept, Durability, Publisher, Relayed};
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 use zenoh::bytes::ZBytes;
 use zenoh::pubsub::Subscriber;
@@ -21,7 +22,7 @@ use zenoh::sample::{Locality, Sample, SampleKind};
 use zenoh::{Session, Wait};
 
 /// How many messages are kept whose publisher is not known yet, with how many bytes, and for how long.
-const EARLY: usize = 256;
+const EARLY: usize = 2048;
 const EARLY_BYTES: usize = 16 << 20;
 const LONGEST_EARLY: Duration = Duration::from_secs(5);
 
@@ -79,6 +80,7 @@ struct State {
     streams: HashMap<Gid, Stream>,
     /// Messages that came before the token of their publisher.
     early: VecDeque<(Instant, Sample)>,
+    early_bytes: usize,
     /// How many queries for latched messages are under way.
     asking: usize,
     /// Where the latched messages of publishers can be had that have no stream now.
@@ -94,10 +96,11 @@ impl State {
     }
 
     fn keep_early(&mut self, came: Instant, message: Sample) {
-        let mut bytes: usize = self.early.iter().map(|(_, early)| early.payload().len()).sum();
-        while self.early.len() >= EARLY || bytes > EARLY_BYTES {
-            bytes -= self.early.pop_front().map_or(bytes, |(_, early)| early.payload().len());
+        let is_old = |(came, _): &(Instant, Sample)| came.elapsed() > LONGEST_EARLY;
+        while self.early.len() >= EARLY || self.early_bytes > EARLY_BYTES || self.early.front().is_some_and(is_old) {
+            self.early_bytes -= self.early.pop_front().map_or(self.early_bytes, |(_, early)| early.payload().len());
         }
+        self.early_bytes += message.payload().len();
         self.early.push_back((came, message));
     }
 }
@@ -156,6 +159,7 @@ impl Inlet {
         if let Some(place) = state.missed.remove(&gid) {
             self.shared.wait_for(state, place);
         }
+        state.early_bytes = 0;
         let early = std::mem::take(&mut state.early).into_iter().filter(|(came, _)| came.elapsed() < LONGEST_EARLY);
         early.for_each(|(came, message)| self.shared.live(state, came, message));
     }
@@ -178,7 +182,7 @@ impl Inlet {
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Holds messages back until the loop has asked `place` for earlier ones.

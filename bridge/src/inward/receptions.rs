@@ -13,8 +13,9 @@ use crate::routes::exports::Exports;
 use crate::routes::inbox::{Event, Inbox};
 use crate::routes::sites::Sites;
 use crate::routes::traffic::Counter;
+use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 use zenoh::pubsub::Subscriber;
 use zenoh::sample::{Locality, Sample};
@@ -22,10 +23,6 @@ use zenoh::{Session, Wait};
 
 /// By their publishers.
 type All = Mutex<HashMap<Id, Arc<Mutex<Reception>>>>;
-
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 pub(crate) struct Receptions {
     all: Arc<All>,
@@ -36,11 +33,11 @@ pub(crate) struct Receptions {
 
 fn receive(all: &All, inbox: &Inbox, sample: &Sample) {
     let Some(frame) = Frame::of(sample.attachment()) else { return };
-    let known = lock(all).get(&frame.feed).cloned();
+    let known = all.lock().get(&frame.feed).cloned();
     let (Says::Entries(entries), Some(reception)) = (&frame.says, known) else {
         return inbox.tell(Event::Frame(frame));
     };
-    let mut reception = lock(&reception);
+    let mut reception = reception.lock();
     let before = reception.due;
     reception.take(frame.round, entries, sample.payload());
     if reception.due != before {
@@ -62,8 +59,8 @@ impl Receptions {
     /// Changes a reception, and notes when it is due then. `None`: there is none of this publisher.
     fn with<R>(&mut self, feed: Id, change: impl FnOnce(&mut Reception) -> R) -> Option<R> {
         self.due.remove(&feed);
-        let reception = lock(&self.all).get(&feed)?.clone();
-        let mut reception = lock(&reception);
+        let reception = self.all.lock().get(&feed)?.clone();
+        let mut reception = reception.lock();
         let result = change(&mut reception);
         self.due.extend(reception.due.map(|due| (feed, due)));
         Some(result)
@@ -78,18 +75,18 @@ impl Receptions {
         exports: &Exports,
     ) {
         let reception = Reception::new(site, publisher.topic.clone(), stand_in, counter);
-        lock(&self.all).insert(publisher.id(), Arc::new(Mutex::new(reception)));
+        self.all.lock().insert(publisher.id(), Arc::new(Mutex::new(reception)));
         self.with(publisher.id(), |reception| reception.follow(exports.readers(&publisher.topic)));
     }
 
     pub(crate) fn remove(&mut self, feed: Id, parting: Parting) {
         self.with(feed, |reception| reception.part(parting));
-        lock(&self.all).remove(&feed);
+        self.all.lock().remove(&feed);
     }
 
     /// Tells each which subscriptions the domain has. Returns the keys of their topics.
     pub(crate) fn follow(&mut self, exports: &Exports) -> HashSet<String> {
-        let feeds: Vec<_> = lock(&self.all).keys().copied().collect();
+        let feeds: Vec<_> = self.all.lock().keys().copied().collect();
         let follow = |reception: &mut Reception| {
             reception.follow(exports.readers(&reception.key));
             reception.key.clone()

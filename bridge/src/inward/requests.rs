@@ -23,17 +23,26 @@ const LONGEST_EARLY: Duration = Duration::from_secs(10);
 /// How many unanswered requests are kept of one client. The oldest is given up first.
 const UNANSWERED: usize = 4096;
 
+/// A request of the network. Zenoh tells its end when it is dropped, which may wait for the link. So the lane drops it.
+struct Asked(Option<Query>, Lane);
+
+impl Drop for Asked {
+    fn drop(&mut self) {
+        self.0.take().into_iter().for_each(|query| self.1.add(move || drop(query)));
+    }
+}
+
 /// A client on the network, and the one that stands for it.
 struct Far {
     key: String,
     client: Arc<Client>,
     /// What was not answered yet, by the number that the request has in the domain.
-    unanswered: VecDeque<(i64, Query, Attachment)>,
+    unanswered: VecDeque<(i64, Asked, Attachment)>,
 }
 
 impl Far {
-    fn ask(&mut self, query: Query, attachment: Attachment) {
-        let Some(request) = query.payload().and_then(|payload| Arrived::new(payload, None)) else { return };
+    fn ask(&mut self, query: Asked, attachment: Attachment) {
+        let Some(request) = query.0.as_ref().and_then(|query| Arrived::new(query.payload()?, None)) else { return };
         match self.client.send(&request) {
             Ok(sequence) => {
                 if self.unanswered.len() == UNANSWERED {
@@ -57,9 +66,9 @@ impl Far {
                 }
             };
             let asked = self.unanswered.iter().position(|(sequence, ..)| *sequence == info.sequence);
-            let Some((_, query, attachment)) = asked.and_then(|at| self.unanswered.remove(at)) else { continue };
+            let Some((_, mut asked, attachment)) = asked.and_then(|at| self.unanswered.remove(at)) else { continue };
             let attachment = Attachment { source_timestamp: info.source_timestamp, ..attachment };
-            let key = self.key.clone();
+            let (key, Some(query)) = (self.key.clone(), asked.0.take()) else { continue };
             lane.add(move || {
                 if let Err(reason) = query.reply(&key, response).attachment(attachment.to_bytes()).wait() {
                     log::warn!("a response of {key} is lost: {reason}");
@@ -78,7 +87,7 @@ pub(crate) struct Requests {
     /// Clients that another bridge of this domain shows. That one gets their requests, too.
     elsewhere: HashSet<Gid>,
     /// Requests that came before the token of their client.
-    early: VecDeque<(Instant, Query, Attachment)>,
+    early: VecDeque<(Instant, Asked, Attachment)>,
 }
 
 impl Requests {
@@ -128,14 +137,14 @@ impl Requests {
     }
 
     /// Passes a request on.
-    pub(crate) fn ask(&mut self, query: Query) {
+    pub(crate) fn ask(&mut self, query: Query, lane: &Lane) {
         match Attachment::of(query.attachment()) {
-            Some(attachment) => self.ask_as(Instant::now(), query, attachment),
+            Some(attachment) => self.ask_as(Instant::now(), Asked(Some(query), lane.clone()), attachment),
             None => log::debug!("a request to {} says nothing of its client", query.key_expr()),
         }
     }
 
-    fn ask_as(&mut self, at: Instant, query: Query, attachment: Attachment) {
+    fn ask_as(&mut self, at: Instant, query: Asked, attachment: Attachment) {
         match self.clients.get_mut(&attachment.gid) {
             Some(client) => client.ask(query, attachment),
             None if self.elsewhere.contains(&attachment.gid) => {}

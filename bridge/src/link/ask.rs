@@ -1,6 +1,6 @@
 //! A query whose answers come all at once.
 
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 use std::time::Duration;
 use zenoh::query::{ConsolidationMode, QueryTarget, Reply, ReplyKeyExpr};
 use zenoh::sample::{Locality, Sample};
@@ -18,14 +18,14 @@ struct Answers<F: FnOnce(Vec<Sample>)> {
 impl<F: FnOnce(Vec<Sample>)> Answers<F> {
     fn add(&self, reply: Reply) {
         if let Ok(sample) = reply.into_result() {
-            self.found.lock().unwrap_or_else(PoisonError::into_inner).push(sample);
+            self.found.lock().push(sample);
         }
     }
 }
 
 impl<F: FnOnce(Vec<Sample>)> Drop for Answers<F> {
     fn drop(&mut self) {
-        let found = std::mem::take(self.found.get_mut().unwrap_or_else(PoisonError::into_inner));
+        let found = std::mem::take(self.found.get_mut());
         if let Some(done) = self.done.take() {
             done(found);
         }

@@ -4,8 +4,9 @@
 //! has nothing, which takes a round trip, too.
 
 use crate::error::{link, Result};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 use zenoh::handlers::CallbackDrop;
 use zenoh::qos::{CongestionControl, Priority};
@@ -39,14 +40,7 @@ struct Measured {
     has_warned: bool,
 }
 
-#[derive(Clone, Default)]
-struct Shared(Arc<Mutex<Measured>>);
-
-impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Measured> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
+type Shared = Arc<Mutex<Measured>>;
 
 /// The neighbours, by their Zenoh sessions.
 pub(crate) struct Clocks(HashMap<ZenohId, Shared>);

@@ -2,9 +2,8 @@
 
 use super::reasons::plain;
 use super::session::LinkOptions;
-use std::collections::HashSet;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, HashSet};
 use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
@@ -16,13 +15,12 @@ const MOST: usize = 100;
 /// After so many looks, a second apart, without a link and without a try, Zenoh has given up.
 const LOOKS: u32 = 20;
 
-/// Moves whenever Zenoh tries to connect.
-static TRIES: AtomicU64 = AtomicU64::new(0);
+/// How many looks there were since the last try that has failed, by endpoint.
+static TRIED: Mutex<BTreeMap<String, u32>> = Mutex::new(BTreeMap::new());
 
 /// Zenoh may forget an endpoint whose new link comes while it still closes the old one. This finds that out.
 #[derive(Default)]
 pub(crate) struct Watchdog {
-    tries: u64,
     looks: u32,
 }
 
@@ -31,8 +29,11 @@ impl Watchdog {
         let port = |address: &str| address.rsplit(':').next().and_then(|port| port.parse::<u16>().ok());
         let is_accepted = |own: &str| options.listen.iter().any(|endpoint| port(endpoint) == port(own));
         let made = session.info().links().wait().filter(|link| !is_accepted(link.src().address().as_str())).count();
-        let (tries, wanted) = (TRIES.load(Ordering::Relaxed), options.connect.len());
-        let is_idle = std::mem::replace(&mut self.tries, tries) == tries && made < wanted;
+        let mut tried = TRIED.lock();
+        let recent = options.connect.iter().filter(|endpoint| {
+            tried.get_mut(*endpoint).is_some_and(|looks| std::mem::replace(looks, looks.saturating_add(1)) < LOOKS)
+        });
+        let is_idle = made + recent.count() < options.connect.len();
         self.looks = if is_idle { self.looks + 1 } else { 0 };
         self.looks > LOOKS
     }
@@ -48,9 +49,10 @@ pub(crate) fn log_them() {
     let _ = tracing::subscriber::set_global_default(Failures::default());
 }
 
-/// What Zenoh says of a try that has failed.
+/// Notes a try that has failed, and returns what to say of it.
 fn failure(said: &str) -> Option<String> {
     let (endpoint, reason) = said.strip_prefix("Unable to connect to configured peer ")?.split_once("! ")?;
+    TRIED.lock().insert(endpoint.to_owned(), 0);
     Some(format!("cannot connect to {endpoint}: {}", plain(reason)))
 }
 
@@ -60,10 +62,9 @@ impl Subscriber for Failures {
     }
 
     fn event(&self, event: &Event<'_>) {
-        TRIES.fetch_add(1, Ordering::Relaxed);
         event.record(&mut |_: &Field, said: &dyn std::fmt::Debug| {
             let Some(failure) = failure(&format!("{said:?}")) else { return };
-            let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut told = self.0.lock();
             if told.len() < MOST && told.insert(failure.clone()) {
                 log::warn!("{failure}. The bridge keeps trying");
             }

@@ -6,9 +6,10 @@
 
 use super::lane::Lane;
 use crate::format::history::{self, Wanted};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use zenoh::bytes::ZBytes;
 use zenoh::key_expr::KeyExpr;
@@ -45,7 +46,7 @@ impl Kept {
         let parameters = query.parameters();
         let Wanted { numbers, most } = Wanted::parse(parameters.get("_sn"), parameters.get("_max"));
         let wanted: Vec<_> = {
-            let messages = self.messages.lock().unwrap_or_else(PoisonError::into_inner);
+            let messages = self.messages.lock();
             let fitting = messages.iter().rev().filter(|message| numbers.contains(&message.number));
             fitting.take(most).cloned().collect()
         };
@@ -101,7 +102,7 @@ impl Latched {
     /// Keeps a message that is sent now.
     pub(crate) fn keep(&mut self, message: Message) {
         self.reminder = Some((Instant::now() + REMINDER, message.number));
-        let mut messages = self.kept.messages.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut messages = self.kept.messages.lock();
         while messages.len() >= self.kept.depth {
             messages.pop_front();
         }

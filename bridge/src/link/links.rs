@@ -2,7 +2,8 @@
 
 use super::sockets;
 use crate::error::{link, Result};
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use zenoh::config::WhatAmI;
 use zenoh::internal::runtime::ZRuntime;
@@ -33,7 +34,7 @@ pub(crate) fn links(session: &Session, told: impl Fn() + Send + Sync + 'static) 
         SampleKind::Delete => {
             log::info!("lost the connection with {}", event.link().dst());
             sockets::abort(event.link());
-            of_links.lock().unwrap_or_else(PoisonError::into_inner).lost = Some(Instant::now());
+            of_links.lock().lost = Some(Instant::now());
         }
         SampleKind::Put => {
             log::info!("is connected with {}", event.link().dst());
@@ -41,7 +42,7 @@ pub(crate) fn links(session: &Session, told: impl Fn() + Send + Sync + 'static) 
         }
     };
     let note = move |event: TransportEvent| {
-        let (peer, links) = (event.transport(), || noted.lock().unwrap_or_else(PoisonError::into_inner));
+        let (peer, links) = (event.transport(), || noted.lock());
         if event.kind() == SampleKind::Delete {
             return links().lost = Some(Instant::now());
         }

@@ -19,14 +19,11 @@ use zenoh::Wait;
 /// How long a service may take to answer.
 const LONGEST: Duration = Duration::from_secs(600);
 
-/// How long the result of an action may take: ten years, which is for ever.
-const RESULT: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
+/// After this time the result of an action is asked for again. Zenoh keeps a timer that long, also for an answered query.
+const RESULT: Duration = Duration::from_secs(6 * 3600);
 
 /// What the service of an action is called that answers when the action has ended.
 const GET_RESULT: &str = "/_action/get_result/";
-
-/// How long a request is kept whose client the network does not know yet.
-const EARLY: Duration = Duration::from_secs(10);
 
 /// The pause before the result of an action is asked for again.
 const AGAIN: Duration = Duration::from_secs(1);
@@ -57,11 +54,13 @@ impl Calls {
         let service = Service::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
         let (inbox, asked) = (inbox.clone(), key.to_owned());
         service.on_new_request(Some(Arc::new(move |_| inbox.tell(Event::Asked(asked.clone())))))?;
+        self.take(key);
         self.services.entry(key.to_owned()).or_default().insert(gid, service);
         Ok(())
     }
 
     pub(crate) fn remove(&mut self, key: &str, gid: &Gid) {
+        self.take(key);
         let Some(services) = self.services.get_mut(key) else { return };
         services.remove(gid);
         if services.is_empty() {
@@ -78,6 +77,11 @@ impl Calls {
         self.unanswered.push((Instant::now(), request));
     }
 
+    /// Whether requests wait for a look at the graph.
+    pub(crate) fn are_early(&self) -> bool {
+        !self.early.is_empty()
+    }
+
     /// Passes requests on.
     pub(crate) fn forward(&mut self, post: &Post, exports: &Exports, inbox: &Inbox) {
         if !post.has_room_for_calls() {
@@ -87,7 +91,9 @@ impl Calls {
         let service = |request: &Request| self.services.get(&request.key)?.values().next();
         for (at, request) in std::mem::take(&mut self.early) {
             match (exports.client(&request.info.client), service(&request)) {
-                _ if !exports.knows(&request.info.client) && at.elapsed() < EARLY => self.early.push((at, request)),
+                _ if !exports.knows(&request.info.client) && exports.surveyed < Some(at) => {
+                    self.early.push((at, request))
+                }
                 (Some(client), Some(service)) => call(post, inbox, client, service, request),
                 _ => {}
             }

@@ -18,8 +18,8 @@ use std::time::Instant;
 pub(crate) struct Departures {
     /// By site and key.
     routes: HashMap<(Option<Site>, String), Route>,
-    /// Of each site that has routes: what an earlier bridge has left, until a route takes it.
-    inherited: HashMap<Site, Ledger>,
+    /// Of each site that has routes: what an earlier bridge has left, until a route takes it, and since when.
+    inherited: HashMap<Site, (Ledger, Instant)>,
     context: Arc<Context>,
     settings: Vec<TopicSetting>,
     pub(crate) counters: Counters,
@@ -44,8 +44,8 @@ impl Departures {
     pub(crate) fn add(&mut self, subscription: &Entity, name: &str, relay: Relay, sites: &Sites) {
         let route = self.routes.entry(place(subscription)).or_insert_with(|| {
             let (site, key) = place(subscription);
-            let read = |site: &Site| ledger::read(&self.context, *site).unwrap_or_default();
-            let page = site.and_then(|site| self.inherited.entry(site).or_insert_with_key(read).remove(&key));
+            let read = |site: &Site| (ledger::read(&self.context, *site).unwrap_or_default(), Instant::now());
+            let page = site.and_then(|site| self.inherited.entry(site).or_insert_with_key(read).0.remove(&key));
             let audience = Audience { site, key, token: subscription.original.clone(), relays: HashMap::new() };
             let mut route = Route::new(name.to_owned(), audience, page.unwrap_or_default(), self.counters.of(name));
             reach(&mut route, &self.settings, sites);
@@ -90,9 +90,11 @@ impl Departures {
 
     /// Writes down for a successor how far the feeds have come.
     pub(crate) fn write_ledgers(&mut self) {
-        self.inherited.retain(|site, _| {
+        self.inherited.retain(|site, (untaken, since)| {
+            untaken.retain(|_, _| since.elapsed() < ledger::OLDEST);
             let routes = self.routes.iter().filter(|((of, _), _)| *of == Some(*site));
-            let ledger: Ledger = routes.map(|((_, key), route)| (key.clone(), route.page())).collect();
+            let ledger: Ledger =
+                routes.map(|((_, key), route)| (key.clone(), route.page())).chain(untaken.clone()).collect();
             ledger::write(&self.context, *site, &ledger);
             !ledger.is_empty()
         });

@@ -1,13 +1,13 @@
 //! The stream of one publisher on its way to another site. `format::frame` describes the protocol.
 
-use super::cursor::{Bounds, Cursor, Turn, AT_ONCE};
+use super::cursor::{history, Bounds, Cursor, Turn, AT_ONCE};
 use super::work::{Work, LOOK};
 use crate::format::frame::{self, Accept, Entry, Id, Item, Offer, Position, Receipt, Says, READERS};
 use crate::format::token;
 use crate::link::post::{Track, SHORT};
 use crate::routes::traffic::{Counter, Traffic};
 use shoal_rmw::filter::SerializedFilter;
-use shoal_rmw::{Relay, Result, Wish};
+use shoal_rmw::{is_lossless, Qos, Relay, Result, Wish};
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
@@ -35,6 +35,7 @@ pub(super) struct Feed {
     token: String,
     /// How many messages the publisher keeps for late joiners.
     history: u64,
+    is_lossless: bool,
     round: u32,
     /// The receiver has accepted this round.
     is_open: bool,
@@ -44,7 +45,7 @@ pub(super) struct Feed {
     in_flight: VecDeque<(u64, Traffic)>,
     bytes: usize,
     /// `None` before the first round.
-    arrived: Option<Position>,
+    pub(super) arrived: Option<Position>,
     /// As [`Receipt::behind`].
     behind: HashMap<Id, u64>,
     filters: HashMap<Id, SerializedFilter>,
@@ -58,12 +59,13 @@ pub(super) struct Feed {
 
 impl Feed {
     /// `token`: the publisher's.
-    pub(super) fn new(token: String, history: u64, track: Track) -> Self {
+    pub(super) fn new(token: String, qos: &Qos, track: Track) -> Self {
         Self {
             id: frame::id(&token::gid(&token)),
             track,
             token,
-            history,
+            history: history(qos),
+            is_lossless: is_lossless(qos),
             // The receiver must not take it for a round of another bridge.
             round: RandomState::new().hash_one(()) as u32,
             is_open: false,
@@ -135,7 +137,8 @@ impl Feed {
             // What was kept for a subscription that has gone meanwhile is not for its successor.
             let present = bounds.iter().filter(|(reader, _)| readers.len() >= READERS || readers.contains(reader));
             let Some(bound) = present.map(|(_, bound)| *bound).min() else { return };
-            if self.arrived.is_none() {
+            // With a ledger that is behind, a lossless stream had better count too much as lost than end well.
+            if self.arrived.is_none() && !self.is_lossless {
                 cursor.unsure = cursor.course.bound;
             }
             let arrived = self.arrived.get_or_insert(Position { days: cursor.days, ..Position::default() });

@@ -4,14 +4,14 @@
 //! messages that they have. The file is replaced in one step. If no successor comes, it goes with the domain.
 
 use crate::format::attachment::Gid;
-use crate::format::frame::{Id, Site};
+use crate::format::frame::{Id, Position, Site};
 use shoal_rmw::Context;
 use std::collections::HashMap;
 use std::io::Read;
 use std::time::Duration;
 
 /// Publishers do not keep their backlog for longer.
-const OLDEST: Duration = Duration::from_secs(60);
+pub(super) const OLDEST: Duration = Duration::from_secs(60);
 
 /// Longer files are not read.
 const MOST: u64 = 16 << 20;
@@ -21,8 +21,8 @@ const MOST: u64 = 16 << 20;
 pub(super) struct Page {
     /// The subscriptions of the site.
     pub(super) readers: Vec<Id>,
-    /// The last message that has arrived, by the GID of its publisher in the domain.
-    pub(super) arrived: HashMap<Gid, u64>,
+    /// What has arrived, by the GID of its publisher in the domain.
+    pub(super) arrived: HashMap<Gid, Position>,
 }
 
 /// By the keys of the topics.

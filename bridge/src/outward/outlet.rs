@@ -51,8 +51,10 @@ impl Outlet {
         cursor.add_history(depth);
         let mut kept = Vec::new();
         while cursor.sequence < cursor.bound.min(cursor.course.head) {
-            kept.extend(read(&sender, cursor, relay)?);
+            kept.extend(read(&sender, cursor, relay)?.filter(|_| cursor.sequence <= cursor.bound));
         }
+        // If the history is gone, the last read has found a live message.
+        cursor.go_to(cursor.bound, cursor.days);
         kept.iter().for_each(|message| turn.counter.add(Traffic::message(message.payload.len())));
         let until = (is_awaited && !kept.is_empty()).then(|| turn.now + LONGEST_WAIT);
         let latched = Latched::new((&turn.post.session, &turn.post.calls), &key, sender.source, depth as usize, kept);

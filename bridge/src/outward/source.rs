@@ -4,7 +4,7 @@ use super::cursor::{history, Bounds, Cursor, Turn};
 use super::feed::Feed;
 use super::outlet::Outlet;
 use crate::error::Result;
-use crate::format::frame::{Id, Says, Site};
+use crate::format::frame::{Id, Position, Says, Site};
 use crate::format::token::Token;
 use crate::link::post::Track;
 use crate::routes::exports::Exports;
@@ -50,7 +50,7 @@ impl Source {
     }
 
     /// Takes what the relay of a subscription has seen. `arrived`: how far an earlier bridge had come with it.
-    pub(super) fn see(&mut self, reader: Id, course: Course, arrived: Option<u64>) {
+    pub(super) fn see(&mut self, reader: Id, course: Course, arrived: Option<Position>) {
         if course.journal != 0 && self.cursor.course.journal == 0 {
             // The publisher has begun a journal before its first message, so all numbers are others.
             let bounds = self.bounds.keys().map(|reader| (*reader, course.bound)).collect();
@@ -58,7 +58,10 @@ impl Source {
         }
         self.cursor.course.update(course);
         self.has_progress |= !self.bounds.contains_key(&reader);
-        self.bounds.entry(reader).or_insert(arrived.unwrap_or(course.bound));
+        self.bounds.entry(reader).or_insert(arrived.map_or(course.bound, |arrived| arrived.sequence));
+        if let (Way::Unknown, Some(arrived)) = (&self.way, arrived) {
+            self.cursor.days = arrived.days;
+        }
     }
 
     /// A subscription has left. False: it was the last one.
@@ -81,12 +84,12 @@ impl Source {
         }
     }
 
-    /// The last message that the site does not need any more.
-    pub(super) fn arrived(&self) -> Option<u64> {
-        let (reader, bound) = self.bounds.iter().min_by_key(|(_, bound)| **bound)?;
+    /// What the site does not need any more.
+    pub(super) fn arrived(&self) -> Option<Position> {
+        let start = Position { number: 0, sequence: *self.bounds.values().min()?, days: self.cursor.days };
         match &self.way {
-            Way::Feed(feed) => Some(feed.progress(&self.cursor, *reader).map_or(*bound, |(_, arrived)| arrived)),
-            Way::Unknown => Some(*bound),
+            Way::Feed(feed) => feed.arrived.or(Some(start)),
+            Way::Unknown => Some(start),
             Way::Hidden | Way::Refused | Way::Outlet(_) => None,
         }
     }
@@ -171,7 +174,7 @@ impl Source {
         self.has_progress = true;
         if audience.site.is_some() {
             let track = Track::new(audience.site, turn.budget.policy.priorities(history(&self.qos) > 0));
-            return Ok(Way::Feed(Box::new(Feed::new(sender.token, history(&self.qos), track))));
+            return Ok(Way::Feed(Box::new(Feed::new(sender.token, &self.qos, track))));
         }
         self.cursor.sequence = self.bounds.values().copied().min().unwrap_or(0);
         let is_awaited = self.relays(audience).any(|relay| history(relay.qos()) > 0);

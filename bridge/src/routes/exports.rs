@@ -9,6 +9,7 @@ use crate::format::names::TypeHash;
 use crate::format::token::{self, EndpointToken, NodeToken, Token};
 use shoal_rmw::{Detail, Kind, Qos, Wish};
 use std::collections::{HashMap, HashSet};
+use std::time::Instant;
 use zenoh::liveliness::LivelinessToken;
 use zenoh::session::{EntityGlobalId, ZenohId};
 use zenoh::{Session, Wait};
@@ -43,6 +44,8 @@ pub(crate) struct Exports {
     shown: HashMap<Gid, (String, Option<LivelinessToken>)>,
     /// Everything in the domain, also what the network may not hear.
     known: HashSet<Gid>,
+    /// When that was found.
+    pub(crate) surveyed: Option<Instant>,
     /// The network may hear only some nodes.
     is_guarded: bool,
     /// The hashes that the domain uses, by the names of topics and services and by those of their types.
@@ -68,6 +71,7 @@ impl Exports {
         own: &[(&Detail, Token)],
         wishes: &HashMap<Gid, Wish>,
     ) {
+        self.surveyed = Some(Instant::now());
         self.known = entries.iter().map(|entry| entry.gid).collect();
         (self.read, self.served, self.hashes) = Default::default();
         for (entity, token) in own {

@@ -1,7 +1,8 @@
 //! How much crosses.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// With more topics than this, those are forgotten that no longer cross.
 const TOPICS: usize = 4096;
@@ -54,11 +55,11 @@ pub(crate) struct Counter(Arc<Mutex<Traffic>>);
 
 impl Counter {
     pub(crate) fn add(&self, more: Traffic) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) += more;
+        *self.0.lock() += more;
     }
 
     fn total(&self) -> Traffic {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock()
     }
 }
 

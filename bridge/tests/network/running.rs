@@ -1,13 +1,24 @@
 //! Bridges that run beside the tests.
 
 use shoal_bridge::{Bridge, LinkOptions, Options, Settings, Stop};
+use socket2::{Domain, Socket, Type};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// A port of loopback that was free a moment ago.
+/// A free port of loopback. The kernel gives ports from 32,768 on to connections, so none of them takes this one.
 pub fn endpoint() -> String {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
-    format!("tcp/{}", listener.local_addr().expect("it is bound"))
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    let ports = (0..1000).map(|_| 10_000 + (std::process::id() * 100 + NEXT.fetch_add(1, Ordering::Relaxed)) % 20_000);
+    let free = ports.map(|port| format!("127.0.0.1:{port}")).find(|address| is_free(address));
+    format!("tcp/{}", free.expect("loopback has free ports"))
+}
+
+/// It does not listen: a child that another test starts just now would keep the port for a moment.
+fn is_free(address: &str) -> bool {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
+    let address: std::net::SocketAddr = address.parse().expect("an address");
+    socket.set_reuse_address(true).and(socket.bind(&address.into())).is_ok()
 }
 
 /// Waits until something is there.

@@ -5,7 +5,6 @@ use crate::common::*;
 use crate::running::{until, Running};
 use crate::scene::scene;
 use shoal_rmw::Client;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 fn until_available(client: &Client) {
     until("the service", || client.server_available().expect("the graph").then_some(()));
@@ -34,21 +33,18 @@ fn the_network_calls_services_of_the_domain() {
     let _second = Running::start(scene.domain, &scene.endpoint);
     let service = service(&node(&scene.context, "near"), "/echo");
     let mut caller = scene.peer.caller("/echo");
-    let is_over = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            while !is_over.load(Ordering::Relaxed) {
-                echo(&service);
-                std::thread::yield_now();
-            }
-        });
+    let calls = std::thread::spawn(move || {
         // Nobody answers before the service is known there.
         until("the first answer", || (!caller.call(&[0]).is_empty()).then_some(()));
         for number in 1..=20 {
             assert_eq!(caller.call(&[number]), [[number]], "once, with two bridges");
         }
-        is_over.store(true, Ordering::Relaxed);
     });
+    until("the calls", || {
+        echo(&service);
+        calls.is_finished().then_some(())
+    });
+    calls.join().expect("each is answered once");
 }
 
 #[test]
