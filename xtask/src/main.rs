@@ -12,6 +12,7 @@ mod demo;
 mod distro;
 mod env;
 mod fuzz;
+mod hosts;
 mod libclang;
 mod lint;
 mod loom;
@@ -116,6 +117,8 @@ enum Task {
     },
     /// Pause and kill containers whose nodes share one /dev/shm: in namespaces, and in Docker if it is installed
     Containers(containers::Choice),
+    /// Connect hosts in network namespaces with bridges, cut their links, kill the bridges, and measure. Needs root
+    Hosts(hosts::Choice),
     /// Run the loom models, which check the memory orderings, and print a table of the results
     Loom,
     /// Fuzz shared memory, messages, filters and files: each target of tests/fuzz for some time
@@ -158,6 +161,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Waits { options } => programs::run("waits", &options),
         Task::Work { options } => programs::run("work", &options),
         Task::Containers(choice) => containers::run(&choice),
+        Task::Hosts(choice) => hosts::run(&choice),
         Task::Loom => loom::run(),
         Task::Fuzz(choice) => fuzz::run(&choice),
         Task::Probes(choice) => probes::run(&choice),

@@ -1,4 +1,4 @@
-//! Builds librmw_shoal.so and `shoal`.
+//! Builds librmw_shoal.so, `shoal` and `shoal-bridge`.
 
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
@@ -44,4 +44,13 @@ pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
 pub fn build_cli() -> Result<PathBuf, Failure> {
     run::run(run::cargo().args(["build", "--release", "--package", "shoal-cli", "--bin", "shoal"]))?;
     Ok(paths::target().join("release").join("shoal"))
+}
+
+/// The program `shoal-bridge` that SHOAL_BRIDGE names. Without that variable, builds it (release).
+pub fn build_bridge() -> Result<PathBuf, Failure> {
+    if let Some(given) = std::env::var_os("SHOAL_BRIDGE") {
+        return at(&given, std::fs::canonicalize(&given));
+    }
+    run::run(run::cargo().args(["build", "--release", "--package", "shoal-bridge"]))?;
+    Ok(paths::target().join("release").join("shoal-bridge"))
 }

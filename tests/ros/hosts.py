@@ -1,0 +1,78 @@
+"""Runs one scene in which `shoal bridge` connects several hosts. `cargo xtask hosts` starts this program.
+
+The last line has the verdict or the figures. Exit status: 0 it holds, 1 it does not, 77 this machine cannot show it."""
+import argparse
+import os
+import sys
+import time
+import traceback
+from typing import Callable
+
+from scenes import answers, faults, history
+from scenes.stage import Stage
+from support.case import Skip
+
+SCENES: dict[str, Callable[[Stage], None]] = {
+    "answers": answers.same_as_on_one_host,
+    "link-down": faults.link_down,
+    "killed": faults.killed,
+    "two-bridges": faults.two_bridges,
+    "ring": faults.ring,
+    "slow-history": history.does_not_hold_live_data,
+}
+
+#: The option, its value in a full run and in a short one, and its meaning.
+SIZES = [
+    ("--outages", 20, 1, "link-down: how often the link is cut"),
+    ("--down", 15, 15, "link-down: for how many seconds"),
+    ("--kills", 50, 3, "killed: how often a bridge is killed"),
+    ("--turns", 6, 1, "two-bridges: how often each of them is killed; ring: how often a link is cut"),
+    ("--rate", 100, 50, "the load: messages a second on each topic"),
+    ("--depth", 10_000, 10_000, "the load: the history depth of its reliable publishers"),
+    ("--history", 24, 6, "slow-history: its size in MB"),
+    ("--patience", 120, 120, "after how many seconds a wait fails"),
+]
+
+
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="cargo xtask hosts --")
+    parser.add_argument("--scene", choices=SCENES, help=argparse.SUPPRESS)
+    parser.add_argument("--list", action="store_true", help="print the names of the scenes")
+    parser.add_argument("--short", action="store_true", help=argparse.SUPPRESS)
+    for name in ("--logs", "--bridge", "--compare", "--rmw", "--router", "--ros2"):
+        parser.add_argument(name, type=os.path.abspath, help=argparse.SUPPRESS)
+    parser.add_argument("--seed", type=int, default=int(time.time()), help="of the moments of faults; it is logged")
+    for name, full, short, meaning in SIZES:
+        default = short if "--short" in sys.argv else full
+        parser.add_argument(name, type=int, default=default, metavar="N", help=f"{meaning} ({full}; short: {short})")
+    return parser.parse_args()
+
+
+def main() -> int:
+    options = parse()
+    if options.list:
+        print("\n".join(SCENES))
+        return 0
+    print(f"seed {options.seed}; the output of each process is in {options.logs}")
+    stage = Stage(options)
+    try:
+        stage.open()
+        SCENES[options.scene](stage)
+        stage.stop_bridges()
+    except Skip as reason:
+        print(reason)
+        return 77
+    except Exception as error:
+        traceback.print_exc()
+        stage.check(False, f"{type(error).__name__}: {error}")
+    finally:
+        stage.close()
+    if stage.wrong:
+        print(stage.wrong[0][:400] + (f" (+{len(stage.wrong) - 1} more)" if len(stage.wrong) > 1 else ""))
+        return 1
+    print("; ".join(stage.notes))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

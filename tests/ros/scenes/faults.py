@@ -1,0 +1,96 @@
+"""Links and bridges fail under load. Reliable and latched topics have to stay complete, once and in order."""
+import time
+
+from .load import Load
+from .stage import Stage
+
+
+def link_down(stage: Stage) -> None:
+    hosts = [stage.host("a"), stage.host("b")]
+    link = stage.link(*hosts)
+    stage.join(link)
+    load, waits = Load(stage, hosts), []
+    for outage in range(stage.options.outages):
+        load.go_on(stage.random.randrange(stage.options.rate))
+        stage.say(f"outage {outage + 1}")
+        link.cut()
+        before = load.flows()
+        time.sleep(stage.options.down)
+        for then, now in zip(before, load.flows()):
+            assert now.reached() <= then.sent, f"messages cross a link that is cut: {now}"
+        link.mend()
+        waits.append(load.catch_up())
+    stage.note(f"{len(waits)} outages of {stage.options.down} s, caught up within {max(waits):.1f} s")
+    load.finish()
+    load.check_drops()
+
+
+def killed(stage: Stage) -> None:
+    """Kills the bridge that listens, then the one that connects, then both."""
+    a, b = stage.host("a"), stage.host("b")
+    link = stage.link(a, b)
+    starts = {"a": lambda: stage.bridge(a, listen=link), "b": lambda: stage.bridge(b, connect=link)}
+    bridges = {name: start() for name, start in starts.items()}
+    load, waits = Load(stage, [a, b]), []
+    for kill in range(stage.options.kills):
+        victims = (["a"], ["b"], ["a", "b"])[kill % 3]
+        load.go_on(stage.random.randrange(stage.options.rate))
+        stage.say(f"kill {kill + 1}: the bridge of {' and '.join(victims)}")
+        for name in victims:
+            stage.kill_bridge(bridges[name])
+        load.go_on(stage.random.randrange(stage.options.rate))
+        bridges.update({name: starts[name]() for name in victims})
+        # Each fifth kill meets bridges that still recover from the one before.
+        if kill % 5 != 3:
+            waits.append(load.catch_up())
+    stage.note(f"{stage.options.kills} kills, caught up within {max(waits):.1f} s")
+    load.finish()
+
+
+def two_bridges(stage: Stage) -> None:
+    """One host has two bridges. Each of them is killed in turn, and the other has to carry everything."""
+    a, b = stage.host("a"), stage.host("b")
+    link = stage.link(a, b)
+    stage.bridge(a, listen=link)
+    twins = [stage.bridge(b, connect=link) for _ in range(2)]
+    stage.wait_for_links(b, [1, 1])
+    load, waits = Load(stage, [a, b]), []
+    for kill in range(2 * stage.options.turns):
+        load.go_on(stage.random.randrange(stage.options.rate))
+        stage.say(f"kill {kill + 1}: the older bridge of b")
+        stage.kill_bridge(twins.pop(0))
+        waits.append(load.catch_up())
+        stage.say("a second bridge starts on b")
+        twins.append(stage.bridge(b, connect=link))
+        stage.wait_for_links(b, [1, 1])
+        load.catch_up()
+    stage.note(f"{len(waits)} kills, the other bridge took over within {max(waits):.1f} s")
+    load.finish()
+
+
+def ring(stage: Stage) -> None:
+    """Three hosts. While one link is cut, its messages have to go through the third host."""
+    hosts = [stage.host(name) for name in "abc"]
+    links = [stage.link(hosts[i - 1], hosts[i]) for i in range(3)]
+    for i, host in enumerate(hosts):
+        stage.bridge(host, listen=links[i], connect=links[(i + 1) % 3])
+
+    def wait_until_closed() -> None:
+        for host in hosts:
+            stage.wait_for_links(host, [2])
+
+    wait_until_closed()
+    load, waits = Load(stage, hosts), []
+    for turn in range(stage.options.turns):
+        link = links[turn % 3]
+        stage.say(f"cut {turn + 1}: between {' and '.join(host.name for host in link.ends)}")
+        link.cut()
+        waits.append(load.catch_up())
+        stage.say("the link is back")
+        link.mend()
+        wait_until_closed()
+        load.go_on(stage.options.rate)
+        load.catch_up()
+    stage.note(f"{len(waits)} cuts, messages took the other way within {max(waits):.1f} s")
+    load.finish()
+    load.check_drops()

@@ -1,0 +1,97 @@
+"""Hosts and the links between them.
+
+A host is a network namespace with a /dev/shm of its own. It has no name in the file system and ends with its last
+process. Its only routes lead to the other ends of its links."""
+import ctypes
+import os
+import shutil
+import subprocess
+
+from support import system
+from support.case import Skip
+
+CLONE_NEWNET = 0x40000000
+
+
+def isolate() -> None:
+    """Takes this process off the network of the machine, so that no program of a scene can reach it."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
+        raise Skip(f"cannot make a network namespace ({os.strerror(ctypes.get_errno())}): run this as root")
+    if not system.own_shm("1m"):
+        raise Skip("cannot mount a /dev/shm for each host: run this as root")
+    for program in ("ip", "tc", "nft", "nsenter", "unshare"):
+        if not shutil.which(program):
+            raise Skip(f"{program} is missing: apt-get install iproute2 nftables util-linux")
+
+
+def received_bytes(device: str, process: str = "self") -> int:
+    """What a device in the namespace of the process has received, with the headers of its packets."""
+    with open(f"/proc/{process}/net/dev") as table:
+        return next(int(line.split(":")[1].split()[0]) for line in table if line.strip().startswith(f"{device}:"))
+
+
+class Host:
+    """`foreign` says that its nodes run on the other RMW."""
+
+    def __init__(self, name: str, foreign: bool) -> None:
+        self.name, self.foreign = name, foreign
+        # `cat` holds the namespaces until the scene closes its input or dies.
+        script = "mount -t tmpfs -o size=4g tmpfs /dev/shm && ip link set lo up && echo up && exec cat"
+        self.holder = subprocess.Popen(["unshare", "--net", "--mount", "sh", "-c", script],
+                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        assert self.holder.stdout and self.holder.stdout.readline(), f"cannot set up the host {name}"
+        self.pid = self.holder.pid
+
+    def inside(self, *words: str) -> list[str]:
+        """The command line that runs a program on this host."""
+        return ["nsenter", f"--target={self.pid}", "--net", "--mount", *words]
+
+    def configure(self, line: str) -> None:
+        subprocess.run(self.inside(*line.split()), check=True, timeout=60)
+
+    def shared_memory(self) -> int:
+        """The bytes in its /dev/shm."""
+        return shutil.disk_usage(f"/proc/{self.pid}/root/dev/shm").used
+
+    def close(self) -> None:
+        self.holder.communicate(timeout=60)
+
+
+class Link:
+    """A cable between two hosts. Its device has the same name on both."""
+
+    def __init__(self, number: int, one: Host, other: Host) -> None:
+        self.number, self.device, self.ends = number, f"link{number}", (one, other)
+
+    def address(self, host: Host) -> str:
+        return f"10.77.{self.number}.{1 + self.ends.index(host)}"
+
+    def plug(self) -> None:
+        """Joins the ends with a veth pair, which hands packets over as the loopback device does."""
+        one, other = self.ends
+        one.configure(f"ip link add name {self.device} type veth peer name {self.device} netns {other.pid}")
+        self._bring_up()
+
+    def _bring_up(self) -> None:
+        for host in self.ends:
+            host.configure(f"ip address add {self.address(host)}/24 dev {self.device}")
+            host.configure(f"ip link set dev {self.device} up")
+
+    def limit(self, megabits: int) -> None:
+        """Lets so many Mbit/s pass in each direction."""
+        for host in self.ends:
+            host.configure(f"tc qdisc add dev {self.device} root tbf rate {megabits}mbit burst 32k latency 50ms")
+
+    def cut(self) -> None:
+        """Drops packets where they arrive. So the sender gets no error, as on a radio link that is out of range."""
+        chain = f"chain input {{ type filter hook input priority 0 ; iifname {self.device} drop ; }}"
+        for host in self.ends:
+            host.configure(f"nft table inet {self.device} {{ {chain} ; }}")
+
+    def mend(self) -> None:
+        for host in self.ends:
+            host.configure(f"nft delete table inet {self.device}")
+
+    def carried(self) -> int:
+        """The bytes of both directions so far."""
+        return sum(received_bytes(self.device, str(host.pid)) for host in self.ends)

@@ -1,0 +1,160 @@
+"""What a scene works with: it makes hosts and links, starts programs there, and collects what was wrong."""
+import argparse
+import json
+import os
+import random
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import Any, Callable, Sequence
+
+from . import network
+from .network import Host, Link
+from .program import Program
+
+#: Where a bridge or a router listens. Nodes of rmw_zenoh_cpp look for their router there.
+PORT = 7447
+
+
+class Stage:
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.options, self.random, self.start_time = options, random.Random(options.seed), time.monotonic()
+        self.wrong: list[str] = []
+        self.notes: list[str] = []
+        self.hosts: list[Host] = []
+        self.programs: list[Program] = []
+        self.bridges: list[Program] = []
+        self.links = 0
+        # Only nodes get an RMW preloaded, and only those of a prefix that is made from wheels.
+        self.preloads = bool(os.environ.pop("LD_PRELOAD", None))
+
+    def open(self) -> None:
+        network.isolate()
+        shutil.rmtree(self.options.logs, ignore_errors=True)
+        os.makedirs(self.options.logs)
+
+    def close(self) -> None:
+        """Ends all programs and hosts. The scene may make new ones afterwards."""
+        for program in self.programs:
+            program.kill()
+        while self.hosts:
+            self.hosts.pop().close()
+        self.bridges.clear()
+
+    def say(self, text: str) -> None:
+        print(f"{time.monotonic() - self.start_time:7.1f} s  {text}")
+
+    def note(self, text: str) -> None:
+        """Adds to the last line of a scene that holds."""
+        self.say(text)
+        self.notes.append(text)
+
+    def check(self, holds: bool, otherwise: str) -> None:
+        if not holds:
+            self.say(f"wrong: {otherwise}")
+            self.wrong.append(otherwise)
+
+    def wait(self, missing: Callable[[], Any]) -> float:
+        """Waits until the function names nothing that is missing, and returns the seconds that this took."""
+        start = time.monotonic()
+        while what := missing():
+            for bridge in self.bridges:
+                assert bridge.process.poll() is None, bridge.last_words()
+            if time.monotonic() - start > self.options.patience:
+                raise TimeoutError(f"after {self.options.patience} s: {what}")
+            time.sleep(0.1)
+        return time.monotonic() - start
+
+    def host(self, name: str, foreign: bool = False) -> Host:
+        self.hosts.append(Host(name, foreign))
+        return self.hosts[-1]
+
+    def link(self, one: Host, other: Host) -> Link:
+        self.links += 1
+        link = Link(self.links, one, other)
+        link.plug()
+        return link
+
+    def library(self, host: Host) -> str:
+        """The RMW of the host's nodes."""
+        return self.options.rmw if host.foreign else os.environ["RMW_LIB"]
+
+    def variables(self, host: Host) -> dict[str, str]:
+        library = Path(self.library(host))
+        variables = {name: value for name, value in os.environ.items() if not name.startswith("ZENOH_")}
+        variables.update(SHOAL_DIR="/dev/shm", ROS_DOMAIN_ID="0", ROS_LOG_DIR=os.path.join(self.options.logs, "ros"),
+                         RMW_IMPLEMENTATION=library.stem.removeprefix("lib"), PATIENCE=str(self.options.patience))
+        folders = {"PYTHONPATH": Path(__file__).parents[1]}
+        if host.foreign:
+            folders.update(LD_LIBRARY_PATH=library.parent, AMENT_PREFIX_PATH=library.parents[1])
+        for name, folder in folders.items():
+            variables[name] = ":".join(filter(None, [variables.get(name), str(folder)]))
+        return variables
+
+    def start(self, host: Host, name: str, line: list[str], more: dict[str, str] | None = None,
+              descriptors: Sequence[int] = ()) -> Program:
+        log = os.path.join(self.options.logs, f"{len(self.programs):03}-{host.name}-{name}")
+        variables = self.variables(host) | (more or {})
+        self.programs.append(Program(host.inside(*line), variables, log, self.options.patience, descriptors))
+        return self.programs[-1]
+
+    def start_on_rmw(self, host: Host, name: str, line: list[str]) -> Program:
+        preload = ["env", f"LD_PRELOAD={self.library(host)}"] if self.preloads else []
+        return self.start(host, name, preload + line)
+
+    def node(self, host: Host, role: str, *arguments: Any) -> Program:
+        """Calls a function of scenes/nodes, such as `load.talk`, in a new process."""
+        return self.start_on_rmw(host, role, [sys.executable, "-m", "scenes.nodes", role, json.dumps(arguments)])
+
+    def bridge(self, host: Host, listen: Link | None = None, connect: Link | None = None,
+               flags: Sequence[str] = ()) -> Program:
+        """Starts a bridge, or on a foreign host the router, which listens on all links of its host."""
+        peers = [f"{connect.address(end)}:{PORT}" for end in connect.ends if end is not host] if connect else []
+        if host.foreign:
+            return self._router(host, peers)
+        line = [self.options.bridge, *flags, *(f"--connect={peer}" for peer in peers)]
+        line += [f"--listen={listen.address(host)}:{PORT}"] if listen else []
+        self.bridges.append(self.start(host, "bridge", line))
+        return self.bridges[-1]
+
+    def _router(self, host: Host, peers: list[str]) -> Program:
+        setting = "connect/endpoints=" + json.dumps([f"tcp/{peer}" for peer in peers])
+        # Nobody reads its output, so that goes to its log.
+        line = ["sh", "-c", 'exec "$0" >&2', self.options.router]
+        router = self.start(host, "router", line, {"ZENOH_CONFIG_OVERRIDE": setting})
+        sockets = host.inside("ss", "--no-header", "--listening", "--tcp", f"sport = {PORT}")
+        self.wait(lambda: not subprocess.check_output(sockets, timeout=60) and f"{router.log} does not listen")
+        return router
+
+    def join(self, link: Link, flags: Sequence[str] = ()) -> list[Program]:
+        """Starts a bridge or router at each end. The second one connects to the first."""
+        one, other = link.ends
+        return [self.bridge(one, listen=link, flags=flags), self.bridge(other, connect=link, flags=flags)]
+
+    def kill_bridge(self, bridge: Program) -> None:
+        assert bridge.process.poll() is None, bridge.last_words()
+        self.bridges.remove(bridge)
+        bridge.kill()
+
+    def stop_bridges(self) -> None:
+        """Each bridge has to run until now, and to end well at SIGTERM."""
+        for bridge in self.bridges:
+            assert bridge.process.poll() is None, bridge.last_words()
+            bridge.process.terminate()
+        while self.bridges:
+            self.bridges.pop().finish()
+
+    def status(self, host: Host) -> Any:
+        """What the bridges that run on the host say of themselves."""
+        line = host.inside(self.options.bridge, "--status", "--json")
+        said = json.loads(subprocess.check_output(line, env=self.variables(host), timeout=self.options.patience))
+        return [status for status in said if any(status["pid"] == bridge.pid for bridge in self.bridges)]
+
+    def wait_for_links(self, host: Host, counts: list[int]) -> None:
+        """Waits until the bridges of the host have so many links, one number for each bridge."""
+        def missing() -> str:
+            found = [len(status["links"]) for status in self.status(host)]
+            return "" if found == counts else f"the bridges of {host.name} have {found} links, not {counts}"
+        self.wait(missing)

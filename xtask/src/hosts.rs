@@ -1,0 +1,73 @@
+//! `cargo xtask hosts`: scenes in which bridges connect several hosts (tests/ros/hosts.py).
+
+use crate::cases::{self, Counts};
+use crate::prefix::{self, Prefix};
+use crate::run::{self, at, Failure};
+use crate::{machine, paths, plugin};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Which scenes to run, and with whom on the other host.
+#[derive(clap::Args, Default)]
+pub struct Choice {
+    /// Run only scenes whose name contains one of these words, separated by commas: answers, link-down, killed,
+    /// two-bridges, ring, slow-history (default: all)
+    #[arg(long, default_value = "")]
+    only: String,
+    /// Use small sizes, as the tests do
+    #[arg(long)]
+    short: bool,
+    /// PREFIX/lib/librmw_zenoh_cpp.so, to talk with and to compare with (default: rmw_shoal on all hosts)
+    #[arg(long, requires = "router")]
+    rmw: Option<PathBuf>,
+    /// Its router, rmw_zenohd
+    #[arg(long, requires = "rmw")]
+    router: Option<PathBuf>,
+    /// The program ros2, whose output has to be the same on both hosts
+    #[arg(long)]
+    ros2: Option<PathBuf>,
+    /// Sizes of the scenes. `-- --help` lists them
+    #[arg(last = true)]
+    sizes: Vec<OsString>,
+}
+
+/// The time limits of a short and of a full scene. Each wait within a scene has a shorter one.
+const SHORT_LIMIT: Duration = Duration::from_secs(600);
+const FULL_LIMIT: Duration = Duration::from_secs(7200);
+
+/// Builds what the scenes need, and runs them. Their logs are in target/hosts.
+pub fn run(choice: &Choice) -> Result<(), Failure> {
+    let prefix = prefix::find_or_make(None)?;
+    if choice.sizes.iter().any(|word| word == "--help" || word == "--list") {
+        return run::run_as_is(cases::python(&prefix, None, "hosts.py").args(&choice.sizes));
+    }
+    play(&prefix, &plugin::build(&prefix)?, &plugin::build_bridge()?, choice)?.close()
+}
+
+fn play(prefix: &Prefix, lib: &Path, bridge: &Path, choice: &Choice) -> Result<Counts, Failure> {
+    // For other users, each scene says why it is skipped.
+    if machine::can_install() {
+        machine::ensure("ip", &["iproute2"])?;
+        machine::ensure("nft", &["nftables"])?;
+    }
+    let logs = paths::target().join("hosts");
+    at(&logs, std::fs::create_dir_all(&logs))?;
+    let script = || cases::python(prefix, Some(lib), "hosts.py");
+    let scenes = run::output(script().arg("--list"))
+        .ok_or_else(|| Failure::Advice("cannot list the scenes: `cargo xtask hosts -- --list` says why".into()))?;
+    let limit = if choice.short { SHORT_LIMIT } else { FULL_LIMIT };
+    let mut counts = Counts::default();
+    for scene in scenes.lines().filter(|scene| cases::is_chosen(scene, &choice.only)) {
+        let mut command = script();
+        command.args(["--scene", scene, "--bridge"]).arg(bridge).arg("--logs").arg(logs.join(scene));
+        for (option, path) in [("--rmw", &choice.rmw), ("--router", &choice.router), ("--ros2", &choice.ros2)] {
+            if let Some(path) = path {
+                command.arg(option).arg(at(path, path.canonicalize())?);
+            }
+        }
+        command.args(choice.short.then_some("--short")).args(&choice.sizes);
+        counts += cases::run_one(&format!("hosts {scene}"), command, limit, &logs.join(format!("{scene}.log")))?;
+    }
+    Ok(counts)
+}
