@@ -8,7 +8,7 @@ import time
 import traceback
 from typing import Callable
 
-from scenes import answers, faults, history
+from scenes import answers, discovery, faults, history, speed
 from scenes.stage import Stage
 from support.case import Skip
 
@@ -19,6 +19,8 @@ SCENES: dict[str, Callable[[Stage], None]] = {
     "two-bridges": faults.two_bridges,
     "ring": faults.ring,
     "slow-history": history.does_not_hold_live_data,
+    "discovery": discovery.grows_with_what_is_shared,
+    "speed": speed.beside_the_other_rmw,
 }
 
 #: The option, its value in a full run and in a short one, and its meaning.
@@ -30,6 +32,10 @@ SIZES = [
     ("--rate", 100, 50, "the load: messages a second on each topic"),
     ("--depth", 10_000, 10_000, "the load: the history depth of its reliable publishers"),
     ("--history", 24, 6, "slow-history: its size in MB"),
+    ("--nodes", 200, 20, "discovery: the nodes on each host"),
+    ("--idle", 60, 5, "discovery: for how many seconds the bytes of an idle link are counted"),
+    ("--rounds", 3, 1, "speed: how often each RMW does each row"),
+    ("--seconds", 2, 1, "speed: for how long"),
     ("--patience", 120, 120, "after how many seconds a wait fails"),
 ]
 
@@ -65,6 +71,7 @@ def main() -> int:
     except Exception as error:
         traceback.print_exc()
         stage.check(False, f"{type(error).__name__}: {error}")
+        stage.log_statuses()
     finally:
         stage.close()
     if stage.wrong:

@@ -27,11 +27,7 @@ pub struct Choice {
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(None)?;
     let own = plugin::build(&prefix)?;
-    let mut cargo = run::cargo();
-    cargo.args(["build", "--release", "--package", "shoal-bench", "--bin", "compare"]);
-    plugin::with_prefix(&mut cargo, &prefix)?;
-    run::run(&mut cargo)?;
-    let mut c = Command::new(paths::target().join("release").join("compare"));
+    let mut c = Command::new(build(&prefix)?);
     c.envs(env::variables(&prefix, None)).env_remove("LD_PRELOAD");
     c.arg("run").arg("--python").arg(prefix.python()).arg("--rmw").arg(own);
     for peer in peers(choice, &prefix) {
@@ -45,6 +41,15 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
         c.arg("--quick");
     }
     run::run_as_is(&mut c)
+}
+
+/// Builds the program `compare` (release) and returns its path.
+pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
+    let mut cargo = run::cargo();
+    cargo.args(["build", "--release", "--package", "shoal-bench", "--bin", "compare"]);
+    plugin::with_prefix(&mut cargo, prefix)?;
+    run::run(&mut cargo)?;
+    Ok(paths::target().join("release").join("compare"))
 }
 
 fn peers(choice: &Choice, prefix: &Prefix) -> Vec<PathBuf> {

@@ -3,7 +3,7 @@
 use crate::cases::{self, Counts};
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
-use crate::{machine, paths, plugin};
+use crate::{bench, machine, paths, plugin};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use std::time::Duration;
 #[derive(clap::Args, Default)]
 pub struct Choice {
     /// Run only scenes whose name contains one of these words, separated by commas: answers, link-down, killed,
-    /// two-bridges, ring, slow-history (default: all)
+    /// two-bridges, ring, slow-history, discovery, speed (default: all)
     #[arg(long, default_value = "")]
     only: String,
     /// Use small sizes, as the tests do
@@ -50,6 +50,7 @@ fn play(prefix: &Prefix, lib: &Path, bridge: &Path, choice: &Choice) -> Result<C
     if machine::can_install() {
         machine::ensure("ip", &["iproute2"])?;
         machine::ensure("nft", &["nftables"])?;
+        machine::ensure("sysctl", &["procps"])?;
     }
     let logs = paths::target().join("hosts");
     at(&logs, std::fs::create_dir_all(&logs))?;
@@ -66,8 +67,13 @@ fn play(prefix: &Prefix, lib: &Path, bridge: &Path, choice: &Choice) -> Result<C
                 command.arg(option).arg(at(path, path.canonicalize())?);
             }
         }
+        if scene == "speed" {
+            command.arg("--compare").arg(bench::build(prefix)?);
+        }
         command.args(choice.short.then_some("--short")).args(&choice.sizes);
         counts += cases::run_one(&format!("hosts {scene}"), command, limit, &logs.join(format!("{scene}.log")))?;
+        // Only the scenes that measure have a table.
+        print!("{}", std::fs::read_to_string(logs.join(scene).join("table.txt")).unwrap_or_default());
     }
     Ok(counts)
 }

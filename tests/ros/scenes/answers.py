@@ -62,8 +62,8 @@ def compare_visitors(stage: Stage, link: Link, home: Host, away: Host) -> None:
                     f"{name} of the robot on {home.name}: {far.get(name)} on {away.name}, but {near.get(name)} there")
     copies = (link.carried() - before - REPLY) / MAP
     stage.note(f"{home.name} to {away.name}: {len(far)} answers, the link carried {copies:.2f} maps")
-    # Each subscription of rmw_zenoh_cpp asks for the history itself, and the visitor has two.
-    most = 2 if away.foreign else 1
+    # Each subscription of rmw_zenoh_cpp asks for the history twice, and the visitor has two subscriptions.
+    most = 4 if away.foreign else 1
     stage.check(1 <= round(copies) <= most, f"the map of {home.name} has crossed the link {copies:.2f} times")
 
 

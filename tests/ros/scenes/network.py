@@ -3,14 +3,17 @@
 A host is a network namespace with a /dev/shm of its own. It has no name in the file system and ends with its last
 process. Its only routes lead to the other ends of its links."""
 import ctypes
+import fcntl
 import os
 import shutil
+import struct
 import subprocess
 
 from support import system
 from support.case import Skip
 
 CLONE_NEWNET = 0x40000000
+TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 
 
 def isolate() -> None:
@@ -19,9 +22,9 @@ def isolate() -> None:
         raise Skip(f"cannot make a network namespace ({os.strerror(ctypes.get_errno())}): run this as root")
     if not system.own_shm("1m"):
         raise Skip("cannot mount a /dev/shm for each host: run this as root")
-    for program in ("ip", "tc", "nft", "nsenter", "unshare"):
+    for program in ("ip", "tc", "nft", "sysctl", "nsenter", "unshare"):
         if not shutil.which(program):
-            raise Skip(f"{program} is missing: apt-get install iproute2 nftables util-linux")
+            raise Skip(f"{program} is missing: apt-get install iproute2 nftables procps util-linux")
 
 
 def received_bytes(device: str, process: str = "self") -> int:
@@ -72,9 +75,22 @@ class Link:
         one.configure(f"ip link add name {self.device} type veth peer name {self.device} netns {other.pid}")
         self._bring_up()
 
+    def open_ends(self) -> list[int]:
+        """Gives each end a TUN device, and returns their descriptors. The caller carries the packets across."""
+        if not os.path.exists("/dev/net/tun"):
+            raise Skip("a link with a delay needs /dev/net/tun")
+        descriptors = [os.open("/dev/net/tun", os.O_RDWR) for _ in self.ends]
+        for host, descriptor in zip(self.ends, descriptors):
+            fcntl.ioctl(descriptor, TUNSETIFF, struct.pack("16sH22x", self.device.encode(), IFF_TUN | IFF_NO_PI))
+            subprocess.run(["ip", "link", "set", "dev", self.device, "netns", str(host.pid)], check=True, timeout=60)
+        self._bring_up()
+        return descriptors
+
     def _bring_up(self) -> None:
         for host in self.ends:
             host.configure(f"ip address add {self.address(host)}/24 dev {self.device}")
+            # IPv6 would send packets of its own, which the scenes would count.
+            host.configure(f"sysctl --quiet --ignore net.ipv6.conf.{self.device}.disable_ipv6=1")
             host.configure(f"ip link set dev {self.device} up")
 
     def limit(self, megabits: int) -> None:

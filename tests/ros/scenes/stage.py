@@ -1,5 +1,6 @@
 """What a scene works with: it makes hosts and links, starts programs there, and collects what was wrong."""
 import argparse
+import contextlib
 import json
 import os
 import random
@@ -31,9 +32,9 @@ class Stage:
         self.preloads = bool(os.environ.pop("LD_PRELOAD", None))
 
     def open(self) -> None:
-        network.isolate()
         shutil.rmtree(self.options.logs, ignore_errors=True)
         os.makedirs(self.options.logs)
+        network.isolate()
 
     def close(self) -> None:
         """Ends all programs and hosts. The scene may make new ones afterwards."""
@@ -50,6 +51,12 @@ class Stage:
         """Adds to the last line of a scene that holds."""
         self.say(text)
         self.notes.append(text)
+
+    def report(self, line: str) -> None:
+        """Adds a line to the table that `cargo xtask hosts` prints after the scene."""
+        self.say(line)
+        with open(os.path.join(self.options.logs, "table.txt"), "a", encoding="utf-8") as table:
+            print(line, file=table)
 
     def check(self, holds: bool, otherwise: str) -> None:
         if not holds:
@@ -71,10 +78,18 @@ class Stage:
         self.hosts.append(Host(name, foreign))
         return self.hosts[-1]
 
-    def link(self, one: Host, other: Host) -> Link:
+    def link(self, one: Host, other: Host, round_trip: float = 0) -> Link:
+        """A link that holds each packet for half of `round_trip`, which is in seconds."""
         self.links += 1
         link = Link(self.links, one, other)
-        link.plug()
+        if not round_trip:
+            link.plug()
+            return link
+        ends = link.open_ends()
+        line = [sys.executable, "-m", "scenes.delay", str(round_trip / 2), *map(str, ends)]
+        self.start(one, "delay", line, descriptors=ends)
+        for end in ends:
+            os.close(end)
         return link
 
     def library(self, host: Host) -> str:
@@ -151,6 +166,12 @@ class Stage:
         line = host.inside(self.options.bridge, "--status", "--json")
         said = json.loads(subprocess.check_output(line, env=self.variables(host), timeout=self.options.patience))
         return [status for status in said if any(status["pid"] == bridge.pid for bridge in self.bridges)]
+
+    def log_statuses(self) -> None:
+        """Shows after a failure how far the messages have come."""
+        for host in self.hosts:
+            with contextlib.suppress(OSError, subprocess.SubprocessError):
+                self.say(f"the bridges of {host.name}: {json.dumps(self.status(host))}")
 
     def wait_for_links(self, host: Host, counts: list[int]) -> None:
         """Waits until the bridges of the host have so many links, one number for each bridge."""

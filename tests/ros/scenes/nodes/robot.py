@@ -1,5 +1,6 @@
 """A node with one of everything, for scenes/answers.py. It gives each visitor the same answers."""
 import itertools
+import sys
 from typing import Any
 
 from rclpy.action import ActionServer, CancelResponse, GoalResponse
@@ -55,8 +56,10 @@ def serve(namespace: str, map_size: int) -> None:
         ros.spin(0.05)
         chatter.publish(Int32(data=number))
         # The robot may get a command or a goal before it knows that the visitor reads what follows.
-        while commands.got and heard.get_subscription_count():
-            heard.publish(Int32(data=commands.got.pop(0)))
+        if commands.got and heard.get_subscription_count():
+            print(f"the robot sends these commands back: {commands.got}", file=sys.stderr)
+            while commands.got:
+                heard.publish(Int32(data=commands.got.pop(0)))
         if goals and node.count_subscribers("climb/_action/feedback"):
             if goals[0].request.order > 0 or goals[0].is_cancel_requested:
                 goals.pop(0).execute()

@@ -11,6 +11,7 @@ mod images;
 mod in_place;
 mod service;
 mod stream;
+mod window;
 
 use crate::control::Control;
 use crate::error::{Error, Result};
@@ -64,6 +65,10 @@ roles! {
     Source = "source" => stream::source,
     /// Takes messages.
     Sink = "sink" => stream::sink,
+    /// Publishes as fast as its messages are confirmed.
+    WindowSender = "window-sender" => window::sender,
+    /// Confirms messages.
+    WindowReceiver = "window-receiver" => window::receiver,
     /// Keeps samples for late joiners.
     Keeper = "keeper" => history::keeper,
     /// Joins late and reads the history.

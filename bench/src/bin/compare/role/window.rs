@@ -1,0 +1,59 @@
+//! The highest rate without a loss: the sender stays a few batches ahead of the receiver, which confirms each batch.
+//! Without that bound, a sender would only fill the queue in front of a slow link.
+
+use serde_json::json;
+
+use super::common::{bytes, bytes_type, until};
+use super::echo::{say_pong, Pair};
+use crate::clock::{now, seconds};
+use crate::control::{say, Control};
+use crate::error::Result;
+use crate::job::Job;
+
+/// How many batches are on their way.
+const AHEAD: usize = 4;
+
+/// The bytes of a confirmation.
+const CONFIRMATION: usize = 8;
+
+/// Sends batches of `job.count` messages for some time. Fails unless all of them are confirmed.
+pub fn sender(job: &Job, control: &Control) -> Result<()> {
+    let session = job.session("sender")?;
+    let pair = Pair::new(job, &session, bytes_type()?, ["/there", "/back"])?;
+    let (message, mut confirmation) = (bytes(job.size)?, bytes(CONFIRMATION)?);
+    let send = || (0..job.count).try_for_each(|_| pair.out.publish(&message));
+    let mut confirm =
+        || until("a batch is confirmed", || Ok(pair.is_answered()? && pair.back.take(&mut confirmation)?));
+    control.ready()?;
+    // The first batch may still wait for discovery.
+    send()?;
+    confirm()?;
+    let (start, mut batches) = (now(), AHEAD);
+    (0..AHEAD).try_for_each(|_| send())?;
+    while now() - start < seconds(job.seconds).as_nanos() as u64 {
+        confirm()?;
+        send()?;
+        batches += 1;
+    }
+    (0..AHEAD).try_for_each(|_| confirm())?;
+    say(&json!({ "rate": (batches * job.count) as f64 * 1e9 / (now() - start) as f64 }))?;
+    control.wait_for_stop();
+    Ok(())
+}
+
+/// Confirms each batch.
+pub fn receiver(job: &Job, control: &Control) -> Result<()> {
+    let session = job.session("receiver")?;
+    let pair = Pair::new(job, &session, bytes_type()?, ["/back", "/there"])?;
+    let (mut message, confirmation, mut received) = (bytes(job.size)?, bytes(CONFIRMATION)?, 0);
+    let take = || {
+        let came = pair.back.take(&mut message)? || (pair.is_asked()? && pair.back.take(&mut message)?);
+        received += usize::from(came);
+        if received == job.count {
+            received = 0;
+            pair.out.publish(&confirmation)?;
+        }
+        Ok(came)
+    };
+    say_pong(take, control)
+}

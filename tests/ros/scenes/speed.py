@@ -1,0 +1,69 @@
+"""Round trips and rates between two hosts: through two bridges, and on the other RMW through its two routers.
+
+The nodes are roles of the benchmark's program `compare`. The scene reports its figures and does not judge them."""
+import json
+import statistics
+from typing import NamedTuple
+
+from .network import Link
+from .stage import Stage
+
+#: What the bridges aim at, as a multiple of the other RMW's figure.
+MOST_LATENCY, LEAST_RATE = 1.2, 0.9
+
+
+class Row(NamedTuple):
+    name: str
+    size: int
+    #: How many messages the receiver confirms at once. A row without batches measures round trips.
+    batch: int = 0
+
+
+ROWS = [Row("round trip of 64 B, median µs", 64), Row("round trip of 64 KiB, median µs", 64 << 10),
+        Row("round trip of 1 MiB, median µs", 1 << 20), Row("64 B, messages/s", 64, 500),
+        Row("64 KiB, messages/s", 64 << 10, 8), Row("1 MiB, messages/s", 1 << 20, 1)]
+
+
+def beside_the_other_rmw(stage: Stage) -> None:
+    stage.report(f"{'link':19}{'':32}{'bridges':>10}" + (f"{'other RMW':>11}{'ratio':>7}" if stage.options.rmw else ""))
+    for name, slow in (("no limit", False), ("100 Mbit/s, 10 ms", True)):
+        links = [connect(stage, foreign, slow) for foreign in ([False, True] if stage.options.rmw else [False])]
+        for row in ROWS:
+            rounds = [[measure(stage, link, row) for link in links] for _ in range(stage.options.rounds)]
+            own, *others = map(statistics.median, zip(*rounds))
+            line = f"{name:19}{row.name:32}{own:10.1f}"
+            for other in others:
+                met = own >= LEAST_RATE * other if row.batch else own <= MOST_LATENCY * other
+                line += f"{other:11.1f}{own / other:7.2f}  {'met' if met else 'MISSED'}"
+            stage.report(line)
+        stage.stop_bridges()
+        stage.close()
+    stage.note(f"medians of {stage.options.rounds} rounds of {stage.options.seconds} s")
+
+
+def connect(stage: Stage, foreign: bool, slow: bool) -> Link:
+    link = stage.link(stage.host("a", foreign), stage.host("b", foreign), round_trip=0.010 if slow else 0)
+    if slow:
+        link.limit(100)
+    stage.join(link)
+    return link
+
+
+def measure(stage: Stage, link: Link, row: Row) -> float:
+    # With KEEP_LAST, rmw_zenoh_cpp drops what does not fit into the link at once.
+    keep_all = row.batch > 0 or row.size >= 1 << 20
+    job = {"rmw": stage.library(link.ends[0]), "domain": 0, "size": row.size, "seconds": stage.options.seconds,
+           "count": row.batch, "keep_all": keep_all, "depth": 10, "peers": 1,
+           "rate": 0, "index": 0, "file": "", "python": "", "in_place": False}
+    roles = ("window-sender", "window-receiver") if row.batch else ("ping", "pong")
+    first, second = [stage.start(host, role, [stage.options.compare, "role", role, json.dumps(job)])
+                     for host, role in zip(link.ends, roles)]
+    first.answer()
+    second.answer()
+    second.tell()
+    found = first.ask()
+    first.finish()
+    second.finish()
+    stage.say(f"{job['rmw']}, {row.name}: {found}")
+    stage.check(link.ends[0].foreign or not found.get("lost"), f"{row.name}: messages did not come back: {found}")
+    return float(found["rate" if row.batch else "p50"])
