@@ -78,7 +78,7 @@ class Stage:
         self.hosts.append(Host(name, foreign))
         return self.hosts[-1]
 
-    def link(self, one: Host, other: Host, round_trip: float = 0) -> Link:
+    def link(self, one: Host, other: Host, *, round_trip: float = 0) -> Link:
         """A link that holds each packet for half of `round_trip`, which is in seconds."""
         self.links += 1
         link = Link(self.links, one, other)

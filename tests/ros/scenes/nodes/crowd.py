@@ -1,4 +1,6 @@
 """Many usual nodes in one process, for scenes/discovery.py."""
+from typing import Any
+
 from support import ros
 from support.ros import Int32
 
@@ -8,7 +10,7 @@ from . import hear, tell
 def stand(host: str, other: str, numbers: list[int]) -> None:
     """Each node has its parameter services, publishes a latched topic, and reads that of its twin on the other host.
     Answers "heard" with the twins that it has heard, and "graph" with how much it sees of the other host."""
-    inboxes = []
+    inboxes: list[tuple[Any, ros.Inbox]] = []
     for number in numbers:
         make = ros.make_node if inboxes else ros.start
         node = make(f"node_{number}", namespace=f"/{host}", start_parameter_services=True)
