@@ -31,6 +31,17 @@ pub enum Role {
     Witness,
     /// One node that fills `/dev/shm`.
     Glutton,
+    /// A bridge, and one node that talks with the other host.
+    Bridge(Side),
+}
+
+/// The host that a bridge is on.
+#[derive(Copy, Clone, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// The one with the common `/dev/shm`.
+    Near,
+    /// The second host, which has a `/dev/shm` of its own.
+    Far,
 }
 
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
@@ -43,7 +54,7 @@ pub enum User {
 const USUAL: Container =
     Container { name: "", domain: DOMAIN, role: Role::Witness, mortal: false, user: User::Root, read_only: false };
 
-/// All containers, beginning with the witness.
+/// The containers of `compose.yaml`, beginning with the witness.
 pub const CONTAINERS: [Container; 10] = [
     Container { name: "witness", ..USUAL },
     Container { name: "steady", role: Role::Talkers(0), ..USUAL },
@@ -57,6 +68,12 @@ pub const CONTAINERS: [Container; 10] = [
     Container { name: "glutton", role: Role::Glutton, mortal: true, ..USUAL },
 ];
 
+/// The containers of `second-host.yaml`, in the order of their start.
+pub const BRIDGED: [Container; 2] = [
+    Container { name: "gateway", role: Role::Bridge(Side::Near), ..USUAL },
+    Container { name: "remote", role: Role::Bridge(Side::Far), ..USUAL },
+];
+
 /// The containers with talkers.
 pub fn talkers() -> impl Iterator<Item = &'static Container> {
     CONTAINERS.iter().filter(|container| matches!(container.role, Role::Talkers(_)))
@@ -68,5 +85,6 @@ pub fn ring(domain: usize) -> usize {
 }
 
 pub fn named(name: &str) -> Result<&'static Container> {
-    CONTAINERS.iter().find(|container| container.name == name).ok_or_else(|| Problem::Unknown(name.to_owned()))
+    let mut all = CONTAINERS.iter().chain(&BRIDGED);
+    all.find(|container| container.name == name).ok_or_else(|| Problem::Unknown(name.to_owned()))
 }

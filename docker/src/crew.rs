@@ -1,9 +1,10 @@
 //! The first process of a container. It starts the nodes, and ends them after a signal.
 
-use crate::containers::{self, Role};
+use crate::containers::{self, Role, Side, DOMAIN};
 use crate::note::{Notes, What};
 use crate::problem::{at, Result};
-use nix::sys::signal::{SigSet, Signal};
+use nix::sys::signal::{kill, SigSet, Signal};
+use nix::unistd::Pid;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -14,14 +15,22 @@ pub struct Options {
     /// How many nodes each of the larger containers has
     #[arg(long, env = "SHOAL_NODES", default_value_t = 17)]
     nodes: usize,
+    /// The program that joins the two hosts
+    #[arg(long, env = "SHOAL_BRIDGE", default_value = "shoal-bridge")]
+    bridge: PathBuf,
+    /// Where one bridge listens and the other connects
+    #[arg(long, env = "SHOAL_MEETING", default_value = "127.0.0.1:7447")]
+    meeting: String,
 }
 
 /// Runs until SIGTERM, which is what `docker stop` sends.
 pub fn run(options: &Options) -> Result<()> {
-    let signals: SigSet = [Signal::SIGTERM, Signal::SIGCHLD].into_iter().collect();
-    // Do this first: the kernel drops signals to the first process unless it blocks or handles them.
-    at("blocking signals", signals.thread_block())?;
     let container = containers::named(&options.name)?;
+    // The bridge would inherit blocked signals.
+    let bridge = if let Role::Bridge(side) = container.role { Some(start_bridge(options, side)?) } else { None };
+    let signals: SigSet = [Signal::SIGTERM, Signal::SIGCHLD].into_iter().collect();
+    // Do this early: the kernel drops signals to the first process unless it blocks or handles them.
+    at("blocking signals", signals.thread_block())?;
     let numbers = match container.role {
         Role::Talkers(place) => place * options.nodes..(place + 1) * options.nodes,
         _ => 0..1,
@@ -33,7 +42,8 @@ pub fn run(options: &Options) -> Result<()> {
     // The nodes leave when their input ends. Close all inputs first, so that they leave together.
     nodes.iter_mut().for_each(|node| drop(node.stdin.take()));
     nodes.iter_mut().try_for_each(|node| at("waiting for a node", node.wait()).map(drop))?;
-    if container.role == Role::Witness {
+    bridge.map(stop_bridge).transpose()?;
+    if matches!(container.role, Role::Witness | Role::Bridge(Side::Far)) {
         remains();
     }
     Ok(())
@@ -44,6 +54,30 @@ fn start(options: &Options, node: usize) -> Result<Child> {
     let mut command = Command::new(program);
     command.args(["node", &options.name, "--node", &node.to_string(), "--nodes", &options.nodes.to_string()]);
     at("starting a node", command.stdin(Stdio::piped()).spawn())
+}
+
+fn start_bridge(options: &Options, side: Side) -> Result<Child> {
+    let mut command = Command::new(&options.bridge);
+    command.args([if side == Side::Near { "--listen" } else { "--connect" }, &options.meeting]);
+    command.args([
+        "--quiet",
+        "--domain",
+        &DOMAIN.to_string(),
+        "--allow=/flow_*",
+        "--allow=/from_*",
+        "--allow=/latched",
+    ]);
+    at(options.bridge.display(), command.spawn())
+}
+
+/// Reports a bridge that does not end well. The judge counts that line as a fault.
+fn stop_bridge(mut bridge: Child) -> Result<()> {
+    at("stopping the bridge", kill(Pid::from_raw(bridge.id() as i32), Signal::SIGTERM))?;
+    let status = at("waiting for the bridge", bridge.wait())?;
+    if !status.success() {
+        eprintln!("the bridge has ended: {status}");
+    }
+    Ok(())
 }
 
 /// Reports nodes that have ended too early. The line is not a valid record, so the judge counts it as a fault.

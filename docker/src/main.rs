@@ -9,6 +9,7 @@ mod judge;
 mod node;
 mod note;
 mod problem;
+mod second_host;
 mod storm;
 mod text;
 

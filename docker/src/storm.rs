@@ -1,10 +1,11 @@
 //! Starts all containers, pauses, kills and restarts them at random, fills their `/dev/shm`, and checks the records.
 
-use crate::containers::{self, Container, Role, CONTAINERS, DOMAIN};
-use crate::engine::{apart, Docker, Engine, Namespaces, Verb};
+use crate::containers::{self, Container, Role, BRIDGED, CONTAINERS, DOMAIN};
+use crate::engine::{apart, own_network, Docker, Engine, Namespaces, Verb};
 use crate::judge::{judge, Fate, Verdict};
 use crate::note::{now, Note, Span, What};
 use crate::problem::{at, Problem, Result};
+use crate::second_host;
 use shoal_tests::payload::mix;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -26,6 +27,9 @@ pub struct Options {
     /// The folder for all records
     #[arg(long)]
     out: PathBuf,
+    /// Also run a second host, and two bridges that join it with the others
+    #[arg(long)]
+    second_host: bool,
 }
 
 /// How long to wait for something that must happen.
@@ -62,7 +66,8 @@ pub fn run(options: &Options) -> Result<i32> {
         Some(project) => weather(options, Box::new(Docker::of_project(project)?)).map(|()| 0),
         None => apart(|| {
             let engine = Namespaces::new(&options.out, options.nodes);
-            weather(options, Box::new(engine)).map_or_else(|e| e.report(), |()| 0)
+            let network = if options.second_host { own_network() } else { Ok(()) };
+            network.and_then(|()| weather(options, Box::new(engine))).map_or_else(|e| e.report(), |()| 0)
         }),
     }
 }
@@ -89,16 +94,41 @@ fn weather(options: &Options, engine: Box<dyn Engine>) -> Result<()> {
 impl Storm<'_> {
     fn weather(&mut self) -> Result<()> {
         self.act(Verb::Start, &["witness"])?;
+        self.bridged().iter().try_for_each(|container| self.act(Verb::Start, &[container.name]))?;
         let talkers: Vec<_> = containers::talkers().map(|container| container.name).collect();
         self.act(Verb::Start, &talkers)?;
         self.wait_for_all("at the start")?;
+        self.compare_graphs()?;
         self.rage()?;
         self.wait_for_all("after the last kill")?;
         self.starve()?;
         std::thread::sleep(CALM);
+        self.compare_graphs()?;
+        if self.options.second_host {
+            self.faults.extend(second_host::wait_for_samples(&*self.engine)?);
+        }
         self.act(Verb::Stop, &talkers)?;
         self.wait_for("when all had left", |nodes| nodes.len() == 1)?;
+        self.compare_graphs()?;
+        self.bridged().iter().rev().try_for_each(|container| self.act(Verb::Stop, &[container.name]))?;
         self.act(Verb::Stop, &["witness"])
+    }
+
+    /// The containers with a bridge.
+    fn bridged(&self) -> &'static [Container] {
+        if self.options.second_host {
+            &BRIDGED
+        } else {
+            &[]
+        }
+    }
+
+    /// Waits until the second host, if there is one, sees the same nodes as the witness.
+    fn compare_graphs(&mut self) -> Result<()> {
+        if self.options.second_host {
+            self.faults.extend(second_host::wait_for_graph(&*self.engine, &self.graph()?)?);
+        }
+        Ok(())
     }
 
     /// Pauses, kills and restarts at random.
@@ -198,10 +228,12 @@ impl Storm<'_> {
         Ok(serde_json::from_str(&line).ok().map(|note: Note| note.what))
     }
 
-    /// The names of the nodes that the witness sees.
+    /// The names of the nodes that the witness sees, without those of the bridges.
     fn graph(&self) -> Result<Vec<String>> {
         match self.last_note("witness")? {
-            Some(What::Graph { nodes, .. }) => Ok(nodes),
+            Some(What::Graph { nodes, .. }) => {
+                Ok(nodes.into_iter().filter(|n| !second_host::is_of_bridge(n)).collect())
+            }
             _ => Ok(Vec::new()),
         }
     }
@@ -255,6 +287,9 @@ impl Storm<'_> {
         }
         let mut verdict = judge(&written, &self.fates, self.scarce);
         verdict.faults.append(&mut self.faults);
+        if self.options.second_host {
+            verdict.faults.extend(second_host::judge(&*self.engine, &self.options.out)?);
+        }
         Ok(verdict)
     }
 
@@ -262,7 +297,7 @@ impl Storm<'_> {
         let [starts, kills, pauses, _, stops] = self.counts;
         format!(
             "containers: {} started {starts} times, {kills} killed, {pauses} paused, {stops} stopped",
-            CONTAINERS.len()
+            CONTAINERS.len() + self.bridged().len()
         )
     }
 }

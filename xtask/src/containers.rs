@@ -6,14 +6,16 @@ mod plan;
 
 use crate::cases::Counts;
 use crate::run::{self, Failure};
-use crate::{paths, plugin, prefix};
+use crate::{machine, paths, plugin, prefix};
 use plan::{verdict, Built};
+use std::path::PathBuf;
 
 pub use plan::Choice;
 
 /// `cargo xtask containers`.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
-    let built = build()?;
+    let bridge = (!choice.one_host && choice.image.is_none()).then(plugin::build_bridge).transpose()?;
+    let built = build(bridge)?;
     if let Some(name) = &choice.image {
         return docker::build_image(&built, choice.base.as_deref(), name);
     }
@@ -26,18 +28,22 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 
 /// A short run, as part of `cargo xtask test`.
 pub fn tests() -> Result<Counts, Failure> {
-    let choice = Choice { seconds: 8, runs: 1, nodes: 17, seed: None, base: None, image: None };
-    try_everywhere(&build()?, &choice)
+    let choice = Choice { seconds: 8, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: true };
+    try_everywhere(&build(None)?, &choice)
 }
 
-fn build() -> Result<Built, Failure> {
+fn build(mut bridge: Option<PathBuf>) -> Result<Built, Failure> {
+    if let Some(Err(reason)) = bridge.as_ref().map(|_| machine::ensure("ip", &["iproute2"])) {
+        println!("the second host is left out: {reason}");
+        bridge = None;
+    }
     let prefix = prefix::find_or_make(None)?;
     let plugin = plugin::build(&prefix)?;
     let mut cargo = run::cargo();
     cargo.args(["build", "--release", "--package", "shoal-containers"]);
     plugin::with_prefix(&mut cargo, &prefix)?;
     run::run(&mut cargo)?;
-    Ok(Built { prefix, plugin, programs: [paths::target().join("release/containers"), plugin::build_cli()?] })
+    Ok(Built { prefix, plugin, bridge, programs: [paths::target().join("release/containers"), plugin::build_cli()?] })
 }
 
 fn try_everywhere(built: &Built, choice: &Choice) -> Result<Counts, Failure> {

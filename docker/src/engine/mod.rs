@@ -4,7 +4,7 @@ mod docker;
 mod namespaces;
 
 pub use docker::Docker;
-pub use namespaces::{apart, Namespaces};
+pub use namespaces::{apart, own_network, Namespaces};
 
 use crate::problem::Result;
 

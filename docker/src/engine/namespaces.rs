@@ -1,8 +1,9 @@
 //! Runs containers without Docker. Like Docker's, each has namespaces of its own for PIDs, mounts, IPC and users. All
-//! share one `/dev/shm`. This needs no special rights, as long as the kernel lets users create namespaces.
+//! but the second host share one `/dev/shm`. This needs no special rights, as long as the kernel lets users create
+//! namespaces.
 
 use super::{Engine, Verb};
-use crate::containers::{self, User};
+use crate::containers::{self, Role, Side, User};
 use crate::problem::{at, Problem, Result};
 use nix::sched::{unshare, CloneFlags};
 use nix::sys::signal::{kill, killpg, Signal};
@@ -89,6 +90,16 @@ pub fn apart(body: impl FnOnce() -> i32) -> Result<i32> {
     }
 }
 
+/// Gives this process, and so the containers, a network that has only a loopback device. Must be called in a process
+/// that [`apart`] has started.
+pub fn own_network() -> Result<()> {
+    unshare(CloneFlags::CLONE_NEWNET).map_err(|e| Problem::Refused(e.into()))?;
+    match at("starting ip", Command::new("ip").args(["link", "set", "lo", "up"]).status())? {
+        status if status.success() => Ok(()),
+        status => Err(Problem::Command { what: "ip link set lo up".into(), said: status.to_string() }),
+    }
+}
+
 impl Namespaces {
     /// Must be called in a process that [`apart`] has started. `folder` is for the containers' output.
     pub fn new(folder: &Path, nodes: usize) -> Namespaces {
@@ -104,9 +115,13 @@ impl Namespaces {
         let user = if container.user == User::Root { "--map-user=0" } else { "--map-user=1000" };
         let mut command = Command::new("unshare");
         command.args(["--user", user, "--map-group=2000", "--pid", "--fork", "--kill-child", "--mount", "--ipc"]);
+        let mounts = match container.role {
+            Role::Bridge(Side::Far) => format!("mount -t tmpfs -o size={SHARED} tmpfs /dev/shm && "),
+            _ if container.read_only => "mount -o remount,bind,ro / && ".into(),
+            _ => String::new(),
+        };
         // If this program itself runs in a container, the kernel may not allow a new /proc.
-        let read_only = if container.read_only { "mount -o remount,bind,ro / && " } else { "" };
-        let script = format!("mount -t proc proc /proc 2>/dev/null; {read_only}exec \"$0\" crew {name} 2>&1");
+        let script = format!("mount -t proc proc /proc 2>/dev/null; {mounts}exec \"$0\" crew {name} 2>&1");
         command.args(["sh", "-c", &script]).arg(at("this program's path", std::env::current_exe())?);
         command.env("SHOAL_GROUP", "2000").env("SHOAL_NODES", self.nodes.to_string()).env_remove("SHOAL_DIR");
         // Errors of `unshare` must not go to the records. The process group allows to stop all processes together.

@@ -6,6 +6,7 @@
 //! requests and responses. If the calls of two processes overlapped, or a process was killed between a call and its
 //! record, both results are correct.
 
+pub mod crossing;
 mod pair;
 #[cfg(test)]
 mod tests;

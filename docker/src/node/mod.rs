@@ -1,6 +1,7 @@
 //! Runs one node of a container. It uses the plugin that the dynamic loader finds.
 
 mod channel;
+mod envoy;
 mod glutton;
 mod input;
 mod talker;
@@ -43,6 +44,7 @@ fn live(container: &Container, options: &Options) -> Result<()> {
     let name = match container.role {
         Role::Talkers(_) => format!("node_{}_{:016x}", options.node, notes.life),
         Role::Witness => format!("witness_0_{:016x}", notes.life),
+        Role::Bridge(_) => format!("envoy_0_{:016x}", notes.life),
         Role::Glutton => format!("glutton_0_{:016x}", notes.life),
     };
     let mut session = Session::new(rmw, container.domain, &name)?;
@@ -63,6 +65,7 @@ fn live(container: &Container, options: &Options) -> Result<()> {
             session.watch_graph()?;
             witness::run(&session, &input, &mut notes)?;
         }
+        Role::Bridge(side) => envoy::run(&session, &input, &mut notes, side, options.nodes)?,
         Role::Glutton => glutton::run(&session, &input, &mut notes)?,
     }
     notes.keep();

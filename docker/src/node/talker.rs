@@ -75,7 +75,8 @@ fn subscribe<'s>(session: &'s Session, place: Place, notes: &mut Notes) -> Resul
     ])
 }
 
-fn flow(node: usize) -> String {
+/// The topic that a node publishes.
+pub fn flow(node: usize) -> String {
     format!("/flow_{node}")
 }
 

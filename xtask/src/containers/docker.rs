@@ -18,7 +18,8 @@ pub fn is_there() -> bool {
 pub fn storm(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
     // Ctrl-C ends the program that this task waits for. The task itself goes on, to remove the containers.
     let _ = ctrlc::set_handler(|| ());
-    let guest = Guest { name: format!("shoal-{}", std::process::id()), nodes: choice.nodes };
+    let name = format!("shoal-{}", std::process::id());
+    let guest = Guest { name, nodes: choice.nodes, second_host: built.bridge.is_some() };
     let outcome = guest.storm(built, choice);
     let left = guest.leave();
     outcome.and_then(|counts| left.map(|()| counts))
@@ -69,6 +70,9 @@ fn stage(built: &Built, context: &Path, has_ros: bool) -> Result<(), Failure> {
     at(&lib, std::fs::create_dir_all(&lib))?;
     built.programs.iter().try_for_each(|program| copy_into(&bin, program))?;
     copy_into(&lib, &built.plugin)?;
+    if let Some(bridge) = &built.bridge {
+        at(bridge, std::fs::copy(bridge, bin.join("shoal-bridge")))?;
+    }
     if has_ros {
         return Ok(());
     }
@@ -91,6 +95,7 @@ fn copy_into(folder: &Path, file: &Path) -> Result<(), Failure> {
 struct Guest {
     name: String,
     nodes: u32,
+    second_host: bool,
 }
 
 impl Guest {
@@ -112,6 +117,9 @@ impl Guest {
         };
         compose.env("SHOAL_IMAGE", &self.name).env("SHOAL_NODES", self.nodes.to_string());
         compose.arg("--file").arg(paths::workspace().join("docker/compose.yaml")).args(["--project-name", &self.name]);
+        if self.second_host {
+            compose.arg("--file").arg(paths::workspace().join("docker/second-host.yaml"));
+        }
         Ok(compose)
     }
 
@@ -122,9 +130,10 @@ impl Guest {
         let _ = run::output(&mut docker(["rmi", &self.name]));
         let label = format!("label=com.docker.compose.project={}", self.name);
         let reference = format!("reference={}*", self.name);
-        let lists: [&[&str]; 3] = [
+        let lists: [&[&str]; 4] = [
             &["ps", "--all", "--quiet", "--filter", &label],
             &["volume", "ls", "--quiet", "--filter", &label],
+            &["network", "ls", "--quiet", "--filter", &label],
             &["images", "--quiet", "--filter", &reference],
         ];
         for list in lists {

@@ -29,12 +29,17 @@ pub struct Choice {
     /// Only build an image with the plugin, give it this name and keep it
     #[arg(long)]
     pub image: Option<String>,
+    /// Leave out the second host, and do not build the bridge
+    #[arg(long)]
+    pub one_host: bool,
 }
 
 /// The built programs that the containers need.
 pub struct Built {
     pub prefix: Prefix,
     pub plugin: PathBuf,
+    /// The program `shoal-bridge`, if there is a second host.
+    pub bridge: Option<PathBuf>,
     /// The folder with the programs `containers` and `shoal`.
     pub programs: [PathBuf; 2],
 }
@@ -47,6 +52,9 @@ impl Built {
         storm.arg("storm").arg("--out").arg(paths::target().join("containers").join(engine));
         storm.args(["--seconds", &choice.seconds.to_string(), "--nodes", &choice.nodes.to_string()]);
         storm.args(["--seed", &choice.seed.unwrap_or_else(now).to_string()]);
+        if let Some(bridge) = &self.bridge {
+            storm.arg("--second-host").env("SHOAL_BRIDGE", bridge);
+        }
         let plugin = self.plugin.parent().map(PathBuf::from);
         let folders = plugin.into_iter().chain(self.prefix.library_dirs());
         storm.env("LD_LIBRARY_PATH", std::env::join_paths(folders).unwrap_or_default()).env_remove("LD_PRELOAD");

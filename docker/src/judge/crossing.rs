@@ -1,0 +1,96 @@
+//! Checks what has crossed between the two hosts.
+//!
+//! Here a sample needs time to arrive, and a reader may miss the first samples of a new publisher. From then on it has
+//! to receive each one, once and in order, for as long as the publisher lives.
+
+use crate::note::{Note, What};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A topic, and a process that publishes it.
+type Flow = (String, u64);
+
+/// The number of the last sample of each flow.
+pub type Sent = BTreeMap<Flow, u64>;
+
+/// Finds in records what the nodes of these names have sent.
+pub fn sent_by(nodes: &[String], records: &str) -> Sent {
+    let last = |note: Note| match note.what {
+        What::Sent { topic, number, .. } => Some(((topic, note.life), number)),
+        _ => None,
+    };
+    let mut sent: Sent = records.lines().filter_map(|line| serde_json::from_str(line).ok()).filter_map(last).collect();
+    sent.retain(|(_, life), _| {
+        let end = format!("{life:016x}");
+        nodes.iter().any(|name| name.ends_with(&end))
+    });
+    sent
+}
+
+/// What the node beside a bridge has received.
+#[derive(Default)]
+pub struct Crossing {
+    topics: BTreeSet<String>,
+    last: BTreeMap<Flow, u64>,
+    /// The names of the nodes that it saw last.
+    pub graph: Vec<String>,
+    pub samples: usize,
+    pub faults: Vec<String>,
+}
+
+impl Crossing {
+    /// Reads the output of its container. The bridge may warn there, for example that memory is full.
+    pub fn of(records: &str) -> Crossing {
+        let mut crossing = Crossing::default();
+        for line in records.lines().filter(|line| !line.starts_with("shoal bridge: ")) {
+            match serde_json::from_str(line).map(|note: Note| note.what) {
+                Ok(What::Joined { topic, .. }) => drop(crossing.topics.insert(topic)),
+                Ok(What::Got { topic, from, number }) => crossing.got(&topic, from, number),
+                Ok(What::Graph { nodes, .. }) => crossing.graph = nodes,
+                Ok(What::Torn { .. } | What::Remains { .. }) | Err(_) => crossing.faults.push(format!("wrote {line}")),
+                Ok(_) => {}
+            }
+        }
+        crossing
+    }
+
+    fn got(&mut self, topic: &str, from: u64, number: u64) {
+        self.samples += 1;
+        if let Some(before) = self.last.insert((topic.to_owned(), from), number).filter(|before| before + 1 != number) {
+            self.faults.push(format!("got {number} after {before} on {topic} from {from:016x}"));
+        }
+    }
+
+    /// Names a sample that the node should receive, and has not received yet.
+    pub fn lacks(&self, sent: &Sent) -> Option<String> {
+        if let Some(topic) = self.topics.iter().find(|topic| !sent.keys().any(|flow| flow.0 == **topic)) {
+            return Some(format!("has no publisher of {topic}"));
+        }
+        let mut read = sent.iter().filter(|(flow, _)| self.topics.contains(&flow.0));
+        let (flow, number) = read.find(|(flow, number)| self.last.get(*flow) < Some(*number))?;
+        Some(format!("lacks {number} on {} from {:016x}; its last is {:?}", flow.0, flow.1, self.last.get(flow)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::note::Span;
+
+    fn received(numbers: &[u64]) -> Crossing {
+        let joined = What::Joined { topic: "/a".into(), history: 0, during: Span { begin: 0, end: 0 } };
+        let got = numbers.iter().map(|&number| What::Got { topic: "/a".into(), from: 7, number });
+        let line = |what| serde_json::to_string(&Note { life: 1, what }).expect("plain data") + "\n";
+        Crossing::of(&[joined].into_iter().chain(got).map(line).collect::<String>())
+    }
+
+    #[test]
+    fn a_gap_a_copy_and_a_missing_end_are_noticed() {
+        let sent = Sent::from([(("/a".into(), 7), 5)]);
+        let is_right =
+            |numbers: &[u64]| received(numbers).faults.is_empty() && received(numbers).lacks(&sent).is_none();
+        assert!(is_right(&[3, 4, 5]) && is_right(&[4, 5, 6]));
+        for wrong in [&[3, 5][..], &[4, 4, 5], &[4, 3, 5], &[3, 4], &[]] {
+            assert!(!is_right(wrong), "{wrong:?}");
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! The part of a storm that concerns the second host: what has to arrive there, and what has to come from there.
+
+use crate::containers::{self, BRIDGED};
+use crate::engine::Engine;
+use crate::judge::crossing::{sent_by, Crossing};
+use crate::problem::{at, Result};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// How long to wait for something that must cross.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// How often to read the records meanwhile.
+const TICK: Duration = Duration::from_millis(500);
+
+/// Whether this node is a bridge, or the node beside one.
+pub fn is_of_bridge(node: &str) -> bool {
+    node.starts_with("envoy_") || node.starts_with("_shoal_bridge")
+}
+
+/// Waits until both hosts see exactly these nodes, apart from the bridges. Returns the faults.
+pub fn wait_for_graph(engine: &dyn Engine, nodes: &[String]) -> Result<Vec<String>> {
+    wait(engine, |crossing| {
+        let envoys = crossing.graph.iter().filter(|node| node.starts_with("envoy_")).count();
+        let is_right = envoys == BRIDGED.len() && crossing.graph.iter().filter(|node| !is_of_bridge(node)).eq(nodes);
+        (!is_right).then(|| format!("sees {:?}", crossing.graph))
+    })
+}
+
+/// Waits until everything has crossed that the living nodes have sent so far. Returns the faults.
+pub fn wait_for_samples(engine: &dyn Engine) -> Result<Vec<String>> {
+    let living = Crossing::of(&engine.written(BRIDGED[0].name)?).graph;
+    let records = containers::talkers().chain(&BRIDGED).map(|container| engine.written(container.name));
+    let sent = sent_by(&living, &records.collect::<Result<Vec<_>>>()?.join("\n"));
+    wait(engine, |crossing| crossing.lacks(&sent))
+}
+
+fn wait(engine: &dyn Engine, missing: impl Fn(&Crossing) -> Option<String>) -> Result<Vec<String>> {
+    let (end, mut faults) = (Instant::now() + PATIENCE, Vec::new());
+    for container in &BRIDGED {
+        while let Some(what) = missing(&Crossing::of(&engine.written(container.name)?)) {
+            if Instant::now() > end {
+                faults.push(format!("after a minute, {} {what}", container.name));
+                break;
+            }
+            std::thread::sleep(TICK);
+        }
+    }
+    Ok(faults)
+}
+
+/// Keeps the records of both containers in a folder, prints how much has crossed, and returns the faults.
+pub fn judge(engine: &dyn Engine, folder: &Path) -> Result<Vec<String>> {
+    let mut faults = Vec::new();
+    for name in BRIDGED.map(|container| container.name) {
+        let (records, path) = (engine.written(name)?, folder.join(format!("{name}.jsonl")));
+        at(path.display(), std::fs::write(&path, &records))?;
+        let crossing = Crossing::of(&records);
+        println!("{name} read {} samples of the other host", crossing.samples);
+        faults.extend(crossing.faults.iter().map(|fault| format!("{name} {fault}")));
+    }
+    Ok(faults)
+}
