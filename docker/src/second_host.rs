@@ -17,11 +17,14 @@ pub fn is_of_bridge(node: &str) -> bool {
     node.starts_with("envoy_") || node.starts_with("_shoal_bridge")
 }
 
-/// Waits until both hosts see exactly these nodes, apart from the bridges. Returns the faults.
+/// Waits until both hosts see exactly these nodes, apart from the bridges and the witness, which has no topic that
+/// may cross. Returns the faults.
 pub fn wait_for_graph(engine: &dyn Engine, nodes: &[String]) -> Result<Vec<String>> {
+    let crosses = |node: &&String| !is_of_bridge(node) && !node.starts_with("witness_");
     wait(engine, |crossing| {
         let envoys = crossing.graph.iter().filter(|node| node.starts_with("envoy_")).count();
-        let is_right = envoys == BRIDGED.len() && crossing.graph.iter().filter(|node| !is_of_bridge(node)).eq(nodes);
+        let is_right =
+            envoys == BRIDGED.len() && crossing.graph.iter().filter(crosses).eq(nodes.iter().filter(crosses));
         (!is_right).then(|| format!("sees {:?}", crossing.graph))
     })
 }

@@ -11,7 +11,6 @@ from .stage import Stage
 NODES_IN_A_PROCESS = 50
 FEW = 3
 FEW_TOPICS = [f"--allow=/*/topic_{number}" for number in range(FEW)]
-FEW_NODES = [f"--allow=node:/*/node_{number}" for number in range(FEW)]
 
 COLUMNS = "{:22}{:>7}{:>9}{:>12}{:>8}{:>12}{:>14}{:>16}"
 
@@ -29,12 +28,10 @@ def grows_with_what_is_shared(stage: Stage) -> None:
     stage.report(COLUMNS.format("shared", "nodes", "seconds", "link bytes", "CPU s", "memory MB", "/dev/shm MB",
                                 "idle bytes/min"))
     everything = measure(stage, Row("everything", many, []))
-    topics = measure(stage, Row(f"{FEW} topics", many, FEW_TOPICS))
-    of_many, of_few = (measure(stage, Row(f"{FEW} topics, {FEW} nodes", nodes, FEW_TOPICS + FEW_NODES))
-                       for nodes in (many, FEW))
+    of_many, of_few = (measure(stage, Row(f"{FEW} topics", nodes, FEW_TOPICS)) for nodes in (many, FEW))
     if stage.options.rmw:
         measure(stage, Row("everything, other RMW", many, [], foreign=True))
-    stage.check(topics < everything / 2, f"{FEW} topics cost {topics} bytes, and everything {everything}")
+    stage.check(of_many < everything / 2, f"{FEW} topics cost {of_many} bytes, and everything {everything}")
     stage.check(of_many < 2 * of_few, f"the same topics cost {of_many} bytes among {many} nodes, and {of_few} alone")
     stage.note("nodes on each host; CPU and memory of the bridge that needs more; bytes of both directions")
 
@@ -75,7 +72,7 @@ def missing(processes: list[Program], row: Row) -> str:
     if heard != list(range(FEW if row.flags else row.nodes)):
         return f"{row.name}: {len(heard)} latched messages came: {heard}"
     seen = processes[0].ask("graph")
-    shared = {"nodes": FEW if FEW_NODES[0] in row.flags else row.nodes, "services": 0 if row.flags else row.nodes}
+    shared = {"nodes": FEW if row.flags else row.nodes, "services": 0 if row.flags else row.nodes}
     return "" if seen == shared else f"{row.name}: a host sees {seen}, not {shared}"
 
 
