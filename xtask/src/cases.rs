@@ -69,8 +69,7 @@ const READERS: &str = include_str!("../pins/readers.txt");
 /// them look at their nodes with `shoal`, record with it and have other programs read the bag, or connect domains.
 pub fn run_all(prefix: &Prefix, lib: Option<&Path>, only: &str) -> Result<Counts, Failure> {
     let program = if lib.is_some() { Some(plugin::build_cli()?) } else { None };
-    // The tests of the workspace have built it.
-    let bridge = Some(paths::target().join("debug/shoal-bridge")).filter(|program| program.exists());
+    let bridge = plugin::bridge_of_tests();
     let readers = paths::target().join("readers");
     tools::ensure_tools(&readers, READERS)?;
     let logs = paths::target().join("ros-cases").join(prefix.distro.name());

@@ -4,7 +4,7 @@ use crate::cases::{self, Counts};
 use crate::counting::counted;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, Failure};
-use crate::{capi, containers, package, plugin, scale, soak, stops, storm};
+use crate::{capi, containers, hosts, package, plugin, scale, soak, stops, storm};
 
 /// The Rust tests of the workspace, then the C and C++ programs and the ROS 2 client cases on jazzy, then a build, the
 /// programs and the smoke cases on kilted. Prints the counts at the end.
@@ -19,6 +19,7 @@ pub fn test(ros_only: bool) -> Result<(), Failure> {
     let lib = plugin::build(&prefix)?;
     counts += capi::run_all(&prefix, &lib, "")?;
     counts += cases::run_all(&prefix, Some(&lib), "")?;
+    counts += hosts::test(&prefix, &lib)?;
     counts += scale::smoke(&prefix, &lib)?;
     counts += stops::test(&prefix, &lib)?;
     counts += soak::test(&prefix, &lib)?;

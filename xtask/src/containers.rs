@@ -28,8 +28,8 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 
 /// A short run, as part of `cargo xtask test`.
 pub fn tests() -> Result<Counts, Failure> {
-    let choice = Choice { seconds: 8, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: true };
-    try_everywhere(&build(None)?, &choice)
+    let choice = Choice { seconds: 8, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: false };
+    try_everywhere(&build(plugin::bridge_of_tests())?, &choice)
 }
 
 fn build(mut bridge: Option<PathBuf>) -> Result<Built, Failure> {

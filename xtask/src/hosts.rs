@@ -45,6 +45,16 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     play(&prefix, &plugin::build(&prefix)?, &plugin::build_bridge()?, choice)?.close()
 }
 
+/// A short run of the scenes that measure nothing, as part of `cargo xtask test`.
+pub fn test(prefix: &Prefix, lib: &Path) -> Result<Counts, Failure> {
+    let Some(bridge) = plugin::bridge_of_tests() else {
+        println!("skip hosts: the program shoal-bridge was not built");
+        return Ok(Counts { skipped: 1, ..Counts::default() });
+    };
+    let only = "answers,link-down,killed,two-bridges,ring,slow-history".into();
+    play(prefix, lib, &bridge, &Choice { only, short: true, ..Choice::default() })
+}
+
 fn play(prefix: &Prefix, lib: &Path, bridge: &Path, choice: &Choice) -> Result<Counts, Failure> {
     // For other users, each scene says why it is skipped.
     if machine::can_install() {

@@ -46,6 +46,11 @@ pub fn build_cli() -> Result<PathBuf, Failure> {
     Ok(paths::target().join("release").join("shoal"))
 }
 
+/// The program `shoal-bridge`, if the tests of the workspace have built it.
+pub fn bridge_of_tests() -> Option<PathBuf> {
+    Some(paths::target().join("debug/shoal-bridge")).filter(|program| program.exists())
+}
+
 /// The program `shoal-bridge` that SHOAL_BRIDGE names. Without that variable, builds it (release).
 pub fn build_bridge() -> Result<PathBuf, Failure> {
     if let Some(given) = std::env::var_os("SHOAL_BRIDGE") {
