@@ -51,6 +51,17 @@ impl Running {
         }
     }
 
+    /// Repeats the signal until the container has ended. The kernel drops a SIGTERM that comes before the first process
+    /// has blocked it.
+    fn wait(mut self, verb: Verb) -> Result<()> {
+        while at("waiting for a container", self.outside.try_wait())?.is_none() {
+            // This fails if the first process has just ended.
+            let _ = self.act(verb);
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        Ok(())
+    }
+
     fn act(&self, verb: Verb) -> nix::Result<()> {
         let group = Pid::from_raw(self.outside.id() as i32);
         match verb {
@@ -143,9 +154,7 @@ impl Engine for Namespaces {
         }
         if matches!(verb, Verb::Kill | Verb::Stop) {
             let ended = names.iter().filter_map(|name| self.running.remove(*name)).collect::<Vec<_>>();
-            ended
-                .into_iter()
-                .try_for_each(|mut running| at("waiting for a container", running.outside.wait()).map(drop))?;
+            ended.into_iter().try_for_each(|running| running.wait(verb))?;
         }
         Ok(())
     }
