@@ -2,6 +2,7 @@
 import time
 from typing import Any
 
+from rclpy.duration import Duration
 from support import ros
 from support.ros import UInt8MultiArray
 
@@ -13,7 +14,10 @@ READER_DEPTH = 60_000
 
 def profiles(depth: int, short_depth: int) -> dict[str, Any]:
     """`map` has one message only. `state` changes all the time, and only its last value counts."""
-    return {"reliable": ros.qos(depth), "latched": ros.latched(depth), "best_effort": ros.qos(depth, reliable=False),
+    best_effort = ros.qos(depth, reliable=False)
+    # So a part of each outage is lost, although the readers have room for all of it.
+    best_effort.lifespan = Duration(seconds=8)
+    return {"reliable": ros.qos(depth), "latched": ros.latched(depth), "best_effort": best_effort,
             "state": ros.latched(short_depth), "map": ros.latched(short_depth)}
 
 
