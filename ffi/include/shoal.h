@@ -319,6 +319,10 @@ rmw_ret_t shoal_join_many(const rmw_subscription_t * const * subscriptions, size
 /// The least number of bytes of an array that is left in place.
 #define SHOAL_IN_PLACE_BYTES 4096
 
+/// By how many bytes the fields before a lent array, and those behind it, may grow from one message of a publisher to
+/// the next. If they grow by more, the message is copied.
+#define SHOAL_IN_PLACE_MARGIN 1024
+
 /// A long array of numbers of a message.
 typedef struct shoal_array_s
 {

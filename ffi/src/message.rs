@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::ffi::c_void;
 use std::marker::PhantomData;
+use std::ops::Range;
 use std::sync::Arc;
 
 use shoal_rmw::cdr::{Placed, Plan};
@@ -41,15 +42,13 @@ impl<'a> Typed<'a> {
         Ok((size, found.map(|found| Around { before: found.start, behind: size - found.end })))
     }
 
-    /// Writes the rest of the message around an array that lies in `room`. Returns the length of the body. `None`: it
-    /// does not fit there.
-    pub fn write_around(&self, size: usize, around: Around, room: &Room) -> shoal_rmw::Result<Option<usize>> {
-        if !room.fits(size, around.before) {
-            return Ok(None);
-        }
+    /// Writes the rest of the message around an array that lies in `room`. Returns where the body is in the room.
+    /// `None`: it does not fit there.
+    pub fn write_around(&self, size: usize, around: Around, room: &Room) -> shoal_rmw::Result<Option<Range<usize>>> {
+        let Some(part) = room.part_for(size, around.before) else { return Ok(None) };
         // SAFETY: it fits. Only the user has the memory, and leaves it to this call together with the message.
-        let body = unsafe { room.body(size) };
-        self.write(body).map(Some)
+        let body = unsafe { room.body(&part) };
+        Ok(Some(part.start..part.start + self.write(body)?))
     }
 }
 

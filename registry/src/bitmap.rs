@@ -15,6 +15,15 @@ pub(crate) fn set(words: &[AtomicU64], ctx: usize) {
     }
 }
 
+/// As [`set`], but writes nothing if the bit is set already, so the word stays in the caches of all processors.
+pub(crate) fn set_once(words: &[AtomicU64], ctx: usize) {
+    // ORDERING(registry.leavers): if this thread sees the bit that another one has set, so does every writer that sees
+    // a slot go by this thread: a word never goes back to an older value. Meets `marked`.
+    if bit_of(words, ctx).is_some_and(|(word, bit)| word.load(Ordering::Relaxed) & bit == 0) {
+        set(words, ctx);
+    }
+}
+
 /// Clears a context's bit.
 pub(crate) fn clear(words: &[AtomicU64], ctx: usize) {
     if let Some((word, bit)) = bit_of(words, ctx) {
@@ -34,14 +43,23 @@ pub(crate) fn others(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
 
 /// As [`members`], for a caller that has found the slots of these contexts gone.
 pub(crate) fn marked(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
-    marked_with(words, || fence(Ordering::Acquire))
+    marked_below(words, || usize::MAX)
 }
 
-fn marked_with(words: &[AtomicU64], fence: impl FnOnce()) -> impl Iterator<Item = u16> + '_ {
+/// As [`marked`], but reads only the words of the contexts below `high`, which it calls after the fence.
+pub(crate) fn marked_below(words: &[AtomicU64], high: impl FnOnce() -> usize) -> impl Iterator<Item = u16> + '_ {
+    marked_with(words, high, || fence(Ordering::Acquire))
+}
+
+fn marked_with(
+    words: &[AtomicU64],
+    high: impl FnOnce() -> usize,
+    fence: impl FnOnce(),
+) -> impl Iterator<Item = u16> + '_ {
     // ORDERING(registry.leavers): Acquire: the caller has scanned the directory with relaxed loads before. If it found
     // a slot gone, it now finds the context's bit. Meets `set`.
     fence();
-    members(words)
+    members(words.get(..high().div_ceil(64)).unwrap_or(words))
 }
 
 /// The contexts of the bits that are set in word `i` of a bitmap.
@@ -76,9 +94,43 @@ mod models {
         let (cell, leavers) = &*scene;
         let of_topic = (cell.load(Ordering::Relaxed) ^ word(SlotState::Free).0) & HASH_FIELD == 0;
         if !of_topic || !seqlock::load(cell).is_readable() {
-            assert_eq!(marked_with(leavers, fence).collect::<Vec<_>>(), [9], "a reader that left is nowhere");
+            assert_eq!(marked_with(leavers, || 10, fence).collect::<Vec<_>>(), [9], "a reader that left is nowhere");
         }
         leaver.join().expect("the leaver");
+    }
+
+    /// Two threads of a context take messages in place. One of them destroys its reader, and keeps the payload.
+    /// Meanwhile a writer looks for its readers.
+    fn keepers_and_writer(keep: fn(&[AtomicU64], usize), fence: fn()) {
+        let word = |state| Word::of(state, Kind::Subscription, 0, TopicHash(5));
+        let scene = Arc::new((AtomicU64::new(word(SlotState::Live).0), [AtomicU64::new(0)]));
+        let (first, second) = (scene.clone(), scene.clone());
+        let other = thread::spawn(move || set_once(&first.1, 9));
+        let writer = thread::spawn(move || {
+            let (cell, keepers) = &*second;
+            let of_topic = (cell.load(Ordering::Relaxed) ^ word(SlotState::Free).0) & HASH_FIELD == 0;
+            let is_gone = !of_topic || !seqlock::load(cell).is_readable();
+            !is_gone || marked_with(keepers, || 10, fence).eq([9])
+        });
+        let (cell, keepers) = &*scene;
+        keep(keepers, 9);
+        seqlock::store(cell, word(SlotState::Dying));
+        seqlock::release(cell, word(SlotState::Dying));
+        other.join().expect("the other thread");
+        assert!(writer.join().expect("the writer"), "the writer misses a kept payload");
+    }
+
+    model! {
+        a_payload_that_outlives_its_reader_is_in_a_marked_context {
+            edges: ["registry.leavers"],
+            claim: "a writer that no longer finds a reader finds the mark of `keep_payloads`, whichever thread set it",
+            scenes: [|| keepers_and_writer(set_once, || fence(Ordering::Acquire))],
+            twins: [
+                "the fence before the look": || keepers_and_writer(set_once, || ()) => "misses a kept payload",
+                "each thread's own look at the mark":
+                    || keepers_and_writer(|_, _| (), || fence(Ordering::Acquire)) => "misses a kept payload"
+            ],
+        }
     }
 
     model! {

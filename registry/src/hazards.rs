@@ -9,7 +9,6 @@
 use crate::bitmap;
 use crate::registry::Registry;
 use shoal_shm::hazard;
-use shoal_shm::sync::Ordering;
 
 impl Registry {
     /// Whether a reader of context `ctx` announces the chunk. Before this call, the caller retires the slot that names
@@ -25,19 +24,18 @@ impl Registry {
 
     /// Whether a context announces the chunk that has left, or that keeps payloads after their reader has gone.
     pub fn hazard_held_by_leaver(&self, chunk: u64) -> bool {
-        let keepers = self.map.header().keepers();
-        self.leavers().chain(bitmap::members(keepers)).any(|ctx| self.hazard_held(ctx, chunk))
+        let header = self.map.header();
+        // No context above the highest has hazards.
+        let holds =
+            |marks| bitmap::marked_below(marks, || header.contexts_high()).any(|ctx| self.hazard_held(ctx, chunk));
+        holds(header.leavers()) || holds(header.keepers())
     }
 
     /// Marks this context as one that may keep payloads after their reader has gone. Call this before the first reader
     /// goes that leaves some. The mark stays as long as the context.
     pub fn keep_payloads(&self) {
-        let keepers = self.map.header().keepers();
-        // If another thread has set the bit, and this one sees it, so does every writer that sees what this thread does
-        // next: a word never goes back to an older value.
-        let known = bitmap::bit_of(keepers, usize::from(self.index));
-        if known.is_some_and(|(word, bit)| word.load(Ordering::Relaxed) & bit == 0) && !self.is_forked() {
-            bitmap::set(keepers, usize::from(self.index));
+        if !self.is_forked() {
+            bitmap::set_once(self.map.header().keepers(), usize::from(self.index));
         }
     }
 

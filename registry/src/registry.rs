@@ -175,11 +175,13 @@ impl Registry {
 
     /// False once a page of the registry file was found missing, because somebody truncated the file. From then on this
     /// context and the others no longer see each other's changes.
+    #[inline]
     pub fn is_whole(&self) -> bool {
         self.map.is_whole()
     }
 
     /// Whether this process was forked from the one that joined.
+    #[inline]
     pub fn is_forked(&self) -> bool {
         self.fork != fork_generation()
     }

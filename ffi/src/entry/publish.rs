@@ -3,6 +3,7 @@
 use std::ffi::c_void;
 
 use shoal_rmw::cdr::Placed;
+use shoal_rmw::{Lent, Publisher};
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::in_place::{self, Room};
@@ -32,8 +33,9 @@ fn publish(
 ) -> Result<(), Failure> {
     if let Some(arrays) = in_place::arrays(message.pointer_or_null().cast()) {
         let sender = publisher.handle()?.publisher.get()?;
-        if let Some((room, array)) = arrays.room().filter(|(room, _)| room.is_of(&sender)) {
-            return publish_lent(publisher, message, room, array);
+        let own = arrays.room().and_then(|(room, array)| Some((room, room.lent_by(&sender)?, array)));
+        if let Some(own) = own {
+            return publish_lent(publisher, &sender, message, own);
         }
     }
     publish_copy(publisher, message)
@@ -52,9 +54,9 @@ pub(super) fn publish_copy(publisher: In<sys::rmw_publisher_t>, message: In<c_vo
 /// still has it and can publish again.
 fn publish_lent(
     publisher: In<sys::rmw_publisher_t>,
+    sender: &Publisher,
     message: In<c_void>,
-    room: &Room,
-    array: &Placed,
+    (room, lent, array): (&Room, Lent, &Placed),
 ) -> Result<(), Failure> {
     let data = publisher.handle()?;
     let typed = Typed::new(&data.message.plan, message)?;
@@ -67,12 +69,11 @@ fn publish_lent(
         }
         None => None,
     };
-    let sender = data.publisher.get()?;
     let sent = match written {
-        Some(size) => sender.publish_room(room.at(), size, &traced),
+        Some(body) => sender.publish_room(lent, body, &traced),
         None => sender.publish(&Traced(typed, traced)),
     };
-    if sent.is_ok() || !room.is_lent() {
+    if sent.is_ok() || !sender.has_room(lent) {
         // SAFETY: the user has made the message, and gave it to this call together with the array.
         drop(unsafe { in_place::take_out(message.pointer()?.cast()) });
     }

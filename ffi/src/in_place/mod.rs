@@ -10,7 +10,7 @@
 mod arrays;
 mod room;
 
-use std::collections::BTreeMap;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
@@ -35,16 +35,27 @@ static MESSAGES: ForkSafe<BTreeMap<usize, Known>> = ForkSafe::new(BTreeMap::new(
 /// How many messages are known.
 static COUNT: AtomicUsize = AtomicUsize::new(0);
 
-/// Changes what is known of a message. Forgets it if nothing is left.
+/// Adds to what is known of a message.
 fn change<R>(message: *const u8, change: impl FnOnce(&mut Known) -> R) -> R {
     let messages = &mut *MESSAGES.lock();
-    let known = messages.entry(message.addr()).or_default();
-    let result = change(known);
-    if !known.accepts && known.arrays.is_none() {
-        messages.remove(&message.addr());
-    }
+    let result = change(messages.entry(message.addr()).or_default());
     // Relaxed: a program that gives a message from one thread to another orders the two anyway.
     COUNT.store(messages.len(), Ordering::Relaxed);
+    result
+}
+
+/// Changes what is known of a message, if anything is. Forgets the message if nothing is left.
+fn change_known<R>(message: *const u8, change: impl FnOnce(&mut Known) -> Option<R>) -> Option<R> {
+    if COUNT.load(Ordering::Relaxed) == 0 {
+        return None;
+    }
+    let messages = &mut *MESSAGES.lock();
+    let Entry::Occupied(mut known) = messages.entry(message.addr()) else { return None };
+    let result = change(known.get_mut());
+    if !known.get().accepts && known.get().arrays.is_none() {
+        known.remove();
+        COUNT.store(messages.len(), Ordering::Relaxed);
+    }
     result
 }
 
@@ -82,9 +93,7 @@ pub fn arrays(message: *const u8) -> Option<Arc<Arrays>> {
 /// # Safety
 /// The message exists, and nobody else uses it during the call.
 pub unsafe fn take_out(message: *const u8) -> Option<Arc<Arrays>> {
-    // Two steps, so that an unknown message costs nothing while others are known.
-    look(message, |known| known.arrays.is_some()).filter(|has_some| *has_some)?;
-    let arrays = change(message, |known| known.arrays.take())?;
+    let arrays = change_known(message, |known| known.arrays.take())?;
     // SAFETY: the caller's promise.
     unsafe { arrays.empty() };
     Some(arrays)
@@ -95,9 +104,8 @@ pub unsafe fn take_out(message: *const u8) -> Option<Arc<Arrays>> {
 /// # Safety
 /// As for [`take_out`].
 pub unsafe fn release(message: *const u8) -> Option<Arc<Arrays>> {
-    look(message, |_| ())?;
+    let arrays = change_known(message, |known| std::mem::take(known).arrays)?;
     // SAFETY: the caller's promise.
-    let arrays = unsafe { take_out(message) };
-    change(message, |known| known.accepts = false);
-    arrays
+    unsafe { arrays.empty() };
+    Some(arrays)
 }

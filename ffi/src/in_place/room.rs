@@ -1,18 +1,18 @@
 //! Shared memory in which a publisher's user writes an array before the rest of its message is known.
 //!
 //! The serialized message has to be whole, and an array lies somewhere in its middle. So the publisher leaves room before
-//! and behind the array. Where the array begins depends on the fields before it, such as the name of a frame. These have
-//! nearly always the same length as in the last message, so the publisher remembers that length. If it turns out to be
-//! another one, the message is copied once.
+//! and behind the array. It leaves as much as the other fields needed in the last message, and a margin. The message then
+//! begins as far before the array as its fields need. If there is not enough room, the message is copied once.
 
+use std::ops::Range;
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
-use shoal_rmw::{Error, Publisher, Result};
+use shoal_rmw::{Error, Lent, Publisher, Result};
 
-/// How many bytes of the fields behind an array may come in addition to those that are expected.
-const MORE_BEHIND: usize = 64;
+/// How many bytes may come on each side of an array in addition to those that are expected.
+const MARGIN: usize = crate::sys::SHOAL_IN_PLACE_MARGIN as usize;
 
 /// How many bytes of a serialized message are before and behind its array.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub struct Room {
 /// Whose memory it is.
 enum Lender {
     /// It is shared memory of this publisher, which therefore stays until the room is given back.
-    Publisher(Arc<Publisher>),
+    Publisher(Arc<Publisher>, Lent),
     /// The context was shut down. Only a publisher of another context can send the message, and copies it.
     Nobody(#[expect(dead_code, reason = "dropped to free the memory")] Box<[u128]>),
 }
@@ -73,14 +73,14 @@ impl Room {
     /// # Errors
     /// There is no shared memory.
     pub fn new(publisher: Result<Arc<Publisher>>, bytes: usize, width: usize, around: Around) -> Result<Room> {
-        let before = around.before.next_multiple_of(width);
-        let size = [before, around.behind, MORE_BEHIND].iter().try_fold(bytes, |sum, part| sum.checked_add(*part));
+        let before = around.before.next_multiple_of(width) + MARGIN;
+        let size = [before, around.behind, MARGIN].iter().try_fold(bytes, |sum, part| sum.checked_add(*part));
         let size = size.filter(|size| u32::try_from(*size).is_ok()).ok_or_else(|| {
             Error::InvalidArgument(format!("{bytes} bytes do not fit into a message, which can have {}", u32::MAX))
         })?;
         let lent = publisher.and_then(|publisher| {
-            let at = publisher.lend_room(size)?;
-            Ok((Lender::Publisher(publisher), at))
+            let lent = publisher.lend_room(size)?;
+            Ok((Lender::Publisher(publisher, lent), lent.at()))
         });
         let (lender, at) = match lent {
             Err(Error::ShutDown) => {
@@ -99,47 +99,35 @@ impl Room {
         unsafe { self.at.add(self.before) }.as_ptr()
     }
 
-    /// Whether a message of `size` bytes, with its array at byte `before`, fits around the array where it is.
-    pub fn fits(&self, size: usize, before: usize) -> bool {
-        before == self.before && size <= self.size
+    /// The part of the room for a message of `size` bytes with its array at byte `before`. `None` if it does not fit
+    /// around the array, or would begin later than a sample can.
+    pub fn part_for(&self, size: usize, before: usize) -> Option<Range<usize>> {
+        let start = self.before.checked_sub(before).filter(|start| u16::try_from(*start).is_ok())?;
+        (size <= self.size - start).then(|| start..start + size)
     }
 
-    /// The first `size` bytes.
+    /// The bytes of a part.
     ///
     /// # Safety
-    /// The message [fits](Self::fits), and nobody else uses the memory during 'a.
-    pub unsafe fn body<'a>(&self, size: usize) -> &'a mut [u8] {
+    /// [`part_for`](Self::part_for) has returned the part, and nobody else uses the memory during 'a.
+    pub unsafe fn body<'a>(&self, part: &Range<usize>) -> &'a mut [u8] {
         // SAFETY: the caller's promise.
-        unsafe { std::slice::from_raw_parts_mut(self.at.as_ptr(), size) }
+        unsafe { std::slice::from_raw_parts_mut(self.at.as_ptr().add(part.start), part.len()) }
     }
 
-    /// Whether this publisher has lent the memory.
-    pub fn is_of(&self, publisher: &Arc<Publisher>) -> bool {
+    /// The loan, if this publisher has lent the memory.
+    pub fn lent_by(&self, publisher: &Arc<Publisher>) -> Option<Lent> {
         match &self.lender {
-            Lender::Publisher(lender) => Arc::ptr_eq(lender, publisher),
-            Lender::Nobody(_) => false,
+            Lender::Publisher(lender, lent) => Arc::ptr_eq(lender, publisher).then_some(*lent),
+            Lender::Nobody(_) => None,
         }
-    }
-
-    /// Whether the memory was neither sent nor given back.
-    pub fn is_lent(&self) -> bool {
-        match &self.lender {
-            Lender::Publisher(publisher) => publisher.has_room(self.at),
-            Lender::Nobody(_) => true,
-        }
-    }
-
-    /// The address by which the publisher knows the memory.
-    pub fn at(&self) -> NonNull<u8> {
-        self.at
     }
 }
 
 impl Drop for Room {
     fn drop(&mut self) {
-        if let Lender::Publisher(publisher) = &self.lender {
-            // It fails when the memory was sent, and in a forked child, whose parent has it.
-            let _ = publisher.return_room(self.at);
+        if let Lender::Publisher(publisher, lent) = &self.lender {
+            publisher.return_room(*lent);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Finds arrays of numbers in a message: from a path like `images[2].data` to the array, and from the array to its path.
 
+use std::borrow::Cow;
 use std::ffi::{c_char, CString};
 
 use shoal_rmw::cdr::{Placed, Words};
@@ -44,7 +45,7 @@ impl MessageType {
     /// `message` is a valid message of this type, and nobody writes to it during the call.
     pub unsafe fn array(&self, message: *mut u8, path: &str) -> Result<Array, String> {
         let binding = self.introspection.binding();
-        let (mut members, mut owner, mut at) = (self.introspection.members(), self.name.clone(), message);
+        let (mut members, mut owner, mut at) = (self.introspection.members(), Cow::from(&self.name), message);
         let mut parts = path.split('.').peekable();
         while let Some(part) = parts.next() {
             let (name, index) = indexed(part)?;
@@ -58,7 +59,7 @@ impl MessageType {
                     let index = chosen(member, name, index, count)?;
                     // SAFETY: there are more messages than `index`.
                     at = unsafe { first.add(index * inner.size_of_) }.cast_mut();
-                    (members, owner) = (inner, inner_name);
+                    (members, owner) = (inner, inner_name.into());
                 }
                 None if parts.peek().is_none() && index.is_none() => return numbers(binding, member, field, name),
                 _ => return Err(format!("'{path}' does not lead to an array of numbers")),

@@ -2,7 +2,7 @@
 //! few steps, which lead from the first byte of the message to the value.
 
 use std::borrow::Cow;
-use std::ffi::c_void;
+use std::ffi::{c_char, c_void, CStr};
 
 use shoal_rmw::cdr::{BoolVectorFunctions, RawSequence, Resize, SequenceAccess, Span, StringAccess};
 use shoal_rmw::filter::{Fields, Path, Schema, Segment, Type, Unresolved, Value};
@@ -254,7 +254,9 @@ fn names(members: &Members) -> String {
 }
 
 pub(super) fn find<'a>(members: &'a Members, owner: &str, name: &str) -> Result<&'a Member, String> {
-    let found = list(members).iter().find(|member| name_of(member) == name);
+    // SAFETY: a name is NULL, or a string constant of the library.
+    let is_it = |own: *const c_char| !own.is_null() && unsafe { CStr::from_ptr(own) }.to_bytes() == name.as_bytes();
+    let found = list(members).iter().find(|member| is_it(member.name_));
     found.ok_or_else(|| format!("{owner} has no field '{name}'; it has: {}", names(members)))
 }
 

@@ -8,14 +8,15 @@ use crate::common::{take_error, World};
 use crate::scene::{bytes, first, ok, owned, Message, Pair, Type, LANGUAGES};
 
 #[test]
-fn an_array_that_a_publisher_lends_is_sent_from_where_it_is() {
+fn an_array_that_a_publisher_lends_is_sent_from_where_it_is_also_when_other_fields_change_their_length() {
     let world = World::new();
     for language in LANGUAGES {
         let pair = Pair::new(&world, Type::new(language, "PointCloud2"));
         let mut message = Message::new(pair.ty);
-        message.resize("fields", 2);
-        for number in 0..5 {
+        // Each field takes 20 bytes before the array.
+        for (number, fields) in (0..).zip([2, 2, 3, 54, 105, 0, 1]) {
             ok(pair.lend(&mut message, c"data", 100_000));
+            message.resize("fields", fields);
             let (_, _, room) = &message.arrays()[0];
             assert_eq!(room.len(), 100_000);
             let at = first(&mut message);
@@ -43,7 +44,7 @@ fn a_lent_array_is_copied_when_the_other_fields_have_grown_or_another_publisher_
         let pair = Pair::new(&world, ty);
         let mut message = Message::new(ty);
         let sent = bytes(3, 50_000);
-        for fields in [0, 1, 40, 2] {
+        for fields in [0, 1, 53, 4000, 2] {
             ok(pair.lend(&mut message, c"data", sent.len()));
             // SAFETY: memory that was lent for as many bytes.
             unsafe { first(&mut message).copy_from_nonoverlapping(sent.as_ptr(), sent.len()) };

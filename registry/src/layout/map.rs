@@ -54,6 +54,7 @@ impl Map {
     }
 
     /// False once a page of the file was found missing.
+    #[inline]
     pub(crate) fn is_whole(&self) -> bool {
         match &self.memory {
             Memory::Joined(segment) => segment.is_whole(),

@@ -1,5 +1,6 @@
 //! Publishers. What they can do beyond ROS stands in `extensions`.
 
+use std::ops::Range;
 use std::ptr::NonNull;
 use std::sync::Arc;
 
@@ -17,6 +18,7 @@ use crate::entities::node::Node;
 use crate::values::error::Result;
 use crate::values::loanable::Loanable;
 use crate::values::message::{Outgoing, Stamp, TypeInfo};
+use crate::writing::data_writer::loans::Lent;
 use crate::writing::data_writer::{DataWriter, DataWriterPlan};
 
 /// Sends the samples of one topic.
@@ -82,7 +84,7 @@ impl Publisher {
     /// # Errors
     /// The type cannot be loaned, or there is no shared memory.
     pub fn borrow_loan(&self) -> Result<NonNull<u8>> {
-        self.data_writer.borrow_loan(self.loanable.size()?)
+        self.data_writer.borrow_loan(self.loanable.size()?).map(Lent::at)
     }
 
     /// As [`publish`](Self::publish), with a message on loan. It is sent where it lies, without a copy.
@@ -100,9 +102,10 @@ impl Publisher {
     /// As [`publish_loan`](Self::publish_loan).
     pub fn publish_loan_stamped(&self, at: *const u8, stamped: &dyn Fn(Stamp)) -> Result<u64> {
         self.loanable.size()?;
-        // Returns the loan. If the commit failed, the loan was returned already, and this does nothing.
-        self.sent(|| self.data_writer.send_loan(at, None, stamped))
-            .inspect_err(|_| drop(self.data_writer.return_loan(at)))
+        let found = self.data_writer.loan_at(at);
+        let lent = found.as_ref().ok().copied();
+        self.sent(|| self.data_writer.send_loan(found?, None, stamped))
+            .inspect_err(|_| lent.into_iter().for_each(|lent| self.data_writer.return_loan(lent)))
     }
 
     /// Lends memory for a serialized message of at most `size` bytes. The user writes it there, and then passes it to
@@ -111,30 +114,27 @@ impl Publisher {
     ///
     /// # Errors
     /// There is no shared memory, or the context was shut down.
-    pub fn lend_room(&self, size: usize) -> Result<NonNull<u8>> {
+    pub fn lend_room(&self, size: usize) -> Result<Lent> {
         self.data_writer.borrow_loan(size)
     }
 
-    /// As [`publish`](Self::publish), with a message of `size` bytes that was serialized into memory of
+    /// As [`publish`](Self::publish), with a message that was serialized into the part `body` of memory of
     /// [`lend_room`](Self::lend_room). `stamped` is called as [`Outgoing::stamped`] is.
     ///
     /// # Errors
     /// As [`publish`](Self::publish). The user still has the memory if [`has_room`](Self::has_room) says so.
-    pub fn publish_room(&self, at: NonNull<u8>, size: usize, stamped: &dyn Fn(Stamp)) -> Result<u64> {
-        self.sent(|| self.data_writer.send_loan(at.as_ptr(), Some(size), stamped))
+    pub fn publish_room(&self, room: Lent, body: Range<usize>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
+        self.sent(|| self.data_writer.send_loan(room, Some(body), stamped))
     }
 
     /// Whether the user has this memory, which [`lend_room`](Self::lend_room) lent.
-    pub fn has_room(&self, at: NonNull<u8>) -> bool {
-        self.data_writer.is_on_loan(at.as_ptr())
+    pub fn has_room(&self, room: Lent) -> bool {
+        self.data_writer.is_on_loan(room)
     }
 
-    /// Takes memory back that was not sent. This also works after the context was shut down.
-    ///
-    /// # Errors
-    /// It is not on loan from this publisher.
-    pub fn return_room(&self, at: NonNull<u8>) -> Result<()> {
-        self.data_writer.return_loan(at.as_ptr())
+    /// Takes the memory back, if the user still has it. This also works after the context was shut down.
+    pub fn return_room(&self, room: Lent) {
+        self.data_writer.return_loan(room);
     }
 
     /// Whether the user has messages on loan, which must stay where they are, or another thread is in a callback of
@@ -149,7 +149,7 @@ impl Publisher {
     /// The message is not on loan from this publisher.
     pub fn return_loan(&self, at: *const u8) -> Result<()> {
         self.loanable.size()?;
-        self.data_writer.return_loan(at)
+        self.data_writer.loan_at(at).map(|lent| self.data_writer.return_loan(lent))
     }
 
     /// Sends a message, and notes what else a message says: the publisher is alive, and keeps its deadline.

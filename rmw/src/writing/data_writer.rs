@@ -3,7 +3,7 @@
 pub(crate) mod flow;
 mod items;
 mod journaled;
-mod loans;
+pub(crate) mod loans;
 pub(crate) mod progress;
 mod state;
 
@@ -23,7 +23,8 @@ use crate::values::message::{Outgoing, Stamp};
 use crate::writing::back_pressure::{wait_for_bounded, BackPressure};
 use crate::writing::readers::{Offer, Readers};
 use crate::writing::sample::{no_memory, stride_for, Prepared, Sample, Scratch};
-use state::{take_loan, Loans, State};
+use loans::{Lent, Loans};
+use state::State;
 
 /// A ring in this context's memory and its place in the graph.
 pub(crate) struct DataWriter {
@@ -55,8 +56,9 @@ pub(crate) struct DataWriterPlan {
 enum Content<'a> {
     /// A message that is serialized on the way.
     Message(&'a dyn Outgoing),
-    /// The chunk on loan that starts there. The user has filled it. The function is called as [`Outgoing::stamped`] is.
-    OnLoan(*const u8, &'a dyn Fn(Stamp)),
+    /// A chunk on loan, which the user has filled from this byte on. The function is called as [`Outgoing::stamped`]
+    /// is.
+    OnLoan(Lent, u16, &'a dyn Fn(Stamp)),
 }
 
 impl DataWriter {
@@ -156,26 +158,19 @@ impl DataWriter {
         let State { writer: Some(writer), readers, scratch, loans, flow, queue, journal, .. } = state else {
             return Err(Error::ShutDown);
         };
-        writer.set_window(window);
+        let is_spent = drained && self.history == 0 && writer.last_is_chunk();
+        // A loan has its chunk already, so readers need not wait while the writer frees the last one.
+        let frees_later = is_spent && matches!(content, Content::OnLoan(..));
+        writer.set_window(window + u32::from(frees_later));
         let hold = &mut |chunk| readers.hold(registry, &offer, chunk);
-        if drained && self.history == 0 && writer.last_is_chunk() {
+        if is_spent && !frees_later {
             // No reader needs the last sample any more, so the next one gets its chunk, which is still in the caches.
             writer.retire_all(&mut *self.context.arena().lock(), hold);
         }
         if let Some(queue) = queue {
             queue.open_item(writer.head() + 1)?;
         }
-        let mut prepared = match content {
-            Content::Message(message) => {
-                let related = message.relayed().map_or(0, |relayed| relayed.word());
-                Sample { message, size, related }.prepare(self.context.arena(), writer, scratch)?
-            }
-            Content::OnLoan(at, stamped) => {
-                let mut lent = take_loan(loans, at)?;
-                lent.shrink(size);
-                Prepared::on_loan(lent, stamped)
-            }
-        };
+        let mut prepared = self.prepare(content, size, writer, scratch, loans)?;
         let logged = match journal {
             Some(journal) => match journal.log(&mut prepared, self.context.arena(), scratch) {
                 Ok(undo) => Some((journal, undo)),
@@ -200,7 +195,35 @@ impl DataWriter {
         }
         readers.refresh_after_commit(registry, &offer, sequence);
         readers.announce(registry, offer.bit());
+        if frees_later {
+            writer.set_window(window);
+            writer
+                .retire_surplus(&mut *self.context.arena().lock(), &mut |chunk| readers.hold(registry, &offer, chunk));
+        }
         Ok(base + sequence)
+    }
+
+    /// Serializes a message, or ends the loan of the memory in which it lies.
+    fn prepare<'a>(
+        &self,
+        content: Content<'a>,
+        size: usize,
+        writer: &mut Writer,
+        scratch: &mut Scratch,
+        loans: &mut Loans,
+    ) -> Result<Prepared<'a>> {
+        match content {
+            Content::Message(message) => {
+                let related = message.relayed().map_or(0, |relayed| relayed.word());
+                Sample { message, size, related }.prepare(self.context.arena(), writer, scratch)
+            }
+            Content::OnLoan(lent, skip, stamped) => {
+                let mut reserved = loans.end(lent).ok_or_else(|| lent.error())?;
+                reserved.begin_at(skip);
+                reserved.shrink(size);
+                Ok(Prepared::on_loan(reserved, stamped))
+            }
+        }
     }
 
     /// Ends the stream: nothing can be sent any more, and readers find the end behind the last sample. A second call

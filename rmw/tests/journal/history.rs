@@ -69,10 +69,10 @@ fn long_messages_and_loans_go_to_the_journal_as_they_are() {
     let publisher = with_journal(&node, "/t", latched(1));
     let long = vec![b'x'; 300_000];
     send(&publisher, long.clone());
-    let room = publisher.lend_room(5).expect("there is room");
-    // SAFETY: five bytes were lent, and nobody else uses them.
-    unsafe { std::ptr::copy_nonoverlapping(b"hello".as_ptr(), room.as_ptr(), 5) };
-    assert_eq!(publisher.publish_room(room, 5, &|_| ()).expect("it is sent"), 2);
+    let room = publisher.lend_room(8).expect("there is room");
+    // SAFETY: eight bytes were lent, and nobody else uses them.
+    unsafe { std::ptr::copy_nonoverlapping(b"hello".as_ptr(), room.at().as_ptr().add(3), 5) };
+    assert_eq!(publisher.publish_room(room, 3..8, &|_| ()).expect("it is sent"), 2);
     send(&publisher, *b"3");
     let late = reader(&node, "/t", everything());
     assert_eq!(take_all(&late), [long, b"hello".to_vec(), b"3".to_vec()]);

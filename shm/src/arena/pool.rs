@@ -111,6 +111,9 @@ impl Pool {
 
     /// The parts of holes that lie under a block, in whole pages.
     pub(super) fn holes_under(&self, block: Block) -> Vec<Range> {
+        if self.holes == 0 {
+            return Vec::new();
+        }
         let page = crate::segment::sys::page_size() as u64;
         let Some(extents) = self.segments.get(&block.segment) else { return Vec::new() };
         let pages = Range { start: block.offset / page * page, end: (block.offset + block.len).next_multiple_of(page) };

@@ -92,6 +92,7 @@ impl<'a> HazardTable<'a> {
 
     /// As [`acquire`](Self::acquire), for a word that may be in use for long. `None` also if only those words are free
     /// that are kept for reads.
+    #[inline]
     pub fn acquire_for_loan(&self) -> Option<HazardSlot<'a>> {
         self.acquire_beside(KEPT_FOR_READS)
     }

@@ -35,6 +35,7 @@ static INSTALL: Once = Once::new();
 
 /// A number that differs between a forked child and its parent. An object remembers it when it is made. If the number
 /// has changed since, a parent of this process made the object, and its locks are not ours.
+#[inline]
 pub fn fork_generation() -> u32 {
     INSTALL.call_once(|| {
         // SAFETY: three handlers of the right type, which live as long as the code does.

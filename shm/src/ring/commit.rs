@@ -14,7 +14,7 @@ impl<S: Strength> Writer<S> {
     #[inline]
     pub fn reserve(&mut self, arena: &mut impl Memory, size: usize) -> Result<Reservation, AllocError> {
         if size <= self.inline_capacity() {
-            return Ok(Reservation { size: size as u32, block: None });
+            return Ok(Reservation { size: size as u32, skip: 0, block: None });
         }
         self.reserve_chunk(arena, size)
     }
@@ -29,7 +29,7 @@ impl<S: Strength> Writer<S> {
             arena.free(block);
             return Err(too_large(size, u64::from(u32::MAX)));
         }
-        Ok(Reservation { size: short, block: Some(block) })
+        Ok(Reservation { size: short, skip: 0, block: Some(block) })
     }
 
     /// Publishes a sample and answers its sequence number.
@@ -80,7 +80,7 @@ impl<S: Strength> Writer<S> {
         inline: &[u8],
     ) -> Result<(), AllocError> {
         let (chunk, body) = match reservation.block.and_then(chunk_ref) {
-            Some(chunk) => (chunk.word(), &[][..]),
+            Some(chunk) => (chunk.skipping(reservation.skip).word(), &[][..]),
             None => (0, &inline[..reservation.size()]),
         };
         let header = Header { meta, size: reservation.size, chunk };

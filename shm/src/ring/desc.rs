@@ -76,14 +76,19 @@ impl RingDesc {
     }
 }
 
-/// Where the chunk of a long body lies in its owner's arena. From the high bit down: `{0:16 | segment:16 | valid:1 |
-/// offset/64:31}`
+/// Where the chunk of a long body lies in its owner's arena. From the high bit down: `{skip:16 | segment:16 | valid:1
+/// | offset/64:31}`
+///
+/// The body begins `skip` bytes after the start of the chunk.
 ///
 /// The valid bit is always set. So neither this word nor a hazard that names the chunk is ever 0.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
 pub struct ChunkRef(u64);
 
 const CHUNK_VALID: u64 = 1 << 31;
+
+/// The bits that name the chunk, wherever the body begins in it.
+const CHUNK: u64 = (1 << 48) - 1;
 
 impl ChunkRef {
     /// Names the chunk at `offset` of `segment`. `None` if the offset is no multiple of 64, or beyond 128 GiB.
@@ -94,10 +99,16 @@ impl ChunkRef {
         fits.then_some(ChunkRef(u64::from(segment) << 32 | CHUNK_VALID | line))
     }
 
+    /// The same chunk, with a body that begins `skip` bytes after its start.
+    #[inline]
+    pub fn skipping(self, skip: u16) -> ChunkRef {
+        ChunkRef(u64::from(skip) << 48 | self.0 & CHUNK)
+    }
+
     /// The reference that a peer wrote. `None` if the word is no reference.
     #[inline]
     pub fn checked(word: u64) -> Option<ChunkRef> {
-        (word & CHUNK_VALID != 0 && word >> 48 == 0).then_some(ChunkRef(word))
+        (word & CHUNK_VALID != 0).then_some(ChunkRef(word))
     }
 
     /// The word as it stands in the slot.
@@ -118,10 +129,16 @@ impl ChunkRef {
         (self.0 & (CHUNK_VALID - 1)) * LINE
     }
 
+    /// Where the body starts in the segment, in bytes.
+    #[inline]
+    pub fn body(self) -> u64 {
+        self.offset() + (self.0 >> 48)
+    }
+
     /// What a reader writes into its hazard word: this chunk, of the context with index `owner_ctx`. Unique in the
     /// domain, and never 0.
     #[inline]
     pub fn id(self, owner_ctx: u16) -> u64 {
-        u64::from(owner_ctx) << 48 | self.0
+        u64::from(owner_ctx) << 48 | self.0 & CHUNK
     }
 }

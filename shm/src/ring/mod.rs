@@ -61,7 +61,7 @@
 //! | 0 | state: 0 never used; `n<<1 \| 1` being written; `n<<1` committed; `1<<63 \| n<<1` retired, n was the last one |
 //! | 8 | source timestamp, i64 nanoseconds since 1970 |
 //! | 16 | size of the body u32 (low), encapsulation header u32 (high) |
-//! | 24 | 0: the body is inline; else [`ChunkRef`] `{0:16 \| segment:16 \| valid:1 \| offset/64:31}` |
+//! | 24 | 0: the body is inline; else [`ChunkRef`] `{skip:16 \| segment:16 \| valid:1 \| offset/64:31}` |
 //! | 32 | related: the request that a response answers; where a sample from another computer comes from |
 //! | 40 | when it was sent, u64 nanoseconds of CLOCK_MONOTONIC |
 //! | 48 | inline body, the last word padded with zeros |

@@ -22,7 +22,7 @@ impl Default for InlineBuf {
     }
 }
 
-/// The body of a sample, by its address. An inline body is 8-aligned, one in a chunk 64-aligned.
+/// The body of a sample, by its address. An inline body is 8-aligned. One in a chunk may begin at any byte.
 ///
 /// A chunk lies in memory that its owner may write. The owner does not as long as the hazard stands, unless it is
 /// faulty or hostile. Then any byte may change at any time. So make no reference to the body, and check each value that

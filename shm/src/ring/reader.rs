@@ -125,7 +125,7 @@ impl<'a> Look<'a> {
     ) -> Result<Payload, Miss> {
         S::announced();
         self.unchanged()?;
-        let ptr = segs.bytes(chunk.segment(), chunk.offset(), len);
+        let ptr = segs.bytes(chunk.segment(), chunk.body(), len);
         ptr.map(|ptr| Payload { ptr, len })
             .ok_or_else(|| Miss::invalid("the payload lies outside of its owner's memory"))
     }
@@ -191,20 +191,25 @@ pub fn glance(segs: &(impl Segments + ?Sized), desc: &AtomicU64, seq: u64) -> Op
     let seen = retrying(|| {
         let look = Look::open::<Full>(segs, desc, seq)?;
         let header = Header::load(look.slot.header);
-        let word = match header.place(look.inline) {
-            Ok(Place::Inline(8..)) => look.slot.body.first(),
-            Ok(Place::Chunk(chunk, 8..)) => {
-                segs.words(chunk.segment(), chunk.offset(), 1).and_then(|words| words.first())
-            }
+        let start = match header.place(look.inline) {
+            Ok(Place::Inline(8..)) => look.slot.body.first().map(|word| word.load(Ordering::Relaxed).to_ne_bytes()),
+            Ok(Place::Chunk(chunk, 8..)) => first_bytes(segs, chunk),
             _ => None,
         };
-        let start = word.map(|word| word.load(Ordering::Relaxed).to_ne_bytes());
         // The writer retires a slot, and then fences, before it uses the slot's chunk again. So this check also finds
         // out whether the word was still that of the sample.
         look.validate::<Full>()?;
         Ok(Glance { meta: header.meta, size: header.size, start })
     });
     seen.ok()
+}
+
+/// The first bytes of a body in a chunk. They lie in one word, or in two.
+fn first_bytes(segs: &(impl Segments + ?Sized), chunk: ChunkRef) -> Option<[u8; 8]> {
+    let within = (chunk.body() % 8) as usize;
+    let words = segs.words(chunk.segment(), chunk.body() - within as u64, (within + 8).div_ceil(8))?;
+    let bytes = [words.first()?, words.last()?].map(|word| word.load(Ordering::Relaxed).to_ne_bytes());
+    bytes.as_flattened()[within..].first_chunk().copied()
 }
 
 /// Reads sample `seq` of the ring that `desc` describes, and calls `f` with it. `owner_ctx` is the index of the owner's

@@ -12,6 +12,8 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct Reservation {
     pub(super) size: u32,
+    /// How many bytes of the chunk come before the body.
+    pub(super) skip: u16,
     pub(super) block: Option<Block>,
 }
 
@@ -24,6 +26,16 @@ impl Reservation {
     /// The length of the body in bytes.
     pub fn size(&self) -> usize {
         self.size as usize
+    }
+
+    /// Lets the body begin so many bytes after the start of its chunk. Its end stays where it is, and it begins there at
+    /// the latest. An inline body does not change.
+    pub fn begin_at(&mut self, skip: u16) {
+        if self.block.is_some() {
+            let end = self.size + u32::from(self.skip);
+            self.skip = skip.min(u16::try_from(end).unwrap_or(u16::MAX));
+            self.size = end - u32::from(self.skip);
+        }
     }
 
     /// Makes the body shorter than it was reserved. A longer `size` changes nothing.
@@ -48,7 +60,7 @@ impl Reservation {
     pub fn body<'a>(&'a mut self, arena: &Arena) -> Option<Body<'a>> {
         let block = self.block?;
         let segment = arena.segment(block.segment)?.clone();
-        let at = segment.bytes_mut_ptr(usize::try_from(block.offset).ok()?, self.size())?;
+        let at = segment.bytes_mut_ptr(usize::try_from(block.offset).ok()? + usize::from(self.skip), self.size())?;
         Some(Body { at, len: self.size(), _segment: segment, reservation: PhantomData })
     }
 }

@@ -10,7 +10,7 @@ use crate::sync::{AtomicU64, Ordering};
 impl<S: Strength> Writer<S> {
     /// Retires the samples that are older than the window.
     #[inline]
-    pub(super) fn retire_surplus(&mut self, arena: &mut impl Memory, hazard_held: &mut dyn FnMut(u64) -> bool) {
+    pub fn retire_surplus(&mut self, arena: &mut impl Memory, hazard_held: &mut dyn FnMut(u64) -> bool) {
         while self.chunks.len() > self.window as usize {
             self.retire_oldest(arena, hazard_held);
         }

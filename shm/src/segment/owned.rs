@@ -156,6 +156,7 @@ impl Segment {
     }
 
     /// `n` words from byte `off` on. `None` unless `off` is a multiple of 8 and the file is long enough.
+    #[inline]
     pub fn words(&self, off: usize, n: usize) -> Option<&[AtomicU64]> {
         let bytes = n.checked_mul(8)?;
         match &self.memory {
@@ -171,6 +172,7 @@ impl Segment {
     }
 
     /// The address of `len` bytes from `off` on. `None` if the file is not long enough.
+    #[inline]
     pub fn bytes_mut_ptr(&self, off: usize, len: usize) -> Option<*mut u8> {
         let end = off.checked_add(len)?;
         if end > self.there.load(Ordering::Relaxed) && end > self.look() {
@@ -196,6 +198,7 @@ impl Segment {
 
     /// False once this process has touched a page that was gone: somebody had cut the file short, or the page was given
     /// back and the file system is full. Such a page reads as zeros, and no other process sees what is stored there.
+    #[inline]
     pub fn is_whole(&self) -> bool {
         match &self.memory {
             Memory::Mapped { map, .. } => map.is_whole(),

@@ -20,8 +20,9 @@ impl DataReader {
         let mut lent = None;
         let taken = self.take_held(in_place, &mut |sample, held| {
             lent = Some(match held {
-                Some(held) => Loan::in_place(sample.ptr, held),
-                None => Loan::private(copy(sample)?),
+                Some(held) if sample.ptr.addr() % 8 == 0 => Loan::in_place(sample.ptr, held),
+                // `held` lives until the copy is made.
+                _ => Loan::private(copy(sample)?),
             });
             Ok(())
         })?;
@@ -29,7 +30,7 @@ impl DataReader {
     }
 
     /// As [`take`](Self::take), but lets the sample stay where it lies, under the same conditions as
-    /// [`take_loan`](Self::take_loan).
+    /// [`take_loan`](Self::take_loan). It may begin at any byte.
     pub(crate) fn take_held(&self, in_place: Option<usize>, holder: Holder<'_>) -> Result<Option<Taken>> {
         self.take_by(&mut |state, index, sequence| self.lend(state, index, sequence, in_place, holder))
     }
@@ -90,9 +91,9 @@ impl DataReader {
     }
 }
 
-/// Whether the body can be read where it lies: it starts on a line of its own, in the native byte order.
+/// Whether the body can be read where it lies: it is long enough, and has the native byte order.
 fn fits(meta: &SlotMeta, payload: Payload, least: usize) -> bool {
-    meta.encapsulation.to_le_bytes() == CDR_LITTLE_ENDIAN && payload.len >= least && payload.ptr.addr() % 8 == 0
+    meta.encapsulation.to_le_bytes() == CDR_LITTLE_ENDIAN && payload.len >= least
 }
 
 /// A peer's memory that notes in which segment a payload was found.

@@ -1,20 +1,71 @@
 //! Loans of a publisher: it lends its user memory for a message, which the user fills in place and then sends or
 //! returns.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::ptr::NonNull;
 
 use shoal_shm::ring::{Reservation, Writer};
 
-use super::state::{take_loan, State};
+use super::state::State;
 use super::{Content, DataWriter};
 use crate::values::error::{Error, Result};
 use crate::values::loanable::not_on_loan;
 use crate::values::message::Stamp;
 use crate::writing::sample::no_memory;
 
+/// One loan of a publisher's memory. Once it is over, another thread may borrow the same memory; that is another loan.
+#[derive(Clone, Copy, Debug)]
+pub struct Lent {
+    at: NonNull<u8>,
+    number: u64,
+}
+
+impl Lent {
+    /// The first byte.
+    pub fn at(self) -> NonNull<u8> {
+        self.at
+    }
+
+    pub(super) fn error(self) -> Error {
+        not_on_loan(self.at.as_ptr(), "publisher")
+    }
+}
+
+/// The chunks that are lent to the publisher's user.
+#[derive(Default)]
+pub(super) struct Loans {
+    /// By the address of their first byte, each with the number of its loan.
+    chunks: BTreeMap<usize, (u64, Reservation)>,
+    made: u64,
+}
+
+impl Loans {
+    fn begin(&mut self, at: NonNull<u8>, reserved: Reservation) -> Lent {
+        self.made += 1;
+        self.chunks.insert(at.addr().get(), (self.made, reserved));
+        Lent { at, number: self.made }
+    }
+
+    fn find(&self, at: *const u8) -> Option<Lent> {
+        Some(Lent { at: NonNull::new(at.cast_mut())?, number: self.chunks.get(&at.addr())?.0 })
+    }
+
+    fn get(&self, lent: Lent) -> Option<&Reservation> {
+        let (number, reserved) = self.chunks.get(&lent.at.addr().get())?;
+        (*number == lent.number).then_some(reserved)
+    }
+
+    /// Ends a loan; `None` if it is over already.
+    pub(super) fn end(&mut self, lent: Lent) -> Option<Reservation> {
+        self.get(lent)?;
+        self.chunks.remove(&lent.at.addr().get()).map(|(_, reserved)| reserved)
+    }
+}
+
 impl DataWriter {
     /// Lends memory for a body of `size` bytes, which starts on a cache line. Its content is whatever was there.
-    pub(crate) fn borrow_loan(&self, size: usize) -> Result<NonNull<u8>> {
+    pub(crate) fn borrow_loan(&self, size: usize) -> Result<Lent> {
         let _using = self.context.using()?;
         let state = &mut *self.state.lock();
         let State { writer: Some(writer), loans, .. } = state else { return Err(Error::ShutDown) };
@@ -22,10 +73,7 @@ impl DataWriter {
         let mut reserved = writer.reserve_chunk(arena, size).map_err(|source| no_memory(size, source))?;
         let at = reserved.body(arena).and_then(|mut body| NonNull::new(body.as_mut_ptr()));
         match at {
-            Some(at) => {
-                loans.insert(at.addr().get(), reserved);
-                Ok(at)
-            }
+            Some(at) => Ok(loans.begin(at, reserved)),
             None => {
                 writer.abandon(arena, reserved);
                 Err(Error::Other(format!("the memory for a message of {size} bytes is not mapped")))
@@ -33,39 +81,50 @@ impl DataWriter {
         }
     }
 
-    /// Sends a message on loan without copying it. The message has `size` bytes, or all that were lent with `None`.
-    /// `stamped` is called as [`Outgoing::stamped`] is.
+    /// The loan of the memory at this address.
+    pub(crate) fn loan_at(&self, at: *const u8) -> Result<Lent> {
+        if self.context.registry().is_forked() {
+            return Err(Error::Forked);
+        }
+        self.state.lock().loans.find(at).ok_or_else(|| not_on_loan(at, "publisher"))
+    }
+
+    /// Sends a message on loan without copying it. The message is the part `body` of the memory, or all of it with
+    /// `None`. `stamped` is called as [`Outgoing::stamped`] is.
     ///
     /// [`Outgoing::stamped`]: crate::values::message::Outgoing::stamped
-    pub(crate) fn send_loan(&self, at: *const u8, size: Option<usize>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
+    pub(crate) fn send_loan(&self, lent: Lent, body: Option<Range<usize>>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
         let _using = self.context.using()?;
-        let lent = self.state.lock().loans.get(&at.addr()).map(Reservation::size);
-        let lent = lent.ok_or_else(|| not_on_loan(at, "publisher"))?;
-        let size = size.map_or(lent, |size| size.min(lent));
-        self.send_when_there_is_room(size, Content::OnLoan(at, stamped))
+        let size = self.state.lock().loans.get(lent).ok_or_else(|| lent.error())?.size();
+        let body = body.unwrap_or(0..size);
+        let skip = u16::try_from(body.start).ok().filter(|_| body.end <= size).ok_or_else(|| {
+            Error::InvalidArgument(format!(
+                "a message cannot be the bytes {body:?}: it has to begin within the first 64 KiB, and to end within \
+                 the {size} bytes that were lent"
+            ))
+        })?;
+        self.send_when_there_is_room(body.len(), Content::OnLoan(lent, skip, stamped))
     }
 
     /// Whether the user still has this memory. A forked child never has.
-    pub(crate) fn is_on_loan(&self, at: *const u8) -> bool {
-        !self.context.registry().is_forked() && self.state.lock().loans.contains_key(&at.addr())
+    pub(crate) fn is_on_loan(&self, lent: Lent) -> bool {
+        !self.context.registry().is_forked() && self.state.lock().loans.get(lent).is_some()
     }
 
     /// Whether the user may still write into memory of this data writer.
     pub(crate) fn has_loans(&self) -> bool {
-        !self.state.lock().loans.is_empty()
+        !self.state.lock().loans.chunks.is_empty()
     }
 
-    /// Takes back a message on loan that was not sent.
-    pub(crate) fn return_loan(&self, at: *const u8) -> Result<()> {
+    /// Takes back the memory of a loan, if the user still has it.
+    pub(crate) fn return_loan(&self, lent: Lent) {
         if self.context.registry().is_forked() {
-            return Err(Error::Forked);
+            return;
         }
         let state = &mut *self.state.lock();
-        let reserved = take_loan(&mut state.loans, at)?;
-        if let Some(writer) = &mut state.writer {
+        if let (Some(reserved), Some(writer)) = (state.loans.end(lent), &mut state.writer) {
             writer.abandon(&mut *self.context.arena().lock(), reserved);
         }
-        Ok(())
     }
 
     /// Takes back all messages on loan. The ring is not used after this.
@@ -74,7 +133,9 @@ impl DataWriter {
         let mut writer = state.writer.take()?;
         if !self.context.registry().is_forked() {
             let arena = &mut *self.context.arena().lock();
-            state.loans.drain().for_each(|(_, reserved)| writer.abandon(arena, reserved));
+            std::mem::take(&mut state.loans.chunks)
+                .into_values()
+                .for_each(|(_, reserved)| writer.abandon(arena, reserved));
         }
         Some(writer)
     }

@@ -1,23 +1,13 @@
 //! What a data writer keeps under its lock.
 
-use std::collections::HashMap;
-
-use shoal_shm::ring::{Reservation, Writer};
+use shoal_shm::ring::Writer;
 use shoal_shm::work_cell::Table;
 
+use super::loans::Loans;
 use crate::journal::writer::Writer as Journal;
 use crate::values::error::{Error, Result};
-use crate::values::loanable::not_on_loan;
 use crate::writing::readers::Readers;
 use crate::writing::sample::Scratch;
-
-/// The chunks that are lent to the publisher's user, by the address of their first byte.
-pub(super) type Loans = HashMap<usize, Reservation>;
-
-/// Ends a loan.
-pub(super) fn take_loan(loans: &mut Loans, at: *const u8) -> Result<Reservation> {
-    loans.remove(&at.addr()).ok_or_else(|| not_on_loan(at, "publisher"))
-}
 
 pub(super) struct State {
     /// `None` only while the data writer is being dropped.

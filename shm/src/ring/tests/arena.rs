@@ -1,7 +1,7 @@
 //! The ring over the real arena, on heap memory and on files.
 
 use super::super::testing::{body, bytes_of, Scratch, OWNER};
-use super::super::{read, InlineBuf, Memory, RingDesc, Segments, SlotMeta, Writer};
+use super::super::{glance, read, read_loan, InlineBuf, Memory, RingDesc, Segments, SlotMeta, Writer};
 use crate::arena::{AllocError, Arena, Block};
 use crate::hazard::{scan, HazardSlot, HazardTable};
 use crate::segment::{Access, DomainDir};
@@ -45,6 +45,24 @@ impl Ring {
     fn read(&self, seq: u64, hazard: &HazardSlot<'_>) -> Vec<u8> {
         let own: &dyn Segments = &self.arena;
         read(own, &self.desc, OWNER, seq, hazard, &mut InlineBuf::new(), |_, at| bytes_of(at)).unwrap()
+    }
+}
+
+#[test]
+fn a_body_can_begin_at_any_byte_of_its_chunk_and_a_hazard_keeps_that_chunk() {
+    for skip in [0, 1, 4, 7, 8, 1020, u16::MAX] {
+        let mut ring = Ring::over(Arena::heap(), 1);
+        let bytes = body(3, 600);
+        let mut room = ring.writer.reserve_chunk(&mut ring.arena, usize::from(skip) + bytes.len()).unwrap();
+        room.body(&ring.arena).unwrap()[usize::from(skip)..].copy_from_slice(&bytes);
+        room.begin_at(skip);
+        assert_eq!(*room.body(&ring.arena).unwrap(), bytes);
+        let Ring { arena, writer, head, desc, table } = &mut ring;
+        writer.commit(arena, room, SlotMeta::default(), &[], head, desc, &mut |_| false).unwrap();
+        assert_eq!(glance(arena, desc, 1).unwrap().start.as_ref(), bytes.first_chunk());
+        let loan = read_loan(arena, desc, OWNER, 1, HazardTable::new(table).acquire().unwrap()).unwrap();
+        writer.retire_all(arena, &mut |id| scan(table, id));
+        assert_eq!((writer.in_limbo(), bytes_of(loan.payload())), (1, bytes), "from byte {skip} on");
     }
 }
 

@@ -202,7 +202,9 @@ proptest! {
         }
         if let Some(chunk) = ChunkRef::checked(word) {
             prop_assert!(chunk.offset() < 1 << 37 && chunk.id(ctx) != 0);
-            prop_assert_eq!(ChunkRef::pack(chunk.segment(), chunk.offset()), Some(chunk));
+            let whole = ChunkRef::pack(chunk.segment(), chunk.offset()).unwrap();
+            prop_assert_eq!(whole.skipping((chunk.body() - chunk.offset()) as u16), chunk);
+            prop_assert_eq!(whole.id(ctx), chunk.id(ctx));
         }
     }
 }
@@ -218,5 +220,5 @@ fn fields_that_do_not_fit_are_refused() {
     assert!(ChunkRef::pack(0, 8).is_none());
     assert!(ChunkRef::pack(0, 1 << 37).is_none());
     assert!(ChunkRef::checked(0).is_none());
-    assert!(ChunkRef::checked(1 << 48 | 1 << 31).is_none());
+    assert!(ChunkRef::checked(1 << 48).is_none());
 }

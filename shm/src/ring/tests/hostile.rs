@@ -66,7 +66,10 @@ proptest! {
             let size = (header[1] & 0xffff_ffff) as usize;
             let fits = match header[2] {
                 0 => size <= desc.stride() - 48,
-                chunk => chunk >> 32 == 3 && chunk & 1 << 31 != 0 && ((chunk & 0x7fff_ffff) * 64) as usize + size <= ROOM,
+                chunk => {
+                    let start = (chunk & 0x7fff_ffff) * 64 + (chunk >> 48);
+                    (chunk >> 32) as u16 == 3 && chunk & 1 << 31 != 0 && start as usize + size <= ROOM
+                }
             };
             match read_all_ways(&bench, seq) {
                 Ok(len) => assert!(!outside && fits && len == size),
