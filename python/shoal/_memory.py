@@ -8,6 +8,7 @@ from typing import Any
 from ._fields import Field
 
 _KINDS = {**dict.fromkeys("bhilqn", "int"), **dict.fromkeys("BHILQN", "uint"), **dict.fromkeys("efd", "float")}
+_WIDTHS = {format: struct.calcsize(format) for format in "bBhHiIqQfd"}
 
 
 class Array(ctypes.Structure):
@@ -47,7 +48,7 @@ def read_only(memory: Any) -> Any:
     """Returns an array or other memory as a numpy array that cannot be written; without numpy, as a memoryview."""
     view = memoryview(memory).toreadonly()
     numpy = _numpy()
-    return view if numpy is None else numpy.asarray(view)
+    return view if numpy is None else numpy.frombuffer(view, view.format)
 
 
 @functools.lru_cache(maxsize=None)
@@ -60,14 +61,18 @@ def in_place(address: int, size: int, format: Any, owner: Any) -> Any:
     """Returns the numbers at an address, as read_only() does.
 
     `owner` lives as long as anything that refers to them, such as the array itself or a slice of it."""
-    length = size * struct.calcsize(format)
+    length = size * _WIDTHS[format]
     block = _block(length.bit_length()).from_address(address)
     block.owner = owner
-    return read_only(memoryview(block).cast("B")[:length].cast(format))
+    view, numpy = memoryview(block).toreadonly()[:length], _numpy()
+    return view.cast("B").cast(format) if numpy is None else numpy.frombuffer(view, format)
 
 
 def address_of(view: memoryview) -> int:
-    """The address of the first element. It stays as long as the memoryview does."""
+    """The address of the first element, which has to exist. It stays as long as the memoryview does."""
+    if not view.readonly:
+        # This is faster, but ctypes allows it only for memory that can be written.
+        return ctypes.addressof(ctypes.c_char.from_buffer(view))
     found = _Buffer()
     _get_buffer(view, found, 0)
     _release_buffer(found)
@@ -82,7 +87,7 @@ def elements(value: Any, path: str, field: Field) -> memoryview:
         raise TypeError(f"{path} cannot be the {type(value).__name__} {reprlib.repr(value)}: give it numpy.asarray("
                         f"value, numpy.{field.element}), or other memory with elements of type {field.element}"
                         ) from error
-    found = _element(view)
+    found = field.element if view.format == field.format else _element(view)
     if found != field.element:
         raise TypeError(f"{path} has elements of type {field.element}, and this {type(value).__name__} has {found}: "
                         f"value.astype(numpy.{field.element}) has the same numbers, and value.view(numpy."

@@ -1,16 +1,19 @@
 import array
 import copy
 import ctypes
+import functools
 from typing import Any
 
 from ._fields import Field, Place, fields_of, places
-from ._library import call
+from ._library import check, library
 from ._memory import Array, address_of, elements
 from ._native import Native
-from ._streams import publisher_handle
 
 #: Shorter arrays are copied into the C message, like all other fields.
 _LONG = 4096
+
+#: Long arrays, each with its place in the message.
+_Long = list[tuple[Place, memoryview]]
 
 
 def publish(publisher: Any, message: Any, /, **arrays: Any) -> None:
@@ -31,14 +34,14 @@ def publish(publisher: Any, message: Any, /, **arrays: Any) -> None:
     if not isinstance(message, publisher.msg_type):
         raise TypeError(f"{publisher.topic_name} has messages of type {publisher.msg_type.__name__}, and this is the "
                         f"{type(message).__name__} {message!r:.60}")
-    fields = fields_of(publisher.msg_type)
-    twin = _twin(message, fields)
-    long = _take_out(twin, fields, arrays)
-    entries = (Array * len(long))()
-    for entry, (place, view) in zip(entries, long):
-        entry.path, entry.format = place.path.encode(), place.field.format.encode()
-        entry.data, entry.size = address_of(view), view.nbytes // view.itemsize
-    _send(publisher, twin, entries)
+    sender = _sender(publisher.msg_type)
+    long, changes = _sort(message, sender.fields, arrays)
+    if changes:
+        message = _twin(message, sender.fields)
+        for place in places(message, sender.fields):
+            if place.path in changes:
+                place.put(changes[place.path])
+    sender.send(publisher, message, long)
 
 
 def _twin(message: Any, fields: tuple[Field, ...]) -> Any:
@@ -52,33 +55,63 @@ def _twin(message: Any, fields: tuple[Field, ...]) -> Any:
     return twin
 
 
-def _take_out(message: Any, fields: tuple[Field, ...], arrays: dict[str, Any]) -> list[tuple[Place, memoryview]]:
-    """Puts the user's arrays into the message, but takes out the long ones, and returns these."""
-    long, unused = [], dict(arrays)
-    numbers = [place for place in places(message, fields) if place.field.format]
-    for place in numbers:
-        view = elements(unused.pop(place.path, place.get()), place.path, place.field)
+def _sort(message: Any, fields: tuple[Field, ...], arrays: dict[str, Any]) -> tuple[_Long, dict[str, Any]]:
+    """Returns the long arrays, and by their paths the values that rclpy is to convert instead of the message's own.
+
+    Empties `arrays`."""
+    long: _Long = []
+    changes: dict[str, Any] = {}
+    for place in places(message, fields):
+        path, _, field = place
+        if not field.format:
+            continue
+        own = place.get()
+        value = arrays.pop(path, own)
+        view = elements(value, path, field)
         if view.nbytes >= _LONG:
             long.append((place, view))
-            place.put(array.array(place.field.format))
-        else:
-            place.put(view)
-    if unused:
-        known = ", ".join(place.path for place in numbers) or "none"
-        raise TypeError(f"{type(message).__name__} has no array of numbers with the name {next(iter(unused))!r} (it "
+            if len(own):
+                changes[path] = array.array(field.format)
+        elif value is not own:
+            changes[path] = view
+    if arrays:
+        known = ", ".join(place.path for place in places(message, fields) if place.field.format) or "none"
+        raise TypeError(f"{type(message).__name__} has no array of numbers with the name {next(iter(arrays))!r} (it "
                         f"has {known}): set other fields in the message itself")
-    return long
+    return long, changes
 
 
-def _send(publisher: Any, message: Any, arrays: "ctypes.Array[Array]") -> None:
-    native = Native.of(publisher.msg_type)
-    with publisher.handle:
-        c_message = native.create()
-        if not c_message:
-            raise MemoryError("no memory for a message")
-        try:
-            native.fill(message, c_message)
-            call("shoal_publisher_publish_arrays", publisher_handle(publisher), ctypes.c_void_p(c_message), arrays,
-                 ctypes.c_size_t(len(arrays)))
-        finally:
-            native.destroy(c_message)
+class _Sender:
+    """What it takes to publish messages of one type. Between two images the caches go cold, so each look-up counts."""
+
+    def __init__(self, message_type: Any) -> None:
+        self.fields, self._native, address = fields_of(message_type), Native.of(message_type), ctypes.c_void_p
+        self._handle = ctypes.PYFUNCTYPE(address, address)(("rcl_publisher_get_rmw_handle", library("librcl.so")))
+        # Other threads run during this call, which copies the arrays and may wait for subscriptions.
+        self._publish = ctypes.CFUNCTYPE(ctypes.c_int, address, address, address, ctypes.c_size_t)(
+            ("shoal_publisher_publish_arrays", library("librmw_shoal.so")))
+
+    def send(self, publisher: Any, message: Any, long: _Long) -> None:
+        arrays = _arrays(len(long))()
+        for entry, ((path, _, field), view) in zip(arrays, long):
+            entry.path, entry.format = path.encode(), field.format.encode()
+            entry.data, entry.size = address_of(view), view.nbytes // view.itemsize
+        native, handle = self._native, publisher.handle
+        with handle:
+            c_message = native.create()
+            if not c_message:
+                raise MemoryError("no memory for a message")
+            try:
+                native.fill(message, c_message)
+                check(self._publish(self._handle(handle.pointer), c_message, ctypes.addressof(arrays), len(long)))
+            finally:
+                native.destroy(c_message)
+
+
+_sender = functools.lru_cache(maxsize=None)(_Sender)
+
+
+@functools.lru_cache(maxsize=16)
+def _arrays(count: int) -> Any:
+    """The type of so many arrays. ctypes would make it anew after each garbage collection."""
+    return Array * count

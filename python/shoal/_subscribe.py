@@ -8,7 +8,7 @@ import functools
 from typing import Any
 
 from ._fields import fields_of, places
-from ._hold import take_out
+from ._hold import Taker
 from ._library import OK, quick
 from ._memory import read_only
 from ._native import Native
@@ -71,6 +71,7 @@ class _Functions:
 
     def __init__(self, message_type: Any) -> None:
         self._native, self._fields = Native.of(message_type), fields_of(message_type)
+        self._take_out = Taker().take_out
         self._accept = quick("shoal_message_accept_in_place", ctypes.c_int, ctypes.c_void_p)
         self._release = quick("shoal_message_release", ctypes.c_int, ctypes.c_void_p)
 
@@ -80,7 +81,7 @@ class _Functions:
             result[0] = message
 
     def convert(self, message: int, result: Any) -> None:
-        held = take_out(message)
+        held = self._take_out(message)
         converted = self._native.read(message)
         for place in places(converted, self._fields):
             if place.field.format:
