@@ -3,8 +3,9 @@
 
 `cargo xtask bench` starts it, and speaks with it as with its processes in Rust (bench/src/bin/compare/control.rs): it
 says that it is ready, and reads a line that means "begin" and one that means "stop". It publishes and receives as most
-nodes do, or with the package `shoal`."""
+nodes do, or with the package `shoal`. The bare nodes are the floor: they do only what no middleware can spare them."""
 import json
+import mmap
 import os
 import statistics
 import sys
@@ -20,7 +21,7 @@ from sensor_msgs.msg import Image
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../python"))
 
-#: After the signal to stop, a detector ends when no image has arrived for so many seconds.
+#: A detector ends so many seconds after the signal to stop.
 QUIET = 0.3
 
 
@@ -54,66 +55,100 @@ def until(is_so: Any) -> None:
         time.sleep(0.001)
 
 
-def camera(job: Any, control: Control, node: Any) -> None:
+def film(job: Any, control: Control, node: Any, call: Any, afterwards: Any = lambda *_: None) -> None:
+    """Gives frames to `call` at the job's rate, and reports the processor time of that call, and of the whole node."""
     publisher = node.create_publisher(Image, "image", QoSProfile(depth=job["depth"]))
     until(lambda: publisher.get_subscription_count() == job["peers"])
-    frame = numpy.zeros(job["size"], numpy.uint8)
+    # All pages of an array of zeros would be one page of the kernel.
+    frame = numpy.ones(job["size"], numpy.uint8)
 
-    def publish() -> None:
+    def publish() -> int:
         image = Image(height=1, width=job["size"], encoding="mono8", step=job["size"])
         image.header.stamp.sec, image.header.stamp.nanosec = divmod(time.monotonic_ns(), 10**9)
-        if job["in_place"]:
-            import shoal
-            shoal.publish(publisher, image, data=frame)
-        else:
-            # As cv_bridge does it.
-            image.data.frombytes(frame.tobytes())
-            publisher.publish(image)
+        before = time.thread_time_ns()
+        call(publisher, image, data=frame)
+        spent = time.thread_time_ns() - before
+        afterwards(publisher, image)
+        return spent
 
     publish()
     control.ready()
-    start, before, sent = time.monotonic(), time.process_time_ns(), 0
+    start, before, calls = time.monotonic(), time.process_time_ns(), []
     while time.monotonic() < start + job["seconds"]:
-        publish()
-        sent += 1
-        time.sleep(max(0.0, start + sent / job["rate"] - time.monotonic()))
-    control.say({"sent": sent, "cpu per message": (time.process_time_ns() - before) / 1000 / sent})
+        calls.append(publish())
+        time.sleep(max(0.0, start + len(calls) / job["rate"] - time.monotonic()))
+    control.say({"sent": len(calls), "cpu per message": (time.process_time_ns() - before) / 1000 / len(calls),
+                 "cpu per call": statistics.median(calls) / 1000})
     control.stopped.wait()
 
 
-def detector(job: Any, control: Control, node: Any) -> None:
-    times: list[int] = []
+def as_cv_bridge(publisher: Any, image: Image, data: Any) -> None:
+    image.data.frombytes(data.tobytes())
+    publisher.publish(image)
 
-    def callback(image: Image) -> None:
-        stamp = image.header.stamp
-        times.append(time.monotonic_ns() - stamp.sec * 10**9 - stamp.nanosec)
-        assert numpy.frombuffer(image.data, numpy.uint8)[-1] == 0
 
-    profile = QoSProfile(depth=job["depth"])
-    if job["in_place"]:
-        import shoal
-        subscription = shoal.create_subscription(node, Image, "image", callback, profile)
-    else:
-        subscription = node.create_subscription(Image, "image", callback, profile)
+def camera(job: Any, control: Control, node: Any) -> None:
+    import shoal
+    film(job, control, node, shoal.publish if job["in_place"] else as_cv_bridge)
+
+
+def bare_camera(job: Any, control: Control, node: Any) -> None:
+    shared = memoryview(mmap.mmap(-1, job["size"]))
+
+    def memcpy(*_: Any, data: Any) -> None:
+        shared[:] = data
+    film(job, control, node, memcpy, lambda publisher, image: publisher.publish(image))
+
+
+def watch(job: Any, control: Control, node: Any, times: list[int]) -> None:
+    """Spins the node, whose callback adds to `times`, and reports the processor time from one image to the next."""
     executor = SingleThreadedExecutor()
     executor.add_node(node)
     control.ready()
     until(lambda: node.count_publishers("image") == job["peers"])
     control.say("matched")
+    done = threading.Event()
+    end = node.create_guard_condition(done.set)
+
+    def stop() -> None:
+        control.stopped.wait()
+        time.sleep(QUIET)
+        end.trigger()
+    threading.Thread(target=stop, daemon=True).start()
+    clock: dict[int, int] = {}
+    # As rclpy.spin(). With a timeout, the executor would make a timer for each image.
+    while not done.is_set():
+        executor.spin_once()
+        clock.setdefault(len(times), time.process_time_ns())
     # The first image finds cold caches and new mappings.
-    until(lambda: executor.spin_once(timeout_sec=QUIET) or times)
-    times.clear()
-    before, received = time.process_time_ns(), -1
-    while not control.stopped.is_set() or received < len(times):
-        received = len(times)
-        executor.spin_once(timeout_sec=QUIET)
-    spent = (time.process_time_ns() - before) / 1000 / max(1, len(times))
-    control.say({"received": len(times), "cpu per message": spent, "p50": statistics.median(times or [0]) / 1000})
-    node.destroy_subscription(subscription)
+    received = len(times) - 1
+    control.say({"received": received, "cpu per message": (clock[len(times)] - clock[1]) / 1000 / max(1, received),
+                 "p50": statistics.median(times) / 1000})
+
+
+def detector(job: Any, control: Control, node: Any) -> None:
+    import shoal
+    times: list[int] = []
+
+    def callback(image: Image) -> None:
+        stamp = image.header.stamp
+        times.append(time.monotonic_ns() - stamp.sec * 10**9 - stamp.nanosec)
+        assert image.data[-1] == 1
+
+    subscribe = shoal.create_subscription if job["in_place"] else type(node).create_subscription
+    subscribe(node, Image, "image", callback, QoSProfile(depth=job["depth"]))
+    watch(job, control, node, times)
+
+
+def bare_detector(job: Any, control: Control, node: Any) -> None:
+    times: list[int] = []
+    node.create_subscription(Image, "image", lambda _: times.append(0), QoSProfile(depth=job["depth"]), raw=True)
+    watch(job, control, node, times)
 
 
 def main() -> None:
-    role, job = {"camera": camera, "detector": detector}[sys.argv[1]], json.loads(sys.argv[2])
+    roles = {role.__name__: role for role in (camera, detector, bare_camera, bare_detector)}
+    role, job = roles[sys.argv[1]], json.loads(sys.argv[2])
     control = Control()
     rclpy.init(domain_id=job["domain"])
     node = rclpy.create_node(sys.argv[1], start_parameter_services=False, enable_rosout=False)

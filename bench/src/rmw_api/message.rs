@@ -72,6 +72,14 @@ impl Message {
         self.at
     }
 
+    /// Gives back the arrays that are in shared memory, as rclcpp does when a callback returns.
+    pub fn release(&mut self) {
+        if let Some(release) = self.release {
+            // SAFETY: an initialised message, which nobody else uses.
+            unsafe { release(self.at) };
+        }
+    }
+
     /// Sets the first text of a message that has one.
     pub fn set_text(&mut self, text: &[u8]) {
         if let Some(string) = self.string() {
@@ -174,11 +182,9 @@ impl Message {
 
 impl Drop for Message {
     fn drop(&mut self) {
+        self.release();
         // SAFETY: initialised by `new`, with the same layout.
         unsafe {
-            if let Some(release) = self.release {
-                release(self.at);
-            }
             if let Some(fini) = self.members.fini_function {
                 fini(self.at);
             }

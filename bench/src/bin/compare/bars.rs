@@ -96,17 +96,18 @@ impl Checks<'_> {
 
     /// Images in place.
     fn images(&mut self) {
-        for row in ["image-64k", "image-1m", "image-8m", "image-32m"] {
-            let flat = self.own(row, "p50").zip(self.own("rtt-64", "p50")).map(|(own, small)| own / small);
-            self.bar(row, "p50 / p50 of rtt-64".into(), flat, 1.2, false);
+        // A short image goes through the same calls in one row. In the other one it is copied into its slot.
+        for short in ["image-64", "image-64-copied"] {
+            for row in ["image-64k", "image-1m", "image-8m", "image-32m", "cloud-8m"] {
+                self.ratio(row, "p50", format!("p50 / p50 of {short}"), self.own(short, "p50"), 1.2);
+            }
         }
-        // The floor copies the payload into shared memory and out of it, each way. These messages stay there.
-        let row = "image-copied-in";
-        let half = self.figures.median(row, FLOOR, "carry").map(|carry| carry / 2.0);
-        let measured = self.own(row, "p50").zip(half).map(|(own, half)| own / half);
-        self.bar(row, "p50 / (carry / 2)".into(), measured, 1.15, false);
-        let (cost, copied) = ("sink cpu per message", self.own("image-fan-copied", "sink cpu per message"));
-        self.ratio("image-fan", cost, format!("{cost} / image-fan-copied"), copied, 0.05);
+        let carried = self.figures.median("image-copied-in", FLOOR, "carry");
+        self.ratio("image-copied-in", "p50", "p50 / (fx + 2 copies into shared memory)".into(), carried, 1.15);
+        let (cost, copied) = ("sink cpu per message", self.own("cloud-fan-copied", "sink cpu per message"));
+        self.ratio("cloud-fan", cost, format!("{cost} / cloud-fan-copied"), copied, 0.05);
+        let copies = self.own("cloud-held", "copies").map(f64::round);
+        self.bar("cloud-held", "whole copies in the system".into(), copies, 1.0, false);
     }
 
     /// Images in place between nodes with rclpy, beside the usual way to receive one, and beside one copy of it.
@@ -114,8 +115,10 @@ impl Checks<'_> {
         let row = "rclpy-in-place";
         let usual = self.own("rclpy-images", "sink cpu per message");
         self.ratio(row, "sink cpu per message", "sink cpu per message / the usual way".into(), usual, 0.02);
-        let copy = self.figures.median(row, FLOOR, "mc");
-        self.ratio(row, "source cpu per message", "source cpu per message / mc".into(), copy, 1.3);
+        let cost = "source cpu per call";
+        for (text, copy) in [("a memcpy at that rate", cost), ("mc", "mc")] {
+            self.ratio(row, cost, format!("{cost} / {text}"), self.figures.median(row, FLOOR, copy), 1.3);
+        }
     }
 
     fn others(&mut self) {

@@ -32,3 +32,33 @@ pub fn faults() -> u64 {
 pub fn seconds(seconds: f64) -> Duration {
     Duration::from_secs_f64(seconds)
 }
+
+/// The processor time of a sink from its first message to the first silence after its last one. So neither the mapping
+/// of new memory counts, nor how long the sink then waits for the signal to stop.
+#[derive(Default)]
+pub struct Steady {
+    messages: u64,
+    start: u64,
+    end: Option<u64>,
+}
+
+impl Steady {
+    /// The sink is done with a message.
+    pub fn message(&mut self) {
+        if self.messages == 0 {
+            self.start = cpu();
+        }
+        self.messages += 1;
+        self.end = None;
+    }
+
+    /// A wait has timed out.
+    pub fn silence(&mut self) {
+        self.end.get_or_insert_with(cpu);
+    }
+
+    /// The time for each message after the first, in µs.
+    pub fn per_message(&self) -> f64 {
+        (self.end.unwrap_or_else(cpu) - self.start) as f64 / 1000.0 / (self.messages.max(2) - 1) as f64
+    }
+}

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use shoal_bench::rmw_api::{Profile, Rmw, Session};
+use shoal_bench::rmw_api::{MessageType, Profile, Rmw, Session};
 
 use crate::error::Result;
 
@@ -36,6 +36,31 @@ pub struct Job {
     pub python: PathBuf,
     /// Long arrays stay in the memory of their publisher.
     pub in_place: bool,
+    /// The type of the messages.
+    pub payload: Payload,
+}
+
+/// The types that carry a payload of any size.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Payload {
+    /// `std_msgs/UInt8MultiArray`.
+    Bytes,
+    /// `sensor_msgs/Image`.
+    Image,
+    /// `sensor_msgs/PointCloud2`.
+    Cloud,
+}
+
+impl Payload {
+    /// Loads the type.
+    pub fn load(self) -> Result<MessageType> {
+        let (package, name) = match self {
+            Payload::Bytes => ("std_msgs", "UInt8MultiArray"),
+            Payload::Image => ("sensor_msgs", "Image"),
+            Payload::Cloud => ("sensor_msgs", "PointCloud2"),
+        };
+        Ok(MessageType::load(package, name)?)
+    }
 }
 
 impl Job {

@@ -21,6 +21,12 @@ pub fn pss(process: u32) -> u64 {
     field(Path::new(&format!("/proc/{process}/smaps_rollup")), "Pss:") * 1024
 }
 
+/// The part of [`pss`] that is heap or shared memory. The rest changes when other programs load the same libraries.
+pub fn data(process: u32) -> u64 {
+    let path = PathBuf::from(format!("/proc/{process}/smaps_rollup"));
+    (field(&path, "Pss_Anon:") + field(&path, "Pss_Shmem:")) * 1024
+}
+
 fn field(path: &Path, name: &str) -> u64 {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let line = text.lines().find_map(|line| line.strip_prefix(name));

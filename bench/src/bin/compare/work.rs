@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::child::Process;
 use crate::error::{Error, Result};
-use crate::job::Job;
+use crate::job::{Job, Payload};
 use crate::role::Role;
 use crate::system::{self, FreshDomain};
 
@@ -52,8 +52,12 @@ pub enum Work {
     /// Calls of a small service.
     Service,
     /// Round trips of images, which are taken in place. They are published from there, too, or copied.
-    ImageTrip { size: usize, in_place: bool },
-    /// Images of 8 MiB to eight subscriptions at 30 Hz, which copy them or take them in place.
+    ImageTrip { payload: Payload, size: usize, in_place: bool },
+    /// Round trips of images of this size, which both sides copy.
+    CopiedTrip(usize),
+    /// Eight subscriptions that each keep the same point cloud of 8 MiB, as a copy or in place.
+    Held { in_place: bool },
+    /// Point clouds of 8 MiB to eight subscriptions at 30 Hz, which copy them or take them in place.
     ImageFan { in_place: bool },
     /// Images of 8 MB between two nodes with rclpy, at 30 Hz. They publish and receive as most nodes do, or in place.
     Images { in_place: bool },
@@ -75,6 +79,7 @@ pub struct Row {
 /// All rows.
 pub fn rows() -> Vec<Row> {
     let row = |name: &str, work| Row { name: name.into(), work };
+    let in_place = |payload, size| Work::ImageTrip { payload, size, in_place: true };
     let mut rows: Vec<Row> = SIZES.map(|(name, size)| row(&format!("rtt-{name}"), Work::RoundTrip(size))).into();
     rows.extend(SIZES.map(|(name, size)| row(&format!("loan-{name}"), Work::Loan(size))));
     rows.extend([
@@ -86,13 +91,19 @@ pub fn rows() -> Vec<Row> {
         row("fan-in-32", Work::FanIn(32)),
         row("late-join", Work::LateJoin),
         row("service", Work::Service),
-        row("image-64k", Work::ImageTrip { size: 64 << 10, in_place: true }),
-        row("image-1m", Work::ImageTrip { size: 1 << 20, in_place: true }),
-        row("image-8m", Work::ImageTrip { size: IMAGE, in_place: true }),
-        row("image-32m", Work::ImageTrip { size: 32 << 20, in_place: true }),
-        row("image-copied-in", Work::ImageTrip { size: IMAGE, in_place: false }),
-        row("image-fan-copied", Work::ImageFan { in_place: false }),
-        row("image-fan", Work::ImageFan { in_place: true }),
+        row("image-64-copied", Work::CopiedTrip(64)),
+        row("image-64", in_place(Payload::Image, 64)),
+        row("image-64k", in_place(Payload::Image, 64 << 10)),
+        row("image-1m", in_place(Payload::Image, 1 << 20)),
+        row("image-8m", in_place(Payload::Image, IMAGE)),
+        row("image-32m", in_place(Payload::Image, 32 << 20)),
+        row("image-copied-in", Work::ImageTrip { payload: Payload::Image, size: IMAGE, in_place: false }),
+        row("image-copied-twice", Work::CopiedTrip(IMAGE)),
+        row("cloud-8m", in_place(Payload::Cloud, IMAGE)),
+        row("cloud-fan-copied", Work::ImageFan { in_place: false }),
+        row("cloud-fan", Work::ImageFan { in_place: true }),
+        row("cloud-held-copied", Work::Held { in_place: false }),
+        row("cloud-held", Work::Held { in_place: true }),
         row("rclpy-images", Work::Images { in_place: false }),
         row("rclpy-in-place", Work::Images { in_place: true }),
         row("bring-up-50", Work::BringUp(50)),
@@ -142,6 +153,7 @@ impl Runner {
             file: self.dir.join("floor"),
             python: self.python.clone(),
             in_place: false,
+            payload: Payload::Bytes,
         }
     }
 
@@ -158,15 +170,16 @@ impl Runner {
             Work::FanOut(sinks) => self.stream(RMW, &self.fan_out(rmw), 1, sinks),
             Work::FanIn(sources) => self.stream(RMW, &self.fan_in(rmw), sources, 1),
             Work::LateJoin => self.late_join(&Job { count: 1000, ..self.job(rmw, 100) }),
-            Work::ImageTrip { size, in_place } => {
-                self.pair(Role::ImagePing, Role::ImagePong, &Job { in_place, ..self.job(rmw, size) })
+            Work::ImageTrip { payload, size, in_place } => {
+                self.pair(Role::ImagePing, Role::ImagePong, &Job { payload, in_place, ..self.job(rmw, size) })
             }
-            Work::ImageFan { in_place } => {
-                self.stream(RMW, &Job { rate: 30.0, in_place, ..self.job(rmw, IMAGE) }, 1, 8)
+            Work::CopiedTrip(size) => {
+                self.pair(Role::Ping, Role::Pong, &Job { payload: Payload::Image, ..self.job(rmw, size) })
             }
+            Work::ImageFan { in_place } => self.stream(RMW, &self.sensor(rmw, Payload::Cloud, in_place), 1, 8),
+            Work::Held { in_place } => self.held(&self.sensor(rmw, Payload::Cloud, in_place), 8),
             Work::Images { in_place } => {
-                let job = Job { rate: 30.0, in_place, ..self.job(rmw, IMAGE) };
-                self.stream((Role::Camera, Role::Detector), &job, 1, 1)
+                self.stream((Role::Camera, Role::Detector), &self.sensor(rmw, Payload::Image, in_place), 1, 1)
             }
             Work::BringUp(count) => self.bring_up(Role::Member, &self.many(rmw, count)),
             Work::Idle => self.idle(&self.job(rmw, 0)),
@@ -175,6 +188,10 @@ impl Runner {
 
     fn fan_out(&self, rmw: &Path) -> Job {
         Job { rate: 100.0, ..self.job(rmw, 64 << 10) }
+    }
+
+    fn sensor(&self, rmw: &Path, payload: Payload, in_place: bool) -> Job {
+        Job { rate: 30.0, payload, in_place, ..self.job(rmw, IMAGE) }
     }
 
     fn fan_in(&self, rmw: &Path) -> Job {
@@ -233,6 +250,21 @@ impl Runner {
         let due = total(&sent, "sent") * sinks as f64;
         all.push(("delivered of sent".into(), total(&received, "received") / due.max(1.0)));
         Ok(all)
+    }
+
+    /// How much more memory all processes have once each holder keeps the message, in units of that message.
+    fn held(&self, job: &Job, holders: usize) -> Result<Vec<Figure>> {
+        let mut all = Process::start_many(Role::Holder, job, holders)?;
+        // The time is over before a second message is due.
+        let once = Job { peers: holders, rate: 2.0, seconds: 0.4, ..job.clone() };
+        all.extend(Process::start_many(Role::Source, &once, 1)?);
+        let memory = |all: &[Process]| all.iter().map(|process| system::data(process.id())).sum::<u64>();
+        let before = memory(&all);
+        all.iter_mut().try_for_each(Process::tell)?;
+        all.iter_mut().try_for_each(|process| process.answer().map(drop))?;
+        let grown = memory(&all).saturating_sub(before);
+        all.into_iter().try_for_each(Process::end)?;
+        Ok(vec![("copies".into(), grown as f64 / job.size as f64)])
     }
 
     fn late_join(&self, job: &Job) -> Result<Vec<Figure>> {

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::floor::{map, receive, send};
-use crate::clock::{cpu, now, seconds};
+use super::floor::{map, read_of, receive, send};
+use crate::clock::{cpu, now, seconds, Steady};
 use crate::control::{say, Control};
 use crate::error::Result;
 use crate::histogram::Times;
@@ -67,11 +67,12 @@ pub fn source(job: &Job, control: &Control) -> Result<()> {
 
 /// Sleeps until it is woken, then copies the payload, again and again.
 pub fn sink(job: &Job, control: &Control) -> Result<()> {
-    let (shared, mut message) = (Shared::new(job)?, vec![1u8; job.size]);
+    let (shared, mut message) = (Shared::new(job)?, vec![1u8; read_of(job)]);
     let word = shared.word(job.index);
     control.ready()?;
     say(&json!("matched"))?;
-    let (mut times, mut seen, mut received, cpu_before) = (Times::new()?, word.load(Ordering::Acquire), 0, cpu());
+    let (mut times, mut seen, mut received, mut spent) =
+        (Times::new()?, word.load(Ordering::Acquire), 0, Steady::default());
     while !control.is_stopped() {
         if receive(word, seen) {
             seen = word.load(Ordering::Acquire);
@@ -80,10 +81,13 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
             let sent = std::hint::black_box(&message).first_chunk::<8>().copied().map_or(0, u64::from_le_bytes);
             times.add(now().saturating_sub(sent));
             received += 1;
+            spent.message();
+        } else {
+            spent.silence();
         }
     }
     let mut summary = times.summary();
     summary["received"] = json!(received);
-    summary["cpu per message"] = json!((cpu() - cpu_before) as f64 / 1000.0 / received.max(1) as f64);
+    summary["cpu per message"] = json!(spent.per_message());
     say(&summary)
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use shoal_bench::rmw_api::{Message, Profile, Publisher, Rmw, Service, Subscription};
 
-use super::common::{bytes_type, service_type};
+use super::common::service_type;
 use super::floor::words;
 use crate::clock::{cpu, now, seconds};
 use crate::control::{say, Control};
@@ -27,7 +27,7 @@ pub fn member(job: &Job, control: &Control) -> Result<()> {
     let session = job.session(&format!("member{}", job.index))?;
     let before = (job.index + job.peers - 1) % job.peers;
     let (mut publishers, mut subscriptions, mut services) = (Vec::new(), Vec::new(), Vec::new());
-    let (topic_type, service_type, profile) = (bytes_type()?, service_type()?, Profile::last(10));
+    let (topic_type, service_type, profile) = (job.payload.load()?, service_type()?, Profile::last(10));
     for i in 0..TOPICS {
         publishers.push(Publisher::new(&session, &format!("/m{}/t{i}", job.index), topic_type, profile)?);
         subscriptions.push(Subscription::new(&session, &format!("/m{before}/t{i}"), topic_type, profile)?);
@@ -44,7 +44,7 @@ pub fn member(job: &Job, control: &Control) -> Result<()> {
 pub fn bystander(job: &Job, control: &Control) -> Result<()> {
     let end = end(job);
     Rmw::load(&job.rmw)?;
-    Message::new(bytes_type()?)?;
+    Message::new(job.payload.load()?)?;
     Message::of_service(service_type()?)?;
     let [there, _] = words(job)?;
     there.fetch_add(1, Ordering::Relaxed);

@@ -2,21 +2,17 @@
 
 use std::time::{Duration, Instant};
 
-use shoal_bench::rmw_api::{Message, MessageType, ServiceType};
+use shoal_bench::rmw_api::{Message, ServiceType};
 
 use crate::error::{Error, Result};
+use crate::job::Job;
 
 /// How long to wait until endpoints match.
 const MATCHING: Duration = Duration::from_secs(30);
 
-/// The message type for payloads of any size.
-pub fn bytes_type() -> Result<MessageType> {
-    Ok(MessageType::load("std_msgs", "UInt8MultiArray")?)
-}
-
-/// A message of `size` bytes.
-pub fn bytes(size: usize) -> Result<Message> {
-    let mut message = Message::new(bytes_type()?)?;
+/// A message of the job's type and size.
+pub fn bytes(job: &Job) -> Result<Message> {
+    let (mut message, size) = (Message::new(job.payload.load()?)?, job.size);
     message.set_bytes(size);
     match message.bytes().len() == size {
         true => Ok(message),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use shoal_bench::rmw_api::{MessageType, Publisher, Session, Subscription};
 
-use super::common::{bytes, bytes_type, until};
+use super::common::{bytes, until};
 use crate::clock::{cpu, faults, now, seconds};
 use crate::control::{say, Control};
 use crate::error::Result;
@@ -83,8 +83,8 @@ impl<'s> Pair<'s> {
 /// Measures round trips of ordinary messages, which are copied.
 pub fn ping(job: &Job, control: &Control) -> Result<()> {
     let session = job.session("ping")?;
-    let pair = Pair::new(job, &session, bytes_type()?, ["/there", "/back"])?;
-    let (message, mut answer) = (bytes(job.size)?, bytes(job.size)?);
+    let pair = Pair::new(job, &session, job.payload.load()?, ["/there", "/back"])?;
+    let (message, mut answer) = (bytes(job)?, bytes(job)?);
     pair.measure(job, control, || {
         let _ = pair.out.publish(&message);
         Ok(pair.is_answered()? && pair.back.take(&mut answer)?)
@@ -94,8 +94,8 @@ pub fn ping(job: &Job, control: &Control) -> Result<()> {
 /// Sends each message back.
 pub fn pong(job: &Job, control: &Control) -> Result<()> {
     let session = job.session("pong")?;
-    let pair = Pair::new(job, &session, bytes_type()?, ["/back", "/there"])?;
-    let mut message = bytes(job.size)?;
+    let pair = Pair::new(job, &session, job.payload.load()?, ["/back", "/there"])?;
+    let mut message = bytes(job)?;
     say_pong(|| Ok(pair.is_asked()? && pair.back.take(&mut message)? && pair.out.publish(&message).is_ok()), control)
 }
 

@@ -60,11 +60,20 @@ pub fn ping(job: &Job, control: &Control) -> Result<()> {
     trips(job, control, || (), || ())
 }
 
-/// Measures round trips with a payload. In each direction it is copied into shared memory and out again.
+/// Measures round trips with a payload. In each direction it is copied into shared memory, and out again
+/// unless the job is in place.
 pub fn carry_ping(job: &Job, control: &Control) -> Result<()> {
     let [there, back] = Parcel::both(job)?;
     let (mut message, mut answer) = (buffer(job.size), buffer(job.size));
-    trips(job, control, || there.put(aligned(&mut message, job.size)), || back.get(aligned(&mut answer, job.size)))
+    trips(job, control, || there.put(aligned(&mut message, job.size)), || back.get(aligned(&mut answer, read_of(job))))
+}
+
+/// How many bytes of a payload its receiver copies out of shared memory.
+pub(super) fn read_of(job: &Job) -> usize {
+    match job.in_place {
+        true => size_of::<u64>(),
+        false => job.size,
+    }
 }
 
 fn trips(job: &Job, control: &Control, mut put: impl FnMut(), mut get: impl FnMut()) -> Result<()> {
@@ -100,7 +109,7 @@ pub fn carry_pong(job: &Job, control: &Control) -> Result<()> {
     let [there, back] = Parcel::both(job)?;
     let mut message = buffer(job.size);
     answers(job, control, || {
-        there.get(aligned(&mut message, job.size));
+        there.get(aligned(&mut message, read_of(job)));
         back.put(aligned(&mut message, job.size));
     })
 }

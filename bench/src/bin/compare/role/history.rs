@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use shoal_bench::rmw_api::{Profile, Publisher, Subscription};
 
-use super::common::{bytes, bytes_type, until};
+use super::common::{bytes, until};
 use crate::clock::now;
 use crate::control::{say, Control};
 use crate::error::{Error, Result};
@@ -19,8 +19,8 @@ const LOST: Duration = Duration::from_secs(10);
 /// Publishes the samples and keeps them.
 pub fn keeper(job: &Job, control: &Control) -> Result<()> {
     let session = job.session("keeper")?;
-    let publisher = Publisher::new(&session, "/history", bytes_type()?, Profile::latched(job.count))?;
-    let message = bytes(job.size)?;
+    let publisher = Publisher::new(&session, "/history", job.payload.load()?, Profile::latched(job.count))?;
+    let message = bytes(job)?;
     (0..job.count).try_for_each(|_| publisher.publish(&message))?;
     control.ready()?;
     control.wait_for_stop();
@@ -31,13 +31,13 @@ pub fn keeper(job: &Job, control: &Control) -> Result<()> {
 /// sample.
 pub fn joiner(job: &Job, control: &Control) -> Result<()> {
     let session = job.session("joiner")?;
-    let mut message = bytes(job.size)?;
+    let mut message = bytes(job)?;
     control.ready()?;
     until("the keeper is in the graph", || Ok(session.node_names()?.len() == 2))?;
     let mut times = Times::new()?;
     for _ in 0..JOINS {
         let start = now();
-        let subscription = Subscription::new(&session, "/history", bytes_type()?, Profile::latched(job.count))?;
+        let subscription = Subscription::new(&session, "/history", job.payload.load()?, Profile::latched(job.count))?;
         let mut left = job.count;
         while left > 0 {
             if !session.wait(&[&subscription], &[], &[], Some(LOST))?.any {

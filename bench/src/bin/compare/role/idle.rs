@@ -3,7 +3,6 @@
 use serde_json::json;
 use shoal_bench::rmw_api::{Profile, Publisher, Subscription};
 
-use super::common::bytes_type;
 use crate::control::{say, Control};
 use crate::error::Result;
 use crate::job::Job;
@@ -16,7 +15,7 @@ pub fn idler(job: &Job, control: &Control) -> Result<()> {
     let mut session = job.session("idler")?;
     let guard = session.guard()?;
     let (mut publishers, mut subscriptions) = (Vec::new(), Vec::new());
-    let (ty, profile) = (bytes_type()?, Profile::last(10));
+    let (ty, profile) = (job.payload.load()?, Profile::last(10));
     for i in 0..TOPICS {
         publishers.push(Publisher::new(&session, &format!("/out{i}"), ty, profile)?);
         subscriptions.push(Subscription::new(&session, &format!("/in{i}"), ty, profile)?);

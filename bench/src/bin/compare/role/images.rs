@@ -7,7 +7,7 @@ use crate::control::Control;
 use crate::error::{io, Error, Result};
 use crate::job::Job;
 
-/// The program of both nodes.
+/// The program of all nodes.
 const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/rclpy/image_node.py");
 
 /// Publishes images.
@@ -18,6 +18,16 @@ pub fn camera(job: &Job, _: &Control) -> Result<()> {
 /// Receives images.
 pub fn detector(job: &Job, _: &Control) -> Result<()> {
     become_node("detector", job)
+}
+
+/// Copies images, and publishes empty messages.
+pub fn bare_camera(job: &Job, _: &Control) -> Result<()> {
+    become_node("bare_camera", job)
+}
+
+/// Receives messages as bytes.
+pub fn bare_detector(job: &Job, _: &Control) -> Result<()> {
+    become_node("bare_detector", job)
 }
 
 /// The node reads what the driver says next. Nothing was said yet, because this process has not said that it is ready.

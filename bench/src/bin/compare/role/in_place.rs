@@ -1,9 +1,11 @@
-//! Round trips of images whose pixels stay in the memory of their publisher.
+//! Images whose pixels stay in the memory of their publisher.
 
-use shoal_bench::rmw_api::{Message, MessageType};
+use serde_json::json;
+use shoal_bench::rmw_api::{Message, MessageType, Subscription};
 
+use super::common::until;
 use super::echo::{say_pong, Pair};
-use crate::control::Control;
+use crate::control::{say, Control};
 use crate::error::Result;
 use crate::job::Job;
 
@@ -16,49 +18,65 @@ struct Frame {
 }
 
 impl Frame {
-    fn new(job: &Job, ty: MessageType) -> Result<Frame> {
+    fn new(job: &Job, pair: &Pair, ty: MessageType) -> Result<Frame> {
         let mut message = Message::new(ty)?;
-        if !job.in_place {
-            message.set_bytes(job.size);
+        match job.in_place {
+            true => pair.out.lend(&mut message, job.size)?,
+            false => message.set_bytes(job.size),
         }
         Ok(Frame { message, size: job.size, in_place: job.in_place })
     }
 
-    /// Publishes it with this number as its first pixel.
+    /// Publishes it with this number as its first pixel. Then borrows the memory for the next image, as a driver does.
     fn send(&mut self, pair: &Pair, number: u8) -> Result<()> {
+        self.message.bytes()[0] = number;
+        pair.out.publish(&self.message)?;
         if self.in_place {
             pair.out.lend(&mut self.message, self.size)?;
         }
-        self.message.bytes()[0] = number;
-        Ok(pair.out.publish(&self.message)?)
+        Ok(())
     }
 }
 
-/// Takes the next image, and returns its first pixel.
-fn take(pair: &Pair, message: &mut Message) -> Result<Option<u8>> {
-    Ok(pair.back.take_in_place(message)?.then(|| message.read_bytes()[0]))
+/// Takes the next image, and gives its first pixel to `callback`. Releases it afterwards, as rclcpp does.
+fn take(pair: &Pair, message: &mut Message, callback: impl FnOnce(u8) -> Result<bool>) -> Result<bool> {
+    let is_done = pair.back.take_in_place(message)? && callback(message.read_bytes()[0])?;
+    message.release();
+    Ok(is_done)
 }
 
 /// Measures round trips.
 pub fn ping(job: &Job, control: &Control) -> Result<()> {
-    let (session, ty) = (job.session("ping")?, MessageType::load("sensor_msgs", "Image")?);
+    let (session, ty) = (job.session("ping")?, job.payload.load()?);
     let pair = Pair::new(job, &session, ty, ["/there", "/back"])?;
-    let (mut frame, mut answer, mut number) = (Frame::new(job, ty)?, Message::new(ty)?, 0u8);
+    let (mut frame, mut answer, mut number) = (Frame::new(job, &pair, ty)?, Message::new(ty)?, 0u8);
     pair.measure(job, control, || {
         number = number.wrapping_add(1);
         frame.send(&pair, number)?;
-        Ok(pair.is_answered()? && take(&pair, &mut answer)? == Some(number))
+        Ok(pair.is_answered()? && take(&pair, &mut answer, |first| Ok(first == number))?)
     })
 }
 
 /// Sends an image back for each one that comes.
 pub fn pong(job: &Job, control: &Control) -> Result<()> {
-    let (session, ty) = (job.session("pong")?, MessageType::load("sensor_msgs", "Image")?);
+    let (session, ty) = (job.session("pong")?, job.payload.load()?);
     let pair = Pair::new(job, &session, ty, ["/back", "/there"])?;
-    let (mut frame, mut asked) = (Frame::new(job, ty)?, Message::new(ty)?);
-    let trip = || match pair.is_asked()?.then(|| take(&pair, &mut asked)).transpose()?.flatten() {
-        Some(number) => frame.send(&pair, number).map(|()| true),
-        None => Ok(false),
-    };
+    let (mut frame, mut asked) = (Frame::new(job, &pair, ty)?, Message::new(ty)?);
+    let trip = || Ok(pair.is_asked()? && take(&pair, &mut asked, |first| frame.send(&pair, first).map(|()| true))?);
     say_pong(trip, control)
+}
+
+/// Takes one message, reads all of it, and keeps it until it has to stop.
+pub fn holder(job: &Job, control: &Control) -> Result<()> {
+    let (session, ty) = (job.session(&format!("holder{}", job.index))?, job.payload.load()?);
+    let subscription = Subscription::new(&session, "/stream", ty, job.profile())?;
+    let mut message = Message::new(ty)?;
+    control.ready()?;
+    until("a message arrives", || match job.in_place {
+        true => Ok(subscription.take_in_place(&mut message)?),
+        false => Ok(subscription.take(&mut message)?),
+    })?;
+    say(&json!({ "sum": message.read_bytes().iter().map(|byte| u64::from(*byte)).sum::<u64>() }))?;
+    control.wait_for_stop();
+    Ok(())
 }

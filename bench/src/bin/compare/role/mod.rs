@@ -60,6 +60,8 @@ roles! {
     ImagePing = "image-ping" => in_place::ping,
     /// Like Pong, but with images that it takes in place.
     ImagePong = "image-pong" => in_place::pong,
+    /// Keeps one message.
+    Holder = "holder" => in_place::holder,
     /// Publishes.
     Source = "source" => stream::source,
     /// Takes messages.
@@ -80,6 +82,10 @@ roles! {
     Camera = "camera" => images::camera,
     /// A node with rclpy that receives images.
     Detector = "detector" => images::detector,
+    /// Floor: a node with rclpy that copies each image, and publishes an empty message.
+    BareCamera = "bare-camera" => images::bare_camera,
+    /// Floor: a node with rclpy that receives messages, and does not convert them.
+    BareDetector = "bare-detector" => images::bare_detector,
     /// Floor: a futex ping.
     FutexPing = "futex-ping" => floor::ping,
     /// Floor: a futex pong.

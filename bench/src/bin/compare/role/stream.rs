@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde_json::json;
 use shoal_bench::rmw_api::{Message, Publisher, Subscription};
 
-use super::common::{bytes, bytes_type, until};
-use crate::clock::{cpu, faults, now, seconds};
+use super::common::{bytes, until};
+use crate::clock::{cpu, faults, now, seconds, Steady};
 use crate::control::{say, Control};
 use crate::error::Result;
 use crate::histogram::Times;
@@ -18,9 +18,9 @@ const QUIET: Duration = Duration::from_millis(200);
 /// Publishes for some time, at a fixed rate or as fast as possible. Each message begins with the time.
 pub fn source(job: &Job, control: &Control) -> Result<()> {
     let session = job.session(&format!("source{}", job.index))?;
-    let publisher = Publisher::new(&session, "/stream", bytes_type()?, job.profile())?;
+    let publisher = Publisher::new(&session, "/stream", job.payload.load()?, job.profile())?;
     until("the sinks match", || Ok(publisher.matched()? == job.peers))?;
-    let mut message = bytes(job.size)?;
+    let mut message = bytes(job)?;
     control.ready()?;
     let (start, cpu_before, faults_before) = (now(), cpu(), faults());
     let end = start + seconds(job.seconds).as_nanos() as u64;
@@ -55,26 +55,31 @@ pub fn source(job: &Job, control: &Control) -> Result<()> {
 /// Takes messages until it has to stop and no more arrive.
 pub fn sink(job: &Job, control: &Control) -> Result<()> {
     let session = job.session(&format!("sink{}", job.index))?;
-    let subscription = Subscription::new(&session, "/stream", bytes_type()?, job.profile())?;
-    let mut message = bytes(job.size)?;
+    let subscription = Subscription::new(&session, "/stream", job.payload.load()?, job.profile())?;
+    let mut message = bytes(job)?;
     control.ready()?;
     until("the sources match", || Ok(subscription.matched()? == job.peers))?;
     say(&json!("matched"))?;
     let (mut times, mut received, mut first, mut last) = (Times::new()?, 0u64, 0, 0);
-    let cpu_before = cpu();
+    let mut spent = Steady::default();
     let take = |message: &mut Message| match job.in_place {
         true => subscription.take_in_place(message),
         false => subscription.take(message),
     };
     loop {
         let ready = session.wait(&[&subscription], &[], &[], Some(QUIET))?;
-        if !ready.any && control.is_stopped() {
-            break;
+        if !ready.any {
+            spent.silence();
+            if control.is_stopped() {
+                break;
+            }
         }
         while take(&mut message)? {
             last = now();
             let sent = message.read_bytes().first_chunk::<8>().copied().map_or(last, u64::from_le_bytes);
             times.add(last.saturating_sub(sent));
+            message.release();
+            spent.message();
             received += 1;
             if first == 0 {
                 first = last;
@@ -84,6 +89,6 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
     let mut summary = times.summary();
     summary["received"] = json!(received);
     summary["rate"] = json!(received as f64 * 1e9 / (last - first).max(1) as f64);
-    summary["cpu per message"] = json!((cpu() - cpu_before) as f64 / 1000.0 / received.max(1) as f64);
+    summary["cpu per message"] = json!(spent.per_message());
     say(&summary)
 }

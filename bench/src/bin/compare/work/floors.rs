@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use super::{number, Figure, Runner, Work, IMAGE, RMW};
+use super::{number, Figure, Runner, Work, IMAGE};
 use crate::child::Process;
 use crate::error::{io, Result};
-use crate::job::Job;
+use crate::job::{Job, Payload};
 use crate::role::bells::WORDS;
 use crate::role::floor::carried;
 use crate::role::Role;
@@ -18,7 +18,8 @@ impl Runner {
     /// - `mc`: a memcpy of the payload between buffers that stay in the caches, in µs
     /// - `carry`: a futex round trip with the payload, which is copied four times on its way, in µs
     ///
-    /// For images in place, the same processes exchange messages that are nearly empty.
+    /// Where messages are taken in place, the floors copy them into shared memory, but not out of it. Of two nodes with
+    /// rclpy, one copies each image and publishes an empty message, which the other one does not convert.
     ///
     /// For one-way messages at a fixed rate, processes copy the payload and wake each sink with a futex. For many
     /// processes that start at once, they load the libraries of `rmw` without using them, and share a counter.
@@ -27,21 +28,12 @@ impl Runner {
     /// As for [`run`](Self::run).
     pub fn floors(&self, work: Work, rmw: &Path) -> Result<Vec<Figure>> {
         match work {
-            Work::RoundTrip(size) | Work::ImageTrip { size, in_place: false } => {
-                Ok([self.primitives(size)?, self.carriers(size)?].concat())
-            }
-            Work::Loan(size) | Work::Stream { size, .. } | Work::ImageTrip { size, in_place: true } => {
-                self.primitives(size)
-            }
+            Work::RoundTrip(size) => Ok([self.primitives(size)?, self.carriers(size, false)?].concat()),
+            Work::ImageTrip { size, in_place: false, .. } => self.carriers(size, true),
+            Work::Loan(size) | Work::Stream { size, .. } => self.primitives(size),
             Work::Service => self.primitives(64),
-            Work::Images { in_place } => {
-                let empty = Job { rate: 30.0, ..self.job(rmw, 1) };
-                self.image_floors(in_place.then_some((Role::Camera, Role::Detector)), &empty, 1)
-            }
-            Work::ImageFan { in_place } => {
-                let empty = Job { rate: 30.0, ..self.job(rmw, 64) };
-                self.image_floors(in_place.then_some(RMW), &empty, 8)
-            }
+            Work::Images { in_place: true } => self.bare_nodes(&self.sensor(rmw, Payload::Image, false)),
+            Work::ImageFan { in_place: true } => self.bells(&self.sensor(rmw, Payload::Cloud, true), 1, 8),
             Work::FanOut(sinks) => self.bells(&self.fan_out(rmw), 1, sinks),
             Work::FanIn(sources) => self.bells(&self.fan_in(rmw), sources, 1),
             Work::BringUp(count) => {
@@ -49,7 +41,13 @@ impl Runner {
                 self.make_file(&job, 4096)?;
                 self.bring_up(Role::Bystander, &job)
             }
-            Work::LateJoin | Work::Idle => Ok(Vec::new()),
+            Work::ImageTrip { .. }
+            | Work::CopiedTrip(_)
+            | Work::ImageFan { .. }
+            | Work::Images { .. }
+            | Work::Held { .. }
+            | Work::LateJoin
+            | Work::Idle => Ok(Vec::new()),
         }
     }
 
@@ -81,18 +79,14 @@ impl Runner {
         Ok(figures)
     }
 
-    /// For images in place, also what the same processes spend on messages that are nearly empty.
-    fn image_floors(&self, roles: Option<(Role, Role)>, empty: &Job, sinks: usize) -> Result<Vec<Figure>> {
-        let mut figures = self.primitives(IMAGE)?;
-        if let Some(roles) = roles {
-            let spent = self.stream(roles, empty, 1, sinks)?;
-            figures.extend(spent.into_iter().filter(|(name, _)| name.ends_with("cpu per message")));
-        }
-        Ok(figures)
+    fn bare_nodes(&self, job: &Job) -> Result<Vec<Figure>> {
+        let mut figures = self.stream((Role::BareCamera, Role::BareDetector), job, 1, 1)?;
+        figures.retain(|(name, _)| name.contains("cpu per"));
+        Ok([figures, self.primitives(IMAGE)?].concat())
     }
 
-    fn carriers(&self, size: usize) -> Result<Vec<Figure>> {
-        let job = self.job(Path::new(""), size);
+    fn carriers(&self, size: usize, in_place: bool) -> Result<Vec<Figure>> {
+        let job = Job { in_place, ..self.job(Path::new(""), size) };
         self.make_file(&job, carried(size))?;
         let trips = self.pair(Role::CarryPing, Role::CarryPong, &Job { seconds: job.seconds / 2.0, ..job })?;
         Ok(trips.into_iter().filter(|(name, _)| name == "p50").map(|(_, p50)| ("carry".into(), p50)).collect())
