@@ -93,14 +93,8 @@ fn engine(seeded: bool) -> Result<Engine, Failure> {
 }
 
 fn build_guided() -> Result<PathBuf, Failure> {
-    let version = run::output(Command::new("rustup").args(["run", "nightly", "rustc", "-vV"]));
-    let host = version.as_deref().and_then(|text| text.lines().find_map(|line| line.strip_prefix("host: ")));
-    let host = host.ok_or_else(|| Failure::Advice("no nightly compiler".into()))?;
-    let mut cargo = Command::new("rustup");
-    cargo.args(["run", "nightly", "cargo"]).current_dir(paths::workspace()).env_remove("LD_PRELOAD");
-    // These variables of the calling cargo would select its own toolchain.
-    cargo.env_remove("RUSTUP_TOOLCHAIN").env_remove("CARGO").env("RUSTFLAGS", GUIDED_FLAGS);
-    build(&mut cargo, "guided", &["--features", "libfuzzer", "--target", host])?;
+    let (mut cargo, host) = run::nightly_cargo(GUIDED_FLAGS)?;
+    build(&mut cargo, "guided", &["--features", "libfuzzer", "--target", &host])?;
     Ok(home().join(host).join("release").join("guided"))
 }
 

@@ -65,6 +65,8 @@ enum Task {
     Capi(capi::Choice),
     /// Run the C and C++ programs under valgrind to find memory errors
     Sanitize(capi::Choice),
+    /// Run the tests of messages in place with the address sanitizer in the plugin (needs a nightly compiler)
+    Asan,
     /// Measure what hundreds of nodes cost, also on other RMWs. `-- --help` lists the options
     #[command(disable_help_flag = true)]
     Scale {
@@ -145,6 +147,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Test { ros_only } => checks::test(ros_only),
         Task::Cases(choice) => cases::run_chosen(&choice),
         Task::Capi(choice) => capi::run_chosen(&choice),
+        Task::Asan => capi::sanitize::addresses(),
         Task::Sanitize(choice) => capi::sanitize::run(&choice),
         Task::Scale { options } => scale::run(&options),
         Task::Bench(choice) => bench::run(&choice),
@@ -188,7 +191,7 @@ mod tests {
 
     /// Command lines that released versions understand. Add what a release adds; change nothing else.
     const RELEASED: &str = "ros kilted,env jazzy,build,demo,test --ros-only,cases --only a --distro jazzy --control,\
-        capi --only a --distro jazzy,sanitize --only a,scale --rmw a,bench --rmw a --only a --rounds 1 --quick,clippy,\
+        capi --only a --distro jazzy,sanitize --only a,asan,scale --rmw a,bench --rmw a --only a --rounds 1 --quick,clippy,\
         storm --kills 1 --seed 1,stream --kills 1,stops --runs 1 --within 1 --distro jazzy,waits --seconds 1,work 1,\
         containers --seconds 1 --runs 1 --nodes 1 --seed 1 --base a --image a,loom,\
         fuzz --minutes 1 --target a --seed 1 --seeded,probes --only a --distro jazzy --scale 1 --dir a";

@@ -58,3 +58,16 @@ pub fn cargo() -> Command {
     c.current_dir(crate::paths::workspace()).env_remove("LD_PRELOAD");
     c
 }
+
+/// The cargo of the nightly compiler with these flags, and the target of this machine. With `--target`, cargo keeps the
+/// flags away from build scripts.
+pub fn nightly_cargo(flags: &str) -> Result<(Command, String), Failure> {
+    let version = output(Command::new("rustup").args(["run", "nightly", "rustc", "-vV"]));
+    let host = version.as_deref().and_then(|text| text.lines().find_map(|line| line.strip_prefix("host: ")));
+    let host = host.ok_or_else(|| Failure::Advice("rustup has no nightly compiler".into()))?;
+    let mut cargo = Command::new("rustup");
+    cargo.args(["run", "nightly", "cargo"]).current_dir(crate::paths::workspace()).env_remove("LD_PRELOAD");
+    // These variables of the calling cargo would select its own toolchain.
+    cargo.env_remove("RUSTUP_TOOLCHAIN").env_remove("CARGO").env("RUSTFLAGS", flags);
+    Ok((cargo, host.to_owned()))
+}

@@ -5,7 +5,7 @@ use super::{compile, Choice, Domain, Program};
 use crate::cases::{self, Counts};
 use crate::prefix::{self, Prefix};
 use crate::run::{self, Failure};
-use crate::{machine, plugin};
+use crate::{machine, paths, plugin};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -45,6 +45,15 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
         }
     }
     counts.close()
+}
+
+/// `cargo xtask asan`. Unlike valgrind, the address sanitizer also watches the stack and the statics of the plugin.
+pub fn addresses() -> Result<(), Failure> {
+    let (mut cargo, host) = run::nightly_cargo("-Zsanitizer=address")?;
+    cargo.args(["test", "--package", "rmw_shoal", "--test", "in_place", "--target", &host]);
+    cargo.arg("--target-dir").arg(paths::target().join("asan")).env("CARGO_PROFILE_DEV_OPT_LEVEL", "0");
+    plugin::with_prefix(&mut cargo, &prefix::find_or_make(None)?)?;
+    run::run_as_is(&mut cargo)
 }
 
 fn ensure_valgrind() -> Result<(), Failure> {
