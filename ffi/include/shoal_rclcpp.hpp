@@ -31,6 +31,9 @@
 namespace shoal
 {
 
+namespace detail
+{
+
 /// Provides the messages of a subscription. Their long arrays may stay in shared memory until the last shared pointer
 /// to the message is gone.
 template <typename MessageT, typename AllocatorT = std::allocator<void>>
@@ -60,39 +63,49 @@ private:
   };
 };
 
+}  // namespace detail
+
 /// Returns the last argument of `node->create_subscription<MessageT>(topic, qos, callback, options, ...)`, with which
-/// the callback gets its messages in place.
+/// `callback` gets its messages in place. Only the type of the callback is used, so it may be moved in the same call.
 ///
-/// The callback must take the message as `const MessageT &`, `std::shared_ptr<const MessageT>` or
-/// `std::unique_ptr<MessageT>`, which is a copy. The compiler cannot check that here. It must not take a
-/// `std::shared_ptr<MessageT>`: then it could change the size of an array, which ends the program, because the array is
-/// not on the heap. shoal::create_subscription() refuses such callbacks.
-template <typename MessageT, typename AllocatorT = std::allocator<void>>
-typename rclcpp::message_memory_strategy::MessageMemoryStrategy<MessageT, AllocatorT>::SharedPtr in_place()
+/// A callback that could change its message gets a copy: one that takes `std::shared_ptr<MessageT>` or
+/// `std::unique_ptr<MessageT>`.
+template <typename MessageT, typename AllocatorT = std::allocator<void>, typename CallbackT>
+auto in_place(const CallbackT & /* callback */)
 {
-  return std::make_shared<InPlaceStrategy<MessageT, AllocatorT>>();
+  using RosMessage = typename rclcpp::TypeAdapter<MessageT>::ros_message_type;
+  using Strategy = rclcpp::message_memory_strategy::MessageMemoryStrategy<RosMessage, AllocatorT>;
+  using Argument = typename rclcpp::function_traits::function_traits<CallbackT>::template argument_type<0>;
+  // For a std::unique_ptr, rclcpp makes the copy itself.
+  if constexpr (std::is_same_v<std::decay_t<Argument>, std::shared_ptr<RosMessage>>) {
+    return Strategy::create_default();
+  } else {
+    return typename Strategy::SharedPtr(std::make_shared<detail::InPlaceStrategy<RosMessage, AllocatorT>>());
+  }
 }
 
-/// Creates a subscription whose callback gets its messages in place. The arguments are those of
+/// Does not compile. rclcpp never shows the callback to a strategy, and a callback that makes an array longer would
+/// free shared memory.
+template <typename MessageT, typename AllocatorT = std::allocator<void>>
+std::nullptr_t in_place()
+{
+  static_assert(
+    sizeof(MessageT) == 0,
+    "shoal::in_place has to see whether the callback can change its message: write "
+    "shoal::in_place<Message>(callback), or use shoal::create_subscription");
+  return nullptr;
+}
+
+/// Creates a subscription whose callback gets its messages as in_place() says. The arguments are those of
 /// rclcpp::create_subscription(); `node` is a node or a pointer to one.
-///
-/// A callback that takes `std::shared_ptr<MessageT>` does not compile. Take `std::shared_ptr<const MessageT>`, or
-/// `std::unique_ptr<MessageT>` for a copy that may be changed.
 template <typename MessageT, typename NodeT, typename CallbackT, typename AllocatorT = std::allocator<void>>
 std::shared_ptr<rclcpp::Subscription<MessageT, AllocatorT>> create_subscription(
   NodeT && node, const std::string & topic, const rclcpp::QoS & qos, CallbackT && callback,
   const rclcpp::SubscriptionOptionsWithAllocator<AllocatorT> & options =
     rclcpp::SubscriptionOptionsWithAllocator<AllocatorT>())
 {
-  using RosMessage = typename rclcpp::TypeAdapter<MessageT>::ros_message_type;
-  using Callback = rclcpp::function_traits::function_traits<std::remove_reference_t<CallbackT>>;
-  using Argument = std::decay_t<typename Callback::template argument_type<0>>;
-  static_assert(
-    !std::is_same_v<Argument, std::shared_ptr<RosMessage>>,
-    "this callback could change a message in shared memory: take std::shared_ptr<const Message>, or "
-    "std::unique_ptr<Message> for a copy");
-  return rclcpp::create_subscription<MessageT>(
-    node, topic, qos, std::forward<CallbackT>(callback), options, in_place<RosMessage, AllocatorT>());
+  const auto strategy = in_place<MessageT, AllocatorT>(callback);
+  return rclcpp::create_subscription<MessageT>(node, topic, qos, std::forward<CallbackT>(callback), options, strategy);
 }
 
 /// A message whose array `data` is written where subscriptions read it.
@@ -101,8 +114,7 @@ std::shared_ptr<rclcpp::Subscription<MessageT, AllocatorT>> create_subscription(
 /// Publishing takes the array away. resize() provides the next one, and the other fields stay as they are.
 ///
 /// Functions that take a `MessageT &`, such as pcl::toROSMsg(), fill an ordinary array. Then that one is published, and
-/// copied. The first message that a publisher sends from here may be copied, too, and so is one whose other fields have
-/// another length than before.
+/// copied. So is a message whose other fields have grown by more than SHOAL_IN_PLACE_MARGIN bytes since the last one.
 template <typename MessageT, typename AllocatorT = std::allocator<void>>
 class InPlaceMessage
 {

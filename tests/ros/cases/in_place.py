@@ -98,6 +98,7 @@ def samples() -> list[Any]:
     nested.array_of_unbounded_sequences[1].byte_values = [bytes([number % 256]) for number in range(5000)]
     for index, inner in enumerate(nested.array_of_unbounded_sequences):
         inner.float64_values = array.array("d", [index + 0.5] * 2000)
+        inner.int8_values = array.array("b", [-1, 0, 100] * 2000)
         inner.int16_values = array.array("h", range(-index, 5))
     nested.unbounded_sequence_of_unbounded_sequences = [UnboundedSequences(uint32_values=range(5000)) for _ in range(2)]
     points = PointCloud2(height=1, width=1000, point_step=16, row_step=16000, data=bytes(range(250)) * 64)
