@@ -66,5 +66,5 @@ pub use values::{cdr, filter};
 pub use waiting::orphaned::wait_without_context;
 pub use waiting::wait::{wait, wait_in, InterruptMode, Waitable};
 pub use writing::data_writer::flow::{Offered, StreamState};
-pub use writing::data_writer::loans::Lent;
 pub use writing::data_writer::progress::ReaderLag;
+pub use writing::lent::Lent;

@@ -18,8 +18,8 @@ use crate::entities::node::Node;
 use crate::values::error::Result;
 use crate::values::loanable::Loanable;
 use crate::values::message::{Outgoing, Stamp, TypeInfo};
-use crate::writing::data_writer::loans::Lent;
 use crate::writing::data_writer::{DataWriter, DataWriterPlan};
+use crate::writing::lent::Lent;
 
 /// Sends the samples of one topic.
 pub struct Publisher {

@@ -3,7 +3,7 @@
 pub(crate) mod flow;
 mod items;
 mod journaled;
-pub(crate) mod loans;
+mod loans;
 pub(crate) mod progress;
 mod state;
 
@@ -21,9 +21,9 @@ use crate::domain::matching::Channel;
 use crate::values::error::{Error, Result};
 use crate::values::message::{Outgoing, Stamp};
 use crate::writing::back_pressure::{wait_for_bounded, BackPressure};
+use crate::writing::lent::{Lent, Loans};
 use crate::writing::readers::{Offer, Readers};
 use crate::writing::sample::{no_memory, stride_for, Prepared, Sample, Scratch};
-use loans::{Lent, Loans};
 use state::State;
 
 /// A ring in this context's memory and its place in the graph.

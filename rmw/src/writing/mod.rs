@@ -2,6 +2,7 @@
 
 pub(crate) mod back_pressure;
 pub(crate) mod data_writer;
+pub(crate) mod lent;
 pub(crate) mod readers;
 pub(crate) mod responses;
 pub(crate) mod sample;

@@ -1,67 +1,18 @@
 //! Loans of a publisher: it lends its user memory for a message, which the user fills in place and then sends or
 //! returns.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::ptr::NonNull;
 
-use shoal_shm::ring::{Reservation, Writer};
+use shoal_shm::ring::Writer;
 
 use super::state::State;
 use super::{Content, DataWriter};
 use crate::values::error::{Error, Result};
 use crate::values::loanable::not_on_loan;
 use crate::values::message::Stamp;
+use crate::writing::lent::Lent;
 use crate::writing::sample::no_memory;
-
-/// One loan of a publisher's memory. Once it is over, another thread may borrow the same memory; that is another loan.
-#[derive(Clone, Copy, Debug)]
-pub struct Lent {
-    at: NonNull<u8>,
-    number: u64,
-}
-
-impl Lent {
-    /// The first byte.
-    pub fn at(self) -> NonNull<u8> {
-        self.at
-    }
-
-    pub(super) fn error(self) -> Error {
-        not_on_loan(self.at.as_ptr(), "publisher")
-    }
-}
-
-/// The chunks that are lent to the publisher's user.
-#[derive(Default)]
-pub(super) struct Loans {
-    /// By the address of their first byte, each with the number of its loan.
-    chunks: BTreeMap<usize, (u64, Reservation)>,
-    made: u64,
-}
-
-impl Loans {
-    fn begin(&mut self, at: NonNull<u8>, reserved: Reservation) -> Lent {
-        self.made += 1;
-        self.chunks.insert(at.addr().get(), (self.made, reserved));
-        Lent { at, number: self.made }
-    }
-
-    fn find(&self, at: *const u8) -> Option<Lent> {
-        Some(Lent { at: NonNull::new(at.cast_mut())?, number: self.chunks.get(&at.addr())?.0 })
-    }
-
-    fn get(&self, lent: Lent) -> Option<&Reservation> {
-        let (number, reserved) = self.chunks.get(&lent.at.addr().get())?;
-        (*number == lent.number).then_some(reserved)
-    }
-
-    /// Ends a loan; `None` if it is over already.
-    pub(super) fn end(&mut self, lent: Lent) -> Option<Reservation> {
-        self.get(lent)?;
-        self.chunks.remove(&lent.at.addr().get()).map(|(_, reserved)| reserved)
-    }
-}
 
 impl DataWriter {
     /// Lends memory for a body of `size` bytes, which starts on a cache line. Its content is whatever was there.
@@ -113,7 +64,7 @@ impl DataWriter {
 
     /// Whether the user may still write into memory of this data writer.
     pub(crate) fn has_loans(&self) -> bool {
-        !self.state.lock().loans.chunks.is_empty()
+        !self.state.lock().loans.is_empty()
     }
 
     /// Takes back the memory of a loan, if the user still has it.
@@ -133,9 +84,7 @@ impl DataWriter {
         let mut writer = state.writer.take()?;
         if !self.context.registry().is_forked() {
             let arena = &mut *self.context.arena().lock();
-            std::mem::take(&mut state.loans.chunks)
-                .into_values()
-                .for_each(|(_, reserved)| writer.abandon(arena, reserved));
+            state.loans.end_all().for_each(|reserved| writer.abandon(arena, reserved));
         }
         Some(writer)
     }

@@ -3,9 +3,9 @@
 use shoal_shm::ring::Writer;
 use shoal_shm::work_cell::Table;
 
-use super::loans::Loans;
 use crate::journal::writer::Writer as Journal;
 use crate::values::error::{Error, Result};
+use crate::writing::lent::Loans;
 use crate::writing::readers::Readers;
 use crate::writing::sample::Scratch;
 

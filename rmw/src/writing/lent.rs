@@ -1,0 +1,67 @@
+//! Which chunks a publisher has lent to its user.
+
+use std::collections::BTreeMap;
+use std::ptr::NonNull;
+
+use shoal_shm::ring::Reservation;
+
+use crate::values::error::Error;
+use crate::values::loanable::not_on_loan;
+
+/// One loan of a publisher's memory. Once it is over, another thread may borrow the same memory; that is another loan.
+#[derive(Clone, Copy, Debug)]
+pub struct Lent {
+    at: NonNull<u8>,
+    number: u64,
+}
+
+impl Lent {
+    /// The first byte.
+    pub fn at(self) -> NonNull<u8> {
+        self.at
+    }
+
+    pub(super) fn error(self) -> Error {
+        not_on_loan(self.at.as_ptr(), "publisher")
+    }
+}
+
+/// The chunks that are lent to the publisher's user.
+#[derive(Default)]
+pub(super) struct Loans {
+    /// By the address of their first byte, each with the number of its loan.
+    chunks: BTreeMap<usize, (u64, Reservation)>,
+    made: u64,
+}
+
+impl Loans {
+    pub(super) fn begin(&mut self, at: NonNull<u8>, reserved: Reservation) -> Lent {
+        self.made += 1;
+        self.chunks.insert(at.addr().get(), (self.made, reserved));
+        Lent { at, number: self.made }
+    }
+
+    pub(super) fn find(&self, at: *const u8) -> Option<Lent> {
+        Some(Lent { at: NonNull::new(at.cast_mut())?, number: self.chunks.get(&at.addr())?.0 })
+    }
+
+    pub(super) fn get(&self, lent: Lent) -> Option<&Reservation> {
+        let (number, reserved) = self.chunks.get(&lent.at.addr().get())?;
+        (*number == lent.number).then_some(reserved)
+    }
+
+    /// Ends a loan; `None` if it is over already.
+    pub(super) fn end(&mut self, lent: Lent) -> Option<Reservation> {
+        self.get(lent)?;
+        self.chunks.remove(&lent.at.addr().get()).map(|(_, reserved)| reserved)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.chunks.is_empty()
+    }
+
+    /// Ends all loans.
+    pub(super) fn end_all(&mut self) -> impl Iterator<Item = Reservation> {
+        std::mem::take(&mut self.chunks).into_values().map(|(_, reserved)| reserved)
+    }
+}
