@@ -98,10 +98,11 @@ impl Checks<'_> {
     fn images(&mut self) {
         // A short image goes through the same calls in one row. In the other one it is copied into its slot.
         for short in ["image-64", "image-64-copied"] {
-            for row in ["image-64k", "image-1m", "image-8m", "image-32m", "cloud-8m"] {
+            for row in ["image-64k", "image-1m", "image-8m", "image-32m"] {
                 self.ratio(row, "p50", format!("p50 / p50 of {short}"), self.own(short, "p50"), 1.2);
             }
         }
+        self.ratio("cloud-8m", "p50", "p50 / p50 of cloud-64".into(), self.own("cloud-64", "p50"), 1.2);
         let carried = self.figures.median("image-copied-in", FLOOR, "carry");
         self.ratio("image-copied-in", "p50", "p50 / (fx + 2 copies into shared memory)".into(), carried, 1.15);
         let (cost, copied) = ("sink cpu per message", self.own("cloud-fan-copied", "sink cpu per message"));

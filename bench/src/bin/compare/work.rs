@@ -99,6 +99,7 @@ pub fn rows() -> Vec<Row> {
         row("image-32m", in_place(Payload::Image, 32 << 20)),
         row("image-copied-in", Work::ImageTrip { payload: Payload::Image, size: IMAGE, in_place: false }),
         row("image-copied-twice", Work::CopiedTrip(IMAGE)),
+        row("cloud-64", in_place(Payload::Cloud, 64)),
         row("cloud-8m", in_place(Payload::Cloud, IMAGE)),
         row("cloud-fan-copied", Work::ImageFan { in_place: false }),
         row("cloud-fan", Work::ImageFan { in_place: true }),

@@ -43,6 +43,13 @@ impl Plan {
             // SAFETY: the caller's promise.
             return unsafe { self.decode(encapsulation, body, len, msg) }.map(|()| Vec::new());
         }
+        // Another processor has just written the fields behind the last array. They arrive while the first are read.
+        #[cfg(target_arch = "x86_64")]
+        // SAFETY: a prefetch may name any address, and every x86-64 processor has it.
+        unsafe {
+            use std::arch::x86_64::{_mm_prefetch, _MM_HINT_T0};
+            _mm_prefetch(body.wrapping_add(len.saturating_sub(1)).cast(), _MM_HINT_T0);
+        }
         let mut long = Long { least: least.max(1), placed: Vec::new() };
         // SAFETY: the caller's promise, and this program is for the native byte order.
         let read = unsafe { walk::<false, _>(&self.native, &mut Reader::new(body, len), msg, &mut long) };
