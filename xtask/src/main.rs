@@ -191,7 +191,8 @@ mod tests {
 
     /// Command lines that released versions understand. Add what a release adds; change nothing else.
     const RELEASED: &str = "ros kilted,env jazzy,build,demo,test --ros-only,cases --only a --distro jazzy --control,\
-        capi --only a --distro jazzy,sanitize --only a,asan,scale --rmw a,bench --rmw a --only a --rounds 1 --quick,clippy,\
+        capi --only a --distro jazzy,sanitize --only a,asan,\
+        scale --rmw a,bench --rmw a --only a --rounds 1 --quick,clippy,\
         storm --kills 1 --seed 1,stream --kills 1,stops --runs 1 --within 1 --distro jazzy,waits --seconds 1,work 1,\
         containers --seconds 1 --runs 1 --nodes 1 --seed 1 --base a --image a,loom,\
         fuzz --minutes 1 --target a --seed 1 --seeded,probes --only a --distro jazzy --scale 1 --dir a";

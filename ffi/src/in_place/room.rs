@@ -1,8 +1,8 @@
 //! Shared memory in which a publisher's user writes an array before the rest of its message is known.
 //!
 //! The serialized message has to be whole, and an array lies somewhere in its middle. So the publisher leaves room before
-//! and behind the array. It leaves as much as the other fields needed in the last message, and a margin. The message then
-//! begins as far before the array as its fields need. If there is not enough room, the message is copied once.
+//! and behind the array. It leaves as much as the other fields needed in the last message, and a margin. The message
+//! then begins as far before the array as its fields need. If there is not enough room, the message is copied once.
 
 use std::ops::Range;
 use std::ptr::NonNull;

@@ -28,8 +28,8 @@ impl Reservation {
         self.size as usize
     }
 
-    /// Lets the body begin so many bytes after the start of its chunk. Its end stays where it is, and it begins there at
-    /// the latest. An inline body does not change.
+    /// Lets the body begin so many bytes after the start of its chunk. Its end stays where it is, and it begins there
+    /// at the latest. An inline body does not change.
     pub fn begin_at(&mut self, skip: u16) {
         if self.block.is_some() {
             let end = self.size + u32::from(self.skip);
