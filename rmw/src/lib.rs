@@ -75,3 +75,4 @@ pub use waiting::orphaned::wait_without_context;
 pub use waiting::wait::{wait, wait_in, Waitable};
 pub use writing::data_writer::flow::{Offered, StreamState};
 pub use writing::data_writer::progress::ReaderLag;
+pub use writing::lent::Lent;

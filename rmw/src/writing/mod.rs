@@ -3,6 +3,7 @@
 pub(crate) mod back_pressure;
 mod backlog;
 pub(crate) mod data_writer;
+pub(crate) mod lent;
 pub(crate) mod readers;
 pub(crate) mod responses;
 pub(crate) mod sample;
