@@ -63,7 +63,7 @@ pub use values::message::{
 };
 pub use values::relayed::Relayed;
 pub use values::{cdr, filter};
-pub use waiting::orphaned::wait_without_context;
+pub use waiting::orphaned::{is_interrupted, wait_without_context};
 pub use waiting::wait::{wait, wait_in, InterruptMode, Waitable};
 pub use writing::data_writer::flow::{Offered, StreamState};
 pub use writing::data_writer::progress::ReaderLag;

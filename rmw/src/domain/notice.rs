@@ -1,12 +1,12 @@
 //! How a publisher tells the others where its journal is: by a file beside its segments.
 
 use std::ffi::OsString;
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
 
 use shoal_shm::ring::MAX_SEQUENCE;
-use shoal_shm::segment::DomainDir;
+use shoal_shm::segment::{DomainDir, OpenError};
 
 use crate::values::error::{Error, Result};
 
@@ -44,16 +44,34 @@ impl Notice {
         })
     }
 
-    /// `None`: the publisher has gone, or the file is not what it should be.
-    pub(crate) fn read(dir: &DomainDir, context: u64, endpoint: u32) -> Option<Notice> {
+    /// `None`: the publisher has gone, or the file is not what it should be. An error: this process has no file or no
+    /// memory left, so a later try may succeed.
+    pub(crate) fn read(dir: &DomainDir, context: u64, endpoint: u32) -> io::Result<Option<Notice>> {
         let mut bytes = Vec::new();
-        dir.open_to_read(&name(context, endpoint)).ok()?.take(MOST).read_to_end(&mut bytes).ok()?;
+        let read = match dir.open_to_read(&name(context, endpoint)) {
+            Ok(file) => file.take(MOST).read_to_end(&mut bytes),
+            Err(OpenError::Io { source, .. }) => Err(source),
+            Err(_) => return Ok(None),
+        };
+        match read {
+            Ok(_) => Ok(Notice::parse(&bytes)),
+            Err(error) if is_shortage(&error) => Err(error),
+            Err(_) => Ok(None),
+        }
+    }
+
+    fn parse(bytes: &[u8]) -> Option<Notice> {
         let (journal, rest) = bytes.split_first_chunk()?;
         let (base, path) = rest.split_first_chunk()?;
         let (journal, base) = (u64::from_le_bytes(*journal), u64::from_le_bytes(*base));
         let folder = PathBuf::from(OsString::from_vec(path.to_vec()));
         (journal != 0 && base < MAX_SEQUENCE && folder.is_absolute()).then_some(Notice { journal, base, folder })
     }
+}
+
+/// Whether this process has no file or no memory left.
+pub(crate) fn is_shortage(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM))
 }
 
 /// Deletes the file.
@@ -75,15 +93,15 @@ mod tests {
         let dir = DomainDir::open_or_create(&root, Access::Owner, "1").expect("a domain");
         let notice = Notice { journal: 7, base: 9, folder: "/größe/a b".into() };
         notice.write(&dir, 1, 2).expect("there is room");
-        assert_eq!(Notice::read(&dir, 1, 2), Some(notice.clone()));
+        assert_eq!(Notice::read(&dir, 1, 2).expect("a file is left"), Some(notice.clone()));
         assert!(notice.write(&dir, 1, 2).is_err(), "the name is taken");
-        assert_eq!(Notice::read(&dir, 1, 2), None, "it is removed then");
+        assert_eq!(Notice::read(&dir, 1, 2).expect("a file is left"), None, "it is removed then");
         let whole = [&7u64.to_le_bytes()[..], &9u64.to_le_bytes(), b"/a"].concat();
         let no_journal = [&[0; 8][..], &whole[8..]].concat();
         let far = [&whole[..8], &[0xff; 8], b"/a"].concat();
         for damaged in [&whole[..0], &whole[..12], &whole[..16], &no_journal, &far] {
             std::fs::write(dir.path_of(&name(1, 3)), damaged).expect("there is room");
-            assert_eq!(Notice::read(&dir, 1, 3), None, "{damaged:?}");
+            assert_eq!(Notice::read(&dir, 1, 3).expect("a file is left"), None, "{damaged:?}");
         }
         std::fs::remove_dir_all(&root).expect("it is there");
     }

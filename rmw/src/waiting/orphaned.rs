@@ -9,6 +9,11 @@ use super::wait::{look, InterruptMode, Waitable, LAST_TRIGGER};
 /// How often the wait looks at the conditions.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(5);
 
+/// Whether the process is interrupted, for waits that have no doorbell, such as those for a file.
+pub fn is_interrupted() -> bool {
+    InterruptMode::UntilResumed.is_interrupted()
+}
+
 /// As [`wait_in`](super::wait::wait_in), where every context of the caller was finalized. Only guard conditions of the
 /// user can still be set. There is no doorbell to sleep at, so this looks at them again and again. A wait for ever ends
 /// soon, as every wait does after a shutdown.

@@ -230,3 +230,16 @@ pub fn child_process(role: &str, domain: usize) -> Command {
 /// Where the hot cells of the registry file begin, and how many there are at least.
 pub const HOT_AT: u64 = 4096 + 2048 * 16 + 1024 * 8 + 512 * 8 + 32 * 1024;
 pub const SLOTS: u64 = 64;
+
+/// Sets how many files this process may open, and returns the limit that it had.
+pub fn limit_open_files(to: u64) -> u64 {
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: the struct is good for both calls.
+    let done = unsafe {
+        let got = libc::getrlimit(libc::RLIMIT_NOFILE, &mut limit);
+        let wanted = libc::rlimit { rlim_cur: to, ..limit };
+        got | libc::setrlimit(libc::RLIMIT_NOFILE, &wanted)
+    };
+    assert_eq!(done, 0, "the limit can be changed");
+    limit.rlim_cur
+}

@@ -15,18 +15,6 @@ fn large(number: u8) -> Vec<u8> {
     body(number, LARGE)
 }
 
-fn limit_open_files(to: u64) -> u64 {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: the struct is good for both calls.
-    let done = unsafe {
-        let got = libc::getrlimit(libc::RLIMIT_NOFILE, &mut limit);
-        let wanted = libc::rlimit { rlim_cur: to, ..limit };
-        got | libc::setrlimit(libc::RLIMIT_NOFILE, &wanted)
-    };
-    assert_eq!(done, 0, "the limit can be changed");
-    limit.rlim_cur
-}
-
 fn refused<T>(taken: shoal_rmw::Result<Option<T>>, what: &str) {
     let error = taken.err().unwrap_or_else(|| panic!("{what}: taken without a file")).to_string();
     assert!(error.contains("RLIMIT_NOFILE") && error.contains("still unread"), "{what}: {error}");

@@ -6,6 +6,7 @@ mod common;
 mod disk;
 mod history;
 mod kills;
+mod notices;
 mod profiles;
 mod samples;
 mod successors;

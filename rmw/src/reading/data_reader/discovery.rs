@@ -185,6 +185,7 @@ impl DataReader {
             endpoint,
             context_id,
             journal: 0,
+            no_notice: None,
             base: 0,
             start,
             bound,

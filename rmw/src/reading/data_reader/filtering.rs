@@ -140,7 +140,7 @@ impl DataReader {
         let filter = filtering.filter.clone();
         let seen = self
             .show(state, index, sequence, |meta, sample| (meta, filter.is_none_or(|filter| filter.accepts(sample))))?;
-        if seen.is_none() && self.finds_journal(state, index) {
+        if seen.is_none() && self.finds_journal(state, index)? {
             return Ok(());
         }
         let source = &mut state.sources[index];

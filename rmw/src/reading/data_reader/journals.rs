@@ -13,12 +13,12 @@ use shoal_registry::{match_key, Durability, Reliability, SlotId, SlotState};
 use shoal_shm::ring::{self, SlotMeta};
 use shoal_shm::unread;
 
-use super::source::{find, Source};
+use super::source::{find, NoNotice, Source};
 use super::state::State;
 use super::DataReader;
 use crate::domain::marks::{class_bit, hot_cell};
 use crate::domain::matching::is_lossless;
-use crate::domain::notice::Notice;
+use crate::domain::notice::{is_shortage, Notice};
 use crate::journal::cursor::Cursor;
 use crate::journal::folder::{Folder, Place};
 use crate::values::error::{Error, Result};
@@ -33,15 +33,16 @@ impl DataReader {
     /// Takes up the journals of publishers that tell of one since the last look.
     pub(super) fn take_up_journals(&self, state: &mut State) {
         let registry = self.context.registry();
-        let tells = |source: &&Source| {
-            source.journal == 0 && registry.hot(source.slot.index).is_some_and(|hot| hot.qos().is_journaled())
-        };
         let mut found = Vec::new();
-        for source in state.sources.iter().filter(tells) {
+        for source in state.sources.iter_mut().filter(|source| self.wants_notice(source)) {
+            source.no_notice = None;
             match Notice::read(registry.dir(), source.context_id, source.endpoint) {
-                Some(notice) => found.push((notice, source.slot)),
-                // The publisher has just gone, or this process has no file left. So look again.
-                None => state.scan.generation = u64::MAX,
+                Ok(Some(notice)) => found.push((notice, source.slot)),
+                Ok(None) => source.no_notice = Some(self.give_up_notice(source)),
+                Err(error) => {
+                    source.no_notice = error.raw_os_error().map(NoNotice::Shortage);
+                    state.scan.generation = u64::MAX;
+                }
             }
         }
         // A successor begins where the publishers before it end.
@@ -51,17 +52,46 @@ impl DataReader {
         }
     }
 
-    /// Whether a sample could not be read because its publisher has begun a journal since the reader last looked. Then
-    /// the reader has now begun to read the journal.
-    #[cold]
-    pub(super) fn finds_journal(&self, state: &mut State, index: usize) -> bool {
-        let Source { slot, journal, .. } = state.sources[index];
-        let is_new =
-            journal == 0 && self.context.registry().hot(slot.index).is_some_and(|hot| hot.qos().is_journaled());
-        if is_new {
-            self.scan(state, false);
+    /// Whether a publisher has a journal whose notice the reader has neither read nor given up.
+    fn wants_notice(&self, source: &Source) -> bool {
+        source.journal == 0
+            && matches!(source.no_notice, None | Some(NoNotice::Shortage(_)))
+            && self.context.registry().hot(source.slot.index).is_some_and(|hot| hot.qos().is_journaled())
+    }
+
+    /// A publisher writes its notice once, before it sets its flag. So a second look would find no more than the first.
+    fn give_up_notice(&self, source: &Source) -> NoNotice {
+        if !self.publisher_lives(source) {
+            return NoNotice::Gone;
         }
-        is_new && find(&state.sources, slot).is_some_and(|index| state.sources[index].journal != 0)
+        log::warn!(
+            "the file in which a publisher of {} tells of its journal was removed or damaged, so this subscription \
+             gets only what is in memory; restart the publisher",
+            self.topic().unwrap_or_default()
+        );
+        NoNotice::Damaged
+    }
+
+    fn publisher_lives(&self, source: &Source) -> bool {
+        let registry = self.context.registry();
+        matches!(registry.slot_state(source.slot), Some(SlotState::Joining | SlotState::Live))
+            && registry.context_alive(source.context, source.context_id)
+    }
+
+    /// Whether a sample could not be read because its publisher has begun a journal since the reader last looked. Then
+    /// the reader has now looked, which may have moved its sources, and the caller chooses a sample anew. After an
+    /// error the sample is still unread.
+    #[cold]
+    pub(super) fn finds_journal(&self, state: &mut State, index: usize) -> Result<bool> {
+        let source = state.sources[index];
+        if !self.wants_notice(&source) {
+            return Ok(false);
+        }
+        self.scan(state, false);
+        match find(&state.sources, source.slot).and_then(|index| state.sources[index].no_notice) {
+            Some(NoNotice::Shortage(number)) => Err(still_unread(&io::Error::from_raw_os_error(number))),
+            _ => Ok(true),
+        }
     }
 
     fn take_up(&self, state: &mut State, notice: &Notice, slot: SlotId) {
@@ -194,13 +224,8 @@ impl DataReader {
 
     /// Whether a publisher that the reader knows has this journal.
     fn is_carried(&self, state: &State, journal: u64) -> bool {
-        let registry = self.context.registry();
         // A living publisher whose messages the reader does not take keeps its journal to itself, too.
-        let lives = |source: &Source| {
-            matches!(registry.slot_state(source.slot), Some(SlotState::Joining | SlotState::Live))
-                && registry.context_alive(source.context, source.context_id)
-        };
-        state.sources.iter().any(|source| source.journal == journal && (!source.muted || lives(source)))
+        state.sources.iter().any(|source| source.journal == journal && (!source.muted || self.publisher_lives(source)))
     }
 
     fn topic(&self) -> Option<String> {
@@ -232,12 +257,9 @@ impl DataReader {
         let head = self.head(source).unwrap_or(sequence);
         let Some(cursor) = state.journals.cursor(source.journal) else { return Ok(None) };
         cursor.trust(sequence, head);
-        show(cursor, sequence, look).or_else(|error| match error.raw_os_error() {
-            Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM) => Err(Error::Other(format!(
-                "cannot read a message from its journal: {error}; it is still unread: raise the limit of open files \
-                 (RLIMIT_NOFILE, ulimit -n) or of memory, or close files, and take again"
-            ))),
-            _ => {
+        show(cursor, sequence, look).or_else(|error| match is_shortage(&error) {
+            true => Err(still_unread(&error)),
+            false => {
                 log::warn!("message {sequence} of a journal cannot be read: {error}");
                 Ok(None)
             }
@@ -301,6 +323,13 @@ impl DataReader {
         }
         to
     }
+}
+
+fn still_unread(error: &io::Error) -> Error {
+    Error::Other(format!(
+        "cannot read a message from its journal: {error}; it is still unread: raise the limit of open files \
+         (RLIMIT_NOFILE, ulimit -n) or of memory, or close files, and take again"
+    ))
 }
 
 fn show<R>(cursor: &mut Cursor, number: u64, look: impl FnOnce(SlotMeta, Incoming) -> R) -> io::Result<Option<R>> {

@@ -11,6 +11,17 @@ use crate::values::relayed::Relayed;
 /// is theirs, so they come after all others.
 const LEFT: u32 = (1 << 23) + 63;
 
+/// Why a reader does not know the journal of a publisher that has one: it could not read the publisher's notice.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum NoNotice {
+    /// This process had no file or no memory left; the number is the system's error. The reader tries again.
+    Shortage(i32),
+    /// The notice has gone with its publisher. The reader gets the messages from the journal's next publisher.
+    Gone,
+    /// Somebody has removed or changed the notice of a living publisher. The reader gets what is in the ring.
+    Damaged,
+}
+
 /// One data writer as this reader knows it.
 #[derive(Clone, Copy)]
 pub(super) struct Source {
@@ -20,6 +31,8 @@ pub(super) struct Source {
     pub(super) context_id: u64,
     /// The identity of its journal; 0: it has none.
     pub(super) journal: u64,
+    /// Why `journal` is 0 although the data writer has one.
+    pub(super) no_notice: Option<NoNotice>,
     /// The journal's last message before the data writer's first sample; 0 without a journal. All sequence numbers
     /// below are larger by this than in the data writer's ring.
     pub(super) base: u64,
@@ -68,6 +81,7 @@ impl Source {
             endpoint: 0,
             context_id: journal,
             journal,
+            no_notice: None,
             base: 0,
             start: last,
             bound: last,
@@ -96,7 +110,16 @@ impl Source {
     /// its journal since the reader last looked for one.
     #[inline]
     pub(super) fn is_numbered(&self, meta: &SlotMeta, sequence: u64) -> bool {
-        meta.related == 0 || self.journal != 0 && meta.related == sequence || Relayed::of(meta).is_some()
+        meta.related == 0
+            || self.journal != 0 && meta.related == sequence
+            || Relayed::of(meta).is_some()
+            || self.is_without_journal()
+    }
+
+    /// Whether the reader reads the ring of a publisher whose journal it cannot find. It then counts as the ring does.
+    #[inline]
+    pub(super) fn is_without_journal(&self) -> bool {
+        self.no_notice == Some(NoNotice::Damaged)
     }
 
     /// The sample's number in the ring; 0: it was sent before the data writer came.

@@ -60,12 +60,14 @@ impl DataReader {
                 continue;
             }
             let read = read(state, index, sequence)?;
+            if read.is_none() && self.finds_journal(state, index)? {
+                continue;
+            }
             state.sources[index].watermark = sequence;
             state.hold(index, sequence, &read);
             self.acknowledge(state, index);
             match read {
                 Some(read) => return read.map(Some),
-                None if self.finds_journal(state, index) => {}
                 None => {
                     self.pass_gap(state, index, sequence);
                     self.miss(state, index, sequence);
@@ -248,7 +250,7 @@ impl DataReader {
         state.last_received = meta.sent_at.max(self.joined_at).max(state.last_received);
         Taken {
             meta,
-            sequence,
+            sequence: if source.is_without_journal() { meta.related } else { sequence },
             received: wall_at(state.last_received),
             reception: state.taken,
             data_writer: source.slot,

@@ -1,0 +1,68 @@
+//! Subscriptions that cannot read the file in which a publisher tells of its journal.
+
+use std::path::PathBuf;
+
+use crate::common::*;
+use crate::disk::{everything, member, new_domain, numbered, plain, reader, send_numbers, with_journal};
+
+/// The one such file of a domain.
+fn notice(domain: usize) -> PathBuf {
+    let root = std::env::var("SHOAL_DIR").expect("set with the first domain");
+    let users = std::fs::read_dir(root).expect("a folder").flatten();
+    let files = users.flat_map(|user| user.path().join(domain.to_string()).read_dir()).flatten().flatten();
+    let mut notices = files.filter(|file| file.file_name().to_string_lossy().contains(".journal"));
+    notices.next().expect("the publisher has written it").path()
+}
+
+#[test]
+fn without_the_notice_a_subscription_gets_what_is_in_memory_and_does_not_look_again() {
+    for is_removed in [false, true] {
+        let domain = new_domain();
+        {
+            let (_context, node) = member(domain);
+            send_numbers(&with_journal(&node, "/t", latched(1)), 1..=3);
+        }
+        let (_context, node) = member(domain);
+        let publisher = with_journal(&node, "/t", latched(1));
+        let path = notice(domain);
+        let aside = path.with_extension("aside");
+        std::fs::rename(&path, &aside).expect("it is there");
+        if !is_removed {
+            std::fs::write(&path, "damaged").expect("there is room");
+        }
+        let late = reader(&node, "/t", everything());
+        send_numbers(&publisher, 4..=6);
+        assert_eq!(numbered(&late), plain(4..=6));
+        // A subscription that looked again would now find the journal, and begin with its first message.
+        std::fs::rename(&aside, &path).expect("it is there");
+        send_numbers(&publisher, 7..=8);
+        assert_eq!(numbered(&late), plain(7..=8));
+    }
+}
+
+/// Not a test: a process that has no file left when its subscription wants the notice.
+#[test]
+fn without_files() {
+    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
+    let (_context, node) = member(domain.parse().expect("a number"));
+    let early = reader(&node, "/t", everything());
+    // The subscription maps the memory of the context now, so that only the notice needs a file later.
+    let other = publisher(&node, "/t", latched(1));
+    send_numbers(&other, 1..=1);
+    assert_eq!(numbered(&early), plain(1..=1));
+    let publisher = with_journal(&node, "/t", latched(1));
+    send_numbers(&publisher, 1..=3);
+    let before = limit_open_files(0);
+    let taken = early.take(&mut |_| Ok(()));
+    limit_open_files(before);
+    let error = taken.expect_err("it has no file").to_string();
+    assert!(error.contains("RLIMIT_NOFILE") && error.contains("still unread"), "{error}");
+    assert_eq!(numbered(&early), plain(1..=3));
+}
+
+#[test]
+fn a_subscription_that_has_no_file_left_for_the_notice_says_so_and_loses_nothing() {
+    let done = start_child("notices::without_files", new_domain()).wait_with_output().expect("it ends");
+    let said = String::from_utf8_lossy(&done.stdout);
+    assert!(done.status.success() && said.contains("1 passed"), "{said}");
+}
