@@ -5,7 +5,7 @@ use super::source::PIECE;
 use crate::file::fields::{parse, MESSAGE_FIELDS};
 use crate::file::frame::{decompressed, Checked, Frame, LONGEST_DESCRIPTION};
 use crate::file::records::HEAD;
-use mcap::records::{op, Channel, ChunkHeader, MessageHeader, Record, SchemaHeader};
+use mcap::records::{op, ChunkHeader, MessageHeader, Record};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{copy, sink, BufReader, Error, ErrorKind, Read, Result};
@@ -15,8 +15,8 @@ use std::os::unix::fs::FileExt;
 pub(crate) enum Item {
     /// A message, and where it stands in the chunk. Its data is there only if it is wanted.
     Message(MessageHeader, u64, Vec<u8>),
-    Schema(SchemaHeader, Vec<u8>),
-    Channel(Channel),
+    /// A schema or a channel.
+    Description(Record<'static>),
     Other,
 }
 
@@ -58,9 +58,8 @@ impl<'a> Items<'a> {
             }
             op::SCHEMA | op::CHANNEL if length <= LONGEST_DESCRIPTION => {
                 match parse(opcode, &self.rest(length, true)?) {
-                    Some(Record::Schema { header, data }) => Ok(Item::Schema(header, data.into_owned())),
-                    Some(Record::Channel(channel)) => Ok(Item::Channel(channel)),
-                    _ => Err(wrong("the description of a topic cannot be read")),
+                    Some(record) => Ok(Item::Description(record.into_owned())),
+                    None => Err(wrong("the description of a topic cannot be read")),
                 }
             }
             PRIVATE.. => self.rest(length, false).map(|_| Item::Other),

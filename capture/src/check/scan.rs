@@ -8,7 +8,7 @@ use super::extra::Extra;
 use super::faults::Faults;
 use super::frame::{self, Look, PRIVATE};
 use super::source::Source;
-use super::summary::{self, MOST_DESCRIPTIONS};
+use super::summary;
 use crate::file::fields::{self, MESSAGE_FIELDS};
 use crate::file::frame::{chunk_header, Frame};
 use crate::file::index::Index;
@@ -54,7 +54,6 @@ pub(crate) struct Scan<'a> {
     pub(crate) header: Header,
     /// The topics and the numbers of their messages. It has no places.
     pub(crate) index: Index,
-    descriptions: u64,
     chunk: Option<OpenChunk>,
     parts: VecDeque<Part>,
     pub(crate) faults: Faults,
@@ -73,7 +72,6 @@ impl<'a> Scan<'a> {
             source: Source::new(file, 0),
             header: Header { profile: String::new(), library: String::new() },
             index: Index::default(),
-            descriptions: 0,
             chunk: None,
             parts: VecDeque::new(),
             faults: Faults::default(),
@@ -212,7 +210,7 @@ impl<'a> Scan<'a> {
     /// Reads the messages of a chunk up to `end`. Says what is wrong with them.
     fn read_messages(&mut self, header: &ChunkHeader, end: u64) -> (Tally, Option<Trouble>) {
         let (mut tally, mut unknown) = (Tally::default(), 0);
-        let (index, descriptions) = (&mut self.index, &mut self.descriptions);
+        let index = &mut self.index;
         let mut read = || {
             let mut items = Items::new(&header.compression, self.source.until(end), false)?;
             while let Some(item) = items.next()? {
@@ -221,7 +219,8 @@ impl<'a> Scan<'a> {
                         tally.add(&message, at);
                     }
                     Item::Message(..) => unknown += 1,
-                    item => describe(index, descriptions, item)?,
+                    Item::Description(record) => index.describe(record)?,
+                    Item::Other => {}
                 }
             }
             Ok(items.trouble(header))
@@ -322,15 +321,8 @@ impl<'a> Scan<'a> {
     }
 
     fn read_description(&mut self, frame: &Frame) -> Result<()> {
-        let item = match frame.parse(self.file)? {
-            Some(Record::Schema { header, data }) => Item::Schema(header, data.into_owned()),
-            Some(Record::Channel(channel)) => Item::Channel(channel),
-            _ => {
-                self.damaged(frame.start..frame.end, "the description of a topic cannot be read");
-                return Ok(());
-            }
-        };
-        if let Err(error) = describe(&mut self.index, &mut self.descriptions, item) {
+        let record = frame.parse(self.file)?.ok_or_else(|| Error::other("the description of a topic cannot be read"));
+        if let Err(error) = record.and_then(|record| self.index.describe(record)) {
             self.damaged(frame.start..frame.end, &error.to_string());
         }
         Ok(())
@@ -354,33 +346,4 @@ impl<'a> Scan<'a> {
         }
         Ok(())
     }
-}
-
-/// Notes the description of a topic or type. There may be one already, but no other.
-fn describe(index: &mut Index, size: &mut u64, item: Item) -> Result<()> {
-    let (is_agreed, length) = match &item {
-        Item::Schema(header, text) => {
-            let known = index.schemas.get(&header.id).map(|(known, data)| known == header && **data == **text);
-            (known, header.name.len() + text.len())
-        }
-        Item::Channel(channel) => {
-            let metadata = channel.metadata.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
-            (index.channels.get(&channel.id).map(|known| known == channel), channel.topic.len() + metadata)
-        }
-        _ => return Ok(()),
-    };
-    match is_agreed {
-        Some(true) => return Ok(()),
-        Some(false) => return Err(Error::other("the description of a topic differs from another one in the file")),
-        None => *size += length as u64,
-    }
-    if *size > MOST_DESCRIPTIONS {
-        return Err(Error::other("the descriptions of the topics are longer than 16 MB"));
-    }
-    match item {
-        Item::Schema(header, text) => drop(index.schemas.insert(header.id, (header, text.into()))),
-        Item::Channel(channel) => drop(index.channels.insert(channel.id, channel)),
-        _ => {}
-    }
-    Ok(())
 }

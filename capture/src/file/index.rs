@@ -2,11 +2,15 @@
 
 use super::records::{push, push_with, HEAD};
 use mcap::records::{
-    op, AttachmentIndex, Channel, ChunkIndex, DataEnd, Footer, MetadataIndex, SchemaHeader, Statistics, SummaryOffset,
+    op, AttachmentIndex, Channel, ChunkIndex, DataEnd, Footer, MetadataIndex, Record, SchemaHeader, Statistics,
+    SummaryOffset,
 };
 use std::collections::BTreeMap;
-use std::io::Result;
+use std::io::{Error, Result};
 use std::sync::Arc;
+
+/// Longer descriptions of all topics together are refused, so that a damaged file costs no memory.
+const MOST_DESCRIPTIONS: usize = 16 << 20;
 
 /// A schema: its name and encoding, and its text.
 pub(crate) type Schema = (SchemaHeader, Arc<[u8]>);
@@ -23,9 +27,45 @@ pub(crate) struct Index {
     pub(crate) counts: BTreeMap<u16, u64>,
     /// The receiving times of the first and the last message.
     pub(crate) times: Option<(u64, u64)>,
+    /// Bytes of the descriptions that were read.
+    described: usize,
 }
 
 impl Index {
+    /// Notes a schema or a channel that a file describes. A file may repeat a description, and the first one counts.
+    ///
+    /// # Errors
+    /// It differs from the first one, or all of them together are too long.
+    pub(crate) fn describe(&mut self, record: Record<'_>) -> Result<()> {
+        let (is_agreed, length) = match &record {
+            Record::Schema { header, data } => {
+                let known = self.schemas.get(&header.id).map(|(known, text)| known == header && **text == **data);
+                (known, header.name.len() + header.encoding.len() + data.len())
+            }
+            Record::Channel(channel) => {
+                let entry = |(name, value): (&String, &String)| 2 * size_of::<String>() + name.len() + value.len();
+                let metadata: usize = channel.metadata.iter().map(entry).sum();
+                let known = self.channels.get(&channel.id).map(|known| known == channel);
+                (known, channel.topic.len() + channel.message_encoding.len() + metadata)
+            }
+            _ => return Ok(()),
+        };
+        match is_agreed {
+            Some(true) => return Ok(()),
+            Some(false) => return Err(Error::other("the description of a topic differs from another one in the file")),
+            None => self.described += length,
+        }
+        if self.described > MOST_DESCRIPTIONS {
+            return Err(Error::other("the descriptions of the topics are longer than 16 MB"));
+        }
+        match record {
+            Record::Schema { header, data } => drop(self.schemas.insert(header.id, (header, (*data).into()))),
+            Record::Channel(channel) => drop(self.channels.insert(channel.id, channel)),
+            _ => {}
+        }
+        Ok(())
+    }
+
     /// Counts messages that were received between two moments.
     pub(crate) fn count(&mut self, first: u64, last: u64, counts: &BTreeMap<u16, u64>) {
         if counts.is_empty() {

@@ -2,13 +2,11 @@
 
 use super::types::{self, Hash};
 use super::{digest, profile};
+use crate::file::index::Index;
 use crate::record::selection::Selection;
 use mcap::records::{Channel, Record};
 use shoal_rmw::{Durability, Qos};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What all channels and types of a file may say together, so that a damaged file costs no memory.
-const MOST_DESCRIPTIONS: usize = 16 << 20;
 
 /// A topic that is played.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +53,7 @@ impl Topics {
     }
 
     /// The number of a channel's topic. `None`: it is not played.
-    fn number(&mut self, channel: Channel, (type_name, defined): &(String, Option<Hash>)) -> Option<usize> {
+    fn number(&mut self, channel: Channel, type_name: &str, defined: Option<Hash>) -> Option<usize> {
         let Channel { topic: name, message_encoding, metadata, .. } = channel;
         let is_new = self.names.insert(name.clone());
         if !self.wanted.has(&name) {
@@ -72,15 +70,15 @@ impl Topics {
             return None;
         }
         let text = |name| metadata.get(name).map_or("", String::as_str);
-        let hash = types::read(text("topic_type_hash")).or(*defined);
+        let hash = types::read(text("topic_type_hash")).or(defined);
         let profiles = match self.offers.get(&name) {
             Some(wanted) => vec![*wanted],
             None => profile::read(text("offered_qos_profiles")),
         };
-        let is_same = |known: &Topic| known.name == name && known.type_name == *type_name && known.hash == hash;
+        let is_same = |known: &Topic| known.name == name && known.type_name == type_name && known.hash == hash;
         let at = self.list.iter().position(is_same).unwrap_or(self.list.len());
         if at == self.list.len() {
-            self.list.push(Topic { name, type_name: type_name.clone(), hash, profiles: Vec::new() });
+            self.list.push(Topic { name, type_name: type_name.to_owned(), hash, profiles: Vec::new() });
             self.latched.push(false);
         }
         // A later file may know more publishers.
@@ -105,35 +103,34 @@ impl Topics {
 /// The channels of one file.
 pub(super) struct Channels<'a> {
     pub(super) topics: &'a mut Topics,
-    /// The name of each type, and the hash of its definition.
-    types: BTreeMap<u16, (String, Option<Hash>)>,
+    /// What the file has described so far.
+    index: Index,
+    /// The hash of each type's definition.
+    hashes: BTreeMap<u16, Option<Hash>>,
     numbers: BTreeMap<u16, Option<usize>>,
-    size: usize,
 }
 
 impl<'a> Channels<'a> {
     pub(super) fn new(topics: &'a mut Topics) -> Channels<'a> {
-        Channels { topics, types: BTreeMap::new(), numbers: BTreeMap::new(), size: 0 }
+        Channels { topics, index: Index::default(), hashes: BTreeMap::new(), numbers: BTreeMap::new() }
     }
 
-    /// Notes a type or a channel. The first description counts.
+    /// Notes a type or a channel. If the index refuses a new channel, the player says so at the channel's messages.
     pub(super) fn describe(&mut self, record: Option<Record<'_>>) {
-        match record {
-            _ if self.size > MOST_DESCRIPTIONS => {}
-            Some(Record::Schema { header, data }) if !self.types.contains_key(&header.id) => {
-                self.size += header.name.len();
-                let text = std::str::from_utf8(&data).ok().filter(|_| header.encoding == "ros2msg");
-                let hash = text.and_then(|text| digest::of(&header.name, text));
-                self.types.insert(header.id, (header.name, hash));
-            }
-            Some(Record::Channel(channel)) if !self.numbers.contains_key(&channel.id) => {
-                self.size += channel.topic.len() + channel.metadata.values().map(String::len).sum::<usize>();
-                let (id, ty) = (channel.id, self.types.get(&channel.schema_id).cloned().unwrap_or_default());
-                let number = self.topics.number(channel, &ty);
-                self.numbers.insert(id, number);
-            }
-            _ => {}
-        }
+        let Some(record) = record else { return };
+        let new = match &record {
+            Record::Channel(channel) if !self.numbers.contains_key(&channel.id) => Some(channel.clone()),
+            _ => None,
+        };
+        let (Ok(()), Some(channel)) = (self.index.describe(record), new) else { return };
+        let (id, hash) = (channel.id, self.hash(channel.schema_id));
+        let (_, type_name) = self.index.topic(id);
+        self.numbers.insert(id, self.topics.number(channel, type_name, hash));
+    }
+
+    fn hash(&mut self, schema: u16) -> Option<Hash> {
+        let (header, text) = self.index.schemas.get(&schema).filter(|(header, _)| header.encoding == "ros2msg")?;
+        *self.hashes.entry(schema).or_insert_with(|| digest::of(&header.name, std::str::from_utf8(text).ok()?))
     }
 
     /// How many channels are known.
