@@ -28,6 +28,7 @@ pub use check::validate;
 pub use error::{Error, Result};
 pub use file::writer::Compression;
 pub use follow::follower::{Follower, Next};
+pub use follow::growth::Looks;
 pub use mcap::Message;
 pub use play::bag::missing_files;
 pub use play::control::Control as PlayControl;

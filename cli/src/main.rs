@@ -12,6 +12,7 @@ mod copies;
 mod doctor;
 mod finding;
 mod flow;
+mod frames;
 mod graph;
 mod json;
 mod ls;

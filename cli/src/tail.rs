@@ -1,5 +1,6 @@
 //! `shoal tail`: prints the messages of a capture file as they come, and how it ended.
 
+use crate::frames;
 use crate::plain::{self, plain};
 use crate::problem::Problem;
 use crate::seconds::seconds;
@@ -10,7 +11,9 @@ use jiff::Timestamp;
 use serde_json::json;
 use shoal_capture::{Follower, Message, Next};
 use shoal_rmw::Outcome;
-use std::io::Write;
+use std::fs::File;
+use std::io::{stdin, stdout, BufWriter, Write};
+use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -30,11 +33,17 @@ pub struct Options {
     /// With --json: print also the bytes of each message, in base64
     #[arg(long, requires = "json")]
     data: bool,
+    /// Answer the plugin, in frames of this version
+    #[arg(long, hide = true, value_parser = frames::version)]
+    frames: Option<u8>,
 }
 
 pub fn run(options: &Options) -> Result<(), Problem> {
-    let mut out = std::io::stdout().lock();
+    let mut out = stdout().lock();
     let mut follower = Follower::open(&options.file)?;
+    if options.frames.is_some() {
+        return serve(&mut follower);
+    }
     let mut unseen = options.topic.clone();
     loop {
         let outcome = match follower.next(options.timeout)? {
@@ -70,6 +79,25 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             _ => Ok(()),
         };
     }
+}
+
+/// Says "ready". Then answers each line of the standard input with all messages that are in the file, and why there are
+/// no more. The plugin does the waiting, and holds this process back by not reading.
+fn serve(follower: &mut Follower) -> Result<(), Problem> {
+    // `Stdout` would search each message for line breaks.
+    let mut out = BufWriter::with_capacity(1 << 16, File::from(stdout().as_fd().try_clone_to_owned()?));
+    frames::end(&mut out, Ok(name(Outcome::Ready)))?;
+    for _ in stdin().lines().map_while(Result::ok) {
+        let end = loop {
+            match follower.try_next() {
+                Ok(Next::Message(message)) => frames::message(&mut out, &message)?,
+                Ok(Next::Nothing(outcome)) => break Ok(name(outcome)),
+                Err(error) => break Err(error.to_string()),
+            }
+        };
+        frames::end(&mut out, end)?;
+    }
+    Ok(())
 }
 
 /// Whether a topic has this name. The first slash may be left out.

@@ -14,7 +14,7 @@ pub(super) fn validate(path: &Path, bytes: u64) -> Result<Contents> {
     let (mut topics, mut faults) = (BTreeMap::new(), Faults::default());
     let mut follower = Follower::open(path)?;
     let ending = loop {
-        match follower.next(None) {
+        match follower.try_next() {
             Ok(Next::Message(message)) => {
                 let type_name = message.channel.schema.as_ref().map_or("", |schema| &schema.name);
                 *topics.entry((message.channel.topic.clone(), type_name.to_owned())).or_default() += 1;

@@ -128,6 +128,11 @@ impl Bag {
         self.open.as_ref().map(CaptureFile::share).transpose()
     }
 
+    /// The files that are whole, without the first `known` ones.
+    pub(crate) fn closed_files(&self, known: usize) -> Vec<PathBuf> {
+        self.files.iter().skip(known).map(|(name, _)| self.folder.join(name)).collect()
+    }
+
     /// Bytes of the open file.
     pub(crate) fn size_of_file(&self) -> u64 {
         self.open.as_ref().map_or(0, |file| file.written().bytes)

@@ -26,8 +26,11 @@ pub(crate) struct Chunk {
     /// Message records, one after the other, in the order in which they were taken.
     records: Vec<u8>,
     messages: Vec<Entry>,
+    /// Bytes of records that are set aside while the others are written.
+    unlisted: usize,
 }
 
+#[derive(Clone)]
 struct Entry {
     stamp: Stamp,
     at: Range<usize>,
@@ -81,7 +84,7 @@ impl Chunk {
 
     /// Bytes of all message records.
     pub(crate) fn size(&self) -> usize {
-        self.records.len()
+        self.records.len() - self.unlisted
     }
 
     /// The receiving times of the first and the last message, and how many there are of each channel.
@@ -125,6 +128,30 @@ impl Chunk {
         indexes.into_iter().map(|(channel_id, records)| MessageIndex { channel_id, records }).collect()
     }
 
+    /// Has `write` write the messages that were not received within `late`, and forgets them. The others stay.
+    pub(crate) fn write_all_but<E>(
+        &mut self,
+        late: &Range<u64>,
+        write: impl FnOnce(&mut Chunk) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let is_late = |message: &Entry| late.contains(&message.stamp.received);
+        let kept: Vec<Entry> = self.messages.iter().filter(|message| is_late(message)).cloned().collect();
+        self.messages.retain(|message| !is_late(message));
+        self.unlisted = kept.iter().map(|message| message.at.len()).sum();
+        let written = write(self);
+        self.messages.clear();
+        let mut end = 0;
+        for Entry { stamp, at } in kept {
+            self.records.copy_within(at.clone(), end);
+            self.messages.push(Entry { stamp, at: end..end + at.len() });
+            end += at.len();
+        }
+        self.records.truncate(end);
+        self.records.shrink_to(LONGEST_KEPT);
+        self.unlisted = 0;
+        written
+    }
+
     /// Forgets all messages, and keeps the buffer.
     pub(crate) fn clear(&mut self) {
         self.messages.clear();
@@ -162,6 +189,20 @@ mod tests {
         assert_eq!(found, [(1, vec![0, a + b]), (2, vec![a, a + b + c])], "equal times keep their order");
         assert_eq!(&text[a + MESSAGE_HEAD..a + b], b"bb");
         assert_eq!(chunk.summary(), (10, 30, BTreeMap::from([(1, 2), (2, 2)])));
+    }
+
+    #[test]
+    fn late_messages_stay_for_the_next_chunk() {
+        let of = |times: &[u64]| {
+            let mut chunk = Chunk::default();
+            times.iter().for_each(|time| add(&mut chunk, 1, *time, &vec![*time as u8; *time as usize]));
+            chunk
+        };
+        let content = |chunk: &Chunk| (chunk.pieces().concat(), chunk.size(), chunk.summary());
+        let (mut chunk, mut written) = (of(&[10, 32, 20, 31, 50]), None);
+        let done = chunk.write_all_but(&(30..40), |early| written.replace(content(early)).map_or(Ok(()), Err));
+        assert_eq!((done, written), (Ok(()), Some(content(&of(&[10, 20, 50])))));
+        assert_eq!(content(&chunk), content(&of(&[32, 31])));
     }
 
     #[test]

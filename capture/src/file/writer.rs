@@ -9,6 +9,8 @@ use crate::topic::Topic;
 use crc32fast::Hasher;
 use lz4::liblz4::BlockChecksum::NoBlockChecksum;
 use mcap::records::{op, Channel, ChunkHeader, ChunkIndex, Header, Metadata, MetadataIndex, SchemaHeader};
+use nix::fcntl::{fallocate, FallocateFlags};
+use nix::sys::statfs::{fstatfs, EXT4_SUPER_MAGIC};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{IoSlice, Seek, SeekFrom, Write};
@@ -200,12 +202,14 @@ impl CaptureFile {
 
     /// Appends bytes that have these checksums, one after the other. If that fails, the file is cut to where it ended.
     fn append_pieces(&mut self, pieces: &[&[u8]], crcs: &[Hasher]) -> Result<()> {
+        let length = pieces.iter().map(|piece| piece.len() as u64).sum();
+        reserve(&self.file, self.end, length);
         if let Err(source) = write_all(&mut self.file, pieces) {
             // Cutting needs no space. If it fails, a reader finds an incomplete record behind the last whole one.
             let _ = self.file.set_len(self.end).and_then(|()| self.file.seek(SeekFrom::Start(self.end)));
             return Err(at("write to", &self.path)(source));
         }
-        self.end += pieces.iter().map(|piece| piece.len() as u64).sum::<u64>();
+        self.end += length;
         crcs.iter().for_each(|crc| self.crc.combine(crc));
         Ok(())
     }
@@ -262,6 +266,16 @@ fn compress(compression: Compression, pieces: &[&[u8]]) -> std::io::Result<Optio
             pieces.iter().try_for_each(|piece| encoder.write_all(piece))?;
             encoder.finish().map(|bytes| Some(("zstd", bytes)))
         }
+    }
+}
+
+/// Reserves the space of a long write in one step, which ext4 would else do block by block. Readers see no change.
+/// Other file systems may lose by it: Btrfs does not compress such space.
+fn reserve(file: &File, from: u64, length: u64) {
+    const LONG: u64 = 1 << 20;
+    if length >= LONG && fstatfs(file).is_ok_and(|found| found.filesystem_type() == EXT4_SUPER_MAGIC) {
+        // If there is no space, the write says so.
+        let _ = fallocate(file, FallocateFlags::FALLOC_FL_KEEP_SIZE, from as i64, length as i64);
     }
 }
 

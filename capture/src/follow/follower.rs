@@ -1,12 +1,12 @@
 //! The follower.
 
-use super::growth::Growth;
+use super::growth::{Growth, Looks};
 use super::messages::{Event, Messages};
 use crate::error::{at, Error, Result};
 use crate::file::foreign;
 use crate::file::packed::is_packed;
 use mcap::{McapError, Message};
-use shoal_rmw::{wait_without_context, InterruptMode, Outcome};
+use shoal_rmw::{is_interrupted, Outcome};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -63,12 +63,28 @@ impl Follower {
         Ok(Follower { path: path.to_owned(), growth, reader: Messages::new(), read: 0, messages: 0 })
     }
 
-    /// The next message. Waits for it at most for `budget`; `None`: for ever.
+    /// The next message. Waits for it at most for `budget`; `None`: for ever. An interruption comes before messages.
     ///
     /// # Errors
     /// The file cannot be read, or is no MCAP file, or is damaged.
     pub fn next(&mut self, budget: Option<Duration>) -> Result<Next> {
         let end = budget.and_then(|budget| Instant::now().checked_add(budget));
+        while !is_interrupted() {
+            let next = self.try_next()?;
+            let left = end.map_or(BETWEEN_LOOKS, |end| end.saturating_duration_since(Instant::now()));
+            if left.is_zero() || !matches!(next, Next::Nothing(Outcome::TimedOut)) {
+                return Ok(next);
+            }
+            std::thread::sleep(left.min(BETWEEN_LOOKS));
+        }
+        Ok(Next::Nothing(Outcome::Interrupted))
+    }
+
+    /// As [`next`](Self::next), but it neither waits nor minds an interruption.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn try_next(&mut self) -> Result<Next> {
         loop {
             if let Some(message) = self.read_message()? {
                 self.messages += 1;
@@ -82,18 +98,7 @@ impl Follower {
             if self.growth.look().map_err(at("read", &self.path))? {
                 continue;
             }
-            if is_deserted {
-                return Ok(Next::Nothing(Outcome::Broken));
-            }
-            let interrupted = wait_without_context(InterruptMode::UntilResumed, &[], &mut [], Some(Duration::ZERO));
-            if interrupted == Outcome::Interrupted {
-                return Ok(Next::Nothing(Outcome::Interrupted));
-            }
-            let left = end.map_or(BETWEEN_LOOKS, |end| end.saturating_duration_since(Instant::now()));
-            if left.is_zero() {
-                return Ok(Next::Nothing(Outcome::TimedOut));
-            }
-            std::thread::sleep(left.min(BETWEEN_LOOKS));
+            return Ok(Next::Nothing(if is_deserted { Outcome::Broken } else { Outcome::TimedOut }));
         }
     }
 
@@ -130,6 +135,11 @@ impl Follower {
     /// How many messages were read.
     pub fn messages(&self) -> u64 {
         self.messages
+    }
+
+    /// How often the follower has looked at the end of the file, and what it found there.
+    pub fn looks(&self) -> Looks {
+        self.growth.looks
     }
 
     /// Whether the file says when its writer is gone. If not, a file without a closing record may go on for ever.

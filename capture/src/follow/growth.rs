@@ -14,6 +14,17 @@ use std::os::unix::fs::FileExt;
 /// The header record is short. A longer one is not read here.
 const LONGEST_HEADER: u64 = 4096;
 
+/// What a follower has found at the end of its file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Looks {
+    /// How often it has looked.
+    pub all: u64,
+    /// Looks that found no new whole record.
+    pub empty: u64,
+    /// Short reads: looks at which the file ended within a record.
+    pub short: u64,
+}
+
 /// A file and its whole records.
 pub(super) struct Growth {
     file: File,
@@ -25,6 +36,7 @@ pub(super) struct Growth {
     pub(super) is_closed: bool,
     /// Whether the writer holds a lock while it lives. `None`: the header is not there yet.
     pub(super) is_locked_by_writer: Option<bool>,
+    pub(super) looks: Looks,
 }
 
 impl Growth {
@@ -32,7 +44,7 @@ impl Growth {
         let packed = if is_packed(&file)? { Some(MultiGzDecoder::new(file.try_clone()?)) } else { None };
         // Where a packed file ends is known once it is read.
         let whole = if packed.is_some() { u64::MAX } else { 0 };
-        Ok(Growth { file, packed, whole, is_closed: false, is_locked_by_writer: None })
+        Ok(Growth { file, packed, whole, is_closed: false, is_locked_by_writer: None, looks: Looks::default() })
     }
 
     /// Looks for more whole records. True: there are some.
@@ -54,6 +66,9 @@ impl Growth {
                 self.whole += mcap::MAGIC.len() as u64;
             }
         }
+        self.looks.all += 1;
+        self.looks.empty += u64::from(self.whole == before);
+        self.looks.short += u64::from(!self.is_closed && self.whole < length);
         Ok(self.whole > before)
     }
 

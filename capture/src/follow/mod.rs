@@ -1,7 +1,7 @@
 //! Following a file that is still being written, with the outcomes of the wait contract.
 
 pub(crate) mod follower;
-mod growth;
+pub(crate) mod growth;
 mod messages;
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,7 @@ use super::follower::{Follower, Next};
 use shoal_rmw::Outcome;
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -44,6 +45,27 @@ fn a_file_that_is_cut_anywhere_never_ends_cleanly_and_keeps_its_whole_messages()
         assert_eq!(outcome, expected, "{length} bytes");
     }
     assert_eq!(before, 3);
+    std::fs::remove_file(&path).expect("it is there");
+}
+
+#[test]
+fn a_short_read_is_no_end_while_the_writer_lives() {
+    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples/format_1.mcap");
+    let (all, _) = read(&mut Follower::open(&sample).expect("it opens"));
+    let (whole, path) = (std::fs::read(&sample).expect("the sample"), temporary("short"));
+    let mut file = File::create(&path).expect("a file");
+    assert!(crate::file::lock::hold(&file).expect("it can be locked"));
+    let (mut follower, mut found) = (Follower::open(&path).expect("it opens"), Vec::new());
+    for (length, byte) in (1..).zip(&whole) {
+        file.write_all(&[*byte]).expect("there is room");
+        let (new, outcome) = read(&mut follower);
+        found.extend(new);
+        assert_eq!(outcome, if length < whole.len() { Outcome::TimedOut } else { Outcome::EndOfStream }, "{length}");
+    }
+    assert_eq!(found, all);
+    // Each byte either completes a record or leaves a short read.
+    let looks = follower.looks();
+    assert_eq!(looks.all - looks.empty + looks.short, whole.len() as u64, "{looks:?}");
     std::fs::remove_file(&path).expect("it is there");
 }
 

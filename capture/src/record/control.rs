@@ -1,21 +1,31 @@
 //! Telling a recorder what to do, from any thread.
 
 use crate::error::{Error, Result};
-use shoal_rmw::{GuardCondition, Outcome};
-use std::sync::mpsc::{channel, RecvTimeoutError, Sender};
+use shoal_rmw::{is_interrupted, GuardCondition, Outcome};
+use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+/// How often a flush looks whether the process is interrupted.
+const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
 
 /// Tells a recorder what to do. It does so at its next look, a few milliseconds later.
 #[derive(Clone)]
 pub struct Control(Arc<Shared>);
 
-/// Where the answer to a flush goes.
+/// Where the answer to a question goes.
 pub(super) type Answer = Sender<Result<()>>;
+
+/// The answers that other threads wait for.
+#[derive(Default)]
+pub(super) struct Questions {
+    pub(super) flushes: Vec<Answer>,
+    pub(super) confirmations: Vec<Answer>,
+}
 
 struct Shared {
     wishes: Mutex<Wishes>,
-    flushes: Mutex<Vec<Answer>>,
+    questions: Mutex<Questions>,
     changed: Condvar,
     /// Ends a wait for messages.
     guard: Arc<GuardCondition>,
@@ -37,7 +47,7 @@ pub(super) struct Wishes {
 impl Control {
     pub(super) fn new(guard: Arc<GuardCondition>, paused: bool) -> Control {
         let wishes = Mutex::new(Wishes { paused, ..Wishes::default() });
-        Control(Arc::new(Shared { wishes, flushes: Mutex::default(), changed: Condvar::new(), guard }))
+        Control(Arc::new(Shared { wishes, questions: Mutex::default(), changed: Condvar::new(), guard }))
     }
 
     /// Ends the recording. What was sent up to now is still written, and the file is closed.
@@ -71,34 +81,48 @@ impl Control {
     }
 
     /// Waits until the disk has everything that was sent before this call, at most for `budget`. [`Outcome::Ready`]: it
-    /// has. [`Outcome::TimedOut`]: not yet.
+    /// has. [`Outcome::TimedOut`] and [`Outcome::Interrupted`]: not yet.
     ///
     /// # Errors
     /// The disk refuses: it is full, say. Or the recording has ended.
     pub fn flush(&self, budget: Duration) -> Result<Outcome> {
+        let (answers, start) = (self.question(|questions| &mut questions.flushes), Instant::now());
+        while !is_interrupted() {
+            let left = budget.saturating_sub(start.elapsed());
+            match answers.recv_timeout(left.min(BETWEEN_LOOKS)) {
+                Ok(answer) => return answer.map(|()| Outcome::Ready),
+                Err(RecvTimeoutError::Timeout) if left.is_zero() => return Ok(Outcome::TimedOut),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return Err(Error::Ended),
+            }
+        }
+        Ok(Outcome::Interrupted)
+    }
+
+    /// Waits until the recorder has done what it was told before, and has joined the publishers that are there. So a
+    /// pause, say, holds for exactly the messages that are sent after this.
+    ///
+    /// # Errors
+    /// The recording has ended.
+    pub fn confirm(&self) -> Result<()> {
+        self.question(|questions| &mut questions.confirmations).recv().unwrap_or(Err(Error::Ended))
+    }
+
+    fn question(&self, kind: fn(&mut Questions) -> &mut Vec<Answer>) -> Receiver<Result<()>> {
         let (answer, answers) = channel();
         self.ask(|wishes| {
             // Dropped, the answer says that the recording has ended.
             if !wishes.is_over {
-                self.0.flushes.lock().unwrap_or_else(PoisonError::into_inner).push(answer);
+                kind(&mut self.0.questions.lock().unwrap_or_else(PoisonError::into_inner)).push(answer);
             }
         });
-        match answers.recv_timeout(budget) {
-            Ok(answer) => answer.map(|()| Outcome::Ready),
-            Err(RecvTimeoutError::Timeout) => Ok(Outcome::TimedOut),
-            Err(RecvTimeoutError::Disconnected) => Err(Error::Ended),
-        }
+        answers
     }
 
-    /// The recorder has ended. From now on a flush fails at once.
+    /// The recorder has ended. From now on a question fails at once.
     pub(super) fn close(&self) {
         self.ask(|wishes| wishes.is_over = true);
-        drop(self.take_flushes());
-    }
-
-    /// The flushes that somebody waits for.
-    pub(super) fn take_flushes(&self) -> Vec<Answer> {
-        std::mem::take(&mut *self.0.flushes.lock().unwrap_or_else(PoisonError::into_inner))
+        drop(self.take());
     }
 
     fn ask(&self, change: impl FnOnce(&mut Wishes)) {
@@ -110,12 +134,13 @@ impl Control {
         self.0.guard.trigger();
     }
 
-    /// What is to be done. Requests that are done once are forgotten.
-    pub(super) fn take(&self) -> Wishes {
+    /// What is to be done. Requests that are done once are forgotten. One lock covers both parts, so that no question
+    /// overtakes an earlier wish.
+    pub(super) fn take(&self) -> (Wishes, Questions) {
         let mut wishes = self.0.wishes.lock().unwrap_or_else(PoisonError::into_inner);
         let taken = *wishes;
         (wishes.snapshot, wishes.split, wishes.is_new) = (false, false, false);
-        taken
+        (taken, std::mem::take(&mut *self.0.questions.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
     /// Waits until something is asked, or for this time.

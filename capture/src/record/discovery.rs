@@ -34,6 +34,11 @@ impl Discovery {
         Discovery { known, definitions, is_due: true, next: Instant::now() }
     }
 
+    /// Makes the next look happen, however recent the last one is.
+    pub(super) fn hurry(&mut self) {
+        (self.is_due, self.next) = (true, Instant::now());
+    }
+
     /// How long to wait before the next look; `None`: until the graph changes.
     pub(super) fn time_to_look(&self) -> Option<Duration> {
         self.is_due.then(|| self.next.saturating_duration_since(Instant::now()))

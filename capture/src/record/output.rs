@@ -1,23 +1,29 @@
 //! From messages to files: when they are flushed, when a file is full, and what a snapshot has.
 
 use super::control::Answer;
+use super::disk::Disk;
 use super::options::{RecordOptions, Snapshots};
-use crate::error::{at, Error, Result};
+use crate::error::{at, Result};
 use crate::file::bag::Bag;
 use crate::file::chunk::Chunk;
 use std::collections::VecDeque;
-use std::fs::File;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// Messages are written together until they have so many bytes. Readers load as much at once.
 const FULL: usize = 1 << 20;
 
+/// The recorder flushes this much before the interval is over, so that a follower has each message within the interval.
+/// Both look only every few milliseconds.
+const EARLY: Duration = Duration::from_millis(40);
+
 /// The messages of a recording on their way to its files.
 pub(super) struct Output {
     pub(super) bag: Bag,
     /// Messages that are not in a file yet.
     pub(super) chunk: Chunk,
+    disk: Disk,
     flush_interval: Duration,
     flushed: Instant,
     max_size: u64,
@@ -62,7 +68,8 @@ impl Output {
         Ok(Output {
             bag: Bag::create(&options.folder, options.compression)?,
             chunk: Chunk::default(),
-            flush_interval: options.flush_interval,
+            disk: Disk::new(&options.folder)?,
+            flush_interval: options.flush_interval - EARLY.min(options.flush_interval / 2),
             flushed: now,
             max_size: options.max_size.unwrap_or(u64::MAX),
             max_duration: options.max_duration.unwrap_or(Duration::MAX),
@@ -99,37 +106,25 @@ impl Output {
 
     /// Writes the messages to the file, or keeps them for a snapshot.
     pub(super) fn flush(&mut self) -> Result<()> {
+        self.flush_all_but(&(0..0))
+    }
+
+    /// The same, but messages that were received within `late` go to the file with the next flush.
+    pub(super) fn flush_all_but(&mut self, late: &Range<u64>) -> Result<()> {
         self.flushed = Instant::now();
         if self.chunk.is_empty() {
             return Ok(());
         }
         match &mut self.ring {
             Some(ring) => self.chunk = ring.push(std::mem::take(&mut self.chunk)),
-            None => {
-                self.bag.write(&mut self.chunk)?;
-                self.chunk.clear();
-            }
+            None => self.chunk.write_all_but(late, |chunk| self.bag.write(chunk))?,
         }
         Ok(())
     }
 
-    /// Has a thread of its own wait for the disk, and answer. The recording goes on meanwhile.
+    /// Answers once the disk has all that was written. The recording goes on meanwhile.
     pub(super) fn sync(&mut self, answers: Vec<Answer>) -> Result<()> {
-        if let Err(error) = self.flush() {
-            let reason = error.to_string();
-            let _ = answers.iter().try_for_each(|answer| answer.send(Err(Error::Unflushed { reason: reason.clone() })));
-            return Err(error);
-        }
-        let folder = self.bag.folder().to_owned();
-        let file = self.bag.share().map_err(at("flush", &folder))?;
-        std::thread::spawn(move || {
-            for answer in answers {
-                let synced = file.as_ref().map_or(Ok(()), File::sync_data).map_err(at("flush", &folder));
-                // This fails if the thread that asked has given up.
-                let _ = answer.send(synced);
-            }
-        });
-        Ok(())
+        self.disk.sync(&self.bag, answers)
     }
 
     /// When the oldest message of the next snapshot was received.

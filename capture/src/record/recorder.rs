@@ -3,8 +3,9 @@
 //! Messages wait in their publishers' memory. The recorder takes them in rounds, a few milliseconds apart, so a fast
 //! publisher does not wake it for each. Only after a round that found nothing does it sleep until a message comes.
 
-use super::control::{Control, Wishes};
+use super::control::{Control, Questions, Wishes};
 use super::discovery::{Discovery, Found};
+use super::disk::answer;
 use super::options::RecordOptions;
 use super::output::Output;
 use super::report::{End, Event, Progress, Report};
@@ -34,6 +35,8 @@ pub struct Recorder {
     paused: bool,
     begun: Instant,
     reported: Instant,
+    /// The last round has taken everything up to this time, in nanoseconds since 1970.
+    taken_until: u64,
     // Dropped last: the sources belong to them.
     node: Arc<Node>,
     context: Arc<Context>,
@@ -61,6 +64,7 @@ impl Recorder {
             paused: options.paused,
             begun: now,
             reported: now,
+            taken_until: 0,
             options,
             node,
             context,
@@ -102,20 +106,33 @@ impl Recorder {
             tell(Event::File(self.output.begin_file(&mut Chunk::default())?));
         }
         loop {
-            let (wishes, flushes) = (self.control.take(), self.control.take_flushes());
-            self.join_new(tell)?;
-            // What was sent before a wish is not affected by it.
-            let taken = self.round(tell)?;
-            self.obey(wishes, tell)?;
-            if !flushes.is_empty() {
-                self.output.sync(flushes)?;
+            let (wishes, Questions { flushes, confirmations }) = self.control.take();
+            if wishes.stop || !flushes.is_empty() || !confirmations.is_empty() {
+                self.discovery.hurry();
             }
-            if let Some(end) = self.write_what_is_due(wishes, tell)? {
+            let done = self.step(wishes, !flushes.is_empty(), tell);
+            let failure = done.as_ref().err().map(ToString::to_string);
+            answer(&confirmations, failure.as_deref());
+            match failure {
+                None if !flushes.is_empty() => self.output.sync(flushes)?,
+                _ => answer(&flushes, failure.as_deref()),
+            }
+            let (taken, end) = done?;
+            if let Some(end) = end {
                 return Ok(end);
             }
             self.report(tell);
             self.pause(taken)?;
         }
+    }
+
+    /// Takes and writes what has come. Says whether there was something, and whether the recording ends.
+    fn step(&mut self, wishes: Wishes, must_flush: bool, tell: Tell<'_>) -> Result<(bool, Option<End>)> {
+        self.join_new(tell)?;
+        // What was sent before a wish is not affected by it.
+        let taken = self.round(tell)?;
+        self.obey(wishes, tell)?;
+        Ok((taken, self.write_what_is_due(wishes, must_flush, tell)?))
     }
 
     /// Joins the topics that have come.
@@ -159,6 +176,7 @@ impl Recorder {
     /// Takes what was sent up to now. True: there was something.
     fn round(&mut self, tell: Tell<'_>) -> Result<bool> {
         let (now, mut any) = (wall_time(), false);
+        self.taken_until = now;
         for source in &mut self.sources {
             loop {
                 let taken = source.take(Target { chunk: &mut self.output.chunk, is_written: !self.paused });
@@ -184,12 +202,15 @@ impl Recorder {
     }
 
     /// Flushes, begins another file, and ends the recording, when it is time for that.
-    fn write_what_is_due(&mut self, wishes: Wishes, tell: Tell<'_>) -> Result<Option<End>> {
+    fn write_what_is_due(&mut self, wishes: Wishes, must_flush: bool, tell: Tell<'_>) -> Result<Option<End>> {
         if wishes.stop {
             return self.output.flush().map(|()| Some(End::Stopped));
         }
-        if self.output.is_due() {
-            self.output.flush()?;
+        if must_flush || self.output.is_due() {
+            // A round may take a message that came during it, while another topic has got an earlier one meanwhile.
+            // The later one then waits, so that the chunks follow each other in time.
+            let more_came = !must_flush && self.sources.iter().any(|source| source.subscription.has_data());
+            self.output.flush_all_but(&if more_came { self.taken_until + 1..wall_time() } else { 0..0 })?;
             let free = self.output.free_space()?;
             if free < self.options.min_free {
                 return Ok(Some(End::DiskFull(free)));

@@ -9,9 +9,11 @@ mod line;
 mod signals;
 mod size;
 
+use crate::frames;
 use crate::place;
 use crate::problem::Problem;
 use crate::seconds::seconds;
+use commands::Commands;
 use line::Teller;
 use shoal_capture::{Compression, End, RecordOptions, Recorder, Selection, Snapshots};
 use size::bytes;
@@ -63,9 +65,12 @@ pub struct Options {
     /// Memory for --snapshot
     #[arg(long, value_name = "SIZE", default_value = "1G", value_parser = bytes, requires = "snapshot")]
     snapshot_size: u64,
-    /// Take commands from the standard input, and end with it: "flush SECONDS" answers when the disk has everything
+    /// Take commands from the standard input, and end with it: flush SECONDS, pause, resume, snapshot, split, join
     #[arg(long)]
     commands: bool,
+    /// Answer the plugin, in frames of this version
+    #[arg(long, hide = true, value_parser = frames::version)]
+    frames: Option<u8>,
     /// Print nothing but problems
     #[arg(long, short)]
     quiet: bool,
@@ -84,7 +89,12 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let recorder = Recorder::new(options.wanted(domain)?)?;
     signals::obey(recorder.control())?;
     if options.commands {
-        commands::obey(recorder.control())?;
+        Commands {
+            control: recorder.control(),
+            has_snapshots: options.snapshot.is_some(),
+            in_frames: options.frames.is_some(),
+        }
+        .obey()?;
     }
     let mut teller = Teller::new(options.quiet);
     let report = recorder.run(&mut |event| teller.tell(&event));

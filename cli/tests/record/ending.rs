@@ -32,3 +32,23 @@ fn a_disk_without_enough_space_ends_the_recording_with_a_whole_bag_and_a_clear_w
     assert!(last.contains("left; make room, or lower --min-free"), "{last}");
     numbers(&files(&robot.bag())[0], "/t");
 }
+
+/// `docker stop` does the same. The kernel gives the first process of a namespace only the signals that it catches.
+#[test]
+fn sigterm_closes_the_bag_of_a_recorder_that_has_pid_1() {
+    const ALONE: [&str; 4] = ["unshare", "--pid", "--mount-proc", "--kill-child"];
+    let robot = Robot::new();
+    if !robot.through(&ALONE, &robot.shoal(&["--version"])).output().is_ok_and(|tried| tried.status.success()) {
+        eprintln!("skipped: this process may not make namespaces");
+        return;
+    }
+    let publisher = robot.publisher("/t", Qos::default());
+    let shoal = robot.shoal(&["record", "/t", "-o", "bag", "--flush-interval", "3600"]);
+    let mut recording = Robot::watch(robot.through(&ALONE, &shoal));
+    recording.hear("records /t");
+    publish(&publisher, 0..500);
+    recording.signal_child(Signal::SIGTERM);
+    recording.hear("closed");
+    assert_eq!(recording.wait(), Some(0), "{:#?}", recording.said);
+    assert_eq!(numbers(&files(&robot.bag())[0], "/t"), (0..500).collect::<Vec<_>>());
+}

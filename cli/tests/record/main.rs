@@ -4,6 +4,7 @@
 mod bag;
 mod command_line;
 mod ending;
+mod flushing;
 mod following;
 mod joining;
 mod pausing;

@@ -74,6 +74,14 @@ impl Robot {
         command
     }
 
+    /// A command of [`shoal`](Self::shoal) that another program starts.
+    pub fn through(&self, program: &[&str], shoal: &Command) -> Command {
+        let mut command = Command::new(program[0]);
+        command.args(&program[1..]).arg(shoal.get_program()).args(shoal.get_args()).current_dir(&self.folder);
+        command.envs(shoal.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        command
+    }
+
     /// Starts `shoal record -o bag` with more arguments.
     pub fn record(&self, arguments: &[&str]) -> Recording {
         self.start(&[&["record", "-o", "bag"], arguments].concat())
@@ -81,7 +89,12 @@ impl Robot {
 
     /// Starts `shoal` with these arguments, and reads what it says.
     pub fn start(&self, arguments: &[&str]) -> Recording {
-        let mut process = self.shoal(arguments).stderr(Stdio::piped()).spawn().expect("shoal starts");
+        Robot::watch(self.shoal(arguments))
+    }
+
+    /// Starts a command, and reads what it says.
+    pub fn watch(mut command: Command) -> Recording {
+        let mut process = command.stderr(Stdio::piped()).spawn().expect("shoal starts");
         let output = BufReader::new(process.stderr.take().expect("piped"));
         let (send, lines) = channel();
         std::thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| send.send(line)));
@@ -181,6 +194,12 @@ impl Recording {
 
     pub fn signal(&self, signal: Signal) {
         kill(Pid::from_raw(self.process.id() as i32), signal).expect("it runs");
+    }
+
+    /// Sends a signal to the one child of the process.
+    pub fn signal_child(&self, signal: Signal) {
+        let child = std::fs::read_to_string(format!("/proc/{0}/task/{0}/children", self.process.id()));
+        kill(Pid::from_raw(child.expect("it runs").trim().parse().expect("one child")), signal).expect("it runs");
     }
 
     /// Waits for its end, and returns the exit status.
