@@ -49,6 +49,7 @@ const HEADERS: &[&str] = &[
     "rosidl_typesupport_introspection_c/message_introspection.h",
     "rosidl_typesupport_introspection_c/service_introspection.h",
     "shoal.h",
+    "shoal_captures.h",
     concat!(env!("CARGO_MANIFEST_DIR"), "/src/typesupport/bridge.h"),
 ];
 

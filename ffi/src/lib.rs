@@ -2,6 +2,7 @@
 //!
 //! This crate only translates: it turns C arguments into Rust values, calls `shoal_rmw`, and turns the result into C.
 pub mod boundary;
+mod captures;
 mod content_filter;
 pub mod distribution;
 pub mod entry;

@@ -52,12 +52,14 @@ const NO_HANDLE: &[&str] = &[
     "rmw_serialize",
     "rmw_set_log_severity",
     "shoal_call",
+    "shoal_follower_create",
     "shoal_interrupt_guard_create",
     "shoal_join_many",
     "shoal_message_accept_in_place",
     "shoal_message_arrays",
     "shoal_message_detach",
     "shoal_message_release",
+    "shoal_recorder_create",
 ];
 
 fn code_for_null(name: &str) -> sys::rmw_ret_t {

@@ -1,7 +1,6 @@
 """Recordings on disk, with the outcomes of the wait contract.
 
     with captures.Recorder("drive", ["/scan"]) as recorder:
-        recorder.flush(timeout=5.0)  # now it records
         ...
         assert recorder.flush(timeout=5.0) == shoal.Outcome.READY  # the disk has everything that was sent
 
@@ -14,19 +13,28 @@ import base64
 import collections
 import dataclasses
 import json
+import math
 import os
 import select
 import subprocess
 import tempfile
 import time
+import weakref
 from collections.abc import Iterable
-from typing import Any, TypeVar
+from typing import IO, Any, TypeVar
 
-from ._library import Error
+from ._interrupt import Interrupt
+from ._library import Error, library
 from ._outcome import Outcome
 
 #: RMW_RET_ERROR
 _FAILED = 1
+
+#: How often a wait looks whether the process is interrupted, in seconds.
+_BETWEEN_LOOKS = 0.01
+
+#: The longest flush that `shoal` takes: a year. The caller's timeout is kept in this process.
+_FLUSH = "flush 31536000"
 
 _Own = TypeVar("_Own", bound="_Program")
 
@@ -47,6 +55,18 @@ class Message:
     data: bytes
 
 
+def _has_plugin() -> bool:
+    try:
+        library("librmw_shoal.so")
+    except ImportError:
+        return False
+    return True
+
+
+def _end_of(timeout: float | None) -> float:
+    return math.inf if timeout is None else time.monotonic() + timeout
+
+
 class _Program:
     """`shoal` in a process of its own, which answers with lines of JSON."""
 
@@ -54,11 +74,13 @@ class _Program:
         self._said = tempfile.TemporaryFile()
         self._lines: collections.deque[bytes] = collections.deque()
         self._parts: list[bytes] = []
+        self._has_plugin = _has_plugin()
         # The plugin that this process runs on is none of the program's.
         variables = {name: value for name, value in os.environ.items() if name != "LD_PRELOAD"}
         try:
+            # In a session of its own it gets no Ctrl-C, whose meaning the caller decides.
             self._process = subprocess.Popen(["shoal", *arguments], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                             stderr=self._said, env=variables)
+                                             stderr=self._said, env=variables, bufsize=0, start_new_session=True)
         except FileNotFoundError:
             text = "the program shoal is not in PATH: install rmw_shoal, or source its workspace"
             raise Error(_FAILED, text) from None
@@ -74,23 +96,44 @@ class _Program:
         self._process.kill()
         self._process.communicate()
 
-    def _answer(self, timeout: float | None) -> dict[str, Any] | None:
-        """The next line. None: nothing came in time."""
-        end = None if timeout is None else time.monotonic() + timeout
+    def _is_interrupted(self) -> bool:
+        if not self._has_plugin:
+            return False
+        with Interrupt() as interrupt:
+            return bool(interrupt.interrupted())
+
+    def _wait(self, end: float) -> Outcome:
+        """Waits until there is a line (Outcome.READY), at most until `end`."""
+        while not self._is_interrupted():
+            if self._lines:
+                return Outcome.READY
+            left = max(0.0, end - time.monotonic())
+            if not self._read(min(left, _BETWEEN_LOOKS)) and left == 0:
+                return Outcome.TIMED_OUT
+        return Outcome.INTERRUPTED
+
+    def _read(self, timeout: float | None) -> bool:
+        """Reads what has come. False: nothing came in time."""
         output = self._process.stdout
         assert output
+        poll = select.poll()
+        poll.register(output, select.POLLIN)
+        if not poll.poll(None if timeout is None else timeout * 1000):
+            return False
+        part = os.read(output.fileno(), 1 << 20)
+        if not part:
+            raise self._failure()
+        self._parts.append(part)
+        if b"\n" in part:
+            *lines, rest = b"".join(self._parts).split(b"\n")
+            self._lines.extend(lines)
+            self._parts = [rest]
+        return True
+
+    def _answer(self) -> dict[str, Any]:
+        """The next line, however long it takes."""
         while not self._lines:
-            left = None if end is None else max(0.0, end - time.monotonic())
-            if not select.select([output], [], [], left)[0]:
-                return None
-            part = os.read(output.fileno(), 1 << 20)
-            if not part:
-                raise self._failure()
-            self._parts.append(part)
-            if b"\n" in part:
-                *lines, rest = b"".join(self._parts).split(b"\n")
-                self._lines.extend(lines)
-                self._parts = [rest]
+            self._read(None)
         answer: dict[str, Any] = json.loads(self._lines.popleft())
         return answer
 
@@ -112,19 +155,21 @@ class Follower(_Program):
     def __init__(self, path: str | os.PathLike[str], topics: Iterable[str] = ()) -> None:
         wanted = [f"--topic={topic}" for topic in _names(topics)]
         super().__init__("tail", "--json", "--data", *wanted, "--", path)
+        # Unlike a recorder, it does not end with its input.
+        weakref.finalize(self, self._process.kill)
         self._ended: Outcome | None = None
 
     def next(self, timeout: float | None = None) -> tuple[Outcome, Message | None]:
         """The next message, with Outcome.READY. Waits for it at most `timeout` seconds; None waits for ever.
 
-        Without a message, the outcome is TIMED_OUT; or END_OF_STREAM when the file is closed and everything was read;
-        or BROKEN when its recorder has gone without closing it. The last two stay. Raises Error if the file cannot be
-        read."""
+        Without a message, the outcome is TIMED_OUT or INTERRUPTED; or END_OF_STREAM when the file is closed and
+        everything was read; or BROKEN when its recorder has gone without closing it. The last two stay. Raises Error if
+        the file cannot be read."""
         if self._ended is not None:
-            return self._ended, None
-        answer = self._answer(timeout)
-        if answer is None:
-            return Outcome.TIMED_OUT, None
+            return Outcome.INTERRUPTED if self._is_interrupted() else self._ended, None
+        if (outcome := self._wait(_end_of(timeout))) != Outcome.READY:
+            return outcome, None
+        answer = self._answer()
         if "outcome" in answer:
             self._ended = Outcome[answer["outcome"].upper()]
             return self._ended, None
@@ -135,25 +180,65 @@ class Follower(_Program):
 
 class Recorder(_Program):
     """Records topics to a bag in the folder `output`, all of them if none are named, until close() or the end of this
-    process. `options` are further ones of `shoal record`."""
+    process. `options` are further ones of `shoal record`. It gets everything that is sent after it was made."""
 
     def __init__(self, output: str | os.PathLike[str], topics: Iterable[str] = (), options: Iterable[str] = ()) -> None:
         wanted = _names(topics) or ["--all"]
         super().__init__("record", "--commands", "--quiet", f"--output={os.fspath(output)}", *options, *wanted)
+        self._is_asked = False
+        self._tell("join")
 
-    def flush(self, timeout: float) -> Outcome:
+    def flush(self, timeout: float | None = None) -> Outcome:
         """Waits until the disk has everything that was sent before this call, at most `timeout` seconds.
 
-        Outcome.READY: it has. TIMED_OUT: not yet. Raises Error if the disk refuses, or the recording has ended."""
-        commands = self._process.stdin
-        assert commands
+        Outcome.READY: it has. TIMED_OUT and INTERRUPTED: not yet. Raises Error if the disk refuses, or the recording
+        has ended."""
+        self._commands()
+        end = _end_of(timeout)
+        if self._is_asked and (outcome := self._wait(end)) != Outcome.READY:
+            return outcome
+        self._ask(_FLUSH)
+        outcome = self._wait(end)
+        return self._result() if outcome == Outcome.READY else outcome
+
+    def pause(self) -> None:
+        """Leaves out the messages that are sent after this call."""
+        self._tell("pause")
+
+    def resume(self) -> None:
+        """Goes on after a pause. The recorder first writes the latched messages that came meanwhile."""
+        self._tell("resume")
+
+    def snapshot(self) -> None:
+        """Writes the newest messages to the next file of the bag. Needs the option --snapshot."""
+        self._tell("snapshot")
+
+    def split(self) -> None:
+        """Closes the file, and begins the next one with the latched messages."""
+        self._tell("split")
+
+    def _tell(self, command: str) -> None:
+        self._ask(command)
+        self._result()
+
+    def _commands(self) -> IO[bytes]:
+        if not self._process.stdin or self._process.stdin.closed:
+            raise Error(_FAILED, "this Recorder was closed; make another one")
+        return self._process.stdin
+
+    def _ask(self, command: str) -> None:
+        commands = self._commands()
+        if self._is_asked:
+            # The caller has stopped waiting for this answer. The next flush repeats an error of the disk.
+            self._answer()
         try:
-            commands.write(f"flush {timeout}\n".encode())
-            commands.flush()
+            commands.write(f"{command}\n".encode())
         except BrokenPipeError:
             raise self._failure() from None
-        answer = self._answer(None)
-        assert answer is not None
+        self._is_asked = True
+
+    def _result(self) -> Outcome:
+        answer, self._is_asked = self._answer(), False
         if "error" in answer:
             raise Error(_FAILED, answer["error"])
         return Outcome[answer["outcome"].upper()]

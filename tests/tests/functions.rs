@@ -35,13 +35,28 @@ fn each_concept_of_ros_ends_with_its_functions_and_each_export_has_one_concept()
     assert_eq!(documented("docs/ros.md"), names.collect::<Vec<_>>());
 }
 
-#[test]
-fn each_extension_ends_with_its_functions_and_each_function_of_shoal_h_has_one_extension() {
-    let header = read("ffi/include/shoal.h");
+/// The functions of a header, sorted.
+fn declared(header: &str) -> Vec<String> {
+    let header = read(header);
     let code = header.lines().filter(|line| !line.trim_start().starts_with("//"));
     let names = code.filter_map(|line| line.split_once('(')?.0.split_whitespace().last());
-    let mut declared: Vec<_> =
-        names.map(|name| name.trim_start_matches('*')).filter(|name| name.starts_with("shoal_")).collect();
+    let mut declared: Vec<_> = names
+        .map(|name| name.trim_start_matches('*'))
+        .filter(|name| name.starts_with("shoal_"))
+        .map(str::to_owned)
+        .collect();
     declared.sort_unstable();
-    assert_eq!(documented("docs/wait-contract.md"), declared);
+    declared
+}
+
+#[test]
+fn each_extension_ends_with_its_functions_and_each_function_of_shoal_h_has_one_extension() {
+    assert_eq!(documented("docs/wait-contract.md"), declared("ffi/include/shoal.h"));
+}
+
+#[test]
+fn the_page_on_captures_names_each_function_of_their_header() {
+    let (page, names) = (read("docs/captures.md"), declared("ffi/include/shoal_captures.h"));
+    let missing: Vec<_> = names.iter().filter(|name| !page.contains(&format!("`{name}`"))).collect();
+    assert!(!names.is_empty() && missing.is_empty(), "docs/captures.md does not name {missing:?}");
 }

@@ -1,7 +1,8 @@
 //! C arguments as safe Rust values. Each access to a pointer checks for NULL first, and the error names the argument.
 
-use std::ffi::{c_char, CStr};
+use std::ffi::{c_char, CStr, OsStr};
 use std::marker::PhantomData;
+use std::os::unix::ffi::OsStrExt;
 use std::ptr::NonNull;
 
 use super::Failure;
@@ -111,6 +112,12 @@ impl<'call, T> In<'call, T> {
 }
 
 impl<'call> In<'call, c_char> {
+    /// The string it points to, in any encoding, as a path may be; `RMW_RET_INVALID_ARGUMENT` for NULL.
+    pub fn os_text(&self) -> Result<&'call OsStr, Failure> {
+        // SAFETY: a string argument ends with NUL, and does not change during the call.
+        Ok(OsStr::from_bytes(unsafe { CStr::from_ptr(self.pointer()?) }.to_bytes()))
+    }
+
     /// The string it points to; `RMW_RET_INVALID_ARGUMENT` for NULL and for text that is not UTF-8.
     pub fn text(&self) -> Result<&'call str, Failure> {
         let start = self.pointer()?;

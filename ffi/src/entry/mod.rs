@@ -51,6 +51,7 @@ pub fn exports() -> Vec<&'static crate::boundary::hooks::Export> {
         service::EXPORTS,
         shoal::bounds::EXPORTS,
         shoal::call::EXPORTS,
+        shoal::captures::EXPORTS,
         shoal::counters::EXPORTS,
         shoal::credit::EXPORTS,
         shoal::in_place::EXPORTS,

@@ -4,6 +4,7 @@
 //! with the Rust value. Every call compares the struct's identifier before it uses any other field.
 
 mod c_struct;
+mod captures;
 mod client;
 mod context;
 mod entity;
@@ -19,6 +20,7 @@ mod subscription;
 mod wait_set;
 
 pub use c_struct::{check_ours, Handle, IDENTIFIER};
+pub use captures::{FollowerData, RecorderData};
 pub use client::ClientData;
 pub use context::ContextData;
 pub use guard_condition::{GuardConditionData, Owner};

@@ -49,7 +49,8 @@ pub fn of_rmw() -> Vec<&'static str> {
 
 /// The functions that shoal.h declares: `type shoal_name(`, sorted.
 pub fn of_shoal_h() -> Vec<String> {
-    let code = include_str!("../../include/shoal.h").lines().filter(|line| !line.trim_start().starts_with("//"));
+    let headers = concat!(include_str!("../../include/shoal.h"), include_str!("../../include/shoal_captures.h"));
+    let code = headers.lines().filter(|line| !line.trim_start().starts_with("//"));
     let called = |line: &str| -> Option<String> {
         let before = line.split_once('(')?.0;
         before.split_whitespace().last().filter(|name| name.starts_with("shoal_")).map(str::to_owned)

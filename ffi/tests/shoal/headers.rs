@@ -20,7 +20,8 @@ fn compiles(language: Language, header: &str, code: &str) {
 fn shoal_h_is_c11_and_cpp17_without_warnings() {
     let each: String = crate::common::of_shoal_h().iter().map(|name| format!("  (void)&{name};\n")).collect();
     for language in [Language::C, Language::Cpp] {
-        compiles(language, "shoal.h", &format!("void use_each(void);\nvoid use_each(void)\n{{\n{each}}}"));
+        // It begins with shoal.h.
+        compiles(language, "shoal_captures.h", &format!("void use_each(void);\nvoid use_each(void)\n{{\n{each}}}"));
     }
 }
 

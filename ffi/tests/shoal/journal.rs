@@ -1,18 +1,7 @@
 //! A topic whose publishers, in C and C++, are killed one after the other.
 
-use std::path::PathBuf;
-
 use crate::common::watchdog;
-use crate::programs::Stage;
-
-/// A folder on disk that goes with the test.
-struct Folder(PathBuf);
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
+use crate::programs::{Folder, Stage};
 
 #[test]
 fn a_late_joiner_gets_what_killed_publishers_have_sent_with_numbers_that_go_on() {

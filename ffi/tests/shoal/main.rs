@@ -10,6 +10,7 @@
 
 mod bounds;
 mod call;
+mod captures;
 #[path = "../common/mod.rs"]
 mod common;
 mod credit;

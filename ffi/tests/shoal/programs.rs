@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::native::{compile, started, Language};
+use crate::native::{compile, plugin_folder, started, Language};
 use crate::rust;
 
 /// How long a program may take for its next line.
@@ -90,6 +90,16 @@ impl Stage {
         Program::start(command)
     }
 
+    /// As [`start`](Self::start), with `shoal` in PATH.
+    pub fn start_with_shoal(&self, source: &str, arguments: &[&str]) -> Program {
+        // The tests of the workspace have built it.
+        let programs = plugin_folder().join("..");
+        assert!(programs.join("shoal").is_file(), "this test needs `shoal`: run `cargo build -p shoal-cli` first");
+        let mut command = started(&compiled(source));
+        command.args(arguments).env("SHOAL_DIR", &self.dir).env("PATH", programs).env_remove("ROS_DOMAIN_ID");
+        Program::start(command)
+    }
+
     /// Names of what lies in the domain's directory.
     pub fn leftovers(&self) -> Vec<String> {
         let mut found = Vec::new();
@@ -101,6 +111,15 @@ impl Stage {
 impl Drop for Stage {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.dir);
+    }
+}
+
+/// A folder on disk that goes with the test.
+pub struct Folder(pub PathBuf);
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 

@@ -49,12 +49,12 @@ def other_programs_read_every_type_of_message_from_a_bag_as_it_was_sent(t: Any) 
         me.hear()
 
     sent = t.fork(talker).expect(40)
-    for compression, readers in (("none", ["mcap", "rosbags"]), ("lz4", ["mcap"]), ("zstd", ["rosbags"])):
+    for compression in ("none", "lz4", "zstd"):
         bag = os.path.join(t.work, compression)
         recorder = shoal.Recorder("-e", "_msg_", "-o", bag, "--compression", compression)
         recorder.hear("records /", len(sent))
         recorder.stop()
-        for reader in readers:
+        for reader in ("mcap", "rosbags"):
             found, = read(reader, bag)
             t.equal(sorted(topic for topic, _, _ in found), sorted(sent.keys() - {UNREADABLE}), f"what {reader} finds")
             wrong = [(topic, got, sent[topic]) for topic, _, got in found if got != sent[topic]]

@@ -1,4 +1,5 @@
 """`shoal play` beside rclpy nodes, with bags that other programs wrote."""
+import glob
 import os
 import subprocess
 from typing import Any
@@ -8,6 +9,7 @@ from support import ros, shoal
 from support.case import Skip, case
 from support.ros import Inbox, Int32, String
 
+from cases.captures import run
 from cases.waiting import package, plugin_only
 
 SECOND = 1_000_000_000
@@ -56,6 +58,25 @@ def bags_of_other_programs_are_played_in_the_order_of_time_up_to_their_end(t: An
         reader.expect(30)
         said = shoal.run("play", path, "--rate", "10")
         t.equal(reader.result(40), (list(range(100)), "END_OF_STREAM"), f"the bag of {writer}, {compression}: {said}")
+
+
+@case(limit=120)
+def captures_of_other_programs_are_played_with_and_without_chunks_index_and_compression(t: Any) -> None:
+    def listener(me: Any, bags: list[str]) -> list[list[int]]:
+        ros.start("listener")
+        inbox, found = Inbox(String, "text", ros.qos(1000)), []
+        remaps = [f"/text{number}:=/text" for number in range(3)]
+        for file in bags:
+            shoal.run("play", file, *(["--remap", *remaps] if "mcap-" in file else []))
+            found.append([int(text.split()[0]) for text in inbox.take_all()])
+        return found
+
+    plugin_only()
+    run("writers.py", t.work)
+    bags = sorted(glob.glob(os.path.join(t.work, "*", "*.mcap")))
+    t.equal(len(bags), 13, "captures")
+    for file, numbers in zip(bags, t.fork(listener, bags).result(100), strict=True):
+        t.equal(numbers, list(range(300)), file)
 
 
 @case(limit=60)

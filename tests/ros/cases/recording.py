@@ -1,5 +1,6 @@
 """Recording and following from Python: `shoal.captures`."""
 import os
+import signal
 from typing import Any
 
 from rclpy.serialization import deserialize_message
@@ -48,3 +49,32 @@ def a_program_in_python_records_flushes_and_follows_with_the_outcomes_of_the_wai
 
     each = ["READY", "READY", list(range(10)), "TIMED_OUT"]
     t.equal(t.fork(robot).result(80), [*each, "END_OF_STREAM", *each, "BROKEN", True], "what the program got")
+
+
+@case(limit=90)
+def a_program_in_python_records_a_snapshot_with_a_pause_and_goes_on_after_ctrl_c(t: Any) -> None:
+    plugin_only()
+    if not (program := os.environ.get("SHOAL_PROGRAM")):
+        raise Skip("the program shoal was not built: SHOAL_PROGRAM is not set")
+
+    def robot(me: Any) -> list[Any]:
+        os.environ["PATH"] = os.path.dirname(program) + ":" + os.environ["PATH"]
+        os.setpgid(0, 0)
+        ros.start("robot")
+        interrupt = package().Interrupt(signal.SIGINT)
+        from shoal import captures
+        publish = ros.numbers("numbers", ros.qos(100))
+        with captures.Recorder(os.path.join(t.work, "ring"), "/numbers", ["--snapshot=1000"]) as recorder:
+            for number, then in enumerate([recorder.pause, recorder.resume, recorder.snapshot]):
+                publish(number)
+                then()
+            with captures.Follower(os.path.join(t.work, "ring", "ring_0.mcap")) as follower:
+                os.killpg(os.getpid(), signal.SIGINT)
+                ros.spin_until(interrupt.interrupted, 30)
+                found = [follower.next()[0].name, recorder.flush().name]
+                interrupt.resume()
+                while (message := follower.next(timeout=30.0)[1]) is not None:
+                    found.append(deserialize_message(message.data, Int32).data)
+                return [*found, follower.next()[0].name, recorder.flush().name]
+
+    t.equal(t.fork(robot).result(80), ["INTERRUPTED", "INTERRUPTED", 0, 2, "END_OF_STREAM", "READY"], "what it got")

@@ -2,6 +2,7 @@
 
 pub(super) mod bounds;
 pub(super) mod call;
+pub(super) mod captures;
 pub(super) mod counters;
 pub(super) mod credit;
 pub(super) mod in_place;

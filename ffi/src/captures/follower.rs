@@ -1,0 +1,78 @@
+//! `shoal tail`, which sends what is in its file whenever it is asked.
+
+use std::ffi::{CStr, OsStr};
+use std::time::Instant;
+
+use shoal_rmw::{is_interrupted, Outcome};
+
+use super::program::{until_next_look, Frame, Program, Result};
+
+/// A message in the follower's buffer.
+pub struct Message<'a> {
+    pub topic: &'a CStr,
+    pub type_name: &'a CStr,
+    pub log_time: u64,
+    pub publish_time: u64,
+    pub sequence: u32,
+    pub data: &'a [u8],
+}
+
+pub struct Follower {
+    program: Program,
+    /// The end of an answer is still to come.
+    has_asked: bool,
+    /// How the file has ended, or why it cannot be read on.
+    end: Option<Result<Outcome>>,
+}
+
+impl Follower {
+    pub fn open(path: &OsStr) -> Result<Follower> {
+        let mut program = Program::start("tail", &[OsStr::new("--"), path])?;
+        program.answer()?;
+        Ok(Follower { program, has_asked: false, end: None })
+    }
+
+    /// Waits for the writer at most until `end`. [`Outcome::Ready`]: there is a [`message`](Self::message).
+    pub fn advance(&mut self, end: Option<Instant>) -> Result<Outcome> {
+        self.program.check_process()?;
+        // An answer that began before this call does not know what was flushed since.
+        let mut is_fresh = false;
+        while !is_interrupted() {
+            if let Some(end) = &self.end {
+                return end.clone();
+            }
+            if !self.has_asked {
+                self.program.send("next")?;
+                (self.has_asked, is_fresh) = (true, true);
+            }
+            if self.program.wait(None) == Outcome::Interrupted {
+                break;
+            }
+            let Frame::End(answer) = self.program.frame() else { return Ok(Outcome::Ready) };
+            self.has_asked = false;
+            match (answer, until_next_look(end)) {
+                (Ok(Outcome::TimedOut), _) if !is_fresh => {}
+                (Ok(Outcome::TimedOut), pause) if pause.is_zero() => return Ok(Outcome::TimedOut),
+                (Ok(Outcome::TimedOut), pause) => std::thread::sleep(pause),
+                (last, _) => self.end = Some(last),
+            }
+        }
+        Ok(Outcome::Interrupted)
+    }
+
+    /// The message that [`advance`](Self::advance) has found. `None`: its frame is too short.
+    pub fn message(&self) -> Option<Message<'_>> {
+        let (log_time, rest) = self.program.body.split_first_chunk()?;
+        let (publish_time, rest) = rest.split_first_chunk()?;
+        let (sequence, rest) = rest.split_first_chunk()?;
+        let (topic, rest) = text(rest)?;
+        let (type_name, data) = text(rest)?;
+        let [log_time, publish_time] = [*log_time, *publish_time].map(u64::from_le_bytes);
+        Some(Message { topic, type_name, log_time, publish_time, sequence: u32::from_le_bytes(*sequence), data })
+    }
+}
+
+fn text(bytes: &[u8]) -> Option<(&CStr, &[u8])> {
+    let text = CStr::from_bytes_until_nul(bytes).ok()?;
+    Some((text, &bytes[text.count_bytes() + 1..]))
+}

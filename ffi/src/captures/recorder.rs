@@ -1,0 +1,71 @@
+//! `shoal record`, and the commands that it takes.
+
+use std::ffi::OsStr;
+use std::time::Instant;
+
+use shoal_rmw::Outcome;
+
+use super::program::{Program, Result};
+
+/// The longest flush that `shoal` takes: a year. The caller's budget is kept in this process.
+const FLUSH: &str = "flush 31536000";
+
+pub struct Recorder {
+    program: Program,
+    /// The answer to a flush is still to come.
+    is_flushing: bool,
+}
+
+impl Recorder {
+    /// Returns once the recorder has joined the publishers that are there.
+    pub fn start(folder: &OsStr, arguments: &[&OsStr]) -> Result<Recorder> {
+        let output = [OsStr::new("--output"), folder].join(OsStr::new("="));
+        let own = [OsStr::new("--commands"), OsStr::new("--quiet"), &output];
+        let mut recorder =
+            Recorder { program: Program::start("record", &[&own, arguments].concat())?, is_flushing: false };
+        recorder.tell("join")?;
+        Ok(recorder)
+    }
+
+    /// Returns once the recorder has obeyed.
+    pub fn tell(&mut self, command: &str) -> Result<()> {
+        self.program.check_process()?;
+        if std::mem::take(&mut self.is_flushing) {
+            // The next flush repeats an error of the disk.
+            let _ = self.program.answer();
+        }
+        self.program.send(command)?;
+        self.program.answer().map(drop)
+    }
+
+    /// Waits until the disk has everything that was sent, at most until `end`.
+    pub fn flush(&mut self, end: Option<Instant>) -> Result<Outcome> {
+        self.program.check_process()?;
+        // The answer to an earlier flush says nothing of what was sent since.
+        if self.is_flushing {
+            let outcome = self.flushed(end)?;
+            if outcome != Outcome::Ready {
+                return Ok(outcome);
+            }
+        }
+        self.program.send(FLUSH)?;
+        self.is_flushing = true;
+        self.flushed(end)
+    }
+
+    fn flushed(&mut self, end: Option<Instant>) -> Result<Outcome> {
+        match self.program.wait(end) {
+            Outcome::Ready => {
+                self.is_flushing = false;
+                self.program.answer()
+            }
+            other => Ok(other),
+        }
+    }
+
+    /// Closes the bag, and logs what the recorder has said of lost messages and missing topics.
+    pub fn close(mut self) -> Result<()> {
+        self.program.end()?.lines().for_each(crate::log::warn);
+        Ok(())
+    }
+}

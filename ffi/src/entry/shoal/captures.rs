@@ -1,0 +1,133 @@
+//! shoal_captures.h: recorders and followers.
+
+use std::ffi::c_char;
+use std::time::Instant;
+
+use parking_lot::{Mutex, MutexGuard};
+use shoal_rmw::Outcome;
+
+use super::code;
+use crate::boundary::{exports, Failure, In, InOut};
+use crate::captures::{Follower, Message, Recorder};
+use crate::entry::wait::duration;
+use crate::handle::{FollowerData, RecorderData};
+use crate::sys;
+
+exports! {
+    /// Starts to record.
+    fn shoal_recorder_create(folder: *const c_char, arguments: *const *const c_char, count: usize)
+        -> *mut sys::shoal_recorder_t = record;
+    /// Closes the bag.
+    fn shoal_recorder_destroy(recorder: *mut sys::shoal_recorder_t) -> sys::rmw_ret_t = close;
+    /// Waits until the disk has everything that was sent.
+    fn shoal_recorder_flush(
+        recorder: *const sys::shoal_recorder_t,
+        budget: *const sys::rmw_time_t,
+        outcome: *mut sys::shoal_outcome_t,
+    ) -> sys::rmw_ret_t = flush;
+    /// Leaves out what is sent from now on.
+    fn shoal_recorder_pause(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = tell("pause");
+    /// Goes on after a pause.
+    fn shoal_recorder_resume(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = tell("resume");
+    /// Writes the newest messages to a file.
+    fn shoal_recorder_snapshot(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = tell("snapshot");
+    /// Begins another file.
+    fn shoal_recorder_split(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = tell("split");
+    /// Opens a capture file.
+    fn shoal_follower_create(path: *const c_char) -> *mut sys::shoal_follower_t = follow;
+    /// Closes it.
+    fn shoal_follower_destroy(follower: *mut sys::shoal_follower_t) -> sys::rmw_ret_t = leave;
+    /// Waits for its next message.
+    fn shoal_follower_next(
+        follower: *const sys::shoal_follower_t,
+        budget: *const sys::rmw_time_t,
+        message: *mut sys::shoal_captured_message_t,
+        outcome: *mut sys::shoal_outcome_t,
+    ) -> sys::rmw_ret_t = next;
+}
+
+/// Gives the value of a handle to this thread. Waiting for another thread would keep neither budget nor interruption.
+fn alone<T>(value: &Mutex<T>) -> Result<MutexGuard<'_, T>, Failure> {
+    value.try_lock().ok_or_else(|| Failure::error("another thread uses this handle; let the threads take turns"))
+}
+
+fn end_of(budget: In<sys::rmw_time_t>) -> Option<Instant> {
+    Instant::now().checked_add(duration(budget)?)
+}
+
+fn record(
+    folder: In<c_char>,
+    arguments: In<*const c_char>,
+    count: usize,
+) -> Result<*mut sys::shoal_recorder_t, Failure> {
+    // SAFETY: the header demands strings that live during the call.
+    let text = |argument: &*const c_char| unsafe { In::from_raw(*argument, "one of the arguments") }.os_text();
+    let arguments = arguments.array(count)?.iter().map(text).collect::<Result<Vec<_>, _>>()?;
+    let recorder = Recorder::start(folder.os_text()?, &arguments).map_err(failed)?;
+    Ok(RecorderData(Mutex::new(recorder)).expose())
+}
+
+fn failed(reason: String) -> Failure {
+    Failure::error(reason)
+}
+
+fn close(recorder: InOut<sys::shoal_recorder_t>) -> Result<(), Failure> {
+    recorder.reclaim()?.0.into_inner().close().map_err(failed)
+}
+
+fn flush(
+    recorder: In<sys::shoal_recorder_t>,
+    budget: In<sys::rmw_time_t>,
+    outcome: InOut<sys::shoal_outcome_t>,
+) -> Result<(), Failure> {
+    let mut recorder = alone(&recorder.handle()?.0)?;
+    outcome.pointer()?;
+    outcome.write(code(recorder.flush(end_of(budget)).map_err(failed)?))
+}
+
+fn tell(command: &'static str) -> impl Fn(In<sys::shoal_recorder_t>) -> Result<(), Failure> {
+    move |recorder| alone(&recorder.handle()?.0)?.tell(command).map_err(failed)
+}
+
+fn follow(path: In<c_char>) -> Result<*mut sys::shoal_follower_t, Failure> {
+    Ok(FollowerData(Mutex::new(Follower::open(path.os_text()?).map_err(failed)?)).expose())
+}
+
+fn leave(follower: InOut<sys::shoal_follower_t>) -> Result<(), Failure> {
+    follower.reclaim().map(drop)
+}
+
+fn next(
+    follower: In<sys::shoal_follower_t>,
+    budget: In<sys::rmw_time_t>,
+    message: InOut<sys::shoal_captured_message_t>,
+    outcome: InOut<sys::shoal_outcome_t>,
+) -> Result<(), Failure> {
+    let mut follower = alone(&follower.handle()?.0)?;
+    message.pointer()?;
+    outcome.pointer()?;
+    let found = follower.advance(end_of(budget)).map_err(failed)?;
+    if found == Outcome::Ready {
+        let whole =
+            follower.message().ok_or_else(|| Failure::error("`shoal` has sent half a message; please report it"))?;
+        message.write(in_c(&whole))?;
+    }
+    outcome.write(code(found))
+}
+
+fn in_c(message: &Message<'_>) -> sys::shoal_captured_message_t {
+    sys::shoal_captured_message_t {
+        topic: message.topic.as_ptr(),
+        type_name: message.type_name.as_ptr(),
+        log_time: message.log_time,
+        publish_time: message.publish_time,
+        sequence: message.sequence,
+        serialized: sys::rmw_serialized_message_t {
+            buffer: message.data.as_ptr().cast_mut(),
+            buffer_length: message.data.len(),
+            buffer_capacity: message.data.len(),
+            // SAFETY: takes nothing and returns a struct by value. With it, rcutils refuses to resize or free the buffer.
+            allocator: unsafe { sys::rcutils_get_zero_initialized_allocator() },
+        },
+    }
+}

@@ -1,0 +1,31 @@
+//! `shoal_recorder_t` and `shoal_follower_t`.
+
+use parking_lot::Mutex;
+
+use super::c_struct::{expose, handle, IDENTIFIER};
+use crate::captures::{Follower, Recorder};
+use crate::sys;
+
+/// The private part of a recorder.
+pub struct RecorderData(pub Mutex<Recorder>);
+
+handle!(sys::shoal_recorder_t => RecorderData, data, "recorder");
+
+impl RecorderData {
+    /// Gives it to C as a handle.
+    pub fn expose(self) -> *mut sys::shoal_recorder_t {
+        expose(self, |data, _| sys::shoal_recorder_t { implementation_identifier: IDENTIFIER.as_ptr(), data })
+    }
+}
+
+/// The private part of a follower.
+pub struct FollowerData(pub Mutex<Follower>);
+
+handle!(sys::shoal_follower_t => FollowerData, data, "follower");
+
+impl FollowerData {
+    /// Gives it to C as a handle.
+    pub fn expose(self) -> *mut sys::shoal_follower_t {
+        expose(self, |data, _| sys::shoal_follower_t { implementation_identifier: IDENTIFIER.as_ptr(), data })
+    }
+}
