@@ -15,9 +15,13 @@ pub struct Options {
     pub cameras: u32,
     /// How long they send.
     pub seconds: u32,
+    /// How often they are recorded; at least once.
+    pub rounds: u32,
     /// Where the bag is written.
     pub folder: PathBuf,
-    /// A Python that has rosbags.
+    /// Measure a follower instead of cameras.
+    pub follow: bool,
+    /// A Python that has rosbags and mcap.
     pub python: Option<PathBuf>,
 }
 
@@ -33,9 +37,13 @@ impl Options {
 pub struct Board {
     /// Topics that the recorder has joined.
     pub joined: AtomicU64,
-    /// Images that were sent.
+    /// Publishers that have sent everything.
+    pub finished: AtomicU64,
+    /// Messages that the follower has read.
+    pub followed: AtomicU64,
+    /// Messages that were sent.
     pub sent: AtomicU64,
-    /// Images in the bag.
+    /// Messages in the bag.
     pub recorded: AtomicU64,
     /// The recorder has ended.
     pub is_over: AtomicU64,

@@ -1,83 +1,132 @@
 //! Records images of several cameras and reads them. Other programs do the same with the same bytes, and no more.
 
 mod board;
+mod cost;
+mod follow;
 mod roles;
 
 pub use board::Options;
 
-use crate::process::{die_with_parent, fork_into, shared};
+use crate::process::shared;
 use board::{Board, IMAGE, RATE};
-use nix::sys::resource::{getrusage, UsageWho};
-use nix::sys::time::TimeValLike;
-use nix::sys::wait::{waitpid, WaitStatus};
-use nix::unistd::Pid;
+use cost::{cost, cost_of_program, end, start};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Instant;
 
-/// Counts the messages of a bag with rosbags.
-const ROSBAGS: &str = "import sys; from rosbags.rosbag2 import Reader\n\
-    with Reader(sys.argv[1]) as bag: print(' ', sum(1 for _ in bag.messages()), 'images read by rosbags')";
+/// Programs in Python that read the bag in the first argument, and fail unless it has as many messages as the second.
+const READERS: [(&str, &str); 2] = [
+    (
+        "rosbags",
+        "import sys; from rosbags.rosbag2 import Reader\n\
+         with Reader(sys.argv[1]) as bag: assert sum(1 for _ in bag.messages()) == int(sys.argv[2])",
+    ),
+    (
+        "mcap",
+        "import sys; from mcap.reader import make_reader\n\
+         bag = make_reader(open(sys.argv[1] + '/bag_0.mcap', 'rb'), validate_crcs=True)\n\
+         assert sum(1 for _ in bag.iter_messages()) == int(sys.argv[2])",
+    ),
+];
 
-/// Prints what each program costs. Returns false if an image was lost or a program failed.
+/// The recorder should take at most this many times the processor time of `dd`.
+const BAR: f64 = 1.3;
+
+/// Checking and repairing take less memory than this, however long the file is.
+const MOST_MEMORY: u64 = 64_000_000;
+
+/// Prints what each program costs. Returns false if a message was lost or a program failed.
 pub fn run(options: &Options) -> bool {
     let bag = options.folder.join("bag");
     if bag.exists() {
         println!("{} exists already; remove it, or name another --folder", bag.display());
         return false;
     }
-    let good = measure(options, &bag);
+    let good = if options.follow { follow::measure(options, &bag) } else { measure(options, &bag) };
     // Nobody wants to keep these images. What else is in the folder stays.
     let _ = std::fs::remove_dir_all(&bag);
     good
 }
 
+/// One recording, and `dd` after it.
+struct Round {
+    /// Seconds of processor time of the recorder and of `dd`.
+    times: (f64, f64),
+    recorded: u64,
+}
+
+/// Lets the recorder and `dd` take turns, because what the kernel's cache of files costs varies much. Reads the last bag.
 fn measure(options: &Options, bag: &Path) -> bool {
-    let board: &'static Board = shared();
-    let role = |body: &dyn Fn() -> i32| {
-        fork_into(|| {
-            die_with_parent();
-            body()
-        })
-        .expect("a process")
+    let round = |_| {
+        let _ = std::fs::remove_dir_all(bag);
+        write(options, bag)
     };
-    let cameras: Vec<Pid> = (0..options.cameras).map(|number| role(&|| roles::send(board, options, number))).collect();
-    let mut good = cost("shoal record", || succeeds(role(&|| roles::record(board, options, bag))));
-    let ended: Vec<bool> = cameras.into_iter().map(succeeds).collect();
-    good &= !ended.contains(&false);
-    let (sent, recorded) = (board.sent.load(Relaxed), board.recorded.load(Relaxed));
-    println!("  {recorded} of {sent} images of 6 MiB recorded");
-    good &= sent == options.images() && recorded == sent;
-
-    let (file, copy) = (bag.join("bag_0.mcap"), bag.join("copy"));
-    // The recorder flushes what has come in a second.
-    let flush = u64::from(options.cameras) * u64::from(RATE) * IMAGE as u64;
-    let mut dd = Command::new("dd");
-    dd.args([format!("if={}", file.display()), format!("of={}", copy.display()), format!("bs={flush}")]);
-    good &= cost("dd", || dd.stderr(Stdio::null()).status().is_ok_and(|status| status.success()));
-    good &= cost("shoal tail", || succeeds(role(&|| roles::read(&file, recorded))));
-    if let Some(python) = &options.python {
-        let mut rosbags = Command::new(python);
-        rosbags.args(["-c", ROSBAGS]).arg(bag);
-        good &= cost("rosbags", || rosbags.status().is_ok_and(|status| status.success()));
+    let Some(rounds) = (0..options.rounds).map(round).collect::<Option<Vec<_>>>() else { return false };
+    compare(&rounds);
+    let is_complete = rounds.iter().all(|round| round.recorded == options.images());
+    if !is_complete {
+        println!("FAILED: images were lost; if dd is slower than the cameras, too, try fewer --cameras");
     }
-    good
+    rounds.last().is_some_and(|last| read(options, bag, last.recorded)) && is_complete
 }
 
-/// Runs something that waits for one process, and prints the time and the processor time of that process.
-fn cost(name: &str, run: impl FnOnce() -> bool) -> bool {
-    let used = || {
-        let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("it is allowed");
-        (usage.user_time() + usage.system_time()).num_milliseconds()
-    };
-    let (start, before) = (Instant::now(), used());
-    let good = run();
-    let (elapsed, processor) = (start.elapsed().as_secs_f64(), (used() - before) as f64 / 1e3);
-    println!("{name}: {processor:.2} s of processor time in {elapsed:.2} s{}", if good { "" } else { "; FAILED" });
-    good
+fn compare(rounds: &[Round]) {
+    let (mut recorder, mut floor): (Vec<f64>, Vec<f64>) = rounds.iter().map(|round| round.times).unzip();
+    recorder.sort_by(f64::total_cmp);
+    floor.sort_by(f64::total_cmp);
+    for (name, at) in [("medians", floor.len() / 2), ("best rounds", 0)] {
+        let ratio = recorder[at] / floor[at];
+        let verdict = if ratio <= BAR { "met" } else { "NOT met" };
+        println!(
+            "record / dd, {name}: {:.2} s / {:.2} s = {ratio:.2}; the bar of {BAR} is {verdict}",
+            recorder[at], floor[at]
+        );
+    }
 }
 
-fn succeeds(child: Pid) -> bool {
-    matches!(waitpid(child, None), Ok(WaitStatus::Exited(_, 0)))
+/// Records the cameras. Then `dd` writes the same bytes, an image at a time. Both wait for the disk at their end.
+/// `None`: a program has failed.
+fn write(options: &Options, bag: &Path) -> Option<Round> {
+    let board: &'static Board = shared();
+    warm_memory(options);
+    let cameras: Vec<_> = (0..options.cameras).map(|number| start(|| roles::send(board, options, number))).collect();
+    let recorder = cost("record", || roles::record(board, options.cameras, bag));
+    let failed = cameras.into_iter().filter(|camera| !end(*camera).0).count();
+    let (sent, recorded) = (board.sent.load(Relaxed), board.recorded.load(Relaxed));
+    let copy = bag.join("copy");
+    let mut dd = Command::new("dd");
+    dd.args([format!("if={}/bag_0.mcap", bag.display()), format!("of={}", copy.display()), format!("bs={IMAGE}")]);
+    warm_memory(options);
+    let floor = cost_of_program("dd", dd.args(["conv=fdatasync", "status=none"]));
+    let _ = std::fs::remove_file(copy);
+    let images = recorded as f64;
+    println!("  {recorded} of {sent} images recorded, {:.1} GB", images * IMAGE as f64 / 1e9);
+    println!("  dd writes as fast as {:.1} cameras send", images / floor.elapsed / f64::from(RATE));
+    (recorder.is_good && floor.is_good && failed == 0)
+        .then_some(Round { times: (recorder.processor, floor.processor), recorded })
+}
+
+/// Uses and frees memory for the kernel's cache of the next file. In a virtual machine, memory that was free for some
+/// seconds costs several times as much. That would favour the recorder, which follows the removal of a bag.
+fn warm_memory(options: &Options) {
+    const MOST: usize = 3 << 30;
+    std::hint::black_box(vec![1u8; MOST.min(2 * IMAGE * options.images() as usize)]);
+}
+
+/// Reads the bag in each way, and repairs it at last.
+fn read(options: &Options, bag: &Path, images: u64) -> bool {
+    let file = bag.join("bag_0.mcap");
+    let mut costs = vec![cost("tail", || roles::read(&file, images)), cost("play", || roles::play(bag, images))];
+    if let Some(python) = &options.python {
+        for (name, code) in READERS {
+            costs.push(cost_of_program(name, Command::new(python).args(["-c", code]).arg(bag).arg(images.to_string())));
+        }
+    }
+    let small =
+        [cost("validate", || roles::check(&file, images)), cost("repair", || roles::cut_and_repair(&file, images))];
+    let is_small = small.iter().all(|cost| cost.memory < MOST_MEMORY);
+    if !is_small {
+        println!("FAILED: validate and repair may take {} MB", MOST_MEMORY / 1_000_000);
+    }
+    is_small && costs.iter().chain(&small).all(|cost| cost.is_good)
 }

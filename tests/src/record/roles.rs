@@ -3,20 +3,23 @@
 use super::board::{Board, Options, IMAGE, RATE};
 use crate::own::{ended, join};
 use crate::payload::{bytes_type, Mark, Message};
-use shoal_capture::{End, Event, Follower, Next, RecordOptions, Recorder, Selection};
+use shoal_capture::{
+    repair, validate, End, Event, Follower, Next, PlayOptions, Player, RecordOptions, Recorder, Selection,
+};
 use shoal_rmw::{Outcome, Publisher, Qos, Result};
+use std::fs::File;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 /// The pause between two looks at the board.
-const PAUSE: Duration = Duration::from_millis(10);
+const PAUSE: Duration = Duration::from_millis(2);
 
 /// How long to wait for the other side.
-const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Waits until something is true. False: it takes too long.
-fn wait(is_true: impl Fn() -> bool) -> bool {
+pub(super) fn wait(is_true: impl Fn() -> bool) -> bool {
     let start = Instant::now();
     while !is_true() && start.elapsed() < PATIENCE {
         std::thread::sleep(PAUSE);
@@ -25,9 +28,7 @@ fn wait(is_true: impl Fn() -> bool) -> bool {
 }
 
 pub(super) fn send(board: &Board, options: &Options, number: u32) -> i32 {
-    let send = || -> Result<bool> {
-        let (_context, node) = join(&format!("camera_{number}"))?;
-        let publisher = Publisher::new(&node, &format!("/camera_{number}"), bytes_type(), Qos::default())?;
+    with_publisher(board, &format!("camera_{number}"), |publisher| {
         let image = Message::new(Mark { life: number.into(), number: 1 }, IMAGE);
         if !wait(|| board.joined.load(Relaxed) == u64::from(options.cameras)) {
             return Ok(false);
@@ -40,13 +41,22 @@ pub(super) fn send(board: &Board, options: &Options, number: u32) -> i32 {
             publisher.publish(&image)?;
             board.sent.fetch_add(1, Relaxed);
         }
-        // The recorder may still read the last images.
-        Ok(wait(|| board.is_over.load(Relaxed) == 1))
-    };
-    ended(send(), "a camera")
+        Ok(true)
+    })
 }
 
-pub(super) fn record(board: &Board, options: &Options, bag: &Path) -> i32 {
+/// Sends with a new publisher. Then tells the recorder, also after a failure, and stays until it has read everything.
+pub(super) fn with_publisher(board: &Board, name: &str, send: impl FnOnce(&Publisher) -> Result<bool>) -> i32 {
+    let sent = join(name).and_then(|(_, node)| {
+        let publisher = Publisher::new(&node, &format!("/{name}"), bytes_type(), Qos::default())?;
+        Ok((send(&publisher)?, publisher))
+    });
+    board.finished.fetch_add(1, Relaxed);
+    let is_read = wait(|| board.is_over.load(Relaxed) == 1);
+    ended(sent.map(|(is_good, _)| is_good && is_read), name)
+}
+
+pub(super) fn record(board: &Board, publishers: u32, bag: &Path) -> i32 {
     let topics = Selection::new(&[], true, None, None).expect("all topics");
     let recorder = match Recorder::new(RecordOptions::new(0, bag.to_owned(), topics)) {
         Ok(recorder) => recorder,
@@ -58,12 +68,13 @@ pub(super) fn record(board: &Board, options: &Options, bag: &Path) -> i32 {
     let control = recorder.control();
     let report = recorder.run(&mut |event| match event {
         Event::Joined { .. } => drop(board.joined.fetch_add(1, Relaxed)),
-        Event::Progress(_) if board.sent.load(Relaxed) == options.images() => control.stop(),
+        Event::Progress(_) if board.finished.load(Relaxed) == u64::from(publishers) => control.stop(),
         _ => {}
     });
     board.recorded.store(report.messages, Relaxed);
     board.is_over.store(1, Relaxed);
-    i32::from(!matches!(report.end, End::Stopped))
+    let synced = File::open(bag.join("bag_0.mcap")).and_then(|file| file.sync_data());
+    i32::from(synced.is_err() || !matches!(report.end, End::Stopped))
 }
 
 /// Reads all messages of a file.
@@ -76,4 +87,25 @@ pub(super) fn read(file: &Path, count: u64) -> i32 {
             _ => return 1,
         }
     }
+}
+
+/// Publishes all messages of a bag as fast as possible.
+pub(super) fn play(bag: &Path, count: u64) -> i32 {
+    let topics = Selection::new(&[], true, None, None).expect("all topics");
+    let options = PlayOptions { rate: 1000.0, ..PlayOptions::new(0, bag.to_owned(), topics) };
+    let report = Player::new(options).and_then(|mut player| player.run(&mut |_| {})).expect("the bag can be played");
+    i32::from(report.messages != count)
+}
+
+pub(super) fn check(file: &Path, count: u64) -> i32 {
+    let found = validate(file).expect("the file can be read");
+    i32::from(!found.is_whole() || found.messages() != count)
+}
+
+/// Cuts the file within its last image, and repairs it.
+pub(super) fn cut_and_repair(file: &Path, count: u64) -> i32 {
+    let cut = |file: File| file.set_len(file.metadata()?.len() - IMAGE as u64);
+    File::options().write(true).open(file).and_then(cut).expect("the file can be cut");
+    let found = repair(file).expect("the file can be repaired").after;
+    i32::from(!found.is_whole() || found.messages() != count - 1)
 }

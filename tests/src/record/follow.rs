@@ -1,0 +1,84 @@
+//! A publisher, a recorder with the usual flush interval, and a follower, each in a process of its own.
+
+use super::board::{Board, Options};
+use super::cost::{end, start};
+use super::roles::{record, wait, with_publisher, PATIENCE};
+use crate::payload::{Mark, Message};
+use crate::process::shared;
+use shoal_capture::{Follower, Looks, Next};
+use shoal_rmw::{Outcome, Publisher, Result};
+use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+/// How a publisher sends.
+struct Pace {
+    name: &'static str,
+    /// Bytes of a message.
+    size: usize,
+    /// The time between two messages.
+    pause: Duration,
+    /// The publisher is at most so many messages ahead of the follower. It keeps more than that for the recorder, so
+    /// none may be lost. Full rate is thus all that the recorder and the follower can take.
+    ahead: u64,
+}
+
+const PACES: [Pace; 3] = [
+    Pace { name: "64 B at full rate", size: 64, pause: Duration::ZERO, ahead: 60_000 },
+    Pace { name: "64 B every second", size: 64, pause: Duration::from_secs(1), ahead: 60_000 },
+    Pace { name: "1 MiB every 10 ms", size: 1 << 20, pause: Duration::from_millis(10), ahead: 16 },
+];
+
+/// Prints how late the follower was. Returns false unless it got each message once, in order, and then the end.
+pub(super) fn measure(options: &Options, bag: &Path) -> bool {
+    let time = Duration::from_secs(options.seconds.into());
+    PACES.iter().all(|pace| {
+        println!("{}, for {time:?}:", pace.name);
+        let board: &'static Board = shared();
+        let roles = [
+            start(|| with_publisher(board, "numbers", |publisher| send(board, publisher, pace, time))),
+            start(|| record(board, 1, bag)),
+            start(|| follow(board, &bag.join("bag_0.mcap"))),
+        ];
+        roles.map(|role| end(role).0) == [true; 3] && std::fs::remove_dir_all(bag).is_ok()
+    })
+}
+
+fn send(board: &Board, publisher: &Publisher, pace: &Pace, time: Duration) -> Result<bool> {
+    let publish =
+        || publisher.publish(&Message::new(Mark { life: 0, number: board.sent.fetch_add(1, Relaxed) }, pace.size));
+    let is_within = |ahead| board.sent.load(Relaxed) <= board.followed.load(Relaxed) + ahead;
+    let mut is_good = wait(|| board.joined.load(Relaxed) == 1);
+    // By the first message the recorder learns how many the publisher may keep for it.
+    publish()?;
+    is_good &= wait(|| is_within(0));
+    // The recorder has just flushed, so the next message waits longest.
+    let begun = Instant::now();
+    while is_good && begun.elapsed() < time {
+        publish()?;
+        std::thread::sleep(pace.pause);
+        is_good = wait(|| is_within(pace.ahead));
+    }
+    Ok(is_good)
+}
+
+fn follow(board: &Board, file: &Path) -> i32 {
+    assert!(wait(|| file.exists()), "the recorder makes no file");
+    let mut follower = Follower::open(file).expect("the file opens");
+    let (mut sum, mut longest) = (Duration::ZERO, Duration::ZERO);
+    let outcome = loop {
+        let message = match follower.next(Some(PATIENCE)).expect("the file is not damaged") {
+            Next::Message(message) => message,
+            Next::Nothing(outcome) => break outcome,
+        };
+        let delay = (UNIX_EPOCH + Duration::from_nanos(message.publish_time)).elapsed().unwrap_or_default();
+        (sum, longest) = (sum + delay, longest.max(delay));
+        let mark = Mark::of(&message.data[4..]).expect("a whole message");
+        assert_eq!(mark.number, board.followed.fetch_add(1, Relaxed), "each message, in order");
+    };
+    let (read, sent, Looks { all, empty, short }) = (follower.messages(), board.sent.load(Relaxed), follower.looks());
+    println!("  {read} of {sent} messages in order, then {outcome:?}");
+    println!("  from publishing to reading: {:.0?} on average, at most {longest:.0?}", sum.div_f64(read.max(1) as f64));
+    println!("  {all} looks at the file: {empty} found nothing new, {short} were short reads");
+    i32::from(outcome != Outcome::EndOfStream || read != sent)
+}
