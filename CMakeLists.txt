@@ -1,4 +1,4 @@
-# Has cargo build the plugin and `shoal`, and installs them as a ROS 2 package. docs/packaging.md says what goes where.
+# Has cargo build the plugin and the programs, and installs them as a ROS 2 package; see docs/packaging.md.
 cmake_minimum_required(VERSION 3.25)
 project(rmw_shoal)
 
@@ -65,6 +65,27 @@ add_custom_target(build_with_cargo ALL
   COMMAND ${CMAKE_STRIP} -o "${out}/shoal" "${built}/shoal"
   COMMAND ${CMAKE_CROSSCOMPILING_EMULATOR} "${out}/shoal" write-pages "${out}/share"
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}" USES_TERMINAL VERBATIM)
+
+# The bridge contains Zenoh, which takes longer to compile than all the rest.
+if(NOT DEFINED SHOAL_WITH_BRIDGE)
+  set(SHOAL_WITH_BRIDGE "$ENV{SHOAL_WITH_BRIDGE}")
+endif()
+if(SHOAL_WITH_BRIDGE MATCHES "^(ON)?$")
+  set(bridge "${built}/shoal-bridge")
+  set(build_bridge COMMAND ${cargo_build} --package shoal-bridge --bin shoal-bridge)
+elseif(IS_ABSOLUTE "${SHOAL_WITH_BRIDGE}" AND EXISTS "${SHOAL_WITH_BRIDGE}" AND NOT IS_DIRECTORY "${SHOAL_WITH_BRIDGE}")
+  set(bridge "${SHOAL_WITH_BRIDGE}")
+elseif(NOT SHOAL_WITH_BRIDGE STREQUAL "OFF")
+  message(FATAL_ERROR "SHOAL_WITH_BRIDGE is '${SHOAL_WITH_BRIDGE}': set it to ON, to OFF, or to the absolute path of a "
+    "shoal-bridge that is built already.")
+endif()
+if(bridge)
+  add_custom_target(bridge ALL ${build_bridge}
+    COMMAND ${CMAKE_STRIP} -o "${out}/shoal-bridge" "${bridge}"
+    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}" USES_TERMINAL VERBATIM)
+  add_dependencies(bridge build_with_cargo)
+  install(PROGRAMS "${out}/shoal-bridge" DESTINATION bin)
+endif()
 
 install(FILES "${out}/librmw_shoal.so" DESTINATION lib)
 install(PROGRAMS "${out}/shoal" DESTINATION bin)

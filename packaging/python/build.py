@@ -1,4 +1,4 @@
-"""Hooks of hatchling for the wheel. They have cargo build the plugin and the program `shoal`.
+"""Hooks of hatchling for the wheel. They have cargo build the plugin and the programs `shoal` and `shoal-bridge`.
 
 These are for the ROS 2 of the Python that runs the hooks. pip runs them with the one that it installs into."""
 from __future__ import annotations
@@ -49,11 +49,12 @@ class Files(BuildHookInterface[Any]):
         # It is removed when Python ends.
         self.folder = tempfile.TemporaryDirectory()
         folder = Path(self.folder.name)
-        library, program = (strip(file, folder) for file in build(Path(self.root)))
+        names = ("librmw_shoal.so", "shoal", "shoal-bridge")
+        library, *programs = (strip(file, folder / name) for file, name in zip(build(Path(self.root)), names))
         build_data["pure_python"] = False
-        build_data["tag"] = f"py3-none-{platform_tag([library, program])}"
+        build_data["tag"] = f"py3-none-{platform_tag([library, *programs])}"
         build_data["shared_data"][str(library)] = f"lib/{library.name}"
-        build_data["shared_scripts"][str(program)] = program.name
+        build_data["shared_scripts"].update({str(program): program.name for program in programs})
         share = folder / "share"
         for kind, text in INDEX.items():
             entry = share / "ament_index/resource_index" / kind / "rmw_shoal"
@@ -81,7 +82,12 @@ def find_ros(root: Path) -> Ros:
 
 
 def build(root: Path) -> list[Path]:
-    """Builds the plugin and `shoal`, and returns their paths."""
+    """Builds the plugin, `shoal` and, if it is wanted, the bridge. Returns their paths in this order."""
+    bridge = os.environ.get("SHOAL_WITH_BRIDGE") or "ON"
+    ready = [] if bridge in ("ON", "OFF") else [Path(bridge)]
+    if not all(path.is_absolute() and path.is_file() for path in ready):
+        sys.exit(f"rmw-shoal: SHOAL_WITH_BRIDGE is '{bridge}': set it to ON, to OFF, or to the absolute path of a "
+                 "shoal-bridge that is built already")
     for compiler in ("gcc", "g++"):
         if not shutil.which(compiler):
             sys.exit(f"rmw-shoal: it is built with {compiler}, which is missing: install gcc and g++")
@@ -91,11 +97,11 @@ def build(root: Path) -> list[Path]:
     environment.pop("PYTHONPATH", None)
     if ros.prefix:
         environment.update(AMENT_PREFIX_PATH=str(ros.prefix), ROS_DISTRO=ros.distro)
-    cargo = subprocess.run(["cargo", "xtask", "build", ros.distro], cwd=root, env=environment, stdout=subprocess.PIPE,
-                           text=True)
+    command = ["cargo", "xtask", "build", ros.distro] + (["--bridge"] if bridge == "ON" else [])
+    cargo = subprocess.run(command, cwd=root, env=environment, stdout=subprocess.PIPE, text=True)
     if cargo.returncode != 0:
         sys.exit("rmw-shoal: cargo could not build the plugin: see the lines above")
-    return [Path(line) for line in cargo.stdout.splitlines()]
+    return [Path(line) for line in cargo.stdout.splitlines()] + ready
 
 
 def find_cargo(root: Path) -> Path:
@@ -118,9 +124,8 @@ def numbers(version: str) -> list[int]:
     return [int(number) for number in re.findall(r"\d+", version)[:2]]
 
 
-def strip(file: Path, folder: Path) -> Path:
+def strip(file: Path, copy: Path) -> Path:
     """Copies a library or program without its symbols for debuggers, which are most of it."""
-    copy = folder / file.name
     subprocess.run(["strip", "-o", str(copy), str(file)], check=True)
     return copy
 

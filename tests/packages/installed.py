@@ -1,6 +1,6 @@
 """Checks an installed rmw_shoal, outside of its checkout, with the setup file of the installation sourced.
 
-usage: installed.py PREFIX, where PREFIX is the folder that the plugin is installed in"""
+usage: installed.py PREFIX true|false: the folder that the plugin is installed in, and whether it has the bridge"""
 import os
 import subprocess
 import sys
@@ -12,6 +12,8 @@ from ament_index_python import get_package_prefix, get_resources
 FILES = (
     "include/rmw_shoal/shoal.h",
     "include/rmw_shoal/shoal.hpp",
+    "include/rmw_shoal/shoal_captures.h",
+    "include/rmw_shoal/shoal_captures.hpp",
     "include/rmw_shoal/shoal_rclcpp.hpp",
     "share/bash-completion/completions/shoal",
     "share/man/man1/shoal.1",
@@ -19,12 +21,15 @@ FILES = (
 )
 
 
-def main(prefix: str) -> None:
+def main(prefix: str, has_bridge: bool) -> None:
     assert get_package_prefix("rmw_shoal") == prefix, get_package_prefix("rmw_shoal")
     assert "rmw_shoal" in get_resources("rmw_typesupport")
     missing = [name for name in FILES if not os.path.isfile(os.path.join(prefix, name))]
     assert not missing, missing
     subprocess.run(["shoal", "ls"], check=True)
+    assert os.path.exists(os.path.join(prefix, "bin/shoal-bridge")) == has_bridge
+    if has_bridge:
+        assert subprocess.check_output(["shoal", "bridge", "--version"]) == b"the bridge runs\n"
     rclpy.init()
     with shoal.Interrupt():
         assert rclpy.get_rmw_implementation_identifier() == "rmw_shoal"
@@ -35,4 +40,4 @@ def main(prefix: str) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(sys.argv[1], sys.argv[2] == "true")

@@ -48,7 +48,12 @@ enum Task {
     /// Print shell exports, so that ROS 2 programs use the plugin: eval "$(cargo xtask env)"
     Env { distro: Option<Distro> },
     /// Build the plugin librmw_shoal.so and the program shoal (release), and print their paths
-    Build { distro: Option<Distro> },
+    Build {
+        distro: Option<Distro>,
+        /// Also build the program shoal-bridge, and print its path
+        #[arg(long)]
+        bridge: bool,
+    },
     /// Build the packages that users install, into target/packages, and print their paths
     Package(package::Choice),
     /// Show with rclpy processes what a late listener gets from a talker that is stopped or killed
@@ -139,7 +144,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
     match task {
         Task::Ros { distro } => set_up(distro),
         Task::Env { distro } => env::print(distro),
-        Task::Build { distro } => build(distro),
+        Task::Build { distro, bridge } => build(distro, bridge),
         Task::Package(choice) => package::run(&choice),
         Task::Demo { distro } => demo::run(distro),
         Task::Test { ros_only } => checks::test(ros_only),
@@ -164,10 +169,13 @@ fn dispatch(task: Task) -> Result<(), Failure> {
     }
 }
 
-/// Builds both, then prints the plugin's path on the first line and the path of `shoal` on the second.
-fn build(distro: Option<Distro>) -> Result<(), Failure> {
+/// Prints the plugin's path on the first line, that of `shoal` on the second, and that of the bridge on the third.
+fn build(distro: Option<Distro>, bridge: bool) -> Result<(), Failure> {
     println!("{}", plugin::build(&prefix::find_or_make(distro)?)?.display());
     println!("{}", plugin::build_cli()?.display());
+    if bridge {
+        println!("{}", plugin::build_program("shoal-bridge", "shoal-bridge")?.display());
+    }
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! `cargo xtask package`: builds the packages that users install, and tests them.
 
+mod bridge;
 mod colcon;
 mod cross;
 mod deb;
@@ -35,7 +36,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     }
     let out = paths::packages();
     at(&out, std::fs::create_dir_all(&out))?;
-    println!("{}", deb::build(&prefix, choice.arch, &out)?.display());
+    println!("{}", deb::build(&prefix, choice.arch, None, &out)?.display());
     if prefix.wheels {
         println!("{}", wheel::build(&out)?.display());
     }
@@ -64,9 +65,13 @@ mod tests {
         const MAY_GO_WITHOUT: [&str; 2] = ["Apache-2.0", "Unlicense"];
         let mut tree = crate::run::cargo();
         tree.args(["tree", "--offline", "--edges=normal,no-proc-macro", "--prefix=none", "--format={p}|{l}"]);
-        let tree = crate::run::output(tree.args(["-p", "rmw_shoal", "-p", "shoal-cli"])).expect("cargo tree");
+        let tree = crate::run::output(tree.args(["-p", "rmw_shoal", "-p", "shoal-cli", "-p", "shoal-bridge"]))
+            .expect("cargo tree");
         let crates = tree.lines().filter_map(|line| line.rsplit_once('|'));
-        let asks = |licence: &str| !licence.is_empty() && !MAY_GO_WITHOUT.iter().any(|name| licence.contains(name));
+        let asks = |licence: &str| {
+            licence.contains(" AND ")
+                || !licence.is_empty() && !MAY_GO_WITHOUT.iter().any(|name| licence.contains(name))
+        };
         let names: Vec<&str> =
             crates.filter(|(_, licence)| asks(licence)).filter_map(|(name, _)| name.split(' ').next()).collect();
         let listed = include_str!("../../packaging/copyright").lines().filter_map(|line| line.strip_prefix("Files: "));

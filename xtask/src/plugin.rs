@@ -1,4 +1,4 @@
-//! Builds librmw_shoal.so and `shoal`.
+//! Builds librmw_shoal.so and the programs.
 
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
@@ -42,6 +42,11 @@ pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
 
 /// Builds the program `shoal` (release) and returns its path. It needs no ROS 2.
 pub fn build_cli() -> Result<PathBuf, Failure> {
-    run::run(run::cargo().args(["build", "--release", "--package", "shoal-cli", "--bin", "shoal"]))?;
-    Ok(paths::target().join("release").join("shoal"))
+    build_program("shoal-cli", "shoal")
+}
+
+/// Builds a program of a package (release) and returns its path.
+pub fn build_program(package: &str, name: &str) -> Result<PathBuf, Failure> {
+    run::run(run::cargo().args(["build", "--release", "--package", package, "--bin", name]))?;
+    Ok(paths::target().join("release").join(name))
 }

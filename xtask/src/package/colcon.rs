@@ -1,7 +1,7 @@
 //! Tests the package in a colcon workspace, beside one that uses it.
 
-use super::installed;
 use super::tools::Tools;
+use super::{bridge, installed};
 use crate::cases::{run_one, Counts};
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
@@ -24,11 +24,11 @@ pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
     let mut counts =
         verdict("colcon_lists_one_package_for_the_checkout", listed.as_deref() == Some("rmw_shoal\nuses_shoal"));
     let mut colcon = tools.command("colcon", prefix, &prefix.root)?;
-    colcon.current_dir(&workspace.0).args(["build", "--event-handlers", "console_direct+"]);
+    colcon.current_dir(&workspace.0).args(["build", "--event-handlers", "console_direct+"]).env(bridge::SWITCH, "OFF");
     counts += run_one("colcon_builds_the_package_and_its_user", colcon, BUILD, &log("colcon-build"))?;
     let place = workspace.0.join("install/rmw_shoal");
     let programs = ["by_target", "by_variables"].map(|name| format!("install/uses_shoal/lib/uses_shoal/{name}"));
-    let job = installed::job(prefix, ". install/setup.sh", &place.display().to_string());
+    let job = installed::job(prefix, ". install/setup.sh", &place.display().to_string(), false);
     let mut shell = Command::new("sh");
     shell.current_dir(&workspace.0).envs(env::variables(prefix, None)).env_remove("LD_PRELOAD");
     shell.args(["-c", &format!("{job} && {}", programs.join(" && "))]);

@@ -2,7 +2,7 @@
 //! `packaging/debian/package.cmake` what Debian wants to know.
 
 use super::tools::Tools;
-use super::{cross, installed};
+use super::{bridge, cross, installed};
 use crate::cases::{run_one, Counts};
 use crate::prefix::{Distro, Prefix};
 use crate::run::{self, at, Failure};
@@ -35,8 +35,8 @@ fn python_dir(distro: Distro) -> &'static str {
     }
 }
 
-/// Builds the package into the folder `out`, and returns its path.
-pub fn build(prefix: &Prefix, arch: Architecture, out: &Path) -> Result<PathBuf, Failure> {
+/// Builds the package into the folder `out`, and returns its path. `ready`: a bridge to pack, whatever the user has set.
+pub fn build(prefix: &Prefix, arch: Architecture, ready: Option<PathBuf>, out: &Path) -> Result<PathBuf, Failure> {
     machine::ensure("dpkg-shlibdeps", &["dpkg-dev"])?;
     machine::ensure("file", &["file"])?;
     let tools = Tools::find_or_fetch()?;
@@ -49,7 +49,7 @@ pub fn build(prefix: &Prefix, arch: Architecture, out: &Path) -> Result<PathBuf,
     };
     let command = |program| {
         let mut command = tools.command(program, &prefix, Path::new(&root))?;
-        command.env("DEB_HOST_ARCH", arch.name());
+        command.env("DEB_HOST_ARCH", arch.name()).envs(ready.as_ref().map(|ready| (bridge::SWITCH, ready)));
         Ok::<Command, Failure>(command)
     };
     let mut configure = command("cmake")?;
@@ -77,7 +77,7 @@ pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
     let folder = paths::packages().join("test");
     let _ = std::fs::remove_dir_all(&folder);
     at(&folder, std::fs::create_dir_all(&folder))?;
-    build(prefix, Architecture::Amd64, &folder)?;
+    build(prefix, Architecture::Amd64, Some(bridge::stand_in()?), &folder)?;
     if prefix.wheels {
         stand_in(prefix, &folder)?;
     }
@@ -87,7 +87,11 @@ pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
         format!("export AMENT_CURRENT_PREFIX={root} PATH={root}/bin:$PATH; . {root}/share/rmw_shoal/local_setup.sh");
     let mut shell = Command::new("sh");
     shell.arg(paths::workspace().join("tests/packages/clean_root.sh"));
-    shell.arg(paths::workspace()).arg(&folder).arg(installed::job(prefix, &setup, &root)).env_remove("LD_PRELOAD");
+    shell
+        .arg(paths::workspace())
+        .arg(&folder)
+        .arg(installed::job(prefix, &setup, &root, true))
+        .env_remove("LD_PRELOAD");
     let counts = run_one(NAME, shell, LIMIT, &paths::packages().join("deb-demo.log"));
     // It takes half a gigabyte.
     let _ = std::fs::remove_dir_all(&folder);

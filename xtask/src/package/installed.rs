@@ -17,12 +17,12 @@ pub fn copy_into(folder: &Path) -> Result<(), Failure> {
 }
 
 /// A shell script that sources `setup`, checks the installation in `place`, and runs the demo.
-pub fn job(prefix: &Prefix, setup: &str, place: &str) -> String {
+pub fn job(prefix: &Prefix, setup: &str, place: &str, has_bridge: bool) -> String {
     // The librcl of the wheels is bound to another RMW, and their Python would look for libraries elsewhere.
     let wheels = "export LD_PRELOAD=librmw_shoal.so _ROS_WHEELS_BOOTSTRAP_COMPLETE=1; ";
     let wheels = if prefix.wheels { wheels } else { "" };
     format!(
         "{setup}; export RMW_IMPLEMENTATION=rmw_shoal; {wheels}\
-         python3 installed.py {place} && python3 demo.py"
+         python3 installed.py {place} {has_bridge} && python3 demo.py"
     )
 }

@@ -1,5 +1,6 @@
 //! The wheel `rmw-shoal`, for those who have ROS 2 from PyPI. pyproject.toml says what is in it.
 
+use super::bridge;
 use crate::bundled::children;
 use crate::capi::Domain;
 use crate::cases::{self, Counts};
@@ -15,17 +16,19 @@ const LIMIT: Duration = Duration::from_secs(240);
 
 /// Builds the wheel into the folder `out` and returns its path.
 pub fn build(out: &Path) -> Result<PathBuf, Failure> {
-    build_for(&prefix::find_or_make(None)?, out)
+    build_for(&prefix::find_or_make(None)?, None, out)
 }
 
 /// Has pip build the wheel, as it does for users. It replaces the wheels that an earlier build has left in `out`.
-fn build_for(prefix: &Prefix, out: &Path) -> Result<PathBuf, Failure> {
+/// `ready`: a bridge to pack, whatever the user has set.
+fn build_for(prefix: &Prefix, ready: Option<PathBuf>, out: &Path) -> Result<PathBuf, Failure> {
     let wheels = || children(out, |name| name.starts_with("rmw_shoal-") && name.ends_with(".whl"));
     for old in wheels() {
         at(&old, std::fs::remove_file(&old))?;
     }
     let mut pip = Command::new(prefix.python());
     pip.env_remove("LD_PRELOAD").args(["-m", "pip", "--quiet", "--disable-pip-version-check", "wheel", "--no-deps"]);
+    pip.envs(ready.map(|ready| (bridge::SWITCH, ready)));
     run::run(pip.arg("--wheel-dir").arg(out).arg(paths::workspace()))?;
     wheels().pop().ok_or_else(|| Failure::Advice(format!("pip has left no wheel in {}", out.display())))
 }
@@ -33,7 +36,7 @@ fn build_for(prefix: &Prefix, out: &Path) -> Result<PathBuf, Failure> {
 /// Installs the wheel of `prefix` and uses it, in a copy of that prefix. Also tries a copy of `other`, which has another
 /// distribution.
 pub fn test(prefix: &Prefix, other: &Prefix) -> Result<Counts, Failure> {
-    let wheel = build_for(prefix, &paths::target().join("packages"))?;
+    let wheel = build_for(prefix, Some(bridge::stand_in()?), &paths::target().join("packages"))?;
     let domain = Domain::new()?;
     let mut command = cases::python(prefix, None, "wheel.py");
     command.arg(wheel).args([&prefix.root, &other.root]).env("SHOAL_DIR", domain.path());
