@@ -44,9 +44,9 @@ pub enum Problem {
     #[error("nothing came in time; {0}")]
     TimedOut(&'static str),
     #[error(
-        "the program shoal-bridge is neither beside this one nor in PATH; install rmw_shoal without SHOAL_WITH_BRIDGE=OFF, \
-         or build it in its repository with `cargo build --release -p shoal-bridge`, and put \
-         target/release/shoal-bridge there"
+        "the program shoal-bridge is neither beside this one nor in PATH; install rmw_shoal without \
+         SHOAL_WITH_BRIDGE=OFF, or build it in its repository with `cargo build --release -p shoal-bridge`, \
+         and put target/release/shoal-bridge there"
     )]
     NoBridge,
     /// `doctor` has found problems, and has printed them already.

@@ -31,8 +31,8 @@ public:
     check(recorder_ ? RMW_RET_OK : RMW_RET_ERROR);
   }
 
-  /// Waits until the disk has everything that was sent; without a budget, for ever. Returns SHOAL_READY when it has, and
-  /// else SHOAL_TIMED_OUT or SHOAL_INTERRUPTED.
+  /// Waits until the disk has everything that was sent; without a budget, for ever. Returns SHOAL_READY when it has,
+  /// and else SHOAL_TIMED_OUT or SHOAL_INTERRUPTED.
   [[nodiscard]] shoal_outcome_t flush(std::optional<std::chrono::nanoseconds> budget = std::nullopt)
   {
     const rmw_time_t time = budget ? span(*budget) : rmw_time_t{};

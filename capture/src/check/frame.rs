@@ -74,6 +74,12 @@ pub(crate) fn look(file: &File, start: u64, length: u64) -> Result<Look> {
                 return record(kind, end, true);
             }
         }
+        // A length that has grown may lead to what looks like a record, and would hide all records before that one.
+        if let Some(fields) = fields.filter(|fields| *fields < end) {
+            if surely_begins(file, fields, length)? {
+                return record(opcode, fields, true);
+            }
+        }
         // Later versions of the format may add fields.
         if (is_message || opcode >= PRIVATE || parts(opcode).is_some()) && may_begin(file, end, length)? {
             return record(opcode, end, false);
@@ -89,6 +95,12 @@ pub(crate) fn look(file: &File, start: u64, length: u64) -> Result<Look> {
         true => Ok(Look::Cut(Some(opcode))),
         false => Ok(Look::Damaged),
     }
+}
+
+/// Whether a whole record begins here whose two lengths agree.
+fn surely_begins(file: &File, at: u64, length: u64) -> Result<bool> {
+    let Some(frame) = Frame::read(file, at, length)? else { return Ok(false) };
+    Ok(fields_end(file, frame.opcode, frame.body(), length)? == Some(frame.end))
 }
 
 /// Whether a record may begin here, or the file ends.

@@ -26,9 +26,10 @@ pub(super) struct Messages {
 
 impl Messages {
     pub(super) fn new() -> Messages {
+        // The checksum of a chunk comes before its messages, so that the user gets none whose bytes have changed.
         // If a byte says that a chunk is something else, only the checksum of all data tells.
         let options = LinearReaderOptions::default()
-            .with_validate_chunk_crcs(true)
+            .with_prevalidate_chunk_crcs(true)
             .with_validate_data_section_crc(true)
             .with_record_length_limit(LONGEST);
         let (reader, topics) = (LinearReader::new_with_options(options), ChannelAccumulator::default());

@@ -93,3 +93,21 @@ fn a_file_of_another_writer_is_followed_to_its_end() {
     assert_eq!((expected, outcome), ((0..10).map(|number| vec![number]).collect(), Outcome::EndOfStream));
     std::fs::remove_file(&path).expect("it is there");
 }
+
+#[test]
+fn a_large_compressed_chunk_is_read_and_one_that_only_says_so_is_refused() {
+    let (path, data) = (temporary("large"), vec![7; 17 << 20]);
+    let mut writer = mcap::Writer::new(File::create(&path).expect("a file")).expect("a writer");
+    let channel_id = writer.add_channel(0, "/t", "cdr", &BTreeMap::new()).expect("a channel");
+    let header = mcap::records::MessageHeader { channel_id, sequence: 0, log_time: 1, publish_time: 1 };
+    writer.write_to_known_channel(&header, &data).expect("a message");
+    let chunk = writer.finish().expect("it is closed").chunk_indexes[0].chunk_start_offset as usize;
+    assert!(read(&mut Follower::open(&path).expect("it opens")) == (vec![data], Outcome::EndOfStream));
+    let mut bytes = std::fs::read(&path).expect("the file");
+    // The fourth byte of the size, behind the head of the record and two times.
+    bytes[chunk + 9 + 16 + 3] = 0x30;
+    std::fs::write(&path, bytes).expect("a file");
+    let error = Follower::open(&path).expect("it opens").try_next().expect_err("the size is wrong").to_string();
+    assert!(error.contains("bytes instead of"), "{error}");
+    std::fs::remove_file(&path).expect("it is there");
+}

@@ -1,7 +1,7 @@
 //! Files that are cut or changed at any byte. What is left is read with the crate `mcap`.
 //!
 //! With the environment variable `SHOAL_EVERY_BYTE`, the tests cut each file at every byte of its last 8 KB and at 500
-//! others, and change 500 bytes of each. Without it they try a part of that.
+//! others. Without it they try a part of that. They always change 500 bytes of each file.
 
 use super::{repair, Repaired};
 use crate::check::contents::Ending;
@@ -183,11 +183,12 @@ fn a_file_with_a_changed_byte_loses_no_other_messages() {
     });
 }
 
-/// The messages of a file that ends cleanly for a follower.
-fn follow(file: &Path) -> Option<Vec<Vec<u8>>> {
+/// The messages of a file that ends cleanly for a follower. However it ends, each message is one of `all`.
+fn follow(file: &Path, all: &[Vec<u8>]) -> Option<Vec<Vec<u8>>> {
     let (mut follower, mut found) = (Follower::open(file).ok()?, Vec::new());
     loop {
         match follower.next(Some(Duration::ZERO)).ok()? {
+            Next::Message(message) if !all.iter().any(|sent| *sent == *message.data) => panic!("changed: {message:?}"),
             Next::Message(message) => found.push(message.data.into_owned()),
             Next::Nothing(outcome) => return (outcome == Outcome::EndOfStream).then_some(found),
         }
@@ -208,7 +209,7 @@ fn flip(folder: &Path, compression: Compression) -> Vec<String> {
         if said.is_whole() {
             return wrong("nothing is wrong");
         }
-        if follow(&file).is_some_and(|found| found != all) {
+        if follow(&file, &all).is_some_and(|found| found != all) {
             return wrong("a follower finds a clean end, and not all messages");
         }
         let after = match repair(&file) {
@@ -224,5 +225,5 @@ fn flip(folder: &Path, compression: Compression) -> Vec<String> {
             wrong(&format!("{kept} are left, {after:?}"))
         }
     };
-    (0..tries()).filter_map(one).collect()
+    (0..500).filter_map(one).collect()
 }

@@ -1,7 +1,7 @@
 //! Recorders and followers for C and C++.
 //!
-//! The program `shoal` does their work, in a process of its own. So the plugin, which every node loads, contains neither
-//! MCAP nor compression, and a recorder closes its bag even if the program that started it crashes.
+//! The program `shoal` does their work, in a process of its own. So the plugin, which every node loads, contains
+//! neither MCAP nor compression, and a recorder closes its bag even if the program that started it crashes.
 
 mod follower;
 mod program;

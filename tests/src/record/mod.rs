@@ -55,7 +55,7 @@ struct Round {
     recorded: u64,
 }
 
-/// Lets the recorder and `dd` take turns, because what the kernel's cache of files costs varies much. Reads the last bag.
+/// Lets the recorder and `dd` take turns, because the cost of the kernel's cache varies much. Reads the last bag.
 fn measure(options: &Options, bag: &Path) -> bool {
     let round = |_| {
         let _ = std::fs::remove_dir_all(bag);

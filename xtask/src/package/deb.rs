@@ -35,7 +35,8 @@ fn python_dir(distro: Distro) -> &'static str {
     }
 }
 
-/// Builds the package into the folder `out`, and returns its path. `ready`: a bridge to pack, whatever the user has set.
+/// Builds the package into the folder `out`, and returns its path.
+/// `ready`: a bridge to pack, whatever the user has set.
 pub fn build(prefix: &Prefix, arch: Architecture, ready: Option<PathBuf>, out: &Path) -> Result<PathBuf, Failure> {
     machine::ensure("dpkg-shlibdeps", &["dpkg-dev"])?;
     machine::ensure("file", &["file"])?;

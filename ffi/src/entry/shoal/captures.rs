@@ -126,7 +126,7 @@ fn in_c(message: &Message<'_>) -> sys::shoal_captured_message_t {
             buffer: message.data.as_ptr().cast_mut(),
             buffer_length: message.data.len(),
             buffer_capacity: message.data.len(),
-            // SAFETY: takes nothing and returns a struct by value. With it, rcutils refuses to resize or free the buffer.
+            // SAFETY: takes nothing and returns a struct by value. With it, rcutils refuses to free the buffer.
             allocator: unsafe { sys::rcutils_get_zero_initialized_allocator() },
         },
     }
