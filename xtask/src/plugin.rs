@@ -42,8 +42,13 @@ pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
 
 /// Builds the program `shoal` (release) and returns its path. It needs no ROS 2.
 pub fn build_cli() -> Result<PathBuf, Failure> {
-    run::run(run::cargo().args(["build", "--release", "--package", "shoal-cli", "--bin", "shoal"]))?;
-    Ok(paths::target().join("release").join("shoal"))
+    build_program("shoal-cli", "shoal")
+}
+
+/// Builds a program of a package (release) and returns its path.
+pub fn build_program(package: &str, name: &str) -> Result<PathBuf, Failure> {
+    run::run(run::cargo().args(["build", "--release", "--package", package, "--bin", name]))?;
+    Ok(paths::target().join("release").join(name))
 }
 
 /// The program `shoal-bridge`, if the tests of the workspace have built it.
@@ -56,6 +61,5 @@ pub fn build_bridge() -> Result<PathBuf, Failure> {
     if let Some(given) = std::env::var_os("SHOAL_BRIDGE") {
         return at(&given, std::fs::canonicalize(&given));
     }
-    run::run(run::cargo().args(["build", "--release", "--package", "shoal-bridge"]))?;
-    Ok(paths::target().join("release").join("shoal-bridge"))
+    build_program("shoal-bridge", "shoal-bridge")
 }

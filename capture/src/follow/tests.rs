@@ -5,6 +5,7 @@ use super::follower::{Follower, Next};
 use shoal_rmw::Outcome;
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -47,6 +48,27 @@ fn a_file_that_is_cut_anywhere_never_ends_cleanly_and_keeps_its_whole_messages()
     std::fs::remove_file(&path).expect("it is there");
 }
 
+#[test]
+fn a_short_read_is_no_end_while_the_writer_lives() {
+    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples/format_1.mcap");
+    let (all, _) = read(&mut Follower::open(&sample).expect("it opens"));
+    let (whole, path) = (std::fs::read(&sample).expect("the sample"), temporary("short"));
+    let mut file = File::create(&path).expect("a file");
+    assert!(crate::file::lock::hold(&file).expect("it can be locked"));
+    let (mut follower, mut found) = (Follower::open(&path).expect("it opens"), Vec::new());
+    for (length, byte) in (1..).zip(&whole) {
+        file.write_all(&[*byte]).expect("there is room");
+        let (new, outcome) = read(&mut follower);
+        found.extend(new);
+        assert_eq!(outcome, if length < whole.len() { Outcome::TimedOut } else { Outcome::EndOfStream }, "{length}");
+    }
+    assert_eq!(found, all);
+    // Each byte either completes a record or leaves a short read.
+    let looks = follower.looks();
+    assert_eq!(looks.all - looks.empty + looks.short, whole.len() as u64, "{looks:?}");
+    std::fs::remove_file(&path).expect("it is there");
+}
+
 /// The crate `mcap` fills in the head of a chunk when the chunk is complete.
 #[test]
 fn a_file_of_another_writer_is_followed_to_its_end() {
@@ -69,5 +91,23 @@ fn a_file_of_another_writer_is_followed_to_its_end() {
     let (found, outcome) = read(&mut follower);
     expected.extend(found);
     assert_eq!((expected, outcome), ((0..10).map(|number| vec![number]).collect(), Outcome::EndOfStream));
+    std::fs::remove_file(&path).expect("it is there");
+}
+
+#[test]
+fn a_large_compressed_chunk_is_read_and_one_that_only_says_so_is_refused() {
+    let (path, data) = (temporary("large"), vec![7; 17 << 20]);
+    let mut writer = mcap::Writer::new(File::create(&path).expect("a file")).expect("a writer");
+    let channel_id = writer.add_channel(0, "/t", "cdr", &BTreeMap::new()).expect("a channel");
+    let header = mcap::records::MessageHeader { channel_id, sequence: 0, log_time: 1, publish_time: 1 };
+    writer.write_to_known_channel(&header, &data).expect("a message");
+    let chunk = writer.finish().expect("it is closed").chunk_indexes[0].chunk_start_offset as usize;
+    assert!(read(&mut Follower::open(&path).expect("it opens")) == (vec![data], Outcome::EndOfStream));
+    let mut bytes = std::fs::read(&path).expect("the file");
+    // The fourth byte of the size, behind the head of the record and two times.
+    bytes[chunk + 9 + 16 + 3] = 0x30;
+    std::fs::write(&path, bytes).expect("a file");
+    let error = Follower::open(&path).expect("it opens").try_next().expect_err("the size is wrong").to_string();
+    assert!(error.contains("bytes instead of"), "{error}");
     std::fs::remove_file(&path).expect("it is there");
 }
