@@ -320,7 +320,7 @@ rmw_ret_t shoal_join_many(const rmw_subscription_t * const * subscriptions, size
 #define SHOAL_IN_PLACE_BYTES 4096
 
 /// By how many bytes the fields before a lent array, and those behind it, may grow from one message of a publisher to
-/// the next. If they grow by more, the message is copied.
+/// the next. If they grow by more, or shrink by 63 KiB, the message is copied.
 #define SHOAL_IN_PLACE_MARGIN 1024
 
 /// A long array of numbers of a message.
@@ -354,8 +354,8 @@ typedef struct shoal_hold_s
 /// subscription is destroyed, the context shut down, or the publisher's process killed.
 ///
 /// Nothing has to be known about where the arrays are: those that cannot be left in place are copied, and the message
-/// is the same. That is so when the message is short, has the other byte order, or when the process holds as many
-/// messages as it can, about 50. shoal_message_arrays() tells which arrays are in place.
+/// is the same. That is so when the message is short, has the other byte order or numbers that are not aligned, or when
+/// the process holds as many messages as it can, about 50. shoal_message_arrays() tells which arrays are in place.
 ///
 /// The next message that is taken into the same one releases it, so one message can be used for many takes.
 rmw_ret_t shoal_subscription_take_in_place(

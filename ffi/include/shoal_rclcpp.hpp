@@ -137,7 +137,7 @@ public:
   const MessageT & operator*()
   {
     State & state = *state_;
-    if (state.whole.data.empty() || !state.fields.data.empty()) {
+    if (is_ordinary()) {
       return state.fields;
     }
     const Parked parked(state.whole.data);
@@ -206,7 +206,10 @@ private:
     Array & array_;
   };
 
-  Array & array() { return state_->whole.data.empty() ? state_->fields.data : state_->whole.data; }
+  /// No array is lent, or the user has filled the one on the heap.
+  bool is_ordinary() const { return state_->whole.data.empty() || !state_->fields.data.empty(); }
+
+  Array & array() { return is_ordinary() ? state_->fields.data : state_->whole.data; }
 
   std::unique_ptr<State> state_;
 };

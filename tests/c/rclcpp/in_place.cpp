@@ -166,6 +166,7 @@ void an_array_that_grew_on_the_heap_is_copied()
   scene.subscribe();
   auto sent = shoal::in_place_message<Cloud>(scene.publisher, kBytes / 2);
   *sent.operator->() = cloud(0);
+  CHECK(sent.size() == kBytes && sent.data() == (*sent).data.data());
   scene.publisher->publish(*sent);
   scene.receive(1);
   CHECK(scene.in_place() == 1);

@@ -107,8 +107,10 @@ impl Checks<'_> {
         self.ratio("image-copied-in", "p50", "p50 / (fx + 2 copies into shared memory)".into(), carried, 1.15);
         let (cost, copied) = ("sink cpu per message", self.own("cloud-fan-copied", "sink cpu per message"));
         self.ratio("cloud-fan", cost, format!("{cost} / cloud-fan-copied"), copied, 0.05);
-        let copies = self.own("cloud-held", "copies").map(f64::round);
-        self.bar("cloud-held", "whole copies in the system".into(), copies, 1.0, false);
+        let copies = self.own("cloud-held", "copies");
+        // Less than one copy means that the memory could not be measured.
+        let off = copies.map(|copies| (copies - 1.0).abs());
+        self.bar("cloud-held", "copies in the system, beside one".into(), off, 0.1, false);
     }
 
     /// Images in place between nodes with rclpy, beside the usual way to receive one, and beside one copy of it.

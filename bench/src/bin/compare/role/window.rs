@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use super::common::{bytes, bytes_type, until};
+use super::common::{bytes, until};
 use super::echo::{say_pong, Pair};
 use crate::clock::{now, seconds};
 use crate::control::{say, Control};
@@ -19,8 +19,8 @@ const CONFIRMATION: usize = 8;
 /// Sends batches of `job.count` messages for some time. Fails unless all of them are confirmed.
 pub fn sender(job: &Job, control: &Control) -> Result<()> {
     let session = job.session("sender")?;
-    let pair = Pair::new(job, &session, bytes_type()?, ["/there", "/back"])?;
-    let (message, mut confirmation) = (bytes(job.size)?, bytes(CONFIRMATION)?);
+    let pair = Pair::new(job, &session, job.payload.load()?, ["/there", "/back"])?;
+    let (message, mut confirmation) = (bytes(job)?, bytes(&Job { size: CONFIRMATION, ..job.clone() })?);
     let send = || (0..job.count).try_for_each(|_| pair.out.publish(&message));
     let mut confirm =
         || until("a batch is confirmed", || Ok(pair.is_answered()? && pair.back.take(&mut confirmation)?));
@@ -44,8 +44,9 @@ pub fn sender(job: &Job, control: &Control) -> Result<()> {
 /// Confirms each batch.
 pub fn receiver(job: &Job, control: &Control) -> Result<()> {
     let session = job.session("receiver")?;
-    let pair = Pair::new(job, &session, bytes_type()?, ["/back", "/there"])?;
-    let (mut message, confirmation, mut received) = (bytes(job.size)?, bytes(CONFIRMATION)?, 0);
+    let pair = Pair::new(job, &session, job.payload.load()?, ["/back", "/there"])?;
+    let (mut message, confirmation, mut received) =
+        (bytes(job)?, bytes(&Job { size: CONFIRMATION, ..job.clone() })?, 0);
     let take = || {
         let came = pair.back.take(&mut message)? || (pair.is_asked()? && pair.back.take(&mut message)?);
         received += usize::from(came);
