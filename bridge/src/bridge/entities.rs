@@ -2,6 +2,7 @@
 
 use super::Bridge;
 use crate::error::Result;
+use crate::format::frame::{Id, Says, Site};
 use crate::format::token::{self, Token};
 use crate::inward::stand_in::{Parting, StandIn};
 use crate::routes::entity::Entity;
@@ -46,9 +47,29 @@ impl Bridge {
             Some(entity) => {
                 self.network.absent.insert(key.to_owned(), Instant::now());
                 self.departures.note(entity, true);
+                let site = entity.site().filter(|site| self.network.sites.name(*site).is_some());
+                if let (Some(site), Kind::Subscription) = (site, entity.kind()) {
+                    // No feed has this id, so the site answers `Closed` if its link works.
+                    self.post.answer(site, entity.id(), 0, Says::Ask);
+                }
             }
             None => self.remove(key, Parting::Left),
         }
+    }
+
+    /// A site has answered after the token of this subscription went. So the subscription was deleted, and goes at once:
+    /// a publisher would take it for its successor, and send too early.
+    pub(super) fn confirm_gone(&mut self, site: Site, id: Id) {
+        let is_meant = |entity: &Entity| entity.id() == id && entity.kind() == Kind::Subscription;
+        let found = self.network.absent.iter().find(|(key, _)| self.network.entities.get(*key).is_some_and(is_meant));
+        if let Some((key, _)) = found.filter(|(_, since)| !self.may_return(site, **since)) {
+            self.remove(&key.clone(), Parting::Left);
+        }
+    }
+
+    /// Whether a token may have gone with a bridge, whose successor is just telling of its own.
+    fn may_return(&self, site: Site, since: Instant) -> bool {
+        self.network.sites.changed(site).is_some_and(|changed| since < changed + LINGER && changed.elapsed() < RETURN)
     }
 
     fn remove(&mut self, key: &str, parting: Parting) {
@@ -75,12 +96,10 @@ impl Bridge {
             let is_cut_off = lost.is_some_and(|lost| lost + LINGER > since);
             return if is_cut_off { cut_off(since) } else { Some(Parting::Left) };
         };
-        let changed = self.network.sites.changed(site).unwrap_or(since);
         if self.network.sites.name(site).is_none() {
-            return cut_off(changed);
+            return cut_off(self.network.sites.changed(site).unwrap_or(since));
         }
-        let may_return = since < changed + LINGER && changed.elapsed() < RETURN;
-        (!may_return && !self.receptions.expects_more(entity.id())).then_some(Parting::Left)
+        (!self.may_return(site, since) && !self.receptions.expects_more(entity.id())).then_some(Parting::Left)
     }
 
     /// The streams of the network end here with the bridge.

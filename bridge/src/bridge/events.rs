@@ -84,6 +84,9 @@ impl Bridge {
             return;
         }
         self.post.heard(frame.from);
+        if frame.says == Says::Closed {
+            self.confirm_gone(frame.from, frame.feed);
+        }
         match &frame.says {
             Says::Offer(offer) if !self.admit(&offer.token) => {
                 self.post.answer(frame.from, frame.feed, frame.round, Says::Refuse);
