@@ -83,7 +83,7 @@ def find_ros(root: Path) -> Ros:
 
 def build(root: Path) -> list[Path]:
     """Builds the plugin, `shoal` and, if it is wanted, the bridge. Returns their paths in this order."""
-    bridge = os.environ.get("SHOAL_WITH_BRIDGE") or "ON"
+    bridge = os.environ.get("SHOAL_WITH_BRIDGE") or ("ON" if can_build_bridge(root) else "OFF")
     ready = [] if bridge in ("ON", "OFF") else [Path(bridge)]
     if not all(path.is_absolute() and path.is_file() for path in ready):
         sys.exit(f"rmw-shoal: SHOAL_WITH_BRIDGE is '{bridge}': set it to ON, to OFF, or to the absolute path of a "
@@ -104,9 +104,21 @@ def build(root: Path) -> list[Path]:
     return [Path(line) for line in cargo.stdout.splitlines()] + ready
 
 
+def oldest_rust(folder: Path) -> str:
+    return str(re.findall(r'^rust-version = "(.+)"', (folder / "Cargo.toml").read_text(), re.M)[0])
+
+
+def can_build_bridge(root: Path) -> bool:
+    told = subprocess.run([find_cargo(root) / "cargo", "--version"], cwd=root, capture_output=True, text=True)
+    if numbers(told.stdout) >= numbers(oldest := oldest_rust(root / "bridge")):
+        return True
+    print(f"rmw-shoal: shoal-bridge is left out: it needs cargo {oldest} or newer", file=sys.stderr)
+    return False
+
+
 def find_cargo(root: Path) -> Path:
     """Finds the folder of a cargo that is new enough. Ubuntu has newer ones beside its own, in folders of their own."""
-    oldest = re.findall(r'^rust-version = "(.+)"', (root / "Cargo.toml").read_text(), re.M)[0]
+    oldest = oldest_rust(root)
     folders = [Path(folder) for folder in os.environ["PATH"].split(":")]
     folders += [Path.home() / ".cargo/bin", *sorted(Path("/usr/lib").glob("rust-*/bin"), reverse=True)]
     seen = "none was found"
