@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use zenoh::qos::Priority;
 
-/// Zenoh sends a lower priority only while no higher one waits, and closes a link on which it waits too long. So a lane
-/// that has filled the link for this long pauses for those below it, for at most [`PAUSE`].
+/// Zenoh sends a lower priority only while no higher one waits. So a lane that has filled the link for this long
+/// pauses for those below it, for at most [`PAUSE`].
 const TURN: Duration = Duration::from_secs(4);
 const PAUSE: Duration = Duration::from_secs(1);
 

@@ -31,6 +31,10 @@ pub struct TlsOptions {
 /// How long a query may take that says nothing else, in milliseconds.
 const QUERY_TIMEOUT: u64 = 600_000;
 
+/// How long one message may take on a slow link, in microseconds: an hour. Zenoh closes the link then. A dead link does
+/// not take that long, because its socket fails.
+const LONGEST_MESSAGE: u64 = 3_600_000_000;
+
 /// Opens a session that meets exactly the others that the options name: it neither sends to multicast addresses nor
 /// connects to what others tell it of.
 pub fn open(options: &LinkOptions) -> Result<Session> {
@@ -39,8 +43,8 @@ pub fn open(options: &LinkOptions) -> Result<Session> {
     let queue = json!({
         "size": { "interactive_low": 4, "data_high": 4, "data": 4, "data_low": 4, "background": 4 },
         "congestion_control": {
-            "drop": { "wait_before_drop": 5_000_000, "max_wait_before_drop_fragments": 20_000_000 },
-            "block": { "wait_before_close": 20_000_000 },
+            "drop": { "wait_before_drop": 5_000_000, "max_wait_before_drop_fragments": LONGEST_MESSAGE },
+            "block": { "wait_before_close": LONGEST_MESSAGE },
         },
     });
     let mut config = json!({
