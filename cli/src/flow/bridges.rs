@@ -49,7 +49,7 @@ mod tests {
         let topic = |dropped| json!({"name": "/t", "direction": "out", "per_second": {"messages": 20, "bytes": 300, "dropped": dropped}});
         let link = json!({"address": "tcp/a:1", "round_trip_seconds": 0.0123});
         let status = json!({"links": [link], "topics": [topic(0), topic(25)]});
-        assert_eq!(summary(&status), "bridge: 600 B/s out, 0 B/s in, tcp/a:1 (12.3 ms)");
+        assert_eq!(summary(&status), "bridge: 600B/s out, 0B/s in, tcp/a:1 (12.3 ms)");
         let said =
             format!("/t loses {} messages/s on its way out through the bridge; {} cross", rate(25.0), rate(20.0));
         assert_eq!(drops(&status).collect::<Vec<_>>(), [said]);

@@ -21,7 +21,6 @@ use put::{put, Put};
 use rmw_shoal::sys;
 use rmw_shoal::typesupport::MessageType;
 use shoal_rmw::filter::Portable;
-use shoal_rmw::CDR_LITTLE_ENDIAN;
 
 /// A message type, a field, two values for the field, and conditions that only the first value meets.
 type Case = (&'static str, &'static str, [Put; 2], &'static [&'static str]);
@@ -111,9 +110,8 @@ fn passes(types: &Types, language: Language, name: &str, path: &str, values: &[P
     let types = unsafe { MessageType::of(handle) }.expect("compiles").described();
     let portable = Portable { expression: condition.into(), parameters: Vec::new(), types };
     let on_a_bridge = portable.compile().expect("a bridge understands it");
-    let passes = [other, Message::new(c), wanted].map(|message| {
-        on_a_bridge.accepts(&[&CDR_LITTLE_ENDIAN[..], &message.encode(&plan).expect("encodes")].concat())
-    });
+    let passes =
+        [other, Message::new(c), wanted].map(|message| on_a_bridge.accepts(&message.encode(&plan).expect("encodes")));
     assert_eq!(passes, [false, false, true], "{language:?} {condition}");
 }
 
