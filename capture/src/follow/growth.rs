@@ -1,22 +1,18 @@
 //! How much of a file consists of whole records, while it grows.
 
 use crate::file::fields::parse;
-use crate::file::frame::{chunk_header, decompressed};
 use crate::file::lock;
 use crate::file::packed::is_packed;
 use crate::file::records::HEAD;
 use crate::file::writer::OWN;
 use flate2::read::MultiGzDecoder;
-use mcap::records::{op, ChunkHeader, Header, Record};
+use mcap::records::{op, Header, Record};
 use std::fs::File;
-use std::io::{copy, sink, Error, ErrorKind, Read, Result, Seek, SeekFrom};
+use std::io::{ErrorKind, Read, Result};
 use std::os::unix::fs::FileExt;
 
 /// The header record is short. A longer one is not read here.
 const LONGEST_HEADER: u64 = 4096;
-
-/// The reader takes memory for a compressed chunk by the size that the chunk says. A larger size is checked first.
-const TRUSTED: u64 = 16 << 20;
 
 /// What a follower has found at the end of its file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -64,15 +60,6 @@ impl Growth {
             if self.is_locked_by_writer.is_none() {
                 self.is_locked_by_writer = Some(self.read_header(opcode, end)?);
             }
-            let claim = if opcode == op::CHUNK { self.large_claim(end)? } else { None };
-            if let Some((header, data)) = claim {
-                // The messages before it are read first.
-                if self.whole > before {
-                    self.looks.all += 1;
-                    return Ok(true);
-                }
-                self.check_claim(&header, data)?;
-            }
             self.whole = end;
             if opcode == op::FOOTER {
                 self.is_closed = true;
@@ -83,24 +70,6 @@ impl Growth {
         self.looks.empty += u64::from(self.whole == before);
         self.looks.short += u64::from(!self.is_closed && self.whole < length);
         Ok(self.whole > before)
-    }
-
-    /// The header of the next chunk and the place of its data, if it is compressed and says that it is large.
-    fn large_claim(&self, end: u64) -> Result<Option<(ChunkHeader, u64)>> {
-        let found = chunk_header(&self.file, self.whole, end)?;
-        Ok(found.filter(|(header, _)| !header.compression.is_empty() && header.uncompressed_size > TRUSTED))
-    }
-
-    fn check_claim(&self, header: &ChunkHeader, data: u64) -> Result<()> {
-        (&self.file).seek(SeekFrom::Start(data))?;
-        let (stored, said) = ((&self.file).take(header.compressed_size), header.uncompressed_size);
-        match copy(&mut decompressed(&header.compression, stored)?.take(said), &mut sink())? {
-            size if size == said => Ok(()),
-            size => Err(Error::other(format!(
-                "the chunk at byte {} has {size} bytes instead of {said}; `shoal validate` says more",
-                self.whole
-            ))),
-        }
     }
 
     /// The opcode and the end of the next record, if it is whole.

@@ -1,14 +1,12 @@
 //! The messages among the records of a file.
 
+use super::chunk::{Chunk, LONGEST};
 use crate::file::fields::{fits, MESSAGE_FIELDS};
 use mcap::read::ChannelAccumulator;
 use mcap::records::{op, Record};
 use mcap::sans_io::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use mcap::{McapError, McapResult, Message};
 use std::borrow::Cow;
-
-/// No record of a compressed chunk is longer.
-const LONGEST: usize = 1 << 30;
 
 /// What comes next.
 pub(super) enum Event {
@@ -20,28 +18,36 @@ pub(super) enum Event {
 /// Reads messages, and nothing else. So other records may be damaged.
 pub(super) struct Messages {
     pub(super) reader: LinearReader,
+    chunk: Chunk,
     topics: ChannelAccumulator<'static>,
     is_behind_data: bool,
 }
 
 impl Messages {
     pub(super) fn new() -> Messages {
-        // The checksum of a chunk comes before its messages, so that the user gets none whose bytes have changed.
         // If a byte says that a chunk is something else, only the checksum of all data tells.
         let options = LinearReaderOptions::default()
-            .with_prevalidate_chunk_crcs(true)
+            .with_emit_chunks(true)
             .with_validate_data_section_crc(true)
             .with_record_length_limit(LONGEST);
         let (reader, topics) = (LinearReader::new_with_options(options), ChannelAccumulator::default());
-        Messages { reader, topics, is_behind_data: false }
+        Messages { reader, chunk: Chunk::default(), topics, is_behind_data: false }
     }
 
     /// The next event. `None`: this is the end of the file.
     pub(super) fn next(&mut self) -> McapResult<Option<Event>> {
-        while let Some(event) = self.reader.next_event() {
-            let (opcode, data) = match event? {
-                LinearReadEvent::ReadRequest(wanted) => return Ok(Some(Event::Read(wanted))),
-                LinearReadEvent::Record { opcode, data } => (opcode, data),
+        loop {
+            let (opcode, data) = match self.chunk.next()? {
+                Some(record) => record,
+                None => match self.reader.next_event().transpose()? {
+                    None => return Ok(None),
+                    Some(LinearReadEvent::ReadRequest(wanted)) => return Ok(Some(Event::Read(wanted))),
+                    Some(LinearReadEvent::Record { opcode: op::CHUNK, data }) => {
+                        self.chunk.begin(data);
+                        continue;
+                    }
+                    Some(LinearReadEvent::Record { opcode, data }) => (opcode, data),
+                },
             };
             // The summary repeats what was read. In a chunk this may be a damaged message, which is longer.
             self.is_behind_data |= opcode == op::DATA_END && data.len() < MESSAGE_FIELDS as usize;
@@ -68,6 +74,5 @@ impl Messages {
                 _ => {}
             }
         }
-        Ok(None)
     }
 }
