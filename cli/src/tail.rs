@@ -33,6 +33,9 @@ pub struct Options {
     /// With --json: print also the bytes of each message, in base64
     #[arg(long, requires = "json")]
     data: bool,
+    /// End with the standard input, which ends when the parent is killed
+    #[arg(long, hide = true)]
+    end_with_input: bool,
     /// Answer the plugin, in frames of this version
     #[arg(long, hide = true, value_parser = frames::version)]
     frames: Option<u8>,
@@ -43,6 +46,12 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     let mut follower = Follower::open(&options.file)?;
     if options.frames.is_some() {
         return serve(&mut follower);
+    }
+    if options.end_with_input {
+        std::thread::Builder::new().name("input".into()).spawn(|| {
+            let _ = std::io::copy(&mut stdin(), &mut std::io::sink());
+            std::process::exit(1)
+        })?;
     }
     let mut unseen = options.topic.clone();
     loop {

@@ -2,7 +2,9 @@
 /// Records topics to a bag, and follows a capture file while it is written. For C11 and C++17.
 ///
 /// The functions are in librmw_shoal.so, and return what those of shoal.h return. They need no context. One thread at a
-/// time may use a handle; a second one gets RMW_RET_ERROR, and so does a forked process.
+/// time may use a handle; a second one gets RMW_RET_ERROR, and so does a forked process. A destroy that is
+/// refused because "another thread uses this handle" frees nothing: repeat it when that thread has returned. No call
+/// may begin while another thread destroys the handle.
 ///
 /// Each handle has a child process: the program `shoal` that was installed with the plugin, or else the one in PATH.
 #ifndef SHOAL_CAPTURES_H_
@@ -33,16 +35,23 @@ typedef struct shoal_recorder_s
 /// Returns NULL when an argument is wrong or the folder cannot be used.
 shoal_recorder_t * shoal_recorder_create(const char * folder, const char * const * arguments, size_t count);
 
-/// Writes everything that was sent, closes the bag, and logs a warning for each topic that lost messages. Returns
-/// RMW_RET_ERROR when the recording has failed or has stopped for lack of space; the handle is freed then, too.
+/// Writes the messages that are left, closes the bag, and logs a warning for each topic that lost messages or failed.
+/// Returns RMW_RET_ERROR when the recording or any flush has failed, or the recording has stopped for lack of space;
+/// the handle is freed then, too.
 rmw_ret_t shoal_recorder_destroy(shoal_recorder_t * recorder);
 
-/// Waits at most `budget` (NULL: for ever) until the disk has everything that was sent before this call, unless a pause
-/// left it out or it waits in memory for a snapshot.
+/// Waits at most `budget` (NULL: for ever) until the disk has all messages sent before this call, except those
+/// - that a pause left out, or that wait in memory for a snapshot;
+/// - that their publisher dropped before the recorder took them (see "--buffer");
+/// - of a topic that the recorder could not join or read.
+///
+/// The outcome does not show these. shoal_recorder_destroy() warns of the last two kinds.
 ///
 /// `outcome` is SHOAL_READY when the disk has it, and else SHOAL_TIMED_OUT or SHOAL_INTERRUPTED. The flush then goes
 /// on, and the next call on this recorder waits for it first. Returns RMW_RET_ERROR when the disk is full or fails, or
 /// the recording has ended.
+///
+/// The budget must cover a whole flush. Each call needs a flush of its own, so polling does not work.
 rmw_ret_t shoal_recorder_flush(const shoal_recorder_t * recorder, const rmw_time_t * budget, shoal_outcome_t * outcome);
 
 /// Leaves out the messages that are sent after this call. Like the next three functions, it returns when the recorder

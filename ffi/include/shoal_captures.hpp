@@ -4,8 +4,10 @@
 #ifndef SHOAL_CAPTURES_HPP_
 #define SHOAL_CAPTURES_HPP_
 
+#include <atomic>
 #include <chrono>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -15,6 +17,33 @@
 
 namespace shoal
 {
+
+namespace detail
+{
+
+/// Lets one thread at a time use an object, and throws in a second one. Unlike a mutex, it lets the object move.
+class Turn
+{
+public:
+  Turn() = default;
+  Turn(Turn &&) noexcept {}
+  Turn & operator=(Turn &&) noexcept { return *this; }
+
+  void lock()
+  {
+    if (is_taken_.exchange(true)) {
+      RCUTILS_SET_ERROR_MSG("another thread uses this handle; let the threads take turns");
+      throw Error(RMW_RET_ERROR);
+    }
+  }
+
+  void unlock() { is_taken_ = false; }
+
+private:
+  std::atomic<bool> is_taken_{false};
+};
+
+}  // namespace detail
 
 /// Records topics to a bag until close(), or as long as it lives.
 class Recorder
@@ -32,9 +61,11 @@ public:
   }
 
   /// Waits until the disk has everything that was sent; without a budget, for ever. Returns SHOAL_READY when it has,
-  /// and else SHOAL_TIMED_OUT or SHOAL_INTERRUPTED.
+  /// and else SHOAL_TIMED_OUT or SHOAL_INTERRUPTED. Dropped messages and topics that failed do not count, and the
+  /// budget must cover a whole flush; see shoal_recorder_flush().
   [[nodiscard]] shoal_outcome_t flush(std::optional<std::chrono::nanoseconds> budget = std::nullopt)
   {
+    const std::lock_guard<detail::Turn> turn(turn_);
     const rmw_time_t time = budget ? span(*budget) : rmw_time_t{};
     shoal_outcome_t outcome = SHOAL_READY;
     check(shoal_recorder_flush(recorder_.get(), budget ? &time : nullptr, &outcome));
@@ -42,26 +73,34 @@ public:
   }
 
   /// Leaves out the messages that are sent after this call.
-  void pause() { check(shoal_recorder_pause(recorder_.get())); }
+  void pause() { tell(shoal_recorder_pause); }
 
   /// Goes on after a pause.
-  void resume() { check(shoal_recorder_resume(recorder_.get())); }
+  void resume() { tell(shoal_recorder_resume); }
 
   /// Writes the newest messages to the next file. Needs the option "--snapshot".
-  void snapshot() { check(shoal_recorder_snapshot(recorder_.get())); }
+  void snapshot() { tell(shoal_recorder_snapshot); }
 
   /// Closes the file and begins the next one.
-  void split() { check(shoal_recorder_split(recorder_.get())); }
+  void split() { tell(shoal_recorder_split); }
 
   /// Closes the bag as the destructor does, but throws when the recording has failed. Closing it again does nothing.
+  /// While another thread uses the recorder, it throws and the recording goes on.
   void close()
   {
+    const std::lock_guard<detail::Turn> turn(turn_);
     if (recorder_) {
       check(shoal_recorder_destroy(recorder_.release()));
     }
   }
 
 private:
+  void tell(rmw_ret_t (*command)(const shoal_recorder_t *))
+  {
+    const std::lock_guard<detail::Turn> turn(turn_);
+    check(command(recorder_.get()));
+  }
+
   static void destroy(shoal_recorder_t * recorder)
   {
     if (shoal_recorder_destroy(recorder) != RMW_RET_OK) {
@@ -70,6 +109,7 @@ private:
   }
 
   std::unique_ptr<shoal_recorder_t, void (*)(shoal_recorder_t *)> recorder_{nullptr, destroy};
+  detail::Turn turn_;
 };
 
 /// Reads a capture file from its beginning on, also while it is written.
@@ -86,6 +126,7 @@ public:
   /// there is none; see shoal_follower_next().
   [[nodiscard]] shoal_outcome_t next(std::optional<std::chrono::nanoseconds> budget = std::nullopt)
   {
+    const std::lock_guard<detail::Turn> turn(turn_);
     const rmw_time_t time = budget ? span(*budget) : rmw_time_t{};
     shoal_outcome_t outcome = SHOAL_READY;
     message_ = {};
@@ -99,6 +140,7 @@ public:
 private:
   std::unique_ptr<shoal_follower_t, rmw_ret_t (*)(shoal_follower_t *)> follower_;
   shoal_captured_message_t message_{};
+  detail::Turn turn_;
 };
 
 }  // namespace shoal

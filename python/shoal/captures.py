@@ -2,15 +2,17 @@
 
     with captures.Recorder("drive", ["/scan"]) as recorder:
         ...
-        assert recorder.flush(timeout=5.0) == shoal.Outcome.READY  # the disk has everything that was sent
+        assert recorder.flush(timeout=5.0) == shoal.Outcome.READY  # the disk has everything that was recorded
 
     with captures.Follower("drive/drive_0.mcap") as follower:
         while (found := follower.next(timeout=5.0))[0] == shoal.Outcome.READY:
             print(found[1].topic)
 
-The program `shoal` does the work in a process of its own, so it has to be in PATH."""
+The program `shoal` does the work in a process of its own, so it has to be in PATH. One thread at a time may use
+a Recorder or Follower; a second one gets an Error, and so does a forked process."""
 import base64
 import collections
+import contextlib
 import dataclasses
 import json
 import math
@@ -18,9 +20,11 @@ import os
 import select
 import subprocess
 import tempfile
+import threading
 import time
+import warnings
 import weakref
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import IO, Any, TypeVar
 
 from ._interrupt import Interrupt
@@ -71,6 +75,8 @@ class _Program:
     """`shoal` in a process of its own, which answers with lines of JSON."""
 
     def __init__(self, *arguments: str | os.PathLike[str]) -> None:
+        self._parent = os.getpid()
+        self._turn = threading.Lock()
         self._said = tempfile.TemporaryFile()
         self._lines: collections.deque[bytes] = collections.deque()
         self._parts: list[bytes] = []
@@ -93,8 +99,21 @@ class _Program:
 
     def close(self) -> None:
         """Ends the process."""
-        self._process.kill()
-        self._process.communicate()
+        with self._alone():
+            self._process.kill()
+            self._process.communicate()
+
+    @contextlib.contextmanager
+    def _alone(self) -> Iterator[None]:
+        """Keeps other threads and forked processes from taking this thread's answers."""
+        if os.getpid() != self._parent:
+            raise Error(_FAILED, f"this object belongs to process {self._parent}; make another one after fork()")
+        if not self._turn.acquire(blocking=False):
+            raise Error(_FAILED, "another thread uses this object; let the threads take turns")
+        try:
+            yield
+        finally:
+            self._turn.release()
 
     def _is_interrupted(self) -> bool:
         if not self._has_plugin:
@@ -137,11 +156,18 @@ class _Program:
         answer: dict[str, Any] = json.loads(self._lines.popleft())
         return answer
 
-    def _failure(self) -> Error:
+    def _last_words(self) -> tuple[str, bool]:
+        """Waits for the end of the process. Returns the problems that it printed, and whether it closed a bag well."""
         self._process.wait()
         self._said.seek(0)
         said = self._said.read().decode(errors="replace").strip()
-        return Error(_FAILED, said or f"shoal has ended with {self._process.returncode}")
+        # A program that ignores SIGCHLD finds the status 0 however its child ends.
+        before, _, last = said.rpartition("\n")
+        return (before, True) if last == "closed" else (said, False)
+
+    def _failure(self) -> Error:
+        said, status = self._last_words()[0], self._process.returncode
+        return Error(_FAILED, said or (f"shoal has ended with {status}" if status else "shoal has ended early"))
 
 
 def _names(topics: Iterable[str]) -> list[str]:
@@ -150,12 +176,13 @@ def _names(topics: Iterable[str]) -> list[str]:
 
 
 class Follower(_Program):
-    """Reads a capture file from its beginning on, also while it is written."""
+    """Reads a capture file from its beginning on, also while it is written. If the file cannot be opened, next()
+    raises Error; the constructor does not."""
 
     def __init__(self, path: str | os.PathLike[str], topics: Iterable[str] = ()) -> None:
         wanted = [f"--topic={topic}" for topic in _names(topics)]
-        super().__init__("tail", "--json", "--data", *wanted, "--", path)
-        # Unlike a recorder, it does not end with its input.
+        super().__init__("tail", "--json", "--data", "--end-with-input", *wanted, "--", path)
+        # The module subprocess keeps the input of a running process open, also when this object is gone.
         weakref.finalize(self, self._process.kill)
         self._ended: Outcome | None = None
 
@@ -164,27 +191,32 @@ class Follower(_Program):
 
         Without a message, the outcome is TIMED_OUT or INTERRUPTED; or END_OF_STREAM when the file is closed and
         everything was read; or BROKEN when its recorder has gone without closing it. The last two stay. Raises Error if
-        the file cannot be read."""
-        if self._ended is not None:
-            return Outcome.INTERRUPTED if self._is_interrupted() else self._ended, None
-        if (outcome := self._wait(_end_of(timeout))) != Outcome.READY:
-            return outcome, None
-        answer = self._answer()
-        if "outcome" in answer:
-            self._ended = Outcome[answer["outcome"].upper()]
-            return self._ended, None
-        data = base64.b64decode(answer.pop("data"))
-        del answer["bytes"]
-        return Outcome.READY, Message(**answer, data=data)
+        the file cannot be read.
+
+        The time that `shoal` takes to start and to read counts, too. So a short timeout may end although the file has
+        more messages; a later call gets them."""
+        with self._alone():
+            if self._ended is not None:
+                return Outcome.INTERRUPTED if self._is_interrupted() else self._ended, None
+            if (outcome := self._wait(_end_of(timeout))) != Outcome.READY:
+                return outcome, None
+            answer = self._answer()
+            if "outcome" in answer:
+                self._ended = Outcome[answer["outcome"].upper()]
+                return self._ended, None
+            data = base64.b64decode(answer.pop("data"))
+            del answer["bytes"]
+            return Outcome.READY, Message(**answer, data=data)
 
 
 class Recorder(_Program):
     """Records topics to a bag in the folder `output`, all of them if none are named, until close() or the end of this
-    process. `options` are further ones of `shoal record`. It gets everything that is sent after it was made."""
+    process. `options` are further ones of `shoal record`. It begins with what is sent after it was made."""
 
     def __init__(self, output: str | os.PathLike[str], topics: Iterable[str] = (), options: Iterable[str] = ()) -> None:
         wanted = _names(topics) or ["--all"]
-        super().__init__("record", "--commands", "--quiet", f"--output={os.fspath(output)}", *options, *wanted)
+        super().__init__("record", "--commands", "--quiet", "--say-closed", f"--output={os.fspath(output)}",
+                         *options, *wanted)
         self._is_asked = False
         self._tell("join")
 
@@ -192,14 +224,18 @@ class Recorder(_Program):
         """Waits until the disk has everything that was sent before this call, at most `timeout` seconds.
 
         Outcome.READY: it has. TIMED_OUT and INTERRUPTED: not yet. Raises Error if the disk refuses, or the recording
-        has ended."""
-        self._commands()
-        end = _end_of(timeout)
-        if self._is_asked and (outcome := self._wait(end)) != Outcome.READY:
-            return outcome
-        self._ask(_FLUSH)
-        outcome = self._wait(end)
-        return self._result() if outcome == Outcome.READY else outcome
+        has ended. The timeout must cover a whole flush: each call needs one of its own, so polling does not work.
+
+        A flush is ready also without the messages that a pause left out, that wait for a snapshot, that their publisher
+        dropped, or whose topic the recorder could not join or read. close() warns of the last two kinds."""
+        with self._alone():
+            self._commands()
+            end = _end_of(timeout)
+            if self._is_asked and (outcome := self._wait(end)) != Outcome.READY:
+                return outcome
+            self._ask(_FLUSH)
+            outcome = self._wait(end)
+            return self._result() if outcome == Outcome.READY else outcome
 
     def pause(self) -> None:
         """Leaves out the messages that are sent after this call."""
@@ -218,8 +254,9 @@ class Recorder(_Program):
         self._tell("split")
 
     def _tell(self, command: str) -> None:
-        self._ask(command)
-        self._result()
+        with self._alone():
+            self._ask(command)
+            self._result()
 
     def _commands(self) -> IO[bytes]:
         if not self._process.stdin or self._process.stdin.closed:
@@ -244,8 +281,15 @@ class Recorder(_Program):
         return Outcome[answer["outcome"].upper()]
 
     def close(self) -> None:
-        """Writes everything that was sent, and closes the bag. Raises Error if not all of that is possible."""
-        if self._process.stdin and not self._process.stdin.closed:
-            self._process.stdin.close()
-            if self._process.wait() != 0:
-                raise self._failure()
+        """Writes the messages that are left, and closes the bag. Raises Error if the recording or any flush has failed.
+        Gives a RuntimeWarning if topics lost messages, failed or had no publisher."""
+        with self._alone():
+            if self._process.stdin and not self._process.stdin.closed:
+                self._process.stdin.close()
+                # The input does not end while a forked process has a copy of the pipe.
+                self._process.terminate()
+                said, is_closed = self._last_words()
+                if not is_closed:
+                    raise self._failure()
+                if said:
+                    warnings.warn(said, RuntimeWarning, stacklevel=2)

@@ -135,6 +135,34 @@ static void killed(void)
   REFUSED(shoal_recorder_destroy(recorder) == RMW_RET_ERROR, "SIGKILL");
 }
 
+// Two threads do this. One waits for a stopped recorder; the other is refused, and then kills the recorder.
+static pid_t stopped;
+static void * flush_or_kill(void * recorder)
+{
+  shoal_outcome_t outcome;
+  CHECK(shoal_recorder_flush(recorder, NULL, &outcome) == RMW_RET_ERROR);
+  const bool is_second = strstr(rmw_get_error_string().str, "another thread") != NULL;
+  rmw_reset_error();
+  if (is_second) {
+    REFUSED(shoal_recorder_destroy(recorder) == RMW_RET_ERROR, "another thread");
+    CHECK(kill(stopped, SIGKILL) == 0);
+  }
+  return NULL;
+}
+
+static void destroy(void)
+{
+  shoal_recorder_t * recorder = record(NULL);
+  stopped = child();
+  CHECK(kill(stopped, SIGSTOP) == 0 && waitpid(stopped, NULL, WUNTRACED) == stopped);
+  signal(SIGCHLD, SIG_IGN);
+  pthread_t thread;
+  CHECK(pthread_create(&thread, NULL, flush_or_kill, recorder) == 0);
+  flush_or_kill(recorder);
+  CHECK(pthread_join(thread, NULL) == 0);
+  REFUSED(shoal_recorder_destroy(recorder) == RMW_RET_ERROR, "without closing the bag");
+}
+
 // Two threads do this. One waits; the other is refused, and then presses Ctrl-C for the whole process group.
 static void * wait_or_interrupt(void * follower)
 {
@@ -145,6 +173,7 @@ static void * wait_or_interrupt(void * follower)
     CHECK(outcome == SHOAL_INTERRUPTED);
   } else {
     REFUSED(code == RMW_RET_ERROR, "another thread");
+    REFUSED(shoal_follower_destroy(follower) == RMW_RET_ERROR, "another thread");
     CHECK(killpg(getpid(), SIGINT) == 0);
   }
   return NULL;
@@ -212,8 +241,8 @@ static void misuse(void)
 
 int main(int argc, char ** argv)
 {
-  const char * names[] = {"pauses", "snapshot", "killed", "interrupted", "orphan", "misuse"};
-  void (*scenes[])(void) = {pauses, snapshot, killed, interrupted, orphan, misuse};
+  const char * names[] = {"pauses", "snapshot", "killed", "destroy", "interrupted", "orphan", "misuse"};
+  void (*scenes[])(void) = {pauses, snapshot, killed, destroy, interrupted, orphan, misuse};
   CHECK(argc == 3 && chdir(argv[2]) == 0);
   world_t world;
   world_open(&world, "captures");

@@ -1,11 +1,13 @@
 // Each outcome of shoal_captures.hpp. It checks itself, and says "done".
 //
 // usage: shoal_captures FOLDER, where FOLDER is empty
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <csignal>
 #include <fstream>
 #include <shoal_captures.hpp>
+#include <thread>
 
 #include "shoal_test.h"
 
@@ -58,6 +60,26 @@ static void killed_recorder(const rmw_publisher_t * publisher)
   recorder.close();
 }
 
+static void close_during_a_flush()
+{
+  shoal::Recorder recorder("busy", {"/t"});
+  pid_t child = 0;
+  CHECK(std::ifstream("/proc/thread-self/children") >> child && child > 1);
+  CHECK(kill(child, SIGSTOP) == 0 && waitpid(child, nullptr, WUNTRACED) == child);
+  // One thread waits; the other is refused, and then lets the recorder go on.
+  const auto flush_or_close = [&] {
+    if (throws("another thread", [&] { return recorder.flush(); })) {
+      CHECK(throws("another thread", [&] { recorder.close(); }) && kill(child, SIGCONT) == 0);
+    }
+  };
+  std::thread other(flush_or_close);
+  flush_or_close();
+  other.join();
+  shoal::Recorder moved = std::move(recorder);
+  CHECK(moved.flush() == SHOAL_READY);
+  moved.close();
+}
+
 static void damaged_file()
 {
   // The first bytes of the header's profile, which the checksum of all data covers.
@@ -75,6 +97,7 @@ int main(int argc, char ** argv)
   rmw_publisher_t * publisher = publisher_on(&world, "/t");
   long_message_in_a_snapshot(publisher);
   killed_recorder(publisher);
+  close_during_a_flush();
   damaged_file();
   CHECK(throws("exists already", [] { shoal::Recorder("bag", {"/t"}); }));
   CHECK(throws("is a folder", [] { shoal::Follower("bag"); }));

@@ -83,6 +83,10 @@ impl Control {
     /// Waits until the disk has everything that was sent before this call, at most for `budget`. [`Outcome::Ready`]: it
     /// has. [`Outcome::TimedOut`] and [`Outcome::Interrupted`]: not yet.
     ///
+    /// A flush is ready also without the messages that the recorder has not written: those that a pause left out, that
+    /// wait for a snapshot, that were [dropped](crate::Report::dropped), or whose topic is in
+    /// [trouble](crate::Event::Trouble).
+    ///
     /// # Errors
     /// The disk refuses: it is full, say. Or the recording has ended.
     pub fn flush(&self, budget: Duration) -> Result<Outcome> {

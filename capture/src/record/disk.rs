@@ -7,10 +7,12 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{channel, Receiver, Sender};
+use std::thread::JoinHandle;
 
 /// The way to that thread. The thread ends when this is dropped and all flushes are answered.
 pub(super) struct Disk {
     jobs: Sender<Job>,
+    thread: JoinHandle<Option<String>>,
     /// How many of the bag's closed files the thread has got.
     closed: usize,
 }
@@ -26,8 +28,8 @@ impl Disk {
     pub(super) fn new(folder: &Path) -> Result<Disk> {
         let ((jobs, queue), own) = (channel(), folder.to_owned());
         let thread = std::thread::Builder::new().name("disk".into());
-        thread.spawn(move || serve(&own, &queue)).map_err(at("start the thread that flushes", folder))?;
-        Ok(Disk { jobs, closed: 0 })
+        let thread = thread.spawn(move || serve(&own, &queue)).map_err(at("start the thread that flushes", folder))?;
+        Ok(Disk { jobs, thread, closed: 0 })
     }
 
     /// Has the thread answer once the disk has all that was written to the bag.
@@ -37,9 +39,15 @@ impl Disk {
         self.closed += closed.len();
         self.jobs.send(Job { closed, open, answers }).map_err(|_| Error::Ended)
     }
+
+    /// Waits for the flushes that still go on. Fails if any flush has failed, because its caller may have given up.
+    pub(super) fn finish(self) -> Result<()> {
+        drop(self.jobs);
+        self.thread.join().map_err(|_| Error::Ended)?.map_or(Ok(()), |reason| Err(Error::Unflushed { reason }))
+    }
 }
 
-fn serve(folder: &Path, queue: &Receiver<Job>) {
+fn serve(folder: &Path, queue: &Receiver<Job>) -> Option<String> {
     // The kernel reports lost bytes once. They are missing at every later flush, too.
     let mut failure = None;
     for mut job in queue {
@@ -51,6 +59,7 @@ fn serve(folder: &Path, queue: &Receiver<Job>) {
         failure = failure.or(sync(folder, &job).err().map(|error| error.to_string()));
         answer(&job.answers, failure.as_deref());
     }
+    failure
 }
 
 /// Tells all who wait that the disk has everything, or why it has not.

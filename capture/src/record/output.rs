@@ -23,7 +23,7 @@ pub(super) struct Output {
     pub(super) bag: Bag,
     /// Messages that are not in a file yet.
     pub(super) chunk: Chunk,
-    disk: Disk,
+    pub(super) disk: Disk,
     flush_interval: Duration,
     flushed: Instant,
     max_size: u64,

@@ -82,7 +82,8 @@ impl Recorder {
         let end = self.record(tell).unwrap_or_else(End::Failed);
         self.control.close();
         self.note_drops();
-        let closed = self.output.bag.close_file();
+        let dropped = self.drops();
+        let closed = self.output.bag.close_file().and(self.output.disk.finish());
         let end = match (end, closed) {
             (End::Failed(first), _) => End::Failed(first),
             (_, Err(error)) => End::Failed(error),
@@ -96,7 +97,7 @@ impl Recorder {
             files,
             messages,
             bytes,
-            dropped: self.drops(),
+            dropped,
             missing: self.options.topics.names().iter().filter(is_missing).cloned().collect(),
         }
     }

@@ -7,6 +7,28 @@ use serde_json::json;
 use shoal_capture::Control;
 use shoal_rmw::Outcome;
 use std::io::{stdin, stdout, Write};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::time::Duration;
+
+/// How long a recorder that has ended waits for a program that does not read its answers.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Whether a command still lacks its answer.
+#[derive(Default)]
+pub struct Pending(Mutex<bool>, Condvar);
+
+impl Pending {
+    fn set(&self, is_pending: bool) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = is_pending;
+        self.1.notify_all();
+    }
+
+    /// Waits for the answer, so that the process does not end before a command has heard why it failed.
+    pub fn wait(&self) {
+        let is_pending = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        drop(self.1.wait_timeout_while(is_pending, PATIENCE, |is_pending| *is_pending));
+    }
+}
 
 pub struct Commands {
     pub control: Control,
@@ -17,9 +39,14 @@ pub struct Commands {
 
 impl Commands {
     /// Has a thread of its own obey the standard input. Where that ends, the program has gone, and the recording ends.
-    pub fn obey(self) -> std::io::Result<()> {
+    pub fn obey(self, pending: Arc<Pending>) -> std::io::Result<()> {
         std::thread::Builder::new().name("commands".into()).spawn(move || {
-            let _ = stdin().lines().map_while(Result::ok).try_for_each(|line| self.answer(&line));
+            let _ = stdin().lines().map_while(Result::ok).try_for_each(|line| {
+                pending.set(true);
+                let answered = self.answer(&line);
+                pending.set(false);
+                answered
+            });
             self.control.stop();
         })?;
         Ok(())

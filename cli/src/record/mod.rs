@@ -13,11 +13,13 @@ use crate::frames;
 use crate::place;
 use crate::problem::Problem;
 use crate::seconds::seconds;
-use commands::Commands;
+use commands::{Commands, Pending};
 use line::Teller;
 use shoal_capture::{Compression, End, RecordOptions, Recorder, Selection, Snapshots};
 use size::bytes;
+use std::io::{stderr, Write};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 #[derive(clap::Args)]
@@ -71,6 +73,9 @@ pub struct Options {
     /// Answer the plugin, in frames of this version
     #[arg(long, hide = true, value_parser = frames::version)]
     frames: Option<u8>,
+    /// End a good recording with the line "closed" on the standard error, for a parent that gets no exit status
+    #[arg(long, hide = true)]
+    say_closed: bool,
     /// Print nothing but problems
     #[arg(long, short)]
     quiet: bool,
@@ -88,18 +93,21 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let domain = place.joinable()?;
     let recorder = Recorder::new(options.wanted(domain)?)?;
     signals::obey(recorder.control())?;
+    let pending = Arc::new(Pending::default());
     if options.commands {
         Commands {
             control: recorder.control(),
             has_snapshots: options.snapshot.is_some(),
             in_frames: options.frames.is_some(),
         }
-        .obey()?;
+        .obey(Arc::clone(&pending))?;
     }
     let mut teller = Teller::new(options.quiet);
     let report = recorder.run(&mut |event| teller.tell(&event));
     teller.close(&report);
+    pending.wait();
     match report.end {
+        End::Stopped if options.say_closed => Ok(writeln!(stderr(), "closed")?),
         End::Stopped => Ok(()),
         End::DiskFull(free) => Err(Problem::DiskFull { folder: report.folder, free }),
         End::Failed(error) => Err(error.into()),

@@ -20,7 +20,7 @@ impl Recorder {
     /// Returns once the recorder has joined the publishers that are there.
     pub fn start(folder: &OsStr, arguments: &[&OsStr]) -> Result<Recorder> {
         let output = [OsStr::new("--output"), folder].join(OsStr::new("="));
-        let own = [OsStr::new("--commands"), OsStr::new("--quiet"), &output];
+        let own = [OsStr::new("--commands"), OsStr::new("--quiet"), OsStr::new("--say-closed"), &output];
         let mut recorder =
             Recorder { program: Program::start("record", &[&own, arguments].concat())?, is_flushing: false };
         recorder.tell("join")?;
@@ -65,7 +65,13 @@ impl Recorder {
 
     /// Closes the bag, and logs what the recorder has said of lost messages and missing topics.
     pub fn close(mut self) -> Result<()> {
-        self.program.end()?.lines().for_each(crate::log::warn);
+        let said = self.program.end()?;
+        // A program that ignores SIGCHLD gets no status, so only the last line tells that the recorder was not killed.
+        let mut lines = said.lines();
+        if lines.next_back() != Some("closed") {
+            return Err(format!("the program shoal has ended without closing the bag; run `shoal repair`. {said}"));
+        }
+        lines.for_each(crate::log::warn);
         Ok(())
     }
 }

@@ -32,6 +32,11 @@ fn a_stopped_recorder_is_a_time_out_and_a_killed_one_leaves_a_broken_file() {
 }
 
 #[test]
+fn destroy_refuses_a_recorder_in_use_and_finds_a_killed_one_without_its_status() {
+    in_c("destroy");
+}
+
+#[test]
 fn ctrl_c_interrupts_follower_and_flush_and_ends_neither() {
     in_c("interrupted");
 }

@@ -1,6 +1,8 @@
 """Recording and following from Python: `shoal.captures`."""
 import os
 import signal
+import warnings
+from concurrent import futures
 from typing import Any
 
 from rclpy.serialization import deserialize_message
@@ -78,3 +80,49 @@ def a_program_in_python_records_a_snapshot_with_a_pause_and_goes_on_after_ctrl_c
                 return [*found, follower.next()[0].name, recorder.flush().name]
 
     t.equal(t.fork(robot).result(80), ["INTERRUPTED", "INTERRUPTED", 0, 2, "END_OF_STREAM", "READY"], "what it got")
+
+
+@case(limit=90)
+def a_program_in_python_records_beside_threads_and_forked_workers_and_hears_of_problems(t: Any) -> None:
+    plugin_only()
+    if not (program := os.environ.get("SHOAL_PROGRAM")):
+        raise Skip("the program shoal was not built: SHOAL_PROGRAM is not set")
+
+    def refusal(call: Any) -> str:
+        try:
+            call()
+        except package().Error as e:
+            return str(e)
+        return ""
+
+    def robot(me: Any) -> None:
+        os.environ["PATH"] = os.path.dirname(program) + ":" + os.environ["PATH"]
+        package()
+        from shoal import captures
+        recorder = captures.Recorder(os.path.join(t.work, "bag"), "/silent")
+        follower, orphan = (captures.Follower(os.path.join(t.work, "bag", "bag_0.mcap")) for _ in range(2))
+        # The kernel does this when the parent is killed.
+        assert orphan._process.stdin
+        orphan._process.stdin.close()
+        orphan._process.wait()
+        hold, release = os.pipe()
+        if (worker := os.fork()) == 0:
+            os.close(release)
+            is_refused = all("after fork()" in refusal(call) for call in (recorder.close, follower.close))
+            os.read(hold, 1)
+            os._exit(0 if is_refused else 1)
+        with futures.ThreadPoolExecutor(2) as pool, warnings.catch_warnings(record=True) as warned:
+            warnings.simplefilter("always")
+            waits = futures.as_completed([pool.submit(follower.next) for _ in range(2)])
+            assert "another thread" in refusal(next(waits).result) and "another thread" in refusal(follower.close)
+            recorder.close()
+            assert next(waits).result()[0].name == "END_OF_STREAM"
+            assert any("/silent had no publisher" in str(warning.message) for warning in warned), warned
+        os.close(release)
+        assert os.waitpid(worker, 0)[1] == 0
+        signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+        recorder = captures.Recorder(os.path.join(t.work, "killed"), "/silent")
+        recorder._process.kill()
+        assert "ended early" in refusal(recorder.close)
+
+    t.fork(robot).result(80)

@@ -72,6 +72,7 @@ fn failed(reason: String) -> Failure {
 }
 
 fn close(recorder: InOut<sys::shoal_recorder_t>) -> Result<(), Failure> {
+    drop(alone(&recorder.handle()?.0)?);
     recorder.reclaim()?.0.into_inner().close().map_err(failed)
 }
 
@@ -94,6 +95,7 @@ fn follow(path: In<c_char>) -> Result<*mut sys::shoal_follower_t, Failure> {
 }
 
 fn leave(follower: InOut<sys::shoal_follower_t>) -> Result<(), Failure> {
+    drop(alone(&follower.handle()?.0)?);
     follower.reclaim().map(drop)
 }
 
