@@ -163,7 +163,14 @@ mod tests {
             let mut budget = Budget { policy: policy(&["/t,rate=50,bytes=1000"], "/t", None), free: None };
             let begun = Instant::now();
             let moments = (0..1000).step_by(3).map(|millis| begun + Duration::from_millis(millis));
-            moments.filter_map(|now| budget.spent_until(now).is_none().then(|| budget.spend(now, length))).count()
+            let mut sent = 0;
+            for now in moments {
+                if budget.spent_until(now).is_none() {
+                    budget.spend(now, length);
+                    sent += 1;
+                }
+            }
+            sent
         };
         assert_eq!((sent_in_a_second(1), sent_in_a_second(100)), (50, 10));
     }
