@@ -15,8 +15,9 @@ pub(crate) const LONGEST_DESCRIPTION: u64 = 4 << 20;
 /// The header of a chunk is shorter, whatever its compression is called.
 const LONGEST_CHUNK_HEADER: u64 = 256;
 
-/// Decoders refuse chunks that would make them keep more than 2 to the power of this: 32 MB, as the slowest writers do.
-const WINDOW: u32 = 25;
+/// Decoders refuse chunks with a window of more than 2 to the power of this: 128 MB, as the highest level of zstd
+/// declares. They use only as much of it as a chunk has bytes.
+const WINDOW: u32 = 27;
 
 /// A record. All of it is in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,5 +116,19 @@ impl<R: Read> Read for Checked<R> {
         self.crc.update(&into[..read]);
         self.size += read as u64;
         Ok(read)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chunk_with_the_window_of_the_highest_level_is_read() {
+        // The magic number, no flags, a window of 2^27, and one last block with the raw byte 7.
+        let frame = [0x28, 0xb5, 0x2f, 0xfd, 0, (27 - 10) << 3, 9, 0, 0, 7];
+        let mut bytes = Vec::new();
+        decompressed("zstd", &frame[..]).and_then(|mut from| from.read_to_end(&mut bytes)).expect("it is valid");
+        assert_eq!(bytes, [7]);
     }
 }
