@@ -68,6 +68,8 @@ def laptop(me: Any, domain: str) -> list[Any]:
     client = ActionClient(node, Fibonacci, "climb")
     assert client.wait_for_server(60), "no action server"
     goal = answer(client.send_goal_async(Fibonacci.Goal(order=5), lambda said: feedback.append(said.feedback.sequence)))
+    # A topic and a service have no order between them, and rclpy drops feedback that comes behind the result.
+    ros.spin_until(lambda: bool(feedback), 60)
     found += [list(answer(goal.get_result_async()).result.sequence), [list(sequence) for sequence in feedback]]
     parameters = AsyncParameterClient(node, "robot")
     assert parameters.wait_for_services(60), "no parameter services"
