@@ -8,7 +8,7 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::io::{ErrorKind, Write};
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 /// Connect this domain with other computers over Eclipse Zenoh, in the format of rmw_zenoh_cpp
@@ -82,14 +82,33 @@ fn run(cli: Cli) -> Result<(), Box<dyn std::error::Error>> {
     let mut bridge = Bridge::start(options)?;
     let stop = bridge.stopper();
     obey(stop.clone())?;
+    outlive_panics(program.clone(), stop.clone());
     let outcome = bridge.run();
     bridge.close();
     let Err(Error::Outlived(reason)) = outcome else { return Ok(outcome?) };
     if stop.is_asked() {
         return Ok(());
     }
+    Err(start_anew(&program, reason).into())
+}
+
+/// Returns only if that fails.
+fn start_anew(program: &Path, reason: &str) -> std::io::Error {
     log::warn!("{reason}; the bridge starts anew");
-    Err(Command::new(program).args(std::env::args_os().skip(1)).exec().into())
+    Command::new(program).args(std::env::args_os().skip(1)).exec()
+}
+
+/// A panic in one of Zenoh's threads leaves its routes locked for ever. A new bridge goes on as after a kill.
+fn outlive_panics(program: PathBuf, stop: Stop) {
+    std::panic::set_hook(Box::new(move |panic| {
+        log::warn!("{panic}");
+        // A panic that comes again and again must not keep a processor busy.
+        std::thread::sleep(std::time::Duration::from_secs(1));
+        if !stop.is_asked() {
+            log::warn!("cannot start {}: {}", program.display(), start_anew(&program, "a thread has failed"));
+        }
+        std::process::exit(2);
+    }));
 }
 
 /// Prints the status of each bridge in the domain.

@@ -1,5 +1,6 @@
-//! Says why a connection does not come about. Zenoh tries again and again, and tells the reason only to `tracing`.
+//! Watches Zenoh's tries to connect, of which it tells only `tracing`, and says why they fail.
 
+use super::links::pause_after_a_loss;
 use super::reasons::plain;
 use super::session::LinkOptions;
 use parking_lot::Mutex;
@@ -63,7 +64,12 @@ impl Subscriber for Failures {
 
     fn event(&self, event: &Event<'_>) {
         event.record(&mut |_: &Field, said: &dyn std::fmt::Debug| {
-            let Some(failure) = failure(&format!("{said:?}")) else { return };
+            let said = format!("{said:?}");
+            if said.starts_with("Try to connect") {
+                // Zenoh would add the new link to the connection that it is just closing.
+                pause_after_a_loss();
+            }
+            let Some(failure) = failure(&said) else { return };
             let mut told = self.0.lock();
             if told.len() < MOST && told.insert(failure.clone()) {
                 log::warn!("{failure}. The bridge keeps trying");

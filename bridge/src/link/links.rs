@@ -25,6 +25,23 @@ pub(crate) struct Links {
     pub(crate) met: Option<Instant>,
 }
 
+/// When this process has last lost a link.
+static LOST: Mutex<Option<Instant>> = Mutex::new(None);
+
+impl Links {
+    fn lose(&mut self) {
+        self.lost = Some(Instant::now());
+        *LOST.lock() = self.lost;
+    }
+}
+
+/// Holds up a task of Zenoh for [`ABSENCE`], if a link was lost just now. Its other tasks go on meanwhile.
+pub(super) fn pause_after_a_loss() {
+    if LOST.lock().is_some_and(|lost| lost.elapsed() < ABSENCE) {
+        ZRuntime::Net.block_in_place(async { std::thread::sleep(ABSENCE) });
+    }
+}
+
 /// Notes when connections come and go, and then calls `told`.
 pub(crate) fn links(session: &Session, told: impl Fn() + Send + Sync + 'static) -> Result<Arc<Mutex<Links>>> {
     let links = Arc::new(Mutex::new(Links::default()));
@@ -34,7 +51,7 @@ pub(crate) fn links(session: &Session, told: impl Fn() + Send + Sync + 'static) 
         SampleKind::Delete => {
             log::info!("lost the connection with {}", event.link().dst());
             sockets::abort(event.link());
-            of_links.lock().lost = Some(Instant::now());
+            of_links.lock().lose();
         }
         SampleKind::Put => {
             log::info!("is connected with {}", event.link().dst());
@@ -44,13 +61,10 @@ pub(crate) fn links(session: &Session, told: impl Fn() + Send + Sync + 'static) 
     let note = move |event: TransportEvent| {
         let (peer, links) = (event.transport(), || noted.lock());
         if event.kind() == SampleKind::Delete {
-            return links().lost = Some(Instant::now());
+            return links().lose();
         }
         if peer.whatami() == WhatAmI::Router {
-            if links().lost.is_some_and(|lost| lost.elapsed() < ABSENCE) {
-                // Zenoh routes to it when this returns. Its other tasks go on meanwhile.
-                ZRuntime::Net.block_in_place(async { std::thread::sleep(ABSENCE) });
-            }
+            pause_after_a_loss();
             links().met = Some(Instant::now());
         }
         told();
