@@ -45,7 +45,7 @@ pub fn compile(language: Language, source: &str, program: &Path) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").join("tests/c");
     let mut command = compiler(language);
     command.arg("-D_GNU_SOURCE").arg(folder.join(source)).arg("-o").arg(program);
-    // These programs have containers whose memory is not their own. Nobody may free it, or lose what they had before.
+    // These programs have containers whose memory is not their own. They must not free it, or leak their own.
     command.args(source.contains("in_place").then_some("-fsanitize=address"));
     command.arg(format!("-L{}", plugin_folder().display())).arg(format!("-L{LIBRARIES}"));
     command.args(["-lrmw_shoal", "-lrmw", "-lrcutils", "-lrosidl_runtime_c", "-pthread"]);

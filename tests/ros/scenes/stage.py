@@ -136,7 +136,7 @@ class Stage:
 
     def _router(self, host: Host, peers: list[str]) -> Program:
         setting = "connect/endpoints=" + json.dumps([f"tcp/{peer}" for peer in peers])
-        # Nobody reads its output, so that goes to its log.
+        # The test does not read its output, so that goes to its log.
         line = ["sh", "-c", 'exec "$0" >&2', self.options.router]
         router = self.start(host, "router", line, {"ZENOH_CONFIG_OVERRIDE": setting})
         sockets = host.inside("ss", "--no-header", "--listening", "--tcp", f"sport = {PORT}")
