@@ -1,6 +1,6 @@
 //! Why joining a domain or claiming a slot failed, and what the user can do about it.
 
-use shoal_shm::segment::{CreateError, DirError, OpenError};
+use shoal_shm::segment::{with_remedy, CreateError, DirError, OpenError};
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -63,7 +63,7 @@ pub enum JoinError {
         limit: usize,
     },
     /// A system call failed.
-    #[error("cannot {what} in {path}: {source}")]
+    #[error("cannot {what} in {path}: {}", with_remedy(source))]
     Io {
         /// What was tried.
         what: &'static str,

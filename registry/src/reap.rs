@@ -107,8 +107,7 @@ impl Registry {
         crash_point!("registry.reap.cleared");
         let kept = self.reap_slots(index, &entry);
         self.clear_leaver(index);
-        if kept == 0 {
-            self.unlink_files_of(entry.id());
+        if kept == 0 && self.unlink_files_of(entry.id()) {
             crash_point!("registry.reap.unlinked");
             self.free_entry(&entry, index, word.incarnation());
         }

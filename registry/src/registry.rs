@@ -139,10 +139,10 @@ impl Registry {
         self.map.header().departures().load(Ordering::Relaxed)
     }
 
-    /// Unlinks a context's segment files.
-    pub(crate) fn unlink_files_of(&self, id: u64) {
+    /// Unlinks a context's segment files. If this returns false, its entry has to stay for the next reaper.
+    pub(crate) fn unlink_files_of(&self, id: u64) -> bool {
         let prefix = format!("{id:016x}.");
-        self.dir.remove_files(|name| name.starts_with(&prefix));
+        self.dir.remove_files(|name| name.starts_with(&prefix))
     }
 }
 

@@ -55,7 +55,7 @@ impl Folder {
     ///
     /// # Errors
     /// The folder cannot be read.
-    pub(crate) fn open(root: &Path, home: &Home, topic: &str) -> Result<Option<Folder>> {
+    pub(crate) fn open(root: &Path, home: &Home, topic: &str) -> std::result::Result<Option<Folder>, DirError> {
         match DomainDir::open(root, home.access, &home.domain) {
             Ok(dir) => Ok(Some(Self::over(dir, topic))),
             Err(DirError::Io { source, .. } | DirError::NoRoot { source, .. })
@@ -63,7 +63,7 @@ impl Folder {
             {
                 Ok(None)
             }
-            Err(error) => Err(Error::Other(format!("no journal of {topic} can be read: {error}"))),
+            Err(error) => Err(error),
         }
     }
 

@@ -46,8 +46,12 @@ impl Moment {
 
 fn boot() -> [u8; 16] {
     static BOOT: OnceLock<[u8; 16]> = OnceLock::new();
+    if let Some(known) = BOOT.get() {
+        return *known;
+    }
+    // A failure is not kept: the process may have a descriptor for the file next time.
+    let Ok(text) = std::fs::read_to_string("/proc/sys/kernel/random/boot_id") else { return [0; 16] };
     *BOOT.get_or_init(|| {
-        let text = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
         let digits: String = text.chars().filter(char::is_ascii_hexdigit).collect();
         u128::from_str_radix(&digits, 16).unwrap_or(0).to_be_bytes()
     })

@@ -131,7 +131,7 @@ impl DataReader {
         }
         self.scan(state, true);
         if self.data_writers == Kind::Publisher {
-            self.find_left_journals(state);
+            self.find_left_journals(state)?;
         }
         let hot = hot_cell(self.context.registry(), self.slot)?;
         for source in &state.sources {

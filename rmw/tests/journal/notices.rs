@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use shoal_rmw::{Subscription, SubscriptionOptions};
+
 use crate::common::*;
 use crate::disk::{everything, member, new_domain, numbered, plain, reader, send_numbers, with_journal};
 
@@ -58,6 +60,18 @@ fn without_files() {
     let error = taken.expect_err("it has no file").to_string();
     assert!(error.contains("RLIMIT_NOFILE") && error.contains("still unread"), "{error}");
     assert_eq!(numbered(&early), plain(1..=3));
+    drop((early, other, publisher));
+    // The history is now on disk alone. The notice, the folder and the file each need descriptors.
+    let _successor = with_journal(&node, "/t", latched(1));
+    for limit in (0..64).chain([before]) {
+        limit_open_files(limit);
+        let late = Subscription::new(&node, "/t", bytes_type(), everything(), SubscriptionOptions::default());
+        limit_open_files(before);
+        match late {
+            Ok(late) => assert_eq!(numbered(&late), plain(1..=3), "joined with {limit} descriptors"),
+            Err(error) => assert!(limit < before && error.to_string().contains("ulimit -n"), "{limit}: {error}"),
+        }
+    }
 }
 
 #[test]

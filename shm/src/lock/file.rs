@@ -38,6 +38,7 @@ impl LockFile {
     pub fn open_to_look(dir: &DomainDir, name: &str) -> io::Result<LockFile> {
         let open = || match dir.open_file(name, libc::O_RDONLY) {
             Err(OpenError::Missing { .. }) => Err(io::ErrorKind::NotFound.into()),
+            Err(OpenError::Io { source, .. }) => Err(source),
             other => other.map(|(file, _)| file).map_err(io::Error::other),
         };
         Ok(LockFile { guarded: Guarded::open(open)? })

@@ -115,14 +115,15 @@ impl DomainDir {
         Ok(names)
     }
 
-    /// Removes the files whose names `is_wanted` picks, as far as possible.
+    /// Removes the files whose names `is_wanted` picks, as far as possible. Returns false if it could not list them,
+    /// which takes a descriptor.
     ///
     /// It allocates no list of names. The last process of a domain calls this, perhaps while its static destructors
     /// run. Other destructors may still read memory that was freed already, and an allocation could overwrite it.
-    pub fn remove_files(&self, is_wanted: impl Fn(&str) -> bool) {
+    pub fn remove_files(&self, is_wanted: impl Fn(&str) -> bool) -> bool {
         // If this fails, another process was probably faster, which is as good.
         let remove = &mut |name: &str| drop(is_wanted(name).then(|| self.unlink(name)));
-        let _ = sys::each_name(&self.dir, remove);
+        sys::each_name(&self.dir, remove).is_ok() || self.is_removed()
     }
 
     /// Removes the directory if it is empty, and then the user's directory above it if that is empty. Also removes the
@@ -248,8 +249,7 @@ impl DomainDir {
 
     /// The device and inode to which a name leads now.
     pub(crate) fn identity_of(&self, name: &str) -> io::Result<(u64, u64)> {
-        let found = sys::open_at(&self.dir, name, libc::O_PATH, 0)?.metadata()?;
-        Ok((found.dev(), found.ino()))
+        sys::stat_at(&self.dir, name).map(|found| (found.st_dev, found.st_ino))
     }
 }
 

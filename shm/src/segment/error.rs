@@ -76,7 +76,7 @@ pub enum DirError {
         source: io::Error,
     },
     /// A system call failed.
-    #[error("cannot {what} {path}: {source}")]
+    #[error("cannot {what} {path}: {}", with_remedy(source))]
     Io {
         /// What was tried ("open", "examine", …).
         what: &'static str,
@@ -94,13 +94,23 @@ pub const REMOVED: &str = "the files of this domain were removed while its nodes
 
 const OTHER_DIRECTORY: &str = "set SHOAL_DIR to a directory that this process may read and write";
 
+const OPEN_FILES: &str = "raise the limit of open files (ulimit -n), or close some";
+
 const ADDRESS_SPACE: &str = "raise the address-space limit (ulimit -v) or vm.max_map_count";
+
+/// The text of an error of the system, and what to do if the process has run out of descriptors.
+pub fn with_remedy(answer: &io::Error) -> String {
+    match answer.raw_os_error() {
+        Some(libc::EMFILE | libc::ENFILE) => format!("{answer}: {OPEN_FILES}"),
+        _ => answer.to_string(),
+    }
+}
 
 /// What to do about an error of the system. `usual` is the advice for errors that need no advice of their own.
 fn remedy(answer: &io::Error, usual: &'static str) -> &'static str {
     match answer.raw_os_error() {
         Some(libc::EACCES | libc::EPERM | libc::EROFS | libc::ENOTDIR) => OTHER_DIRECTORY,
-        Some(libc::EMFILE | libc::ENFILE) => "raise the limit of open files (ulimit -n), or close some",
+        Some(libc::EMFILE | libc::ENFILE) => OPEN_FILES,
         Some(libc::ENOSPC | libc::EDQUOT) => "free space there, or make the file system larger",
         // Only mapping memory fails with this.
         Some(libc::EAGAIN) => {
@@ -148,7 +158,7 @@ pub enum CreateError {
         path: PathBuf,
     },
     /// A system call failed for another reason.
-    #[error("cannot {what} {path}: {source}")]
+    #[error("cannot {what} {path}: {}", with_remedy(source))]
     Io {
         /// What was tried.
         what: &'static str,
@@ -228,7 +238,7 @@ pub enum OpenError {
         source: io::Error,
     },
     /// A system call failed for another reason.
-    #[error("cannot {what} {path}: {source}")]
+    #[error("cannot {what} {path}: {}", with_remedy(source))]
     Io {
         /// What was tried.
         what: &'static str,

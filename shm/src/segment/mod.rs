@@ -28,6 +28,6 @@ mod view;
 
 pub use access::Access;
 pub use dir::DomainDir;
-pub use error::{CreateError, DirError, OpenError, REMOVED};
+pub use error::{with_remedy, CreateError, DirError, OpenError, REMOVED};
 pub use owned::Segment;
 pub use view::View;

@@ -40,6 +40,16 @@ pub(crate) fn open_at(dir: &File, name: &str, flags: libc::c_int, mode: u32) -> 
     Ok(unsafe { File::from_raw_fd(fd) })
 }
 
+/// fstatat, never through a symbolic link. It also works when the process has no descriptor left.
+pub(crate) fn stat_at(dir: &File, name: &str) -> io::Result<libc::stat64> {
+    let name = c_name(name)?;
+    // SAFETY: the struct has only integers.
+    let mut found = unsafe { std::mem::zeroed() };
+    // SAFETY: as in open_at, and `found` lives across the call.
+    retry(|| unsafe { libc::fstatat64(dir.as_raw_fd(), name.as_ptr(), &mut found, libc::AT_SYMLINK_NOFOLLOW) })?;
+    Ok(found)
+}
+
 /// mkdirat with mode 0700 (less the umask).
 pub(crate) fn mkdir_at(dir: &File, name: &str) -> io::Result<()> {
     let name = c_name(name)?;

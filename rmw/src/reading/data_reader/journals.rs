@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use shoal_registry::{match_key, Durability, Reliability, SlotId, SlotState};
 use shoal_shm::ring::{self, SlotMeta};
+use shoal_shm::segment::{with_remedy, DirError};
 use shoal_shm::unread;
 
 use super::source::{find, NoNotice, Source};
@@ -32,12 +33,11 @@ const LOOK_AGAIN: Duration = Duration::from_millis(1);
 impl DataReader {
     /// Takes up the journals of publishers that tell of one since the last look.
     pub(super) fn take_up_journals(&self, state: &mut State) {
-        let registry = self.context.registry();
         let mut found = Vec::new();
         for source in state.sources.iter_mut().filter(|source| self.wants_notice(source)) {
             source.no_notice = None;
-            match Notice::read(registry.dir(), source.context_id, source.endpoint) {
-                Ok(Some(notice)) => found.push((notice, source.slot)),
+            match self.open_journal_of(source) {
+                Ok(Some((notice, folder))) => found.push((notice, folder, source.slot)),
                 Ok(None) => source.no_notice = Some(self.give_up_notice(source)),
                 Err(error) => {
                     source.no_notice = error.raw_os_error().map(NoNotice::Shortage);
@@ -46,10 +46,18 @@ impl DataReader {
             }
         }
         // A successor begins where the publishers before it end.
-        found.sort_by_key(|(notice, _)| notice.base);
-        for (notice, slot) in found {
-            self.take_up(state, &notice, slot);
+        found.sort_by_key(|(notice, ..)| notice.base);
+        for (notice, folder, slot) in found {
+            self.take_up(state, &notice, folder, slot);
         }
+    }
+
+    /// A publisher's notice, and the folder that it names. An error is a shortage, which may pass.
+    fn open_journal_of(&self, source: &Source) -> io::Result<Option<(Notice, Option<Arc<Folder>>)>> {
+        let dir = self.context.registry().dir();
+        let Some(notice) = Notice::read(dir, source.context_id, source.endpoint)? else { return Ok(None) };
+        let folder = if source.muted { None } else { self.folder(&notice.folder)? };
+        Ok(Some((notice, folder)))
     }
 
     /// Whether a publisher has a journal whose notice the reader has neither read nor given up.
@@ -88,13 +96,13 @@ impl DataReader {
             return Ok(false);
         }
         self.scan(state, false);
-        match find(&state.sources, source.slot).and_then(|index| state.sources[index].no_notice) {
-            Some(NoNotice::Shortage(number)) => Err(still_unread(&io::Error::from_raw_os_error(number))),
-            _ => Ok(true),
+        match find(&state.sources, source.slot).and_then(|index| shortage(&state.sources[index])) {
+            Some(error) => Err(still_unread(&error)),
+            None => Ok(true),
         }
     }
 
-    fn take_up(&self, state: &mut State, notice: &Notice, slot: SlotId) {
+    fn take_up(&self, state: &mut State, notice: &Notice, folder: Option<Arc<Folder>>, slot: SlotId) {
         let Some(index) = find(&state.sources, slot) else { return };
         let read = self.read_of(state, notice.journal);
         self.look_at_predecessors(state, notice.journal);
@@ -105,7 +113,7 @@ impl DataReader {
         if muted {
             return;
         }
-        state.journals.open(self.folder(&notice.folder), notice.journal);
+        state.journals.open(folder, notice.journal);
         self.begin_source(state, index, start, head, read);
         state.sources[index].counted = state.sources[index].watermark;
     }
@@ -152,7 +160,8 @@ impl DataReader {
         cursor.forget();
         let first = first.unwrap_or_else(|error| {
             log::warn!("the history of a journal cannot be read: {error}");
-            None
+            // A shortage may pass. Later takes then find out where the journal begins.
+            is_shortage(&error).then_some(floor + 1)
         });
         first.map_or(live, |first| live.min(first - 1))
     }
@@ -171,26 +180,38 @@ impl DataReader {
     }
 
     /// Finds the journals whose publishers have all gone, while the reader joins.
-    pub(super) fn find_left_journals(&self, state: &mut State) {
+    ///
+    /// # Errors
+    /// A shortage hides a journal. The join has to fail, because nothing would wake the reader for its history later.
+    pub(super) fn find_left_journals(&self, state: &mut State) -> Result<()> {
         if self.qos.durability == Durability::Volatile {
-            return;
+            return Ok(());
         }
-        let Some(topic) = self.topic() else { return };
+        let Some(topic) = self.topic() else { return Ok(()) };
+        let unreadable = |error: &io::Error| format!("the journals of {topic} cannot be read: {}", with_remedy(error));
         let own = self.context.config().journal(&topic).map(|options| options.folder);
         let mut folders: Vec<_> = own.into_iter().chain(state.journals.folders().iter().cloned()).collect();
         folders.sort();
         folders.dedup();
-        for folder in folders.iter().filter_map(|root| self.folder(root)) {
-            let places = folder.places().unwrap_or_else(|error| {
-                log::warn!("the journals of {topic} cannot be found: {error}");
-                Vec::new()
-            });
-            for places in places.chunk_by(|one, next| one.journal == next.journal) {
-                if let Err(error) = self.add_left(state, &folder, places.to_vec()) {
-                    log::warn!("a journal of {topic} cannot be read: {error}");
-                }
+        for root in &folders {
+            match self.add_left_in(state, root, &topic) {
+                Err(error) if is_shortage(&error) => return Err(Error::Other(unreadable(&error))),
+                Err(error) => log::warn!("{}", unreadable(&error)),
+                Ok(()) => {}
             }
         }
+        state.sources.iter().find_map(shortage).map_or(Ok(()), |error| Err(Error::Other(unreadable(&error))))
+    }
+
+    fn add_left_in(&self, state: &mut State, root: &Path, topic: &str) -> io::Result<()> {
+        let Some(folder) = self.folder(root)? else { return Ok(()) };
+        for places in folder.places()?.chunk_by(|one, next| one.journal == next.journal) {
+            match self.add_left(state, &folder, places.to_vec()) {
+                Err(error) if !is_shortage(&error) => log::warn!("a journal of {topic} cannot be read: {error}"),
+                added => added?,
+            }
+        }
+        Ok(())
     }
 
     fn add_left(&self, state: &mut State, folder: &Arc<Folder>, mut places: Vec<Place>) -> io::Result<()> {
@@ -232,15 +253,17 @@ impl DataReader {
         self.context.registry().detail(self.slot).map(|own| own.name)
     }
 
-    /// The topic's journals in a folder that a user or a publisher has named.
-    fn folder(&self, root: &Path) -> Option<Arc<Folder>> {
-        let topic = self.topic()?;
-        Folder::open(root, self.context.home(), &topic)
-            .unwrap_or_else(|error| {
-                log::warn!("{error}; this subscription gets only what is in memory");
-                None
-            })
-            .map(Arc::new)
+    /// The topic's journals in a folder that a user or a publisher has named. An error is a shortage.
+    fn folder(&self, root: &Path) -> io::Result<Option<Arc<Folder>>> {
+        let Some(topic) = self.topic() else { return Ok(None) };
+        match Folder::open(root, self.context.home(), &topic) {
+            Ok(folder) => Ok(folder.map(Arc::new)),
+            Err(DirError::Io { source, .. } | DirError::NoRoot { source, .. }) if is_shortage(&source) => Err(source),
+            Err(error) => {
+                log::warn!("no journal of {topic} can be read: {error}; this subscription gets only what is in memory");
+                Ok(None)
+            }
+        }
     }
 }
 
@@ -298,7 +321,11 @@ impl DataReader {
     pub(super) fn pass_gap(&self, state: &mut State, index: usize, sequence: u64) {
         let source = state.sources[index];
         let Some(cursor) = state.journals.cursor(source.journal) else { return };
-        let on_disk = cursor.seek(sequence + 1).ok().flatten().map(|head| head.number - 1);
+        let on_disk = match cursor.seek(sequence + 1) {
+            // The next take tries again.
+            Err(error) if is_shortage(&error) => Some(sequence),
+            found => found.ok().flatten().map(|head| head.number - 1),
+        };
         cursor.forget();
         let last = on_disk.or_else(|| self.head(&source)).map_or(sequence, |last| last.max(sequence));
         let passed = self.before_memory(state, &source, sequence, last);
@@ -322,6 +349,14 @@ impl DataReader {
             }
         }
         to
+    }
+}
+
+/// What has kept the reader from taking up the journal of a source, if that may pass.
+fn shortage(source: &Source) -> Option<io::Error> {
+    match source.no_notice {
+        Some(NoNotice::Shortage(number)) => Some(io::Error::from_raw_os_error(number)),
+        _ => None,
     }
 }
 

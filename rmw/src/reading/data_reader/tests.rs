@@ -134,7 +134,7 @@ fn a_publisher_that_comes_while_a_reader_looks_for_journals_is_read_once() {
     {
         let state = &mut *data_reader.state.lock();
         state.journals.note_folder(&root.path.join("journals"));
-        data_reader.find_left_journals(state);
+        data_reader.find_left_journals(state).expect("there are descriptors");
     }
     assert_eq!(numbers(&data_reader), [1, 2, 3, 4, 5, 6]);
 }
