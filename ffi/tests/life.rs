@@ -193,3 +193,25 @@ fn a_trigger_may_come_after_the_end_of_the_guard_condition_and_its_context() {
         over.store(true, Ordering::Relaxed);
     });
 }
+
+/// Only the least time is checked, which no busy machine can spoil.
+#[test]
+fn a_shutdown_leaves_an_action_server_in_cpp_time_for_its_request() {
+    let mut world = World::new();
+    let get = common::symbol(
+        "libstd_srvs__rosidl_typesupport_introspection_cpp.so",
+        "rosidl_typesupport_introspection_cpp__get_service_type_support_handle__std_srvs__srv__SetBool",
+    );
+    // SAFETY: the signature that ROS gives this symbol. The request is nothing but a bool, and its header is integers.
+    unsafe {
+        let get: extern "C" fn() -> *const sys::rosidl_service_type_support_t = std::mem::transmute(get);
+        let name = c"/climb/_action/send_goal";
+        let service = sys::rmw_create_service(world.node, get(), name.as_ptr(), &common::default_profile());
+        let (mut header, mut request, mut taken) = (std::mem::zeroed(), false, false);
+        let before = std::time::Instant::now();
+        assert_eq!(sys::rmw_take_request(service, &mut header, (&raw mut request).cast(), &mut taken), sys::RMW_RET_OK);
+        assert_eq!(sys::rmw_shutdown(&mut *world.context), sys::RMW_RET_OK);
+        assert!(before.elapsed().as_millis() >= 100);
+        assert_eq!(sys::rmw_destroy_service(world.node, service), sys::RMW_RET_OK);
+    }
+}

@@ -87,7 +87,11 @@ fn discovery(range: sys::rmw_automatic_discovery_range_t) -> Result<Discovery, F
 }
 
 fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
-    Ok(context.shared().initialized()?.context.shutdown()?)
+    let data = context.shared().initialized()?;
+    data.context.shutdown()?;
+    // Action servers finish their requests, before rcl marks its context invalid.
+    std::thread::sleep(data.entities.grace.left(std::time::Instant::now()));
+    Ok(())
 }
 
 fn fini(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
@@ -96,7 +100,7 @@ fn fini(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     }
     // A shutdown by another thread may have left part of its work, which this call does. It fails in a forked child,
     // which must not touch the entities of its parent or their locks.
-    let is_ours = shutdown(context).is_ok();
+    let is_ours = context.shared().initialized()?.context.shutdown().is_ok();
     let mut held = context.read()?;
     check_ours(held.identifier(), "context")?;
     // SAFETY: returns a struct by value.

@@ -6,7 +6,7 @@ use shoal_rmw::{Service, ServiceInfo};
 
 use super::endpoints;
 use crate::boundary::{exports, Failure, In, InOut};
-use crate::handle::ServiceData;
+use crate::handle::{Grace, ServiceData};
 use crate::message::{Target, Typed};
 use crate::trace::{self, Traced};
 use crate::{names, qos, sys};
@@ -69,8 +69,9 @@ fn create(
     qos::for_service(&mut profile);
     let qos = qos::resolve(&profile)?;
     let made = node.node.get().and_then(|node| Service::new(&node, name, endpoints::service_info(&types), qos));
+    let has_grace = Grace::covers(name, &types);
     let (service, profile, name) = (node.node.beside_new(made)?, qos::to_profile(&qos), names::to_c(name)?);
-    Ok(ServiceData { service, profile, types, name }.expose())
+    Ok(ServiceData { service, profile, types, name, has_grace }.expose())
 }
 
 fn destroy(node: InOut<sys::rmw_node_t>, service: InOut<sys::rmw_service_t>) -> Result<(), Failure> {
@@ -89,6 +90,9 @@ fn take_request(
     header.pointer()?;
     let target = Target::new(&data.types.request.plan, request)?;
     taken.write(false)?;
+    if data.has_grace {
+        data.service.owner().grace.begin();
+    }
     let found = data.service.get()?.take(&mut |incoming| target.fill(incoming))?;
     trace::take_request(service, target.address(), found.as_ref());
     if let Some(info) = found {

@@ -14,6 +14,8 @@ use std::sync::{Arc, Weak};
 
 use shoal_rmw::{Client, Error, ForkSafe, GuardCondition, Node, Publisher, Result, Service, Stream, Subscription};
 
+use super::grace::Grace;
+
 /// An entity that a context can own.
 pub trait Endable: Any + Send + Sync {
     /// Whether the entity must outlive its context. That is so when the user still has a message on loan from it, and
@@ -39,26 +41,30 @@ macro_rules! asks_itself {
 }
 asks_itself!(Client, Publisher, Service, Subscription);
 
-/// All entities of one context, by their address.
-pub struct Entities(ForkSafe<BTreeMap<usize, Arc<dyn Endable>>>);
+/// All entities of one context.
+pub struct Entities {
+    by_address: ForkSafe<BTreeMap<usize, Arc<dyn Endable>>>,
+    /// What a shutdown waits for.
+    pub grace: Grace,
+}
 
 impl Entities {
     /// The entities of a new context: none.
     pub fn new() -> Arc<Entities> {
-        Arc::new(Entities(ForkSafe::new(BTreeMap::new())))
+        Arc::new(Entities { by_address: ForkSafe::new(BTreeMap::new()), grace: Grace::new() })
     }
 
     /// Adds an entity.
     pub fn add<T: Endable>(self: &Arc<Self>, entity: Arc<T>) -> Entity<T> {
         let added = Entity { entity: Arc::downgrade(&entity), owner: self.clone() };
-        self.0.lock().insert(added.address(), entity);
+        self.by_address.lock().insert(added.address(), entity);
         added
     }
 
     /// Ends all entities, except those that are in use. These end with their handles.
     pub fn end(&self) {
         let mut ended = Vec::new();
-        self.0.lock().retain(|_, entity| {
+        self.by_address.lock().retain(|_, entity| {
             let is_in_use = entity.is_in_use();
             if !is_in_use {
                 ended.push(entity.clone());
@@ -93,7 +99,7 @@ impl<T: Endable> Entity<T> {
     }
 
     fn forget(&self) -> Option<Arc<dyn Endable>> {
-        self.owner.0.lock().remove(&self.address())
+        self.owner.by_address.lock().remove(&self.address())
     }
 
     /// Adds another entity to the same context.

@@ -20,6 +20,8 @@ pub struct ServiceData {
     pub types: Arc<ServiceType>,
     /// The service name, which `rmw_service_t` points to.
     pub name: CString,
+    /// Whether a shutdown gives its requests [time to end](super::Grace).
+    pub has_grace: bool,
 }
 
 handle!(sys::rmw_service_t => ServiceData, data, "service");

@@ -42,6 +42,11 @@ pub struct ServiceType {
 }
 
 impl MessageType {
+    /// Whether its messages are objects of C++.
+    pub fn is_cpp(&self) -> bool {
+        self.introspection.binding().identifier == super::cpp::BINDING.identifier
+    }
+
     /// Initialises a message that is lent: fields with defaults get them, all others become zero.
     ///
     /// A message of more than 16 KiB only gets its defaults, so that lending costs the same for every size. Its other

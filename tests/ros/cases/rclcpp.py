@@ -1,8 +1,12 @@
 """Programs with rclcpp. No wheel has it, so they need an installed ROS 2, or RCLCPP_PREFIX with a build of it."""
 import glob
 import os
+import signal
 import subprocess
+import time
+from typing import Any
 
+from support import system
 from support.case import Skip, Trial, case
 
 from cases.waiting import plugin_only
@@ -24,11 +28,18 @@ def library_folders() -> list[str]:
     return [os.path.dirname(os.environ["RMW_LIB"]), *folders("lib")]
 
 
-def run(*command: str) -> "subprocess.CompletedProcess[str]":
+def start(*command: str) -> "subprocess.Popen[str]":
     # The sanitizer has to be the first library. rclcpp's allocator for rcl frees with another size than it allocates.
     environment = dict(os.environ, LD_PRELOAD="", ASAN_OPTIONS="new_delete_type_mismatch=0",
                        LD_LIBRARY_PATH=os.pathsep.join([*library_folders(), os.environ["LD_LIBRARY_PATH"]]))
-    return subprocess.run(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    return subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                            preexec_fn=system.die_with_parent)
+
+
+def run(*command: str) -> "subprocess.CompletedProcess[str]":
+    process = start(*command)
+    said = process.communicate()[0]
+    return subprocess.CompletedProcess(command, process.returncode, said)
 
 
 def compiler() -> list[str]:
@@ -39,17 +50,22 @@ def compiler() -> list[str]:
             *(f"-isystem{folder}" for folder in folders("include/*/"))]
 
 
+def build(t: Trial, name: str, *libraries: str, flags: tuple[str, ...] = ()) -> str:
+    """Compiles a file of tests/c/rclcpp, and returns the path of the result."""
+    result = os.path.join(t.work, name)
+    built = run(*compiler(), *flags, f"{ROOT}/tests/c/rclcpp/{name}.cpp", "-o", result, "-Wl,--no-as-needed",
+                *(f"-L{folder}" for folder in library_folders()), *(f"-l{one}" for one in (*LIBRARIES, *libraries)))
+    assert built.returncode == 0, built.stdout
+    return result
+
+
 @case(limit=900)
 def rclcpp_sends_and_takes_messages_in_place_under_the_address_sanitizer(t: Trial) -> None:
     if os.environ.get("ROS_DISTRO") == "lyrical":
         raise Skip("Lyrical copies arrays of uint8")
-    program = os.path.join(t.work, "in_place")
-    built = run(*compiler(), "-fsanitize=address", f"{ROOT}/tests/c/rclcpp/in_place.cpp", "-o", program,
-                *(f"-L{folder}" for folder in library_folders()), *(f"-l{name}" for name in LIBRARIES))
-    if t.check(built.returncode == 0, built.stdout):
-        done = run(program)
-        t.check(done.returncode == 0, f"status {done.returncode}: {done.stdout}")
-        t.note(f"{sum(line.startswith('ok ') for line in done.stdout.splitlines())} scenes")
+    done = run(build(t, "in_place", flags=("-fsanitize=address",)))
+    t.check(done.returncode == 0, f"status {done.returncode}: {done.stdout}")
+    t.note(f"{sum(line.startswith('ok ') for line in done.stdout.splitlines())} scenes")
 
 
 @case(limit=600)
@@ -59,3 +75,47 @@ def rclcpp_compiles_the_example_but_no_strategy_that_has_not_seen_its_callback(t
         file.write(f'#include "{ROOT}/examples/rclcpp_in_place.cpp"\nauto blind = shoal::in_place<PointCloud2>();\n')
     errors = [line for line in run(*compiler(), "-fsyntax-only", source).stdout.splitlines() if "error: " in line]
     t.check(len(errors) == 1 and "write shoal::in_place<Message>(callback)" in errors[0], f"the errors: {errors}")
+
+
+def interrupt(t: Trial, kind: str, process: Any) -> None:
+    """Presses Ctrl-C at some moment after the program has said that it is busy. It has to end without a complaint."""
+    lines = (line.strip() for line in process.stdout if not line.startswith("[INFO]"))
+    t.equal(next(lines, None), "busy", f"the first line of the {kind}")
+    time.sleep(t.random.uniform(0, 0.01))
+    process.send_signal(signal.SIGINT)
+    t.equal((process.wait(60), list(lines)), (0, []), f"the status and the last lines of the {kind}")
+
+
+@case(limit=900)
+def rclcpp_nodes_end_well_at_ctrl_c(t: Trial) -> None:
+    program = build(t, "busy", "rclcpp_action", "rcl_action", "test_msgs__rosidl_typesupport_cpp")
+    for kind, other in (("publisher", "subscriber"), ("subscriber", "publisher"), ("server", "client"),
+                        ("client", "server"), ("action_server", "action_client")):
+        count, peer = 0, start(program, other, "--ros-args", "--log-level", "fatal")
+        for count, _ in enumerate(t.rounds(100, 60), 1):
+            interrupt(t, kind, start(program, kind))
+        peer.kill()
+        peer.wait()
+        t.note(f"{kind} {count}")
+
+
+@case(limit=900)
+def rclcpp_components_in_a_container_share_clouds_in_place_and_end_well_at_ctrl_c(t: Trial) -> None:
+    containers = folders("lib/rclcpp_components/component_container")
+    if not containers or os.environ.get("ROS_DISTRO") == "lyrical":
+        raise Skip("this ROS 2 has no component container, or copies arrays of uint8")
+    library = build(t, "components", "class_loader", "console_bridge", flags=("-shared", "-fPIC"))
+    load = build(t, "load", "composition_interfaces__rosidl_typesupport_cpp")
+    index = os.path.join(t.work, "share/ament_index/resource_index/rclcpp_components")
+    os.makedirs(index)
+    with open(os.path.join(index, "clouds"), "w") as file:
+        file.write(f"Lidar;{library}\nViewer;{library}\n")
+    count = 0
+    for count, _ in enumerate(t.rounds(100, 60), 1):
+        # The container is not linked against the plugin.
+        container = start("env", f"LD_PRELOAD={os.environ['RMW_LIB']}",
+                          f"AMENT_PREFIX_PATH={t.work}:{os.environ['AMENT_PREFIX_PATH']}", containers[0])
+        loaded = run(load)
+        assert loaded.returncode == 0, loaded.stdout
+        interrupt(t, "container", container)
+    t.note(f"{count} containers")
