@@ -382,6 +382,7 @@ rmw_ret_t shoal_message_arrays(const void * ros_message, shoal_array_t * arrays,
 rmw_ret_t shoal_message_detach(void * ros_message, shoal_hold_t ** hold);
 
 /// Gives back the memory of a hold. Any thread may do that at any time, also after everything else has been destroyed.
+/// With NULL it does nothing.
 rmw_ret_t shoal_hold_release(shoal_hold_t * hold);
 
 /// Makes the arrays that are in place empty, and gives back their memory; those that a publisher has lent are not sent.

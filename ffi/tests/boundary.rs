@@ -16,6 +16,8 @@ const NOT_REFUSED: &[(&str, Answer)] = &[
     ("rmw_feature_supported", Answer::Flag(true)),
     ("rmw_get_implementation_identifier", Answer::Pointer),
     ("rmw_get_serialization_format", Answer::Pointer),
+    // The hold of a message without arrays in place.
+    ("shoal_hold_release", Answer::Code(sys::RMW_RET_OK)),
     // No signals: a plain handle.
     ("shoal_interrupt_guard_create", Answer::Pointer),
 ];

@@ -7,7 +7,7 @@ from rosidl_parser.definition import AbstractNestedType, AbstractSequence, Basic
 
 #: The types of elements: their names in rclpy, in messages, and in the module `array`. Those without the last are no
 #: numbers for rclpy, although they are for the middleware: it has a list of `bytes` for a `byte[]`.
-_ELEMENTS = {
+ELEMENTS = {
     "int8": ("int8", "b"), "uint8": ("uint8", "B"), "int16": ("int16", "h"), "uint16": ("uint16", "H"),
     "int32": ("int32", "i"), "uint32": ("uint32", "I"), "int64": ("int64", "q"), "uint64": ("uint64", "Q"),
     "float": ("float32", "f"), "double": ("float64", "d"), "octet": ("byte", ""),
@@ -55,14 +55,19 @@ def fields_of(message_type: Any) -> tuple[Field, ...]:
     return tuple(field for field in found if field is not None)
 
 
+def class_of(kind: NamespacedType) -> Any:
+    """The class of a message inside a message."""
+    return getattr(importlib.import_module(".".join(kind.namespaces)), kind.name)
+
+
 def _field(name: str, kind: Any) -> Field | None:
     value = kind.value_type if isinstance(kind, AbstractNestedType) else kind
     if isinstance(value, NamespacedType):
-        inner = fields_of(getattr(importlib.import_module(".".join(value.namespaces)), value.name))
+        inner = fields_of(class_of(value))
         return Field(name, inner=inner, is_list=value is not kind) if inner else None
-    if not isinstance(kind, AbstractSequence) or not isinstance(value, BasicType) or value.typename not in _ELEMENTS:
+    if not isinstance(kind, AbstractSequence) or not isinstance(value, BasicType) or value.typename not in ELEMENTS:
         return None
-    element, format = _ELEMENTS[value.typename]
+    element, format = ELEMENTS[value.typename]
     return Field(name, element, format, kind.maximum_size if isinstance(kind, BoundedSequence) else None)
 
 

@@ -36,6 +36,12 @@ class Taker:
         self._detach = quick("shoal_message_detach", ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)
         self._release = quick("shoal_hold_release", ctypes.c_int, ctypes.c_void_p)
 
+    def detach(self, message: int) -> _Hold:
+        """Empties the arrays that are in place in the message at this address. The result keeps their memory."""
+        hold = _Hold(self._release)
+        check(self._detach(message, ctypes.addressof(hold.pointer)))
+        return hold
+
     def take_out(self, message: int) -> dict[str, Any]:
         """Takes the arrays that are in place out of the message at this address, and returns them by their paths."""
         count, arrays = ctypes.c_size_t(), _Arrays()
@@ -45,7 +51,6 @@ class Taker:
         if count.value > _ROOM:
             arrays = (Array * count.value)()
             check(self._ask(message, arrays, count, ctypes.addressof(count)))
-        hold = _Hold(self._release)
-        check(self._detach(message, ctypes.addressof(hold.pointer)))
+        hold = self.detach(message)
         return {array.path.decode(): in_place(array.data, array.size, array.format.decode(), hold)
                 for array in arrays[:count.value]}

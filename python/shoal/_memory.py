@@ -51,6 +51,12 @@ def read_only(memory: Any) -> Any:
     return view if numpy is None else numpy.frombuffer(view, view.format)
 
 
+def copied(address: int, size: int, format: Any) -> Any:
+    """Returns a copy of the numbers at an address, as read_only() does."""
+    copy = in_place(address, size, format, None).tobytes() if size else b""
+    return read_only(memoryview(copy).cast(format))
+
+
 @functools.lru_cache(maxsize=None)
 def _block(bits: int) -> Any:
     """A ctypes array of so many bytes that the number has `bits` bits. A type for each length would be too many."""

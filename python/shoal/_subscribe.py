@@ -10,8 +10,10 @@ from typing import Any
 from ._fields import fields_of, places
 from ._hold import Taker
 from ._library import OK, quick
-from ._memory import read_only
+from ._memory import copied, in_place, read_only
 from ._native import Native
+from ._printing import mend_repr
+from ._reader import Missing, NotSimple, Reader, reader_of
 
 _new_capsule = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_char_p, ctypes.c_void_p)(
     ("PyCapsule_New", ctypes.pythonapi))
@@ -41,6 +43,9 @@ def create_subscription(node: Any, message_type: Any, topic: str, callback: Any,
 @functools.lru_cache(maxsize=None)
 def in_place_type(message_type: Any) -> Any:
     """Derives a type with which rclpy takes messages of `message_type` in place."""
+    # As in rclpy, a subscription for a user's subclass gets messages of the generated class.
+    message_type = next(base for base in reversed(message_type.__mro__) if "SLOT_TYPES" in vars(base))
+    mend_repr(message_type)
     functions = _Functions(message_type)
     capsules = {
         "_CREATE_ROS_MESSAGE": _returning(functions.create),
@@ -49,6 +54,8 @@ def in_place_type(message_type: Any) -> Any:
     }
     found = {name: _new_capsule(ctypes.cast(function, ctypes.c_void_p), None, None)
              for name, function in capsules.items()}
+    # A relay makes its publisher with the type of its subscription, and rclpy checks each message against that.
+    found["__instancecheck__"] = lambda _, value: isinstance(value, message_type)
     of_class = type(message_type)
     # The functions live as long as the type, which the cache keeps.
     metaclass = type(of_class.__name__, (of_class,), {**found, "_functions": capsules})
@@ -71,7 +78,11 @@ class _Functions:
 
     def __init__(self, message_type: Any) -> None:
         self._native, self._fields = Native.of(message_type), fields_of(message_type)
-        self._take_out = Taker().take_out
+        self._taker = Taker()
+        try:
+            self._reader: Reader | None = reader_of(message_type)
+        except NotSimple:
+            self._reader = None
         self._accept = quick("shoal_message_accept_in_place", ctypes.c_int, ctypes.c_void_p)
         self._release = quick("shoal_message_release", ctypes.c_int, ctypes.c_void_p)
 
@@ -81,15 +92,29 @@ class _Functions:
             result[0] = message
 
     def convert(self, message: int, result: Any) -> None:
-        held = self._take_out(message)
+        converted = self._read(message, self._reader) if self._reader else self._read_with_rclpy(message)
+        _next_to(iter((converted,)), None, result)
+
+    def destroy(self, message: int) -> None:
+        self._release(message)
+        self._native.destroy(message)
+
+    def _read(self, message: int, reader: Reader) -> Any:
+        missing: Missing = []
+        converted = reader.read(reader.struct.from_address(message), missing)
+        hold = self._taker.detach(message)
+        for owner, slot, format, sequence, address, size in missing:
+            # `sequence` is a view of the C message, in which detach() has emptied what is in place.
+            is_held = sequence.size != size
+            setattr(owner, slot, in_place(address, size, format, hold) if is_held else copied(address, size, format))
+        return converted
+
+    def _read_with_rclpy(self, message: int) -> Any:
+        held = self._taker.take_out(message)
         converted = self._native.read(message)
         for place in places(converted, self._fields):
             if place.field.format:
                 place.put(held[place.path] if place.path in held else read_only(place.get()))
             elif place.path in held:
                 place.put([bytes((byte,)) for byte in held[place.path].tolist()])
-        _next_to(iter((converted,)), None, result)
-
-    def destroy(self, message: int) -> None:
-        self._release(message)
-        self._native.destroy(message)
+        return converted

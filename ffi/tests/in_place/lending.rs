@@ -65,6 +65,34 @@ fn a_lent_array_is_copied_when_the_other_fields_have_grown_or_another_publisher_
 }
 
 #[test]
+fn fields_behind_a_lent_array_may_grow_by_the_margin_before_it_is_copied() {
+    let world = World::new();
+    for language in LANGUAGES {
+        let pair = Pair::new(&world, Type::new(language, "LaserScan"));
+        let mut message = Message::new(pair.ty);
+        let (margin, mut count) = (sys::SHOAL_IN_PLACE_MARGIN as usize / 4, 0);
+        for (number, (more, stays)) in (0..).zip([(2000, false), (margin, true), (margin + 1, false), (0, true)]) {
+            count += more;
+            let sent = bytes(number, 20_000);
+            ok(pair.lend(&mut message, c"ranges", sent.len() / 4));
+            let at = first(&mut message);
+            // SAFETY: memory that was lent for as many bytes.
+            unsafe { at.copy_from_nonoverlapping(sent.as_ptr(), sent.len()) };
+            message.resize("intensities", count);
+            // SAFETY: a handle, and a message of its type.
+            ok(unsafe { sys::rmw_publish(pair.publisher, message.at(), null_mut()) });
+            let mut taken = pair.take();
+            let arrays = taken.arrays();
+            assert_eq!((&arrays[0].2, arrays[1].2.len()), (&sent, 4 * count), "{language}");
+            // The subscription sees this change only if it looks at the same memory.
+            // SAFETY: the memory is mapped as long as the publisher exists.
+            unsafe { at.write(!sent[0]) };
+            assert_eq!(taken.arrays()[0].2[0] != sent[0], stays, "{language}, {count} intensities");
+        }
+    }
+}
+
+#[test]
 fn elements_from_elsewhere_can_replace_a_lent_array_for_one_message() {
     let world = World::new();
     for language in LANGUAGES {

@@ -67,7 +67,7 @@ impl Message {
         self.memory.as_mut_ptr().cast()
     }
 
-    /// Gives a sequence of messages so many elements.
+    /// Gives a sequence so many elements.
     pub fn resize(&mut self, field: &str, size: usize) {
         let member = self.ty.member(field);
         let resize = member.resize_function.expect("a resize function");

@@ -3,13 +3,14 @@ import array
 import os
 import time
 from typing import Any
+from unittest import mock
 
 import numpy
 from rclpy.callback_groups import MutuallyExclusiveCallbackGroup
 from rclpy.executors import MultiThreadedExecutor, SingleThreadedExecutor
 from sensor_msgs.msg import CompressedImage, Image, LaserScan, PointCloud2
 from std_msgs.msg import ByteMultiArray, Float32MultiArray, Int64MultiArray, String
-from support import ros
+from support import ros, specimen
 from support.actor import Me
 from support.case import Skip, Trial, case
 from test_msgs.msg import MultiNested, UnboundedSequences
@@ -114,32 +115,81 @@ def samples() -> list[Any]:
     ]
 
 
-@case(limit=60)
+@case(limit=180)
 def every_message_is_the_same_as_an_ordinary_subscription_gets(t: Trial) -> None:
     plugin_only()
 
     def node(me: Me) -> Any:
-        ros.start("node")
+        own = ros.start("node")
         different = []
-        for number, message in enumerate(samples()):
+        kinds = specimen.types().values()
+        messages = samples() + [kind() for kind in kinds] + [specimen.fill(kind, t.random) for kind in kinds]
+        for number, message in enumerate(messages):
             kind, topic = type(message), f"topic{number}"
             ordinary, gallery = ros.Inbox(kind, topic, value=lambda one: one), Gallery(kind, topic)
             send(kind, topic, message)
             received = gallery.wait(1)[0]
             ros.spin_until(lambda: bool(ordinary.got))
-            if plain(received) != plain(ordinary.got[0]):
+            if (plain(received), repr(received)) != (plain(ordinary.got[0]), repr(ordinary.got[0])):
                 different.append(kind.__name__)
+            if not all(map(is_in_shared_memory, long_arrays(received))):
+                different.append(f"{kind.__name__}, copied")
+            for subscription in list(own.subscriptions):
+                own.destroy_subscription(subscription)
         return different
-    t.equal(t.fork(node).result(30), [], "types that arrive in another way")
+    t.equal(t.fork(node).result(150), [], "types that arrive in another way")
+
+
+@case(limit=60)
+def an_image_of_an_unknown_layout_is_converted_by_rclpy_and_stays_in_place(t: Trial) -> None:
+    plugin_only()
+
+    def detector(me: Me, is_known: bool) -> Any:
+        ros.start("detector")
+        if not is_known:
+            package()._reader.size_in_c = lambda _: 1
+        gallery = Gallery(Image, "image")
+        package().publish(ros.publisher(Image, "image"), picture(7), data=frame(7))
+        with mock.patch.object(Image, "__init__", autospec=True, side_effect=Image.__init__) as constructor:
+            got = gallery.wait(1)[0]
+        return is_picture(got, 7), is_in_shared_memory(got.data), constructor.called
+    for is_known in (True, False):
+        t.equal(t.fork(detector, is_known).result(), (True, True, not is_known), "the pixels, in place, made by rclpy")
+
+
+@case(limit=60)
+def a_relay_publishes_with_the_type_of_its_subscription_for_a_subclass(t: Trial) -> None:
+    plugin_only()
+
+    class Labelled(Image):
+        def __init__(self, label: str) -> None:
+            super().__init__(encoding=label)
+
+    def relay(me: Me) -> Any:
+        ros.start("relay")
+        first, second = Gallery(Labelled, "in"), Gallery(Image, "out")
+        package().publish(ros.publisher(Image, "in"), picture(7), data=frame(7))
+        send(first.subscription.msg_type, "out", *first.wait(1))
+        return type(first.got[0]) is Image, is_picture(second.wait(1)[0], 7)
+    t.equal(t.fork(relay).result(), (True, True), "the generated class, and the pixels")
+
+
+def long_arrays(value: Any) -> list[Any]:
+    """The arrays in a message that are long enough to stay in place."""
+    if hasattr(value, "get_fields_and_field_types"):
+        value = [getattr(value, name) for name in value.get_fields_and_field_types()]
+    if isinstance(value, list):
+        return [found for one in value for found in long_arrays(one)]
+    return [value] if isinstance(value, numpy.ndarray) and value.nbytes >= 4096 else []
 
 
 def plain(value: Any) -> Any:
     """A message as tuples and lists, so that arrays of both kinds can be compared."""
     if hasattr(value, "get_fields_and_field_types"):
-        return [(name, plain(getattr(value, name))) for name in value.get_fields_and_field_types()]
+        return type(value), [(name, plain(getattr(value, name))) for name in value.__slots__]
     if isinstance(value, (array.array, numpy.ndarray)):
         return memoryview(value).format, value.tolist()
-    return [plain(one) for one in value] if isinstance(value, list) else value
+    return [plain(one) for one in value] if isinstance(value, list) else (type(value), value)
 
 
 @case(limit=90)

@@ -105,7 +105,9 @@ fn detach(message: InOut<c_void>, hold: InOut<*mut sys::shoal_hold_t>) -> Result
 }
 
 fn release_hold(hold: InOut<sys::shoal_hold_t>) -> Result<(), Failure> {
-    drop(hold.reclaim()?);
+    if !hold.shared().pointer_or_null().is_null() {
+        drop(hold.reclaim()?);
+    }
     Ok(())
 }
 
