@@ -100,50 +100,55 @@ def bare_camera(job: Any, control: Control, node: Any) -> None:
     film(job, control, node, memcpy, lambda publisher, image: publisher.publish(image))
 
 
-def watch(job: Any, control: Control, node: Any, times: list[int]) -> None:
-    """Spins the node, whose callback adds to `times`, and reports the processor time from one image to the next."""
-    executor = SingleThreadedExecutor()
+def watch(job: Any, control: Control, node: Any, clock: list[int]) -> dict[str, float]:
+    """Spins the node, whose callback reads the processor's clock. Returns the time that an image costs."""
+    if job["events"]:
+        from rclpy.experimental import EventsExecutor
+        # Without a timeout, the events executor of the wheels hangs.
+        executor, timeout = EventsExecutor(), 3600.0
+    else:
+        # As rclpy.spin(). With a timeout, it would make a timer for each image.
+        executor, timeout = SingleThreadedExecutor(), None
     executor.add_node(node)
     control.ready()
     until(lambda: node.count_publishers("image") == job["peers"])
     control.say("matched")
-    done = threading.Event()
-    end = node.create_guard_condition(done.set)
+    done = rclpy.Future()
 
     def stop() -> None:
         control.stopped.wait()
         time.sleep(QUIET)
-        end.trigger()
+        done.set_result(None)
+        executor.wake()
     threading.Thread(target=stop, daemon=True).start()
-    clock: dict[int, int] = {}
-    # As rclpy.spin(). With a timeout, the executor would make a timer for each image.
-    while not done.is_set():
-        executor.spin_once()
-        clock.setdefault(len(times), time.process_time_ns())
+    executor.spin_until_future_complete(done, timeout)
+    executor.shutdown()
     # The first image finds cold caches and new mappings.
-    received = len(times) - 1
-    control.say({"received": received, "cpu per message": (clock[len(times)] - clock[1]) / 1000 / max(1, received),
-                 "p50": statistics.median(times) / 1000})
+    received = len(clock) - 1
+    return {"received": received, "cpu per message": (clock[-1] - clock[0]) / 1000 / max(1, received)}
 
 
 def detector(job: Any, control: Control, node: Any) -> None:
     import shoal
+    clock: list[int] = []
     times: list[int] = []
 
     def callback(image: Image) -> None:
         stamp = image.header.stamp
         times.append(time.monotonic_ns() - stamp.sec * 10**9 - stamp.nanosec)
         assert image.data[-1] == 1
+        clock.append(time.process_time_ns())
 
     subscribe = shoal.create_subscription if job["in_place"] else type(node).create_subscription
     subscribe(node, Image, "image", callback, QoSProfile(depth=job["depth"]))
-    watch(job, control, node, times)
+    control.say({**watch(job, control, node, clock), "p50": statistics.median(times) / 1000})
 
 
 def bare_detector(job: Any, control: Control, node: Any) -> None:
-    times: list[int] = []
-    node.create_subscription(Image, "image", lambda _: times.append(0), QoSProfile(depth=job["depth"]), raw=True)
-    watch(job, control, node, times)
+    clock: list[int] = []
+    node.create_subscription(Image, "image", lambda _: clock.append(time.process_time_ns()),
+                             QoSProfile(depth=job["depth"]), raw=True)
+    control.say({**watch(job, control, node, clock), "p50": 0})
 
 
 def main() -> None:

@@ -115,9 +115,11 @@ impl Checks<'_> {
 
     /// Images in place between nodes with rclpy, beside the usual way to receive one, and beside one copy of it.
     fn rclpy_images(&mut self) {
-        let row = "rclpy-in-place";
-        let usual = self.own("rclpy-images", "sink cpu per message");
-        self.ratio(row, "sink cpu per message", "sink cpu per message / the usual way".into(), usual, 0.02);
+        let (row, events, cost) = ("rclpy-in-place", "rclpy-events-in-place", "sink cpu per message");
+        // The second ratio includes what the other executor gains.
+        for (in_place, copied) in [(row, "rclpy-images"), (events, "rclpy-images"), (events, "rclpy-events-images")] {
+            self.ratio(in_place, cost, format!("{cost} / {copied}"), self.own(copied, cost), 0.02);
+        }
         let cost = "source cpu per call";
         for (text, copy) in [("a memcpy at that rate", cost), ("mc", "mc")] {
             self.ratio(row, cost, format!("{cost} / {text}"), self.figures.median(row, FLOOR, copy), 1.3);

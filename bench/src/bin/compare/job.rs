@@ -36,6 +36,8 @@ pub struct Job {
     pub python: PathBuf,
     /// Long arrays stay in the memory of their publisher.
     pub in_place: bool,
+    /// Nodes with rclpy spin its events executor.
+    pub events: bool,
     /// The type of the messages.
     pub payload: Payload,
 }

@@ -154,7 +154,7 @@ fn measure(choice: &Choice, rows: &[Row], names: &[String], runner: &Runner) -> 
 fn is_worth_doing(work: Work, who: &str, round: usize) -> bool {
     match work {
         Work::Loan(_) | Work::ImageTrip { .. } => who == "shoal",
-        Work::Images { in_place: true } | Work::ImageFan { in_place: true } | Work::Held { in_place: true } => {
+        Work::Images { in_place: true, .. } | Work::ImageFan { in_place: true } | Work::Held { in_place: true } => {
             who == "shoal"
         }
         Work::Idle => round == 0,

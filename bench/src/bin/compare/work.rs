@@ -60,7 +60,8 @@ pub enum Work {
     /// Point clouds of 8 MiB to eight subscriptions at 30 Hz, which copy them or take them in place.
     ImageFan { in_place: bool },
     /// Images of 8 MB between two nodes with rclpy, at 30 Hz. They publish and receive as most nodes do, or in place.
-    Images { in_place: bool },
+    /// The receiver spins the default executor, or the events executor.
+    Images { in_place: bool, events: bool },
     /// This many processes that start at the same time.
     BringUp(usize),
     /// A process that only waits.
@@ -105,8 +106,10 @@ pub fn rows() -> Vec<Row> {
         row("cloud-fan", Work::ImageFan { in_place: true }),
         row("cloud-held-copied", Work::Held { in_place: false }),
         row("cloud-held", Work::Held { in_place: true }),
-        row("rclpy-images", Work::Images { in_place: false }),
-        row("rclpy-in-place", Work::Images { in_place: true }),
+        row("rclpy-images", Work::Images { in_place: false, events: false }),
+        row("rclpy-in-place", Work::Images { in_place: true, events: false }),
+        row("rclpy-events-images", Work::Images { in_place: false, events: true }),
+        row("rclpy-events-in-place", Work::Images { in_place: true, events: true }),
         row("bring-up-50", Work::BringUp(50)),
         row("bring-up-100", Work::BringUp(100)),
         row("idle", Work::Idle),
@@ -154,6 +157,7 @@ impl Runner {
             file: self.dir.join("floor"),
             python: self.python.clone(),
             in_place: false,
+            events: false,
             payload: Payload::Bytes,
         }
     }
@@ -179,8 +183,9 @@ impl Runner {
             }
             Work::ImageFan { in_place } => self.stream(RMW, &self.sensor(rmw, Payload::Cloud, in_place), 1, 8),
             Work::Held { in_place } => self.held(&self.sensor(rmw, Payload::Cloud, in_place), 8),
-            Work::Images { in_place } => {
-                self.stream((Role::Camera, Role::Detector), &self.sensor(rmw, Payload::Image, in_place), 1, 1)
+            Work::Images { in_place, events } => {
+                let job = Job { events, ..self.sensor(rmw, Payload::Image, in_place) };
+                self.stream((Role::Camera, Role::Detector), &job, 1, 1)
             }
             Work::BringUp(count) => self.bring_up(Role::Member, &self.many(rmw, count)),
             Work::Idle => self.idle(&self.job(rmw, 0)),

@@ -32,7 +32,9 @@ impl Runner {
             Work::ImageTrip { size, in_place: false, .. } => self.carriers(size, true),
             Work::Loan(size) | Work::Stream { size, .. } => self.primitives(size),
             Work::Service => self.primitives(64),
-            Work::Images { in_place: true } => self.bare_nodes(&self.sensor(rmw, Payload::Image, false)),
+            Work::Images { in_place: true, events } => {
+                self.bare_nodes(&Job { events, ..self.sensor(rmw, Payload::Image, false) })
+            }
             Work::ImageFan { in_place: true } => self.bells(&self.sensor(rmw, Payload::Cloud, true), 1, 8),
             Work::FanOut(sinks) => self.bells(&self.fan_out(rmw), 1, sinks),
             Work::FanIn(sources) => self.bells(&self.fan_in(rmw), sources, 1),
