@@ -53,18 +53,22 @@ struct Step {
 /// This process and another one, which publishes.
 struct Pair {
     step: Step,
+    /// The sum of the steps so far.
+    set_by: i64,
     other: Other,
     context: Arc<Context>,
     node: Arc<Node>,
 }
 
 impl Pair {
+    /// Each call sets the clocks by one more step.
     fn set_clocks(&mut self) {
+        self.set_by += self.step.seconds;
         if self.step.here {
-            SET_BY.store(self.step.seconds, Ordering::Relaxed);
+            SET_BY.store(self.set_by, Ordering::Relaxed);
         }
         if self.step.there {
-            self.other.ask(&format!("set {}", self.step.seconds));
+            self.other.ask(&format!("set {}", self.set_by));
         }
     }
 
@@ -88,7 +92,7 @@ fn with_each_step(test: impl Fn(&mut Pair)) {
                 let domain = domain();
                 let (other, context) = (Other::start(domain), context(domain));
                 let node = node(&context, "here");
-                let mut pair = Pair { step, other, context, node };
+                let mut pair = Pair { step, set_by: 0, other, context, node };
                 if first {
                     pair.set_clocks();
                 }

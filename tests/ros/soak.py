@@ -79,8 +79,10 @@ class Robot:
         """Removes the nodes' files, as systemd does when a user's last session ends. All nodes have to start again."""
         for folder in os.listdir(os.environ["SHOAL_DIR"]):
             shutil.rmtree(os.path.join(os.environ["SHOAL_DIR"], folder), ignore_errors=True)
+        # The nodes have to go on without their files, and to end in order.
         for name in list(self.living):
-            self.living.pop(name).kill()
+            self.living[name].ask(("life", 0), 60)
+            self.do((self.random.choice(("stop", "crash")), name))
 
     def day(self) -> None:
         self.days += 1

@@ -37,7 +37,7 @@ fn file_system(root: &Path) -> Vec<Finding> {
     }
     let space = Space::of(&stat);
     findings.extend(room(root, space));
-    findings.extend(limit(root, space.size));
+    findings.extend(limit(root, space.size, memory::limit(Path::new("/"))));
     if nix::unistd::access(root, AccessFlags::R_OK | AccessFlags::W_OK | AccessFlags::X_OK).is_err() {
         findings.push(wrong(
             format!("{shown} cannot be read and written by this user: nodes cannot start"),
@@ -64,8 +64,8 @@ fn logind(root: &Path) -> Option<Finding> {
 
 /// Checks the memory limit. Shared memory counts for the process that writes it, and the kernel kills a process that
 /// exceeds the limit.
-fn limit(root: &Path, size: u64) -> Option<Finding> {
-    let limit = memory::limit(Path::new("/")).filter(|&limit| limit <= size)?;
+fn limit(root: &Path, size: u64, limit: Option<u64>) -> Option<Finding> {
+    let limit = limit.filter(|&limit| limit <= size)?;
     let shown = root.display();
     Some(wrong(
         format!(
@@ -86,4 +86,15 @@ fn container(root: &Path) -> Option<Finding> {
             "mount the same volume there in all containers (see docker/compose.yaml), or use --ipc=container:NAME; user IDs have to be the same, PID namespaces may differ",
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_memory_limit_is_reported_unless_the_file_system_is_full_first() {
+        let is_reported = |memory| limit(Path::new("/dev/shm"), 64 << 20, memory).is_some();
+        assert_eq!([Some(32 << 20), Some(64 << 20), Some(65 << 20), None].map(is_reported), [true, true, false, false]);
+    }
 }
