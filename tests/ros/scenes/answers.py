@@ -31,7 +31,7 @@ COMMANDS = [
 ]
 
 #: Lines of `ros2` that differ from run to run, or from RMW to RMW.
-INCIDENTAL = re.compile(r"GID:|Goal accepted with ID|waiting for service")
+INCIDENTAL = re.compile(r"GID:|Goal accepted with ID|waiting for service|.*WARN.*zenoh")
 
 
 def same_as_on_one_host(stage: Stage) -> None:
