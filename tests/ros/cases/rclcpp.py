@@ -17,6 +17,9 @@ ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../..")
 LIBRARIES = ["rmw_shoal", "rclcpp", "libstatistics_collector", "rcl", "rmw", "rcutils", "rcpputils", "tracetools",
              "sensor_msgs__rosidl_typesupport_cpp", "statistics_msgs__rosidl_typesupport_cpp"]
 
+#: Before 28.1.15, rclcpp logs in its signal handler, and hangs or crashes if the signal has interrupted malloc.
+SILENT_HANDLER = ("--ros-args", "--log-level", "rclcpp:=warn")
+
 
 def folders(pattern: str) -> list[str]:
     """What matches in all prefixes."""
@@ -93,7 +96,7 @@ def rclcpp_nodes_end_well_at_ctrl_c(t: Trial) -> None:
                         ("client", "server"), ("action_server", "action_client")):
         count, peer = 0, start(program, other, "--ros-args", "--log-level", "fatal")
         for count, _ in enumerate(t.rounds(100, 60), 1):
-            interrupt(t, kind, start(program, kind))
+            interrupt(t, kind, start(program, kind, *SILENT_HANDLER))
         peer.kill()
         peer.wait()
         t.note(f"{kind} {count}")
@@ -114,7 +117,8 @@ def rclcpp_components_in_a_container_share_clouds_in_place_and_end_well_at_ctrl_
     for count, _ in enumerate(t.rounds(100, 60), 1):
         # The container is not linked against the plugin.
         container = start("env", f"LD_PRELOAD={os.environ['RMW_LIB']}",
-                          f"AMENT_PREFIX_PATH={t.work}:{os.environ['AMENT_PREFIX_PATH']}", containers[0])
+                          f"AMENT_PREFIX_PATH={t.work}:{os.environ['AMENT_PREFIX_PATH']}", containers[0],
+                          *SILENT_HANDLER)
         loaded = run(load)
         assert loaded.returncode == 0, loaded.stdout
         interrupt(t, "container", container)
