@@ -1,9 +1,12 @@
 //! What the tests of the C API share.
 #![allow(dead_code)]
 
+use std::cell::Cell;
 use std::ffi::{c_char, c_void, CStr, CString};
+use std::io::Write;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{channel, RecvTimeoutError, Sender};
 use std::sync::Once;
 
 use rmw_shoal::sys;
@@ -21,15 +24,21 @@ pub fn take_error() -> String {
     }
 }
 
-/// Ends the process when a test blocks.
+/// Ends the process when the calling test blocks. Each test has a minute of its own.
 pub fn watchdog() {
-    static START: Once = Once::new();
-    START.call_once(|| {
-        std::thread::spawn(|| {
-            std::thread::sleep(std::time::Duration::from_secs(60));
-            eprintln!("a test blocks");
+    thread_local! {
+        /// Ends the watch when the test's thread ends, or begins another watch.
+        static WATCH: Cell<Option<Sender<()>>> = const { Cell::new(None) };
+    }
+    let (watch, ended) = channel();
+    WATCH.set(Some(watch));
+    let test = std::thread::current();
+    std::thread::spawn(move || {
+        if ended.recv_timeout(std::time::Duration::from_secs(60)) == Err(RecvTimeoutError::Timeout) {
+            // The harness would capture the text of `eprintln!`, and lose it at the abort.
+            let _ = writeln!(std::io::stderr(), "watchdog: {} blocks", test.name().unwrap_or("a test"));
             std::process::abort();
-        });
+        }
     });
 }
 
