@@ -84,20 +84,24 @@ impl Bag {
         Some(channel)
     }
 
-    /// Writes messages to the open file. If there is none, this does nothing.
+    /// Writes messages to the open file, if there is one.
     pub(crate) fn write(&mut self, chunk: &mut Chunk) -> Result<()> {
-        let Some(file) = &mut self.open else { return Ok(()) };
         let (_, _, counts) = chunk.summary();
         let place = |channel: u16| usize::from(channel) - 1;
+        let is_new = counts.keys().any(|channel| self.topics[place(*channel)].1 == 0);
+        // Readers ask the description for the topics. It has them first, in case the recorder is killed.
+        if is_new {
+            self.describe()?;
+        }
+        let Some(file) = &mut self.open else { return Ok(()) };
         for channel in counts.keys() {
             file.describe(*channel, &self.topics[place(*channel)].0)?;
         }
         file.write(chunk)?;
-        let is_new = counts.keys().any(|channel| self.topics[place(*channel)].1 == 0);
         for (channel, count) in counts {
             self.topics[place(channel)].1 += count;
         }
-        // If the recorder is killed, the description has at least all topics. Readers ask it for them.
+        // Now it gets their first counts and times.
         if is_new {
             self.describe()?;
         }

@@ -73,6 +73,20 @@ fn a_killed_recorder_leaves_what_was_flushed_and_no_clean_end() {
 }
 
 #[test]
+fn no_message_is_in_a_file_before_the_description_has_its_topic() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recording = robot.record(&["/t", "--flush-interval", "0.01"]);
+    recording.hear("records /t");
+    // This ends the recorder where it next writes the description.
+    std::fs::create_dir(robot.bag().join("metadata.yaml.new")).expect("the name is free");
+    publish(&publisher, 0..1);
+    assert_ne!(recording.wait(), Some(0));
+    let mut follower = Follower::open(&files(&robot.bag())[0]).expect("it opens");
+    assert_eq!(follow(&mut follower, WATCHDOG).0, [0; 0]);
+}
+
+#[test]
 fn topics_are_found_without_their_first_slash_and_those_that_are_missing_are_named() {
     let robot = Robot::new();
     let publisher = robot.publisher("/t", Qos::default());
