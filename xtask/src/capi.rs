@@ -116,8 +116,7 @@ impl Domain {
         if left.is_empty() {
             return Counts::default();
         }
-        println!("FAIL {name} left {}", left.join(", "));
-        Counts { failed: 1, ..Counts::default() }
+        Counts::failure(format!("{name} left {}", left.join(", ")))
     }
 }
 

@@ -26,11 +26,13 @@ pub struct Choice {
 }
 
 /// How many tests passed, failed and were skipped.
-#[derive(Copy, Clone, Default, Eq, PartialEq, Debug)]
+#[derive(Default, Eq, PartialEq, Debug)]
 pub struct Counts {
     pub passed: u32,
     pub failed: u32,
     pub skipped: u32,
+    /// What has failed, and why.
+    pub reasons: Vec<String>,
 }
 
 impl std::ops::AddAssign for Counts {
@@ -38,12 +40,20 @@ impl std::ops::AddAssign for Counts {
         self.passed += o.passed;
         self.failed += o.failed;
         self.skipped += o.skipped;
+        self.reasons.extend(o.reasons);
     }
 }
 
 impl Counts {
-    /// Prints the totals. Returns an error if a test failed or none ran.
+    /// Prints and counts one failure.
+    pub fn failure(reason: String) -> Counts {
+        println!("FAIL {reason}");
+        Counts { failed: 1, reasons: vec![reason], ..Counts::default() }
+    }
+
+    /// Prints the failures again, and the totals. Returns an error if a test failed or none ran.
     pub fn close(self) -> Result<(), Failure> {
+        self.reasons.iter().for_each(|reason| println!("failed: {reason}"));
         println!("{} passed, {} failed, {} skipped", self.passed, self.failed, self.skipped);
         if self.failed > 0 {
             return Err(Failure::Advice(format!("{} failed", self.failed)));
@@ -114,7 +124,7 @@ pub fn run_one(name: &str, mut command: Command, limit: Duration, log: &Path) ->
     let child = command.spawn().map_err(|source| Failure::Start { what: run::shown(&command), source })?;
     let verdict = judge(watch(child, limit), limit, log);
     println!("{} {:5.1} s  {name}: {}", verdict.word(), start.elapsed().as_secs_f64(), verdict.text());
-    Ok(verdict.count())
+    Ok(verdict.count(name))
 }
 
 /// The command that runs one of our Python scripts on the plugin.
@@ -145,12 +155,12 @@ impl Verdict {
         }
     }
 
-    fn count(&self) -> Counts {
+    fn count(&self, name: &str) -> Counts {
         let mut counts = Counts::default();
         match self {
             Verdict::Pass(_) => counts.passed = 1,
             Verdict::Skip(_) => counts.skipped = 1,
-            Verdict::Fail(_) => counts.failed = 1,
+            Verdict::Fail(why) => (counts.failed, counts.reasons) = (1, vec![format!("{name}: {why}")]),
         }
         counts
     }
@@ -224,7 +234,7 @@ mod tests {
     #[test]
     fn a_run_of_nothing_is_not_a_pass() {
         assert!(Counts::default().close().is_err());
-        assert!(Counts { passed: 3, failed: 1, skipped: 0 }.close().is_err());
-        assert!(Counts { passed: 3, failed: 0, skipped: 1 }.close().is_ok());
+        assert!(Counts { passed: 3, failed: 1, ..Counts::default() }.close().is_err());
+        assert!(Counts { passed: 3, skipped: 1, ..Counts::default() }.close().is_ok());
     }
 }

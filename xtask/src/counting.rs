@@ -11,17 +11,28 @@ pub fn counted(cargo: &mut Command) -> Result<Counts, Failure> {
     let start = |source| Failure::Start { what: "cargo test".into(), source };
     let mut child = cargo.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(start)?;
     let mut counts = Counts::default();
+    let mut lines = Vec::new();
     if let Some(out) = child.stdout.take() {
         for line in BufReader::new(out).lines().map_while(Result::ok) {
             println!("{line}");
             counts += result_line(&line);
+            lines.push(line);
         }
     }
     let status = child.wait().map_err(start)?;
     if !status.success() && counts.failed == 0 {
-        counts.failed = 1;
+        counts += Counts::failure("cargo test: the code does not compile, or a test process has died".into());
+    } else if counts.failed > 0 {
+        counts.reasons = reports(&lines);
     }
     Ok(counts)
+}
+
+/// The first lines of each report of a failed test. A report begins with `---- NAME stdout ----`.
+fn reports(lines: &[String]) -> Vec<String> {
+    const LINES: usize = 8;
+    let parts = lines.chunk_by(|_, next| !next.starts_with("---- ") && next != "failures:");
+    parts.filter(|part| part[0].starts_with("---- ")).map(|part| part[..part.len().min(LINES)].join("\n")).collect()
 }
 
 /// The counts of a line like `test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 0 filtered out; …`.
@@ -52,11 +63,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn finds_the_reports_of_failed_tests() {
+        let lines = ["failures:", "---- a stdout ----", "why", "---- b stdout ----", "failures:", "    a", "    b"];
+        assert_eq!(reports(&lines.map(String::from)), ["---- a stdout ----\nwhy", "---- b stdout ----"]);
+    }
+
+    #[test]
     fn adds_up_the_result_lines_of_cargo_test() {
         let line = "test result: FAILED. 12 passed; 2 failed; 1 ignored; 0 measured; 4 filtered out; finished in 0.10s";
         assert_eq!(result_line(line), Counts::default());
         let whole = line.replace("4 filtered", "0 filtered");
-        assert_eq!(result_line(&whole), Counts { passed: 12, failed: 2, skipped: 1 });
+        assert_eq!(result_line(&whole), Counts { passed: 12, failed: 2, skipped: 1, ..Counts::default() });
         assert_eq!(result_line("test crash::a_passed ... ok"), Counts::default());
     }
 }

@@ -23,10 +23,7 @@ pub fn smoke(prefix: &Prefix, lib: &Path) -> Result<Counts, Failure> {
         let options: Vec<OsString> = few.split(' ').chain([workload]).map(OsString::from).collect();
         match run_on(prefix, lib, &options) {
             Ok(()) => counts.passed += 1,
-            Err(e) => {
-                println!("FAIL scale, {workload}: {e}");
-                counts.failed += 1;
-            }
+            Err(e) => counts += Counts::failure(format!("scale, {workload}: {e}")),
         }
     }
     Ok(counts)

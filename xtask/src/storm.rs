@@ -46,10 +46,7 @@ pub fn test() -> Result<Counts, Failure> {
     let mut counts = Counts::default();
     match run::run_as_is(with_options(&mut storm, &choice)) {
         Ok(()) => counts.passed += 1,
-        Err(error) => {
-            eprintln!("{error}");
-            counts.failed += 1;
-        }
+        Err(error) => counts += Counts::failure(error.to_string()),
     }
     Ok(counts)
 }

@@ -126,8 +126,7 @@ impl Coverage {
             println!("ok   coverage of {whose}: {exports} exports, {all} calls, {good} succeeded, {refused} refused");
             return Ok(Counts { passed: 1, ..Counts::default() });
         }
-        println!("FAIL coverage of {whose}: {}", missing.join(", "));
-        Ok(Counts { failed: 1, ..Counts::default() })
+        Ok(Counts::failure(format!("coverage of {whose}: {}", missing.join(", "))))
     }
 }
 

@@ -68,7 +68,7 @@ pub fn verdict(storm: &mut Command) -> Result<Counts, Failure> {
     Ok(match status.code() {
         Some(0) => Counts { passed: 1, ..Counts::default() },
         Some(77) => Counts { skipped: 1, ..Counts::default() },
-        Some(_) => Counts { failed: 1, ..Counts::default() },
+        Some(_) => Counts::failure(run::shown(storm)),
         // The user has pressed Ctrl-C: start nothing more.
         None => return Err(Failure::Status { what: run::shown(storm), status }),
     })

@@ -37,8 +37,11 @@ pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
 }
 
 fn verdict(name: &str, passed: bool) -> Counts {
-    println!("{} {name}", if passed { "ok  " } else { "FAIL" });
-    Counts { passed: passed.into(), failed: (!passed).into(), skipped: 0 }
+    if !passed {
+        return Counts::failure(name.into());
+    }
+    println!("ok   {name}");
+    Counts { passed: 1, ..Counts::default() }
 }
 
 /// A workspace outside of the checkout, removed on drop. Its `src` has a link to the checkout, and a package that uses
