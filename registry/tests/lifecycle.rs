@@ -115,8 +115,9 @@ fn a_full_domain_says_what_is_full() {
     let root = Root::new();
     let a = root.join();
     let mut last = None;
+    // Nodes fill it, because each publisher would look through the whole table for its peers when it leaves.
     for n in 0..65536 {
-        last = Some(a.claim(&registration(Kind::Publisher, "/t", n)).expect("claim"));
+        last = Some(a.claim(&registration(Kind::Node, "n", n)).expect("claim"));
     }
     let e = a.claim(&registration(Kind::Publisher, "/t", 0)).expect_err("full");
     assert!(matches!(e, ClaimError::Full { limit: 65536, .. }), "{e}");
