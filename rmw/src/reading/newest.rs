@@ -7,6 +7,9 @@ use crate::domain::peers::PeerViews;
 use crate::reading::observe::Peek;
 use crate::values::clock::{mono_ns, wall_at};
 
+/// How often an observer looks for the newest sample. A fast data writer may overwrite it during one look.
+const LOOKS: usize = 8;
+
 /// A sample as it looks from outside.
 #[derive(Copy, Clone, PartialEq, Eq, Debug)]
 pub struct Newest {
@@ -18,7 +21,8 @@ pub struct Newest {
     pub source_timestamp: i64,
     /// How long it came after the sample before it, in ns. `None` if that one is gone.
     pub gap: Option<u64>,
-    /// The first bytes of its body, if it has as many. Where a type begins with a `std_msgs/Header`, they are its time.
+    /// The first bytes of its body, if it has as many and is still kept. Where a type begins with a `std_msgs/Header`,
+    /// they are its time.
     pub start: Option<[u8; 8]>,
 }
 
@@ -42,15 +46,16 @@ impl Newest {
 }
 
 impl Peek {
-    /// The newest sample of a data writer; `None` when there is none, or it is being replaced.
+    /// The newest sample of a data writer; `None` when there is none.
     pub fn newest(&self, domain: &Observer, data_writer: &Detail) -> Option<Newest> {
         let hot = domain.hot(data_writer.slot.index).filter(|hot| hot.ctx_id() == data_writer.ctx_id)?;
         let mut views = PeerViews::new(data_writer.ctx_id);
-        let (reach, head) = (views.reach(&self.peers), ring::newest(hot.head()));
-        let seen = ring::glance(&reach, hot.ring(), head)?;
-        let before = ring::read_meta(&reach, hot.ring(), head.saturating_sub(1));
+        let reach = views.reach(&self.peers);
+        let mut heads = (0..LOOKS).map(|_| ring::newest(hot.head()));
+        let (head, seen) = heads.find_map(|head| Some((head, ring::glance(&reach, hot.ring(), head)?)))?;
+        let before = ring::glance(&reach, hot.ring(), head.saturating_sub(1));
         let (sent_at, source_timestamp) = (seen.meta.sent_at, seen.meta.source_timestamp);
-        let gap = before.map(|before| sent_at.saturating_sub(before.sent_at));
+        let gap = before.map(|before| sent_at.saturating_sub(before.meta.sent_at));
         Some(Newest { size: seen.size, sent_at, source_timestamp, gap, start: seen.start })
     }
 }

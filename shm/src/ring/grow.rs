@@ -3,7 +3,7 @@
 
 use super::desc::RingDesc;
 use super::memory::Memory;
-use super::slot::{retired, Slot};
+use super::slot::{left_behind, Slot};
 use super::strength::Strength;
 use super::writer::{slot_at, too_large, Region, Writer};
 use crate::arena::{AllocError, Block};
@@ -37,7 +37,7 @@ impl<S: Strength> Writer<S> {
         self.prepare(arena, block, log2_capacity);
         crash_point!("ring.region_prepared");
         // ORDERING(ring.move): Release: a reader that sees the descriptor sees the copied slots. Meets
-        // `reader::Look::open`.
+        // `reader::Look::find`.
         desc.store(new.word(), Ordering::Release);
         crash_point!("ring.moved");
         S::moved();
@@ -62,7 +62,7 @@ impl<S: Strength> Writer<S> {
         let state = match seq {
             // A reader may still ask for this sample. It has to learn that the sample is gone, and not that it is yet
             // to come.
-            Some(seq) if self.head - seq >= self.chunks.len() as u64 => retired(seq),
+            Some(seq) if self.head - seq >= self.chunks.len() as u64 => left_behind(seq),
             Some(seq) => return self.slot(arena, seq).into_iter().for_each(|from| from.copy_to(to)),
             None => 0,
         };

@@ -58,7 +58,7 @@
 //!
 //! | byte | word |
 //! |---|---|
-//! | 0 | state: 0 never used; `n<<1 \| 1` being written; `n<<1` committed; `1<<63 \| n<<1` retired, n was the last one |
+//! | 0 | state: 0 never used; `n<<1 \| 1` being written; `n<<1` committed; `1<<63 \| n<<1` retired; with bit 0: no header |
 //! | 8 | source timestamp, i64 nanoseconds since 1970 |
 //! | 16 | size of the body u32 (low), encapsulation header u32 (high) |
 //! | 24 | 0: the body is inline; else [`ChunkRef`] `{skip:16 \| segment:16 \| valid:1 \| offset/64:31}` |

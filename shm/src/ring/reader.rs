@@ -3,7 +3,7 @@
 use super::desc::{ChunkRef, RingDesc};
 use super::payload::{InlineBuf, Keep, Loan, Payload};
 use super::segments::Segments;
-use super::slot::{classify, committed, Finding, Header, Place, Slot, SlotMeta, HEADER, MAX_SEQUENCE};
+use super::slot::{classify, committed, retired, Finding, Header, Place, Slot, SlotMeta, HEADER, MAX_SEQUENCE};
 use super::strength::{Full, Strength};
 use crate::crash_point;
 use crate::hazard::{Announcement, HazardSlot};
@@ -42,7 +42,7 @@ impl Miss {
     }
 }
 
-/// A slot that held the wanted sample at the first look at its state.
+/// The slot of the wanted sample.
 struct Look<'a> {
     desc: &'a AtomicU64,
     word: u64,
@@ -52,8 +52,9 @@ struct Look<'a> {
 }
 
 impl<'a> Look<'a> {
+    /// Finds the slot, whatever it holds.
     #[inline]
-    fn open<S: Strength>(segs: &'a (impl Segments + ?Sized), desc: &'a AtomicU64, seq: u64) -> Result<Look<'a>, Miss> {
+    fn find<S: Strength>(segs: &'a (impl Segments + ?Sized), desc: &'a AtomicU64, seq: u64) -> Result<Look<'a>, Miss> {
         if seq == 0 || seq >= MAX_SEQUENCE {
             return Err(Miss::invalid("the sequence number is out of range"));
         }
@@ -67,11 +68,29 @@ impl<'a> Look<'a> {
         let Some(slot) = at.and_then(Slot::new) else {
             return Err(still::<S>(desc, word, ReadError::Invalid("the ring lies outside of its owner's memory")));
         };
+        Ok(Look { desc, word, slot, seq, inline: ring.stride() - HEADER })
+    }
+
+    /// Finds the slot, and checks that it holds the sample.
+    #[inline]
+    fn open<S: Strength>(segs: &'a (impl Segments + ?Sized), desc: &'a AtomicU64, seq: u64) -> Result<Look<'a>, Miss> {
+        let look = Look::find::<S>(segs, desc, seq)?;
         // ORDERING(ring.slot): Acquire: the words of the sample are seen with its even state. Meets `Slot::write`.
-        match classify(slot.state().load(Ordering::Acquire), seq) {
-            Finding::Ready => Ok(Look { desc, word, slot, seq, inline: ring.stride() - HEADER }),
-            Finding::Lapped => Err(still::<S>(desc, word, ReadError::Lapped)),
-            Finding::NotYet => Err(still::<S>(desc, word, ReadError::NotYet)),
+        match classify(look.slot.state().load(Ordering::Acquire), seq) {
+            Finding::Ready => Ok(look),
+            Finding::Lapped => Err(still::<S>(desc, look.word, ReadError::Lapped)),
+            Finding::NotYet => Err(still::<S>(desc, look.word, ReadError::NotYet)),
+        }
+    }
+
+    /// Checks that the slot has the sample's header, and tells whether the sample still has its body.
+    fn has_body<S: Strength>(&self) -> Result<bool, Miss> {
+        // ORDERING(ring.slot): Acquire, as in `open`.
+        let state = self.slot.state().load(Ordering::Acquire);
+        match still::<S>(self.desc, self.word, ReadError::Lapped) {
+            Miss::Final(_) if state == committed(self.seq) => Ok(true),
+            Miss::Final(_) if state == retired(self.seq) => Ok(false),
+            miss => Err(miss),
         }
     }
 
@@ -182,23 +201,33 @@ pub struct Glance {
     pub meta: SlotMeta,
     /// The length of the body in bytes.
     pub size: u32,
-    /// The first bytes of the body, if it has as many.
+    /// The first bytes of the body, if it has as many and is not retired.
     pub start: Option<[u8; 8]>,
 }
 
-/// Looks at sample `seq`. `None` if it cannot be read.
+/// Looks at sample `seq`, which is not beyond a head that the caller has loaded. `None` if its header is gone.
+///
+/// The header of a retired sample stays until its slot is written again. This matters for long messages: a writer
+/// retires its newest sample before it fills the same chunk with the next one.
 pub fn glance(segs: &(impl Segments + ?Sized), desc: &AtomicU64, seq: u64) -> Option<Glance> {
+    glance_with::<Full>(segs, desc, seq)
+}
+
+pub(super) fn glance_with<S: Strength>(segs: &(impl Segments + ?Sized), desc: &AtomicU64, seq: u64) -> Option<Glance> {
     let seen = retrying(|| {
-        let look = Look::open::<Full>(segs, desc, seq)?;
+        let look = Look::find::<S>(segs, desc, seq)?;
+        let had_body = look.has_body::<S>()?;
         let header = Header::load(look.slot.header);
         let start = match header.place(look.inline) {
+            _ if !had_body => None,
             Ok(Place::Inline(8..)) => look.slot.body.first().map(|word| word.load(Ordering::Relaxed).to_ne_bytes()),
             Ok(Place::Chunk(chunk, 8..)) => first_bytes(segs, chunk),
             _ => None,
         };
         // The writer retires a slot, and then fences, before it uses the slot's chunk again. So this check also finds
         // out whether the word was still that of the sample.
-        look.validate::<Full>()?;
+        S::slot_read();
+        let start = if look.has_body::<S>()? { start } else { None };
         Ok(Glance { meta: header.meta, size: header.size, start })
     });
     seen.ok()

@@ -49,6 +49,11 @@ pub(super) fn retired(seq: u64) -> u64 {
     RETIRED | seq << 1
 }
 
+/// The same for a slot of a new region, which never had the sample's header.
+pub(super) fn left_behind(seq: u64) -> u64 {
+    retired(seq) | 1
+}
+
 /// What the state of a slot says about the sample that a reader looks for.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
 pub(super) enum Finding {

@@ -2,6 +2,7 @@
 
 use super::super::edge::{generation_with, head_with, newest};
 use super::super::grow::FIRST_LOG2;
+use super::super::reader::glance_with;
 use super::super::testing::Bench;
 use super::super::{Full, ReadError, Strength};
 use super::{NoMoved, NoSlotOpened, NoSlotRead, Reader, Unpublished, WeakPublished, WeakRegistered, NOT_THERE, TORN};
@@ -33,6 +34,30 @@ model! {
             "the writer's fence": || lapped_reader::<NoSlotOpened, Full>(1) => TORN,
             "the reader's fence": || lapped_reader::<Full, NoSlotRead>(1) => TORN,
             "the Release of the even state": || lapped_reader::<Unpublished, Full>(LAST) => TORN,
+        ],
+    }
+}
+
+/// A writer retires sample 1 and then overwrites it, while an observer looks at it.
+fn lapped_observer<W: Strength + Send + 'static, R: Strength>() {
+    let mut bench: Bench<W> = Bench::on_heap(64 << FIRST_LOG2, 64, 1);
+    bench.publish(1, 8).expect("room");
+    let reader = Reader::of(&bench);
+    let look = || glance_with::<R>(&reader.peer, &reader.cell.desc, 1).map(|seen| seen.meta);
+    let whole = look().expect("it is there");
+    let writer = thread::spawn(move || (2..=LAST).for_each(|seq| assert_eq!(bench.publish(seq, 8).ok(), Some(seq))));
+    assert!(look().is_none_or(|meta| meta == whole), "{TORN}");
+    writer.join().expect("the writer");
+}
+
+model! {
+    a_retired_header_is_seen_whole_or_not_at_all {
+        edges: ["ring.slot"],
+        claim: "an observer gets all of a header or nothing, while its slot is retired and overwritten",
+        scenes: [lapped_observer::<Full, Full>],
+        twins: [
+            "the writer's fence": lapped_observer::<NoSlotOpened, Full> => TORN,
+            "the observer's fence": lapped_observer::<Full, NoSlotRead> => TORN,
         ],
     }
 }

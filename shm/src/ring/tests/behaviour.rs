@@ -40,13 +40,28 @@ fn a_body_goes_inline_up_to_the_slots_room_and_into_a_chunk_of_its_size_above() 
 }
 
 #[test]
+fn an_observer_sees_no_header_that_a_ring_has_left_behind_when_it_grew() {
+    let mut bench: Bench = Bench::on_heap(ROOM, 64, 1);
+    for head in 1..=200 {
+        bench.writer.set_window(if head < 100 { 1 } else { 100 });
+        bench.publish(head, 8).unwrap();
+        for seq in 1..=head {
+            let seen = glance(&bench.peer, &bench.cell.desc, seq);
+            assert!(seen.map_or(seq < head, |seen| seen.meta.related == !seq), "{seq} of {head}: {seen:?}");
+        }
+    }
+}
+
+#[test]
 fn a_ring_that_retires_everything_goes_on_and_gives_the_next_sample_the_same_chunk() {
     on_both(ROOM, 64, 4, |mut bench| {
         for seq in 1..=9 {
             assert_eq!(bench.publish(seq, 5000).unwrap(), seq);
             assert!(bench.writer.last_is_chunk());
             let place = bench.writer.chunks.back().copied().flatten().map(|block| block.offset);
+            let seen = glance(&bench.peer, &bench.cell.desc, seq).unwrap();
             bench.writer.retire_all(&mut bench.pool, &mut |_| false);
+            assert_eq!(glance(&bench.peer, &bench.cell.desc, seq), Some(Glance { start: None, ..seen }));
             assert!(!bench.writer.last_is_chunk());
             assert_eq!(bench.read(seq), Err(ReadError::Lapped));
             assert_eq!(bench.cell.head.load(Ordering::Relaxed), seq, "the head stays");
