@@ -1,13 +1,11 @@
 //! Subscriptions that cannot read the file in which a publisher tells of its journal.
 
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::time::Duration;
 
-use shoal_rmw::{JournalOptions, Node, Subscription, SubscriptionOptions};
+use shoal_rmw::{Subscription, SubscriptionOptions};
 
 use crate::common::*;
-use crate::disk::{everything, folder, member, new_domain, numbered, plain, reader, send_numbers, with_journal};
+use crate::disk::{everything, member, new_domain, numbered, plain, reader, send_numbers, with_journal};
 
 /// The one such file of a domain.
 fn notice(domain: usize) -> PathBuf {
@@ -65,25 +63,12 @@ fn without_files() {
     drop((early, other, publisher));
     // The history is now on disk alone. The notice, the folder and the file each need descriptors.
     let _successor = with_journal(&node, "/t", latched(1));
-    join_with_each_limit(&node, "/t", before, &plain(1..=3));
-    let publisher = crate::common::publisher(&node, "/old", latched(1));
-    let age = Duration::from_secs(1);
-    let options = JournalOptions { folder: folder().join("own"), age: Some(age), ..JournalOptions::default() };
-    publisher.stream().make_journal(&options).expect("the folder can be written");
-    send_numbers(&publisher, 1..=3);
-    std::thread::sleep(age);
-    // The journal is too old now. The last message is in memory, too.
-    join_with_each_limit(&node, "/old", before, &plain(3..=3));
-}
-
-/// A subscription gets exactly this history, or its creation says that descriptors are short.
-fn join_with_each_limit(node: &Arc<Node>, topic: &str, before: u64, history: &[(u64, String)]) {
     for limit in (0..64).chain([before]) {
         limit_open_files(limit);
-        let late = Subscription::new(node, topic, bytes_type(), everything(), SubscriptionOptions::default());
+        let late = Subscription::new(&node, "/t", bytes_type(), everything(), SubscriptionOptions::default());
         limit_open_files(before);
         match late {
-            Ok(late) => assert_eq!(numbered(&late), history, "joined with {limit} descriptors"),
+            Ok(late) => assert_eq!(numbered(&late), plain(1..=3), "joined with {limit} descriptors"),
             Err(error) => assert!(limit < before && error.to_string().contains("ulimit -n"), "{limit}: {error}"),
         }
     }

@@ -160,12 +160,8 @@ impl DataReader {
         cursor.forget();
         let first = first.unwrap_or_else(|error| {
             log::warn!("the history of a journal cannot be read: {error}");
-            if !is_shortage(&error) {
-                return None;
-            }
-            // This fails the creation of a reader. One that exists asks for all history, so that it loses nothing.
-            state.journals.shortage = Some(error);
-            Some(floor + 1)
+            // A shortage may pass. Later takes then find out where the journal begins.
+            is_shortage(&error).then_some(floor + 1)
         });
         first.map_or(live, |first| live.min(first - 1))
     }
@@ -204,8 +200,7 @@ impl DataReader {
                 Ok(()) => {}
             }
         }
-        let shortage = state.journals.shortage.take().or_else(|| state.sources.iter().find_map(shortage));
-        shortage.map_or(Ok(()), |error| Err(Error::Other(unreadable(&error))))
+        state.sources.iter().find_map(shortage).map_or(Ok(()), |error| Err(Error::Other(unreadable(&error))))
     }
 
     fn add_left_in(&self, state: &mut State, root: &Path, topic: &str) -> io::Result<()> {

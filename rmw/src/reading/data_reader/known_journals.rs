@@ -1,6 +1,5 @@
 //! The journals that a reader has met, how far it has read them, and their open files.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -16,8 +15,6 @@ pub(super) struct Journals {
     folders: Vec<PathBuf>,
     /// How many sources without a publisher were made.
     left: u32,
-    /// The shortage that has hidden where a journal begins.
-    pub(super) shortage: Option<io::Error>,
 }
 
 struct Known {
