@@ -135,6 +135,7 @@ impl Registry {
 
     /// How many contexts have gone from the domain. A change hints that this process may map memory of a context that
     /// has gone.
+    #[inline]
     pub fn departures(&self) -> u64 {
         self.map.header().departures().load(Ordering::Relaxed)
     }

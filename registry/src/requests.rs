@@ -22,6 +22,7 @@ impl Registry {
 
     /// From now on, what peers send to this own slot rings the given doorbell of this context. Park at it after this
     /// call, and then look for work.
+    #[inline]
     pub fn listen(&self, s: SlotId, doorbell: DoorbellId) {
         if self.hot(s.index).is_some_and(|hot| hot.doorbells() & doorbell.name() == 0) {
             self.with_own(s, |hot| hot.add_doorbell(doorbell));

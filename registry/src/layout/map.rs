@@ -62,6 +62,7 @@ impl Map {
         }
     }
 
+    #[inline]
     fn words(&self, at: usize, n: usize) -> &[AtomicU64] {
         let words = match &self.memory {
             Memory::Joined(segment) => segment.words(at, n),
@@ -79,21 +80,25 @@ impl Map {
     }
 
     /// The first page.
+    #[inline]
     pub(crate) fn header(&self) -> Header<'_> {
         Header::of(self.words(0, HEADER_LEN / 8)).expect("the mapping covers the header (Map::over)")
     }
 
     /// One of the two words of the bucket that this topic shares with others.
+    #[inline]
     fn bucket(&self, topic: TopicHash, word: usize) -> &AtomicU64 {
         &self.words(BUCKETS_AT, BUCKETS * BUCKET_LEN / 8)[(topic.0 as usize % BUCKETS) * 2 + word]
     }
 
     /// Counts changes of publishers and clients in the topic's bucket.
+    #[inline]
     pub(crate) fn writers_gen(&self, topic: TopicHash) -> &AtomicU64 {
         self.bucket(topic, 0)
     }
 
     /// Counts changes of subscriptions and services in the topic's bucket.
+    #[inline]
     pub(crate) fn readers_gen(&self, topic: TopicHash) -> &AtomicU64 {
         self.bucket(topic, 1)
     }
@@ -142,6 +147,7 @@ impl Map {
     }
 
     /// The hot cell of one slot.
+    #[inline]
     pub(crate) fn hot(&self, index: u32) -> Option<&HotCell> {
         HotCell::of(self.entry(&HOT, self.checked(index)?))
     }
@@ -168,6 +174,7 @@ impl Map {
     }
 
     /// The index, if the slot's pages are reserved.
+    #[inline]
     fn checked(&self, index: u32) -> Option<usize> {
         let index = index as usize;
         (index < self.header().slots_committed()).then_some(index)

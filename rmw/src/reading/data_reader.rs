@@ -34,13 +34,13 @@ mod work;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use shoal_registry::{Kind, Qos, SlotId};
+use shoal_registry::{HotCell, Kind, Qos, SlotId};
 use shoal_shm::doorbell::DoorbellId;
-use shoal_shm::sync::{AtomicBool, Ordering};
+use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
 use shoal_shm::unread;
 
 use crate::domain::context::{Context, Memory};
-use crate::domain::marks::{class_bit, hot_cell};
+use crate::domain::marks::{class_bit, hot_cell, is_drained};
 use crate::domain::matching::{is_lossless, Channel};
 use crate::values::bounds::Limits;
 use crate::values::clock::mono_ns;
@@ -66,6 +66,8 @@ pub(crate) struct DataReader {
     state: Mutex<State>,
     /// Locked with `state` held, and only where that says [`Delivery::Filtered`].
     filtering: Mutex<Filtering>,
+    /// How many contexts had gone when the mappings were last looked through. It needs no flag.
+    departures: CachedFlags,
     /// Whether the user wants to know of streams that end.
     watching: AtomicBool,
     /// Whether the state says [`Delivery::Shared`], for threads that do not hold its lock.
@@ -113,6 +115,7 @@ impl DataReader {
             joined_at: mono_ns(),
             state: Mutex::new(State::new(of_each, plan.limits, tells_progress)),
             filtering: Mutex::default(),
+            departures: CachedFlags::default(),
             watching: AtomicBool::new(false),
             working: AtomicBool::new(false),
             untold: AtomicBool::new(false),
@@ -172,10 +175,25 @@ impl DataReader {
 
     /// Whether a take would find a sample now.
     pub(crate) fn has_data(&self) -> bool {
+        let registry = self.context.registry();
+        let Some(hot) = registry.hot(self.slot.index) else { return false };
+        self.departures.refresh(registry.departures(), || self.let_go_of_the_gone());
+        !self.is_idle(hot) && self.finds_data(hot)
+    }
+
+    /// Whether a look under the lock would find nothing and change nothing. An executor asks hundreds of readers in
+    /// each wait, and nearly all of them are idle.
+    ///
+    /// A class with unread samples has its bit in the unread mask, also while another thread takes. After a shutdown
+    /// the cell may belong to another process. Then both answers are right, because the look finds nothing either.
+    fn is_idle(&self, hot: &HotCell) -> bool {
+        is_drained(hot, u64::MAX) && !self.working.load(Ordering::Relaxed) && !self.untold.load(Ordering::Relaxed)
+    }
+
+    #[inline(never)]
+    fn finds_data(&self, hot: &HotCell) -> bool {
         let Ok(_using) = self.context.using() else { return false };
-        let Ok(hot) = hot_cell(self.context.registry(), self.slot) else { return false };
         let state = &mut *self.state.lock();
-        self.let_go_of_the_gone(state);
         match state.delivery {
             Delivery::Filtered => self.has_passed(state, hot),
             Delivery::Shared(_) => self.has_work(state, hot),
@@ -188,10 +206,11 @@ impl DataReader {
     }
 
     /// Unmaps the memory of publishers that have gone. Their files may be removed, and the memory is free only then.
-    fn let_go_of_the_gone(&self, state: &mut State) {
-        let departures = self.context.registry().departures();
-        let known = std::mem::replace(&mut state.memory.departures, departures);
-        if known != departures && !state.memory.views.is_empty() {
+    #[cold]
+    fn let_go_of_the_gone(&self) {
+        let Ok(_using) = self.context.using() else { return };
+        let state = &mut *self.state.lock();
+        if !state.memory.views.is_empty() {
             self.scan_if_moved(state);
         }
     }

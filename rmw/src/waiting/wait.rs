@@ -107,14 +107,6 @@ impl Waitable<'_> {
         }
     }
 
-    /// The context of a user's guard condition, unless it is `waiting`.
-    fn home_beside(&self, waiting: &Arc<Context>) -> Option<Arc<Context>> {
-        match self {
-            Waitable::Guard(guard) => guard.home_beside(waiting),
-            _ => None,
-        }
-    }
-
     /// Makes senders to this item ring a doorbell.
     fn listen(&self, doorbell: DoorbellId) {
         match self {
@@ -126,16 +118,6 @@ impl Waitable<'_> {
             // A thread that sets a condition rings all doorbells.
             Waitable::Guard(_) => {}
         }
-    }
-
-    fn watch_streams(&self) {
-        if let Waitable::Subscription(subscription) = self {
-            subscription.data_reader().watch_streams();
-        }
-    }
-
-    fn is_graph(&self) -> bool {
-        matches!(self, Waitable::Guard(guard) if guard.is_graph())
     }
 
     /// Whether it depends on processes that may be killed. Those send no wake-up.
@@ -205,10 +187,13 @@ pub fn wait_in(
         return Err(Error::InvalidArgument(format!("{} items, but room for {} answers", items.len(), ready.len())));
     }
     context.collect_drained();
-    let mut ends = Ends::new(mode, context, items, timeout);
-    let homes: SmallVec<[Arc<Context>; 1]> = items.iter().filter_map(|item| item.home_beside(context)).collect();
-    let watched = watched_registries(context, &homes, items);
-    ask_to_be_rung(mode, &watched, items);
+    let at = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
+    let needs = Needs::ask_to_be_rung(mode, context, items);
+    let mut ends = Ends { at, context, guarded: needs.guard, mode, forsaken: false };
+    let watched = needs.registries();
+    if needs.graph {
+        watched.iter().for_each(|registry| registry.watch_graph());
+    }
     let mut pause: Option<Pause> = None;
     loop {
         if mode.is_interrupted() {
@@ -238,15 +223,58 @@ pub fn wait_in(
     }
 }
 
-/// Asks for wake-ups for the items, and for the graph and the ends of streams if the caller waits for these.
-fn ask_to_be_rung(mode: InterruptMode, watched: &[&Arc<Registry>], items: &[Waitable<'_>]) {
-    items.iter().for_each(|item| item.listen(DoorbellId::of_thread()));
-    if items.iter().any(Waitable::is_graph) {
-        watched.iter().for_each(|registry| registry.watch_graph());
+/// What the items of one wait need. An executor of 50 nodes waits for a thousand items, so one pass finds all of it.
+struct Needs<'a> {
+    /// The registries of the wait's context and of the items. There is one, unless they belong to several contexts.
+    registries: SmallVec<[&'a Arc<Registry>; 1]>,
+    /// Other contexts, whose doorbells the user's guard conditions ring.
+    homes: SmallVec<[Arc<Context>; 1]>,
+    /// An item stands for the graph.
+    graph: bool,
+    /// Another guard condition is among the items.
+    guard: bool,
+}
+
+impl<'a> Needs<'a> {
+    /// Asks for wake-ups for the items, and for the ends of streams if the caller waits for these.
+    fn ask_to_be_rung(mode: InterruptMode, context: &'a Arc<Context>, items: &'a [Waitable<'_>]) -> Self {
+        let registries = smallvec![context.registry()];
+        let mut needs = Needs { registries, homes: SmallVec::new(), graph: false, guard: false };
+        let doorbell = DoorbellId::of_thread();
+        for item in items {
+            item.listen(doorbell);
+            if let Some(registry) = item.context_registry() {
+                add_once(&mut needs.registries, registry);
+            }
+            match item {
+                Waitable::Guard(guard) if guard.is_graph() => needs.graph = true,
+                Waitable::Guard(guard) => {
+                    needs.guard = true;
+                    if let Some(home) = guard.home_beside(context) {
+                        needs.homes.push(home);
+                    }
+                }
+                // A caller that asks why a wait ended wants to know of streams that end.
+                Waitable::Subscription(subscription) if mode == InterruptMode::UntilResumed => {
+                    subscription.data_reader().watch_streams();
+                }
+                _ => {}
+            }
+        }
+        needs
     }
-    if mode == InterruptMode::UntilResumed {
-        // A caller that asks why a wait ended wants to know of streams that end.
-        items.iter().for_each(Waitable::watch_streams);
+
+    /// The registries whose doorbells can end the wait.
+    fn registries(&self) -> SmallVec<[&Arc<Registry>; 1]> {
+        let mut all: SmallVec<[&Arc<Registry>; 1]> = SmallVec::from_slice(&self.registries);
+        self.homes.iter().for_each(|home| add_once(&mut all, home.registry()));
+        all
+    }
+}
+
+fn add_once<'a>(registries: &mut SmallVec<[&'a Arc<Registry>; 1]>, registry: &'a Arc<Registry>) {
+    if !registries.iter().any(|known| Arc::ptr_eq(known, registry)) {
+        registries.push(registry);
     }
 }
 
@@ -262,13 +290,7 @@ struct Ends<'a> {
     forsaken: bool,
 }
 
-impl<'a> Ends<'a> {
-    fn new(mode: InterruptMode, context: &'a Context, items: &[Waitable<'_>], timeout: Option<Duration>) -> Self {
-        let at = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
-        let guarded = items.iter().any(|item| matches!(item, Waitable::Guard(guard) if !guard.is_graph()));
-        Self { at, context, guarded, mode, forsaken: false }
-    }
-
+impl Ends<'_> {
     /// rclpy's handler of SIGTERM triggers a guard condition first, and then shuts down. A thread that is back in its
     /// wait in between misses the trigger. Executors look at the context after each wait, so a wait that ends without
     /// an item tells them.
@@ -298,22 +320,6 @@ impl<'a> Ends<'a> {
     fn was_cut_short(&self) -> bool {
         !self.guarded && self.context.is_shut_down()
     }
-}
-
-/// The registries whose doorbells can end the wait. There is one, unless the items belong to several contexts.
-fn watched_registries<'a>(
-    context: &'a Arc<Context>,
-    homes: &'a [Arc<Context>],
-    items: &'a [Waitable<'_>],
-) -> SmallVec<[&'a Arc<Registry>; 1]> {
-    let mut watched: SmallVec<[&Arc<Registry>; 1]> = smallvec![context.registry()];
-    let homes = homes.iter().map(|home| home.registry());
-    for registry in homes.chain(items.iter().filter_map(Waitable::context_registry)) {
-        if !watched.iter().any(|known| Arc::ptr_eq(known, registry)) {
-            watched.push(registry);
-        }
-    }
-    watched
 }
 
 /// What a caller that knows of streams finds at a subscription: samples, or an event.

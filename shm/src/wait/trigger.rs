@@ -92,7 +92,8 @@ impl Trigger {
     /// does with its list of conditions. The kernel often runs a woken thread in place of the one that woke it, so that
     /// call is often still under way.
     pub fn take(&self) -> bool {
-        if !self.set.swap(false, Ordering::AcqRel) {
+        // Most marks are not set. A load leaves their cache lines with all threads that wait.
+        if !self.set.load(Ordering::Relaxed) || !self.set.swap(false, Ordering::AcqRel) {
             return false;
         }
         let begun = self.begun.load(Ordering::Relaxed);

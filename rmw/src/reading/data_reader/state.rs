@@ -67,8 +67,6 @@ pub(super) struct Scan {
 pub(super) struct ReadMemory {
     /// The mappings of the data writers' contexts.
     pub(super) views: AllViews,
-    /// How many contexts had gone when the mappings were last looked through.
-    pub(super) departures: u64,
     /// The mappings in which messages on loan lie.
     pub(super) lending: LoanViews,
     /// Made when the first sample is read: most endpoints of a system never read one.
