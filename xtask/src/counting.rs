@@ -5,20 +5,29 @@ use crate::run::Failure;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
+/// Stands in the result line of a program that cargo has started.
+const UNFILTERED: &str = "; 0 filtered out";
+
 /// Runs a `cargo test`, shows its output and adds up its result lines. If it fails without a failed test, for example
 /// because the code does not compile or a test process died, this counts as one failure.
+///
+/// A test in Rust cannot skip itself. One that may not run here prints `skipped: ` and the reason, and returns. It
+/// counts as skipped.
 pub fn counted(cargo: &mut Command) -> Result<Counts, Failure> {
     let start = |source| Failure::Start { what: "cargo test".into(), source };
+    cargo.args(["--", "--show-output"]);
     let mut child = cargo.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(start)?;
-    let mut counts = Counts::default();
-    let mut lines = Vec::new();
+    let (mut counts, mut successes, mut lines) = (Counts::default(), Successes::default(), Vec::new());
     if let Some(out) = child.stdout.take() {
-        for line in BufReader::new(out).lines().map_while(Result::ok) {
+        for line in BufReader::new(out).lines().map_while(Result::ok).filter(|line| !successes.take(line)) {
             println!("{line}");
             counts += result_line(&line);
             lines.push(line);
         }
     }
+    successes.skipped.iter().for_each(|(test, why)| println!("SKIP {test}: {why}"));
+    let skipped = counts.passed.min(successes.skipped.len() as u32);
+    (counts.passed, counts.skipped) = (counts.passed - skipped, counts.skipped + skipped);
     let status = child.wait().map_err(start)?;
     if !status.success() && counts.failed == 0 {
         counts += Counts::failure("cargo test: the code does not compile, or a test process has died".into());
@@ -26,6 +35,32 @@ pub fn counted(cargo: &mut Command) -> Result<Counts, Failure> {
         counts.reasons = reports(&lines);
     }
     Ok(counts)
+}
+
+/// What the tests that passed have printed. `--show-output` puts that before the failures and the result of a program.
+#[derive(Default)]
+struct Successes {
+    has_begun: bool,
+    /// The test whose lines come now, unless it has said that it was skipped.
+    test: Option<String>,
+    /// Tests, with their reasons.
+    skipped: Vec<(String, String)>,
+}
+
+impl Successes {
+    /// Takes a line of cargo's output. False: it is no part of the successes.
+    fn take(&mut self, line: &str) -> bool {
+        if line == "successes:" {
+            self.has_begun = true;
+        } else if line == "failures:" || line.contains(UNFILTERED) {
+            self.has_begun = false;
+        } else if let Some(test) = line.strip_prefix("---- ").and_then(|rest| rest.strip_suffix(" stdout ----")) {
+            self.test = self.has_begun.then(|| test.into());
+        } else if let Some(why) = line.strip_prefix("skipped: ").filter(|_| self.has_begun) {
+            self.skipped.extend(self.test.take().map(|test| (test, why.into())));
+        }
+        self.has_begun
+    }
 }
 
 /// The first lines of each report of a failed test. A report begins with `---- NAME stdout ----`.
@@ -42,7 +77,7 @@ fn reports(lines: &[String]) -> Vec<String> {
 fn result_line(line: &str) -> Counts {
     let mut counts = Counts::default();
     let Some(rest) = line.strip_prefix("test result: ") else { return counts };
-    if !rest.contains("; 0 filtered out") {
+    if !rest.contains(UNFILTERED) {
         return counts;
     }
     let words: Vec<&str> = rest.split([' ', ';']).filter(|w| !w.is_empty()).collect();
@@ -66,6 +101,17 @@ mod tests {
     fn finds_the_reports_of_failed_tests() {
         let lines = ["failures:", "---- a stdout ----", "why", "---- b stdout ----", "failures:", "    a", "    b"];
         assert_eq!(reports(&lines.map(String::from)), ["---- a stdout ----\nwhy", "---- b stdout ----"]);
+    }
+
+    #[test]
+    fn finds_the_tests_that_passed_without_running_and_hides_what_else_they_print() {
+        let output = "test a ... ok\nsuccesses:\n---- a stdout ----\nskipped: no root\nskipped: again\n\
+            ---- b stdout ----\ntest result: ok. 1 passed; 7 filtered out\nsuccesses:\n    a\n    b\n\
+            failures:\n---- c stdout ----\nskipped: a part\ntest result: FAILED. 2 passed; 0 filtered out";
+        let mut successes = Successes::default();
+        let shown: Vec<_> = output.lines().filter(|line| !successes.take(line)).collect();
+        assert_eq!(successes.skipped, [("a".into(), "no root".into())]);
+        assert_eq!(shown[..4], ["test a ... ok", "failures:", "---- c stdout ----", "skipped: a part"]);
     }
 
     #[test]
