@@ -149,6 +149,30 @@ fn doctor_names_other_users_whose_nodes_are_not_seen() {
 }
 
 #[test]
+fn doctor_warns_a_user_whose_files_logind_will_remove() {
+    // The user `nobody` on a machine that systemd has booted. The arguments: the setting, and the command.
+    const BOOTED: &str = "mount -t tmpfs none /run && mount -t tmpfs none /dev/shm && \
+        mkdir -p /run/systemd/system /run/systemd/logind.conf.d && echo $0 > /run/systemd/logind.conf.d/zz.conf && \
+        exec unshare --map-user=65534 \"$@\"";
+    let run = |setting: &str, command: &[&str]| {
+        let mut unshare = std::process::Command::new("unshare");
+        unshare.args(["-Urm", "sh", "-c", BOOTED, setting]).args(command).env_remove("SHOAL_DIR").output()
+    };
+    if !run("", &["true"]).is_ok_and(|tried| tried.status.success()) {
+        println!("skipped: this user may not make namespaces");
+        return;
+    }
+    let doctor = |setting| {
+        let out = run(setting, &[env!("CARGO_BIN_EXE_shoal"), "doctor"]).expect("it starts");
+        (out.status.code(), String::from_utf8(out.stdout).expect("UTF-8"))
+    };
+    let (code, said) = doctor("RemoveIPC=yes");
+    assert!(code == Some(1) && said.contains("loginctl enable-linger nobody"), "{code:?}: {said}");
+    let (_, said) = doctor("RemoveIPC=no");
+    assert!(said.contains("logind keeps the files") && !said.contains("loginctl"), "{said}");
+}
+
+#[test]
 fn another_layout_is_named_and_left_alone() {
     let root = Root::new();
     let peer = Peer::start(&root, "talker");

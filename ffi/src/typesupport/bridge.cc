@@ -250,7 +250,8 @@ void * shoal_bytes_resize(void * sequence, std::size_t len) noexcept
 }
 #endif
 
-bool shoal_vector_is_three_addresses() noexcept
+// Weak, so that a test can stand for another C++ library.
+[[gnu::weak]] bool shoal_vector_is_three_addresses() noexcept
 {
   try {
     return is_three_addresses<std::uint8_t>() && is_three_addresses<double>();
