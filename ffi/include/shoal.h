@@ -42,6 +42,7 @@
 #include <rmw/ret_types.h>
 #include <rmw/serialized_message.h>
 #include <rmw/types.h>
+#include <rosidl_runtime_c/message_type_support_struct.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -618,16 +619,22 @@ rmw_ret_t shoal_tick(const rmw_context_t * context, size_t index, uint64_t inc, 
 /// Sets counter `index` to `value`. Returns RMW_RET_INVALID_ARGUMENT when `index` is greater than 1,023.
 rmw_ret_t shoal_tock(const rmw_context_t * context, size_t index, uint64_t value);
 
-// Callbacks in other languages
+// For the package `shoal` of Python
 
-/// A function that writes its result to `result` instead of returning it.
-typedef void (* shoal_function_t)(void * argument, void ** result);
+/// The functions by which rclpy makes a C message, turns it into an object of Python, and destroys it.
+typedef struct shoal_python_functions_s
+{
+  void * (*create)(void);
+  /// Call it with the interpreter's lock.
+  void * (*convert)(void * ros_message);
+  void (* destroy)(void * ros_message);
+} shoal_python_functions_t;
 
-/// Calls `function` with `argument`, and returns the result that it has written; NULL when it has written none.
-///
-/// This is for functions in a language with exceptions that C has to call for a pointer. An exception can end them before
-/// they return anything. Python's ctypes then returns whatever was in memory, and Ctrl-C can do that at any time.
-void * shoal_call(shoal_function_t function, void * argument);
+/// Replaces the functions of a type by ones with which rclpy takes its messages in place. Call it with the interpreter's
+/// lock. `description` is an object whose form is private to the package and may change, so programs use
+/// shoal.create_subscription() instead. Returns RMW_RET_UNSUPPORTED in a process without CPython.
+rmw_ret_t shoal_python_take_in_place(
+  const rosidl_message_type_support_t * type_support, void * description, shoal_python_functions_t * functions);
 
 #ifdef __cplusplus
 }  // extern "C"

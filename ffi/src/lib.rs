@@ -11,6 +11,7 @@ mod in_place;
 mod log;
 mod message;
 mod names;
+mod python;
 mod qos;
 mod strings;
 pub mod sys;

@@ -53,7 +53,6 @@ const NO_HANDLE: &[&str] = &[
     "rmw_serialization_support_init",
     "rmw_serialize",
     "rmw_set_log_severity",
-    "shoal_call",
     "shoal_follower_create",
     "shoal_interrupt_guard_create",
     "shoal_join_many",
@@ -61,6 +60,7 @@ const NO_HANDLE: &[&str] = &[
     "shoal_message_arrays",
     "shoal_message_detach",
     "shoal_message_release",
+    "shoal_python_take_in_place",
     "shoal_recorder_create",
 ];
 

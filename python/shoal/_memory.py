@@ -1,14 +1,11 @@
-"""Memory with numbers: as numpy arrays for users, and as addresses for C."""
+"""Memory with numbers that a user wants to send, and its address for C."""
 import ctypes
-import functools
 import reprlib
-import struct
 from typing import Any
 
 from ._fields import Field
 
 _KINDS = {**dict.fromkeys("bhilqn", "int"), **dict.fromkeys("BHILQN", "uint"), **dict.fromkeys("efd", "float")}
-_WIDTHS = {format: struct.calcsize(format) for format in "bBhHiIqQfd"}
 
 
 class Array(ctypes.Structure):
@@ -32,46 +29,6 @@ class _Buffer(ctypes.Structure):
 _get_buffer = ctypes.PYFUNCTYPE(ctypes.c_int, ctypes.py_object, ctypes.POINTER(_Buffer), ctypes.c_int)(
     ("PyObject_GetBuffer", ctypes.pythonapi))
 _release_buffer = ctypes.PYFUNCTYPE(None, ctypes.POINTER(_Buffer))(("PyBuffer_Release", ctypes.pythonapi))
-
-
-@functools.lru_cache(maxsize=None)
-def _numpy() -> Any:
-    """numpy, or None."""
-    try:
-        import numpy
-    except ImportError:
-        return None
-    return numpy
-
-
-def read_only(memory: Any) -> Any:
-    """Returns an array or other memory as a numpy array that cannot be written; without numpy, as a memoryview."""
-    view = memoryview(memory).toreadonly()
-    numpy = _numpy()
-    return view if numpy is None else numpy.frombuffer(view, view.format)
-
-
-def copied(address: int, size: int, format: Any) -> Any:
-    """Returns a copy of the numbers at an address, as read_only() does."""
-    copy = in_place(address, size, format, None).tobytes() if size else b""
-    return read_only(memoryview(copy).cast(format))
-
-
-@functools.lru_cache(maxsize=None)
-def _block(bits: int) -> Any:
-    """A ctypes array of so many bytes that the number has `bits` bits. A type for each length would be too many."""
-    return ctypes.c_ubyte * ((1 << bits) - 1)
-
-
-def in_place(address: int, size: int, format: Any, owner: Any) -> Any:
-    """Returns the numbers at an address, as read_only() does.
-
-    `owner` lives as long as anything that refers to them, such as the array itself or a slice of it."""
-    length = size * _WIDTHS[format]
-    block = _block(length.bit_length()).from_address(address)
-    block.owner = owner
-    view, numpy = memoryview(block).toreadonly()[:length], _numpy()
-    return view.cast("B").cast(format) if numpy is None else numpy.frombuffer(view, format)
 
 
 def address_of(view: memoryview) -> int:

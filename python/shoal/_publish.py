@@ -85,7 +85,7 @@ class _Sender:
     """What it takes to publish messages of one type. Between two images the caches go cold, so each look-up counts."""
 
     def __init__(self, message_type: Any) -> None:
-        self.fields, self._native, address = fields_of(message_type), Native.of(message_type), ctypes.c_void_p
+        self.fields, self._native, address = fields_of(message_type), Native(message_type), ctypes.c_void_p
         self._handle = ctypes.PYFUNCTYPE(address, address)(("rcl_publisher_get_rmw_handle", library("librcl.so")))
         # Other threads run during this call, which copies the arrays and may wait for subscriptions.
         self._publish = ctypes.CFUNCTYPE(ctypes.c_int, address, address, address, ctypes.c_size_t)(

@@ -251,6 +251,5 @@ by_value!(
     sys::rmw_time_t,
     sys::rmw_qos_profile_t,
     sys::rcutils_allocator_t,
-    sys::rmw_event_callback_t,
-    sys::shoal_function_t
+    sys::rmw_event_callback_t
 );

@@ -49,6 +49,11 @@ impl Arrays {
         self.placed.iter().zip(named)
     }
 
+    /// The arrays, in the order of the fields.
+    pub fn placed(&self) -> &[Placed] {
+        &self.placed
+    }
+
     /// The memory that a publisher has lent for one array, with that array.
     pub fn room(&self) -> Option<(&Room, &Placed)> {
         match &self.memory {

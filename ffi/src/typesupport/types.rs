@@ -3,9 +3,10 @@
 use std::ptr::NonNull;
 use std::sync::Arc;
 
-use shoal_rmw::cdr::Plan;
+use shoal_rmw::cdr::{Layout, Plan};
 
-use super::introspection::Introspection;
+use super::error::TypeSupportError;
+use super::introspection::{layout, Introspection};
 use crate::sys;
 
 /// A REP-2011 type hash: version and value. Version 0 says that the type support has no hash.
@@ -45,6 +46,15 @@ impl MessageType {
     /// Whether its messages are objects of C++.
     pub fn is_cpp(&self) -> bool {
         self.introspection.binding().identifier == super::cpp::BINDING.identifier
+    }
+
+    /// Where the fields of its messages lie.
+    ///
+    /// # Errors
+    /// The introspection is broken.
+    pub fn layout(&self) -> Result<Layout, TypeSupportError> {
+        // SAFETY: the members are of this binding.
+        unsafe { layout(self.introspection.binding(), self.introspection.members()) }
     }
 
     /// Initialises a message that is lent: fields with defaults get them, all others become zero.

@@ -9,7 +9,6 @@
 //! | interrupt at full rate | `interruption::*::a_signal_interrupts_a_wait_under_a_publisher_at_full_rate` | `waiting_ends_at_a_signal_while_samples_pour_in` |
 
 mod bounds;
-mod call;
 mod captures;
 #[path = "../common/mod.rs"]
 mod common;
@@ -25,6 +24,7 @@ mod native;
 mod peers;
 mod programs;
 mod progress;
+mod python;
 mod rust;
 mod streams;
 mod work;

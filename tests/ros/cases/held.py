@@ -1,4 +1,5 @@
 """Messages in place that are kept: their memory stays as it is, whatever happens, and is given back at last."""
+import contextlib
 import gc
 import os
 import random
@@ -280,20 +281,22 @@ def a_signal_handler_that_raises_at_any_moment_of_a_take_does_no_harm(t: Trial) 
             return sum(is_in_shared_memory(message.data) for message in kept)
         before = places()
         signal.signal(signal.SIGALRM, interrupt)
-        whole, interrupted, taken = set(), 0, None
-        for number in range(400):
-            package().publish(publisher, picture(number), data=frame(number))
-            signal.setitimer(signal.ITIMER_REAL, chance.uniform(1e-5, 5e-4), 1e-3)
-            try:
+        whole: set[bool] = set()
+        taken: list[Any] = []
+        for _ in range(100):
+            for number in range(10):
+                package().publish(publisher, picture(number), data=frame(number))
+            # The timer repeats, because its first signal may come before `armed` is set.
+            signal.setitimer(signal.ITIMER_REAL, chance.uniform(1e-5, 2e-4), 1e-3)
+            with contextlib.suppress(KeyboardInterrupt):
                 armed = True
-                taken = handle.take_message(gallery.subscription.msg_type, False)
-                armed = False
-                whole.add(is_picture(taken[0], taken[0].header.stamp.sec))
-            # rclpy raises the others where a function that it has called was interrupted.
-            except (KeyboardInterrupt, MemoryError, RuntimeError):
-                interrupted += 1
-        signal.setitimer(signal.ITIMER_REAL, 0)
-        taken = None
-        return whole, interrupted > 0, before - places()
+                while True:
+                    taken += (handle.take_message(gallery.subscription.msg_type, False) or ())[:1]
+            signal.setitimer(signal.ITIMER_REAL, 0)
+            whole.update(is_picture(message, message.header.stamp.sec) for message in taken)
+            taken.clear()
+        while handle.take_message(gallery.subscription.msg_type, False):
+            pass
+        return whole, before - places()
     found = t.fork(detector, t.random.getrandbits(32)).result(60)
-    t.equal(found, ({True}, True, 0), "the images, interruptions, and places that were lost")
+    t.equal(found, ({True}, 0), "the images, and places that were lost")

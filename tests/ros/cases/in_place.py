@@ -3,7 +3,6 @@ import array
 import os
 import time
 from typing import Any
-from unittest import mock
 
 import numpy
 from rclpy.callback_groups import MutuallyExclusiveCallbackGroup
@@ -138,23 +137,6 @@ def every_message_is_the_same_as_an_ordinary_subscription_gets(t: Trial) -> None
                 own.destroy_subscription(subscription)
         return different
     t.equal(t.fork(node).result(150), [], "types that arrive in another way")
-
-
-@case(limit=60)
-def an_image_of_an_unknown_layout_is_converted_by_rclpy_and_stays_in_place(t: Trial) -> None:
-    plugin_only()
-
-    def detector(me: Me, is_known: bool) -> Any:
-        ros.start("detector")
-        if not is_known:
-            package()._reader.size_in_c = lambda _: 1
-        gallery = Gallery(Image, "image")
-        package().publish(ros.publisher(Image, "image"), picture(7), data=frame(7))
-        with mock.patch.object(Image, "__init__", autospec=True, side_effect=Image.__init__) as constructor:
-            got = gallery.wait(1)[0]
-        return is_picture(got, 7), is_in_shared_memory(got.data), constructor.called
-    for is_known in (True, False):
-        t.equal(t.fork(detector, is_known).result(), (True, True, not is_known), "the pixels, in place, made by rclpy")
 
 
 @case(limit=60)

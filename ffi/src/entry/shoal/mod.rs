@@ -1,7 +1,6 @@
 //! The functions of shoal.h, which go beyond the RMW API. The header describes them for their users.
 
 pub(super) mod bounds;
-pub(super) mod call;
 pub(super) mod captures;
 pub(super) mod counters;
 pub(super) mod credit;
@@ -9,6 +8,7 @@ pub(super) mod in_place;
 pub(super) mod interrupt;
 pub(super) mod journal;
 pub(super) mod progress;
+pub(super) mod python;
 pub(super) mod streams;
 pub(super) mod wait;
 pub(super) mod work;

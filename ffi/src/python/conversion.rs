@@ -1,0 +1,135 @@
+//! Makes a message of rclpy of a C message. Each value is what rclpy makes of it, except for sequences of numbers.
+
+use std::cell::Cell;
+use std::ffi::c_int;
+use std::ptr::{null, null_mut};
+use std::sync::Arc;
+
+use shoal_rmw::cdr::RawSequence;
+
+use super::api::{Api, Object, Owned};
+use super::memory::Class;
+use super::recipe::{Element, Field, Recipe, Shape};
+use crate::in_place::Arrays;
+
+/// An object. `None`: Python has an exception.
+type Made = Option<Owned<'static>>;
+
+/// The conversion of one message.
+///
+/// For each method the thread holds the interpreter's lock, as long as the result lives. Its address is that of a valid
+/// part of the C message, as the recipe describes it.
+pub struct Conversion {
+    pub api: &'static Api,
+    pub memory: Class,
+    /// The arrays of the message that are in place.
+    pub arrays: Option<Arc<Arrays>>,
+    /// How many of them it has met. It goes through the fields in their order.
+    pub met: Cell<usize>,
+}
+
+impl Conversion {
+    /// The arrays, if the next one of them has this container.
+    fn meet(&self, container: *const u8) -> Option<&Arc<Arrays>> {
+        let arrays = self.arrays.as_ref()?;
+        arrays.placed().get(self.met.get()).filter(|next| next.container() == container)?;
+        self.met.set(self.met.get() + 1);
+        Some(arrays)
+    }
+
+    /// # Safety
+    /// See [`Conversion`].
+    pub unsafe fn message(&self, recipe: &Recipe, at: *const u8) -> Made {
+        let api = self.api;
+        // SAFETY: the caller's promise. Each field lies within its message.
+        unsafe {
+            let message = api.own((api.PyType_GenericAlloc)(recipe.class, 0))?;
+            let set = |name, value| ((api.PyObject_GenericSetAttr)(message.get(), name, value) == 0).then_some(());
+            for field in &recipe.fields {
+                set(field.name, self.field(field, at.add(field.offset))?.get())?;
+            }
+            recipe.constants.iter().try_for_each(|[name, value]| set(*name, *value))?;
+            Some(message)
+        }
+    }
+
+    /// # Safety
+    /// See [`Conversion`].
+    unsafe fn field(&self, field: &Field, at: *const u8) -> Made {
+        let api = self.api;
+        // SAFETY: the caller's promise. The container has so many elements. `arrays` keeps those that are in place.
+        unsafe {
+            let ((first, count), in_place) = match field.shape {
+                Shape::One => return self.element(&field.element, at),
+                Shape::Array(count) => ((at, count), None),
+                Shape::Sequence(access) => (access.elements(at), self.meet(at)),
+            };
+            let Some([view, argument]) = field.view else { return self.list(&field.element, first, count) };
+            let bytes = (count * field.element.size()) as isize;
+            let memory = match (&field.shape, in_place) {
+                // An array of fixed length can be written, as in rclpy.
+                (Shape::Array(_), _) => api.own((api.PyByteArray_FromStringAndSize)(first, bytes)),
+                (_, Some(arrays)) => self.memory.object(first, bytes, arrays),
+                (_, None) => api.own((api.PyBytes_FromStringAndSize)(first, bytes)),
+            }?;
+            api.own((api.PyObject_CallFunctionObjArgs)(view, memory.get(), argument, null_mut::<Object>()))
+        }
+    }
+
+    /// # Safety
+    /// See [`Conversion`]. There are `count` elements.
+    unsafe fn list(&self, element: &Element, first: *const u8, count: usize) -> Made {
+        // SAFETY: the caller's promise. The list has each index, and takes over the reference to the item.
+        unsafe {
+            let list = self.api.own((self.api.PyList_New)(count as isize))?;
+            for index in 0..count {
+                let item = self.element(element, first.add(index * element.size()))?;
+                (self.api.PyList_SetItem)(list.get(), index as isize, item.give());
+            }
+            Some(list)
+        }
+    }
+
+    /// # Safety
+    /// See [`Conversion`].
+    unsafe fn element(&self, element: &Element, at: *const u8) -> Made {
+        let api = self.api;
+        // SAFETY: the caller's promise. A string has so many characters.
+        unsafe {
+            api.own(match *element {
+                Element::Signed(size) => {
+                    let unused = 64 - 8 * size;
+                    (api.PyLong_FromLongLong)(((bits(at, size) << unused) as i64) >> unused)
+                }
+                Element::Unsigned(size) => (api.PyLong_FromUnsignedLongLong)(bits(at, size)),
+                Element::Float(4) => (api.PyFloat_FromDouble)(f32::from_bits(bits(at, 4) as u32).into()),
+                Element::Float(_) => (api.PyFloat_FromDouble)(f64::from_bits(bits(at, 8))),
+                Element::Character(size) => (api.PyUnicode_FromOrdinal)(bits(at, size) as c_int),
+                Element::Byte => (api.PyBytes_FromStringAndSize)(at, 1),
+                Element::Bool => (api.PyBool_FromLong)((bits(at, 1) != 0).into()),
+                Element::String => {
+                    let text = at.cast::<RawSequence>().read();
+                    // As in rclpy, the text ends at its first zero.
+                    let bytes = libc::strnlen(text.data.cast(), text.size) as isize;
+                    (api.PyUnicode_DecodeUTF8)(text.data.cast(), bytes, c"replace".as_ptr())
+                }
+                Element::WideString => {
+                    let text = at.cast::<RawSequence>().read();
+                    (api.PyUnicode_DecodeUTF16)(text.data.cast(), 2 * text.size as isize, null(), null_mut())
+                }
+                Element::Message(ref recipe) => return self.message(recipe, at),
+            })
+        }
+    }
+}
+
+/// A number, extended with zeros.
+///
+/// # Safety
+/// `size` bytes can be read at the address, and are at most 8.
+unsafe fn bits(at: *const u8, size: usize) -> u64 {
+    let mut bytes = [0; 8];
+    // SAFETY: the caller's promise.
+    unsafe { at.copy_to_nonoverlapping(bytes.as_mut_ptr(), size) };
+    u64::from_le_bytes(bytes)
+}

@@ -1,0 +1,12 @@
+//! The function for `python/shoal`. The cases of rclpy use it as it is meant.
+
+use crate::common::watchdog;
+use crate::programs::Stage;
+
+#[test]
+fn a_process_without_python_is_refused_with_the_reason() {
+    watchdog();
+    let mut program = Stage::new().start("shoal_python.c", &[]);
+    program.expect("done");
+    assert_eq!(program.end(), Some(0));
+}
