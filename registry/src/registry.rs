@@ -248,6 +248,7 @@ impl Registry {
 /// Slots.
 impl Registry {
     /// The hot cell of a slot. `None` for an index that was never in use.
+    #[inline]
     pub fn hot(&self, index: u32) -> Option<&HotCell> {
         self.map.hot(index)
     }

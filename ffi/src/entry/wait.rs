@@ -72,15 +72,6 @@ impl<'call> Entries<'call> {
         // with the events themselves. They outlive the wait, and no entry is NULL.
         self.slots.iter().map(|entry| unsafe { &*entry.cast_const().cast::<D>() })
     }
-
-    /// Sets each entry to NULL that is not `ready`.
-    fn keep_ready(&mut self, ready: &[bool]) {
-        for (slot, ready) in self.slots.iter_mut().zip(ready) {
-            if !ready {
-                *slot = std::ptr::null_mut();
-            }
-        }
-    }
 }
 
 fn wait(
@@ -177,7 +168,8 @@ impl<'call> Arrays<'call> {
     /// One item for each entry.
     fn items(&self) -> Result<Items, Failure> {
         let [subscriptions, guards, services, clients] = &self.handles;
-        let mut items = Items::with_capacity(self.handles.iter().map(|array| array.slots.len()).sum());
+        let mut items =
+            Items::with_capacity(self.handles.iter().chain([&self.events]).map(|array| array.slots.len()).sum());
         items.extend(
             subscriptions.items::<SubscriptionData>().map(|d| Item::new(d.subscription.get(), Item::Subscription)),
         );
@@ -197,12 +189,10 @@ impl<'call> Arrays<'call> {
     }
 
     /// Sets each entry to NULL that is not `ready`. `ready` has the entries of all arrays, one array after the other.
-    fn keep_ready(&mut self, ready: &[bool]) {
-        let mut rest = ready;
+    fn keep_ready(&mut self, mut ready: impl Iterator<Item = bool>) {
         for array in self.handles.iter_mut().chain([&mut self.events]) {
-            let (own, others) = rest.split_at(array.slots.len());
-            array.keep_ready(own);
-            rest = others;
+            let idle = array.slots.iter_mut().zip(&mut ready).filter(|(_, ready)| !ready);
+            idle.for_each(|(slot, _)| *slot = std::ptr::null_mut());
         }
     }
 }
@@ -215,7 +205,8 @@ pub(super) fn wait_in(
     timeout: In<sys::rmw_time_t>,
 ) -> Result<Outcome, Failure> {
     let items = arrays.items()?;
-    let waitables: SmallVec<[Waitable<'_>; FEW]> = items.iter().filter_map(Item::waitable).collect();
+    let mut waitables = SmallVec::<[Waitable<'_>; FEW]>::with_capacity(items.len());
+    waitables.extend(items.iter().filter_map(Item::waitable));
     let mut ready: SmallVec<[bool; FEW]> = smallvec![false; waitables.len()];
     let _in_use = set.begin()?;
     let outcome = match set.context(|| items.iter().find_map(Item::context)) {
@@ -223,9 +214,7 @@ pub(super) fn wait_in(
         None => shoal_rmw::wait_without_context(mode, &waitables, &mut ready, duration(timeout)),
     };
     let mut found = ready.into_iter();
-    let ready: SmallVec<[bool; FEW]> =
-        items.iter().map(|item| !matches!(item, Item::Ended) && found.next() == Some(true)).collect();
-    arrays.keep_ready(&ready);
+    arrays.keep_ready(items.iter().map(|item| !matches!(item, Item::Ended) && found.next() == Some(true)));
     set.ended(outcome);
     Ok(outcome)
 }

@@ -90,6 +90,7 @@ impl<'a> Header<'a> {
     }
 
     /// How many slots are reserved. Always a possible count, even if the word is damaged.
+    #[inline]
     pub(crate) fn slots_committed(&self) -> usize {
         // ORDERING(registry.commit): Acquire; meets `raise`: the pages are there.
         let n = usize::try_from(self.0[SLOTS].load(Ordering::Acquire)).unwrap_or(MAX_SLOTS).min(MAX_SLOTS);

@@ -66,7 +66,7 @@ pub(crate) struct DataReader {
     state: Mutex<State>,
     /// Locked with `state` held, and only where that says [`Delivery::Filtered`].
     filtering: Mutex<Filtering>,
-    /// How many contexts had gone when the mappings were last looked through. It needs no flag.
+    /// How many contexts had gone when the mappings were last looked through. Only its generation is used.
     departures: CachedFlags,
     /// Whether the user wants to know of streams that end.
     watching: AtomicBool,

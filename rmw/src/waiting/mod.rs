@@ -5,3 +5,4 @@ mod join;
 mod notify;
 pub(crate) mod orphaned;
 pub(crate) mod wait;
+pub(crate) mod waitable;

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 use shoal_shm::wait::Outcome;
 
 use super::interrupt_mode::InterruptMode;
-use super::wait::{look, Waitable, LAST_TRIGGER};
+use super::wait::LAST_TRIGGER;
+use super::waitable::{look, Waitable};
 
 /// How often the wait looks at the conditions.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(5);

@@ -17,135 +17,12 @@ use smallvec::{smallvec, SmallVec};
 use crate::domain::adaptive_spin::{self, Pause};
 use crate::domain::context::Context;
 use crate::domain::marks::LOOK_FOR_THE_DEAD;
-use crate::entities::client::Client;
-use crate::entities::events::Event;
-use crate::entities::extensions::relay::Relay;
-use crate::entities::guard_condition::GuardCondition;
-use crate::entities::service::Service;
-use crate::entities::subscription::Subscription;
-use crate::reading::data_reader::DataReader;
 use crate::values::error::{Error, Result};
 use crate::waiting::interrupt_mode::InterruptMode;
+use crate::waiting::waitable::{look, Waitable};
 
 /// How long a wait gives guard conditions to report a shutdown.
 pub(super) const LAST_TRIGGER: Duration = Duration::from_secs(1);
-
-/// Something a wait can end for.
-#[derive(Clone, Copy)]
-pub enum Waitable<'a> {
-    /// A sample can be taken.
-    Subscription(&'a Subscription),
-    /// A publisher has something new.
-    Relay(&'a Relay),
-    /// A request can be taken.
-    Service(&'a Service),
-    /// A response can be taken.
-    Client(&'a Client),
-    /// The condition is set. The wait clears it when it reports it, except for the credit of a stream, which stays as
-    /// long as there is some.
-    Guard(&'a GuardCondition),
-    /// Something happened that was not taken yet. If the event has a callback, this was called for it and has returned.
-    Event(Event<'a>),
-}
-
-/// The result of a look at one item.
-#[derive(Clone, Copy)]
-enum Report {
-    Nothing,
-    Ready,
-    /// An event of a stream. The user is told of it before anything is taken.
-    Stream(Outcome),
-}
-
-impl Waitable<'_> {
-    fn is_ready(&self, mode: InterruptMode) -> bool {
-        match self {
-            Waitable::Subscription(subscription) => {
-                subscription.has_data()
-                    || streams_of(subscription).is_some_and(|data_reader| match mode {
-                        InterruptMode::Once => data_reader.has_stream_news(false),
-                        InterruptMode::UntilResumed => data_reader.stream_outcome().is_some(),
-                    })
-            }
-            Waitable::Relay(relay) => relay.has_news(),
-            Waitable::Service(service) => service.has_data(),
-            Waitable::Client(client) => client.has_data(),
-            Waitable::Guard(guard) => guard.is_set(),
-            Waitable::Event(event) => event.ends_a_wait(),
-        }
-    }
-
-    fn report(&self, mode: InterruptMode) -> Report {
-        let ready = match self {
-            Waitable::Guard(guard) => guard.consume(),
-            Waitable::Subscription(subscription) => match streams_of(subscription) {
-                Some(data_reader) if mode == InterruptMode::UntilResumed => {
-                    return look_at_stream(subscription, data_reader)
-                }
-                Some(data_reader) if !subscription.has_data() => data_reader.has_stream_news(true),
-                Some(_) => true,
-                None => subscription.has_data(),
-            },
-            other => other.is_ready(mode),
-        };
-        if ready {
-            Report::Ready
-        } else {
-            Report::Nothing
-        }
-    }
-
-    /// The registry of the item's context. `None` for a user's guard condition, which may have outlived its context.
-    fn context_registry(&self) -> Option<&Arc<Registry>> {
-        match self {
-            Waitable::Subscription(subscription) => Some(subscription.registry()),
-            Waitable::Relay(relay) => Some(relay.data_reader().context().registry()),
-            Waitable::Service(service) => Some(service.registry()),
-            Waitable::Client(client) => Some(client.registry()),
-            Waitable::Guard(guard) => guard.registry(),
-            Waitable::Event(event) => Some(event.registry()),
-        }
-    }
-
-    /// Makes senders to this item ring a doorbell.
-    fn listen(&self, doorbell: DoorbellId) {
-        match self {
-            Waitable::Subscription(subscription) => subscription.listen(doorbell),
-            Waitable::Relay(relay) => relay.data_reader().listen(doorbell),
-            Waitable::Service(service) => service.listen(doorbell),
-            Waitable::Client(client) => client.listen(doorbell),
-            Waitable::Event(event) => event.listen(doorbell),
-            // A thread that sets a condition rings all doorbells.
-            Waitable::Guard(_) => {}
-        }
-    }
-
-    /// Whether it depends on processes that may be killed. Those send no wake-up.
-    fn needs_the_living(&self) -> bool {
-        match self {
-            Waitable::Event(event) => event.depends_on_the_living(),
-            Waitable::Subscription(subscription) => {
-                streams_of(subscription).is_some() || subscription.data_reader().has_open_work()
-            }
-            Waitable::Guard(guard) => guard.needs_the_living(),
-            Waitable::Relay(_) | Waitable::Service(_) | Waitable::Client(_) => false,
-        }
-    }
-
-    /// When it may become ready without a wake-up, in ns of CLOCK_MONOTONIC.
-    fn next_moment(&self) -> Option<u64> {
-        match self {
-            Waitable::Event(event) => event.next_moment(),
-            Waitable::Subscription(subscription) => subscription.data_reader().next_moment(),
-            _ => None,
-        }
-    }
-}
-
-/// The reader of a subscription whose user wants to know how streams end.
-fn streams_of(subscription: &Subscription) -> Option<&DataReader> {
-    Some(&**subscription.data_reader()).filter(|data_reader| data_reader.watches_streams())
-}
 
 /// Waits until an item is ready or the time is over. `ready[i]` says whether `items[i]` is.
 ///
@@ -188,25 +65,34 @@ pub fn wait_in(
     }
     context.collect_drained();
     let at = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
-    let needs = Needs::ask_to_be_rung(mode, context, items);
-    let mut ends = Ends { at, context, guarded: needs.guard, mode, forsaken: false };
-    let watched = needs.registries();
-    if needs.graph {
-        watched.iter().for_each(|registry| registry.watch_graph());
+    if mode == InterruptMode::UntilResumed {
+        // A caller that asks why a wait ended wants to know of streams that end.
+        items.iter().for_each(Waitable::watch_streams);
     }
+    // A busy executor finds work at once, and need not ask for wake-ups.
+    match sweep_and_look(mode, items, ready) {
+        Some(outcome) => {
+            adaptive_spin::end_wait(None, true);
+            Ok(outcome)
+        }
+        None => wait_slow(mode, context, items, ready, at),
+    }
+}
+
+/// The rest of a wait whose first look has found nothing.
+fn wait_slow(
+    mode: InterruptMode,
+    context: &Arc<Context>,
+    items: &[Waitable<'_>],
+    ready: &mut [bool],
+    at: Option<Instant>,
+) -> Result<Outcome> {
+    let homes: SmallVec<[Arc<Context>; 1]> = items.iter().filter_map(|item| item.home_beside(context)).collect();
+    let watched = watched_registries(context, &homes, items);
+    ask_to_be_rung(&watched, items);
+    let mut ends = Ends::new(mode, context, items, at);
     let mut pause: Option<Pause> = None;
     loop {
-        if mode.is_interrupted() {
-            ready.fill(false);
-            return Ok(Outcome::Interrupted);
-        }
-        if items.iter().any(Waitable::needs_the_living) {
-            watched.iter().for_each(|registry| registry.sweep());
-        }
-        if let Some(outcome) = look(mode, items, ready) {
-            adaptive_spin::end_wait(pause, true);
-            return Ok(outcome);
-        }
         if !ends.was_cut_short() {
             // If pages of the registry are gone, no other process could end this wait any more.
             context.check_whole()?;
@@ -220,61 +106,34 @@ pub fn wait_in(
         if !found {
             sleep(&watched, items, &ends);
         }
-    }
-}
-
-/// What the items of one wait need. An executor of 50 nodes waits for a thousand items, so one pass finds all of it.
-struct Needs<'a> {
-    /// The registries of the wait's context and of the items. There is one, unless they belong to several contexts.
-    registries: SmallVec<[&'a Arc<Registry>; 1]>,
-    /// Other contexts, whose doorbells the user's guard conditions ring.
-    homes: SmallVec<[Arc<Context>; 1]>,
-    /// An item stands for the graph.
-    graph: bool,
-    /// Another guard condition is among the items.
-    guard: bool,
-}
-
-impl<'a> Needs<'a> {
-    /// Asks for wake-ups for the items, and for the ends of streams if the caller waits for these.
-    fn ask_to_be_rung(mode: InterruptMode, context: &'a Arc<Context>, items: &'a [Waitable<'_>]) -> Self {
-        let registries = smallvec![context.registry()];
-        let mut needs = Needs { registries, homes: SmallVec::new(), graph: false, guard: false };
-        let doorbell = DoorbellId::of_thread();
-        for item in items {
-            item.listen(doorbell);
-            if let Some(registry) = item.context_registry() {
-                add_once(&mut needs.registries, registry);
-            }
-            match item {
-                Waitable::Guard(guard) if guard.is_graph() => needs.graph = true,
-                Waitable::Guard(guard) => {
-                    needs.guard = true;
-                    if let Some(home) = guard.home_beside(context) {
-                        needs.homes.push(home);
-                    }
-                }
-                // A caller that asks why a wait ended wants to know of streams that end.
-                Waitable::Subscription(subscription) if mode == InterruptMode::UntilResumed => {
-                    subscription.data_reader().watch_streams();
-                }
-                _ => {}
-            }
+        if let Some(outcome) = sweep_and_look(mode, items, ready) {
+            adaptive_spin::end_wait(pause, outcome != Outcome::Interrupted);
+            return Ok(outcome);
         }
-        needs
-    }
-
-    /// The registries whose doorbells can end the wait.
-    fn registries(&self) -> SmallVec<[&Arc<Registry>; 1]> {
-        let mut all: SmallVec<[&Arc<Registry>; 1]> = SmallVec::from_slice(&self.registries);
-        self.homes.iter().for_each(|home| add_once(&mut all, home.registry()));
-        all
     }
 }
 
-fn add_once<'a>(registries: &mut SmallVec<[&'a Arc<Registry>; 1]>, registry: &'a Arc<Registry>) {
-    if !registries.iter().any(|known| Arc::ptr_eq(known, registry)) {
-        registries.push(registry);
+/// As [`look`], after it has looked for an interruption, and for killed processes if an item depends on those.
+fn sweep_and_look(mode: InterruptMode, items: &[Waitable<'_>], ready: &mut [bool]) -> Option<Outcome> {
+    if mode.is_interrupted() {
+        ready.fill(false);
+        return Some(Outcome::Interrupted);
+    }
+    let mut swept = std::ptr::null();
+    for registry in items.iter().filter(|item| item.needs_the_living()).filter_map(Waitable::context_registry) {
+        if std::mem::replace(&mut swept, Arc::as_ptr(registry)) != Arc::as_ptr(registry) {
+            registry.sweep();
+        }
+    }
+    look(mode, items, ready)
+}
+
+/// Asks for wake-ups for the items, and for the graph if the caller waits for it.
+fn ask_to_be_rung(watched: &[&Arc<Registry>], items: &[Waitable<'_>]) {
+    let doorbell = DoorbellId::of_thread();
+    items.iter().for_each(|item| item.listen(doorbell));
+    if items.iter().any(Waitable::is_graph) {
+        watched.iter().for_each(|registry| registry.watch_graph());
     }
 }
 
@@ -290,7 +149,12 @@ struct Ends<'a> {
     forsaken: bool,
 }
 
-impl Ends<'_> {
+impl<'a> Ends<'a> {
+    fn new(mode: InterruptMode, context: &'a Context, items: &[Waitable<'_>], at: Option<Instant>) -> Self {
+        let guarded = items.iter().any(|item| matches!(item, Waitable::Guard(guard) if !guard.is_graph()));
+        Self { at, context, guarded, mode, forsaken: false }
+    }
+
     /// rclpy's handler of SIGTERM triggers a guard condition first, and then shuts down. A thread that is back in its
     /// wait in between misses the trigger. Executors look at the context after each wait, so a wait that ends without
     /// an item tells them.
@@ -322,32 +186,20 @@ impl Ends<'_> {
     }
 }
 
-/// What a caller that knows of streams finds at a subscription: samples, or an event.
-fn look_at_stream(subscription: &Subscription, data_reader: &DataReader) -> Report {
-    // Ask for samples first. Then the look below also finds the end of a day that comes before these samples.
-    let has_data = subscription.has_data();
-    match data_reader.outcome_before_samples() {
-        Some(outcome) => Report::Stream(outcome),
-        None if has_data => Report::Ready,
-        None => data_reader.stream_outcome().map_or(Report::Nothing, Report::Stream),
-    }
-}
-
-/// Reports which items are ready, and consumes what it reports. Samples come before events of streams, except for
-/// events behind which samples follow.
-pub(super) fn look(mode: InterruptMode, items: &[Waitable<'_>], ready: &mut [bool]) -> Option<Outcome> {
-    let mut found: Option<Outcome> = None;
-    for (item, ready) in items.iter().zip(ready.iter_mut()) {
-        let report = item.report(mode);
-        *ready = !matches!(report, Report::Nothing);
-        match report {
-            Report::Nothing => {}
-            Report::Ready => found = found.filter(|outcome| outcome.goes_on()).or(Some(Outcome::Ready)),
-            Report::Stream(outcome) if outcome.goes_on() => found = Some(outcome),
-            Report::Stream(outcome) => found = found.or(Some(outcome)),
+/// The registries whose doorbells can end the wait. There is one, unless the items belong to several contexts.
+fn watched_registries<'a>(
+    context: &'a Arc<Context>,
+    homes: &'a [Arc<Context>],
+    items: &'a [Waitable<'_>],
+) -> SmallVec<[&'a Arc<Registry>; 1]> {
+    let mut watched: SmallVec<[&Arc<Registry>; 1]> = smallvec![context.registry()];
+    let homes = homes.iter().map(|home| home.registry());
+    for registry in homes.chain(items.iter().filter_map(Waitable::context_registry)) {
+        if !watched.iter().any(|known| Arc::ptr_eq(known, registry)) {
+            watched.push(registry);
         }
     }
-    found
+    watched
 }
 
 /// The earliest of: the end of the wait, the next look for killed processes, and what the items expect.

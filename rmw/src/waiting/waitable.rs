@@ -1,0 +1,180 @@
+//! The items of a wait: when each is ready, and who wakes a thread that waits for it.
+
+use std::sync::Arc;
+
+use shoal_registry::Registry;
+use shoal_shm::doorbell::DoorbellId;
+use shoal_shm::wait::Outcome;
+
+use crate::domain::context::Context;
+use crate::entities::client::Client;
+use crate::entities::events::Event;
+use crate::entities::extensions::relay::Relay;
+use crate::entities::guard_condition::GuardCondition;
+use crate::entities::service::Service;
+use crate::entities::subscription::Subscription;
+use crate::reading::data_reader::DataReader;
+use crate::waiting::interrupt_mode::InterruptMode;
+
+/// Something a wait can end for.
+#[derive(Clone, Copy)]
+pub enum Waitable<'a> {
+    /// A sample can be taken.
+    Subscription(&'a Subscription),
+    /// A publisher has something new.
+    Relay(&'a Relay),
+    /// A request can be taken.
+    Service(&'a Service),
+    /// A response can be taken.
+    Client(&'a Client),
+    /// The condition is set. The wait clears it when it reports it, except for the credit of a stream, which stays as
+    /// long as there is some.
+    Guard(&'a GuardCondition),
+    /// Something happened that was not taken yet. If the event has a callback, this was called for it and has returned.
+    Event(Event<'a>),
+}
+
+/// The result of a look at one item.
+#[derive(Clone, Copy)]
+enum Report {
+    Nothing,
+    Ready,
+    /// An event of a stream. The user is told of it before anything is taken.
+    Stream(Outcome),
+}
+
+impl Waitable<'_> {
+    pub(super) fn is_ready(&self, mode: InterruptMode) -> bool {
+        match self {
+            Waitable::Subscription(subscription) => {
+                subscription.has_data()
+                    || streams_of(subscription).is_some_and(|data_reader| match mode {
+                        InterruptMode::Once => data_reader.has_stream_news(false),
+                        InterruptMode::UntilResumed => data_reader.stream_outcome().is_some(),
+                    })
+            }
+            Waitable::Relay(relay) => relay.has_news(),
+            Waitable::Service(service) => service.has_data(),
+            Waitable::Client(client) => client.has_data(),
+            Waitable::Guard(guard) => guard.is_set(),
+            Waitable::Event(event) => event.ends_a_wait(),
+        }
+    }
+
+    fn report(&self, mode: InterruptMode) -> Report {
+        let ready = match self {
+            Waitable::Guard(guard) => guard.consume(),
+            Waitable::Subscription(subscription) => match streams_of(subscription) {
+                Some(data_reader) if mode == InterruptMode::UntilResumed => {
+                    return look_at_stream(subscription, data_reader)
+                }
+                Some(data_reader) if !subscription.has_data() => data_reader.has_stream_news(true),
+                Some(_) => true,
+                None => subscription.has_data(),
+            },
+            other => other.is_ready(mode),
+        };
+        if ready {
+            Report::Ready
+        } else {
+            Report::Nothing
+        }
+    }
+
+    /// The registry of the item's context. `None` for a user's guard condition, which may have outlived its context.
+    pub(super) fn context_registry(&self) -> Option<&Arc<Registry>> {
+        match self {
+            Waitable::Subscription(subscription) => Some(subscription.registry()),
+            Waitable::Relay(relay) => Some(relay.data_reader().context().registry()),
+            Waitable::Service(service) => Some(service.registry()),
+            Waitable::Client(client) => Some(client.registry()),
+            Waitable::Guard(guard) => guard.registry(),
+            Waitable::Event(event) => Some(event.registry()),
+        }
+    }
+
+    /// The context of a user's guard condition, unless it is `waiting`.
+    pub(super) fn home_beside(&self, waiting: &Arc<Context>) -> Option<Arc<Context>> {
+        match self {
+            Waitable::Guard(guard) => guard.home_beside(waiting),
+            _ => None,
+        }
+    }
+
+    /// Makes senders to this item ring a doorbell.
+    pub(super) fn listen(&self, doorbell: DoorbellId) {
+        match self {
+            Waitable::Subscription(subscription) => subscription.listen(doorbell),
+            Waitable::Relay(relay) => relay.data_reader().listen(doorbell),
+            Waitable::Service(service) => service.listen(doorbell),
+            Waitable::Client(client) => client.listen(doorbell),
+            Waitable::Event(event) => event.listen(doorbell),
+            // A thread that sets a condition rings all doorbells.
+            Waitable::Guard(_) => {}
+        }
+    }
+
+    pub(super) fn watch_streams(&self) {
+        if let Waitable::Subscription(subscription) = self {
+            subscription.data_reader().watch_streams();
+        }
+    }
+
+    pub(super) fn is_graph(&self) -> bool {
+        matches!(self, Waitable::Guard(guard) if guard.is_graph())
+    }
+
+    /// Whether it depends on processes that may be killed. Those send no wake-up.
+    pub(super) fn needs_the_living(&self) -> bool {
+        match self {
+            Waitable::Event(event) => event.depends_on_the_living(),
+            Waitable::Subscription(subscription) => {
+                streams_of(subscription).is_some() || subscription.data_reader().has_open_work()
+            }
+            Waitable::Guard(guard) => guard.needs_the_living(),
+            Waitable::Relay(_) | Waitable::Service(_) | Waitable::Client(_) => false,
+        }
+    }
+
+    /// When it may become ready without a wake-up, in ns of CLOCK_MONOTONIC.
+    pub(super) fn next_moment(&self) -> Option<u64> {
+        match self {
+            Waitable::Event(event) => event.next_moment(),
+            Waitable::Subscription(subscription) => subscription.data_reader().next_moment(),
+            _ => None,
+        }
+    }
+}
+
+/// The reader of a subscription whose user wants to know how streams end.
+fn streams_of(subscription: &Subscription) -> Option<&DataReader> {
+    Some(&**subscription.data_reader()).filter(|data_reader| data_reader.watches_streams())
+}
+
+/// What a caller that knows of streams finds at a subscription: samples, or an event.
+fn look_at_stream(subscription: &Subscription, data_reader: &DataReader) -> Report {
+    // Ask for samples first. Then the look below also finds the end of a day that comes before these samples.
+    let has_data = subscription.has_data();
+    match data_reader.outcome_before_samples() {
+        Some(outcome) => Report::Stream(outcome),
+        None if has_data => Report::Ready,
+        None => data_reader.stream_outcome().map_or(Report::Nothing, Report::Stream),
+    }
+}
+
+/// Reports which items are ready, and consumes what it reports. Samples come before events of streams, except for
+/// events behind which samples follow.
+pub(super) fn look(mode: InterruptMode, items: &[Waitable<'_>], ready: &mut [bool]) -> Option<Outcome> {
+    let mut found: Option<Outcome> = None;
+    for (item, ready) in items.iter().zip(ready.iter_mut()) {
+        let report = item.report(mode);
+        *ready = !matches!(report, Report::Nothing);
+        match report {
+            Report::Nothing => {}
+            Report::Ready => found = found.filter(|outcome| outcome.goes_on()).or(Some(Outcome::Ready)),
+            Report::Stream(outcome) if outcome.goes_on() => found = Some(outcome),
+            Report::Stream(outcome) => found = found.or(Some(outcome)),
+        }
+    }
+    found
+}
