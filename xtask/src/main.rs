@@ -13,6 +13,7 @@ mod distro;
 mod env;
 mod fuzz;
 mod hosts;
+mod interrupt;
 mod libclang;
 mod lint;
 mod loom;

@@ -16,12 +16,10 @@ pub fn is_there() -> bool {
 
 /// Runs a storm in temporary containers.
 pub fn storm(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
-    // Ctrl-C ends the program that this task waits for. The task itself goes on, to remove the containers.
-    let _ = ctrlc::set_handler(|| ());
     let name = format!("shoal-{}", std::process::id());
     let guest = Guest { name, nodes: choice.nodes, second_host: built.bridge.is_some() };
-    let outcome = guest.storm(built, choice);
-    let left = guest.leave();
+    // Ctrl-C ends the program that this task waits for. The task itself goes on until it has removed the containers.
+    let (outcome, left) = crate::interrupt::after(|| (guest.storm(built, choice), guest.leave()));
     outcome.and_then(|counts| left.map(|()| counts))
 }
 
