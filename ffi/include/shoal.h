@@ -632,7 +632,9 @@ typedef struct shoal_python_functions_s
 
 /// Replaces the functions of a type by ones with which rclpy takes its messages in place. Call it with the interpreter's
 /// lock. `description` is an object whose form is private to the package and may change, so programs use
-/// shoal.create_subscription() instead. Returns RMW_RET_UNSUPPORTED in a process without CPython.
+/// shoal.create_subscription() instead.
+///
+/// Returns RMW_RET_UNSUPPORTED in a process without CPython, and RMW_RET_ERROR once 256 calls have succeeded.
 rmw_ret_t shoal_python_take_in_place(
   const rosidl_message_type_support_t * type_support, void * description, shoal_python_functions_t * functions);
 

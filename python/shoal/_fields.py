@@ -57,7 +57,12 @@ def fields_of(message_type: Any) -> tuple[Field, ...]:
 
 def class_of(kind: NamespacedType) -> Any:
     """The class of a message inside a message."""
-    return getattr(importlib.import_module(".".join(kind.namespaces)), kind.name)
+    package = importlib.import_module(".".join(kind.namespaces))
+    if hasattr(package, kind.name):
+        return getattr(package, kind.name)
+    # The parts of an action or a service, such as Fibonacci_Feedback, are only in the module of the whole.
+    whole = getattr(package, kind.name.partition("_")[0])
+    return getattr(importlib.import_module(whole.__module__), kind.name)
 
 
 def _field(name: str, kind: Any) -> Field | None:

@@ -66,15 +66,6 @@ def call(name, *arguments):
     check(getattr(library("librmw_shoal.so"), name)(*arguments))
 
 
-@functools.lru_cache(maxsize=None)
-def quick(name, result, *arguments):
-    """Returns a function of the plugin, which has these types, for calls that end at once.
-
-    Other Python threads do not run meanwhile. Where they are busy, getting the GIL back takes milliseconds."""
-    address = ctypes.cast(getattr(library("librmw_shoal.so"), name), ctypes.c_void_p).value
-    return ctypes.PYFUNCTYPE(result, *arguments)(address)
-
-
 def make(name, *arguments):
     """Calls a function of the plugin that returns a pointer, and NULL on failure."""
     function = getattr(library("librmw_shoal.so"), name)

@@ -9,7 +9,7 @@ from typing import Any
 
 from ._description import describe
 from ._fields import fields_of
-from ._library import check, quick
+from ._library import check, library
 from ._native import address_in
 from ._printing import mend_repr
 
@@ -28,7 +28,8 @@ def create_subscription(node: Any, message_type: Any, topic: str, callback: Any,
     be kept as long as you like: its memory stays as it is, also when the publisher has gone. Copy what you want to
     change.
 
-    A process can keep about 50 messages in this way. Further ones are copied."""
+    A process can keep about 50 messages in this way. Further ones are copied. It can subscribe to 256 types
+    in this way; a further one raises shoal.Error."""
     if options.get("raw") or not fields_of(message_type):
         return node.create_subscription(message_type, topic, callback, qos, **options)
     # As in rclpy, a subscription for a user's subclass gets messages of the generated class.
@@ -41,7 +42,9 @@ def in_place_type(message_type: Any) -> Any:
     """Derives a type with which rclpy takes messages of a generated class in place."""
     mend_repr(message_type)
     functions = (ctypes.c_void_p * len(_FUNCTIONS))(*(address_in(message_type, name) for name in _FUNCTIONS))
-    replace = quick("shoal_python_take_in_place", ctypes.c_int, ctypes.c_void_p, ctypes.py_object, ctypes.c_void_p)
+    # A PYFUNCTYPE keeps the interpreter's lock, which the plugin needs here.
+    replace = ctypes.PYFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.py_object, ctypes.c_void_p)(
+        ("shoal_python_take_in_place", library("librmw_shoal.so")))
     check(replace(address_in(message_type, "_TYPE_SUPPORT"), describe(message_type), functions))
     found = {name: _new_capsule(function, None, None) for name, function in zip(_FUNCTIONS, functions)}
     # A relay makes its publisher with the type of its subscription, and rclpy checks each message against that.

@@ -5,7 +5,7 @@ use crate::run::Failure;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-/// Stands in the result line of a program that cargo has started.
+/// Stands in the result line of a program that cargo has started. A test that starts its own program uses a filter.
 const UNFILTERED: &str = "; 0 filtered out";
 
 /// Runs a `cargo test`, shows its output and adds up its result lines. If it fails without a failed test, for example

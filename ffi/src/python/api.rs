@@ -55,6 +55,7 @@ api! {
     PyBuffer_FillInfo(*mut c_void, Object, *const u8, isize, c_int, c_int) -> c_int;
     PyByteArray_FromStringAndSize(*const u8, isize) -> Object;
     PyBytes_FromStringAndSize(*const u8, isize) -> Object;
+    PyErr_Clear();
     PyFloat_FromDouble(f64) -> Object;
     PyList_New(isize) -> Object;
     PyList_SetItem(Object, isize, Object) -> c_int;

@@ -1,4 +1,4 @@
-//! Makes a message of rclpy of a C message. Each value is what rclpy makes of it, except for sequences of numbers.
+//! Turns a C message into an object of rclpy. Each value is what rclpy makes of it, except for sequences of numbers.
 
 use std::cell::Cell;
 use std::ffi::c_int;

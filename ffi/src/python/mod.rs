@@ -1,8 +1,8 @@
 //! Messages in place for rclpy.
 //!
 //! rclpy takes a message through three C functions of its type: one makes a C message, one turns that into an object of
-//! Python, and one destroys it. `python/shoal` derives a type whose functions are the ones here. They run no code in
-//! Python: the caches go cold between two images, and then the interpreter would cost several times as much as the take.
+//! Python, and one destroys it. `python/shoal` derives a type whose functions are the ones here. The caches go cold
+//! between two images, and then functions in Python would cost several times as much as the take.
 
 mod api;
 mod conversion;
@@ -20,7 +20,7 @@ use crate::in_place;
 use crate::sys::shoal_python_functions_t as Functions;
 use api::Api;
 use conversion::Conversion;
-use recipe::{Description, Recipe};
+use recipe::{Reader, Recipe};
 
 /// What the functions of one type need.
 struct Type {
@@ -81,20 +81,19 @@ pub unsafe fn in_place(layout: &Layout, description: *mut c_void, ordinary: Func
     let (api, name) = (Api::get()?, &layout.name);
     let (create, destroy) =
         ordinary.create.zip(ordinary.destroy).ok_or_else(|| Failure::invalid("a function is NULL"))?;
-    // SAFETY: the caller's promise. The reference to the description is never given back.
-    let (recipe, memory) = unsafe {
-        (api.Py_IncRef)(description);
-        (Description::read(api, description, layout), memory::Class::new(api))
-    };
-    let recipe = recipe.ok_or_else(|| {
+    // SAFETY: the caller's promise. The description gets a reference below, which is never given back.
+    let recipe = unsafe { Reader::read(api, description, layout) }.ok_or_else(|| {
         Failure::invalid(format!("the class of {name} has other fields than its type support: build its package again"))
     })?;
-    let memory = memory.ok_or_else(|| Failure::bad_alloc("Python cannot make a class"))?;
+    // SAFETY: the caller's promise.
+    let memory = unsafe { memory::Class::new(api) }.ok_or_else(|| Failure::bad_alloc("Python cannot make a class"))?;
     // The interpreter's lock keeps other threads from taking the same place.
     let place = TYPES.iter().position(|place| place.get().is_none()).ok_or_else(|| {
         let most = TYPES.len();
         Failure::error(format!("a process can take {most} types in place: use node.create_subscription() for {name}"))
     })?;
+    // SAFETY: the caller's promise.
+    unsafe { (api.Py_IncRef)(description) };
     TYPES[place].get_or_init(|| Box::new(Type { api, memory, recipe, create, destroy }));
     Ok(FUNCTIONS.as_flattened()[place])
 }

@@ -1,4 +1,4 @@
-//! How to make a message of rclpy of a C message: where each field lies, and which objects of Python belong to it.
+//! How a C message becomes an object of rclpy: where each field lies, and which objects of Python belong to it.
 //!
 //! `python/shoal/_description.py` writes the description that is read here, and says what its parts mean.
 
@@ -32,7 +32,7 @@ pub enum Shape {
     Sequence(SequenceAccess),
 }
 
-/// What an element becomes in Python. A number is its bytes in the C message.
+/// What an element becomes in Python. The `usize` is its size in the C message, in bytes.
 pub enum Element {
     Signed(usize),
     Unsigned(usize),
@@ -60,15 +60,19 @@ impl Element {
 }
 
 /// Reads a description.
-pub struct Description<'a>(&'a Api);
+pub struct Reader<'a>(&'a Api);
 
-impl<'a> Description<'a> {
+impl<'a> Reader<'a> {
     /// `None`: the description does not fit the layout, which is that of a message in C.
     ///
     /// # Safety
     /// The thread holds the interpreter's lock. `description` is an object that outlives the result.
     pub unsafe fn read(api: &'a Api, description: Object, layout: &Layout) -> Option<Recipe> {
-        Description(api).recipe(description, layout)
+        let recipe = Reader(api).recipe(description, layout);
+        // A part of another type than expected has raised an exception. The caller says better what is wrong.
+        // SAFETY: the caller's promise.
+        unsafe { (api.PyErr_Clear)() };
+        recipe
     }
 
     fn recipe(&self, description: Object, layout: &Layout) -> Option<Recipe> {
@@ -87,7 +91,9 @@ impl<'a> Description<'a> {
                 Extent::BoolVector { .. } => return None,
             };
             let element = self.element(element, &field.kind)?;
-            Some(Field { name, offset: field.offset, element, shape, view: self.parts(view) })
+            let view = self.parts(view);
+            let is_number = matches!(element, Element::Signed(_) | Element::Unsigned(_) | Element::Float(_));
+            (is_number || view.is_none()).then_some(Field { name, offset: field.offset, element, shape, view })
         });
         let constants = self.items(constants)?.into_iter().map(|constant| self.parts(constant));
         let (fields, constants) = (fields.collect::<Option<_>>()?, constants.collect::<Option<_>>()?);

@@ -377,7 +377,8 @@ fn a_full_file_system_is_an_error_and_never_a_signal() {
         };
         let (said, complained) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         if said.contains("skipped:") || complained.contains("unshare failed") {
-            return println!("skipped: {said} {complained}");
+            let why = said.lines().find_map(|line| line.strip_prefix("skipped: "));
+            return println!("skipped: {}", why.unwrap_or(complained.trim()));
         }
         assert!(output.status.success() && said.contains("full and well"), "{}\n{said}\n{complained}", output.status);
     });
