@@ -338,15 +338,6 @@ typedef struct shoal_array_s
   char format;
 } shoal_array_t;
 
-/// Memory that was taken out of a message with shoal_message_detach().
-typedef struct shoal_hold_s
-{
-  /// The middleware that made the hold.
-  const char * implementation_identifier;
-  /// Private.
-  void * data;
-} shoal_hold_t;
-
 /// Takes the next message as rmw_take_with_info() does, but leaves its long arrays of numbers where they are. All other
 /// fields are ordinary ones.
 ///
@@ -369,22 +360,10 @@ rmw_ret_t shoal_message_accept_in_place(void * ros_message);
 
 /// Tells which arrays of a message are in place. Writes their number to `count`, and at most `capacity` of them to
 /// `arrays`, in the order of the message's fields. `arrays` may be NULL when `capacity` is 0. The paths and the
-/// elements stay until the message is released, or until the hold is released that shoal_message_detach() makes of
-/// them.
+/// elements stay until the message is released.
 ///
 /// `count` is 0 for a message that has no arrays in place, also for one that was never taken.
 rmw_ret_t shoal_message_arrays(const void * ros_message, shoal_array_t * arrays, size_t capacity, size_t * count);
-
-/// Takes the arrays that are in place out of a message: there they are empty afterwards, and the message is an ordinary
-/// one, which can be converted, copied, changed, destroyed or taken into again. What shoal_message_arrays() has told of
-/// them stays valid until shoal_hold_release().
-///
-/// `hold` becomes NULL when the message has no arrays in place.
-rmw_ret_t shoal_message_detach(void * ros_message, shoal_hold_t ** hold);
-
-/// Gives back the memory of a hold. Any thread may do that at any time, also after everything else has been destroyed.
-/// With NULL it does nothing.
-rmw_ret_t shoal_hold_release(shoal_hold_t * hold);
 
 /// Makes the arrays that are in place empty, and gives back their memory; those that a publisher has lent are not sent.
 /// Does nothing for any other message.

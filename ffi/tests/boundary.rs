@@ -16,8 +16,6 @@ const NOT_REFUSED: &[(&str, Answer)] = &[
     ("rmw_feature_supported", Answer::Flag(true)),
     ("rmw_get_implementation_identifier", Answer::Pointer),
     ("rmw_get_serialization_format", Answer::Pointer),
-    // The hold of a message without arrays in place.
-    ("shoal_hold_release", Answer::Code(sys::RMW_RET_OK)),
     // No signals: a plain handle.
     ("shoal_interrupt_guard_create", Answer::Pointer),
 ];
@@ -58,7 +56,6 @@ const NO_HANDLE: &[&str] = &[
     "shoal_join_many",
     "shoal_message_accept_in_place",
     "shoal_message_arrays",
-    "shoal_message_detach",
     "shoal_message_release",
     "shoal_python_take_in_place",
     "shoal_recorder_create",

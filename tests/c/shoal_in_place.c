@@ -119,24 +119,14 @@ static void check_all(const bytes_t * messages, size_t count)
   }
 }
 
-// Lets go of a message in one of the two ways. Afterwards it is like any other.
-static void let_go(bytes_t * message, size_t number)
+// Lets go of a message. Afterwards it is like any other.
+static void let_go(bytes_t * message)
 {
-  shoal_hold_t * hold = NULL;
-  const uint8_t * data = message->data.data;
   size_t found = 0;
   CHECK(shoal_message_arrays(message, NULL, 0, &found) == RMW_RET_OK);
-  if (number % 2 == 0) {
-    CHECK(shoal_message_release(message) == RMW_RET_OK);
-  } else {
-    CHECK(shoal_message_detach(message, &hold) == RMW_RET_OK && (hold != NULL) == (found == 1));
-  }
+  CHECK(shoal_message_release(message) == RMW_RET_OK);
   CHECK(found == 0 || message->data.size == 0);
   std_msgs__msg__UInt8MultiArray__fini(message);
-  if (hold != NULL) {
-    CHECK(is_message(data, number));
-    CHECK(shoal_hold_release(hold) == RMW_RET_OK);
-  }
 }
 
 static void check_in_a_child(const bytes_t * messages, size_t count)
@@ -175,7 +165,7 @@ static void hold(world_t * world, const char * topic, size_t count, bool outlive
   }
   check_all(messages, count);
   for (size_t number = 0; number < count; ++number) {
-    let_go(&messages[number], number);
+    let_go(&messages[number]);
   }
   free(messages);
   if (!outlives) {

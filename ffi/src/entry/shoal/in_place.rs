@@ -1,13 +1,12 @@
 //! shoal.h: messages in place.
 
 use std::ffi::{c_char, c_void};
-use std::ptr::null_mut;
 
 use shoal_rmw::cdr::{Placed, Words};
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::entry::{publish, take};
-use crate::handle::{HoldData, PublisherData};
+use crate::handle::PublisherData;
 use crate::in_place::{self, Around, Arrays, Room};
 use crate::message::{Target, Typed};
 use crate::sys;
@@ -33,10 +32,6 @@ exports! {
         capacity: usize,
         count: *mut usize,
     ) -> sys::rmw_ret_t = list;
-    /// Takes the arrays out of a message, and keeps their memory.
-    fn shoal_message_detach(ros_message: *mut c_void, hold: *mut *mut sys::shoal_hold_t) -> sys::rmw_ret_t = detach;
-    /// Gives the memory of such arrays back.
-    fn shoal_hold_release(hold: *mut sys::shoal_hold_t) -> sys::rmw_ret_t = release_hold;
     /// Takes the arrays out of a message, and gives their memory back.
     fn shoal_message_release(ros_message: *mut c_void) -> sys::rmw_ret_t = release;
     /// Gives an array shared memory, from which it can be published.
@@ -94,25 +89,8 @@ fn list(
     arrays.write_array(described.into_iter().take(capacity))
 }
 
-fn detach(message: InOut<c_void>, hold: InOut<*mut sys::shoal_hold_t>) -> Result<(), Failure> {
-    let message = message.pointer()?;
-    hold.write(null_mut())?;
-    // SAFETY: an initialized message, which this call may write.
-    match unsafe { in_place::release(message.cast()) } {
-        Some(arrays) => hold.write(HoldData::expose(arrays)),
-        None => Ok(()),
-    }
-}
-
-fn release_hold(hold: InOut<sys::shoal_hold_t>) -> Result<(), Failure> {
-    if !hold.shared().pointer_or_null().is_null() {
-        drop(hold.reclaim()?);
-    }
-    Ok(())
-}
-
 fn release(message: InOut<c_void>) -> Result<(), Failure> {
-    // SAFETY: as in `detach`.
+    // SAFETY: an initialized message, which this call may write.
     drop(unsafe { in_place::release(message.pointer()?.cast()) });
     Ok(())
 }
