@@ -1,5 +1,6 @@
 //! Ctrl-C and SIGTERM during work that has to clean up.
 
+use crate::run::Failure;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Mutex;
 
@@ -12,8 +13,13 @@ static WORKING: Mutex<()> = Mutex::new(());
 /// A signal has come.
 static ENDING: AtomicBool = AtomicBool::new(false);
 
-/// Does the work. A signal that comes meanwhile ends this process after it, and a later one at once.
-pub fn after<R>(work: impl FnOnce() -> R) -> R {
+/// Whether a signal has come, so that the work should clean up and end.
+pub fn has_come() -> bool {
+    ENDING.load(Ordering::Relaxed)
+}
+
+/// Does the work. A signal that comes meanwhile ends this process after it. One that comes after it does so at once.
+pub fn after<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
     let working = WORKING.lock();
     // The handler runs in a thread of its own. It stays for good, so only the first call can set it.
     let _ = ctrlc::set_handler(|| {
@@ -22,7 +28,8 @@ pub fn after<R>(work: impl FnOnce() -> R) -> R {
         std::process::exit(INTERRUPTED);
     });
     let result = work();
-    if ENDING.load(Ordering::Relaxed) {
+    if has_come() {
+        result.err().inspect(|why| eprintln!("xtask: {why}"));
         std::process::exit(INTERRUPTED);
     }
     drop(working);
@@ -45,13 +52,14 @@ mod tests {
         let start = Instant::now();
         let interrupt = || {
             raise(Signal::SIGINT).expect("a signal");
-            while !ENDING.load(Ordering::Relaxed) && start.elapsed() < WATCHDOG {
+            while !has_come() && start.elapsed() < WATCHDOG {
                 std::thread::yield_now();
             }
         };
-        after(|| {
+        let _ = after::<()>(|| {
             (when == "during").then(interrupt);
             println!("cleaned up");
+            Err(Failure::Advice("something is left".into()))
         });
         if when == "later" {
             interrupt();
@@ -67,6 +75,7 @@ mod tests {
             let ended = child.output().expect("a process");
             assert_eq!(ended.status.code(), Some(INTERRUPTED), "{when}");
             assert!(String::from_utf8_lossy(&ended.stdout).contains("cleaned up"), "{when}");
+            assert_eq!(String::from_utf8_lossy(&ended.stderr).contains("something is left"), when == "during");
         }
     }
 }

@@ -4,7 +4,7 @@
 use super::plan::{verdict, Built, Choice};
 use crate::cases::Counts;
 use crate::run::{self, at, Failure};
-use crate::{machine, paths};
+use crate::{interrupt, machine, paths};
 use std::ffi::OsStr;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -19,8 +19,13 @@ pub fn storm(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
     let name = format!("shoal-{}", std::process::id());
     let guest = Guest { name, nodes: choice.nodes, second_host: built.bridge.is_some() };
     // Ctrl-C ends the program that this task waits for. The task itself goes on until it has removed the containers.
-    let (outcome, left) = crate::interrupt::after(|| (guest.storm(built, choice), guest.leave()));
-    outcome.and_then(|counts| left.map(|()| counts))
+    interrupt::after(|| {
+        let (outcome, left) = (guest.storm(built, choice), guest.leave());
+        if let (Err(why), Err(_)) = (&outcome, &left) {
+            eprintln!("xtask: {why}");
+        }
+        left.and(outcome)
+    })
 }
 
 /// Builds an image of this name that contains the plugin.
@@ -49,6 +54,9 @@ fn find_base(built: &Built, asked: Option<&str>, own: &str) -> Result<String, Fa
     let is_here = run::output(&mut docker(["image", "inspect", &official])).is_some();
     if is_here || run::output(&mut docker(["pull", "--quiet", &official])).is_some() {
         return Ok(official);
+    }
+    if interrupt::has_come() {
+        return Err(Failure::Advice(format!("interrupted while {official} was pulled")));
     }
     eprintln!("xtask: {official} cannot be pulled; building an image from Debian packages");
     let script = paths::workspace().join("docker/base.sh");
