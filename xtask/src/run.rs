@@ -56,6 +56,13 @@ pub fn output(c: &mut Command) -> Option<String> {
 pub fn cargo() -> Command {
     let mut c = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     c.current_dir(crate::paths::workspace()).env_remove("LD_PRELOAD");
+    // `cargo xtask` has described this package in variables, which the build script of `ring` watches. Cargo would then
+    // compile Zenoh again after each plain `cargo test`.
+    for (name, _) in std::env::vars_os() {
+        if ["CARGO_MANIFEST_", "CARGO_PKG_"].iter().any(|start| name.to_string_lossy().starts_with(start)) {
+            c.env_remove(name);
+        }
+    }
     c
 }
 
