@@ -162,6 +162,22 @@ def more_images_can_be_kept_than_a_process_can_hold_in_place(t: Trial) -> None:
 
 
 @case(limit=60)
+def an_image_is_given_back_without_the_garbage_collector_when_its_callback_returns(t: Trial) -> None:
+    plugin_only()
+
+    def detector(me: Me) -> Any:
+        node, got = ros.start("detector"), []
+        gc.disable()
+        package().create_subscription(node, Image, "image", lambda one: got.append(is_in_shared_memory(one.data)), 5)
+        publisher = ros.publisher(Image, "image")
+        for number in range(MANY):
+            package().publish(publisher, picture(number), data=frame(number))
+            assert ros.spin_until(lambda: len(got) > number)
+        return got
+    t.equal(t.fork(detector).result(), [True] * MANY, "which images were in place")
+
+
+@case(limit=60)
 def a_callback_that_raises_keeps_no_image(t: Trial) -> None:
     plugin_only()
 
@@ -182,6 +198,8 @@ def a_callback_that_raises_keeps_no_image(t: Trial) -> None:
                 raised += 1
                 me.tell("raised")
                 me.hear()
+            # rclpy's task, its exception and the callback's frame form a cycle, which keeps the image until this.
+            gc.collect()
         node.destroy_subscription(subscription)
         return all(got), raised
     worker = t.fork(detector)
