@@ -188,7 +188,7 @@ def a_graph_wait_wakes_for_every_change_and_for_a_kill(t):
     worst = 0
     for step in [s + what for what in ("node", "publisher", "subscription", "service", "client") for s in ("+ ", "- ")]:
         t.equal(w.ask("next"), "quiet", "the watcher")
-        time.sleep(0.02)
+        system.until_asleep(w.pid)
         c.ask(step)
         woke, seconds = w.expect()
         t.check(woke, f"{step}: the wait was not ended")

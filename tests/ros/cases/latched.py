@@ -1,7 +1,7 @@
 """History: what a subscription reads that was published before it existed."""
 import time
 
-from support import payload, ros
+from support import payload, ros, system
 from support.case import case
 from support.ros import Inbox, Int32, String, UInt8MultiArray
 
@@ -30,7 +30,7 @@ def late_joiner_reads_a_publisher_that_sleeps_is_stopped_or_waits_on_something_e
         a = t.fork(talker, topic, asleep)
         a.expect()
         if not asleep:
-            time.sleep(0.3)  # it is in its wait by now; were it not, this case would only be an easier one
+            system.until_asleep(a.pid)
         if stopped:
             a.stop()
         got, ms, more = t.fork(listener, topic).result()

@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+import threading
 import time
 from typing import Any
 
@@ -33,12 +34,18 @@ def talker(me: Me, topic: str = "/chatter", domain: str = "", profile: Any = 10)
     publish_for_ever(lambda: publisher.publish(String(data="hello")), 0.1)
 
 
-def listener(me: Me, topic: str = "/chatter", profile: Any = 10) -> None:
+def listener(me: Me, topic: str = "/chatter", profile: Any = 10, first: int = 0) -> None:
+    """It is up when it has taken the first so many messages."""
     ros.start("listener")
     inbox = Inbox(String, topic, profile)
+    assert ros.spin_until(lambda: len(inbox.got) >= first, 20), f"only {len(inbox.got)} messages came"
     me.tell("up")
     ros.spin_for_ever()
-    del inbox
+
+
+def served_listener(me: Me) -> None:
+    """It is up when messages arrive. Two messages give the topic a rate."""
+    listener(me, first=2)
 
 
 def start(t: Any, *roles: Any) -> list[Any]:
@@ -51,8 +58,7 @@ def start(t: Any, *roles: Any) -> list[Any]:
 
 @case(limit=60)
 def shoal_says_that_all_is_well(t: Any) -> None:
-    start(t, talker, listener)
-    time.sleep(1)
+    start(t, talker, served_listener)
     words = ["Yes: /listener gets what /talker publishes on /chatter", "messages a second"]
     t.note(check_opening(t, ["why", "chatter"], words))
 
@@ -64,16 +70,24 @@ def shoal_names_a_slow_detector(t: Any) -> None:
         publisher = ros.publisher(UInt8MultiArray, "/image", ros.qos(5, reliable=False))
         image = ros.bulk(1, 1, 300_000)
         me.tell("up")
-        publish_for_ever(lambda: publisher.publish(image), 1 / 15)
+
+        def publish() -> None:
+            # This field numbers the images.
+            image.layout.data_offset += 1
+            publisher.publish(image)
+        publish_for_ever(publish, 1 / 15)
 
     def detector(me: Me) -> None:
+        """It is up when it has missed an image."""
+        def detect(image: Any) -> int:
+            time.sleep(0.16)
+            return int(image.layout.data_offset)
         ros.start("detector")
-        inbox = Inbox(UInt8MultiArray, "/image", ros.qos(5, reliable=False), value=lambda m: time.sleep(0.16))
+        numbers = Inbox(UInt8MultiArray, "/image", ros.qos(5, reliable=False), value=detect).got
+        assert ros.spin_until(lambda: numbers and numbers[-1] - numbers[0] >= len(numbers), 20), "it misses nothing"
         me.tell("up")
         ros.spin_for_ever()
-        del inbox
     start(t, camera, detector)
-    time.sleep(2)
     words = ["/detector cannot keep up with /image", "messages a second", "make its callback faster"]
     said = check_opening(t, ["why", "/image", "detector"], ["Partly: ", *words])
     takes = re.search(r"it takes ([\d.]+) of ([\d.]+) messages", said)
@@ -131,8 +145,7 @@ def shoal_names_a_misspelt_topic(t: Any) -> None:
 
 @case(limit=60)
 def shoal_names_a_killed_publisher(t: Any) -> None:
-    up, _ = start(t, talker, listener)
-    time.sleep(0.5)
+    up, _ = start(t, talker, served_listener)
     up.kill()
     words = ["no node publishes /chatter any more: /talker ended", "without a shutdown", "start it again"]
     t.note(check_opening(t, ["why", "/chatter"], ["No: ", *words]))
@@ -165,8 +178,7 @@ def shoal_names_nodes_of_another_version(t: Any) -> None:
 
 @case(limit=60)
 def shoal_names_a_stopped_reader(t: Any) -> None:
-    _, down = start(t, talker, listener)
-    time.sleep(0.5)
+    _, down = start(t, talker, served_listener)
     down.stop()
     words = ["/listener takes nothing from /chatter: its process", "is stopped", f"kill -CONT {down.pid}"]
     t.note(check_opening(t, ["why", "/chatter"], ["No: ", *words]))
@@ -205,15 +217,15 @@ def shoal_names_a_clock_that_is_an_hour_off(t: Any) -> None:
         """Its sensor stamps the clouds itself."""
         ros.start("lidar")
         publisher = ros.publisher(PointCloud2, "/points")
-        me.tell("up")
 
         def publish() -> None:
             cloud = PointCloud2()
             cloud.header.stamp.sec = int(time.time()) - 3600
             publisher.publish(cloud)
+        publish()
+        me.tell("up")
         publish_for_ever(publish, 0.1)
     start(t, lidar)
-    time.sleep(0.5)
     words = ["/lidar on /points bear a time (header.stamp) that is 1 h behind the clock", "set the clock of the sensor"]
     t.note(check_opening(t, ["doctor"], words))
     t.actors[0].kill()
@@ -277,12 +289,13 @@ def shoal_says_which_images_are_copied_without_need(t: Any) -> None:
     def detector(me: Me, in_place: bool) -> None:
         node = ros.start(f"detector{os.getpid()}")
         create = functools.partial(package().create_subscription, node) if in_place else node.create_subscription
-        subscription = create(Image, "/image", lambda _: None, ros.qos(5, reliable=False))
+        seen = threading.Event()
+        subscription = create(Image, "/image", lambda _: seen.set(), ros.qos(5, reliable=False))
+        assert ros.spin_until(seen.is_set, 20), "no image came"
         me.tell("up")
         ros.spin_for_ever()
         del subscription
     start(t, camera, (detector, False), (detector, False), (detector, True))
-    time.sleep(2)
     line = r"/image: 4\.2 MB × [\d.]+ Hz × 2 readers are copied"
     for command in ("ls", "doctor"):
         said = " ".join(run(command).split())

@@ -2,6 +2,7 @@
 import os
 import random
 import shutil
+import subprocess
 import sys
 import tempfile
 import time
@@ -80,8 +81,10 @@ def run(c):
 
     work = tempfile.mkdtemp(prefix="shoal-case-")
     started = time.monotonic()
+    folder = f"/dev/shm/{os.path.basename(work)}"
+    janitor = start_janitor(folder)
     try:
-        surround(c, work)
+        surround(c, work, folder)
         from . import ros
         ros.warm()
         trial = Trial(work)
@@ -98,12 +101,21 @@ def run(c):
         print(e)
         return 77
     finally:
-        if os.environ["SHOAL_DIR"].startswith("/dev/shm/shoal-case-"):
-            shutil.rmtree(os.environ["SHOAL_DIR"], ignore_errors=True)
+        janitor.communicate(b"\n")
     return verdict(trial, work, time.monotonic() - started)
 
 
-def surround(c, work):
+def start_janitor(folder: str) -> "subprocess.Popen[bytes]":
+    """A shell that removes the folder when it reads a line, or when this process has died. In the second case it first
+    kills the process group, if this process leads it. The shell has a session of its own, so Ctrl-C does not end it."""
+    group = f"-{os.getpid()}" if os.getpgrp() == os.getpid() else ""
+    script = 'read -r _ || kill -s KILL -- "$2"; for _ in 1 2 3 4 5; do rm -rf "$1" && break; sleep 0.1; done'
+    return subprocess.Popen(["/bin/sh", "-c", script, "janitor", folder, group], env={"PATH": os.defpath},
+                            stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                            start_new_session=True)
+
+
+def surround(c, work, folder):
     """A shared-memory folder, a domain and a log folder of the case's own. As root the whole of /dev/shm is the
     case's own, so that nothing that any middleware leaves there outlives it."""
     os.environ.update(ROS_DOMAIN_ID=str(1 + os.getpid() % 100), ROS_LOG_DIR=os.path.join(work, "log"))
@@ -115,7 +127,8 @@ def surround(c, work):
     elif c.shm:
         raise Skip("a /dev/shm of its own size needs root")
     else:
-        os.environ["SHOAL_DIR"] = tempfile.mkdtemp(prefix="shoal-case-", dir="/dev/shm")
+        os.mkdir(folder, 0o700)
+        os.environ["SHOAL_DIR"] = folder
 
 
 def verdict(trial, work, seconds):
