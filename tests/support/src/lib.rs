@@ -1,0 +1,27 @@
+//! What the tests of all crates share. This crate depends on no other crate of the workspace.
+//!
+//! | for | use |
+//! |---|---|
+//! | a temporary folder | [`TempDir`]; [`domain_root`] for the `SHOAL_DIR` of the whole process |
+//! | a time limit | [`watchdog`], [`until`] |
+//! | another program | [`Process`] to talk with it, [`run`] or [`supervised`] to run it to its end |
+//! | a function of the test program in another process | [`role`] |
+//! | a test that changes its whole process | [`isolated`] |
+//! | random numbers | [`Rng::with_seed`], so that a failure can be repeated |
+//!
+//! The folders and processes do not outlive the test process, however it ends: see the module `janitor`.
+
+mod folder;
+mod janitor;
+mod process;
+mod role;
+#[cfg(test)]
+mod tests;
+mod time_limit;
+
+pub use fastrand::Rng;
+pub use folder::{domain_root, mount, own_mounts, TempDir};
+pub use janitor::supervised;
+pub use process::{run, through, Process};
+pub use role::{isolated, isolated_with, listen, parameter, role, say};
+pub use time_limit::{until, watchdog};
