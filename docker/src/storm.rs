@@ -6,7 +6,7 @@ use crate::judge::{judge, Fate, Verdict};
 use crate::note::{now, Note, Span, What};
 use crate::problem::{at, Problem, Result};
 use crate::second_host;
-use shoal_tests::payload::mix;
+use shoal_test_support::Rng;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -46,7 +46,7 @@ const MOST_PAUSED: usize = 4;
 struct Storm<'a> {
     engine: Box<dyn Engine>,
     options: &'a Options,
-    drawn: u64,
+    random: Rng,
     /// The paused containers, with the time until which they are paused.
     paused: Vec<(&'static Container, Instant)>,
     fates: Vec<Fate>,
@@ -78,7 +78,7 @@ fn weather(options: &Options, engine: Box<dyn Engine>) -> Result<()> {
     let mut storm = Storm {
         engine,
         options,
-        drawn: 0,
+        random: Rng::with_seed(options.seed),
         paused: Vec::new(),
         fates: Vec::new(),
         faults: Vec::new(),
@@ -139,7 +139,7 @@ impl Storm<'_> {
             if self.paused.len() < MOST_PAUSED {
                 self.strike()?;
             }
-            std::thread::sleep(Duration::from_millis(self.draw(600) as u64));
+            std::thread::sleep(Duration::from_millis(self.random.u64(..600)));
         }
         self.resume(end + PATIENCE)
     }
@@ -148,8 +148,8 @@ impl Storm<'_> {
     fn strike(&mut self) -> Result<()> {
         let active = |container: &&Container| !self.paused.iter().any(|(paused, _)| paused == container);
         let active: Vec<_> = containers::talkers().filter(active).collect();
-        let container = active[self.draw(active.len())];
-        match self.draw(5) {
+        let container = active[self.random.usize(..active.len())];
+        match self.random.usize(..5) {
             _ if !container.mortal => self.pause(container),
             0 => self.pause(container),
             1 if self.is_there(container)? => self.restart(&[container.name], Verb::Stop),
@@ -167,7 +167,7 @@ impl Storm<'_> {
 
     fn pause(&mut self, container: &'static Container) -> Result<()> {
         self.act(Verb::Pause, &[container.name])?;
-        let length = Duration::from_millis(200 + self.draw(2000) as u64);
+        let length = Duration::from_millis(200 + self.random.usize(..2000) as u64);
         self.paused.push((container, Instant::now() + length));
         Ok(())
     }
@@ -215,12 +215,6 @@ impl Storm<'_> {
             self.fates.extend(names.iter().map(fate));
         }
         result
-    }
-
-    /// A random number below `n`.
-    fn draw(&mut self, n: usize) -> usize {
-        self.drawn += 1;
-        (mix(self.options.seed ^ mix(self.drawn)) % n as u64) as usize
     }
 
     fn last_note(&self, name: &str) -> Result<Option<What>> {

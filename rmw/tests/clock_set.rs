@@ -3,8 +3,6 @@
 //!
 //! This program replaces `clock_gettime` for the whole process, so it has no other tests.
 
-mod common;
-
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::Arc;
@@ -17,6 +15,8 @@ use shoal_rmw::{
     wait, Bounds, Context, Event, EventKind, Liveliness, Node, Outcome, Publisher, Qos, Status, Totals, Waitable,
     WhenBehind,
 };
+use shoal_test_fixtures as common;
+use shoal_test_support::say;
 
 const HALF_AN_HOUR: Duration = Duration::from_secs(1800);
 const MOMENT: Duration = Duration::from_millis(20);
@@ -90,7 +90,7 @@ fn with_each_step(test: impl Fn(&mut Pair)) {
                 println!("{step:?}");
                 SET_BY.store(0, Ordering::Relaxed);
                 let domain = domain();
-                let (other, context) = (Other::start(domain), context(domain));
+                let (other, context) = (Other::in_role("child", domain), context(domain));
                 let node = node(&context, "here");
                 let mut pair = Pair { step, set_by: 0, other, context, node };
                 if first {
@@ -120,15 +120,15 @@ fn profile(topic: &str) -> Qos {
     }
 }
 
-/// Not a test: the other process.
+/// The other process.
 #[test]
+#[ignore = "role"]
 fn child() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    let context = context(domain.parse().expect("a number"));
+    let context = context(parent_domain());
     let node = node(&context, "there");
     let (worker, service) = (worker(&context), service(&node, "/answer"));
     let mut publishers: HashMap<String, Arc<Publisher>> = HashMap::new();
-    println!("\n@joined");
+    say("joined");
     for line in std::io::stdin().lines().map_while(Result::ok) {
         let answer = match line.split(' ').collect::<Vec<_>>()[..] {
             ["set", seconds] => {
@@ -154,7 +154,7 @@ fn child() {
             }
             _ => panic!("{line}"),
         };
-        println!("\n@{answer}");
+        say(answer);
     }
 }
 

@@ -4,19 +4,13 @@ use shoal_rmw::{
     Context, ContextOptions, Discovery, Encapsulation, History, Incoming, Node, Outgoing, Qos, Result,
     CDR_LITTLE_ENDIAN,
 };
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-/// Runs `body` with its own directory in shared memory, and then removes the directory. Child processes use it, too.
-pub fn in_own_directory(name: &str, body: impl FnOnce(&Path) -> bool) -> ExitCode {
-    let root = PathBuf::from(format!("/dev/shm/shoal-{name}-{}", std::process::id()));
-    std::fs::create_dir_all(&root).expect("shared memory can be written");
-    std::env::set_var("SHOAL_DIR", &root);
-    let good = body(&root);
-    // The body has reported everything that was left here.
-    let _ = std::fs::remove_dir_all(&root);
-    if good {
+/// Runs `body` with its own directory in shared memory, which goes with this process. Child processes use it, too.
+pub fn in_own_directory(body: impl FnOnce(&Path) -> bool) -> ExitCode {
+    if body(shoal_test_support::domain_root()) {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE

@@ -5,6 +5,7 @@ use crate::common::*;
 use crate::pair::{pair, until_matched, until_taken, Computer, Pair};
 use crate::running::until;
 use shoal_rmw::{JournalOptions, Publisher, Qos, Reliability};
+use shoal_test_support::TempDir;
 
 fn send_all(publisher: &Publisher, bodies: &[Vec<u8>]) {
     for body in bodies {
@@ -78,7 +79,7 @@ fn a_bridge_whose_domain_is_removed_serves_the_nodes_that_start_then() {
 
 #[test]
 fn successive_publishers_of_a_journal_cross_in_order() {
-    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("journal-{}", std::process::id()));
+    let folder = TempDir::on_disk();
     let pair = pair(&[], &[]);
     let (_, subscription) = pair.topic("/t", depth(10_000));
     pair.cable.pull();
@@ -87,13 +88,12 @@ fn successive_publishers_of_a_journal_cross_in_order() {
         let publisher = publisher(&pair.robot.node, "/t", latched(1));
         publisher
             .stream()
-            .make_journal(&JournalOptions { folder: folder.clone(), bytes: None, age: None, sync: false })
+            .make_journal(&JournalOptions { folder: folder.to_path_buf(), bytes: None, age: None, sync: false })
             .expect("a journal");
         send_all(&publisher, of_one);
     }
     pair.cable.plug_in();
     assert!(until_taken(&subscription, bodies.len()) == bodies);
-    std::fs::remove_dir_all(folder).expect("it is there");
 }
 
 #[test]

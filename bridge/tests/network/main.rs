@@ -2,8 +2,6 @@
 
 mod bad_links;
 mod cable;
-#[path = "../../../rmw/tests/common/mod.rs"]
-mod common;
 mod distributions;
 mod domains;
 mod killed;
@@ -17,3 +15,5 @@ mod streams;
 mod tls;
 mod topics;
 mod wanted;
+
+use shoal_test_fixtures as common;

@@ -5,6 +5,7 @@ use crate::common::*;
 use crate::pair::{pair, until_event, until_matched, until_taken};
 use crate::running::until;
 use shoal_rmw::{Offered, Outcome, Publisher, Qos, Reliability, Stream};
+use shoal_test_support::say;
 use std::time::Duration;
 
 #[test]
@@ -39,12 +40,12 @@ fn publishers_that_send_and_leave_at_once_lose_nothing_and_end_no_stream() {
 
 /// The role of another process.
 #[test]
+#[ignore = "role"]
 fn producer() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    let publisher = publisher(&node(&context(domain.parse().expect("a number")), "producer"), "/t", depth(10));
+    let publisher = publisher(&node(&context(parent_domain()), "producer"), "/t", depth(10));
     until_matched(&publisher, 1);
     send(&publisher, [1]);
-    println!("\n@joined");
+    say("joined");
     std::io::stdin().lines().for_each(drop);
 }
 
@@ -170,6 +171,7 @@ fn the_item_of_a_far_consumer_that_is_killed_passes_to_another() {
 
 /// The role of another process.
 #[test]
+#[ignore = "role"]
 fn consumer() {
     crate::common::queues::work_for_others();
 }

@@ -3,6 +3,7 @@
 use crate::common::*;
 use crate::pair::{until_taken, Computer};
 use crate::running::endpoint;
+use shoal_test_support::TempDir;
 use std::path::Path;
 use std::process::Command;
 
@@ -20,8 +21,7 @@ fn certify(folder: &Path, name: &str, authority: Option<&str>) {
 
 #[test]
 fn both_sides_check_the_certificate_of_the_other() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("certificates");
-    std::fs::create_dir_all(&folder).expect("a folder");
+    let folder = TempDir::on_disk();
     ["fleet", "other"].into_iter().for_each(|name| certify(&folder, name, None));
     let endpoint = endpoint().replace("tcp/", "tls/");
     let computer = |name: &str, way, signed_by, trusts: &str| {

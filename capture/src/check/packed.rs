@@ -45,13 +45,13 @@ mod tests {
         let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
         packer.write_all(&std::fs::read(&sample).expect("the sample")).expect("it is packed");
         let (whole, packed) = (validate(&sample).expect("it can be read"), packer.finish().expect("it is packed"));
-        let path = std::env::temp_dir().join(format!("shoal-packed-{}", std::process::id()));
+        let folder = shoal_test_support::TempDir::on_disk();
+        let path = folder.join("packed");
         for length in 2..=packed.len() {
             std::fs::write(&path, &packed[..length]).expect("a file");
             let said = validate(&path).expect("it can be read");
             assert!(!said.is_whole() || said.topics == whole.topics, "{length} bytes: {said:?}");
             assert_eq!(said.is_whole(), length == packed.len(), "{length} bytes: {said:?}");
         }
-        std::fs::remove_file(&path).expect("it is there");
     }
 }

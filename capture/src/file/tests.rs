@@ -7,6 +7,7 @@ use crate::topic::{profile, Topic};
 use mcap::records::op;
 use mcap::sans_io::linear_reader::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use shoal_rmw::Qos;
+use shoal_test_support::TempDir;
 use std::path::{Path, PathBuf};
 
 fn topic(name: &str, definition: Option<&str>) -> Topic {
@@ -76,18 +77,17 @@ fn records(file: &Path) -> Vec<(u8, Vec<u8>)> {
 fn a_file_has_what_the_sample_of_its_format_has() {
     let name = format!("format_{FORMAT}.mcap");
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples").join(&name);
-    let folder = std::env::temp_dir().join(format!("shoal-sample-{}", std::process::id()));
+    let folder = TempDir::on_disk();
     let written = write(&folder, Compression::Lz4);
-    let advice = format!("if this is a new format, copy {} to {}", written.display(), sample.display());
-    assert!(sample.exists(), "{advice}");
-    assert!(records(&written) == records(&sample), "{advice}");
-    std::fs::remove_dir_all(&folder).expect("it is there");
+    if !sample.exists() || records(&written) != records(&sample) {
+        let kept = std::env::temp_dir().join(name);
+        std::fs::copy(written, &kept).expect("a copy");
+        panic!("if this is a new format, copy {} to {}", kept.display(), sample.display());
+    }
 }
 
 #[test]
 fn compression_changes_nothing_but_the_size() {
-    let folder = |name| std::env::temp_dir().join(format!("shoal-{name}-{}", std::process::id()));
-    let (none, zstd) = (folder("none"), folder("zstd"));
+    let (none, zstd) = (TempDir::on_disk(), TempDir::on_disk());
     assert!(records(&write(&none, Compression::None)) == records(&write(&zstd, Compression::Zstd)));
-    [none, zstd].iter().for_each(|folder| std::fs::remove_dir_all(folder).expect("it is there"));
 }

@@ -2,16 +2,13 @@
 //! so no test waits.
 
 use super::follower::{Follower, Next};
-use shoal_rmw::Outcome;
+use shoal_rmw::{Interrupt, Outcome};
+use shoal_test_support::{isolated, TempDir};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
-
-fn temporary(name: &str) -> PathBuf {
-    std::env::temp_dir().join(format!("shoal-follow-{name}-{}", std::process::id()))
-}
 
 /// The data of all messages that are there, and why there are no more.
 fn read(follower: &mut Follower) -> (Vec<Vec<u8>>, Outcome) {
@@ -30,7 +27,8 @@ fn a_file_that_is_cut_anywhere_never_ends_cleanly_and_keeps_its_whole_messages()
     let whole = std::fs::read(&sample).expect("the sample");
     let (all, outcome) = read(&mut Follower::open(&sample).expect("it opens"));
     assert_eq!((all.len(), outcome), (3, Outcome::EndOfStream));
-    let path = temporary("cut");
+    let folder = TempDir::on_disk();
+    let path = folder.join("cut");
     // The header is the first record behind the magic bytes.
     let header = 17 + u64::from_le_bytes(whole[9..17].try_into().expect("8 bytes")) as usize;
     let mut before = 0;
@@ -45,14 +43,14 @@ fn a_file_that_is_cut_anywhere_never_ends_cleanly_and_keeps_its_whole_messages()
         assert_eq!(outcome, expected, "{length} bytes");
     }
     assert_eq!(before, 3);
-    std::fs::remove_file(&path).expect("it is there");
 }
 
 #[test]
 fn a_short_read_is_no_end_while_the_writer_lives() {
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples/format_1.mcap");
     let (all, _) = read(&mut Follower::open(&sample).expect("it opens"));
-    let (whole, path) = (std::fs::read(&sample).expect("the sample"), temporary("short"));
+    let folder = TempDir::on_disk();
+    let (whole, path) = (std::fs::read(&sample).expect("the sample"), folder.join("short"));
     let mut file = File::create(&path).expect("a file");
     assert!(crate::file::lock::hold(&file).expect("it can be locked"));
     let (mut follower, mut found) = (Follower::open(&path).expect("it opens"), Vec::new());
@@ -66,13 +64,13 @@ fn a_short_read_is_no_end_while_the_writer_lives() {
     // Each byte either completes a record or leaves a short read.
     let looks = follower.looks();
     assert_eq!(looks.all - looks.empty + looks.short, whole.len() as u64, "{looks:?}");
-    std::fs::remove_file(&path).expect("it is there");
 }
 
 /// The crate `mcap` fills in the head of a chunk when the chunk is complete.
 #[test]
 fn a_file_of_another_writer_is_followed_to_its_end() {
-    let path = temporary("other");
+    let folder = TempDir::on_disk();
+    let path = folder.join("other");
     let options = mcap::WriteOptions::new().chunk_size(None);
     let mut writer = options.create(File::create(&path).expect("a file")).expect("a writer");
     let mut follower = Follower::open(&path).expect("it opens");
@@ -91,12 +89,12 @@ fn a_file_of_another_writer_is_followed_to_its_end() {
     let (found, outcome) = read(&mut follower);
     expected.extend(found);
     assert_eq!((expected, outcome), ((0..10).map(|number| vec![number]).collect(), Outcome::EndOfStream));
-    std::fs::remove_file(&path).expect("it is there");
 }
 
 #[test]
 fn a_large_compressed_chunk_is_read_and_one_that_only_says_so_is_refused() {
-    let (path, data) = (temporary("large"), vec![7; 17 << 20]);
+    let folder = TempDir::on_disk();
+    let (path, data) = (folder.join("large"), vec![7; 17 << 20]);
     let mut writer = mcap::Writer::new(File::create(&path).expect("a file")).expect("a writer");
     let channel_id = writer.add_channel(0, "/t", "cdr", &BTreeMap::new()).expect("a channel");
     let header = mcap::records::MessageHeader { channel_id, sequence: 0, log_time: 1, publish_time: 1 };
@@ -109,5 +107,57 @@ fn a_large_compressed_chunk_is_read_and_one_that_only_says_so_is_refused() {
     std::fs::write(&path, bytes).expect("a file");
     let error = Follower::open(&path).expect("it opens").try_next().expect_err("the size is wrong").to_string();
     assert!(error.contains("bytes instead of"), "{error}");
-    std::fs::remove_file(&path).expect("it is there");
+}
+
+/// An interruption holds for a whole process.
+#[test]
+fn an_interruption_comes_before_the_messages_of_a_file_and_consumes_none() {
+    isolated(|| {
+        let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples/format_1.mcap");
+        let mut follower = Follower::open(&sample).expect("it opens");
+        let interrupt = Interrupt::new(&[]).expect("it catches no signal");
+        for _ in 0..3 {
+            interrupt.interrupt();
+            assert!(matches!(follower.next(None), Ok(Next::Nothing(Outcome::Interrupted))));
+            interrupt.resume();
+            assert!(matches!(follower.next(None), Ok(Next::Message(_))));
+        }
+        assert!(matches!(follower.next(None), Ok(Next::Nothing(Outcome::EndOfStream))));
+    });
+}
+
+const FORGED: u64 = 900 << 20;
+
+fn record(opcode: u8, length: u64, body: &[u8]) -> Vec<u8> {
+    [&[opcode][..], &length.to_le_bytes(), body].concat()
+}
+
+/// A file with a compressed chunk of 31 bytes, which says these things of itself and of its message.
+fn capture(chunk_size: u64, checksum: u32, message_size: u64) -> Vec<u8> {
+    let data = zstd::encode_all(&record(5, message_size, &[0; 22])[..], 0).expect("it is compressed");
+    let [said, stored] = [chunk_size, data.len() as u64].map(u64::to_le_bytes);
+    let chunk = [&[0; 16][..], &said, &checksum.to_le_bytes(), &[4, 0, 0, 0], b"zstd", &stored, &data].concat();
+    [mcap::MAGIC, &record(1, 8, &[0; 8]), &record(6, chunk.len() as u64, &chunk), &record(15, 4, &[0; 4])].concat()
+}
+
+/// The test reads the peak memory of its process.
+#[test]
+fn a_forged_size_of_a_chunk_or_a_message_costs_no_memory_and_stays_an_error() {
+    isolated(|| {
+        let folder = TempDir::on_disk();
+        let path = folder.join("forged");
+        for plain in [capture(FORGED, 1, 22), capture(31, 0, FORGED)] {
+            let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
+            packer.write_all(&plain).expect("it is packed");
+            for bytes in [plain, packer.finish().expect("it is packed")] {
+                std::fs::write(&path, bytes).expect("a file");
+                let mut follower = Follower::open(&path).expect("it opens");
+                assert!(follower.try_next().is_err() && follower.try_next().is_err());
+                assert!(!crate::check::validate(&path).is_ok_and(|found| found.fault_count == 0));
+            }
+        }
+        let status = std::fs::read_to_string("/proc/self/status").expect("the status");
+        let peak = status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1).expect("the peak");
+        assert!(peak.parse::<u64>().expect("a number") < 64 << 10, "{peak} kB");
+    });
 }

@@ -7,32 +7,17 @@ use super::reader::Reader;
 use crate::record::selection::Selection;
 use mcap::records::MessageHeader;
 use mcap::{Compression, WriteOptions};
+use shoal_test_support::TempDir;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 /// The profile of a latched topic.
 const LATCHED: &str = "- depth: 2\n  durability: 1\n";
 
-/// A folder that is gone at the end.
-struct Folder(PathBuf);
-
-impl Folder {
-    fn new(name: &str) -> Folder {
-        let path = std::env::temp_dir().join(format!("shoal play {name} {}", std::process::id()));
-        std::fs::create_dir_all(&path).expect("a folder");
-        Folder(path)
-    }
-
-    fn file(&self, name: &str) -> PathBuf {
-        self.0.join(name)
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
+/// Its name has spaces, as the names of bags may have.
+fn folder() -> TempDir {
+    TempDir::on_disk_named("shoal play ")
 }
 
 /// A topic, a time and the only byte of its data.
@@ -88,7 +73,7 @@ fn owned(sent: &[Sent]) -> Vec<(String, u64, u8)> {
 
 #[test]
 fn every_kind_of_file_is_played_in_the_order_of_time_and_of_the_file_for_equal_times() {
-    let folder = Folder::new("kinds");
+    let folder = folder();
     // As programs write that convert data: one topic after the other.
     let (mut sent, mut expected) = (Vec::new(), Vec::new());
     for topic in ["/a", "/b", "/c"] {
@@ -111,7 +96,7 @@ fn every_kind_of_file_is_played_in_the_order_of_time_and_of_the_file_for_equal_t
         WriteOptions::new().use_chunks(false).emit_summary_records(false),
     ];
     for (number, options) in kinds.iter().enumerate() {
-        let file = folder.file(&format!("kind {number}.mcap"));
+        let file = folder.join(&format!("kind {number}.mcap"));
         write(&file, options, &sent);
         let (messages, said) = read(&file, |_| {}).expect("it can be played");
         assert_eq!((messages, said), (owned(&expected), Vec::new()), "kind {number}");
@@ -120,25 +105,25 @@ fn every_kind_of_file_is_played_in_the_order_of_time_and_of_the_file_for_equal_t
 
 #[test]
 fn a_bag_is_played_in_the_order_of_its_description_or_else_of_its_names() {
-    let folder = Folder::new("files");
+    let folder = folder();
     let options = WriteOptions::new();
     for (name, time) in [("my run_2.mcap", 1), ("my run_10.mcap", 2), ("other.mcap", 3)] {
-        write(&folder.file(name), &options, &[("/a", time, 0)]);
+        write(&folder.join(name), &options, &[("/a", time, 0)]);
     }
     let times = || {
-        let (messages, _) = read(&folder.0, |_| {}).expect("it can be played");
+        let (messages, _) = read(&folder, |_| {}).expect("it can be played");
         messages.iter().map(|(_, time, _)| *time).collect::<Vec<_>>()
     };
     assert_eq!(times(), [3, 1, 2], "by length and name");
     let description = "rosbag2_bagfile_information:\n  version: 9\n  relative_file_paths:\n    - my run_2.mcap\n    - \
                        \"my run_10.mcap\"\n";
-    std::fs::write(folder.file("metadata.yaml"), description).expect("a file");
+    std::fs::write(folder.join("metadata.yaml"), description).expect("a file");
     assert_eq!(times(), [1, 2]);
 }
 
 #[test]
 fn a_start_within_the_bag_brings_what_was_latched_before() {
-    let folder = Folder::new("start");
+    let folder = folder();
     let sent = [
         ("/latched", 1_000, 1),
         ("/latched", 1_001, 2),
@@ -151,7 +136,7 @@ fn a_start_within_the_bag_brings_what_was_latched_before() {
     let expected = [("/latched", 1_010, 2), ("/latched", 1_010, 4), ("/live", 1_010, 5), ("/live", 1_020, 6)];
     for options in [WriteOptions::new().chunk_size(Some(1)), WriteOptions::new(), WriteOptions::new().use_chunks(false)]
     {
-        let file = folder.file("bag.mcap");
+        let file = folder.join("bag.mcap");
         write(&file, &options, &sent);
         let within = |play: &mut PlayOptions| {
             play.start_offset = Some(Duration::from_nanos(10));
@@ -165,8 +150,8 @@ fn a_start_within_the_bag_brings_what_was_latched_before() {
 
 #[test]
 fn topics_that_are_not_there_are_named_beside_those_that_are() {
-    let folder = Folder::new("topics");
-    let file = folder.file("bag.mcap");
+    let folder = folder();
+    let file = folder.join("bag.mcap");
     write(&file, &WriteOptions::new(), &[("/a", 1, 1), ("/b/_hidden", 2, 2)]);
     let named = |names: &[&str]| {
         let names: Vec<_> = names.iter().map(ToString::to_string).collect();
@@ -181,8 +166,8 @@ fn topics_that_are_not_there_are_named_beside_those_that_are() {
 /// A file may be cut anywhere, and any of its bytes may be another one.
 #[test]
 fn a_damaged_file_never_ends_cleanly_with_messages_missing_and_never_brings_wrong_ones() {
-    let folder = Folder::new("damage");
-    let (whole, broken) = (folder.file("whole.mcap"), folder.file("broken.mcap"));
+    let folder = folder();
+    let (whole, broken) = (folder.join("whole.mcap"), folder.join("broken.mcap"));
     let sent: Vec<_> = (0..5).map(|n| ("/a", 1_000 + u64::from(n), n)).collect();
     write(&whole, &WriteOptions::new().chunk_size(Some(60)).compression(None), &sent);
     let (bytes, sent) = (std::fs::read(&whole).expect("a file"), owned(&sent));
@@ -207,7 +192,7 @@ fn a_damaged_file_never_ends_cleanly_with_messages_missing_and_never_brings_wron
 
 #[test]
 fn files_of_other_formats_get_an_advice() {
-    let folder = Folder::new("formats");
+    let folder = folder();
     for (bytes, advice) in [
         (&b"SQLite format 3\0 and more"[..], "rosbags-convert --src"),
         (b"#ROSBAG V2.0\n", "--dst-storage mcap"),
@@ -216,12 +201,12 @@ fn files_of_other_formats_get_an_advice() {
         (b"", "is empty"),
         (b"text", "is no MCAP file"),
     ] {
-        std::fs::write(folder.file("bag"), bytes).expect("a file");
-        let error = read(&folder.file("bag"), |_| {}).expect_err("it is no bag").to_string();
+        std::fs::write(folder.join("bag"), bytes).expect("a file");
+        let error = read(&folder.join("bag"), |_| {}).expect_err("it is no bag").to_string();
         assert!(error.contains(advice), "{error}");
     }
-    let empty = read(&folder.0, |_| {}).expect_err("there is no .mcap file").to_string();
+    let empty = read(&folder, |_| {}).expect_err("there is no .mcap file").to_string();
     assert!(empty.contains("it has no .mcap file"), "{empty}");
-    write(&folder.file("none.mcap"), &WriteOptions::new(), &[]);
-    assert!(read(&folder.0, |_| {}).expect_err("no messages").to_string().ends_with("has no messages"));
+    write(&folder.join("none.mcap"), &WriteOptions::new(), &[]);
+    assert!(read(&folder, |_| {}).expect_err("no messages").to_string().ends_with("has no messages"));
 }

@@ -14,34 +14,17 @@ use crate::topic::Topic;
 use mcap::sans_io::linear_reader::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use mcap::Summary;
 use shoal_rmw::Outcome;
+use shoal_test_support::{isolated_with, through, Rng, TempDir};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 const COMPRESSIONS: [Compression; 3] = [Compression::None, Compression::Lz4, Compression::Zstd];
 const CHUNKS: u64 = 6;
 const MESSAGES_OF_CHUNK: u64 = 10;
 
-/// A folder in memory, where waiting for the disk takes no time. It goes with the value.
-struct Folder(PathBuf);
-
-impl Folder {
-    fn new(name: &str) -> Folder {
-        let path = PathBuf::from(format!("/dev/shm/shoal-repair-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&path).expect("shared memory can be written");
-        Folder(path)
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
-
 /// The same numbers in each run, in no order.
 fn chance(number: u64) -> usize {
-    crc32fast::hash(&number.to_le_bytes()) as usize
+    Rng::with_seed(number).u32(..) as usize
 }
 
 /// A message with a text that no other one has.
@@ -127,25 +110,17 @@ fn tries() -> u64 {
     }
 }
 
-/// Runs a test in a process of its own that may take 64 MB of memory.
-fn in_little_memory(name: &str, test: impl Fn()) {
-    const HERE: &str = "SHOAL_LITTLE_MEMORY";
-    if std::env::var_os(HERE).is_some() {
-        return test();
-    }
-    let program = std::env::current_exe().expect("this program");
-    let mut limited = Command::new("sh");
-    limited.args(["-c", "ulimit -d 65536 && exec \"$0\" \"$@\""]).arg(program);
-    let done = limited.args(["--exact", &format!("repair::tests::{name}")]).env(HERE, "1").output().expect("sh starts");
-    let said = String::from_utf8_lossy(&done.stdout) + String::from_utf8_lossy(&done.stderr);
-    assert!(done.status.success() && said.contains("1 passed"), "{}: {said}", done.status);
+/// Runs a test in a process of its own that may take 64 MB of memory. The tests write to shared memory, where waiting
+/// for the disk takes no time.
+fn in_little_memory(test: impl FnOnce()) {
+    isolated_with(|command| through(&["sh", "-c", "ulimit -d 65536 && exec \"$0\" \"$@\""], &command), test);
 }
 
 #[test]
 fn a_file_that_is_cut_anywhere_keeps_every_message_before_the_cut() {
-    in_little_memory("a_file_that_is_cut_anywhere_keeps_every_message_before_the_cut", || {
-        let folder = Folder::new("cut");
-        COMPRESSIONS.into_iter().for_each(|compression| cut(&folder.0, compression));
+    in_little_memory(|| {
+        let folder = TempDir::in_shared_memory();
+        COMPRESSIONS.into_iter().for_each(|compression| cut(&folder, compression));
     });
 }
 
@@ -176,9 +151,9 @@ fn cut(folder: &Path, compression: Compression) {
 /// A changed byte can spoil one chunk. All others stay as they are.
 #[test]
 fn a_file_with_a_changed_byte_loses_no_other_messages() {
-    in_little_memory("a_file_with_a_changed_byte_loses_no_other_messages", || {
-        let folder = Folder::new("flip");
-        let wrong: Vec<_> = COMPRESSIONS.into_iter().flat_map(|compression| flip(&folder.0, compression)).collect();
+    in_little_memory(|| {
+        let folder = TempDir::in_shared_memory();
+        let wrong: Vec<_> = COMPRESSIONS.into_iter().flat_map(|compression| flip(&folder, compression)).collect();
         assert!(wrong.is_empty(), "{} files: {wrong:#?}", wrong.len());
     });
 }

@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn a_definition_has_every_type_that_it_needs_once() {
-        let prefix = std::env::temp_dir().join(format!("shoal-definitions-{}", std::process::id()));
+        let prefix = shoal_test_support::TempDir::on_disk();
         let file = |package: &str, name: &str, text: &str| {
             let folder = prefix.join("share").join(package).join("msg");
             std::fs::create_dir_all(&folder).expect("a folder");
@@ -111,7 +111,7 @@ mod tests {
         file("b", "Mid", "Low low\nbool[4] flags\n");
         file("b", "Low", "float64 x 1.5\n");
         file("b", "Torn", "c/Gone gone\n");
-        let mut definitions = Definitions::below(vec![PathBuf::from("/nowhere"), prefix.clone()]);
+        let mut definitions = Definitions::below(vec![PathBuf::from("/nowhere"), prefix.to_path_buf()]);
         let top = definitions.of("a/msg/Top").expect("all is there");
         let names: Vec<_> = top.lines().filter_map(|line| line.strip_prefix("MSG: ")).collect();
         assert_eq!(names, ["b/Mid", "a/Own", "b/Low"]);
@@ -119,6 +119,5 @@ mod tests {
         for unknown in ["b/msg/Torn", "b/srv/Low", "a/msg/../msg/Own", "Own", "b/msg/"] {
             assert_eq!(definitions.of(unknown), None, "{unknown}");
         }
-        std::fs::remove_dir_all(&prefix).expect("it is there");
     }
 }

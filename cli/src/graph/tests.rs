@@ -3,22 +3,13 @@
 use super::picture::{Picture, Stream, Thing};
 use super::svg::draw;
 use crate::flow::Traffic;
-
-/// Numbers that are the same in every run.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) as usize % end
-    }
-}
+use shoal_test_support::Rng;
 
 /// A robot, or many, with this many nodes. Each publishes a little and subscribes to what others publish.
 fn robots(nodes: usize, seed: u64) -> Picture {
-    let random = &mut Random(seed);
-    let namespaces = 1 + random.below(1 + nodes / 8);
-    let topics = nodes + random.below(nodes);
+    let random = &mut Rng::with_seed(seed);
+    let namespaces = 1 + random.usize(..1 + nodes / 8);
+    let topics = nodes + random.usize(..nodes);
     let name = |what: &str, i: usize| match i % namespaces {
         0 => format!("/{what}_{i}"),
         robot => format!("/robot{robot}/{what}_{i}"),
@@ -28,11 +19,11 @@ fn robots(nodes: usize, seed: u64) -> Picture {
     picture.things.extend((0..topics).map(|i| Thing::Topic(name("topic", i))));
     for _ in 0..nodes * 3 {
         // Some topics are read by many.
-        let topic = nodes + if random.below(4) == 0 { random.below(2) } else { random.below(topics) };
-        let (node, is_slow) = (random.below(nodes), random.below(10) == 0);
-        let label = if random.below(2) == 0 { "15/s · 900K".to_owned() } else { String::new() };
+        let topic = nodes + if random.usize(..4) == 0 { random.usize(..2) } else { random.usize(..topics) };
+        let (node, is_slow) = (random.usize(..nodes), random.usize(..10) == 0);
+        let label = if random.usize(..2) == 0 { "15/s · 900K".to_owned() } else { String::new() };
         let stream = Stream { label, is_slow, ..Stream::default() };
-        picture.arrows.insert(if random.below(2) == 0 { (node, topic) } else { (topic, node) }, stream);
+        picture.arrows.insert(if random.usize(..2) == 0 { (node, topic) } else { (topic, node) }, stream);
     }
     picture
 }

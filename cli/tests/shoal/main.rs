@@ -4,13 +4,8 @@ mod dying;
 mod peer;
 mod plan;
 mod reading;
+mod record;
 mod released;
 mod slow;
 mod terminal;
 mod why;
-
-/// The code of a peer process: this test binary starts itself again. In an ordinary test run this does nothing.
-#[test]
-fn child() {
-    peer::run();
-}

@@ -3,25 +3,19 @@
 use crate::plan;
 use serde_json::Value;
 use shoal_rmw::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
-use std::io::{BufRead, BufReader, Write};
+use shoal_test_support::{listen, parameter, say, supervised, Process, TempDir};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, ChildStdout, Command, Output, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
+use std::process::{Command, Output};
 
 const ROLE: &str = "SHOAL_CLI_TEST_ROLE";
 const USER: &str = "SHOAL_CLI_TEST_USER";
 
 /// A temporary directory for domains, removed on drop.
-pub struct Root(PathBuf);
+pub struct Root(TempDir);
 
 impl Root {
     pub fn new() -> Root {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let n = NEXT.fetch_add(1, Ordering::Relaxed);
-        let path = PathBuf::from(format!("/dev/shm/shoal-cli-test-{}-{n}", std::process::id()));
-        std::fs::create_dir_all(&path).expect("test root");
-        Root(path)
+        Root(TempDir::in_shared_memory())
     }
 
     pub fn path(&self) -> &Path {
@@ -46,7 +40,11 @@ impl Root {
     /// The command for that. It knows nothing of the ROS 2 in which the tests run.
     pub fn command(&self, domain: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_shoal"));
-        command.args(arguments).env("SHOAL_DIR", &self.0).env("ROS_DOMAIN_ID", domain).env_remove("SHOAL_GROUP");
+        supervised(&mut command)
+            .args(arguments)
+            .env("SHOAL_DIR", self.path())
+            .env("ROS_DOMAIN_ID", domain)
+            .env_remove("SHOAL_GROUP");
         for name in ["ROS_DISTRO", "RMW_IMPLEMENTATION", "AMENT_PREFIX_PATH"] {
             command.env_remove(name);
         }
@@ -84,18 +82,8 @@ impl Root {
     }
 }
 
-impl Drop for Root {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
-
 /// A node in a process of its own. Killed on drop.
-pub struct Peer {
-    process: Child,
-    input: Option<ChildStdin>,
-    output: BufReader<ChildStdout>,
-}
+pub struct Peer(Process);
 
 impl Peer {
     /// Starts a peer and waits until it is ready. See [`plan`] for the roles.
@@ -105,58 +93,34 @@ impl Peer {
 
     /// Like [`start`](Self::start), but as another user. Only root can do this.
     pub fn start_as(uid: u32, root: &Root, role: &str) -> Peer {
-        let mut command = Command::new(std::env::current_exe().expect("own path"));
-        command.args(["child", "--exact", "--nocapture", "--test-threads=1"]);
+        let mut command = shoal_test_support::role("peer::child");
         command.env(ROLE, role).env(USER, uid.to_string()).env("SHOAL_DIR", root.path()).env_remove("SHOAL_GROUP");
-        let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the test binary");
-        let (input, output) = (process.stdin.take(), BufReader::new(process.stdout.take().expect("piped")));
-        let mut peer = Peer { process, input, output };
-        peer.hear();
-        peer
+        let process = Process::start(&mut command);
+        process.hears("done");
+        Peer(process)
     }
 
     pub fn pid(&self) -> u32 {
-        self.process.id()
-    }
-
-    /// Waits until the peer reports that it is done.
-    fn hear(&mut self) {
-        let mut line = String::new();
-        while line.trim_end() != "@done" {
-            line.clear();
-            let n = self.output.read_line(&mut line).expect("its output");
-            assert!(n > 0, "the peer ended");
-        }
+        self.0.id()
     }
 
     /// Makes the peer publish once.
     pub fn publish(&mut self) {
-        writeln!(self.input.as_mut().expect("open"), "publish").expect("it listens");
-        self.hear();
+        self.0.ask("publish");
     }
 
     /// Makes the peer take a message from each of its subscriptions.
     pub fn take(&mut self) {
-        writeln!(self.input.as_mut().expect("open"), "take").expect("it listens");
-        self.hear();
+        self.0.ask("take");
     }
 
     pub fn kill(&mut self) {
-        self.process.kill().expect("kill");
-        self.process.wait().expect("wait");
+        self.0.kill();
     }
 
     /// Lets the peer end normally.
     pub fn finish(mut self) {
-        self.input = None;
-        assert!(self.process.wait().expect("wait").success());
-    }
-}
-
-impl Drop for Peer {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        self.0.finish();
     }
 }
 
@@ -177,21 +141,16 @@ impl Outgoing for Bytes {
     }
 }
 
-/// The code of a peer: it carries out its plan, and publishes or takes when it is told to. A peer ends when its input is closed.
-pub fn run() {
-    let Ok(role) = std::env::var(ROLE) else { return };
-    let uid = std::env::var(USER).expect("set").parse::<u32>().expect("a number").into();
+/// A peer carries out its plan, and publishes or takes when it is told to. It ends when its input is closed.
+#[test]
+#[ignore = "role"]
+fn child() {
+    let uid = parameter::<u32>(USER).into();
     nix::unistd::setresuid(uid, uid, uid).expect("root, or the same user");
-    std::thread::spawn(|| {
-        std::thread::sleep(Duration::from_secs(120));
-        eprintln!("watchdog: the test has left this peer running");
-        std::process::abort();
-    });
-    let made = plan::carry_out(&role);
-    say_done();
-    let mut word = String::new();
-    while std::io::stdin().read_line(&mut word).is_ok_and(|n| n > 0) {
-        if word.trim() == "take" {
+    let made = plan::carry_out(&parameter::<String>(ROLE));
+    say("done");
+    while let Some(word) = listen() {
+        if word == "take" {
             for subscription in &made.subscriptions {
                 subscription.take(&mut |_| Ok(())).expect("take");
             }
@@ -200,13 +159,6 @@ pub fn run() {
                 publisher.publish(&Bytes([1; 100])).expect("publish");
             }
         }
-        word.clear();
-        say_done();
+        say("done");
     }
-}
-
-fn say_done() {
-    // The test harness may have begun a line. The first line break ends it.
-    println!("\n@done");
-    std::io::stdout().flush().expect("flush");
 }

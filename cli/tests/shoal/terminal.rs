@@ -3,14 +3,15 @@
 use crate::peer::{Peer, Root};
 use nix::fcntl::OFlag;
 use nix::pty::{grantpt, posix_openpt, ptsname_r, unlockpt};
-use nix::sys::signal::{kill, Signal};
+use nix::sys::signal::Signal;
 use nix::sys::termios::{tcgetattr, Termios};
+use shoal_test_support::{supervised, until, Process, TempDir};
 use std::fs::{File, OpenOptions};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -24,7 +25,7 @@ struct Terminal {
     shown: Arc<Mutex<String>>,
     /// Set when the terminal is about to be closed.
     is_closed: Arc<AtomicBool>,
-    shoal: Child,
+    shoal: Process,
 }
 
 impl Terminal {
@@ -51,7 +52,7 @@ impl Terminal {
         command.args(["--ctty", env!("CARGO_BIN_EXE_shoal")]).args(arguments);
         command.env("SHOAL_DIR", root.path()).env("ROS_DOMAIN_ID", "0").env_remove("SHOAL_GROUP");
         command.env("TERM", "xterm").env_remove("NO_COLOR");
-        let shoal = command.stdin(side()).stdout(side()).stderr(side()).spawn().expect("shoal starts");
+        let shoal = Process::start(command.stdin(side()).stdout(side()).stderr(side()));
         let screen = File::from(OwnedFd::from(outside));
         let keyboard = screen.try_clone().expect("a descriptor");
         let shown = Arc::new(Mutex::new(String::new()));
@@ -72,9 +73,9 @@ impl Terminal {
     }
 
     fn wait_for_many(&self, text: &str, times: usize) {
-        let until = Instant::now() + Duration::from_secs(60);
+        let end = Instant::now() + Duration::from_secs(60);
         while self.shown().matches(text).count() < times {
-            assert!(Instant::now() < until, "no {text:?} in {:?}", self.shown());
+            assert!(Instant::now() < end, "no {text:?} in {:?}", self.shown());
             std::thread::sleep(Duration::from_millis(10));
         }
     }
@@ -93,11 +94,11 @@ impl Terminal {
 
     /// Waits for the end of the program, which has to have restored the settings.
     fn wait(&mut self) -> ExitStatus {
-        let until = Instant::now() + Duration::from_secs(60);
+        let end = Instant::now() + Duration::from_secs(60);
         let status = loop {
-            match self.shoal.try_wait().expect("its state") {
+            match self.shoal.try_wait() {
                 Some(status) => break status,
-                None => assert!(Instant::now() < until, "it goes on: {:?}", self.shown()),
+                None => assert!(Instant::now() < end, "it goes on: {:?}", self.shown()),
             }
             std::thread::sleep(Duration::from_millis(10));
         };
@@ -141,8 +142,7 @@ fn an_interruption_and_a_signal_restore_the_terminal() {
     assert!(terminal.restored().success());
     let terminal = Terminal::start(&root, 80, 24, &[]);
     terminal.wait_for("/chatter");
-    let top = nix::unistd::Pid::from_raw(terminal.shoal.id().try_into().expect("a process id"));
-    kill(top, Signal::SIGTERM).expect("a signal");
+    terminal.shoal.signal(Signal::SIGTERM as i32);
     assert_eq!(terminal.restored().signal(), Some(Signal::SIGTERM as i32));
 }
 
@@ -156,18 +156,15 @@ fn top_ends_with_its_terminal() {
     let Terminal { keyboard, is_closed, shoal: mut top, .. } = terminal;
     is_closed.store(true, Ordering::Relaxed);
     drop(keyboard);
-    let until = Instant::now() + Duration::from_secs(60);
-    while top.try_wait().expect("its state").is_none() {
-        assert!(Instant::now() < until, "it goes on without a terminal");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    until("the end of a program without a terminal", || top.try_wait().is_some());
 }
 
 /// The next message of the bag is an hour away.
 #[test]
 fn keys_pause_a_bag_play_its_next_message_and_change_its_rate() {
     let root = Root::new();
-    let file = std::env::temp_dir().join(format!("shoal-keys-{}.mcap", std::process::id()));
+    let folder = TempDir::on_disk();
+    let file = folder.join("keys.mcap");
     let mut writer = mcap::Writer::new(File::create(&file).expect("a file")).expect("a writer");
     let schema = writer.add_schema("a/msg/B", "ros2msg", b"").expect("a type");
     let channel_id = writer.add_channel(schema, "/t", "cdr", &Default::default()).expect("a channel");
@@ -194,7 +191,6 @@ fn keys_pause_a_bag_play_its_next_message_and_change_its_rate() {
     terminal.press("\x03");
     assert!(terminal.wait().success());
     terminal.wait_for("stopped after 3 messages");
-    std::fs::remove_file(&file).expect("it is there");
 }
 
 #[test]
@@ -230,7 +226,7 @@ fn a_closed_pipe_ends_top_quietly() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_shoal"));
     command.args(["top", "--json", "--interval", "0.01"]).env("SHOAL_DIR", root.path()).env_remove("SHOAL_GROUP");
     command.env("ROS_DOMAIN_ID", "0").stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut top = command.spawn().expect("shoal starts");
+    let mut top = supervised(&mut command).spawn().expect("shoal starts");
     let mut first = String::new();
     BufReader::new(top.stdout.take().expect("piped")).read_line(&mut first).expect("a line");
     serde_json::from_str::<serde_json::Value>(&first).expect("JSON");

@@ -2,6 +2,7 @@
 
 use crate::peer::{Peer, Root};
 use serde_json::Value;
+use shoal_test_support::until;
 
 /// The answer to `shoal why` with these arguments.
 fn why(root: &Root, arguments: &[&str]) -> Value {
@@ -91,8 +92,12 @@ fn a_reader_that_takes_nothing_is_found() {
     let silent = why(&root, &["/chatter"]);
     assert_eq!((&silent["verdict"], &silent["findings"][0]["cause"]), (&"no".into(), &"silent".into()), "{silent:#}");
     peers[0].publish();
-    std::thread::sleep(std::time::Duration::from_secs(2));
-    let stuck = why(&root, &["/chatter", "listener"]);
+    let mut stuck = Value::Null;
+    // A reader counts as stuck only when it has taken nothing for some time.
+    until("the finding that the reader is stuck", || {
+        stuck = why(&root, &["/chatter", "listener"]);
+        stuck["findings"][0]["cause"] == "stuck"
+    });
     assert_eq!((&stuck["verdict"], &stuck["findings"][0]["cause"]), (&"no".into(), &"stuck".into()), "{stuck:#}");
     let reader = stuck["endpoints"].as_array().and_then(|all| all.iter().find(|e| e["kind"] == "subscription"));
     assert_eq!(reader.map(|reader| (&reader["taken"], &reader["hears"][0])), Some((&0.into(), &"/talker".into())));

@@ -1,13 +1,12 @@
 //! What the tests of the C API share.
-#![allow(dead_code)]
+#![allow(dead_code, reason = "each test program uses a part")]
 
-use std::cell::Cell;
+pub mod arrays;
+pub mod native;
+
 use std::ffi::{c_char, c_void, CStr, CString};
-use std::io::Write;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{channel, RecvTimeoutError, Sender};
-use std::sync::Once;
 
 use rmw_shoal::sys;
 
@@ -24,22 +23,9 @@ pub fn take_error() -> String {
     }
 }
 
-/// Ends the process when the calling test blocks. Each test has a minute of its own.
+/// Gives the calling test another minute.
 pub fn watchdog() {
-    thread_local! {
-        /// Ends the watch when the test's thread ends, or begins another watch.
-        static WATCH: Cell<Option<Sender<()>>> = const { Cell::new(None) };
-    }
-    let (watch, ended) = channel();
-    WATCH.set(Some(watch));
-    let test = std::thread::current();
-    std::thread::spawn(move || {
-        if ended.recv_timeout(std::time::Duration::from_secs(60)) == Err(RecvTimeoutError::Timeout) {
-            // The harness would capture the text of `eprintln!`, and lose it at the abort.
-            let _ = writeln!(std::io::stderr(), "watchdog: {} blocks", test.name().unwrap_or("a test"));
-            std::process::abort();
-        }
-    });
+    shoal_test_support::watchdog(60);
 }
 
 /// The functions of the rmw headers that the plugin exports, sorted. A header after a name in the list says that only
@@ -80,6 +66,7 @@ pub struct World {
 pub fn options(enclave: Option<&CStr>) -> sys::rmw_init_options_t {
     static NEXT: AtomicUsize = AtomicUsize::new(1);
     watchdog();
+    shoal_test_support::domain_root();
     // SAFETY: structs by value and out-parameters that live across the calls.
     unsafe {
         let allocator = sys::rcutils_get_default_allocator();
@@ -94,29 +81,8 @@ pub fn options(enclave: Option<&CStr>) -> sys::rmw_init_options_t {
     }
 }
 
-fn use_own_directory() {
-    static START: Once = Once::new();
-    START.call_once(|| {
-        let root: PathBuf = format!("/dev/shm/shoal-ffi-test-{}", std::process::id()).into();
-        std::fs::create_dir_all(&root).expect("a directory in /dev/shm");
-        std::env::set_var("SHOAL_DIR", &root);
-        // SAFETY: a function that only removes an empty directory tree, called when the tests have ended.
-        unsafe { libc::atexit(remove_own_directory) };
-    });
-}
-
-/// Removes the directories above the domains. Each domain has removed itself already.
-extern "C" fn remove_own_directory() {
-    let Some(root) = std::env::var_os("SHOAL_DIR").map(PathBuf::from) else { return };
-    for user in std::fs::read_dir(&root).into_iter().flatten().flatten() {
-        let _ = std::fs::remove_dir(user.path());
-    }
-    let _ = std::fs::remove_dir(root);
-}
-
 impl World {
     pub fn new() -> World {
-        use_own_directory();
         let mut options = options(Some(c"/"));
         // SAFETY: as in `options`; the context is boxed because the node keeps its address.
         unsafe {

@@ -3,18 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use shoal_test_support::run;
+
 /// Folders of headers and of libraries that the build used.
 const INCLUDES: &str = env!("SHOAL_ROS_INCLUDES");
 pub const LIBRARIES: &str = env!("SHOAL_ROS_LIB");
 
 const STRICT: [&str; 4] = ["-Wall", "-Wextra", "-Werror", "-pedantic"];
-
-/// Runs a command that must succeed.
-pub fn run(command: &mut Command) {
-    let output = command.output().unwrap_or_else(|e| panic!("{command:?}: {e}"));
-    let text = [output.stdout, output.stderr].concat();
-    assert!(output.status.success(), "{command:?}: {}\n{}", output.status, String::from_utf8_lossy(&text));
-}
 
 /// Where the plugin lies that was built together with this test.
 pub fn plugin_folder() -> PathBuf {
@@ -40,13 +35,31 @@ pub enum Language {
     Cpp,
 }
 
-/// Compiles one program of a source in tests/c.
+/// Runs a compiler that makes `object`, unless the command and all files that it read are as in the last run.
+fn compile_if_changed(command: &mut Command, object: &Path) {
+    let (rule, stamp) = (object.with_extension("d"), object.with_extension("stamp"));
+    command.args(["-c", "-MD", "-MF"]).arg(&rule).arg("-o").arg(object);
+    let state = |command: &Command| {
+        let rule = std::fs::read_to_string(&rule).ok()?;
+        let files = rule.split_whitespace().filter(|word| *word != "\\").map(|word| word.trim_end_matches(':'));
+        let times: Option<Vec<_>> = files.map(|file| std::fs::metadata(file).ok()?.modified().ok()).collect();
+        Some(format!("{command:?} {:?}", times?))
+    };
+    if state(command).is_none_or(|now| std::fs::read_to_string(&stamp).ok() != Some(now)) {
+        run(command);
+        std::fs::write(&stamp, state(command).unwrap_or_default()).expect("the folder can be written");
+    }
+}
+
+/// Compiles one program of a source in tests/c. It is linked in each run, because the plugin may have changed.
 pub fn compile(language: Language, source: &str, program: &Path) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").join("tests/c");
-    let mut command = compiler(language);
-    command.arg("-D_GNU_SOURCE").arg(folder.join(source)).arg("-o").arg(program);
+    let object = program.with_extension("o");
     // These programs have containers whose memory is not their own. They must not free it, or leak their own.
-    command.args(source.contains("in_place").then_some("-fsanitize=address"));
+    let sanitizer = source.contains("in_place").then_some("-fsanitize=address");
+    compile_if_changed(compiler(language).args(sanitizer).arg("-D_GNU_SOURCE").arg(folder.join(source)), &object);
+    let mut command = compiler(language);
+    command.args(sanitizer).arg(object).arg("-o").arg(program);
     command.arg(format!("-L{}", plugin_folder().display())).arg(format!("-L{LIBRARIES}"));
     command.args(["-lrmw_shoal", "-lrmw", "-lrcutils", "-lrosidl_runtime_c", "-pthread"]);
     command.args(["-lstd_msgs__rosidl_generator_c", "-lstd_msgs__rosidl_typesupport_c"]);

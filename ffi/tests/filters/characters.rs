@@ -10,7 +10,7 @@ use shoal_rmw::cdr::ENCAPSULATION;
 use shoal_rmw::filter::Filter;
 use shoal_rmw::Incoming;
 
-use crate::message::Members;
+use crate::typesupport::message::Members;
 use sys::{
     rosidl_typesupport_introspection_c__ROS_TYPE_CHAR as CHAR,
     rosidl_typesupport_introspection_c__ROS_TYPE_INT16 as INT16,

@@ -6,7 +6,7 @@ use std::ptr::null_mut;
 use rmw_shoal::sys;
 
 use crate::common::{self, take_error, World};
-use crate::message::{Handle, Message};
+use crate::typesupport::message::{Handle, Message};
 
 type Options = sys::rmw_subscription_content_filter_options_t;
 

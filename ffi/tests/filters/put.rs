@@ -4,7 +4,7 @@ use std::ffi::{c_char, CStr, CString};
 
 use rmw_shoal::sys;
 
-use crate::message::{Members, Message};
+use crate::typesupport::message::{Members, Message};
 
 /// A value to put into a field.
 #[derive(Clone, Copy, Debug)]

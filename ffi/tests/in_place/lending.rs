@@ -4,8 +4,8 @@ use std::ptr::null_mut;
 
 use rmw_shoal::sys;
 
+use crate::common::arrays::{bytes, first, ok, owned, Message, Pair, Type, LANGUAGES};
 use crate::common::{take_error, World};
-use crate::scene::{bytes, first, ok, owned, Message, Pair, Type, LANGUAGES};
 
 #[test]
 fn an_array_that_a_publisher_lends_is_sent_from_where_it_is_also_when_other_fields_change_their_length() {

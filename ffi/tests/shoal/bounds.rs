@@ -1,7 +1,7 @@
 //! A subscription that was stopped is shed, and nobody else notices.
 
+use super::programs::Stage;
 use crate::common::watchdog;
-use crate::programs::Stage;
 
 const COUNT: usize = 300;
 

@@ -1,13 +1,12 @@
 //! Recorders and followers in C and C++.
 
-use crate::programs::{Folder, Stage};
+use super::programs::Stage;
+use shoal_test_support::TempDir;
 
 /// Runs a program with an empty folder as its last argument.
 fn prints(source: &str, arguments: &[&str], lines: &[&str]) {
-    let name = format!("shoal-bags-{}-{}{}", std::process::id(), source.replace('/', "_"), arguments.concat());
-    let (stage, folder) = (Stage::new(), Folder(std::env::temp_dir().join(name)));
-    std::fs::create_dir(&folder.0).expect("a new folder");
-    let mut program = stage.start_with_shoal(source, &[arguments, &[folder.0.to_str().expect("text")]].concat());
+    let (stage, folder) = (Stage::new(), TempDir::on_disk());
+    let mut program = stage.start_with_shoal(source, &[arguments, &[folder.to_str().expect("text")]].concat());
     lines.iter().for_each(|line| program.expect(line));
     assert_eq!(program.end(), Some(0));
 }

@@ -1,7 +1,7 @@
 //! Bytes through a stream from one process to another, in C and C++: whole, and with either side killed, or both.
 
+use super::programs::{Program, Stage};
 use crate::common::watchdog;
-use crate::programs::{Program, Stage};
 
 const LANGUAGES: [&str; 2] = ["shoal_stream.c", "shoal_stream.cpp"];
 const BYTES: &str = "2000000";

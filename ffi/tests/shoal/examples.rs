@@ -1,6 +1,6 @@
 //! The examples in C++ print what their descriptions promise.
 
-use crate::programs::{Program, Stage};
+use super::programs::{Program, Stage};
 
 fn example(stage: &Stage, name: &str) -> Program {
     stage.start(&format!("../../examples/rmw_{name}.cpp"), &[])

@@ -3,8 +3,8 @@
 
 use std::io::Write;
 
+use super::programs::{Program, Stage};
 use crate::common::watchdog;
-use crate::programs::{Program, Stage};
 
 const HOLDERS: [&str; 2] = ["shoal_in_place.c", "shoal_in_place.cpp"];
 

@@ -1,7 +1,7 @@
 //! A signal ends a wait, at rest and while samples pour in; another signal does not.
 
+use super::programs::{in_each_language, Program, Roles, Stage};
 use crate::common::watchdog;
-use crate::programs::{in_each_language, Program, Roles, Stage};
 
 fn end(mut reader: Program) {
     reader.signal(libc::SIGINT);

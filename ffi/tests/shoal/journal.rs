@@ -1,13 +1,14 @@
 //! A topic whose publishers, in C and C++, are killed one after the other.
 
+use super::programs::Stage;
 use crate::common::watchdog;
-use crate::programs::{Folder, Stage};
+use shoal_test_support::TempDir;
 
 #[test]
 fn a_late_joiner_gets_what_killed_publishers_have_sent_with_numbers_that_go_on() {
     watchdog();
-    let (stage, folder) = (Stage::new(), Folder(std::env::temp_dir().join(format!("shoal-j-{}", std::process::id()))));
-    let path = folder.0.to_str().expect("text");
+    let (stage, folder) = (Stage::new(), TempDir::on_disk());
+    let path = folder.to_str().expect("text");
     let publisher = |program| {
         let publisher = stage.start(program, &["publish", "/kept", path, "3"]);
         publisher.expect("sent");

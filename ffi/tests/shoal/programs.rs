@@ -1,19 +1,16 @@
 //! Compiles the programs of tests/c once, starts them or their versions in Rust, and reads what they print.
 
-use std::io::{BufRead, BufReader};
+use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, Command, Stdio};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{channel, Receiver};
-use std::time::Duration;
+use std::process::{Command, Stdio};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use shoal_test_support::{Process, TempDir};
 
-use crate::native::{compile, plugin_folder, started, Language};
-use crate::rust;
-
-/// How long a program may take for its next line.
-const PATIENCE: Duration = Duration::from_secs(40);
+use super::rust;
+use crate::common::native::{compile, plugin_folder, started, Language};
 
 /// The programs of one language for the three roles. Each entry has the name of a program, and then the arguments that
 /// come before those of the role.
@@ -49,7 +46,7 @@ macro_rules! in_each_language {
     (@ $language:ident $roles:ident $($name:ident: $scene:expr;)*) => {
         mod $language {
             use super::*;
-            $(#[test] fn $name() { ($scene)(crate::programs::$roles) })*
+            $(#[test] fn $name() { ($scene)(crate::shoal::programs::$roles) })*
         }
     };
 }
@@ -57,16 +54,12 @@ pub(crate) use in_each_language;
 
 /// A domain directory and compiled programs of one test.
 pub struct Stage {
-    dir: PathBuf,
+    dir: TempDir,
 }
 
 impl Stage {
     pub fn new() -> Stage {
-        static NEXT: AtomicUsize = AtomicUsize::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let dir = PathBuf::from(format!("/dev/shm/shoal-h-{}-{number}", std::process::id()));
-        std::fs::create_dir_all(&dir).expect("a directory in /dev/shm");
-        Stage { dir }
+        Stage { dir: TempDir::in_shared_memory() }
     }
 
     /// Starts a role of [`Roles`].
@@ -75,9 +68,8 @@ impl Stage {
         if role[0] != IN_RUST {
             return self.start(role[0], &arguments);
         }
-        let mut command = Command::new(std::env::current_exe().expect("the own path"));
-        command.args(["rust::role", "--exact", "--nocapture"]);
-        command.env(rust::ROLE, arguments.join(" ")).env("SHOAL_DIR", &self.dir);
+        let mut command = shoal_test_support::role("rust::role");
+        command.env(rust::ROLE, arguments.join(" ")).env("SHOAL_DIR", self.dir.path());
         let program = Program::start(command);
         while program.line() != rust::BEGIN {}
         program
@@ -86,7 +78,7 @@ impl Stage {
     /// Starts a program of tests/c, or of a path from there.
     pub fn start(&self, source: &str, arguments: &[&str]) -> Program {
         let mut command = started(&compiled(source));
-        command.args(arguments).env("SHOAL_DIR", &self.dir);
+        command.args(arguments).env("SHOAL_DIR", self.dir.path());
         Program::start(command)
     }
 
@@ -96,7 +88,7 @@ impl Stage {
         let programs = plugin_folder().join("..");
         assert!(programs.join("shoal").is_file(), "this test needs `shoal`: run `cargo build -p shoal-cli` first");
         let mut command = started(&compiled(source));
-        command.args(arguments).env("SHOAL_DIR", &self.dir).env("PATH", programs).env_remove("ROS_DOMAIN_ID");
+        command.args(arguments).env("SHOAL_DIR", self.dir.path()).env("PATH", programs).env_remove("ROS_DOMAIN_ID");
         Program::start(command)
     }
 
@@ -105,21 +97,6 @@ impl Stage {
         let mut found = Vec::new();
         walk(&self.dir, &mut found);
         found
-    }
-}
-
-impl Drop for Stage {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.dir);
-    }
-}
-
-/// A folder on disk that goes with the test.
-pub struct Folder(pub PathBuf);
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
@@ -132,66 +109,49 @@ fn walk(dir: &Path, found: &mut Vec<String>) {
     }
 }
 
+/// Compiles each source once. A test waits only for the sources that it needs.
 fn compiled(source: &str) -> PathBuf {
-    static DONE: Mutex<Vec<String>> = Mutex::new(Vec::new());
+    static DONE: Mutex<BTreeMap<String, Arc<OnceLock<()>>>> = Mutex::new(BTreeMap::new());
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{}.program", source.replace('/', "_")));
-    let mut done = DONE.lock();
-    if !done.iter().any(|known| known == source) {
-        let language = if source.ends_with(".cpp") { Language::Cpp } else { Language::C };
-        compile(language, source, &program);
-        done.push(source.into());
-    }
+    let language = if source.ends_with(".cpp") { Language::Cpp } else { Language::C };
+    let done = DONE.lock().entry(source.into()).or_default().clone();
+    done.get_or_init(|| compile(language, source, &program));
     program
 }
 
-/// A process of the test; killed with it.
-pub struct Program {
-    child: Child,
-    lines: Receiver<String>,
-}
+/// A process whose every line the test expects.
+pub struct Program(Process);
 
 impl Program {
     fn start(mut command: Command) -> Program {
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the program starts");
-        let (say, lines) = channel();
-        let out = BufReader::new(child.stdout.take().expect("a pipe"));
-        std::thread::spawn(move || out.lines().map_while(Result::ok).try_for_each(|line| say.send(line)));
-        Program { child, lines }
+        Program(Process::start(command.stdin(Stdio::piped()).stdout(Stdio::piped())))
     }
 
-    /// The next line; the test fails when none comes in time.
+    /// The next line, which has to come.
     pub fn line(&self) -> String {
-        self.lines.recv_timeout(PATIENCE).expect("a program says something, in time")
+        self.0.line().expect("the program prints another line")
     }
 
     pub fn expect(&self, line: &str) {
         assert_eq!(self.line(), line);
     }
 
-    /// What the program reads.
-    pub fn input(&mut self) -> &mut ChildStdin {
-        self.child.stdin.as_mut().expect("a pipe that is open")
-    }
-
-    /// Ends what the program reads.
-    pub fn close_input(&mut self) {
-        drop(self.child.stdin.take());
-    }
-
-    pub fn signal(&self, signal: i32) {
-        // SAFETY: a child of ours that has not been waited for.
-        assert_eq!(unsafe { libc::kill(self.child.id() as i32, signal) }, 0);
-    }
-
     /// Waits until the process has ended, and returns its exit code. `None`: a signal ended it.
     pub fn end(&mut self) -> Option<i32> {
-        self.child.wait().expect("a child of ours").code()
+        self.0.wait().code()
     }
 }
 
-impl Drop for Program {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+impl Deref for Program {
+    type Target = Process;
+
+    fn deref(&self) -> &Process {
+        &self.0
+    }
+}
+
+impl DerefMut for Program {
+    fn deref_mut(&mut self) -> &mut Process {
+        &mut self.0
     }
 }

@@ -1,7 +1,7 @@
 //! Flushing, lag, join bounds and counters, from C, each with a second process.
 
+use super::programs::{Program, Stage};
 use crate::common::watchdog;
-use crate::programs::{Program, Stage};
 
 const COUNT: &str = "100";
 

@@ -1,7 +1,7 @@
 //! The function for `python/shoal`. The cases of rclpy use it as it is meant.
 
+use super::programs::Stage;
 use crate::common::watchdog;
-use crate::programs::Stage;
 
 #[test]
 fn a_process_without_python_is_refused_with_the_reason() {

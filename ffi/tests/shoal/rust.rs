@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_rmw::{wait_in, Context, Interrupt, InterruptMode, Outcome, Subscription, Waitable};
-
-use crate::peers::*;
+use shoal_test_fixtures::*;
+use shoal_test_support::parameter;
 
 /// A role prints this before its first line. All lines before it come from the test harness.
 pub const BEGIN: &str = "the role begins";
@@ -15,10 +15,11 @@ pub const ROLE: &str = "SHOAL_TEST_ROLE";
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Not a test: plays the role that the environment names.
+/// Plays the role that the environment names.
 #[test]
+#[ignore = "role"]
 fn role() {
-    let Ok(role) = std::env::var(ROLE) else { return };
+    let role: String = parameter(ROLE);
     println!("\n{BEGIN}");
     let context = context(0);
     match role.split(' ').collect::<Vec<_>>()[..] {

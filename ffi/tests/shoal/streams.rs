@@ -1,7 +1,7 @@
 //! Finished, killed, destroyed and silent producers, as readers in each language see them: each outcome behind the last sample.
 
+use super::programs::{in_each_language, Program, Roles, Stage};
 use crate::common::watchdog;
-use crate::programs::{in_each_language, Program, Roles, Stage};
 
 const COUNT: usize = 300;
 

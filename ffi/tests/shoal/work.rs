@@ -1,8 +1,8 @@
 //! A work queue that processes in C and C++ share. Each item goes to one of them, even if a killed process had claimed
 //! it before. All of them see the end.
 
+use super::programs::{Program, Stage};
 use crate::common::watchdog;
-use crate::programs::{Program, Stage};
 
 const LANGUAGES: [&str; 2] = ["shoal_work.c", "shoal_work.cpp"];
 const COUNT: usize = 100;

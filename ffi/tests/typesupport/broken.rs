@@ -6,7 +6,7 @@ use std::ffi::{c_char, CStr};
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 use rmw_shoal::typesupport::{MessageType, TypeSupportError};
 
-use crate::message::Members;
+use super::message::Members;
 
 type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
 

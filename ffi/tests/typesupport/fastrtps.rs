@@ -3,8 +3,8 @@
 use libloading::{Library, Symbol};
 use rmw_shoal::sys;
 
-use crate::message::{Handle, Message};
-use crate::prefix;
+use super::message::{Handle, Message};
+use super::prefix;
 
 type Serialize =
     unsafe extern "C" fn(*const std::ffi::c_void, Handle, *mut sys::rmw_serialized_message_t) -> sys::rmw_ret_t;

@@ -3,45 +3,30 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use rmw_shoal::sys;
+use shoal_test_support::Rng;
 
-use crate::message::{Members, Message};
+use super::message::{Members, Message};
 
 type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
 
 /// Longest unbounded sequence and string; bounded ones go up to their bound.
 const MOST: usize = 5;
 
-/// A generator that gives the same values in each run (SplitMix64).
-pub struct Random(u64);
-
-impl Random {
-    pub fn new(seed: u64, name: &str) -> Random {
-        let mut hasher = DefaultHasher::new();
-        (seed, name).hash(&mut hasher);
-        Random(hasher.finish())
-    }
-
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    fn up_to(&mut self, most: usize) -> usize {
-        (self.next() % (most as u64 + 1)) as usize
-    }
+/// A generator that gives a type the same values in each run.
+pub fn random(seed: u64, name: &str) -> Rng {
+    let mut hasher = DefaultHasher::new();
+    (seed, name).hash(&mut hasher);
+    Rng::with_seed(hasher.finish())
 }
 
-pub fn fill(message: &mut Message, random: &mut Random) {
+pub fn fill(message: &mut Message, random: &mut Rng) {
     // SAFETY: a message is as its introspection says.
     unsafe { structure(message.members, message.ptr_mut(), random) }
 }
 
 /// # Safety
 /// `at` is an initialised C message of that type.
-unsafe fn structure(members: &Members, at: *mut u8, random: &mut Random) {
+unsafe fn structure(members: &Members, at: *mut u8, random: &mut Rng) {
     for i in 0..members.member_count_ as usize {
         // SAFETY: the members say where each field lies.
         unsafe {
@@ -53,7 +38,7 @@ unsafe fn structure(members: &Members, at: *mut u8, random: &mut Random) {
 
 /// # Safety
 /// `at` is that field of an initialised C message.
-unsafe fn field(member: &Member, at: *mut u8, random: &mut Random) {
+unsafe fn field(member: &Member, at: *mut u8, random: &mut Rng) {
     if !member.is_array_ {
         // SAFETY: the caller's promise.
         return unsafe { value(member, at, random) };
@@ -62,7 +47,7 @@ unsafe fn field(member: &Member, at: *mut u8, random: &mut Random) {
     // SAFETY: the caller's promise; the functions are those of the field.
     unsafe {
         let len = if sequence {
-            let len = random.up_to(if member.is_upper_bound_ { member.array_size_ } else { MOST });
+            let len = random.usize(..=if member.is_upper_bound_ { member.array_size_ } else { MOST });
             assert!(member.resize_function.expect("resize")(at.cast(), len));
             len
         } else {
@@ -75,7 +60,7 @@ unsafe fn field(member: &Member, at: *mut u8, random: &mut Random) {
 
 /// # Safety
 /// `at` is an initialised value of the type of that field.
-unsafe fn value(member: &Member, at: *mut u8, random: &mut Random) {
+unsafe fn value(member: &Member, at: *mut u8, random: &mut Rng) {
     let bound = if member.string_upper_bound_ > 0 { member.string_upper_bound_ } else { MOST };
     // SAFETY: the caller's promise, for each kind of field.
     unsafe {
@@ -84,17 +69,17 @@ unsafe fn value(member: &Member, at: *mut u8, random: &mut Random) {
                 structure(&*(*member.members_).data.cast::<Members>(), at, random)
             }
             sys::rosidl_typesupport_introspection_c__ROS_TYPE_STRING => {
-                let bytes: Vec<u8> = (0..random.up_to(bound)).map(|_| (random.next() % 255) as u8 + 1).collect();
+                let bytes: Vec<u8> = (0..random.usize(..=bound)).map(|_| random.u8(1..)).collect();
                 let ok = sys::rosidl_runtime_c__String__assignn(at.cast(), bytes.as_ptr().cast(), bytes.len());
                 assert!(ok);
             }
             sys::rosidl_typesupport_introspection_c__ROS_TYPE_WSTRING => {
-                let units: Vec<u16> = (0..random.up_to(bound)).map(|_| random.next() as u16).collect();
+                let units: Vec<u16> = (0..random.usize(..=bound)).map(|_| random.u16(..)).collect();
                 assert!(sys::rosidl_runtime_c__U16String__assignn(at.cast(), units.as_ptr(), units.len()));
             }
-            sys::rosidl_typesupport_introspection_c__ROS_TYPE_BOOLEAN => at.write((random.next() & 1) as u8),
+            sys::rosidl_typesupport_introspection_c__ROS_TYPE_BOOLEAN => at.write(random.u8(0..=1)),
             other => {
-                let bits = random.next().to_le_bytes();
+                let bits = random.u64(..).to_le_bytes();
                 std::ptr::copy_nonoverlapping(bits.as_ptr(), at, width(other));
             }
         }

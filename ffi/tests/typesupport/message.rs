@@ -7,7 +7,7 @@ use libloading::{Library, Symbol};
 use rmw_shoal::sys;
 use rmw_shoal::typesupport::MessageType;
 
-use crate::prefix;
+use super::prefix;
 
 pub type Handle = *const sys::rosidl_message_type_support_t;
 pub type Members = sys::rosidl_typesupport_introspection_c__MessageMembers;

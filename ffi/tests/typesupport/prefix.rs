@@ -4,7 +4,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const INNER: &str = "SHOAL_TEST_INNER";
+use shoal_test_support::isolated_with;
 
 /// Libraries of the prefix, as `build.rs` found it.
 pub fn libraries() -> PathBuf {
@@ -14,17 +14,12 @@ pub fn libraries() -> PathBuf {
 
 /// Runs a test in a process of its own that finds the libraries, also those that wheels keep beside their packages: the
 /// loader reads its search path only when a process starts.
-pub fn inside(test: &str, body: impl FnOnce()) {
-    if env::var_os(INNER).is_some() {
-        return body();
-    }
-    let status = Command::new(env::current_exe().expect("own path"))
-        .args(["--exact", test, "--nocapture", "--test-threads=1"])
-        .env(INNER, "1")
-        .env("LD_LIBRARY_PATH", env::join_paths(search_path()).expect("paths without colons"))
-        .status()
-        .expect("starts");
-    assert!(status.success(), "{test}: {status}");
+pub fn inside(test: impl FnOnce()) {
+    let prepare = |mut command: Command| {
+        command.env("LD_LIBRARY_PATH", env::join_paths(search_path()).expect("paths without colons"));
+        command
+    };
+    isolated_with(prepare, test);
 }
 
 fn search_path() -> Vec<PathBuf> {

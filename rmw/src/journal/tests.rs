@@ -7,6 +7,7 @@ use std::sync::{Arc, Barrier};
 use std::time::Duration;
 
 use shoal_shm::segment::Access;
+use shoal_test_support::TempDir;
 
 use super::cursor::Cursor;
 use super::folder::{Folder, Home};
@@ -15,14 +16,13 @@ use super::moment::Moment;
 use super::writer::Writer;
 use crate::values::journal_options::JournalOptions;
 
-/// A folder that goes with the test.
-struct Disk(PathBuf);
+/// A folder for journals, which does not exist at first.
+struct Disk(PathBuf, #[allow(dead_code, reason = "removes the folder on drop")] TempDir);
 
 impl Disk {
-    fn new(name: &str) -> Disk {
-        let path = std::env::temp_dir().join(format!("shoal-journal-{name}-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&path);
-        Disk(path)
+    fn new() -> Disk {
+        let parent = TempDir::on_disk();
+        Disk(parent.join("journals"), parent)
     }
 
     fn options(&self) -> JournalOptions {
@@ -54,12 +54,6 @@ impl Disk {
             next = head.number + 1;
         }
         found
-    }
-}
-
-impl Drop for Disk {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
@@ -104,7 +98,7 @@ fn expected(numbers: impl IntoIterator<Item = u64>) -> Vec<(u64, Vec<u8>)> {
 
 #[test]
 fn a_successor_goes_on_with_the_numbers_and_two_publishers_have_two_journals() {
-    let disk = Disk::new("successor");
+    let disk = Disk::new();
     let mut first = disk.writer();
     put_many(&mut first, 7);
     let mut second = disk.writer();
@@ -126,7 +120,7 @@ fn a_successor_goes_on_with_the_numbers_and_two_publishers_have_two_journals() {
 #[test]
 fn publishers_that_begin_at_the_same_time_lose_nothing() {
     for round in 0..100 {
-        let disk = Disk::new(&format!("together-{round}"));
+        let disk = Disk::new();
         let start = Barrier::new(4);
         let begin = || {
             start.wait();
@@ -145,7 +139,7 @@ fn publishers_that_begin_at_the_same_time_lose_nothing() {
 
 #[test]
 fn a_publisher_that_begins_does_not_disturb_one_that_begins_a_file() {
-    let disk = Disk::new("turning");
+    let disk = Disk::new();
     // Each message gets a file of its own.
     let options = JournalOptions { bytes: Some(4), ..disk.options() };
     let mut writer = Writer::open(&options, &home(), &source("/t")).expect("it can be written");
@@ -161,7 +155,7 @@ fn a_publisher_that_begins_does_not_disturb_one_that_begins_a_file() {
 
 #[test]
 fn a_file_that_ends_anywhere_costs_at_most_the_message_that_was_written_last() {
-    let disk = Disk::new("torn");
+    let disk = Disk::new();
     let mut writer = disk.writer();
     put_many(&mut writer, 3);
     let (journal, file) = (writer.journal(), disk.files().pop().expect("one"));
@@ -183,7 +177,7 @@ fn a_file_that_ends_anywhere_costs_at_most_the_message_that_was_written_last() {
 
 #[test]
 fn a_file_cut_inside_its_header_is_removed_by_the_next_publisher() {
-    let disk = Disk::new("header");
+    let disk = Disk::new();
     let mut writer = disk.writer();
     put_many(&mut writer, 3);
     let journal = writer.journal();
@@ -201,7 +195,7 @@ fn a_file_cut_inside_its_header_is_removed_by_the_next_publisher() {
 
 #[test]
 fn a_flipped_byte_costs_at_most_one_message() {
-    let disk = Disk::new("flipped");
+    let disk = Disk::new();
     let mut writer = disk.writer();
     let begin = std::fs::metadata(&disk.files()[0]).expect("it is there").len() as usize;
     put_many(&mut writer, 5);
@@ -231,7 +225,7 @@ fn a_flipped_byte_costs_at_most_one_message() {
 
 #[test]
 fn the_oldest_files_go_when_there_is_more_than_the_bound() {
-    let disk = Disk::new("bytes");
+    let disk = Disk::new();
     let options = JournalOptions { bytes: Some(4000), ..disk.options() };
     let mut writer = Writer::open(&options, &home(), &source("/t")).expect("it can be written");
     for _ in 0..200 {
@@ -256,7 +250,7 @@ fn the_oldest_files_go_when_there_is_more_than_the_bound() {
 
 #[test]
 fn messages_that_are_too_old_go() {
-    let disk = Disk::new("age");
+    let disk = Disk::new();
     let age = Duration::from_millis(40);
     let options = JournalOptions { age: Some(age), ..disk.options() };
     let mut writer = Writer::open(&options, &home(), &source("/t")).expect("it can be written");
@@ -274,7 +268,7 @@ fn messages_that_are_too_old_go() {
 
 #[test]
 fn what_was_not_sent_is_taken_back() {
-    let disk = Disk::new("undo");
+    let disk = Disk::new();
     let mut writer = disk.writer();
     put_many(&mut writer, 2);
     let head =
@@ -288,7 +282,7 @@ fn what_was_not_sent_is_taken_back() {
 
 #[test]
 fn a_journal_inside_a_message_is_only_a_message() {
-    let disk = Disk::new("inside");
+    let disk = Disk::new();
     let mut writer = disk.writer();
     put_many(&mut writer, 3);
     let file = disk.files().pop().expect("one");
@@ -305,7 +299,7 @@ fn a_journal_inside_a_message_is_only_a_message() {
 
 #[test]
 fn any_topic_has_files_of_its_own_that_people_can_read() {
-    let disk = Disk::new("names");
+    let disk = Disk::new();
     let long = format!("/{}", "ü".repeat(127));
     let topics =
         ["/a", "/a/b", "/a.b", "/A", "a", "/größe/x y", "/", "/..", "/a/0123456789abcdef", &long, "/line\nbreak"];
@@ -328,7 +322,7 @@ fn any_topic_has_files_of_its_own_that_people_can_read() {
 
 #[test]
 fn files_of_others_are_neither_read_nor_changed() {
-    let disk = Disk::new("foreign");
+    let disk = Disk::new();
     let writer = disk.writer();
     let (journal, file) = (writer.journal(), disk.files().pop().expect("one"));
     drop(writer);
@@ -358,7 +352,7 @@ fn files_of_others_are_neither_read_nor_changed() {
 
 #[test]
 fn a_folder_that_cannot_be_written_is_named_with_the_reason() {
-    let disk = Disk::new("refused");
+    let disk = Disk::new();
     std::fs::write(&disk.0, "no folder").expect("it can be written");
     let refused = |folder: &Path| {
         let options = JournalOptions { folder: folder.into(), ..JournalOptions::default() };
@@ -368,5 +362,4 @@ fn a_folder_that_cannot_be_written_is_named_with_the_reason() {
         let error = refused(folder);
         assert!(error.contains(folder.to_str().expect("text")) && error.contains("/t"), "{error}");
     }
-    std::fs::remove_file(&disk.0).expect("it is there");
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use shoal_rmw::{ErrorKind, History, Outcome, Publisher, Qos};
 
+use super::scene::{root, Scene};
+use super::victim::{Stage, Victim};
 use crate::common::{context, node, publisher, send, subscription, take, take_all, Bytes};
-use crate::scene::{root, Scene};
-use crate::victim::{Stage, Victim};
 
 /// Samples that may be in flight.
 const LIMIT: u64 = 65_536;

@@ -3,19 +3,11 @@
 use std::path::PathBuf;
 
 use shoal_rmw::{History, JournalOptions, Publisher, Qos};
+use shoal_test_support::TempDir;
 
+use super::scene::Scene;
+use super::victim::Stage;
 use crate::common::{context, latched, node, publisher, send, subscription, take};
-use crate::scene::Scene;
-use crate::victim::Stage;
-
-/// A folder on disk that goes with the test.
-struct Folder(PathBuf);
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
 
 fn make_journal(publisher: &Publisher, folder: PathBuf) {
     let options = JournalOptions { folder, ..JournalOptions::default() };
@@ -39,11 +31,11 @@ pub fn keep(stage: &Stage) {
 fn a_message_that_only_the_journal_has_comes_once_with_the_next_publisher() {
     for step in ["ring.slot_opened", "ring.slot_committed"] {
         let scene = Scene::new();
-        let folder = Folder(std::env::temp_dir().join(format!("shoal-crash-{}-{step}", std::process::id())));
+        let folder = TempDir::on_disk();
         let all = Qos { history: History::KeepAll, ..latched(1) };
         let subscriptions = [all, Qos::default()].map(|qos| subscription(&scene.node, "/t", qos));
         let mut victim = scene.start("journal keeper", step);
-        victim.tell(folder.0.to_str().expect("text"));
+        victim.tell(folder.to_str().expect("text"));
         victim.expect("sent");
         victim.tell("on");
         victim.dies();
@@ -55,7 +47,7 @@ fn a_message_that_only_the_journal_has_comes_once_with_the_next_publisher() {
             assert!(numbers(subscription).eq([(1, vec![1]), (2, vec![2])]), "{step}: the last one was never published");
         }
         let successor = publisher(&scene.node, "/t", latched(1));
-        make_journal(&successor, folder.0.clone());
+        make_journal(&successor, folder.to_path_buf());
         for subscription in &subscriptions {
             assert!(subscription.has_data() && numbers(subscription).eq([(3, vec![3])]), "{step}");
         }

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use shoal_registry::{Registry, Usage};
 
+use super::scene::{options, root, Scene};
+use super::victim::{Stage, Victim};
 use crate::common::{context, depth, domain, files, node, publisher, send, subscription, take_all};
-use crate::scene::{options, root, Scene};
-use crate::victim::{Stage, Victim};
 
 /// A victim that creates its first file, then another one for a long sample, and then removes the second file.
 pub fn make_files(stage: &Stage) {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use shoal_rmw::{wait, wait_in, InterruptMode, Outcome, Qos, Subscription, Waitable};
 
+use super::scene::{Scene, Sleeper};
+use super::victim::{Stage, Victim};
 use crate::common::loans::body;
 use crate::common::{context, depth, latched, node, publisher, send, subscription, take_all};
-use crate::scene::{Scene, Sleeper};
-use crate::victim::{Stage, Victim};
 
 const INLINE: usize = 100;
 const CHUNK: usize = 64 << 10;

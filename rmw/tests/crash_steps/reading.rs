@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use shoal_registry::Registry;
 use shoal_rmw::Publisher;
 
+use super::scene::{options, root, Scene};
+use super::victim::Stage;
 use crate::common::loans::{body, borrower, lender, LARGE};
 use crate::common::{context, depth, latched, node, publisher, send, subscription, take, take_all, usage};
-use crate::scene::{options, root, Scene};
-use crate::victim::Stage;
 
 /// A victim that dies while it takes a sample.
 pub fn subscribe(stage: &Stage) {

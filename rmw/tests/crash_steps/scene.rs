@@ -10,8 +10,8 @@ use shoal_registry::{ContextLife, JoinOptions, Observer, Registry};
 use shoal_rmw::{wait, Context, Node, Outcome};
 use shoal_shm::segment::Access;
 
+use super::victim::Victim;
 use crate::common::{context, domain, files, node};
-use crate::victim::Victim;
 
 /// A domain with two contexts of this process: `context` exchanges messages, and `probe` only looks at the registry.
 pub struct Scene {
@@ -21,7 +21,7 @@ pub struct Scene {
     probe: Arc<Registry>,
 }
 
-/// The directory that holds the domains of this test process.
+/// The directory that holds the domains of this test process, or in a victim those of its test.
 pub fn root() -> PathBuf {
     std::env::var_os("SHOAL_DIR").expect("set with the first domain").into()
 }
@@ -144,7 +144,7 @@ impl Sleeper {
 }
 
 /// The state of a process or thread, as its `stat` file says it; `None` when it is gone.
-pub fn state_in(stat: &str) -> Option<char> {
+fn state_in(stat: &str) -> Option<char> {
     let text = std::fs::read_to_string(stat).ok()?;
     text.rsplit(')').next()?.trim_start().chars().next()
 }

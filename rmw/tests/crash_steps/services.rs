@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use shoal_rmw::{wait, Client, Outcome, Service, Waitable};
 
+use super::scene::{Scene, Sleeper};
+use super::victim::{Stage, Victim};
 use crate::common::{bytes, client, context, node, service, Bytes};
-use crate::scene::{Scene, Sleeper};
-use crate::victim::{Stage, Victim};
 
 /// A victim that answers each request with the bytes of the request. After the word "die", it dies while it answers.
 pub fn serve(stage: &Stage) {

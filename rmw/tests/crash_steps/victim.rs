@@ -1,19 +1,18 @@
 //! The victim: a process that a test starts and that dies at a crash point. The test sends it lines that say what to
 //! do.
 
-use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::{Child, ChildStderr, ChildStdout, Command, Stdio};
+use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::OnceLock;
 
 use shoal_shm::crash::{observe, Action};
+use shoal_test_support::{listen, parameter, say, Process};
 
-use crate::common::watchdog;
+use crate::common::{child_process, parent_domain, watchdog};
 
 const ROLE: &str = "SHOAL_TEST_ROLE";
-const DOMAIN: &str = "SHOAL_TEST_DOMAIN";
 const END: &str = "SHOAL_TEST_END";
 
 /// Where, and how, a victim ends: `<step>:<pass>:<kill|stop>`.
@@ -51,15 +50,14 @@ fn pass(step: &'static str) -> Action {
 /// The name of a role, and what a victim in it does.
 pub type Role = (&'static str, fn(&Stage));
 
-/// In the process of a victim, plays the victim's role. In the test run itself, does nothing.
+/// In the process of a victim, plays the victim's role.
 pub fn play(roles: &[Role]) {
-    let Ok(role) = std::env::var(ROLE) else { return };
+    let role: String = parameter(ROLE);
     watchdog();
     assert!(PLAN.set(plan().expect("an end")).is_ok(), "one role a process");
     observe(pass);
-    let domain = std::env::var(DOMAIN).expect("a domain").parse().expect("a number");
     let (_, play) = roles.iter().find(|(name, _)| *name == role).expect("a role of the table");
-    play(&Stage { domain });
+    play(&Stage { domain: parent_domain() });
 }
 
 /// What a victim knows: its domain, and how it talks with its test.
@@ -74,18 +72,12 @@ impl Stage {
     }
 
     pub fn say(&self, word: &str) {
-        // The leading line break ends whatever the test harness has begun to print.
-        println!("\n@{word}");
-        std::io::stdout().flush().expect("a pipe");
+        say(word);
     }
 
     /// Reads the next line from the test. If the test has ended, ends this process.
     pub fn hear(&self) -> String {
-        let mut line = String::new();
-        if std::io::stdin().read_line(&mut line).unwrap_or(0) == 0 {
-            std::process::exit(0);
-        }
-        line.trim_end().to_owned()
+        listen().unwrap_or_else(|| std::process::exit(0))
     }
 
     /// Reads the next line from the test, which consists of numbers.
@@ -98,9 +90,7 @@ impl Stage {
 
 /// The test's side of a victim. Killed on drop.
 pub struct Victim {
-    child: Child,
-    output: BufReader<ChildStdout>,
-    errors: ChildStderr,
+    child: Process,
     step: &'static str,
 }
 
@@ -117,37 +107,24 @@ impl Victim {
     }
 
     fn with_end(root: &Path, domain: usize, role: &str, step: &'static str, end: &str) -> Self {
-        let mut child = Command::new(std::env::current_exe().expect("the own path"))
-            .args(["child", "--exact", "--nocapture", "--test-threads=1"])
-            .env("SHOAL_DIR", root)
-            .env(ROLE, role)
-            .env(DOMAIN, domain.to_string())
-            .env(END, end)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .expect("a process");
-        let output = BufReader::new(child.stdout.take().expect("a pipe"));
-        let errors = child.stderr.take().expect("a pipe");
-        Self { child, output, errors, step }
+        let mut command = child_process("crash_steps::child", domain);
+        command.env("SHOAL_DIR", root).env(ROLE, role).env(END, end).stderr(Stdio::piped());
+        Self { child: Process::start(&mut command), step }
     }
 
     pub fn tell(&self, line: &str) {
-        let mut input = self.child.stdin.as_ref().expect("a pipe");
-        writeln!(input, "{line}").expect("it listens");
+        self.child.tell(line);
     }
 
     /// The next word of the victim; `None` when it has ended.
     pub fn hear(&mut self) -> Option<String> {
-        let lines = self.output.by_ref().lines().map_while(Result::ok);
-        lines.filter_map(|line| line.strip_prefix('@').map(str::to_owned)).next()
+        self.child.hear()
     }
 
     /// Waits until the victim says this.
     pub fn expect(&mut self, word: &str) {
         let Some(heard) = self.hear() else {
-            panic!("the victim ended before it said '{word}': {}", self.last_words());
+            panic!("the victim ended before it said '{word}': {}", self.child.errors());
         };
         assert_eq!(heard, word, "{}", self.step);
     }
@@ -159,41 +136,25 @@ impl Victim {
 
     /// Waits until the victim has stopped at its step.
     pub fn stops(&mut self) {
-        let stat = format!("/proc/{}/stat", self.child.id());
-        while crate::scene::state_in(&stat) != Some('T') {
-            if let Some(status) = self.child.try_wait().expect("a child") {
-                panic!("the victim ended, {status}, and did not stop: {}", self.last_words());
-            }
-            std::thread::yield_now();
-        }
+        assert!(
+            self.child.stops(),
+            "the victim ended, {}, and did not stop: {}",
+            self.child.wait(),
+            self.child.errors()
+        );
     }
 
     /// Kills a victim that has stopped at its step.
     pub fn dies_there(mut self) {
-        self.child.kill().expect("it can be killed");
+        self.child.kill();
         self.awaits_death();
     }
 
     fn awaits_death(&mut self) {
-        let status = self.child.wait().expect("a child");
-        let said = self.last_words();
+        let status = self.child.wait();
+        let said = self.child.errors();
         assert_eq!(status.signal(), Some(libc::SIGKILL), "{}: the victim did not die there: {said}", self.step);
         let place = format!("ends at {}\n", self.step);
         assert!(said.ends_with(&place), "{}: the victim died elsewhere: {said}", self.step);
-    }
-
-    /// Everything that the victim wrote to its standard error. Call this only after the victim has ended.
-    fn last_words(&mut self) -> String {
-        let mut said = String::new();
-        // If the output is not valid text, treat it as empty.
-        let _ = self.errors.read_to_string(&mut said);
-        said
-    }
-}
-
-impl Drop for Victim {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use shoal_rmw::{wait, Outcome, Waitable};
 
+use super::publishing::sleep_on;
+use super::scene::Scene;
+use super::victim::Stage;
 use crate::common::{context, depth, node, publisher, send, subscription, take_all};
-use crate::publishing::sleep_on;
-use crate::scene::Scene;
-use crate::victim::Stage;
 
 /// A victim that dies while it goes to sleep.
 pub fn wait_for_samples(stage: &Stage) {

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use shoal_rmw::{wait_in, History, InterruptMode, Outcome, Publisher, Qos, Subscription, Waitable, WorkItem};
 
+use super::scene::Scene;
+use super::victim::Stage;
 use crate::common::{context, node, publisher, send, subscription};
-use crate::scene::Scene;
-use crate::victim::Stage;
 
 /// Longer than any test.
 const LEASE: Duration = Duration::from_secs(3600);

@@ -1,7 +1,7 @@
 //! Contexts with `Discovery::Off` have a domain of their own.
 
+use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
-use std::process::Command;
 use std::sync::Arc;
 
 use crate::common::*;
@@ -25,13 +25,11 @@ fn private(domain: usize) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Not a test: a process that has such a context and kills itself.
+/// A process that has such a context and kills itself.
 #[test]
+#[ignore = "role"]
 fn child() {
-    let Some(domain) = std::env::var("SHOAL_TEST_DOMAIN").ok().and_then(|domain| domain.parse().ok()) else { return };
-    // Uses the folder of the test that started it.
-    watchdog();
-    let context = off(domain);
+    let context = off(parent_domain());
     let publisher = publisher(&node(&context, "p"), "/t", latched(1));
     send(&publisher, vec![1; 1 << 20]);
     // SAFETY: sends a signal to this process.
@@ -53,12 +51,7 @@ fn contexts_without_discovery_meet_nobody_and_leave_nothing_although_they_are_ki
     }
     assert_eq!(private(domain).len(), 2);
     for _ in 0..3 {
-        let killed = Command::new(std::env::current_exe().expect("the own path"))
-            .args(["no_discovery::child", "--exact"])
-            .env("SHOAL_TEST_DOMAIN", domain.to_string())
-            .output()
-            .expect("a process");
-        assert!(!killed.status.success(), "it was killed");
+        assert_eq!(start_child("no_discovery::child", domain).wait().signal(), Some(libc::SIGKILL));
     }
     let next = off(domain);
     assert_eq!(private(domain).len(), 3, "what the killed ones left is gone; what lives stays");

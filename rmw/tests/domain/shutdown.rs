@@ -97,14 +97,9 @@ fn a_shutdown_does_not_wait_for_a_publication_under_way_and_completes_when_an_en
 fn a_shutdown_ends_an_endless_wait() {
     let context = context(domain());
     let subscription = subscription(&node(&context, "n"), "/t", depth(1));
-    let waiter = {
-        let context = context.clone();
-        std::thread::spawn(move || wait(&context, &[Waitable::Subscription(&subscription)], &mut [false], None))
-    };
-    // The wait has most likely begun by then. One that begins later ends as well.
-    std::thread::sleep(Duration::from_millis(50));
-    context.shutdown().expect("a shutdown works");
-    assert_eq!(waiter.join().expect("the wait ends").expect("without an error"), Outcome::TimedOut);
+    let endless = || wait(&context, &[Waitable::Subscription(&subscription)], &mut [false], None);
+    let (outcome, ()) = when_asleep(endless, || context.shutdown().expect("a shutdown works"));
+    assert_eq!(outcome.expect("without an error"), Outcome::TimedOut);
 }
 
 /// After a shutdown, an executor is told by a guard condition. It takes any other end of an endless wait for an error.

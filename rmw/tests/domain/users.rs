@@ -1,13 +1,13 @@
 //! Several users: each has a domain of its own, or a group shares one with `SHOAL_GROUP`.
 
-use std::io::Read;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
+use std::process::Command;
 
 use crate::common::*;
 use shoal_rmw::{Context, ContextOptions, Discovery};
+use shoal_test_support::{listen, parameter, say, Process, TempDir};
 
 const GROUP: u32 = 65020;
 /// Users that do not have to exist.
@@ -15,30 +15,30 @@ const ONE: u32 = 65011;
 const OTHER: u32 = 65012;
 const STRANGER: u32 = 65013;
 
-/// Not a test: a process that becomes another user before it does anything.
+/// A process that becomes another user before it does anything.
 #[test]
+#[ignore = "role"]
 fn child() {
-    let Ok(role) = std::env::var("SHOAL_TEST_ROLE") else { return };
-    let number = |name: &str| std::env::var(name).expect("set").parse::<u32>().expect("a number");
-    become_user(number("SHOAL_TEST_UID"), number("SHOAL_TEST_MEMBER") == 1);
+    let role: String = parameter("SHOAL_TEST_ROLE");
+    become_user(parameter("SHOAL_TEST_UID"), parameter("SHOAL_TEST_MEMBER"));
     match role.as_str() {
         "talk" => {
             let publisher = publisher(&node(&context(1), "talker"), "/t", latched(3));
             send(&publisher, vec![1; 100]);
             send(&publisher, vec![2; 100_000]);
-            println!("\n@ready");
-            let _ = std::io::stdin().read(&mut [0]);
+            say("ready");
+            listen();
         }
         "listen" => {
             let subscription = subscription(&node(&context(1), "listener"), "/t", latched(3));
             let sizes: Vec<_> = take_all(&subscription).iter().map(|body| (body[0], body.len())).collect();
-            println!("\n@{sizes:?}");
+            say(format!("{sizes:?}"));
         }
         "meet" | "meet elsewhere" | "meet nobody" | "have met" => meet(&role),
         _ => {
             let discovery = Discovery::SystemDefault;
             let options = ContextOptions { domain_id: 1, enclave: "/".into(), discovery, security_enforced: false };
-            println!("\n@{}", Context::new(options).err().expect("refused"));
+            say(Context::new(options).err().expect("refused"));
         }
     }
 }
@@ -54,8 +54,8 @@ fn meet(role: &str) {
     if role == "have met" {
         context.shutdown().expect("it leaves");
     }
-    println!("\n@{:?}", logged::said());
-    let _ = std::io::stdin().read(&mut [0]);
+    say(format!("{:?}", logged::said()));
+    listen();
     drop(node);
 }
 
@@ -69,40 +69,25 @@ fn become_user(uid: u32, member: bool) {
     }
 }
 
-fn start(root: &Path, role: &str, uid: u32, member: bool) -> Child {
-    process(root, role, uid, member).env("SHOAL_GROUP", GROUP.to_string()).spawn().expect("a process")
+/// Starts a process with `SHOAL_GROUP`.
+fn start(root: &Path, role: &str, uid: u32, member: bool) -> Process {
+    Process::start(process(root, role, uid, member).env("SHOAL_GROUP", GROUP.to_string()))
 }
 
 fn process(root: &Path, role: &str, uid: u32, member: bool) -> Command {
-    let mut command = Command::new(std::env::current_exe().expect("the own path"));
-    command
-        .args(["users::child", "--exact", "--nocapture"])
-        .env("SHOAL_TEST_ROLE", role)
-        .env("SHOAL_TEST_UID", uid.to_string())
-        .env("SHOAL_TEST_MEMBER", u32::from(member).to_string())
-        .env("SHOAL_DIR", root)
-        .env_remove("SHOAL_GROUP")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped());
+    let mut command = shoal_test_support::role("users::child");
+    command.env("SHOAL_TEST_ROLE", role).env("SHOAL_TEST_UID", uid.to_string());
+    command.env("SHOAL_TEST_MEMBER", member.to_string()).env("SHOAL_DIR", root).env_remove("SHOAL_GROUP");
     command
 }
 
-/// The first line that a child says.
-fn hear(child: &mut Child) -> String {
-    let mut text = Vec::new();
-    let output = child.stdout.as_mut().expect("a pipe");
-    let mut byte = [0];
-    while !(text.ends_with(b"\n") && text.contains(&b'@')) && output.read(&mut byte).expect("a byte") == 1 {
-        text.push(byte[0]);
-    }
-    let text = String::from_utf8(text).expect("text");
-    text.split('@').nth(1).unwrap_or_else(|| panic!("it says nothing: {text}")).trim().to_owned()
+fn hear(child: &Process) -> String {
+    child.hear().expect("it says something")
 }
 
 /// Makes a folder in which every user may create folders.
-fn open_root(name: &str) -> PathBuf {
-    let root = PathBuf::from(format!("/dev/shm/shoal-{name}-test-{}", std::process::id()));
-    std::fs::create_dir_all(&root).expect("shared memory can be written");
+fn open_root() -> TempDir {
+    let root = TempDir::in_shared_memory();
     std::fs::set_permissions(&root, std::fs::Permissions::from_mode(0o1777)).expect("ours");
     root
 }
@@ -121,26 +106,24 @@ fn files_that_killed_processes_of_one_user_leave_block_no_other_user() {
     if !is_root() {
         return;
     }
-    domain(); // starts the watchdog
+    watchdog();
     for umask in [0o022, 0o077] {
-        let root = open_root("users");
-        let own = |role, uid| with_umask(process(&root, role, uid, false), umask).spawn().expect("a process");
+        let root = open_root();
+        let own = |role, uid| Process::start(&mut with_umask(process(&root, role, uid, false), umask));
         let mut dead: Vec<_> = (0..3).map(|_| own("talk", ONE)).collect();
-        for process in &mut dead {
+        for process in &dead {
             assert_eq!(hear(process), "ready");
         }
         for process in &mut dead {
-            process.kill().expect("it runs");
-            process.wait().expect("it ends");
+            process.kill();
         }
         assert!(std::fs::read_dir(&root).expect("a directory").next().is_some(), "the dead have left nothing");
         let mut talker = own("talk", OTHER);
-        assert_eq!(hear(&mut talker), "ready");
+        assert_eq!(hear(&talker), "ready");
         let mut listener = own("listen", OTHER);
-        assert_eq!(hear(&mut listener), "[(1, 100), (2, 100000)]", "of its own user's talker alone");
-        drop(talker.stdin.take());
-        assert!(talker.wait().expect("it ends").success() && listener.wait().expect("it ends").success());
-        std::fs::remove_dir_all(&root).expect("ours");
+        assert_eq!(hear(&listener), "[(1, 100), (2, 100000)]", "of its own user's talker alone");
+        talker.finish();
+        listener.finish();
     }
 }
 
@@ -160,19 +143,18 @@ fn a_group_shares_a_domain_and_keeps_others_out() {
     if !is_root() {
         return;
     }
-    domain(); // starts the watchdog
-    let root = open_root("group");
+    watchdog();
+    let root = open_root();
     // Nobody is there yet. A stranger cannot create the domain either, as it cannot give a folder to a group that it is
     // not in.
     a_stranger_is_refused(&root);
     let mut talker = start(&root, "talk", ONE, true);
-    assert_eq!(hear(&mut talker), "ready");
+    assert_eq!(hear(&talker), "ready");
     let mut listener = start(&root, "listen", OTHER, true);
-    assert_eq!(hear(&mut listener), "[(1, 100), (2, 100000)]");
-    assert!(listener.wait().expect("it ends").success());
+    assert_eq!(hear(&listener), "[(1, 100), (2, 100000)]");
+    listener.finish();
     a_stranger_is_refused(&root);
-    drop(talker.stdin.take());
-    assert!(talker.wait().expect("it ends").success());
+    talker.finish();
     // The last process that left has removed everything else.
     std::fs::remove_dir(&root).expect("empty");
 }
@@ -182,14 +164,14 @@ fn a_user_who_may_not_use_the_directory_of_all_domains_is_told_so() {
     if !is_root() {
         return;
     }
-    domain(); // starts the watchdog
-    let root = open_root("closed");
+    watchdog();
+    let root = open_root();
     std::fs::set_permissions(&root, std::fs::Permissions::from_mode(0o700)).expect("ours");
-    let mut stranger = process(&root, "stranger", STRANGER, false).spawn().expect("a process");
-    let refusal = hear(&mut stranger);
+    let mut stranger = Process::start(&mut process(&root, "stranger", STRANGER, false));
+    let refusal = hear(&stranger);
     assert!(refusal.contains(&root.display().to_string()) && refusal.contains("Permission denied"), "{refusal}");
     assert!(refusal.contains("may read and write") && !refusal.contains("create it"), "{refusal}");
-    assert!(stranger.wait().expect("it ends").success());
+    stranger.finish();
     std::fs::remove_dir(&root).expect("empty");
 }
 
@@ -198,17 +180,15 @@ fn a_user_is_told_once_of_another_users_nodes_in_the_same_domain() {
     if !is_root() {
         return;
     }
-    domain(); // starts the watchdog
+    watchdog();
     for (first, second, name) in [(0, ONE, "root (uid 0"), (ONE, 0, "65011")] {
-        let root = open_root("neighbours");
-        let start = |uid| Guest(process(&root, "meet", uid, false).spawn().expect("a process"));
-        let (mut host, mut fellow) = (start(first), start(first));
-        assert_eq!((host.hear(), fellow.hear()), ("[]".into(), "[]".into()), "one user's nodes meet");
-        let told = start(second).hear();
+        let root = open_root();
+        let start = |uid| Process::start(&mut process(&root, "meet", uid, false));
+        let (host, fellow) = (start(first), start(first));
+        assert_eq!((hear(&host), hear(&fellow)), ("[]".into(), "[]".into()), "one user's nodes meet");
+        let told = hear(&start(second));
         assert!(told.contains(&format!("user {name}")) && told.contains("SHOAL_GROUP set to a group"), "{told}");
         assert_eq!(told.matches("domain 1 ").count(), 1, "{told}");
-        drop((host, fellow));
-        std::fs::remove_dir_all(&root).expect("ours");
     }
 }
 
@@ -217,14 +197,12 @@ fn a_user_who_starts_without_the_group_is_told_of_it() {
     if !is_root() {
         return;
     }
-    domain(); // starts the watchdog
-    let root = open_root("groupless");
-    let mut host = Guest(start(&root, "meet", ONE, true));
-    assert_eq!(host.hear(), "[]");
-    let told = Guest(process(&root, "meet", ONE, true).spawn().expect("a process")).hear();
+    watchdog();
+    let root = open_root();
+    let host = start(&root, "meet", ONE, true);
+    host.hears("[]");
+    let told = hear(&Process::start(&mut process(&root, "meet", ONE, true)));
     assert!(told.contains(&format!("SHOAL_GROUP={GROUP}")), "{told}");
-    drop(host);
-    std::fs::remove_dir_all(&root).expect("ours");
 }
 
 #[test]
@@ -232,42 +210,24 @@ fn nobody_is_told_of_nodes_that_are_dead_or_gone_or_in_other_domains() {
     if !is_root() {
         return;
     }
-    domain(); // starts the watchdog
-    let root = open_root("quiet");
-    let start = |role, uid| Guest(process(&root, role, uid, false).spawn().expect("a process"));
-    let heard = |guest: &mut Guest| assert_eq!(guest.hear(), "[]");
+    watchdog();
+    let root = open_root();
+    let start = |role, uid| Process::start(&mut process(&root, role, uid, false));
+    let heard = |guest: &Process| guest.hears("[]");
     // It is killed at the end of this line, so its files stay.
-    heard(&mut start("meet", ONE));
+    heard(&start("meet", ONE));
     assert!(root.join(format!("shoal-{ONE}/1/registry")).exists(), "the dead has left nothing");
-    let mut others = [start("meet elsewhere", ONE), start("meet nobody", ONE), start("have met", ONE)];
-    others.iter_mut().for_each(heard);
-    heard(&mut start("meet", OTHER));
-    let mut neighbour = start("meet", ONE);
-    heard(&mut neighbour);
-    heard(&mut start("meet nobody", OTHER));
-    drop((others, neighbour));
-    std::fs::remove_dir_all(&root).expect("ours");
-}
-
-/// A child that is killed when this value is dropped.
-struct Guest(Child);
-
-impl Guest {
-    fn hear(&mut self) -> String {
-        hear(&mut self.0)
-    }
-}
-
-impl Drop for Guest {
-    fn drop(&mut self) {
-        self.0.kill().expect("it runs, or has ended");
-        self.0.wait().expect("it ends");
-    }
+    let others = [start("meet elsewhere", ONE), start("meet nobody", ONE), start("have met", ONE)];
+    others.iter().for_each(heard);
+    heard(&start("meet", OTHER));
+    let neighbour = start("meet", ONE);
+    heard(&neighbour);
+    heard(&start("meet nobody", OTHER));
 }
 
 fn a_stranger_is_refused(root: &Path) {
     let mut stranger = start(root, "stranger", STRANGER, false);
-    let refusal = hear(&mut stranger);
+    let refusal = hear(&stranger);
     assert!(refusal.contains(&format!("group {GROUP}")) && refusal.contains("not in"), "{refusal}");
-    assert!(stranger.wait().expect("it ends").success());
+    stranger.finish();
 }

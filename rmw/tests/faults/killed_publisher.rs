@@ -3,16 +3,17 @@
 use crate::common::queues::Other;
 use crate::common::*;
 use shoal_rmw::{graph, Kind};
+use shoal_test_support::say;
 
-/// Not a test: a process that publishes each line that it reads, with one sample of history.
+/// A process that publishes each line that it reads, with one sample of history.
 #[test]
+#[ignore = "role"]
 fn child() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    let context = context(domain.parse().expect("a number"));
+    let context = context(parent_domain());
     let publisher = publisher(&node(&context, "map"), "/map", latched(1));
-    println!("\n@joined");
+    say("joined");
     for line in std::io::stdin().lines().map_while(Result::ok) {
-        println!("\n@{}", send(&publisher, line));
+        say(send(&publisher, line));
     }
 }
 

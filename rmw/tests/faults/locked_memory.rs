@@ -1,10 +1,8 @@
 //! Processes that lock their memory, as real-time ones do. The kernel then reads in every page that they map.
 
-use std::io::{BufRead, BufReader};
-use std::process::Command;
-
 use crate::common::*;
 use shoal_rmw::{Context, ContextOptions, Discovery};
+use shoal_test_support::{listen, parameter, run, say, Process};
 
 /// Locks the memory of this process, if it may.
 fn lock() -> bool {
@@ -12,12 +10,13 @@ fn lock() -> bool {
     unsafe { libc::mlockall(libc::MCL_CURRENT | libc::MCL_FUTURE) == 0 }
 }
 
-/// Not a test: a process that uses a domain as nodes do. It locks its memory "before" or "after" it joins, or "never".
+/// A process that uses a domain as nodes do. It locks its memory "before" or "after" it joins, or "never".
 #[test]
+#[ignore = "role"]
 fn child() {
-    let (Ok(domain), Ok(when)) = (std::env::var("SHOAL_TEST_DOMAIN"), std::env::var("SHOAL_TEST_LOCK")) else { return };
+    let when: String = parameter("SHOAL_TEST_LOCK");
     let may = when != "before" || lock();
-    let context = context(domain.parse().expect("a number"));
+    let context = context(parent_domain());
     let node = node(&context, "c");
     let history = subscription(&node, "/map", latched(3));
     assert_eq!(take_all(&history), [vec![1; 5000], vec![2; 5000], vec![3; 5000]]);
@@ -27,9 +26,9 @@ fn child() {
     let subscription = subscription(&node, "/t", depth(200));
     publishers.iter().for_each(|publisher| assert!(send(publisher, vec![4; 50_000]) > 0));
     assert_eq!(take_all(&subscription).len(), 200);
-    println!("{}", if may { "done" } else { "refused" });
+    say(if may { "done" } else { "refused" });
     // Stays until the test has looked.
-    let _ = std::io::stdin().read_line(&mut String::new());
+    listen();
 }
 
 /// How many bytes of shared memory a domain takes when one of its processes locks its memory. `None` if the process may
@@ -40,16 +39,13 @@ fn usage_with_a_process_that_locks(when: &str) -> Option<u64> {
     let node = node(&context, "p");
     let map = publisher(&node, "/map", latched(3));
     (1..=3).for_each(|number| assert!(send(&map, vec![number; 5000]) > 0));
-    let mut child =
-        child_process("locked_memory::child", domain).env("SHOAL_TEST_LOCK", when).spawn().expect("a process");
-    let mut lines = BufReader::new(child.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
-    let answer = lines.find(|line| line.ends_with("done") || line.ends_with("refused"));
+    let mut child = Process::start(child_process("locked_memory::child", domain).env("SHOAL_TEST_LOCK", when));
+    let answer = child.hear();
     let usage = usage(domain);
     // The context that was there before finds the entries of the other process.
     assert_eq!(subscription(&node, "/t", depth(1)).matched_publishers().expect("it lives"), 200);
-    drop(child.stdin.take());
-    assert!(child.wait().expect("it ends").success());
-    answer.expect("it did its work").ends_with("done").then_some(usage)
+    child.finish();
+    (answer.expect("it did its work") == "done").then_some(usage)
 }
 
 #[test]
@@ -85,22 +81,18 @@ fn may_lock_little() {
     }
 }
 
-/// Not a test: a process that may not lock enough memory.
+/// A process that may not lock enough memory.
 #[test]
+#[ignore = "role"]
 fn poor_child() {
-    let Some(domain) = std::env::var("SHOAL_TEST_POOR").ok() else { return };
+    let (domain_id, discovery) = (parent_domain(), Discovery::SystemDefault);
     may_lock_little();
-    let (domain_id, discovery) = (domain.parse().expect("a number"), Discovery::SystemDefault);
     let refused = Context::new(ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false });
     println!("{}", refused.err().expect("it cannot lock a registry"));
 }
 
 #[test]
 fn a_process_that_may_not_lock_enough_is_told_so() {
-    let domain = domain().to_string();
-    let mut child = Command::new(std::env::current_exe().expect("the own path"));
-    child.args(["locked_memory::poor_child", "--exact", "--nocapture"]).env("SHOAL_TEST_POOR", domain);
-    let said = child.output().expect("a process");
-    let text = String::from_utf8_lossy(&said.stdout);
-    assert!(said.status.success() && text.contains("mlockall") && text.contains("ulimit -l"), "{said:?}");
+    let text = run(&mut child_process("poor_child", domain()));
+    assert!(text.contains("mlockall") && text.contains("ulimit -l"), "{text}");
 }

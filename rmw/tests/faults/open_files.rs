@@ -1,7 +1,5 @@
 //! A reader that may open no more files loses nothing. It is told so, and reads on once it may open files again.
 
-use std::io::{BufRead, BufReader, Lines, Write};
-use std::process::{Child, ChildStdout};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
@@ -10,6 +8,7 @@ use crate::common::services::{request, response};
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Callback, Client, Incoming, Service, Subscription};
+use shoal_test_support::{listen, say, Process};
 
 fn large(number: u8) -> Vec<u8> {
     body(number, LARGE)
@@ -33,18 +32,18 @@ fn take_without_files(topics: &[&Subscription], loans: &Subscription, client: &C
     }
 }
 
-/// Not a test: a process that reads. It says "ready" when all its readers are there, and then waits for a line.
+/// A process that reads. It says "ready" when all its readers are there, and then waits for a line.
 #[test]
+#[ignore = "role"]
 fn child() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    let node = node(&context(domain.parse().expect("a number")), "reader");
+    let node = node(&context(parent_domain()), "reader");
     let (small, chunks) = (subscription(&node, "/small", depth(10)), subscription(&node, "/chunks", depth(10)));
     let newest = subscription(&node, "/newest", depth(2));
     let loans = borrower(&node, "/loans", LARGE, depth(10));
     let client = client(&node, "/echo");
     (0..3).for_each(|n| assert!(client.send(&Bytes(vec![n])).is_ok()));
-    println!("ready");
-    std::io::stdin().read_line(&mut String::new()).expect("a line");
+    say("ready");
+    listen();
     let before = limit_open_files(0);
     take_without_files(&[&small, &chunks, &newest], &loans, &client);
     limit_open_files(before);
@@ -60,17 +59,10 @@ fn child() {
 }
 
 /// Starts a process in a role of this file, and waits until it is ready.
-fn start(role: &str, domain: usize) -> (Child, Lines<BufReader<ChildStdout>>) {
-    let mut child = start_child(role, domain);
-    let mut lines = BufReader::new(child.stdout.take().expect("a pipe")).lines();
-    assert!(lines.by_ref().any(|line| line.is_ok_and(|line| line.ends_with("ready"))), "the reader is there");
-    (child, lines)
-}
-
-fn end(mut child: Child, lines: Lines<BufReader<ChildStdout>>) {
-    writeln!(child.stdin.take().expect("a pipe"), "sent").expect("it listens");
-    let said: Vec<_> = lines.map_while(Result::ok).collect();
-    assert!(child.wait().expect("it ends").success(), "{said:#?}");
+fn start(role: &str, domain: usize) -> Process {
+    let child = start_child(role, domain);
+    child.hears("ready");
+    child
 }
 
 fn answer_one(service: &Service) {
@@ -98,11 +90,11 @@ fn counting() -> (Arc<AtomicUsize>, Callback) {
     )
 }
 
-/// Not a test: a process whose callbacks count what comes while it may open no file.
+/// A process whose callbacks count what comes while it may open no file.
 #[test]
+#[ignore = "role"]
 fn listener() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    let node = node(&context(domain.parse().expect("a number")), "listener");
+    let node = node(&context(parent_domain()), "listener");
     let (client, passing) = (client(&node, "/echo"), subscription(&node, "/passed", depth(10)));
     passing.set_filter(Some(Arc::new(All))).expect("it takes");
     let ((responses, on_response), (messages, on_message)) = (counting(), counting());
@@ -110,8 +102,8 @@ fn listener() {
     passing.on_new_message(Some(on_message)).expect("a callback");
     (0..3).for_each(|n| assert!(client.send(&Bytes(vec![n])).is_ok()));
     let before = limit_open_files(0);
-    println!("ready");
-    std::io::stdin().read_line(&mut String::new()).expect("a line");
+    say("ready");
+    listen();
     // These calls clear the unread marks. The callbacks can still count, because what they could not count is
     // remembered.
     assert!(client.has_data() && passing.has_data());
@@ -127,12 +119,13 @@ fn callbacks_count_what_came_while_no_file_could_be_opened() {
     let domain = domain();
     let node = node(&context(domain), "sender");
     let (publisher, service) = (publisher(&node, "/passed", depth(10)), service(&node, "/echo"));
-    let (child, lines) = start("open_files::listener", domain);
+    let mut child = start("open_files::listener", domain);
     for n in 0..3 {
         send(&publisher, [n]);
         answer_one(&service);
     }
-    end(child, lines);
+    child.tell("sent");
+    child.finish();
 }
 
 #[test]
@@ -144,7 +137,7 @@ fn a_reader_that_may_open_no_file_is_told_so_and_loses_nothing() {
     let newest = [publisher(&one, "/newest", depth(2)), publisher(&two, "/newest", depth(2))];
     let loans = lender(&one, "/loans", LARGE, depth(10));
     let service = service(&two, "/echo");
-    let (child, lines) = start("open_files::child", domain);
+    let mut child = start("open_files::child", domain);
     for n in 0..3 {
         send(&small, [n]);
         send(&chunks, large(n));
@@ -152,5 +145,6 @@ fn a_reader_that_may_open_no_file_is_told_so_and_loses_nothing() {
         send_loan(&loans, n, LARGE);
         answer_one(&service);
     }
-    end(child, lines);
+    child.tell("sent");
+    child.finish();
 }

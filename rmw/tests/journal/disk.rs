@@ -1,25 +1,21 @@
 //! The folder with the journals of this test program, and the file that names it.
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use shoal_rmw::{Context, Durability, History, JournalOptions, Node, Publisher, Qos, Subscription};
+use shoal_test_support::TempDir;
 
 use crate::common::{context, domain, node, publisher, send, subscription, take};
 
 /// How much the journals of `/bounded` keep.
 pub const BOUND: u64 = 64 << 10;
 
-/// The folder, which goes with this process.
-pub fn folder() -> &'static PathBuf {
-    static FOLDER: OnceLock<PathBuf> = OnceLock::new();
+/// The folder, which goes with this process. The first call sets `SHOAL_CONFIG`, which roles inherit.
+pub fn folder() -> &'static Path {
+    static FOLDER: OnceLock<TempDir> = OnceLock::new();
     FOLDER.get_or_init(|| {
-        if let Some(config) = std::env::var_os("SHOAL_CONFIG") {
-            // A process that a test has started.
-            return PathBuf::from(config).parent().expect("a folder").to_owned();
-        }
-        let folder = std::env::temp_dir().join(format!("shoal-journals-{}", std::process::id()));
-        std::fs::create_dir_all(&folder).expect("a folder can be made");
+        let folder = TempDir::on_disk();
         let at = folder.display();
         let text = format!(
             "[topics.\"/kept\"]\njournal = \"{at}\"\n[topics.\"/bounded\"]\njournal = \"{at}\"\njournal-bytes = {BOUND}\n"
@@ -27,14 +23,8 @@ pub fn folder() -> &'static PathBuf {
         let config = folder.join("shoal.toml");
         std::fs::write(&config, text).expect("a file can be written");
         std::env::set_var("SHOAL_CONFIG", config);
-        // SAFETY: the handler is a plain function that runs once, at the end of the process.
-        unsafe { libc::atexit(remove) };
         folder
     })
-}
-
-extern "C" fn remove() {
-    let _ = std::fs::remove_dir_all(folder());
 }
 
 /// A domain that no other test uses, with its journals in [`folder`].

@@ -1,6 +1,7 @@
 //! What a subscription gets that joins late.
 
 use shoal_rmw::{Bounds, Durability, JournalOptions, Qos, WhenBehind};
+use shoal_test_support::say;
 
 use crate::common::queues::Other;
 use crate::common::*;
@@ -8,15 +9,15 @@ use crate::disk::{
     everything, everything_new, folder, member, new_domain, numbered, plain, reader, send_numbers, with_journal,
 };
 
-/// Not a test: a process that publishes each line that it reads on a topic with a journal.
+/// A process that publishes each line that it reads on a topic with a journal.
 #[test]
+#[ignore = "role"]
 fn child() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    let (_context, node) = member(domain.parse().expect("a number"));
+    let (_context, node) = member(parent_domain());
     let publisher = publisher(&node, "/kept", depth(1));
-    println!("\n@joined");
+    say("joined");
     for line in std::io::stdin().lines().map_while(Result::ok) {
-        println!("\n@{}", send(&publisher, line));
+        say(send(&publisher, line));
     }
 }
 

@@ -2,13 +2,10 @@
 //! does it a thousand times.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, Hasher, RandomState};
-use std::io::{BufRead, BufReader};
-use std::process::{Child, ExitStatus};
-use std::sync::mpsc::{channel, Receiver};
 use std::time::Duration;
 
 use shoal_rmw::{wait, Subscription, Waitable};
+use shoal_test_support::{parameter, say, Process, Rng};
 
 use crate::common::*;
 use crate::disk::{everything, everything_new, member, new_domain, reader, BOUND};
@@ -24,37 +21,38 @@ fn rounds() -> u32 {
     std::env::var("SHOAL_ROUNDS").map_or(20, |rounds| rounds.parse().expect("a number"))
 }
 
+/// Without a seed, because the scheduler decides as much about a run as these numbers do.
 fn random(below: u64) -> u64 {
-    RandomState::new().build_hasher().finish() % below
+    Rng::new().u64(..below)
 }
 
 /// A message: who sent it, and which of that publisher's messages it is.
-fn say(publisher: u64, count: u64) -> String {
+fn message(publisher: u64, count: u64) -> String {
     format!("{publisher} {count}")
 }
 
-/// Not a test: publishes until it is killed, and says which message got which number.
+/// Publishes until it is killed, and says which message got which number.
 #[test]
+#[ignore = "role"]
 fn publish() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    let (_context, node) = member(domain.parse().expect("a number"));
+    let (_context, node) = member(parent_domain());
     let publisher = publisher(&node, TOPIC, everything());
     // Process ids come again.
     let own = random(u64::MAX);
     for count in 1.. {
-        let number = send(&publisher, say(own, count));
-        println!("\n@{number} {}", say(own, count));
+        let number = send(&publisher, message(own, count));
+        say(format!("{number} {}", message(own, count)));
         std::thread::sleep(Duration::from_micros(random(100)));
     }
 }
 
-/// Not a test: joins, and reads until it is killed. Says so if something is missing or comes twice.
+/// Joins, and reads until it is killed. Says so if something is missing or comes twice.
 #[test]
+#[ignore = "role"]
 fn join() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    std::panic::set_hook(Box::new(|panic| println!("\n@wrong: {}", panic.to_string().replace('\n', " "))));
-    let (context, node) = member(domain.parse().expect("a number"));
-    let known: u64 = std::env::var("SHOAL_TEST_KNOWN").expect("set by the test").parse().expect("a number");
+    std::panic::set_hook(Box::new(|panic| say(format!("wrong: {}", panic.to_string().replace('\n', " ")))));
+    let (context, node) = member(parent_domain());
+    let known: u64 = parameter("SHOAL_TEST_KNOWN");
     let subscription = reader(&node, TOPIC, everything());
     let mut seen = Seen::default();
     loop {
@@ -101,44 +99,28 @@ impl Seen {
 
 /// A process that is killed, and the lines that it said before.
 struct Doomed {
-    child: Child,
-    lines: Receiver<String>,
-    heard: Vec<String>,
+    child: Process,
+    first: Option<String>,
 }
 
 impl Doomed {
     fn start(role: &str, domain: usize, known: u64) -> Doomed {
-        let mut child =
-            child_process(role, domain).env("SHOAL_TEST_KNOWN", known.to_string()).spawn().expect("a process");
-        let output = BufReader::new(child.stdout.take().expect("a pipe"));
-        let (say, lines) = channel();
-        std::thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| say.send(line)));
-        Doomed { child, lines, heard: Vec::new() }
+        let child = Process::start(child_process(role, domain).env("SHOAL_TEST_KNOWN", known.to_string()));
+        Doomed { child, first: None }
     }
 
     /// Waits until it has published something.
     fn begins(&mut self) {
-        while !self.heard.last().is_some_and(|line| line.starts_with('@')) {
-            self.heard.push(self.lines.recv().expect("it publishes"));
-        }
+        self.first.get_or_insert_with(|| self.child.hear().expect("it publishes"));
     }
 
     fn die(mut self) -> Vec<(u64, String)> {
-        self.child.kill().expect("it can be killed");
-        let status: ExitStatus = self.child.wait().expect("a child");
+        let status = self.child.kill();
         assert_eq!(status.code(), None, "it ended by itself: {status}");
-        let lines = std::mem::take(&mut self.heard).into_iter().chain(self.lines.iter());
-        let said = lines.filter_map(|line| line.strip_prefix('@').map(str::to_owned));
+        let said = self.first.into_iter().chain(std::iter::from_fn(|| self.child.hear()));
         let said = said.inspect(|line| assert!(!line.starts_with("wrong"), "{line}"));
         said.filter_map(|line| line.split_once(' ').map(|(number, text)| (number.parse().expect("whole"), text.into())))
             .collect()
-    }
-}
-
-impl Drop for Doomed {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -174,7 +156,7 @@ fn each_number_comes_once_and_in_order_while_publishers_and_joiners_are_killed()
     joiner.take().map(Doomed::die);
     // The last one may have died between journal and ring. Its successor brings the message.
     let last = crate::common::publisher(&node, TOPIC, everything());
-    let number = send(&last, say(0, 1));
+    let number = send(&last, message(0, 1));
     for (seen, subscription) in seen.iter_mut().zip(&subscriptions) {
         seen.drain(subscription);
         assert_eq!((seen.first, seen.last), (Some(1), number));

@@ -1,8 +1,6 @@
 //! Journaled topics: what subscriptions get after their publishers have died, from real files. The program has a
 //! `SHOAL_CONFIG` of its own.
 
-#[path = "../common/mod.rs"]
-mod common;
 mod disk;
 mod history;
 mod kills;
@@ -10,3 +8,5 @@ mod notices;
 mod profiles;
 mod samples;
 mod successors;
+
+use shoal_test_fixtures as common;

@@ -42,11 +42,11 @@ fn without_the_notice_a_subscription_gets_what_is_in_memory_and_does_not_look_ag
     }
 }
 
-/// Not a test: a process that has no file left when its subscription wants the notice.
+/// A process that has no file left when its subscription wants the notice.
 #[test]
+#[ignore = "role"]
 fn without_files() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    let (_context, node) = member(domain.parse().expect("a number"));
+    let (_context, node) = member(parent_domain());
     let early = reader(&node, "/t", everything());
     // The subscription maps the memory of the context now, so that only the notice needs a file later.
     let other = publisher(&node, "/t", latched(1));
@@ -76,7 +76,5 @@ fn without_files() {
 
 #[test]
 fn a_subscription_that_has_no_file_left_for_the_notice_says_so_and_loses_nothing() {
-    let done = start_child("notices::without_files", new_domain()).wait_with_output().expect("it ends");
-    let said = String::from_utf8_lossy(&done.stdout);
-    assert!(done.status.success() && said.contains("1 passed"), "{said}");
+    start_child("notices::without_files", new_domain()).finish();
 }

@@ -1,7 +1,5 @@
 //! Credit: no more chunks are in flight than the window allows, although consumers are slow, leave or die.
 
-use std::io::{BufRead, BufReader};
-use std::process::Child;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +8,7 @@ use shoal_rmw::{
     wait_in, Context, Error, ErrorKind, History, InterruptMode, Offered, Outcome, Publisher, Qos, Stream, Subscription,
     Waitable,
 };
+use shoal_test_support::{say, Process};
 
 const LOST: Duration = Duration::from_secs(20);
 const WINDOW: usize = 4;
@@ -244,20 +243,19 @@ fn the_window_bounds_the_memory_however_much_is_sent() {
     assert!(usage(domain) <= after_the_first + 2 * CHUNK as u64, "{} after {after_the_first}", usage(domain));
 }
 
-/// Not a test: a process that consumes nothing and waits until it is killed.
+/// A process that consumes nothing and waits until it is killed.
 #[test]
+#[ignore = "role"]
 fn child() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    let a = context(domain.parse().expect("a number"));
+    let a = context(parent_domain());
     let _consumer = consumer(&a);
-    println!("joined");
+    say("joined");
     std::io::stdin().lines().for_each(drop);
 }
 
-fn start_consumer(domain: usize) -> Child {
-    let mut child = start_child("credit::child", domain);
-    let out = BufReader::new(child.stdout.take().expect("a pipe"));
-    assert!(out.lines().map_while(std::result::Result::ok).any(|line| line.ends_with("joined")));
+fn start_consumer(domain: usize) -> Process {
+    let child = start_child("credit::child", domain);
+    child.hears("joined");
     child
 }
 
@@ -272,8 +270,7 @@ fn a_killed_consumer_holds_up_nobody() {
     assert_eq!(take_all(&alive).len(), 4);
     alive.streams().consumed(4).expect("they were taken");
     assert_eq!(offer(&stream, 5), Offered::Full, "the other one has not");
-    child.kill().expect("it can be killed");
-    child.wait().expect("it is dead");
+    child.kill();
     assert_eq!(wait_for_credit(&a, &stream, LOST), Outcome::Ready);
     assert_eq!(credit(&stream), (4, 0));
 }

@@ -1,7 +1,5 @@
 //! Ends of streams: the producer says so, and each reader is told once, after the last sample.
 
-use std::io::{BufRead, BufReader};
-use std::process::Child;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +7,7 @@ use crate::common::{self, *};
 use shoal_rmw::{
     graph, wait, wait_in, Context, Error, InterruptMode, Outcome, Publisher, StreamEvent, Subscription, Waitable,
 };
+use shoal_test_support::{say, Process};
 
 const LOST: Duration = Duration::from_secs(20);
 
@@ -175,11 +174,11 @@ fn ends_of_days_come_before_the_end_of_their_stream_however_many_nobody_has_take
     assert_eq!((days, &events[days..]), (1100, &[Outcome::EndOfStream; 2][..]));
 }
 
-/// Not a test: a process that publishes two samples and waits until it is killed.
+/// A process that publishes two samples and waits until it is killed.
 #[test]
+#[ignore = "role"]
 fn child() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    let a = context(domain.parse().expect("a number"));
+    let a = context(parent_domain());
     let publisher = publisher(&node(&a, "p"), "/t", depth(10));
     let _silent = common::publisher(&node(&a, "q"), "/t", depth(10));
     send(&publisher, [1]);
@@ -188,14 +187,13 @@ fn child() {
         // Another thread shuts down. It leaves the rest of the work to this thread.
         std::thread::scope(|scope| scope.spawn(|| a.shutdown().expect("a shutdown works")).join()).expect("it ends");
     }
-    println!("sent");
+    say("sent");
     std::io::stdin().lines().for_each(drop);
 }
 
-fn start_publisher(domain: usize, and: &[(&str, &str)]) -> Child {
-    let mut child = child_process("ends::child", domain).envs(and.iter().copied()).spawn().expect("a process");
-    let out = BufReader::new(child.stdout.take().expect("a pipe"));
-    assert!(out.lines().map_while(std::result::Result::ok).any(|line| line.ends_with("sent")));
+fn start_publisher(domain: usize, and: &[(&str, &str)]) -> Process {
+    let child = Process::start(child_process("ends::child", domain).envs(and.iter().copied()));
+    child.hears("sent");
     child
 }
 
@@ -206,8 +204,7 @@ fn the_streams_of_a_killed_process_break_after_their_last_samples() {
     let subscription = subscription(&node(&b, "s"), "/t", depth(10));
     subscription.streams().watch();
     let mut child = start_publisher(domain, &[]);
-    child.kill().expect("it can be killed");
-    child.wait().expect("it is dead");
+    child.kill();
     assert_eq!(until_resumed(&b, &subscription), Outcome::Ready);
     assert_eq!(take_all(&subscription), [[1], [2]]);
     let mut events: Vec<_> = std::iter::from_fn(|| {
@@ -237,8 +234,7 @@ fn a_wait_that_began_before_its_streams_were_watched_notices_a_killed_publisher(
         });
         until_it_sleeps(threads.recv().expect("it says so"));
         assert_eq!(next(subscription), None, "nothing has ended");
-        child.kill().expect("it can be killed");
-        child.wait().expect("it is dead");
+        child.kill();
         assert_eq!(waiting.join().expect("it ends"), Outcome::Ready);
     });
 }
@@ -251,8 +247,7 @@ fn the_streams_of_a_process_that_is_killed_after_its_shutdown_do_not_break() {
     subscription.streams().watch();
     let alone = files(domain);
     let mut child = start_publisher(domain, &[("SHOAL_TEST_SHUTDOWN", "1")]);
-    child.kill().expect("it can be killed");
-    child.wait().expect("it is dead");
+    child.kill();
     assert_eq!(take_all(&subscription), [[1], [2]]);
     // Each look at the graph also looks for killed processes. Their samples stay until the readers have looked once
     // more.

@@ -1,6 +1,5 @@
 //! Two processes send a sample to and fro. Each falls asleep just when the other one's sample is on its way.
 
-use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use crate::common::*;
@@ -62,31 +61,21 @@ fn idle(number: u32) {
     (0..turns).for_each(|_| std::hint::spin_loop());
 }
 
-/// Not a test: the process that begins.
+/// The process that begins.
 #[test]
+#[ignore = "role"]
 fn child() {
-    let Ok(domain) = std::env::var("SHOAL_TEST_DOMAIN") else { return };
-    watchdog();
-    let side = Side::new(domain.parse().expect("a number"), "ping", ["/ping", "/pong"]);
+    let side = Side::new(parent_domain(), "ping", ["/ping", "/pong"]);
     side.send(1);
     side.play();
-}
-
-fn start_other(domain: usize) -> Child {
-    let mut command = Command::new(std::env::current_exe().expect("the own path"));
-    command
-        .args(["two_processes::child", "--exact"])
-        .env("SHOAL_TEST_DOMAIN", domain.to_string())
-        .stdout(Stdio::null());
-    command.spawn().expect("a process")
 }
 
 #[test]
 fn no_sample_is_slept_through_in_100_000_races_between_processes() {
     let domain = domain();
     let side = Side::new(domain, "pong", ["/pong", "/ping"]);
-    let mut other = start_other(domain);
+    let mut other = start_child("two_processes::child", domain);
     let came = side.play();
-    assert!(other.wait().expect("a child").success(), "the other side got each of its own");
+    assert!(other.wait().success(), "the other side got each of its own");
     assert_eq!(came, HAND_OVERS / 2, "each once");
 }

@@ -31,13 +31,8 @@ fn an_endless_wait_ends_only_by_a_trigger() {
     let context = context(domain());
     for timeout in [None, Some(Duration::MAX), Some(Duration::from_secs(60 * 86_400))] {
         let guard = GuardCondition::new(&context);
-        let trigger = guard.clone();
-        let late = std::thread::spawn(move || {
-            std::thread::sleep(Duration::from_millis(50));
-            trigger.trigger();
-        });
-        assert_eq!(wait_for(&context, Waitable::Guard(&guard), timeout), Outcome::Ready);
-        late.join().expect("the trigger ran");
+        let (outcome, ()) = when_asleep(|| wait_for(&context, Waitable::Guard(&guard), timeout), || guard.trigger());
+        assert_eq!(outcome, Outcome::Ready);
     }
 }
 
@@ -89,16 +84,10 @@ fn items_of_another_context_end_a_wait_too() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let (own, foreign) = (GuardCondition::new(&a), GuardCondition::new(&b));
-    let trigger = foreign.clone();
-    let late = std::thread::spawn(move || {
-        std::thread::sleep(Duration::from_millis(50));
-        trigger.trigger();
-    });
     let mut ready = [false, false];
     let items = [Waitable::Guard(&own), Waitable::Guard(&foreign)];
-    assert_eq!(wait(&a, &items, &mut ready, Some(LOST)).expect("waiting works"), Outcome::Ready);
-    assert_eq!(ready, [false, true]);
-    late.join().expect("the trigger ran");
+    let (outcome, ()) = when_asleep(|| wait(&a, &items, &mut ready, Some(LOST)), || foreign.trigger());
+    assert_eq!((outcome.expect("waiting works"), ready), (Outcome::Ready, [false, true]));
 }
 
 #[test]

@@ -2,10 +2,10 @@ use super::give_back::THRIFT;
 use super::{AllocError, Arena, Block};
 use crate::segment::View;
 use crate::sync::{Ordering, FIRST_SEGMENT};
-use crate::testing::{role, role_root, watched, Scratch};
+use crate::testing::{domain, role, role_root};
 use proptest::prelude::*;
+use shoal_test_support::{mount, through, watchdog, TempDir};
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 
 /// Fills a block with words that depend on its tag.
 fn fill(arena: &Arena, block: Block, tag: u64) {
@@ -77,8 +77,8 @@ fn impossible_sizes_are_refused() {
 
 #[test]
 fn a_closed_arena_refuses_and_has_no_files() {
-    let scratch = Scratch::new();
-    let dir = scratch.domain();
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
     let mut arena = Arena::new(dir.clone(), "c0ffee".into());
     let block = arena.alloc(1).unwrap();
     arena.alloc(100_000).unwrap();
@@ -92,8 +92,8 @@ fn a_closed_arena_refuses_and_has_no_files() {
 
 #[test]
 fn in_a_forked_child_the_arena_refuses_and_leaves_the_files() {
-    let scratch = Scratch::new();
-    let dir = scratch.domain();
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
     let mut arena = Arena::new(dir.clone(), "c0ffee".into());
     let block = arena.alloc(8 << 20).unwrap();
     arena.generation = arena.generation.wrapping_sub(1); // As in a forked child, which is newer than the arena.
@@ -106,8 +106,8 @@ fn in_a_forked_child_the_arena_refuses_and_leaves_the_files() {
 
 #[test]
 fn a_load_that_goes_is_given_back_and_its_segment_number_is_not_used_again() {
-    let scratch = Scratch::new();
-    let dir = scratch.domain();
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
     let mut arena = Arena::new(dir.clone(), "c0ffee".into());
     let small = arena.alloc(64).unwrap();
     let large = arena.alloc(8 << 20).unwrap();
@@ -125,8 +125,8 @@ fn a_load_that_goes_is_given_back_and_its_segment_number_is_not_used_again() {
 
 #[test]
 fn what_is_given_back_is_free_at_once_though_a_reader_has_it_open() {
-    let scratch = Scratch::new();
-    let dir = scratch.domain();
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
     let mut arena = Arena::new(dir.clone(), "c0ffee".into());
     arena.alloc(64).unwrap();
     let large = arena.alloc(8 << 20).unwrap();
@@ -304,37 +304,23 @@ proptest! {
 
     #[test]
     fn random_operations_on_files(ops in prop::collection::vec(op(), 1..150)) {
-        let scratch = Scratch::new();
-        let dir = scratch.domain();
+        let scratch = TempDir::in_shared_memory();
+        let dir = domain(&scratch);
         compare(Arena::new(dir.clone(), "c0ffee".into()), ops);
         prop_assert!(dir.names().unwrap().is_empty());
     }
 }
 
-fn mount_tmpfs(at: &Path, options: &std::ffi::CStr) -> std::io::Result<()> {
-    let at = std::ffi::CString::new(at.to_str().unwrap()).unwrap();
-    let kind = c"tmpfs".as_ptr();
-    // SAFETY: NUL-terminated strings; the mount is seen by this process' own namespace only.
-    let mounted = unsafe { libc::mount(kind, at.as_ptr(), kind, 0, options.as_ptr().cast()) };
-    if mounted == 0 {
-        Ok(())
-    } else {
-        Err(std::io::Error::last_os_error())
-    }
-}
-
 /// Runs in a mount namespace of its own, where it can mount a file system of 1 MiB.
 #[test]
-#[ignore = "a role of a_full_file_system_is_an_error_and_never_a_signal"]
+#[ignore = "role"]
 fn full_file_system_role() {
-    let Some(root) = role_root() else { return };
-    if let Err(error) = mount_tmpfs(&root, c"size=1m") {
+    let root = role_root();
+    if let Err(error) = mount("tmpfs", &root, 0, "size=1m") {
         println!("\nskipped: no tmpfs of our own: {error}");
         return;
     }
-    let dir = std::sync::Arc::new(
-        crate::segment::DomainDir::open_or_create(&root, crate::segment::Access::Owner, "7").unwrap(),
-    );
+    let dir = domain(&root);
     let mut arena = Arena::new(dir.clone(), "c0ffee".into());
     let fill_up = |arena: &mut Arena| {
         let mut blocks = Vec::new();
@@ -368,18 +354,16 @@ fn full_file_system_role() {
 
 #[test]
 fn a_full_file_system_is_an_error_and_never_a_signal() {
-    watched(|| {
-        let scratch = Scratch::new();
-        let through = ["unshare", "-Urm"];
-        let output = match role("arena::tests::full_file_system_role", scratch.path(), &through).output() {
-            Ok(output) => output,
-            Err(error) => return println!("skipped: no unshare(1): {error}"),
-        };
-        let (said, complained) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-        if said.contains("skipped:") || complained.contains("unshare failed") {
-            let why = said.lines().find_map(|line| line.strip_prefix("skipped: "));
-            return println!("skipped: {}", why.unwrap_or(complained.trim()));
-        }
-        assert!(output.status.success() && said.contains("full and well"), "{}\n{said}\n{complained}", output.status);
-    });
+    watchdog(30);
+    let scratch = TempDir::in_shared_memory();
+    let output = match through(&["unshare", "-Urm"], &role("full_file_system_role", &scratch)).output() {
+        Ok(output) => output,
+        Err(error) => return println!("skipped: no unshare(1): {error}"),
+    };
+    let (said, complained) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    if said.contains("skipped:") || complained.contains("unshare failed") {
+        let why = said.lines().find_map(|line| line.strip_prefix("skipped: "));
+        return println!("skipped: {}", why.unwrap_or(complained.trim()));
+    }
+    assert!(output.status.success() && said.contains("full and well"), "{}\n{said}\n{complained}", output.status);
 }

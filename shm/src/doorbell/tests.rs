@@ -2,7 +2,7 @@ use super::word::{ONE_RING, RUNG};
 use super::{Doorbell, Parking, PARKED};
 use crate::futex::{Deadline, WaitEnd};
 use crate::sync::{AtomicU32, Ordering};
-use crate::testing::watched;
+use shoal_test_support::watchdog;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -47,29 +47,28 @@ fn only_the_last_thread_to_leave_clears_parked() {
 
 #[test]
 fn every_parked_thread_wakes_and_sees_the_work() {
-    watched(|| {
-        let shared = Arc::new((AtomicU32::new(0), AtomicU32::new(0), Parking::new()));
-        let threads: Vec<_> = (0..3)
-            .map(|_| {
-                let shared = shared.clone();
-                std::thread::spawn(move || {
-                    let (word, work, parking) = &*shared;
-                    let mut parked = parking.park(Doorbell(word));
-                    while work.load(Ordering::Relaxed) < 1000 {
-                        let end = parked.sleep(Some(Deadline::after(Duration::from_secs(20))));
-                        assert_ne!(end, WaitEnd::TimedOut, "a wake-up was lost");
-                        parked.rearm();
-                    }
-                })
+    watchdog(30);
+    let shared = Arc::new((AtomicU32::new(0), AtomicU32::new(0), Parking::new()));
+    let threads: Vec<_> = (0..3)
+        .map(|_| {
+            let shared = shared.clone();
+            std::thread::spawn(move || {
+                let (word, work, parking) = &*shared;
+                let mut parked = parking.park(Doorbell(word));
+                while work.load(Ordering::Relaxed) < 1000 {
+                    let end = parked.sleep(Some(Deadline::after(Duration::from_secs(20))));
+                    assert_ne!(end, WaitEnd::TimedOut, "a wake-up was lost");
+                    parked.rearm();
+                }
             })
-            .collect();
-        for _ in 0..1000 {
-            shared.1.fetch_add(1, Ordering::Relaxed);
-            Doorbell(&shared.0).wake();
-        }
-        threads.into_iter().for_each(|thread| thread.join().unwrap());
-        assert!(!Doorbell(&shared.0).is_parked());
-    });
+        })
+        .collect();
+    for _ in 0..1000 {
+        shared.1.fetch_add(1, Ordering::Relaxed);
+        Doorbell(&shared.0).wake();
+    }
+    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    assert!(!Doorbell(&shared.0).is_parked());
 }
 
 #[test]
@@ -107,11 +106,10 @@ fn wakes(ring: impl FnOnce(Doorbell<'_>)) {
 
 #[test]
 fn a_sleeper_is_woken_by_the_ringer_after_one_that_died() {
-    watched(|| {
-        wakes(|doorbell| {
-            // A ringer that dies after it has announced its ring, and before it wakes anybody.
-            assert!(doorbell.announce_with(|| ()).is_some());
-            assert!(doorbell.wake());
-        });
+    watchdog(30);
+    wakes(|doorbell| {
+        // A ringer that dies after it has announced its ring, and before it wakes anybody.
+        assert!(doorbell.announce_with(|| ()).is_some());
+        assert!(doorbell.wake());
     });
 }

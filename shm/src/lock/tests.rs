@@ -1,14 +1,15 @@
 use super::{fork_generation, ForkSafe, LockFile};
 use crate::segment::{Access, DomainDir};
-use crate::testing::{role, role_root, watched, Killed, Scratch};
-use std::io::{BufRead, BufReader, Read, Write};
+use crate::testing::{domain, role, role_root};
+use shoal_test_support::{listen, say, watchdog, Process, TempDir};
+use std::io::{Read, Write};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 #[test]
 fn two_descriptions_exclude_each_other() {
-    let scratch = Scratch::new();
-    let dir = scratch.domain();
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
     let (one, two) = (LockFile::open(&dir, "lock").unwrap(), LockFile::open(&dir, "lock").unwrap());
     assert!(one.try_exclusive(5).unwrap());
     assert!(!one.is_held_by_another(5).unwrap());
@@ -21,8 +22,8 @@ fn two_descriptions_exclude_each_other() {
 
 #[test]
 fn sharers_share_and_keep_out_the_exclusive() {
-    let scratch = Scratch::new();
-    let dir = scratch.domain();
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
     let (one, two) = (LockFile::open(&dir, "lock").unwrap(), LockFile::open(&dir, "lock").unwrap());
     assert!(one.try_exclusive(0).unwrap());
     assert!(one.try_shared(0).unwrap(), "converts");
@@ -35,8 +36,8 @@ fn sharers_share_and_keep_out_the_exclusive() {
 
 #[test]
 fn a_removed_or_replaced_lock_file_is_noticed() {
-    let scratch = Scratch::new();
-    let dir = scratch.domain();
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
     let one = LockFile::open(&dir, "lock").unwrap();
     assert!(one.still_named(&dir, "lock"));
     dir.unlink("lock").unwrap();
@@ -50,68 +51,58 @@ fn a_removed_or_replaced_lock_file_is_noticed() {
 
 /// In the process of a role: locks byte 5, calls `then`, and says "held".
 fn hold_byte_5(then: impl FnOnce(&LockFile)) {
-    let Some(root) = role_root() else { return };
+    let root = role_root();
     let dir = DomainDir::open_or_create(&root, Access::Owner, "7").unwrap();
     let lock = LockFile::open(&dir, "lock").unwrap();
     assert!(lock.try_exclusive(5).unwrap());
     then(&lock);
     say("held");
-    // The parent kills this process. If the parent dies instead, the read ends, and so does this process.
-    let _ = std::io::stdin().read(&mut [0]);
+    // The parent kills this process.
+    listen();
 }
 
-fn say(line: &str) {
-    println!("\n{line}");
-    std::io::stdout().flush().unwrap();
-}
-
-/// Starts a role that locks byte 5, and waits until it has. Also returns the lines that the role printed before that.
-fn holder(name: &str, scratch: &Scratch) -> (Killed, LockFile, Vec<String>) {
-    let lock = LockFile::open(&scratch.domain(), "lock").unwrap();
-    let mut child = Killed(role(name, scratch.path(), &[]).spawn().unwrap());
-    let lines = BufReader::new(child.0.stdout.take().unwrap()).lines().map(Result::unwrap);
-    let said = lines.take_while(|line| line != "held").collect();
+/// Starts a role that locks byte 5, and waits until it has. Also returns what the role said before that.
+fn holder(name: &str, scratch: &TempDir) -> (Process, LockFile, Vec<String>) {
+    let lock = LockFile::open(&domain(scratch), "lock").unwrap();
+    let child = Process::start(&mut role(name, scratch));
+    let said = std::iter::from_fn(|| child.hear()).take_while(|line| line != "held").collect();
     assert!(lock.is_held_by_another(5).unwrap() && !lock.try_exclusive(5).unwrap());
     (child, lock, said)
 }
 
 #[test]
-#[ignore = "a role of a_killed_process_holds_nothing"]
+#[ignore = "role"]
 fn holder_role() {
     hold_byte_5(|_| ());
 }
 
 #[test]
 fn a_killed_process_holds_nothing() {
-    watched(|| {
-        let scratch = Scratch::new();
-        let (mut child, lock, _) = holder("lock::tests::holder_role", &scratch);
-        child.0.kill().unwrap();
-        child.0.wait().unwrap();
-        assert!(!lock.is_held_by_another(5).unwrap() && lock.try_exclusive(5).unwrap());
-    });
+    watchdog(30);
+    let scratch = TempDir::in_shared_memory();
+    let (mut child, lock, _) = holder("lock::tests::holder_role", &scratch);
+    child.kill();
+    assert!(!lock.is_held_by_another(5).unwrap() && lock.try_exclusive(5).unwrap());
 }
 
 #[test]
-#[ignore = "a role of an_executed_program_holds_nothing"]
+#[ignore = "role"]
 fn executor_role() {
-    let Some(root) = role_root() else { return };
+    let root = role_root();
     let dir = DomainDir::open_or_create(&root, Access::Owner, "7").unwrap();
     let lock = LockFile::open(&dir, "lock").unwrap();
     assert!(lock.try_exclusive(5).unwrap());
-    panic!("{}", Command::new("sh").args(["-c", "echo; echo executed; read line"]).exec());
+    panic!("{}", Command::new("sh").args(["-c", "echo @executed; read line"]).exec());
 }
 
 #[test]
 fn an_executed_program_holds_nothing() {
-    watched(|| {
-        let scratch = Scratch::new();
-        let lock = LockFile::open(&scratch.domain(), "lock").unwrap();
-        let mut child = Killed(role("lock::tests::executor_role", scratch.path(), &[]).spawn().unwrap());
-        let mut lines = BufReader::new(child.0.stdout.take().unwrap()).lines();
-        assert!(lines.any(|line| line.unwrap() == "executed"));
-        assert!(lock.try_exclusive(5).unwrap(), "the program still holds it");
-    });
+    watchdog(30);
+    let scratch = TempDir::in_shared_memory();
+    let lock = LockFile::open(&domain(&scratch), "lock").unwrap();
+    let child = Process::start(&mut role("executor_role", &scratch));
+    child.hears("executed");
+    assert!(lock.try_exclusive(5).unwrap(), "the program still holds it");
 }
 
 /// Forks. The child checks that it cannot use the parent's lock, answers 1 through a pipe, and lives until it is
@@ -137,40 +128,36 @@ fn fork_beside(lock: &LockFile) -> (libc::pid_t, u8) {
 }
 
 #[test]
-#[ignore = "a role of a_forked_child_does_not_keep_its_parents_lock"]
+#[ignore = "role"]
 fn forker_role() {
     hold_byte_5(|lock| {
         let (pid, verdict) = fork_beside(lock);
-        say(&format!("child {pid} {verdict}"));
+        say(format!("child {pid} {verdict}"));
     });
 }
 
 #[test]
 fn a_forked_child_does_not_keep_its_parents_lock() {
-    watched(|| {
-        let scratch = Scratch::new();
-        let (mut parent, lock, said) = holder("lock::tests::forker_role", &scratch);
-        let child = said.iter().find_map(|line| line.strip_prefix("child ")).unwrap();
-        let (pid, verdict) = child.split_once(' ').unwrap();
-        parent.0.kill().unwrap();
-        parent.0.wait().unwrap();
-        let free = lock.try_exclusive(5).unwrap();
-        // SAFETY: takes no pointer. The child pauses until this signal.
-        let alive = unsafe { libc::kill(pid.parse().unwrap(), libc::SIGKILL) } == 0;
-        assert_eq!(verdict, "1", "the child must know that it is one");
-        assert!(alive, "the child must outlive its parent for this to say anything");
-        assert!(free, "the lock outlived its owner in a forked child");
-    });
+    watchdog(30);
+    let scratch = TempDir::in_shared_memory();
+    let (mut parent, lock, said) = holder("lock::tests::forker_role", &scratch);
+    let child = said.iter().find_map(|line| line.strip_prefix("child ")).unwrap();
+    let (pid, verdict) = child.split_once(' ').unwrap();
+    parent.kill();
+    let free = lock.try_exclusive(5).unwrap();
+    // SAFETY: takes no pointer. The child pauses until this signal.
+    let alive = unsafe { libc::kill(pid.parse().unwrap(), libc::SIGKILL) } == 0;
+    assert_eq!(verdict, "1", "the child must know that it is one");
+    assert!(alive, "the child must outlive its parent for this to say anything");
+    assert!(free, "the lock outlived its owner in a forked child");
 }
 
 static SHARED: ForkSafe<u32> = ForkSafe::new(0);
 
 #[test]
-#[ignore = "a role of a_fork_safe_value_is_free_in_forked_children"]
+#[ignore = "role"]
 fn sharer_role() {
-    if role_root().is_none() {
-        return;
-    }
+    role_root();
     // The first use installs the fork handlers.
     drop(SHARED.lock());
     // This thread holds the value nearly all the time.
@@ -200,10 +187,7 @@ fn sharer_role() {
 
 #[test]
 fn a_fork_safe_value_is_free_in_forked_children() {
-    watched(|| {
-        let scratch = Scratch::new();
-        let mut forker = Killed(role("lock::tests::sharer_role", scratch.path(), &[]).spawn().unwrap());
-        let mut lines = BufReader::new(forker.0.stdout.take().unwrap()).lines();
-        assert!(lines.any(|line| line.unwrap() == "done"));
-    });
+    watchdog(30);
+    let scratch = TempDir::in_shared_memory();
+    Process::start(&mut role("sharer_role", &scratch)).hears("done");
 }

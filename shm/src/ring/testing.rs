@@ -6,9 +6,8 @@ use super::slot::SlotMeta;
 use super::{read, InlineBuf, Memory, Payload, ReadError, Segments, Writer};
 use crate::arena::{AllocError, Block};
 use crate::hazard::{scan, scan_with, HazardTable};
-use crate::segment::{Access, DomainDir, Segment, View};
+use crate::segment::{DomainDir, Segment, View};
 use crate::sync::{AtomicU64, Ordering, Witness};
-use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The number of the only segment. Not 0, so that code which forgets the number fails.
@@ -203,28 +202,8 @@ pub(super) fn body(seed: u64, size: usize) -> Vec<u8> {
 /// Runs a test on heap memory and on a mapped file.
 pub(super) fn on_both(len: usize, stride: usize, window: u32, test: impl Fn(Bench)) {
     test(Bench::on_heap(len, stride, window));
-    let dir = Scratch::new();
-    test(Bench::on_file(&dir.0, len, stride, window));
-}
-
-/// The domain directory of a test, removed at its end.
-pub(super) struct Scratch(pub DomainDir, pub PathBuf);
-
-impl Scratch {
-    pub(super) fn new() -> Scratch {
-        use std::sync::atomic::AtomicUsize;
-        static NEXT: AtomicUsize = AtomicUsize::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let root = std::env::temp_dir().join(format!("shoal-ring-{}-{number}", std::process::id()));
-        std::fs::create_dir_all(&root).expect("a scratch directory");
-        Scratch(DomainDir::open_or_create(&root, Access::Owner, "0").expect("a domain"), root)
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.1);
-    }
+    let root = shoal_test_support::TempDir::on_disk();
+    test(Bench::on_file(&crate::testing::domain(&root), len, stride, window));
 }
 
 /// What a reader announces for a chunk.

@@ -1,6 +1,6 @@
 use super::{Access, CreateError, DirError, DomainDir, OpenError, Segment, View};
 use crate::sync::Ordering;
-use crate::testing::{watched, Scratch};
+use shoal_test_support::{watchdog, TempDir};
 use std::fs::Permissions;
 use std::os::unix::fs::{symlink, MetadataExt, PermissionsExt};
 use std::path::Path;
@@ -20,7 +20,7 @@ fn open(root: &Path) -> Result<DomainDir, DirError> {
 
 #[test]
 fn the_domain_is_closed_to_others_whatever_the_umask() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     // SAFETY: umask cannot fail. Other tests running beside this one set all their modes themselves.
     let before = unsafe { libc::umask(0o277) };
     let dir = open(scratch.path());
@@ -38,7 +38,7 @@ fn the_domain_is_closed_to_others_whatever_the_umask() {
 
 #[test]
 fn a_group_domain_is_open_to_its_group() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     // SAFETY: getegid cannot fail.
     let gid = unsafe { libc::getegid() };
     let dir = DomainDir::open_or_create(scratch.path(), Access::Group(gid), "7").unwrap();
@@ -50,7 +50,7 @@ fn a_group_domain_is_open_to_its_group() {
 
 #[test]
 fn names_that_leave_the_directory_are_refused() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     for name in ["", ".", "..", "a/b", "../x", ".hidden", "a\0b", &"x".repeat(201)] {
         let refused = DomainDir::open_or_create(scratch.path(), Access::Owner, name);
         assert!(matches!(refused, Err(DirError::BadName { .. })), "{name:?}");
@@ -59,7 +59,7 @@ fn names_that_leave_the_directory_are_refused() {
 
 #[test]
 fn symlinks_are_refused_and_named() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     let parent = scratch.path().join(format!("shoal-{}", uid()));
     symlink("/tmp", &parent).unwrap();
     assert!(matches!(open(scratch.path()), Err(DirError::Symlink { path }) if path == parent));
@@ -73,14 +73,14 @@ fn symlinks_are_refused_and_named() {
 
 #[test]
 fn a_file_in_the_place_of_the_directory_is_refused() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     std::fs::write(scratch.path().join(format!("shoal-{}", uid())), "x").unwrap();
     assert!(matches!(open(scratch.path()), Err(DirError::NotDirectory { .. })));
 }
 
 #[test]
 fn a_directory_open_to_others_is_refused() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     let path = open(scratch.path()).unwrap().path().to_owned();
     std::fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
     assert!(matches!(open(scratch.path()), Err(DirError::Mode { mode: 0o755, wanted: 0o700, .. })));
@@ -88,7 +88,7 @@ fn a_directory_open_to_others_is_refused() {
 
 #[test]
 fn strangers_are_refused_by_name() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     Segment::create(&dir, "a", 4096).unwrap();
     if std::os::unix::fs::chown(dir.path_of("a"), Some(12345), None).is_err() {
@@ -105,22 +105,21 @@ fn strangers_are_refused_by_name() {
 
 #[test]
 fn creators_and_removers_may_race() {
-    watched(|| {
-        let scratch = Arc::new(Scratch::new());
-        let threads: Vec<_> = (0..4)
-            .map(|_| {
-                let scratch = scratch.clone();
-                std::thread::spawn(move || (0..100).for_each(|_| open(scratch.path()).unwrap().remove_self()))
-            })
-            .collect();
-        threads.into_iter().for_each(|thread| thread.join().unwrap());
-        assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
-    });
+    watchdog(30);
+    let scratch = Arc::new(TempDir::in_shared_memory());
+    let threads: Vec<_> = (0..4)
+        .map(|_| {
+            let scratch = scratch.clone();
+            std::thread::spawn(move || (0..100).for_each(|_| open(scratch.path()).unwrap().remove_self()))
+        })
+        .collect();
+    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
 }
 
 #[test]
 fn a_removed_directory_is_not_current() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     assert!(dir.is_current());
     dir.remove_self();
@@ -131,7 +130,7 @@ fn a_removed_directory_is_not_current() {
 
 #[test]
 fn what_dead_creators_left_unfinished_goes_with_the_last_directory() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     let user = dir.path().parent().unwrap().to_path_buf();
     let level = user.file_name().unwrap().to_str().unwrap();
@@ -146,7 +145,7 @@ fn what_dead_creators_left_unfinished_goes_with_the_last_directory() {
 
 #[test]
 fn a_view_sees_what_the_owner_writes() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     let owner = Segment::create(&dir, "a", 8192).unwrap();
     let view = View::open(&dir, "a").unwrap();
@@ -160,7 +159,7 @@ fn a_view_sees_what_the_owner_writes() {
 
 #[test]
 fn no_range_outside_or_askew_is_given() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     let file = Segment::create(&dir, "a", 4096).unwrap();
     let view = View::open(&dir, "a").unwrap();
@@ -182,7 +181,9 @@ fn no_range_outside_or_askew_is_given() {
 
 #[test]
 fn odd_files_are_refused() {
-    let scratch = Scratch::new();
+    // Opening a FIFO must not block.
+    watchdog(30);
+    let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     std::fs::write(dir.path_of("empty"), "").unwrap();
     std::fs::write(dir.path_of("short"), "12345").unwrap();
@@ -193,15 +194,10 @@ fn odd_files_are_refused() {
     assert!(matches!(View::open(&dir, "empty"), Err(OpenError::TooSmall { .. })));
     assert!(matches!(Segment::open_rw(&dir, "short", 6), Err(OpenError::TooSmall { len: 5, needed: 6, .. })));
     for odd in ["dir", "fifo"] {
-        assert!(matches!(watched_open(&dir, odd), Err(OpenError::NotRegular { .. })), "{odd}");
+        assert!(matches!(View::open(&dir, odd), Err(OpenError::NotRegular { .. })), "{odd}");
         assert!(matches!(Segment::open_rw(&dir, odd, 1), Err(OpenError::NotRegular { .. })), "{odd}");
     }
     assert!(matches!(View::open(&dir, "none"), Err(OpenError::Missing { .. })));
-}
-
-fn watched_open(dir: &DomainDir, name: &'static str) -> Result<View, OpenError> {
-    let root = dir.path().parent().unwrap().parent().unwrap().to_owned();
-    watched(move || View::open(&open(&root).unwrap(), name))
 }
 
 fn blocks(path: &Path) -> u64 {
@@ -210,7 +206,7 @@ fn blocks(path: &Path) -> u64 {
 
 #[test]
 fn a_segment_takes_space_where_it_is_committed_until_it_is_punched() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     let segment = Segment::create_growing(&dir, "a", 1 << 20).unwrap();
     let path = dir.path_of("a");
@@ -231,7 +227,7 @@ fn a_segment_takes_space_where_it_is_committed_until_it_is_punched() {
 
 #[test]
 fn a_failed_creation_leaves_no_file() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     for len in [usize::MAX, 0] {
         assert!(Segment::create(&dir, "a", len).is_err(), "{len}");
@@ -261,7 +257,7 @@ fn a_periodic_signal_does_not_keep_pages_from_being_reserved() {
 
 #[test]
 fn what_one_process_adds_to_a_file_others_have_mapped_already() {
-    let scratch = Scratch::new();
+    let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     let ours = Segment::create_growing(&dir, "a", 1 << 20).unwrap();
     assert!(ours.words(0, 1).is_none() && Segment::open_growing(&dir, "a", 1, 1 << 20).is_err());

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use super::{enlist, DoorbellTable, Interrupt};
 use crate::doorbell::{DoorbellId, Doorbells, Parking, DOORBELLS};
 use crate::futex::{Deadline, WaitEnd};
-use crate::testing::watched;
+use shoal_test_support::watchdog;
 
 /// The tests of this file share the interrupt flag and the signal handlers of the process, so they take turns.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -115,36 +115,35 @@ fn a_signal_that_cannot_be_armed_gives_the_others_back() {
 #[test]
 fn a_signal_wakes_every_parked_thread_of_the_process() {
     let _one = ONE_AT_A_TIME.lock();
-    watched(|| {
-        let interrupt = Interrupt::new(&[libc::SIGUSR2]).unwrap();
-        let words: [[AtomicU32; DOORBELLS]; 2] = Default::default();
-        let parkings = [Parking::new(), Parking::new()];
-        // SAFETY: the words outlive the values, which are dropped at the end of this block.
-        let enlisted = [0, 1].map(|i| unsafe { enlist(Doorbells(&words[i])) });
-        std::thread::scope(|scope| {
-            let sleepers = [0, 1].map(|i| {
-                let (doorbells, parking, interrupt) = (Doorbells(&words[i]), &parkings[i], &interrupt);
-                scope.spawn(move || {
-                    let parked = parking.park(doorbells.at(DoorbellId::CALLBACKS));
-                    match interrupt.interrupted() {
-                        true => WaitEnd::Woken,
-                        false => parked.sleep(Some(Deadline::after(Duration::from_secs(30)))),
-                    }
-                })
-            });
-            while words.iter().any(|words| !Doorbells(words).is_parked()) {
-                std::thread::yield_now();
-            }
-            // SAFETY: a handler for it is installed.
-            unsafe { libc::kill(libc::getpid(), libc::SIGUSR2) };
-            for sleeper in sleepers {
-                assert_ne!(sleeper.join().unwrap(), WaitEnd::TimedOut);
-            }
+    watchdog(30);
+    let interrupt = Interrupt::new(&[libc::SIGUSR2]).unwrap();
+    let words: [[AtomicU32; DOORBELLS]; 2] = Default::default();
+    let parkings = [Parking::new(), Parking::new()];
+    // SAFETY: the words outlive the values, which are dropped at the end of this block.
+    let enlisted = [0, 1].map(|i| unsafe { enlist(Doorbells(&words[i])) });
+    std::thread::scope(|scope| {
+        let sleepers = [0, 1].map(|i| {
+            let (doorbells, parking, interrupt) = (Doorbells(&words[i]), &parkings[i], &interrupt);
+            scope.spawn(move || {
+                let parked = parking.park(doorbells.at(DoorbellId::CALLBACKS));
+                match interrupt.interrupted() {
+                    true => WaitEnd::Woken,
+                    false => parked.sleep(Some(Deadline::after(Duration::from_secs(30)))),
+                }
+            })
         });
-        assert!(interrupt.interrupted());
-        interrupt.resume();
-        drop(enlisted);
+        while words.iter().any(|words| !Doorbells(words).is_parked()) {
+            std::thread::yield_now();
+        }
+        // SAFETY: a handler for it is installed.
+        unsafe { libc::kill(libc::getpid(), libc::SIGUSR2) };
+        for sleeper in sleepers {
+            assert_ne!(sleeper.join().unwrap(), WaitEnd::TimedOut);
+        }
     });
+    assert!(interrupt.interrupted());
+    interrupt.resume();
+    drop(enlisted);
 }
 
 #[test]
@@ -207,32 +206,31 @@ fn sleeps() -> i64 {
 
 #[test]
 fn a_real_time_thread_that_takes_its_doorbell_out_lets_a_visitor_of_lower_priority_end() {
-    watched(|| {
-        let (doorbells, inside, leaving) = (DoorbellTable::new(1), AtomicBool::new(false), AtomicBool::new(false));
-        let slot = doorbells.enter(1).unwrap();
-        let until = |flag: &AtomicBool| {
-            while !flag.load(Ordering::Relaxed) {
-                std::thread::yield_now();
-            }
-        };
-        std::thread::scope(|scope| {
-            scope.spawn(|| {
-                share_a_processor();
-                doorbells.call(slot, |_| {
-                    inside.store(true, Ordering::Relaxed);
-                    until(&leaving);
-                });
-            });
+    watchdog(30);
+    let (doorbells, inside, leaving) = (DoorbellTable::new(1), AtomicBool::new(false), AtomicBool::new(false));
+    let slot = doorbells.enter(1).unwrap();
+    let until = |flag: &AtomicBool| {
+        while !flag.load(Ordering::Relaxed) {
+            std::thread::yield_now();
+        }
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
             share_a_processor();
-            until(&inside);
-            let is_real_time = become_real_time();
-            leaving.store(true, Ordering::Relaxed);
-            let before = sleeps();
-            doorbells.leave(slot);
-            match is_real_time {
-                true => assert!(sleeps() > before, "only the kernel's emergency brake let the visitor run"),
-                false => println!("skipped: this user may not have real-time threads"),
-            }
+            doorbells.call(slot, |_| {
+                inside.store(true, Ordering::Relaxed);
+                until(&leaving);
+            });
         });
+        share_a_processor();
+        until(&inside);
+        let is_real_time = become_real_time();
+        leaving.store(true, Ordering::Relaxed);
+        let before = sleeps();
+        doorbells.leave(slot);
+        match is_real_time {
+            true => assert!(sleeps() > before, "only the kernel's emergency brake let the visitor run"),
+            false => println!("skipped: this user may not have real-time threads"),
+        }
     });
 }

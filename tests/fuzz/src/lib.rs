@@ -17,20 +17,6 @@ mod targets;
 
 pub use targets::{Target, TARGETS};
 
-/// The CDR target shares its containers for messages with the unit tests of the serializer.
-mod cdr {
-    pub use shoal_rmw::cdr::*;
-}
-#[path = "../../../rmw/src/values/cdr/tests/containers.rs"]
-#[allow(missing_docs, dead_code, unreachable_pub)]
-mod containers;
-#[path = "../../../rmw/src/values/cdr/tests/model.rs"]
-#[allow(missing_docs, dead_code, unreachable_pub)]
-mod model;
-#[path = "../../../rmw/src/values/cdr/tests/object.rs"]
-#[allow(missing_docs, dead_code, unreachable_pub)]
-mod object;
-
 impl Target {
     /// Runs the target once.
     ///

@@ -1,17 +1,14 @@
 //! The engine that needs only this crate. It runs a target on random mutations, for some time or a number of runs.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{channel, RecvTimeoutError, Sender};
-use std::time::{Duration, Instant};
+use std::time::Instant;
+
+use shoal_test_support::watchdog;
 
 use crate::{mutate, Target};
 
-/// A run that takes longer than this counts as a hang, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(300);
-
-/// How many runs have begun.
-static BEGUN: AtomicU64 = AtomicU64::new(0);
+/// A run that takes longer than so many seconds counts as a hang, even on a busy machine.
+const PATIENCE: u64 = 300;
 
 /// The inputs from which mutations start, in a fixed order: those of the target, and those that have once found an
 /// error.
@@ -51,32 +48,15 @@ impl Plan<'_> {
     /// # Panics
     /// The target has found an error. If a run does not end, the whole process is aborted.
     pub fn run(&self, before: &mut dyn FnMut(&[u8])) -> u64 {
-        let _watched = watch(self.target.name, self.seed);
         let seeds = seeds(self.target);
         let mut done = 0;
         while done < self.most && self.end.is_none_or(|end| Instant::now() < end) {
             let input = mutate::input(&seeds, self.seed, done);
             before(&input);
-            BEGUN.fetch_add(1, Ordering::Relaxed);
+            watchdog(PATIENCE);
             self.target.execute(&input);
             done += 1;
         }
         done
     }
-}
-
-/// Aborts the process if a run does not end. The watch ends when the sender is dropped.
-fn watch(target: &'static str, seed: u64) -> Sender<()> {
-    let (stop, stopped) = channel();
-    std::thread::spawn(move || {
-        let mut before = None;
-        while stopped.recv_timeout(PATIENCE) == Err(RecvTimeoutError::Timeout) {
-            let begun = BEGUN.load(Ordering::Relaxed);
-            if before.replace(begun) == Some(begun) {
-                eprintln!("{target}, seed {seed}: a run has not ended within {} s", PATIENCE.as_secs());
-                std::process::abort();
-            }
-        }
-    });
-    stop
 }

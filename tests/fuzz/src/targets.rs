@@ -8,7 +8,6 @@ mod graph;
 mod ring;
 mod share;
 mod talk;
-mod world;
 
 /// A fuzz target.
 pub struct Target {

@@ -30,5 +30,5 @@ struct Arguments {
 
 fn main() -> std::process::ExitCode {
     let Arguments { cameras, seconds, rounds, folder, follow, python } = Arguments::parse();
-    in_own_directory("record", |_| run(&Options { cameras, seconds, rounds, folder, follow, python }))
+    in_own_directory(|_| run(&Options { cameras, seconds, rounds, folder, follow, python }))
 }

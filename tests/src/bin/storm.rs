@@ -3,8 +3,9 @@
 use clap::Parser;
 use nix::sched::{unshare, CloneFlags};
 use nix::sys::wait::{waitpid, WaitStatus};
+use shoal_test_support::domain_root;
 use shoal_tests::{process, storm};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 #[derive(Parser)]
 #[command(about = "Kill processes at random and at every crash point, and check that the others are not affected")]
@@ -31,6 +32,8 @@ fn main() -> std::process::ExitCode {
     };
     let options = storm::Options { kills: arguments.kills, seed: arguments.seed.unwrap_or_else(now) };
     println!("storm of {} kills, seed {}", options.kills, options.seed);
+    // Outside of the PID namespace, whose end would also kill the process that removes this folder.
+    domain_root();
     let good = match unshare(CloneFlags::CLONE_NEWPID) {
         Ok(()) => apart(options),
         Err(error) => beside_others(options, error),
@@ -60,11 +63,5 @@ fn apart(options: storm::Options) -> bool {
 /// Runs the storm without namespaces, because this process may not create them.
 fn beside_others(options: storm::Options, why: nix::Error) -> bool {
     println!("skipped: PID namespaces and reused PIDs (not permitted: {why})");
-    let root = PathBuf::from(format!("/dev/shm/shoal-storm-{}", std::process::id()));
-    std::fs::create_dir_all(&root).expect("shared memory can be written");
-    std::env::set_var("SHOAL_DIR", &root);
-    let good = storm::run(options, &root, false);
-    // The storm has reported everything that was left here.
-    let _ = std::fs::remove_dir_all(&root);
-    good
+    storm::run(options, domain_root(), false)
 }

@@ -20,5 +20,5 @@ struct Arguments {
 
 fn main() -> std::process::ExitCode {
     let Arguments { bytes, window, chunk } = Arguments::parse();
-    in_own_directory("stream", |root| run(Options { bytes, window, chunk: chunk.max(16) }, root))
+    in_own_directory(|root| run(Options { bytes, window, chunk: chunk.max(16) }, root))
 }

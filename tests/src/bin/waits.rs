@@ -17,5 +17,5 @@ struct Arguments {
 
 fn main() -> std::process::ExitCode {
     let Arguments { signals, samples } = Arguments::parse();
-    in_own_directory("waits", |_| run(Options { signals: signals as usize, samples: samples as usize }))
+    in_own_directory(|_| run(Options { signals: signals as usize, samples: samples as usize }))
 }

@@ -25,5 +25,5 @@ fn main() -> std::process::ExitCode {
     };
     let seed = seed.unwrap_or_else(now);
     println!("a queue of {items} items, {kills} kills, seed {seed}");
-    in_own_directory("work", |root| run(Options { items, kills, seed }, root))
+    in_own_directory(|root| run(Options { items, kills, seed }, root))
 }

@@ -2,7 +2,7 @@
 
 use super::audit::Audit;
 use super::board::{observe, Board, Fault, Slot, NONE, SLOTS};
-use super::plan::{Options, Plan, Random};
+use super::plan::{Options, Plan};
 use super::report::KillCounts;
 use super::survivors::SURVIVORS;
 use super::talk::{Talker, PATIENCE};
@@ -12,6 +12,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use nix::sys::signal::Signal;
 use nix::sys::wait::{waitpid, WaitPidFlag, WaitStatus};
 use nix::unistd::Pid;
+use shoal_test_support::Rng;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -48,7 +49,7 @@ struct Driver {
     options: Options,
     root: PathBuf,
     namespaces: bool,
-    random: Random,
+    random: Rng,
     survivors: Vec<Pid>,
     running: Vec<Option<Running>>,
     next_turn: u64,
@@ -67,7 +68,7 @@ pub fn run(options: Options, root: &Path, namespaces: bool) -> bool {
         options,
         root: root.to_owned(),
         namespaces,
-        random: Random(options.seed),
+        random: Rng::with_seed(options.seed),
         survivors: Vec::new(),
         running: (0..SLOTS).map(|_| None).collect(),
         next_turn: 10,

@@ -2,7 +2,7 @@
 
 use super::board::{Board, Slot, MOST_POINTS, NONE};
 use super::victims::VICTIMS;
-use crate::payload::mix;
+use shoal_test_support::Rng;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -15,21 +15,11 @@ pub struct Options {
     pub seed: u64,
 }
 
-/// A generator of random numbers.
-pub struct Random(pub u64);
-
-impl Random {
-    pub fn below(&mut self, end: u64) -> u64 {
-        self.0 = mix(self.0);
-        self.0 % end.max(1)
-    }
-
-    /// A random time up to `most`. Each order of magnitude is equally likely.
-    pub fn moment(&mut self, most: Duration) -> Duration {
-        let doublings = u64::from((most.as_micros() as u64).max(2).ilog2());
-        let end = 2 << self.below(doublings + 1);
-        Duration::from_micros(self.below(end).min(most.as_micros() as u64))
-    }
+/// A random time up to `most`. Each order of magnitude is equally likely.
+fn moment(random: &mut Rng, most: Duration) -> Duration {
+    let doublings = (most.as_micros() as u64).max(2).ilog2();
+    let end = 2 << random.u32(..=doublings);
+    Duration::from_micros(random.u64(..end).min(most.as_micros() as u64))
 }
 
 /// The plan for one victim.
@@ -56,16 +46,16 @@ const TOO_LATE: Duration = Duration::from_secs(5);
 
 impl Plan {
     /// Makes a random plan. Half of the victims die at a crash point, preferably where few have died yet.
-    pub fn draw(random: &mut Random, board: &Board, landed: &[u64], namespaces: bool, may_stop: bool) -> Self {
-        let by_point = random.below(2) == 0;
+    pub fn draw(random: &mut Rng, board: &Board, landed: &[u64], namespaces: bool, may_stop: bool) -> Self {
+        let by_point = random.bool();
         let (kind, point) = match by_point.then(|| rarest(random, board, landed)).flatten() {
             Some((kind, point, passes)) => (kind, Some((point, passes))),
-            None => (random.below(VICTIMS.len() as u64) as usize, None),
+            None => (random.usize(..VICTIMS.len()), None),
         };
-        let stopped = (may_stop && random.below(40) == 0).then(|| Duration::from_millis(200 + random.below(1800)));
-        let after = if point.is_some() { TOO_LATE } else { random.moment(Duration::from_millis(40)) };
-        let nested = namespaces && stopped.is_none() && random.below(16) == 0;
-        Self { kind, point, stopped, continued: random.below(2) == 0, after, nested }
+        let stopped = (may_stop && random.u64(..40) == 0).then(|| Duration::from_millis(200 + random.u64(..1800)));
+        let after = if point.is_some() { TOO_LATE } else { moment(random, Duration::from_millis(40)) };
+        let nested = namespaces && stopped.is_none() && random.u64(..16) == 0;
+        Self { kind, point, stopped, continued: random.bool(), after, nested }
     }
 
     /// A plan without a kill. It shows which crash points this kind of victim reaches.
@@ -85,18 +75,18 @@ impl Plan {
 
 /// Chooses a crash point where few victims have died, a kind of victim that reaches it, and how many times it has to do
 /// so.
-fn rarest(random: &mut Random, board: &Board, landed: &[u64]) -> Option<(usize, usize, u32)> {
+fn rarest(random: &mut Rng, board: &Board, landed: &[u64]) -> Option<(usize, usize, u32)> {
     let passes = |kind: usize, point: usize| board.passes[kind][point].load(Ordering::Relaxed);
     let known = |point: &usize| (0..VICTIMS.len()).any(|kind| passes(kind, *point) > 0);
     // Draw two points and take the one with fewer kills. This way the other points get some, too.
     let points: Vec<usize> = (0..landed.len().min(MOST_POINTS)).filter(known).collect();
-    let draw = |random: &mut Random| points.get(random.below(points.len() as u64) as usize).copied();
+    let draw = |random: &mut Rng| random.choice(&points).copied();
     let (one, two) = (draw(random)?, draw(random)?);
     let point = if landed[one] < landed[two] { one } else { two };
     let kinds: Vec<usize> = (0..VICTIMS.len()).filter(|kind| passes(*kind, point) > 0).collect();
-    let kind = kinds[random.below(kinds.len() as u64) as usize];
+    let kind = kinds[random.usize(..kinds.len())];
     // Most victims reach a point only a few times. If one does not reach it often enough, it is killed elsewhere.
-    let end = 1 << random.below(5);
-    let pass = 1 + random.below(end) as u32;
+    let end = 1 << random.u64(..5);
+    let pass = 1 + random.u32(..end);
     Some((kind, point, pass))
 }

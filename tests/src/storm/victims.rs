@@ -9,7 +9,8 @@ use super::survivors::{stream_subscription, victims_service, ECHO, LARGE};
 use super::talk::{keep_all, Talker};
 use crate::payload::{fixed_type, mix, Mark, Message};
 use shoal_rmw::{EventKind, GuardCondition, Liveliness, Publisher, Qos, Waitable};
-use std::cell::Cell;
+use shoal_test_support::Rng;
+use std::cell::RefCell;
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,19 +59,24 @@ pub struct Life {
     board: &'static Board,
     slot: &'static Slot,
     number: u64,
-    random: Cell<u64>,
+    random: RefCell<Rng>,
 }
 
 impl Life {
     /// The victim whose number is in the slot.
     pub fn new(board: &'static Board, slot: &'static Slot, name: &'static str, seed: u64) -> Self {
         let number = slot.life.load(Ordering::Acquire);
-        Self { talk: Talker { board, name }, board, slot, number, random: Cell::new(mix(seed ^ number)) }
+        Self {
+            talk: Talker { board, name },
+            board,
+            slot,
+            number,
+            random: RefCell::new(Rng::with_seed(mix(seed ^ number))),
+        }
     }
 
     fn random(&self) -> u64 {
-        self.random.set(mix(self.random.get()));
-        self.random.get()
+        self.random.borrow_mut().u64(..)
     }
 
     fn home(&self) -> usize {

@@ -1,8 +1,8 @@
 use std::sync::atomic::AtomicUsize;
 
-use parking_lot::MutexGuard;
 use shoal_registry::{match_key, Durability, History};
 use shoal_shm::sync::Ordering;
+use shoal_test_support::{domain_root, TempDir};
 
 use super::*;
 use crate::entities::endpoint::{enter, Entry};
@@ -13,35 +13,14 @@ use crate::values::message::{Encapsulation, Outgoing, TypeInfo, CDR_LITTLE_ENDIA
 use crate::writing::data_writer::{DataWriter, DataWriterPlan};
 use crate::{ContextOptions, Discovery};
 
-/// Removes what the test left, however it ends. The tests take turns, because the folder is part of the environment.
-struct Root {
-    path: std::path::PathBuf,
-    _turn: MutexGuard<'static, ()>,
-}
-
-impl Root {
-    fn new() -> Root {
-        static TURN: Mutex<()> = Mutex::new(());
-        let _turn = TURN.lock();
-        let root = Root { path: format!("/dev/shm/shoal-rmw-unit-{}", std::process::id()).into(), _turn };
-        std::fs::create_dir_all(&root.path).expect("shared memory can be written");
-        std::env::set_var("SHOAL_DIR", &root.path);
-        root
-    }
-
-    fn node(&self) -> Arc<Node> {
-        static DOMAIN: AtomicUsize = AtomicUsize::new(1);
-        let domain_id = DOMAIN.fetch_add(1, Ordering::Relaxed);
-        let discovery = Discovery::Localhost;
-        let options = ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false };
-        Node::new(&Context::new(options).expect("the domain can be joined"), "n", "/").expect("a node")
-    }
-}
-
-impl Drop for Root {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.path);
-    }
+/// A node in a domain of its own.
+fn node() -> Arc<Node> {
+    static DOMAIN: AtomicUsize = AtomicUsize::new(1);
+    domain_root();
+    let domain_id = DOMAIN.fetch_add(1, Ordering::Relaxed);
+    let discovery = Discovery::Localhost;
+    let options = ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false };
+    Node::new(&Context::new(options).expect("the domain can be joined"), "n", "/").expect("a node")
 }
 
 fn ty() -> TypeInfo {
@@ -66,8 +45,7 @@ fn joined(node: &Arc<Node>, qos: Qos, depth: u32) -> DataReader {
 
 #[test]
 fn a_head_that_always_runs_away_holds_no_reader() {
-    let root = Root::new();
-    let node = root.node();
+    let node = node();
     let context = node.context();
     let qos = Qos { depth: 5, ..Qos::default() };
     let (slot, channel, readers) = (slot(&node, Kind::Publisher, &qos), channel(), Kind::Subscription);
@@ -110,10 +88,9 @@ fn everything() -> Qos {
     Qos { history: History::KeepAll, durability: Durability::TransientLocal, ..Qos::default() }
 }
 
-fn with_journal(root: &Root, node: &Arc<Node>) -> Arc<Publisher> {
+fn with_journal(root: &TempDir, node: &Arc<Node>) -> Arc<Publisher> {
     let publisher = Publisher::new(node, "/t", ty(), everything()).expect("a publisher");
-    let options =
-        JournalOptions { folder: root.path.join("journals"), bytes: Some(10_000), ..JournalOptions::default() };
+    let options = JournalOptions { folder: root.join("journals"), bytes: Some(10_000), ..JournalOptions::default() };
     publisher.stream().make_journal(&options).expect("the folder can be written");
     publisher
 }
@@ -125,15 +102,15 @@ fn numbers(data_reader: &DataReader) -> Vec<u64> {
 
 #[test]
 fn a_publisher_that_comes_while_a_reader_looks_for_journals_is_read_once() {
-    let root = Root::new();
-    let node = root.node();
+    let root = TempDir::in_shared_memory();
+    let node = node();
     let data_reader = joined(&node, everything(), 100);
     // It has looked at the graph, and does not know of this one.
     let publisher = with_journal(&root, &node);
     (1..=6).for_each(|number| assert_eq!(publisher.publish(&Long).expect("it is sent"), number));
     {
         let state = &mut *data_reader.state.lock();
-        state.journals.note_folder(&root.path.join("journals"));
+        state.journals.note_folder(&root.join("journals"));
         data_reader.find_left_journals(state).expect("there are descriptors");
     }
     assert_eq!(numbers(&data_reader), [1, 2, 3, 4, 5, 6]);
@@ -141,12 +118,12 @@ fn a_publisher_that_comes_while_a_reader_looks_for_journals_is_read_once() {
 
 #[test]
 fn a_message_that_comes_before_the_reader_knows_of_the_journal_is_read_once() {
-    let root = Root::new();
-    let node = root.node();
+    let root = TempDir::in_shared_memory();
+    let node = node();
     let data_reader = joined(&node, everything(), 100);
     let publisher = Publisher::new(&node, "/t", ty(), everything()).expect("a publisher");
     data_reader.scan_if_moved(&mut data_reader.state.lock());
-    let options = JournalOptions { folder: root.path.join("journals"), ..JournalOptions::default() };
+    let options = JournalOptions { folder: root.join("journals"), ..JournalOptions::default() };
     publisher.stream().make_journal(&options).expect("the folder can be written");
     publisher.publish(&Long).expect("it is sent");
     let hot = hot_cell(node.context().registry(), data_reader.slot).expect("a cell");
@@ -161,8 +138,8 @@ fn a_message_that_comes_before_the_reader_knows_of_the_journal_is_read_once() {
 
 #[test]
 fn the_last_message_of_a_killed_publisher_comes_before_those_of_its_successor() {
-    let root = Root::new();
-    let node = root.node();
+    let root = TempDir::in_shared_memory();
+    let node = node();
     let data_reader = joined(&node, everything(), 100);
     let killed = with_journal(&root, &node);
     killed.publish(&Long).expect("it is sent");

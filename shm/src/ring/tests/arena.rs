@@ -1,11 +1,12 @@
 //! The ring over the real arena, on heap memory and on files.
 
-use super::super::testing::{body, bytes_of, Scratch, OWNER};
+use super::super::testing::{body, bytes_of, OWNER};
 use super::super::{glance, read, read_loan, InlineBuf, Memory, RingDesc, Segments, SlotMeta, Writer};
 use crate::arena::{AllocError, Arena, Block};
 use crate::hazard::{scan, HazardSlot, HazardTable};
 use crate::segment::{Access, DomainDir};
 use crate::sync::{AtomicU64, Ordering};
+use shoal_test_support::TempDir;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -86,8 +87,8 @@ fn lives_and_closes(arena: Arena) {
 #[test]
 fn a_ring_on_an_arena_lives_and_closes() {
     lives_and_closes(Arena::heap());
-    let scratch = Scratch::new();
-    let dir = DomainDir::open_or_create(&scratch.1, Access::Owner, "1").unwrap();
+    let scratch = TempDir::on_disk();
+    let dir = DomainDir::open_or_create(&scratch, Access::Owner, "1").unwrap();
     lives_and_closes(Arena::new(Arc::new(dir), "00000000000000aa".into()));
 }
 

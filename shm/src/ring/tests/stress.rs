@@ -5,7 +5,7 @@ use super::super::{read, InlineBuf, SlotMeta};
 use super::*;
 use crate::hazard::HazardTable;
 use crate::sync::Ordering;
-use std::sync::mpsc;
+use shoal_test_support::watchdog;
 use std::time::{Duration, Instant};
 
 const ROOM: usize = 1 << 16;
@@ -44,38 +44,25 @@ fn follow(cell: &super::super::testing::Cell, peer: &super::super::testing::Peer
     counts
 }
 
-fn with_watchdog(test: impl FnOnce() + Send + 'static) {
-    let (done, wait) = mpsc::channel();
-    let thread = std::thread::spawn(move || {
-        test();
-        let _ = done.send(());
-    });
-    match wait.recv_timeout(Duration::from_secs(120)) {
-        Err(mpsc::RecvTimeoutError::Timeout) => panic!("the stress test hangs"),
-        _ => thread.join().unwrap(),
-    }
-}
-
 #[test]
 fn a_lapped_reader_gets_whole_samples_or_none() {
-    with_watchdog(|| {
-        for window in [1, 3, 20] {
-            on_both(ROOM, 64, window, |mut bench| {
-                let cell = bench.cell.clone();
-                let peer =
-                    std::mem::replace(&mut bench.peer, super::super::testing::Peer::Heap(bench.pool.segment.clone()));
-                let reader = std::thread::spawn(move || follow(&cell, &peer));
-                for seq in 1..=SAMPLES {
-                    assert_eq!(bench.publish(seq, size_of(seq)).unwrap(), seq);
-                }
-                let (read, lapped) = reader.join().unwrap();
-                assert_eq!(read + lapped, SAMPLES);
-                assert!(read > 0);
-                assert!(bench.close());
-                assert_eq!(bench.pool.in_use(), 0);
-            });
-        }
-    });
+    watchdog(120);
+    for window in [1, 3, 20] {
+        on_both(ROOM, 64, window, |mut bench| {
+            let cell = bench.cell.clone();
+            let peer =
+                std::mem::replace(&mut bench.peer, super::super::testing::Peer::Heap(bench.pool.segment.clone()));
+            let reader = std::thread::spawn(move || follow(&cell, &peer));
+            for seq in 1..=SAMPLES {
+                assert_eq!(bench.publish(seq, size_of(seq)).unwrap(), seq);
+            }
+            let (read, lapped) = reader.join().unwrap();
+            assert_eq!(read + lapped, SAMPLES);
+            assert!(read > 0);
+            assert!(bench.close());
+            assert_eq!(bench.pool.in_use(), 0);
+        });
+    }
 }
 
 /// `cargo test -p shoal-shm --release speed_of -- --ignored --nocapture`

@@ -1,6 +1,7 @@
 use crate::segment::{DomainDir, OpenError, Segment, View};
 use crate::sync::Ordering;
-use crate::testing::{role, role_root, watched, Scratch};
+use crate::testing::{domain, role, role_root};
+use shoal_test_support::{mount, through, watchdog, TempDir};
 use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
@@ -24,8 +25,8 @@ fn firsts(words: &[crate::sync::AtomicU64]) -> Vec<u64> {
 
 #[test]
 fn a_file_that_is_cut_short_under_its_readers_and_its_owner_reads_as_zeros() {
-    let scratch = Scratch::new();
-    let dir = scratch.domain();
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
     let segment = Segment::create(&dir, "a", LEN).unwrap();
     let view = View::open(&dir, "a").unwrap();
     let other = Segment::create(&dir, "b", LEN).unwrap();
@@ -44,8 +45,8 @@ fn a_file_that_is_cut_short_under_its_readers_and_its_owner_reads_as_zeros() {
 
 #[test]
 fn a_file_that_was_cut_short_before_it_is_opened_is_an_error() {
-    let scratch = Scratch::new();
-    let dir = scratch.domain();
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
     drop(Segment::create(&dir, "a", LEN).unwrap());
     cut(&dir, "a", 100);
     let refused = Segment::open_rw(&dir, "a", LEN).unwrap_err();
@@ -57,8 +58,8 @@ fn a_file_that_was_cut_short_before_it_is_opened_is_an_error() {
 
 #[test]
 fn a_file_longer_than_any_segment_is_not_mapped() {
-    let scratch = Scratch::new();
-    let dir = scratch.domain();
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
     drop(Segment::create(&dir, "a", LEN).unwrap());
     cut(&dir, "a", super::MOST_BYTES as u64 + 1);
     assert!(matches!(View::open(&dir, "a"), Err(OpenError::AddressSpace { .. })));
@@ -68,27 +69,26 @@ fn a_file_longer_than_any_segment_is_not_mapped() {
 
 #[test]
 fn threads_that_read_while_the_file_is_cut_and_grown_again_go_on() {
-    watched(|| {
-        let scratch = Scratch::new();
-        let dir = scratch.domain();
-        let segment = Segment::create(&dir, "a", LEN).unwrap();
-        segment.words(0, LEN / 8).unwrap().iter().for_each(|word| word.store(7, Ordering::Relaxed));
-        std::thread::scope(|scope| {
-            for _ in 0..3 {
-                scope.spawn(|| {
-                    for _ in 0..200 {
-                        let view = View::open(&dir, "a");
-                        let Ok(view) = view else { continue };
-                        let seen = firsts(view.words(0, view.len() / 8).unwrap());
-                        assert!(seen.iter().all(|word| matches!(word, 0 | 7)), "{seen:?}");
-                    }
-                });
-            }
-            for _ in 0..200 {
-                cut(&dir, "a", 4096);
-                cut(&dir, "a", LEN as u64);
-            }
-        });
+    watchdog(30);
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
+    let segment = Segment::create(&dir, "a", LEN).unwrap();
+    segment.words(0, LEN / 8).unwrap().iter().for_each(|word| word.store(7, Ordering::Relaxed));
+    std::thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                for _ in 0..200 {
+                    let view = View::open(&dir, "a");
+                    let Ok(view) = view else { continue };
+                    let seen = firsts(view.words(0, view.len() / 8).unwrap());
+                    assert!(seen.iter().all(|word| matches!(word, 0 | 7)), "{seen:?}");
+                }
+            });
+        }
+        for _ in 0..200 {
+            cut(&dir, "a", 4096);
+            cut(&dir, "a", LEN as u64);
+        }
     });
 }
 
@@ -107,13 +107,12 @@ fn fault_elsewhere(root: &Path) {
 }
 
 #[test]
-#[ignore = "a role of a_fault_that_is_not_ours_has_the_effect_it_had"]
+#[ignore = "role"]
 fn default_role() {
-    if let Some(root) = role_root() {
-        // SAFETY: the default action is a valid one. (The test harness has a handler of its own.)
-        unsafe { libc::signal(libc::SIGBUS, libc::SIG_DFL) };
-        fault_elsewhere(&root);
-    }
+    let root = role_root();
+    // SAFETY: the default action is a valid one. (The test harness has a handler of its own.)
+    unsafe { libc::signal(libc::SIGBUS, libc::SIG_DFL) };
+    fault_elsewhere(&root);
 }
 
 /// Writes to read-only memory that is not in the table, after an edit of a message.
@@ -132,24 +131,22 @@ fn write_elsewhere(root: &Path) {
 }
 
 #[test]
-#[ignore = "a role of a_fault_that_is_not_ours_has_the_effect_it_had"]
+#[ignore = "role"]
 fn default_write_role() {
-    if let Some(root) = role_root() {
-        // SAFETY: the default action is a valid one.
-        unsafe { libc::signal(libc::SIGSEGV, libc::SIG_DFL) };
-        write_elsewhere(&root);
-    }
+    let root = role_root();
+    // SAFETY: the default action is a valid one.
+    unsafe { libc::signal(libc::SIGSEGV, libc::SIG_DFL) };
+    write_elsewhere(&root);
 }
 
 #[test]
-#[ignore = "a role of a_fault_that_is_not_ours_has_the_effect_it_had"]
+#[ignore = "role"]
 fn handled_write_role() {
-    if let Some(root) = role_root() {
-        let handler: extern "C" fn(libc::c_int) = leave;
-        // SAFETY: a handler of the right type that is async-signal-safe.
-        unsafe { libc::signal(libc::SIGSEGV, handler as libc::sighandler_t) };
-        write_elsewhere(&root);
-    }
+    let root = role_root();
+    let handler: extern "C" fn(libc::c_int) = leave;
+    // SAFETY: a handler of the right type that is async-signal-safe.
+    unsafe { libc::signal(libc::SIGSEGV, handler as libc::sighandler_t) };
+    write_elsewhere(&root);
 }
 
 extern "C" fn leave(_: libc::c_int) {
@@ -158,56 +155,49 @@ extern "C" fn leave(_: libc::c_int) {
 }
 
 #[test]
-#[ignore = "a role of a_fault_that_is_not_ours_has_the_effect_it_had"]
+#[ignore = "role"]
 fn handled_role() {
-    if let Some(root) = role_root() {
-        let handler: extern "C" fn(libc::c_int) = leave;
-        // SAFETY: a handler of the right type that is async-signal-safe.
-        unsafe { libc::signal(libc::SIGBUS, handler as libc::sighandler_t) };
-        fault_elsewhere(&root);
-    }
+    let root = role_root();
+    let handler: extern "C" fn(libc::c_int) = leave;
+    // SAFETY: a handler of the right type that is async-signal-safe.
+    unsafe { libc::signal(libc::SIGBUS, handler as libc::sighandler_t) };
+    fault_elsewhere(&root);
 }
 
 #[test]
-#[ignore = "a role of a_fault_that_is_not_ours_has_the_effect_it_had"]
+#[ignore = "role"]
 fn sent_role() {
-    if let Some(root) = role_root() {
-        // SAFETY: the default action is a valid one.
-        unsafe { libc::signal(libc::SIGBUS, libc::SIG_DFL) };
-        let dir = DomainDir::open_or_create(&root, crate::segment::Access::Owner, "7").unwrap();
-        let _segment = Segment::create(&dir, "a", LEN).unwrap();
-        // SAFETY: takes no pointer.
-        unsafe { libc::raise(libc::SIGBUS) };
-    }
+    let root = role_root();
+    // SAFETY: the default action is a valid one.
+    unsafe { libc::signal(libc::SIGBUS, libc::SIG_DFL) };
+    let dir = DomainDir::open_or_create(&root, crate::segment::Access::Owner, "7").unwrap();
+    let _segment = Segment::create(&dir, "a", LEN).unwrap();
+    // SAFETY: takes no pointer.
+    unsafe { libc::raise(libc::SIGBUS) };
 }
 
 #[test]
 fn a_fault_that_is_not_ours_has_the_effect_it_had() {
-    watched(|| {
-        for (name, signal, code) in [
-            ("default", Some(libc::SIGBUS), None),
-            ("handled", None, Some(42)),
-            ("sent", Some(libc::SIGBUS), None),
-            ("default_write", Some(libc::SIGSEGV), None),
-            ("handled_write", None, Some(42)),
-        ] {
-            let scratch = Scratch::new();
-            let name = format!("segment::fault::tests::{name}_role");
-            let ended = role(&name, scratch.path(), &[]).output().unwrap();
-            assert_eq!((ended.status.signal(), ended.status.code()), (signal, code), "{name}: {ended:?}");
-        }
-    });
+    watchdog(30);
+    for (name, signal, code) in [
+        ("default", Some(libc::SIGBUS), None),
+        ("handled", None, Some(42)),
+        ("sent", Some(libc::SIGBUS), None),
+        ("default_write", Some(libc::SIGSEGV), None),
+        ("handled_write", None, Some(42)),
+    ] {
+        let scratch = TempDir::in_shared_memory();
+        let name = format!("segment::fault::tests::{name}_role");
+        let ended = role(&name, &scratch).output().unwrap();
+        assert_eq!((ended.status.signal(), ended.status.code()), (signal, code), "{name}: {ended:?}");
+    }
 }
 
 #[test]
-#[ignore = "a role of a_hole_for_which_there_is_no_room_reads_as_zeros"]
+#[ignore = "role"]
 fn full_role() {
-    let Some(root) = role_root() else { return };
-    let target = std::ffi::CString::new(root.to_str().unwrap()).unwrap();
-    let (tmpfs, size) = (c"tmpfs".as_ptr(), c"size=256k".as_ptr());
-    // SAFETY: NUL-terminated texts that live through the call. The mount is this process's alone (unshare).
-    let mounted = unsafe { libc::mount(tmpfs, target.as_ptr(), tmpfs, 0, size.cast()) };
-    assert_eq!(mounted, 0, "{}", std::io::Error::last_os_error());
+    let root = role_root();
+    mount("tmpfs", &root, 0, "size=256k").expect("this process has a mount namespace of its own");
     let dir = DomainDir::open_or_create(&root, crate::segment::Access::Owner, "7").unwrap();
     let punched = Segment::create(&dir, "punched", 192 << 10).unwrap();
     assert!(punched.punch(0, punched.len()));
@@ -218,15 +208,14 @@ fn full_role() {
 
 #[test]
 fn a_hole_for_which_there_is_no_room_reads_as_zeros() {
-    watched(|| {
-        let through = ["unshare", "-Urm"];
-        let may = std::process::Command::new(through[0]).args(&through[1..]).arg("true").output();
-        if !may.is_ok_and(|tried| tried.status.success()) {
-            println!("skipped: this user may not make a mount namespace");
-            return;
-        }
-        let scratch = Scratch::new();
-        let ended = role("segment::fault::tests::full_role", scratch.path(), &through).output().unwrap();
-        assert!(ended.status.success(), "{ended:?}");
-    });
+    watchdog(30);
+    let unshare = ["unshare", "-Urm"];
+    let may = std::process::Command::new(unshare[0]).args(&unshare[1..]).arg("true").output();
+    if !may.is_ok_and(|tried| tried.status.success()) {
+        println!("skipped: this user may not make a mount namespace");
+        return;
+    }
+    let scratch = TempDir::in_shared_memory();
+    let ended = through(&unshare, &role("full_role", &scratch)).output().unwrap();
+    assert!(ended.status.success(), "{ended:?}");
 }

@@ -1,10 +1,10 @@
 //! Reads random bytes as messages of random types.
 
-use crate::cdr::{Plan, ENCAPSULATION};
-use crate::containers::REQUESTED;
 use crate::input::Input;
-use crate::model::{layout, size_and_align, Count, Flavour, Type};
-use crate::object::{decode, encode, size, Object};
+use shoal_rmw::cdr::{Plan, ENCAPSULATION};
+use shoal_test_fixtures::cdr::containers::REQUESTED;
+use shoal_test_fixtures::cdr::model::{layout, size_and_align, Count, Flavour, Type};
+use shoal_test_fixtures::cdr::object::{decode, encode, size, Object};
 
 /// The size limit of a message. Larger ones are slow and find no other errors.
 const MOST_MEMORY: usize = 8 << 10;

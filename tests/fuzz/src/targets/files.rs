@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use shoal_registry::{JoinOptions, Registry};
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{Access, DomainDir, Segment, View};
+use shoal_test_support::domain_root;
 
-use super::world::root;
 use crate::input::Input;
 
 const MAGIC: u64 = u64::from_le_bytes(*b"SHOALREG");
@@ -16,13 +16,13 @@ const MAGIC: u64 = u64::from_le_bytes(*b"SHOALREG");
 const REGISTRY: u64 = 4096 + 2048 * 16 + 1024 * 8 + 4096 * 1024 + 65_536 * (8 + 64 + 1024);
 
 fn options() -> JoinOptions {
-    JoinOptions { root: root().join("files"), access: Access::Owner, domain: "d".into(), enclave: "/".into() }
+    JoinOptions { root: domain_root().join("files"), access: Access::Owner, domain: "d".into(), enclave: "/".into() }
 }
 
 /// Creates something with a given name: a link, a folder, a pipe, or a file with a random length and beginning.
 fn put(input: &mut Input<'_>, path: &Path) {
     let outcome = match input.byte() % 8 {
-        0 => symlink(root().join("elsewhere"), path),
+        0 => symlink(domain_root().join("elsewhere"), path),
         1 => symlink(path, path),
         2 => std::fs::create_dir(path),
         3 => pipe(path),

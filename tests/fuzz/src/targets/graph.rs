@@ -8,16 +8,16 @@ use shoal_registry::{
 use shoal_shm::futex::Deadline;
 use shoal_shm::segment::Access;
 use shoal_shm::sync::Ordering;
+use shoal_test_support::domain_root;
 
 use super::damage::Files;
-use super::world::root;
 use crate::input::Input;
 
 const KINDS: [Kind; 5] = [Kind::Node, Kind::Publisher, Kind::Subscription, Kind::Service, Kind::Client];
 const TOPIC: &str = "/t";
 
 fn options() -> JoinOptions {
-    JoinOptions { root: root().to_owned(), access: Access::Owner, domain: "graph".into(), enclave: "/e".into() }
+    JoinOptions { root: domain_root().to_owned(), access: Access::Owner, domain: "graph".into(), enclave: "/e".into() }
 }
 
 fn registration(kind: Kind, endpoint: u32) -> Registration<'static> {
@@ -122,7 +122,7 @@ pub(super) fn run(bytes: &[u8]) {
 }
 
 fn files_are_left() -> bool {
-    std::fs::read_dir(root()).is_ok_and(|mut parents| parents.next().is_some())
+    std::fs::read_dir(domain_root()).is_ok_and(|mut parents| parents.next().is_some())
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {

@@ -8,10 +8,10 @@ use shoal_rmw::{
     wait_in, Bounds, Durability, History, InterruptMode, Node, Publisher, Qos, Stream, Subscription,
     SubscriptionBounds, SubscriptionOptions, Waitable, WhenBehind,
 };
+use shoal_test_support::domain_root;
 
 use super::damage::Files;
 use super::talk::{dir, join, sink, take_all, ty, Bytes};
-use super::world::root;
 use crate::input::Input;
 
 /// How many items and chunks can be in flight. A run sends fewer, so that no publish has to wait for room.
@@ -112,7 +112,7 @@ impl Reader {
 }
 
 pub(super) fn run(bytes: &[u8]) {
-    root();
+    domain_root();
     let mut input = Input(bytes);
     let ((one, writers), (two, readers)) = (join("writer"), join("reader"));
     let (writer, reader) = (Writer::new(&writers), Reader::new(&readers));

@@ -11,9 +11,9 @@ use shoal_rmw::{
     CDR_LITTLE_ENDIAN,
 };
 use shoal_shm::segment::{Access, DomainDir};
+use shoal_test_support::domain_root;
 
 use super::damage::Files;
-use super::world::root;
 use crate::input::Input;
 
 const DOMAIN: usize = 90;
@@ -188,7 +188,7 @@ fn read(node: &Arc<Node>, client: &Client, damage: &mut dyn FnMut()) -> Option<(
 }
 
 pub(super) fn run(bytes: &[u8]) {
-    root();
+    domain_root();
     let mut input = Input(bytes);
     let (one, writers) = join("writer");
     let (two, readers) = join("reader");
@@ -211,7 +211,7 @@ pub(super) fn run(bytes: &[u8]) {
 }
 
 pub(super) fn dir() -> DomainDir {
-    DomainDir::open_or_create(root(), Access::Owner, &DOMAIN.to_string()).expect("the domain's directory")
+    DomainDir::open_or_create(domain_root(), Access::Owner, &DOMAIN.to_string()).expect("the domain's directory")
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {

@@ -1,0 +1,55 @@
+//! How a recording ends.
+
+use super::bag::numbers;
+use super::robot::{files, publish, Robot};
+use nix::sys::signal::Signal;
+use shoal_rmw::Qos;
+use shoal_test_support::through;
+
+#[test]
+fn each_signal_that_ends_programs_closes_the_bag_with_everything_that_was_sent() {
+    for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
+        let robot = Robot::new();
+        let publisher = robot.publisher("/t", Qos::default());
+        // Nothing is flushed before the end.
+        let mut recording = robot.record(&["/t", "--flush-interval", "3600"]);
+        recording.hear("records /t");
+        publish(&publisher, 0..500);
+        recording.signal(signal);
+        assert_eq!(recording.wait(), Some(0), "{signal}: {:#?}", recording.said());
+        assert_eq!(numbers(&files(&robot.bag())[0], "/t"), (0..500).collect::<Vec<_>>(), "{signal}");
+        assert!(recording.said().last().is_some_and(|line| line.contains("500 messages in 1 file")));
+    }
+}
+
+#[test]
+fn a_disk_without_enough_space_ends_the_recording_with_a_whole_bag_and_a_clear_word() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recording = robot.record(&["/t", "--min-free", "1000T", "--flush-interval", "0.2"]);
+    publish(&publisher, 0..1);
+    assert_eq!(recording.wait(), Some(1));
+    let last = recording.said().pop().expect("it says why");
+    assert!(last.contains("left; make room, or lower --min-free"), "{last}");
+    numbers(&files(&robot.bag())[0], "/t");
+}
+
+/// `docker stop` does the same. The kernel gives the first process of a namespace only the signals that it catches.
+#[test]
+fn sigterm_closes_the_bag_of_a_recorder_that_has_pid_1() {
+    const ALONE: [&str; 4] = ["unshare", "--pid", "--mount-proc", "--kill-child"];
+    let robot = Robot::new();
+    if !through(&ALONE, &robot.shoal(&["--version"])).output().is_ok_and(|tried| tried.status.success()) {
+        eprintln!("skipped: this process may not make namespaces");
+        return;
+    }
+    let publisher = robot.publisher("/t", Qos::default());
+    let shoal = robot.shoal(&["record", "/t", "-o", "bag", "--flush-interval", "3600"]);
+    let mut recording = Robot::watch(through(&ALONE, &shoal));
+    recording.hear("records /t");
+    publish(&publisher, 0..500);
+    recording.signal_child(Signal::SIGTERM);
+    recording.hear("closed");
+    assert_eq!(recording.wait(), Some(0), "{:#?}", recording.said());
+    assert_eq!(numbers(&files(&robot.bag())[0], "/t"), (0..500).collect::<Vec<_>>());
+}

@@ -1,0 +1,11 @@
+//! The functions of the RMW API, called as C calls them.
+
+mod boundary;
+mod callbacks;
+mod events;
+mod life;
+mod loans;
+mod symbols;
+mod talk;
+mod trace;
+mod unsupported;

@@ -1,0 +1,41 @@
+//! What an observer learns of nodes and endpoints that have joined and left.
+
+use crate::common::*;
+use crate::roles::start_peer;
+use shoal_registry::*;
+use shoal_shm::segment::Access;
+
+fn observer(root: &Root) -> Observer {
+    Observer::open(root.path(), Access::Owner, DOMAIN).expect("somebody is there")
+}
+
+#[test]
+fn who_left_can_be_named_until_another_takes_the_place() {
+    let root = Root::new();
+    let (a, _stays) = (root.join(), root.join());
+    let observer = observer(&root);
+    let s = enter(&a, Kind::Publisher, "/t", 1);
+    let living = observer.slots().pop().expect("one slot");
+    let story = observer.story(&living).expect("its record");
+    assert!(story.since > 0 && story.gone.is_none() && observer.departed().is_empty());
+    a.withdraw(s);
+    assert_eq!(observer.story(&living), None, "the slot is free");
+    let departed = observer.departed();
+    let (gone, detail) = (&departed[0].gone, &departed[0].detail);
+    assert_eq!((detail.kind, detail.name.as_str(), detail.slot), (Kind::Publisher, "/t", s));
+    assert!(!gone.died && gone.at_ms >= story.since / 1_000_000);
+    enter(&a, Kind::Subscription, "/u", 2);
+    assert!(observer.departed().is_empty(), "the place is taken");
+}
+
+#[test]
+fn who_was_killed_is_told_from_who_shut_down() {
+    let root = Root::new();
+    let stays = root.join();
+    let mut peer = start_peer(&root, "live");
+    peer.hear().expect("it lives");
+    peer.kill();
+    stays.sweep_now();
+    let departed = observer(&root).departed();
+    assert!(!departed.is_empty() && departed.iter().all(|departed| departed.gone.died), "{departed:?}");
+}

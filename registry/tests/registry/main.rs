@@ -1,0 +1,15 @@
+//! The registry as its users see it, in one process and in several.
+
+mod common;
+#[cfg(feature = "crash-steps")]
+mod crash_steps;
+mod history;
+mod hostile;
+mod interest;
+mod lifecycle;
+mod lingering;
+mod model;
+mod processes;
+mod profiles;
+mod roles;
+mod timing;

@@ -1,0 +1,7 @@
+//! Callbacks: everything that comes is counted once, although nobody waits.
+
+mod backlog;
+mod events;
+mod messages;
+mod own_messages;
+mod thread;

@@ -1,0 +1,15 @@
+//! The tests of this crate that can share a process, sorted by what they promise. Each test has a domain of its own.
+
+mod callbacks;
+mod cdr;
+#[cfg(feature = "crash-steps")]
+mod crash_steps;
+mod domain;
+mod faults;
+mod services;
+mod streams;
+mod topics;
+mod waits;
+mod work_queues;
+
+use shoal_test_fixtures as common;

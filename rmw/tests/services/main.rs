@@ -1,6 +1,0 @@
-//! Services: each request is answered once, and each answer reaches its own client.
-
-mod answers;
-mod availability;
-#[path = "../common/mod.rs"]
-mod common;

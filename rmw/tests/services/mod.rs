@@ -1,0 +1,4 @@
+//! Services: each request is answered once, and each answer reaches its own client.
+
+mod answers;
+mod availability;

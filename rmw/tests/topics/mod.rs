@@ -1,0 +1,12 @@
+//! Topics: each reader gets the samples that its profile asks for, once and in order.
+
+mod filters;
+mod held;
+mod joining;
+mod loans;
+mod lossless;
+mod many_publishers;
+mod progress;
+mod relays;
+mod remote;
+mod samples;

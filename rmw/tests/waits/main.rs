@@ -1,8 +1,0 @@
-//! Waiting: nobody sleeps through anything that a wait is for, and nothing else ends the wait.
-
-#[path = "../common/mod.rs"]
-mod common;
-mod events;
-mod timed_events;
-mod two_processes;
-mod wake_ups;

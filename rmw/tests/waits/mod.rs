@@ -1,0 +1,6 @@
+//! Waiting: nobody sleeps through anything that a wait is for, and nothing else ends the wait.
+
+mod events;
+mod timed_events;
+mod two_processes;
+mod wake_ups;

@@ -1,0 +1,106 @@
+//! Checks the documents: their links, and the paths, functions and versions that they name.
+
+use shoal_tests::points::root;
+use std::fs::read_to_string;
+use std::path::{Path, PathBuf};
+
+/// Every document, from the root of the workspace.
+fn documents() -> Vec<PathBuf> {
+    let pages = root().join("docs").read_dir().expect("docs").flatten().map(|entry| entry.path());
+    let pages = pages.map(|path| path.strip_prefix(root()).expect("below the root").to_owned());
+    let others = ["README.md", "DESIGN.md", "CONTRIBUTING.md"].map(PathBuf::from);
+    let pages = pages.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
+    let mut all: Vec<_> = pages.chain(others).filter(|path| root().join(path).exists()).collect();
+    all.sort();
+    all
+}
+
+fn text_of(document: &Path) -> String {
+    read_to_string(root().join(document)).unwrap_or_else(|error| panic!("{}: {error}", document.display()))
+}
+
+/// Lines outside of code blocks.
+fn prose(text: &str) -> Vec<&str> {
+    let mut in_code = false;
+    let is_prose = |line: &&str| {
+        let fence = line.trim_start().starts_with("```");
+        in_code ^= fence;
+        !fence && !in_code
+    };
+    text.lines().filter(is_prose).collect()
+}
+
+/// The names by which links lead to the headings of a document.
+fn anchors(text: &str) -> Vec<String> {
+    let headings = prose(text).into_iter().filter_map(|line| line.strip_prefix('#'));
+    let slug = |heading: &str| -> String {
+        let words = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        words.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
+    };
+    headings.map(slug).collect()
+}
+
+#[test]
+fn links_lead_to_a_file_and_a_heading() {
+    for document in documents() {
+        let text = prose(&text_of(&document)).join(" ");
+        for link in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
+            if link.starts_with("https://") {
+                continue;
+            }
+            let (file, heading) = link.split_once('#').unwrap_or((link, ""));
+            let target = match file {
+                "" => document.clone(),
+                _ => document.parent().expect("a folder").join(file),
+            };
+            assert!(root().join(&target).exists(), "{}: there is no {link}", document.display());
+            let is_there = heading.is_empty() || anchors(&text_of(&target)).iter().any(|anchor| anchor == heading);
+            assert!(is_there, "{}: {file} has no heading #{heading}", document.display());
+        }
+    }
+}
+
+#[test]
+fn paths_that_are_named_exist() {
+    let folders = root().read_dir().expect("the workspace").flatten().filter(|entry| entry.path().is_dir());
+    let folders: Vec<_> = folders.filter_map(|entry| entry.file_name().into_string().ok()).collect();
+    for document in documents() {
+        let text = prose(&text_of(&document)).join(" ");
+        for name in text.split('`').skip(1).step_by(2).filter(|name| !name.contains([' ', '<', '*'])) {
+            let is_path =
+                name.split_once('/').is_some_and(|(first, _)| first != "target" && folders.iter().any(|f| f == first));
+            assert!(!is_path || root().join(name).exists(), "{}: there is no {name}", document.display());
+        }
+    }
+}
+
+#[test]
+fn the_formats_are_those_of_the_layout_version_in_the_code() {
+    let code = text_of(Path::new("registry/src/layout/sizes.rs"));
+    let version = code.split("const LAYOUT_VERSION: u64 = ").nth(1).and_then(|rest| rest.split(';').next());
+    let said = format!("Layout version {},", version.expect("the version"));
+    assert!(
+        text_of(Path::new("docs/formats.md")).contains(&said),
+        "docs/formats.md does not say '{said}': bring it up to date"
+    );
+}
+
+/// A person who follows a sample opens each of these files, in this order.
+#[test]
+fn the_way_of_a_sample_is_as_described() {
+    let page = text_of(Path::new("docs/architecture.md"));
+    let section =
+        page.split("\n## A sample's way through the code\n").nth(1).and_then(|rest| rest.split("\n## ").next());
+    let rows = section.expect("the section").lines().filter(|line| line.starts_with("| `"));
+    assert!(rows.clone().count() > 0, "the section has no table");
+    for row in rows {
+        let mut cells = row.split('|').skip(1).map(str::trim);
+        let (file, functions) = (cells.next().expect("a file").trim_matches('`'), cells.next().expect("functions"));
+        let code = text_of(Path::new(file));
+        for function in functions.split('`').skip(1).step_by(2) {
+            let is_there =
+                [format!("fn {function}("), format!("fn {function}<")].iter().any(|head| code.contains(head));
+            assert!(is_there, "{file} has no function {function}");
+        }
+    }
+}
