@@ -198,7 +198,7 @@ def a_graph_wait_wakes_for_every_change_and_for_a_kill(t):
     woke, killed = w.expect()
     t.check(woke, "SIGKILL of the other process did not end the wait")
     t.check(worst < 1, f"the slowest wake-up took {worst:.1f} s")
-    t.note(f"10 changes, slowest {worst * 1e3:.0f} ms (20 of them our own pause); SIGKILL seen after {killed * 1e3:.0f} ms")
+    t.note(f"10 changes, slowest {worst * 1e3:.0f} ms; SIGKILL seen after {killed * 1e3:.0f} ms")
 
 
 @case(limit=60)
