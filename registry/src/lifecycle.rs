@@ -127,13 +127,7 @@ mod tests {
     use super::*;
     use crate::bitmap;
     use shoal_shm::segment::Access;
-    use std::path::PathBuf;
-
-    fn root() -> PathBuf {
-        let path = PathBuf::from(format!("/dev/shm/shoal-full-{:?}", std::thread::current().id()));
-        std::fs::create_dir_all(&path).expect("a directory");
-        path
-    }
+    use shoal_test_support::TempDir;
 
     fn options(root: &std::path::Path) -> JoinOptions {
         JoinOptions { root: root.to_owned(), access: Access::Owner, domain: "1".into(), enclave: "/".into() }
@@ -150,7 +144,7 @@ mod tests {
 
     #[test]
     fn the_dead_do_not_keep_newcomers_out_of_a_full_table() {
-        let root = root();
+        let root = TempDir::in_shared_memory();
         let first = Registry::join(&options(&root)).expect("an empty domain");
         fill_the_table(&first);
         // Suppress the regular look for dead contexts.

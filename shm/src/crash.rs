@@ -116,39 +116,38 @@ mod steps {
 
 #[cfg(all(test, feature = "crash-steps"))]
 mod tests {
-    use crate::testing::{role, role_root, watched, Scratch};
+    use crate::testing::{role, role_root};
+    use shoal_test_support::{watchdog, TempDir};
     use std::os::unix::process::ExitStatusExt;
 
     #[test]
-    #[ignore = "a role of the_chosen_step_kills"]
+    #[ignore = "role"]
     fn stepping_role() {
-        if role_root().is_some() {
-            crate::crash_point!("first");
-            crate::crash_point!("second");
-            crate::crash_point!("first");
-            assert_eq!(super::count(), 3);
-        }
+        role_root();
+        crate::crash_point!("first");
+        crate::crash_point!("second");
+        crate::crash_point!("first");
+        assert_eq!(super::count(), 3);
     }
 
     #[test]
     fn the_chosen_step_kills() {
-        watched(|| {
-            let scratch = Scratch::new();
-            let run = |step: &str| {
-                let mut command = role("crash::tests::stepping_role", scratch.path(), &[]);
-                command.env("SHOAL_CRASH_STEP", step).output().unwrap()
-            };
-            for (step, place) in
-                [("2", "2: second"), ("second", "2: second"), ("first:2", "3: first"), ("first", "1: first")]
-            {
-                let killed = run(step);
-                assert_eq!(killed.status.signal(), Some(libc::SIGKILL), "{step}");
-                let said = String::from_utf8_lossy(&killed.stderr).into_owned();
-                assert!(said.contains(&format!("crash point {place}")), "{step}: {said}");
-            }
-            for beyond in ["4", "second:2", "third"] {
-                assert!(run(beyond).status.success(), "{beyond}: the process ends by itself");
-            }
-        });
+        watchdog(30);
+        let scratch = TempDir::in_shared_memory();
+        let run = |step: &str| {
+            let mut command = role("crash::tests::stepping_role", &scratch);
+            command.env("SHOAL_CRASH_STEP", step).output().unwrap()
+        };
+        for (step, place) in
+            [("2", "2: second"), ("second", "2: second"), ("first:2", "3: first"), ("first", "1: first")]
+        {
+            let killed = run(step);
+            assert_eq!(killed.status.signal(), Some(libc::SIGKILL), "{step}");
+            let said = String::from_utf8_lossy(&killed.stderr).into_owned();
+            assert!(said.contains(&format!("crash point {place}")), "{step}: {said}");
+        }
+        for beyond in ["4", "second:2", "third"] {
+            assert!(run(beyond).status.success(), "{beyond}: the process ends by itself");
+        }
     }
 }

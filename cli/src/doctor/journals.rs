@@ -62,7 +62,7 @@ mod tests {
 
     #[test]
     fn a_journal_that_cannot_be_written_is_wrong_and_a_good_one_says_how_much_it_has() {
-        let folder = std::env::temp_dir().join(format!("shoal-doctor-journal-{}", std::process::id()));
+        let folder = shoal_test_support::TempDir::on_disk();
         let given = |folder: &Path| {
             vec![("/log".to_owned(), JournalOptions { folder: folder.into(), bytes: Some(1), ..Default::default() })]
         };
@@ -70,7 +70,6 @@ mod tests {
         std::fs::write(folder.join("0/file"), [0; 3000]).expect("it can be written");
         let found = examine(Ok(given(&folder)));
         let below_a_file = examine(Ok(given(&folder.join("0/file/journal"))));
-        std::fs::remove_dir_all(&folder).expect("it is there");
         assert_eq!((found.len(), found[0].level), (1, Level::Ok));
         assert!(found[0].what.contains("/log") && found[0].what.contains("has 2.9K"), "{}", found[0].what);
         assert_eq!(below_a_file[0].level, Level::Wrong, "{}", below_a_file[0].what);

@@ -81,15 +81,13 @@ pub(crate) fn remove(dir: &DomainDir, context: u64, endpoint: u32) {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
     use shoal_shm::segment::Access;
+    use shoal_test_support::TempDir;
 
     #[test]
     fn a_notice_is_read_as_it_was_written_and_a_damaged_one_not_at_all() {
-        let root = Path::new("/dev/shm").join(format!("shoal-notice-{}", std::process::id()));
-        std::fs::create_dir_all(&root).expect("a folder");
+        let root = TempDir::in_shared_memory();
         let dir = DomainDir::open_or_create(&root, Access::Owner, "1").expect("a domain");
         let notice = Notice { journal: 7, base: 9, folder: "/größe/a b".into() };
         notice.write(&dir, 1, 2).expect("there is room");
@@ -103,6 +101,5 @@ mod tests {
             std::fs::write(dir.path_of(&name(1, 3)), damaged).expect("there is room");
             assert_eq!(Notice::read(&dir, 1, 3).expect("a file is left"), None, "{damaged:?}");
         }
-        std::fs::remove_dir_all(&root).expect("it is there");
     }
 }

@@ -221,18 +221,13 @@ fn folder<'de, D: Deserializer<'de>>(from: D) -> std::result::Result<Option<Path
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
-
     use super::*;
 
     fn parsed(text: impl AsRef<[u8]>) -> Result<Config> {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let next = NEXT.fetch_add(1, Relaxed);
-        let path = std::env::temp_dir().join(format!("shoal-config-{}-{next}", std::process::id()));
+        let folder = shoal_test_support::TempDir::on_disk();
+        let path = folder.join("shoal-config-test");
         std::fs::write(&path, text).expect("a file can be written");
-        let config = Config::read(&path);
-        std::fs::remove_file(&path).expect("it is there");
-        config
+        Config::read(&path)
     }
 
     #[test]
