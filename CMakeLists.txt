@@ -58,8 +58,7 @@ set(cargo_build ${CMAKE_COMMAND} -E env ${environment} ${CARGO} build --release 
 # cargo knows what has changed, so it is always asked.
 set(out "${CMAKE_CURRENT_BINARY_DIR}/out")
 add_custom_target(build_with_cargo ALL
-  COMMAND ${cargo_build} --package rmw_shoal --lib
-  COMMAND ${cargo_build} --package shoal-cli --bin shoal
+  COMMAND ${cargo_build} --package rmw_shoal --package shoal-cli --lib --bin shoal
   COMMAND ${CMAKE_COMMAND} -E make_directory "${out}"
   COMMAND ${CMAKE_STRIP} -o "${out}/librmw_shoal.so" "${built}/librmw_shoal.so"
   COMMAND ${CMAKE_STRIP} -o "${out}/shoal" "${built}/shoal"

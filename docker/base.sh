@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes a base image from Debian or Ubuntu packages, for machines that cannot reach a container registry:
 #   docker/base.sh IMAGE [ARCHIVE]
+#   docker/base.sh --archive-only ARCHIVE
 # The packages come from the same server as those of this machine. The file system is stored as ARCHIVE (default:
 # IMAGE.tar). If the archive exists already, it is used again. Needs root, for debootstrap.
 set -euo pipefail
@@ -20,4 +21,4 @@ if [ ! -e "$archive" ]; then
     tar --create --one-file-system --directory "$root" --file "$archive.$$" .
     mv "$archive.$$" "$archive"
 fi
-docker import "$archive" "$image"
+[ "$image" = --archive-only ] || docker import "$archive" "$image"

@@ -7,12 +7,16 @@ mod coverage;
 mod documented;
 pub mod sanitize;
 
-use crate::cases::{self, Counts};
+use crate::cases;
+use crate::counts::Counts;
+use crate::jobs::{self, Job};
+use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, at, Failure};
 use crate::{env, paths, plugin};
 use coverage::Coverage;
-use std::path::{Path, PathBuf};
+use shoal_test_support::TempDir;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -40,29 +44,32 @@ const LIMIT: Duration = Duration::from_secs(120);
 pub fn run_chosen(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(choice.distro)?;
     let lib = plugin::build(&prefix)?;
-    run_all(&prefix, &lib, &choice.only)?.close()
+    let counts = jobs::run(chosen(&prefix, &lib, &choice.only)?)?;
+    counts.close()
 }
 
-/// Compiles both programs and runs their groups. Prints a line for each group, and one for the coverage.
-pub fn run_all(prefix: &Prefix, lib: &Path, only: &str) -> Result<Counts, Failure> {
-    let mut counts = Counts::default();
-    let (documented, exports) = (documented::read(prefix)?, coverage::exports(&prefix.include_dirs()?));
-    for program in compile::both(prefix, lib)? {
-        for support in SUPPORTS {
-            let mut coverage = Coverage::of(exports.clone());
-            for group in program.groups(prefix, lib)?.iter().filter(|group| cases::is_chosen(group, only)) {
-                let name = format!("{}.{group} ({support})", program.language);
-                let log = program.folder.join(format!("{}-{group}-{support}.log", program.language));
-                let domain = Domain::new()?;
-                let command = program.command(prefix, lib, group, support, &domain);
-                counts += cases::run_one(&name, command, LIMIT, &log)?;
-                counts += domain.judge(&name);
-                coverage.add(&at(&log, std::fs::read_to_string(&log))?);
-            }
-            if only.is_empty() {
-                counts += coverage.judge(&format!("{} ({support})", program.language), &documented)?;
-            }
-        }
+/// Compiles both programs, and returns a job for each with each type support.
+pub fn chosen<'a>(prefix: &'a Prefix, lib: &Path, only: &'a str) -> Result<Vec<Job<'a>>, Failure> {
+    let job = |program: &Program, support| {
+        let (program, lib) = (program.clone(), lib.to_owned());
+        Job::new(format!("C programs, {}", prefix.distro), move || run_groups(prefix, &lib, &program, support, only))
+    };
+    Ok(compile::both(prefix, lib)?.iter().flat_map(|program| SUPPORTS.map(|support| job(program, support))).collect())
+}
+
+/// Runs the groups of a program. Prints a line for each group, and one for the coverage.
+fn run_groups(prefix: &Prefix, lib: &Path, program: &Program, support: &str, only: &str) -> Result<Counts, Failure> {
+    let (mut counts, mut coverage) = (Counts::default(), Coverage::of(coverage::exports(&prefix.include_dirs()?)));
+    for group in program.groups(prefix, lib)?.iter().filter(|group| cases::is_chosen(group, only)) {
+        let name = format!("{}.{group} ({support})", program.language);
+        let log = program.folder.join(format!("{}-{group}-{support}.log", program.language));
+        let domain = Domain::new();
+        counts += run_one(&name, program.command(prefix, lib, group, support, &domain), LIMIT, &log)?;
+        counts += domain.judge(&name);
+        coverage.add(&at(&log, std::fs::read_to_string(&log))?);
+    }
+    if only.is_empty() {
+        counts += coverage.judge(&format!("{} ({support})", program.language), &documented::read(prefix)?)?;
     }
     Ok(counts)
 }
@@ -78,7 +85,7 @@ impl Program {
     /// The command that runs one group in a domain of its own.
     pub fn command(&self, prefix: &Prefix, lib: &Path, group: &str, support: &str, domain: &Domain) -> Command {
         let mut command = self.bare(prefix, lib);
-        command.args([group, support]).env("SHOAL_DIR", &domain.0);
+        command.args([group, support]).env("SHOAL_DIR", domain.path());
         command
     }
 
@@ -94,14 +101,12 @@ impl Program {
 }
 
 /// A temporary directory for the shared files of one group, removed on drop.
-pub struct Domain(PathBuf);
+pub struct Domain(TempDir);
 
 impl Domain {
     /// Creates the directory.
-    pub fn new() -> Result<Domain, Failure> {
-        let dir = Path::new("/dev/shm").join(format!("shoal-capi-{}", std::process::id()));
-        at(&dir, std::fs::create_dir_all(&dir))?;
-        Ok(Domain(dir))
+    pub fn new() -> Domain {
+        Domain(TempDir::in_shared_memory())
     }
 
     /// The path of the directory.
@@ -117,12 +122,6 @@ impl Domain {
             return Counts::default();
         }
         Counts::failure(format!("{name} left {}", left.join(", ")))
-    }
-}
-
-impl Drop for Domain {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 

@@ -1,47 +1,90 @@
 //! `cargo xtask test` and `clippy`.
 
-use crate::cases::{self, Counts};
-use crate::counting::counted;
+use crate::jobs::{self, Job};
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, Failure};
-use crate::{capi, containers, hosts, package, plugin, scale, soak, stops, storm};
+use crate::{capi, cases, containers, demo, hosts, package, paths, plugin, rust_tests, scale, soak, stops, storm};
+use std::path::{Path, PathBuf};
+use std::time::Instant;
 
-/// The Rust tests of the workspace, then the C and C++ programs and the ROS 2 client cases on jazzy, then a build, the
-/// programs and the smoke cases on kilted. Prints the counts at the end.
-pub fn test(ros_only: bool) -> Result<(), Failure> {
+/// Which tests to run.
+#[derive(clap::Args)]
+pub struct Choice {
+    /// Skip the Rust tests
+    #[arg(long)]
+    ros_only: bool,
+    /// The check before a commit: leave out the stages that are slow by nature, and the second distribution
+    #[arg(long)]
+    quick: bool,
+}
+
+/// What [`slow_jobs`] and [`second_distribution`] run.
+const SLOW: &str = "storm, soak, containers, hosts, scale, stops, packages, and the second distribution";
+
+/// Builds everything, runs the tests several at a time, and prints the time of each stage and the counts.
+pub fn test(choice: &Choice) -> Result<(), Failure> {
+    let start = Instant::now();
     let prefix = prefix::find_or_make(None)?;
-    let mut counts = Counts::default();
-    if !ros_only {
-        counts += rust_tests(&prefix)?;
-        counts += storm::test()?;
-        counts += containers::tests()?;
-    }
-    let lib = plugin::build(&prefix)?;
-    counts += capi::run_all(&prefix, &lib, "")?;
-    counts += cases::run_all(&prefix, Some(&lib), "")?;
-    counts += hosts::test(&prefix, &lib)?;
-    counts += scale::smoke(&prefix, &lib)?;
-    counts += stops::test(&prefix, &lib)?;
-    counts += soak::test(&prefix, &lib)?;
-    counts += package::tests(&prefix)?;
-    if prefix.wheels {
-        let other = prefix::find_or_make(Some(Distro::Kilted))?;
-        // First, while cargo still has the plugin for `prefix`.
-        counts += package::wheel::test(&prefix, &other)?;
-        println!("-- {}: build, C and C++ programs, smoke", other.distro);
-        let lib = plugin::build(&other)?;
-        counts += capi::run_all(&other, &lib, "")?;
-        counts += cases::run_all(&other, Some(&lib), "smoke")?;
-        counts += cases::mixed(&prefix, &other)?;
+    let (other, lib, program, rust) = std::thread::scope(|scope| {
+        // Downloads leave the cores to the compiler.
+        let fetched = scope.spawn(|| fetch(&prefix, choice));
+        let rust = (!choice.ros_only).then(|| rust_tests::build(&prefix)).transpose()?;
+        let (lib, program) = (plugin::build(&prefix)?, plugin::build_cli()?);
+        let other = fetched.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+        Ok::<_, Failure>((other, lib, program, rust))
+    })?;
+    // The longest jobs come first, so that none of them runs alone at the end.
+    let mut jobs = if choice.quick { Vec::new() } else { slow_jobs(&prefix, &lib, &program, choice)? };
+    jobs.extend(rust.map_or(Ok(Vec::new()), |programs| rust_tests::jobs(&prefix, programs))?);
+    jobs.extend(cases::chosen(&prefix, Some((&lib, &program)), "")?);
+    jobs.extend(other.as_ref().map_or(Ok(Vec::new()), |other| second_distribution(&prefix, other, &program))?);
+    jobs.extend(capi::chosen(&prefix, &lib, "")?);
+    jobs.push(demo::job(&prefix, &lib));
+    let built = start.elapsed();
+    let counts = jobs::run(jobs)?;
+    println!("{} s to set up and build, {} s to test", built.as_secs(), (start.elapsed() - built).as_secs());
+    if choice.quick {
+        println!("left out, and run without --quick: {SLOW}");
     }
     counts.close()
 }
 
-fn rust_tests(prefix: &Prefix) -> Result<Counts, Failure> {
-    let mut cargo = run::cargo();
-    cargo.args(["test", "--workspace", "--no-fail-fast", "--features", storm::FEATURES]);
-    plugin::with_prefix(&mut cargo, prefix)?;
-    counted(&mut cargo)
+/// Installs what the tests need beside the first distribution. Returns the second one, if it is to be tested.
+fn fetch(prefix: &Prefix, choice: &Choice) -> Result<Option<Prefix>, Failure> {
+    cases::readers()?;
+    if choice.quick {
+        return Ok(None);
+    }
+    // Here and not in the jobs, because only one apt can run at a time.
+    hosts::install_programs()?;
+    package::install_programs()?;
+    if !choice.ros_only {
+        containers::install_programs(prefix)?;
+    }
+    prefix.wheels.then(|| prefix::find_or_make(Some(Distro::Kilted))).transpose()
+}
+
+fn slow_jobs<'a>(prefix: &'a Prefix, lib: &Path, program: &Path, choice: &Choice) -> Result<Vec<Job<'a>>, Failure> {
+    let mut jobs = hosts::jobs(prefix, lib)?;
+    let programs: PathBuf = if choice.ros_only { scale::build(prefix)? } else { paths::target().join("debug") };
+    if !choice.ros_only {
+        jobs.extend(containers::jobs(prefix, lib, [programs.join("containers"), program.to_owned()]));
+        jobs.push(storm::job());
+    }
+    jobs.extend([soak::job(prefix, lib)?, stops::job(prefix, lib)?]);
+    jobs.extend(package::jobs(prefix)?);
+    jobs.extend(scale::jobs(prefix, lib, &programs));
+    Ok(jobs)
+}
+
+/// The C and C++ programs and the smoke cases on `other`, and what happens when two distributions are mixed up.
+fn second_distribution<'a>(prefix: &'a Prefix, other: &'a Prefix, program: &Path) -> Result<Vec<Job<'a>>, Failure> {
+    let lib = plugin::build_apart(other)?;
+    let mut jobs = vec![package::wheel::job(prefix, other)];
+    jobs.extend(capi::chosen(other, &lib, "")?);
+    jobs.extend(cases::chosen(other, Some((&lib, program)), "smoke")?);
+    jobs.extend(cases::mixed(prefix, other));
+    Ok(jobs)
 }
 
 /// Clippy over every target of the workspace, with what the build script of the plugin needs.

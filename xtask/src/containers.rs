@@ -4,13 +4,20 @@
 mod docker;
 mod plan;
 
-use crate::cases::Counts;
+use crate::counts::Counts;
+use crate::jobs::{self, Job};
+use crate::prefix::{self, Prefix};
 use crate::run::{self, Failure};
-use crate::{machine, paths, plugin, prefix};
-use plan::{verdict, Built};
-use std::path::PathBuf;
+use crate::{machine, paths, plugin};
+use plan::Built;
+use std::path::{Path, PathBuf};
 
 pub use plan::Choice;
+
+/// Runs one storm in containers of some kind.
+type Engine = fn(&Built, &Choice) -> Result<Counts, Failure>;
+
+const ENGINES: [Engine; 2] = [in_namespaces, in_docker];
 
 /// `cargo xtask containers`.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
@@ -19,24 +26,36 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     if let Some(name) = &choice.image {
         return docker::build_image(&built, choice.base.as_deref(), name);
     }
-    let mut counts = Counts::default();
-    for _ in 0..choice.runs {
-        counts += try_everywhere(&built, choice)?;
-    }
+    let built = &built;
+    let runs = (0..choice.runs).flat_map(|_| ENGINES.map(|engine| Job::new("containers", move || engine(built, choice))));
+    let counts = jobs::run_in_turn(runs.collect())?;
     counts.close()
 }
 
-/// A short run, as part of `cargo xtask test`.
-pub fn tests() -> Result<Counts, Failure> {
-    let choice = Choice { seconds: 8, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: false };
-    try_everywhere(&build(plugin::bridge_of_tests())?, &choice)
+/// Installs what the containers of the tests need.
+pub fn install_programs(prefix: &Prefix) -> Result<(), Failure> {
+    docker::is_there().then(|| docker::prepare_base(prefix)).unwrap_or(Ok(()))
 }
 
-fn build(mut bridge: Option<PathBuf>) -> Result<Built, Failure> {
-    if let Some(Err(reason)) = bridge.as_ref().map(|_| machine::ensure("ip", &["iproute2"])) {
-        println!("the second host is left out: {reason}");
-        bridge = None;
-    }
+/// A short run with each engine, as part of `cargo xtask test`. `programs`: `containers` and `shoal`.
+pub fn jobs(prefix: &Prefix, lib: &Path, programs: [PathBuf; 2]) -> [Job<'static>; 2] {
+    let bridge = with_networks(plugin::bridge_of_tests());
+    let built = Built { prefix: prefix.clone(), plugin: lib.to_owned(), bridge, programs };
+    ENGINES.map(|engine| {
+        let built = built.clone();
+        let choice = Choice { seconds: 8, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: false };
+        Job::new("containers", move || engine(&built, &choice))
+    })
+}
+
+/// The bridge, if this machine can make the network of a second host.
+fn with_networks(bridge: Option<PathBuf>) -> Option<PathBuf> {
+    let left_out = |reason: &Failure| println!("the second host is left out: {reason}");
+    bridge.filter(|_| machine::ensure("ip", &["iproute2"]).inspect_err(left_out).is_ok())
+}
+
+fn build(bridge: Option<PathBuf>) -> Result<Built, Failure> {
+    let bridge = with_networks(bridge);
     let prefix = prefix::find_or_make(None)?;
     let plugin = plugin::build(&prefix)?;
     let mut cargo = run::cargo();
@@ -46,15 +65,13 @@ fn build(mut bridge: Option<PathBuf>) -> Result<Built, Failure> {
     Ok(Built { prefix, plugin, bridge, programs: [paths::target().join("release/containers"), plugin::build_cli()?] })
 }
 
-fn try_everywhere(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
-    println!("-- containers made of namespaces");
-    let mut counts = verdict(&mut built.storm("namespaces", choice))?;
-    println!("-- Docker containers");
-    if docker::is_there() {
-        counts += docker::storm(built, choice)?;
-    } else {
-        println!("skipped: Docker does not answer");
-        counts.skipped += 1;
+fn in_namespaces(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
+    built.storm("namespaces", choice, &[])
+}
+
+fn in_docker(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
+    match docker::is_there() {
+        true => docker::storm(built, choice),
+        false => Ok(Counts::skip("containers in docker", "Docker does not answer")),
     }
-    Ok(counts)
 }

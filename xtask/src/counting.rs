@@ -1,40 +1,26 @@
-//! Counts the tests of a `cargo test`.
+//! Counts the tests in the output of Rust's test harness.
 
-use crate::cases::Counts;
-use crate::run::Failure;
-use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use crate::counts::Counts;
 
-/// Stands in the result line of a program that cargo has started. A test that starts its own program uses a filter.
+/// Stands in the result line of a whole program. A test that starts its own program uses a filter.
 const UNFILTERED: &str = "; 0 filtered out";
 
-/// Runs a `cargo test`, shows its output and adds up its result lines. If it fails without a failed test, for example
-/// because the code does not compile or a test process died, this counts as one failure.
+/// Ends the line of a role: the main function of a child process, which is no test.
+const ROLE: &str = " ... ignored, role";
+
+/// Adds up the result lines of a run with `--show-output`. Also returns the skipped tests, each with its reason.
 ///
 /// A test in Rust cannot skip itself. One that may not run here prints `skipped: ` and the reason, and returns. It
 /// counts as skipped.
-pub fn counted(cargo: &mut Command) -> Result<Counts, Failure> {
-    let start = |source| Failure::Start { what: "cargo test".into(), source };
-    cargo.args(["--", "--show-output"]);
-    let mut child = cargo.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(start)?;
-    let (mut counts, mut successes, mut lines) = (Counts::default(), Successes::default(), Vec::new());
-    if let Some(out) = child.stdout.take() {
-        for line in BufReader::new(out).lines().map_while(Result::ok).filter(|line| !successes.take(line)) {
-            println!("{line}");
-            counts += result_line(&line);
-            lines.push(line);
-        }
-    }
-    successes.skipped.iter().for_each(|(test, why)| println!("SKIP {test}: {why}"));
+pub fn count(output: &str) -> (Counts, Vec<(String, String)>) {
+    let (mut counts, mut successes) = (Counts::default(), Successes::default());
+    let lines: Vec<String> = output.lines().filter(|line| !successes.take(line)).map(String::from).collect();
+    lines.iter().for_each(|line| counts += result_line(line));
+    let roles = lines.iter().filter(|line| line.ends_with(ROLE)).count() as u32;
     let skipped = counts.passed.min(successes.skipped.len() as u32);
-    (counts.passed, counts.skipped) = (counts.passed - skipped, counts.skipped + skipped);
-    let status = child.wait().map_err(start)?;
-    if !status.success() && counts.failed == 0 {
-        counts += Counts::failure("cargo test: the code does not compile, or a test process has died".into());
-    } else if counts.failed > 0 {
-        counts.reasons = reports(&lines);
-    }
-    Ok(counts)
+    (counts.passed, counts.skipped) = (counts.passed - skipped, counts.skipped.saturating_sub(roles) + skipped);
+    counts.reasons = reports(&lines);
+    (counts, successes.skipped)
 }
 
 /// What the tests that passed have printed. `--show-output` puts that before the failures and the result of a program.
@@ -112,6 +98,13 @@ mod tests {
         let shown: Vec<_> = output.lines().filter(|line| !successes.take(line)).collect();
         assert_eq!(successes.skipped, [("a".into(), "no root".into())]);
         assert_eq!(shown[..4], ["test a ... ok", "failures:", "---- c stdout ----", "skipped: a part"]);
+    }
+
+    #[test]
+    fn roles_count_neither_as_passed_nor_as_skipped() {
+        let output = "test a ... ok\ntest child ... ignored, role\ntest b ... ignored, takes an hour\n\
+            test result: ok. 1 passed; 0 failed; 2 ignored; 0 measured; 0 filtered out; finished in 0.10s";
+        assert_eq!(count(output).0, Counts { passed: 1, skipped: 1, ..Counts::default() });
     }
 
     #[test]

@@ -1,6 +1,9 @@
 //! `cargo xtask hosts`: scenes in which bridges connect several hosts (tests/ros/hosts.py).
 
-use crate::cases::{self, Counts};
+use crate::cases;
+use crate::counts::Counts;
+use crate::jobs::{self, Job};
+use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
 use crate::{bench, machine, paths, plugin};
@@ -42,33 +45,38 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     if choice.sizes.iter().any(|word| word == "--help" || word == "--list") {
         return run::run_as_is(cases::python(&prefix, None, "hosts.py").args(&choice.sizes));
     }
-    play(&prefix, &plugin::build(&prefix)?, &plugin::build_bridge()?, choice)?.close()
+    install_programs()?;
+    // In turn, because some scenes measure.
+    jobs::run_in_turn(scenes(&prefix, &plugin::build(&prefix)?, &plugin::build_bridge()?, choice)?)?.close()
 }
 
 /// A short run of the scenes that measure nothing, as part of `cargo xtask test`.
-pub fn test(prefix: &Prefix, lib: &Path) -> Result<Counts, Failure> {
+pub fn jobs(prefix: &Prefix, lib: &Path) -> Result<Vec<Job<'static>>, Failure> {
     let Some(bridge) = plugin::bridge_of_tests() else {
-        println!("skip hosts: the program shoal-bridge was not built");
-        return Ok(Counts { skipped: 1, ..Counts::default() });
+        return Ok(vec![Job::new("hosts", || Ok(Counts::skip("hosts", "the program shoal-bridge was not built")))]);
     };
     let only = "answers,link-down,killed,two-bridges,ring,slow-history".into();
-    play(prefix, lib, &bridge, &Choice { only, short: true, ..Choice::default() })
+    scenes(prefix, lib, &bridge, &Choice { only, short: true, ..Choice::default() })
 }
 
-fn play(prefix: &Prefix, lib: &Path, bridge: &Path, choice: &Choice) -> Result<Counts, Failure> {
-    // For other users, each scene says why it is skipped.
+/// Installs what makes networks. For users other than root, each scene says why it is skipped.
+pub fn install_programs() -> Result<(), Failure> {
     if machine::can_install() {
         machine::ensure("ip", &["iproute2"])?;
         machine::ensure("nft", &["nftables"])?;
         machine::ensure("sysctl", &["procps"])?;
     }
+    Ok(())
+}
+
+fn scenes(prefix: &Prefix, lib: &Path, bridge: &Path, choice: &Choice) -> Result<Vec<Job<'static>>, Failure> {
     let logs = paths::target().join("hosts");
     at(&logs, std::fs::create_dir_all(&logs))?;
     let script = || cases::python(prefix, Some(lib), "hosts.py");
     let scenes = run::output(script().arg("--list"))
         .ok_or_else(|| Failure::Advice("cannot list the scenes: `cargo xtask hosts -- --list` says why".into()))?;
     let limit = if choice.short { SHORT_LIMIT } else { FULL_LIMIT };
-    let mut counts = Counts::default();
+    let mut jobs = Vec::new();
     for scene in scenes.lines().filter(|scene| cases::is_chosen(scene, &choice.only)) {
         let mut command = script();
         command.args(["--scene", scene, "--bridge"]).arg(bridge).arg("--logs").arg(logs.join(scene));
@@ -81,9 +89,14 @@ fn play(prefix: &Prefix, lib: &Path, bridge: &Path, choice: &Choice) -> Result<C
             command.arg("--compare").arg(bench::build(prefix)?);
         }
         command.args(choice.short.then_some("--short")).args(&choice.sizes);
-        counts += cases::run_one(&format!("hosts {scene}"), command, limit, &logs.join(format!("{scene}.log")))?;
-        // Only the scenes that measure have a table.
-        print!("{}", std::fs::read_to_string(logs.join(scene).join("table.txt")).unwrap_or_default());
+        let (name, log, table) = (format!("hosts {scene}"), format!("{scene}.log"), format!("{scene}/table.txt"));
+        let (log, table) = (logs.join(log), logs.join(table));
+        jobs.push(Job::new("hosts", move || {
+            let counts = run_one(&name, command, limit, &log)?;
+            // Only the scenes that measure have a table.
+            print!("{}", std::fs::read_to_string(table).unwrap_or_default());
+            Ok(counts)
+        }));
     }
-    Ok(counts)
+    Ok(jobs)
 }

@@ -2,13 +2,13 @@
 
 use crate::run::Failure;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::Mutex;
+use std::sync::{Mutex, PoisonError};
 
 /// The status with which shells report a program that Ctrl-C has ended.
 const INTERRUPTED: i32 = 130;
 
-/// Locked during the work.
-static WORKING: Mutex<()> = Mutex::new(());
+/// How many calls of [`after`] are at work.
+static WORKING: Mutex<usize> = Mutex::new(0);
 
 /// A signal has come.
 static ENDING: AtomicBool = AtomicBool::new(false);
@@ -18,37 +18,46 @@ pub fn has_come() -> bool {
     ENDING.load(Ordering::Relaxed)
 }
 
-/// Does the work. A signal that comes meanwhile ends this process after it. One that comes after it does so at once.
+/// Does the work. A signal that comes meanwhile ends this process after it, and after all other such work. One that
+/// comes after it does so at once.
 pub fn after<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
-    let working = WORKING.lock();
+    count_work(1);
     // The handler runs in a thread of its own. It stays for good, so only the first call can set it.
     let _ = ctrlc::set_handler(|| {
         ENDING.store(true, Ordering::Relaxed);
-        let _over = WORKING.lock();
-        std::process::exit(INTERRUPTED);
+        count_work(0);
     });
     let result = work();
-    if has_come() {
-        result.err().inspect(|why| eprintln!("xtask: {why}"));
+    if let Some(why) = result.as_ref().err().filter(|why| has_come() && !matches!(why, Failure::Interrupted)) {
+        eprintln!("xtask: {why}");
+    }
+    count_work(-1);
+    result
+}
+
+/// Ends this process if a signal has come and no work is left.
+fn count_work(change: isize) {
+    let mut working = WORKING.lock().unwrap_or_else(PoisonError::into_inner);
+    *working = working.saturating_add_signed(change);
+    if *working == 0 && has_come() {
         std::process::exit(INTERRUPTED);
     }
-    drop(working);
-    result
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use nix::sys::signal::{raise, Signal};
-    use std::process::Command;
+    use shoal_test_support::{parameter, role};
     use std::time::{Duration, Instant};
 
     const WATCHDOG: Duration = Duration::from_secs(30);
 
-    /// Not a test: a task that gets Ctrl-C "during" its work or "later".
+    /// A task that gets Ctrl-C "during" its work, during "nested" work, or "later".
     #[test]
+    #[ignore = "role"]
     fn child() {
-        let Ok(when) = std::env::var("SHOAL_TEST_INTERRUPT") else { return };
+        let when: String = parameter("SHOAL_TEST_INTERRUPT");
         let start = Instant::now();
         let interrupt = || {
             raise(Signal::SIGINT).expect("a signal");
@@ -58,6 +67,7 @@ mod tests {
         };
         let _ = after::<()>(|| {
             (when == "during").then(interrupt);
+            after(|| Ok((when == "nested").then(interrupt)))?;
             println!("cleaned up");
             Err(Failure::Advice("something is left".into()))
         });
@@ -69,13 +79,11 @@ mod tests {
 
     #[test]
     fn ctrl_c_ends_the_task_but_not_before_it_has_cleaned_up() {
-        for when in ["during", "later"] {
-            let mut child = Command::new(std::env::current_exe().expect("the own path"));
-            child.args(["interrupt::tests::child", "--exact", "--nocapture"]).env("SHOAL_TEST_INTERRUPT", when);
-            let ended = child.output().expect("a process");
+        for when in ["during", "nested", "later"] {
+            let ended = role("interrupt::tests::child").env("SHOAL_TEST_INTERRUPT", when).output().expect("a process");
             assert_eq!(ended.status.code(), Some(INTERRUPTED), "{when}");
             assert!(String::from_utf8_lossy(&ended.stdout).contains("cleaned up"), "{when}");
-            assert_eq!(String::from_utf8_lossy(&ended.stderr).contains("something is left"), when == "during");
+            assert_eq!(String::from_utf8_lossy(&ended.stderr).contains("something is left"), when != "later");
         }
     }
 }

@@ -8,14 +8,17 @@ mod cases;
 mod checks;
 mod containers;
 mod counting;
+mod counts;
 mod demo;
 mod distro;
 mod env;
 mod fuzz;
 mod hosts;
 mod interrupt;
+mod jobs;
 mod libclang;
 mod lint;
+mod logged;
 mod loom;
 mod machine;
 mod package;
@@ -26,6 +29,7 @@ mod probes;
 mod programs;
 mod python;
 mod run;
+mod rust_tests;
 mod scale;
 mod soak;
 mod stops;
@@ -60,12 +64,8 @@ enum Task {
     Package(package::Choice),
     /// Show with rclpy processes what a late listener gets from a talker that is stopped or killed
     Demo { distro: Option<Distro> },
-    /// Run all tests: Rust, C and C++ programs, ROS 2 clients
-    Test {
-        /// Skip the Rust tests
-        #[arg(long)]
-        ros_only: bool,
-    },
+    /// Run all tests: Rust, C and C++ programs, ROS 2 clients. With --quick it takes a few minutes
+    Test(checks::Choice),
     /// Run only the ROS 2 client tests (tests/ros)
     Cases(cases::Choice),
     /// Run only the C and C++ programs (tests/c/rmw), which check every rmw function and its documented errors
@@ -153,7 +153,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Build { distro, bridge } => build(distro, bridge),
         Task::Package(choice) => package::run(&choice),
         Task::Demo { distro } => demo::run(distro),
-        Task::Test { ros_only } => checks::test(ros_only),
+        Task::Test(choice) => checks::test(&choice),
         Task::Cases(choice) => cases::run_chosen(&choice),
         Task::Capi(choice) => capi::run_chosen(&choice),
         Task::Asan => capi::sanitize::addresses(),
@@ -182,7 +182,7 @@ fn build(distro: Option<Distro>, bridge: bool) -> Result<(), Failure> {
     println!("{}", plugin::build(&prefix::find_or_make(distro)?)?.display());
     println!("{}", plugin::build_cli()?.display());
     if bridge {
-        println!("{}", plugin::build_program("shoal-bridge", "shoal-bridge")?.display());
+        println!("{}", plugin::compile_bridge()?.display());
     }
     Ok(())
 }

@@ -8,10 +8,10 @@ mod installed;
 mod tools;
 pub mod wheel;
 
-use crate::cases::Counts;
-use crate::paths;
+use crate::jobs::{self, Job};
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{at, Failure};
+use crate::{machine, paths};
 use deb::Architecture;
 
 /// What to build.
@@ -32,7 +32,9 @@ pub struct Choice {
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(choice.distro)?;
     if choice.test {
-        return tests(&prefix)?.close();
+        install_programs()?;
+        let counts = jobs::run(jobs(&prefix)?)?;
+        return counts.close();
     }
     let out = paths::packages();
     at(&out, std::fs::create_dir_all(&out))?;
@@ -43,13 +45,19 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Installs the packages as users do, and runs the demo on each installation.
-pub fn tests(prefix: &Prefix) -> Result<Counts, Failure> {
-    println!("-- packages");
+/// Installs what builds the packages of the tests.
+pub fn install_programs() -> Result<(), Failure> {
+    tools::Tools::find_or_fetch()?;
+    if machine::can_install() {
+        deb::install_programs()?;
+    }
+    Ok(())
+}
+
+/// Jobs that install the packages as users do, and run the demo on each installation.
+pub fn jobs(prefix: &Prefix) -> Result<Vec<Job<'_>>, Failure> {
     at(paths::packages(), std::fs::create_dir_all(paths::packages()))?;
-    let mut counts = colcon::test(prefix)?;
-    counts += deb::test(prefix)?;
-    Ok(counts)
+    Ok(vec![Job::new("packages", || colcon::test(prefix)), Job::new("packages", || deb::test(prefix))])
 }
 
 #[cfg(test)]

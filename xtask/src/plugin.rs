@@ -3,7 +3,7 @@
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
 use crate::{libclang, paths};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The path of the plugin for this prefix's distribution.
@@ -22,14 +22,32 @@ pub fn with_prefix(c: &mut Command, prefix: &Prefix) -> Result<(), Failure> {
     Ok(())
 }
 
+/// The command that builds a part of what is always installed, in release mode. Cargo chooses the features of all crates
+/// by the packages that are named. With the same ones for each part, here and in CMakeLists.txt, it compiles each crate
+/// once.
+fn cargo_build(part: &str) -> Command {
+    let mut cargo = run::cargo();
+    cargo.args(["build", "--release", "--package", "rmw_shoal", "--package", "shoal-cli", part]);
+    cargo
+}
+
 /// Builds the plugin (release) and returns its path. Each distribution has a copy of its own. A rename replaces the
 /// previous copy, so that processes which still use it are not affected.
 pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
-    let mut cargo = run::cargo();
-    cargo.args(["build", "--release", "--package", "rmw_shoal", "--lib"]);
-    with_prefix(&mut cargo, prefix)?;
+    build_in(prefix, &paths::target())
+}
+
+/// As [`build`], in a target folder of its own. Two distributions that take turns in one folder would have cargo
+/// compile the plugin at each turn.
+pub fn build_apart(prefix: &Prefix) -> Result<PathBuf, Failure> {
+    build_in(prefix, &paths::target().join(prefix.distro.name()))
+}
+
+fn build_in(prefix: &Prefix, target: &Path) -> Result<PathBuf, Failure> {
+    let mut cargo = cargo_build("--lib");
+    with_prefix(cargo.arg("--target-dir").arg(target), prefix)?;
     run::run(&mut cargo)?;
-    let built = paths::target().join("release").join("librmw_shoal.so");
+    let built = target.join("release").join("librmw_shoal.so");
     let placed = library(prefix);
     let fresh = placed.with_extension("new");
     if let Some(dir) = placed.parent() {
@@ -42,13 +60,14 @@ pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
 
 /// Builds the program `shoal` (release) and returns its path. It needs no ROS 2.
 pub fn build_cli() -> Result<PathBuf, Failure> {
-    build_program("shoal-cli", "shoal")
+    run::run(&mut cargo_build("--bin=shoal"))?;
+    Ok(paths::target().join("release/shoal"))
 }
 
-/// Builds a program of a package (release) and returns its path.
-pub fn build_program(package: &str, name: &str) -> Result<PathBuf, Failure> {
-    run::run(run::cargo().args(["build", "--release", "--package", package, "--bin", name]))?;
-    Ok(paths::target().join("release").join(name))
+/// Builds the program `shoal-bridge` (release) and returns its path.
+pub fn compile_bridge() -> Result<PathBuf, Failure> {
+    run::run(run::cargo().args(["build", "--release", "--package", "shoal-bridge", "--bin", "shoal-bridge"]))?;
+    Ok(paths::target().join("release/shoal-bridge"))
 }
 
 /// The program `shoal-bridge`, if the tests of the workspace have built it.
@@ -61,5 +80,5 @@ pub fn build_bridge() -> Result<PathBuf, Failure> {
     if let Some(given) = std::env::var_os("SHOAL_BRIDGE") {
         return at(&given, std::fs::canonicalize(&given));
     }
-    build_program("shoal-bridge", "shoal-bridge")
+    compile_bridge()
 }

@@ -15,6 +15,9 @@ pub enum Failure {
     /// A file could not be read or written.
     #[error("{}: {source}", path.display())]
     File { path: PathBuf, source: std::io::Error },
+    /// The user has pressed Ctrl-C.
+    #[error("interrupted")]
+    Interrupted,
     /// Something else is wrong. The text says what to do.
     #[error("{0}")]
     Advice(String),

@@ -1,6 +1,8 @@
 //! `cargo xtask soak`: runs nodes that crash, restart, fork, lock memory and set their clocks (tests/ros/soak.py).
 
-use crate::cases::{self, Counts};
+use crate::cases;
+use crate::jobs::Job;
+use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, at, Failure};
 use crate::{paths, plugin};
@@ -35,9 +37,9 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 }
 
 /// A short run, as one test.
-pub fn test(prefix: &Prefix, lib: &Path) -> Result<Counts, Failure> {
+pub fn job(prefix: &Prefix, lib: &Path) -> Result<Job<'static>, Failure> {
     let command = command(prefix, lib, MINUTES_IN_TESTS, None)?;
-    cases::run_one("soak", command, LIMIT, &paths::target().join("soak.log"))
+    Ok(Job::new("soak", move || run_one("soak", command, LIMIT, &paths::target().join("soak.log"))))
 }
 
 fn command(prefix: &Prefix, lib: &Path, minutes: f64, seed: Option<u64>) -> Result<Command, Failure> {

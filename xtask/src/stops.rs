@@ -2,7 +2,10 @@
 //! (tests/ros/stops.py).
 
 use crate::capi::{compile_one, Domain};
-use crate::cases::{self, Counts};
+use crate::cases;
+use crate::counts::Counts;
+use crate::jobs::Job;
+use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, Failure};
 use crate::{paths, plugin};
@@ -32,7 +35,7 @@ const LIMIT: Duration = Duration::from_secs(120);
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(choice.distro)?;
     let lib = plugin::build(&prefix)?;
-    let domain = Domain::new()?;
+    let domain = Domain::new();
     run::run_as_is(&mut command(&prefix, &lib, &domain, choice.runs, choice.within)?)?;
     match domain.judge("stops") {
         Counts { failed: 0, .. } => Ok(()),
@@ -41,13 +44,14 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 }
 
 /// A short run, as one test.
-pub fn test(prefix: &Prefix, lib: &Path) -> Result<Counts, Failure> {
-    let domain = Domain::new()?;
+pub fn job(prefix: &Prefix, lib: &Path) -> Result<Job<'static>, Failure> {
+    let domain = Domain::new();
     let command = command(prefix, lib, &domain, RUNS_IN_TESTS, 20.0)?;
-    let log = paths::target().join("stops.log");
-    let mut counts = cases::run_one("stops", command, LIMIT, &log)?;
-    counts += domain.judge("stops");
-    Ok(counts)
+    Ok(Job::new("stops", move || {
+        let mut counts = run_one("stops", command, LIMIT, &paths::target().join("stops.log"))?;
+        counts += domain.judge("stops");
+        Ok(counts)
+    }))
 }
 
 fn command(prefix: &Prefix, lib: &Path, domain: &Domain, runs: u32, within: f64) -> Result<Command, Failure> {

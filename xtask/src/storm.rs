@@ -1,15 +1,18 @@
 //! `cargo xtask storm`, which needs the feature `crash-steps`.
 
-use crate::cases::Counts;
+use crate::jobs::Job;
+use crate::logged::run_one;
 use crate::paths;
 use crate::run::{self, Failure};
 use std::process::Command;
+use std::time::Duration;
 
 /// The features for a `cargo test` of the workspace with crash points. It also builds the storm.
 pub const FEATURES: &str = "shoal-shm/crash-steps,shoal-rmw/crash-steps,shoal-tests/crash-steps";
 
 /// How many processes the tests kill: enough for each crash point, and done in less than a minute.
 const KILLS_IN_TESTS: u64 = 600;
+const LIMIT: Duration = Duration::from_secs(900);
 
 /// The options of a storm.
 #[derive(clap::Args)]
@@ -39,14 +42,8 @@ fn with_options<'a>(storm: &'a mut Command, choice: &Choice) -> &'a mut Command 
 }
 
 /// A short storm, with the program that the tests of the workspace have built.
-pub fn test() -> Result<Counts, Failure> {
-    println!("-- a storm of {KILLS_IN_TESTS} kills");
+pub fn job() -> Job<'static> {
     let mut storm = Command::new(paths::target().join("debug/storm"));
-    let choice = Choice { kills: KILLS_IN_TESTS, seed: None };
-    let mut counts = Counts::default();
-    match run::run_as_is(with_options(&mut storm, &choice)) {
-        Ok(()) => counts.passed += 1,
-        Err(error) => counts += Counts::failure(error.to_string()),
-    }
-    Ok(counts)
+    with_options(&mut storm, &Choice { kills: KILLS_IN_TESTS, seed: None });
+    Job::new("storm", move || run_one("storm", storm, LIMIT, &paths::target().join("storm.log")))
 }

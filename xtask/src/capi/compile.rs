@@ -2,16 +2,24 @@
 //! for the C program, and as C++ for the C++ program.
 
 use super::coverage;
+use crate::bundled::children;
 use crate::paths;
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::SystemTime;
 
 /// The message packages that the programs use.
 const PACKAGES: [&str; 4] = ["builtin_interfaces", "std_msgs", "std_srvs", "test_msgs"];
 
+/// The libraries of each package that the two programs need.
+const FOR_C: [&str; 3] = ["rosidl_generator_c", "rosidl_typesupport_c", "rosidl_typesupport_introspection_c"];
+const FOR_CPP: [&str; 4] =
+    ["rosidl_typesupport_cpp", "rosidl_typesupport_introspection_cpp", "rosidl_generator_c", "rosidl_typesupport_c"];
+
 /// One of the two programs.
+#[derive(Clone)]
 pub struct Program {
     /// `c` or `cpp`.
     pub language: &'static str,
@@ -26,33 +34,22 @@ pub fn both(prefix: &Prefix, lib: &Path) -> Result<[Program; 2], Failure> {
     let folder = paths::target().join("capi").join(prefix.distro.name());
     at(&folder, std::fs::create_dir_all(&folder))?;
     let counted = folder.join("counted.h");
-    at(&counted, std::fs::write(&counted, coverage::header(&coverage::exports(&prefix.include_dirs()?))))?;
+    let header = coverage::header(&coverage::exports(&prefix.include_dirs()?));
+    if std::fs::read_to_string(&counted).ok().as_ref() != Some(&header) {
+        at(&counted, std::fs::write(&counted, header))?;
+    }
     let sources = Sources::find()?;
     let program = |language: &'static str| Program { language, path: folder.join(language), folder: folder.clone() };
     let (c, cpp) = (program("c"), program("cpp"));
     let mut gcc = Command::new("gcc");
     gcc.arg("-std=gnu11").args(&sources.common).args(&sources.c);
-    finish(
-        gcc,
-        prefix,
-        lib,
-        &c,
-        &["rosidl_generator_c", "rosidl_typesupport_c", "rosidl_typesupport_introspection_c"],
-    )?;
     let mut gxx = Command::new("g++");
     gxx.args(["-std=c++17", "-x", "c++"]).args(&sources.common).args(&sources.cpp).args(["-x", "none"]);
-    finish(
-        gxx,
-        prefix,
-        lib,
-        &cpp,
-        &[
-            "rosidl_typesupport_cpp",
-            "rosidl_typesupport_introspection_cpp",
-            "rosidl_generator_c",
-            "rosidl_typesupport_c",
-        ],
-    )?;
+    std::thread::scope(|scope| {
+        let for_c = scope.spawn(|| finish(gcc, prefix, lib, &c, &FOR_C));
+        finish(gxx, prefix, lib, &cpp, &FOR_CPP)?;
+        for_c.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })?;
     Ok([c, cpp])
 }
 
@@ -101,5 +98,27 @@ fn finish(mut c: Command, prefix: &Prefix, lib: &Path, program: &Program, kinds:
     c.args(prefix.library_dirs().iter().map(|dir| format!("-L{}", dir.display())));
     c.args(["-lrmw_shoal", "-lrmw", "-lrcutils", "-lrosidl_runtime_c", "-lpthread", "-Wl,--allow-shlib-undefined"]);
     let libraries = PACKAGES.iter().flat_map(|package| kinds.iter().map(move |kind| format!("-l{package}__{kind}")));
-    run::run(c.env_remove("LD_PRELOAD").args(libraries))
+    c.env_remove("LD_PRELOAD").args(libraries);
+    // Written last, so that an interrupted compiler runs again.
+    let (stamp, line) = (program.path.with_extension("command"), run::shown(&c));
+    let is_the_same = std::fs::read_to_string(&stamp).is_ok_and(|before| before == line) && program.path.exists();
+    if is_the_same && last_change(&stamp) > last_change_of_inputs(prefix, program) {
+        return Ok(());
+    }
+    let _ = std::fs::remove_file(&stamp);
+    run::run(&mut c)?;
+    at(&stamp, std::fs::write(&stamp, line))
+}
+
+/// When a file changed that a program may be made of. The programs load the plugin at run time, so it does not count.
+fn last_change_of_inputs(prefix: &Prefix, program: &Program) -> Option<SystemTime> {
+    let own = ["tests/c", "ffi/include"].map(|folder| paths::workspace().join(folder));
+    let others = [program.folder.join("counted.h"), prefix.root.join("lib/librmw.so")];
+    own.iter().chain(&others).filter_map(|path| last_change(path)).max()
+}
+
+/// The last change of a file, or of a folder with all that is in it.
+fn last_change(path: &Path) -> Option<SystemTime> {
+    let own = std::fs::metadata(path).and_then(|found| found.modified()).ok();
+    children(path, |_| true).iter().filter_map(|child| last_change(child)).chain(own).max()
 }

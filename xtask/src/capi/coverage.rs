@@ -3,7 +3,7 @@
 //! header documents for wrong arguments.
 
 use super::documented::Documented;
-use crate::cases::Counts;
+use crate::counts::Counts;
 use crate::run::Failure;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -123,8 +123,8 @@ impl Coverage {
         let (all, good, refused) = (sum(|calls| calls.all), sum(|calls| calls.good), sum(|calls| calls.refused));
         let exports = self.exports.len();
         if missing.is_empty() {
-            println!("ok   coverage of {whose}: {exports} exports, {all} calls, {good} succeeded, {refused} refused");
-            return Ok(Counts { passed: 1, ..Counts::default() });
+            let calls = format!("{all} calls, {good} succeeded, {refused} refused");
+            return Ok(Counts::pass(&format!("coverage of {whose}: {exports} exports, {calls}")));
         }
         Ok(Counts::failure(format!("coverage of {whose}: {}", missing.join(", "))))
     }

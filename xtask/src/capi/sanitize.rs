@@ -2,7 +2,9 @@
 //! decisions based on uninitialized values, and lost memory, both in the plugin and in the programs.
 
 use super::{compile, Choice, Domain, Program};
-use crate::cases::{self, Counts};
+use crate::cases;
+use crate::jobs::{self, Job};
+use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, Failure};
 use crate::{machine, paths, plugin};
@@ -32,19 +34,22 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     ensure_valgrind()?;
     let prefix = prefix::find_or_make(choice.distro)?;
     let lib = plugin::build(&prefix)?;
-    let mut counts = Counts::default();
+    let mut jobs = Vec::new();
     for program in compile::both(&prefix, &lib)? {
         check_the_checker(&program, &prefix, &lib)?;
         for group in program.groups(&prefix, &lib)?.iter().filter(|group| cases::is_chosen(group, &choice.only)) {
             let name = format!("{}.{group} (memcheck)", program.language);
             let log = program.folder.join(format!("{}-{group}-memcheck.log", program.language));
-            let domain = Domain::new()?;
-            let command = program.command(&prefix, &lib, group, SUPPORT, &domain);
-            counts += cases::run_one(&name, under_memcheck(&command), LIMIT, &log)?;
-            counts += domain.judge(&name);
+            let domain = Domain::new();
+            let command = under_memcheck(&program.command(&prefix, &lib, group, SUPPORT, &domain));
+            jobs.push(Job::new("valgrind", move || {
+                let mut counts = run_one(&name, command, LIMIT, &log)?;
+                counts += domain.judge(&name);
+                Ok(counts)
+            }));
         }
     }
-    counts.close()
+    jobs::run(jobs)?.close()
 }
 
 /// `cargo xtask asan`. Unlike valgrind, the address sanitizer also watches the stack and the statics of the plugin.
@@ -70,7 +75,7 @@ fn ensure_valgrind() -> Result<(), Failure> {
 
 /// Checks that valgrind reports a program that loses memory. Otherwise the runs would prove nothing.
 fn check_the_checker(program: &Program, prefix: &Prefix, lib: &Path) -> Result<(), Failure> {
-    let domain = Domain::new()?;
+    let domain = Domain::new();
     let mut command = under_memcheck(&program.command(prefix, lib, "--lossy", SUPPORT, &domain));
     let found = command.output().map_err(|source| Failure::Start { what: run::shown(&command), source })?;
     match found.status.code() {

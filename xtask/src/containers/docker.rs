@@ -1,12 +1,13 @@
 //! Runs the test in Docker: builds an image with the plugin and starts the project of `docker/compose.yaml`. Afterwards
 //! it removes everything that it created.
 
-use super::plan::{verdict, Built, Choice};
-use crate::cases::Counts;
+use super::plan::{Built, Choice};
+use crate::counts::Counts;
+use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
 use crate::{interrupt, machine, paths};
 use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// Whether Docker is running.
@@ -50,18 +51,38 @@ fn find_base(built: &Built, asked: Option<&str>, own: &str) -> Result<String, Fa
     if let Some(asked) = asked {
         return Ok(asked.to_owned());
     }
-    let official = format!("ros:{}-ros-core", built.prefix.distro);
-    let is_here = run::output(&mut docker(["image", "inspect", &official])).is_some();
-    if is_here || run::output(&mut docker(["pull", "--quiet", &official])).is_some() {
+    if let Some(official) = official_base(&built.prefix) {
         return Ok(official);
     }
     if interrupt::has_come() {
-        return Err(Failure::Advice(format!("interrupted while {official} was pulled")));
+        return Err(Failure::Interrupted);
     }
-    eprintln!("xtask: {official} cannot be pulled; building an image from Debian packages");
-    let script = paths::workspace().join("docker/base.sh");
-    quietly(Command::new(script).arg(own).arg(paths::ros_home().join("base.tar")))?;
+    eprintln!("xtask: the official image of ROS 2 cannot be pulled; building one from Debian packages");
+    quietly(Command::new(base_script()).arg(own).arg(base_archive()))?;
     Ok(own.to_owned())
+}
+
+/// Downloads the base image, or the packages for one.
+pub fn prepare_base(prefix: &Prefix) -> Result<(), Failure> {
+    if base_archive().exists() || official_base(prefix).is_some() {
+        return Ok(());
+    }
+    quietly(Command::new(base_script()).arg("--archive-only").arg(base_archive()))
+}
+
+/// The official image of ROS 2, if it is here or can be pulled.
+fn official_base(prefix: &Prefix) -> Option<String> {
+    let official = format!("ros:{}-ros-core", prefix.distro);
+    let is_here = run::output(&mut docker(["image", "inspect", &official])).is_some();
+    (is_here || run::output(&mut docker(["pull", "--quiet", &official])).is_some()).then_some(official)
+}
+
+fn base_script() -> PathBuf {
+    paths::workspace().join("docker/base.sh")
+}
+
+fn base_archive() -> PathBuf {
+    paths::ros_home().join("base.tar")
 }
 
 fn has_ros(base: &str) -> bool {
@@ -108,7 +129,7 @@ impl Guest {
     fn storm(&self, built: &Built, choice: &Choice) -> Result<Counts, Failure> {
         build_image(built, choice.base.as_deref(), &self.name)?;
         quietly(self.compose()?.args(["up", "--no-start"]))?;
-        verdict(built.storm("docker", choice).args(["--project", &self.name]))
+        built.storm("docker", choice, &["--project", &self.name])
     }
 
     /// The command for Compose, which is either a part of Docker or a separate program.

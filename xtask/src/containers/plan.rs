@@ -1,12 +1,16 @@
 //! The options of a run with containers, and the programs that it needs.
 
-use crate::cases::Counts;
+use crate::counts::Counts;
+use crate::logged::run_one;
 use crate::paths;
 use crate::prefix::Prefix;
-use crate::run::{self, Failure};
+use crate::run::Failure;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+/// How much longer than its pauses and kills a run may take.
+const PATIENCE: Duration = Duration::from_secs(900);
 
 /// What to run, and for how long.
 #[derive(clap::Args)]
@@ -35,21 +39,23 @@ pub struct Choice {
 }
 
 /// The built programs that the containers need.
+#[derive(Clone)]
 pub struct Built {
     pub prefix: Prefix,
     pub plugin: PathBuf,
     /// The program `shoal-bridge`, if there is a second host.
     pub bridge: Option<PathBuf>,
-    /// The folder with the programs `containers` and `shoal`.
+    /// The programs `containers` and `shoal`.
     pub programs: [PathBuf; 2],
 }
 
 impl Built {
-    /// The program that starts, pauses and kills containers, and checks the results.
-    pub fn storm(&self, engine: &str, choice: &Choice) -> Command {
+    /// Runs the program that starts, pauses and kills containers, and checks the results. It gets `options`, too.
+    pub fn storm(&self, engine: &str, choice: &Choice, options: &[&str]) -> Result<Counts, Failure> {
         let now = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_millis() as u64);
         let mut storm = Command::new(&self.programs[0]);
-        storm.arg("storm").arg("--out").arg(paths::target().join("containers").join(engine));
+        let out = paths::target().join("containers").join(engine);
+        storm.arg("storm").arg("--out").arg(&out).args(options);
         storm.args(["--seconds", &choice.seconds.to_string(), "--nodes", &choice.nodes.to_string()]);
         storm.args(["--seed", &choice.seed.unwrap_or_else(now).to_string()]);
         if let Some(bridge) = &self.bridge {
@@ -58,18 +64,7 @@ impl Built {
         let plugin = self.plugin.parent().map(PathBuf::from);
         let folders = plugin.into_iter().chain(self.prefix.library_dirs());
         storm.env("LD_LIBRARY_PATH", std::env::join_paths(folders).unwrap_or_default()).env_remove("LD_PRELOAD");
-        storm
+        let limit = PATIENCE + Duration::from_secs(choice.seconds.into());
+        run_one(&format!("containers in {engine}"), storm, limit, &out.with_extension("log"))
     }
-}
-
-/// Runs a storm. Exit code 77 means that this machine cannot run such containers. The program has then printed why.
-pub fn verdict(storm: &mut Command) -> Result<Counts, Failure> {
-    let status = storm.status().map_err(|source| Failure::Start { what: run::shown(storm), source })?;
-    Ok(match status.code() {
-        Some(0) => Counts { passed: 1, ..Counts::default() },
-        Some(77) => Counts { skipped: 1, ..Counts::default() },
-        Some(_) => Counts::failure(run::shown(storm)),
-        // The user has pressed Ctrl-C: start nothing more.
-        None => return Err(Failure::Status { what: run::shown(storm), status }),
-    })
 }

@@ -8,10 +8,11 @@ use std::process::Command;
 /// The environment variable that CMake and pip read: ON, OFF, or the path of a program that is built already.
 pub const SWITCH: &str = "SHOAL_WITH_BRIDGE";
 
-/// Compiles the small program that the tests pack instead, and returns its path.
-pub fn stand_in() -> Result<PathBuf, Failure> {
+/// Compiles the small program that the tests pack instead, and returns its path. Each `package` has its own.
+pub fn stand_in(package: &str) -> Result<PathBuf, Failure> {
     at(paths::packages(), std::fs::create_dir_all(paths::packages()))?;
-    let (source, program) = (paths::workspace().join("tests/packages/bridge.c"), paths::packages().join("stand-in"));
+    let source = paths::workspace().join("tests/packages/bridge.c");
+    let program = paths::packages().join(format!("stand-in-{package}"));
     run::run(Command::new("gcc").env_remove("LD_PRELOAD").arg(source).arg("-o").arg(&program))?;
     Ok(program)
 }

@@ -2,11 +2,14 @@
 
 use super::tools::Tools;
 use super::{bridge, installed};
-use crate::cases::{run_one, Counts};
+use crate::capi::Domain;
+use crate::counts::Counts;
+use crate::logged::run_one;
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
 use crate::{env, paths};
-use std::path::{Path, PathBuf};
+use shoal_test_support::TempDir;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -31,26 +34,27 @@ pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
     let job = installed::job(prefix, ". install/setup.sh", &place.display().to_string(), false);
     let mut shell = Command::new("sh");
     shell.current_dir(&workspace.0).envs(env::variables(prefix, None)).env_remove("LD_PRELOAD");
+    let domain = Domain::new();
+    shell.env("SHOAL_DIR", domain.path());
     shell.args(["-c", &format!("{job} && {}", programs.join(" && "))]);
     counts += run_one("a_colcon_workspace_runs_the_demo", shell, USE, &log("colcon-demo"))?;
     Ok(counts)
 }
 
 fn verdict(name: &str, passed: bool) -> Counts {
-    if !passed {
-        return Counts::failure(name.into());
+    match passed {
+        true => Counts::pass(name),
+        false => Counts::failure(name.into()),
     }
-    println!("ok   {name}");
-    Counts { passed: 1, ..Counts::default() }
 }
 
 /// A workspace outside of the checkout, removed on drop. Its `src` has a link to the checkout, and a package that uses
 /// it.
-struct Workspace(PathBuf);
+struct Workspace(TempDir);
 
 impl Workspace {
     fn new() -> Result<Workspace, Failure> {
-        let workspace = Workspace(std::env::temp_dir().join(format!("shoal-colcon-{}", std::process::id())));
+        let workspace = Workspace(TempDir::on_disk());
         let source = workspace.0.join("src");
         at(&source, std::fs::create_dir_all(&source))?;
         let link = source.join("rmw_shoal");
@@ -58,12 +62,6 @@ impl Workspace {
         copy(&paths::workspace().join("tests/packages/uses_shoal"), &source.join("uses_shoal"))?;
         installed::copy_into(&workspace.0)?;
         Ok(workspace)
-    }
-}
-
-impl Drop for Workspace {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 

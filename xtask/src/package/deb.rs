@@ -3,7 +3,9 @@
 
 use super::tools::Tools;
 use super::{bridge, cross, installed};
-use crate::cases::{run_one, Counts};
+use crate::capi::Domain;
+use crate::counts::Counts;
+use crate::logged::run_one;
 use crate::prefix::{Distro, Prefix};
 use crate::run::{self, at, Failure};
 use crate::{machine, paths};
@@ -35,11 +37,16 @@ fn python_dir(distro: Distro) -> &'static str {
     }
 }
 
+/// Installs what CPack needs for Debian packages.
+pub fn install_programs() -> Result<(), Failure> {
+    machine::ensure("dpkg-shlibdeps", &["dpkg-dev"])?;
+    machine::ensure("file", &["file"])
+}
+
 /// Builds the package into the folder `out`, and returns its path.
 /// `ready`: a bridge to pack, whatever the user has set.
 pub fn build(prefix: &Prefix, arch: Architecture, ready: Option<PathBuf>, out: &Path) -> Result<PathBuf, Failure> {
-    machine::ensure("dpkg-shlibdeps", &["dpkg-dev"])?;
-    machine::ensure("file", &["file"])?;
+    install_programs()?;
     let tools = Tools::find_or_fetch()?;
     let distro = prefix.distro;
     let root = format!("/opt/ros/{distro}");
@@ -72,13 +79,12 @@ const LIMIT: Duration = Duration::from_secs(180);
 pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
     const NAME: &str = "a_debian_package_runs_the_demo";
     if !machine::can_install() {
-        println!("skip {NAME}: only root can install packages");
-        return Ok(Counts { skipped: 1, ..Counts::default() });
+        return Ok(Counts::skip(NAME, "only root can install packages"));
     }
     let folder = paths::packages().join("test");
     let _ = std::fs::remove_dir_all(&folder);
     at(&folder, std::fs::create_dir_all(&folder))?;
-    build(prefix, Architecture::Amd64, Some(bridge::stand_in()?), &folder)?;
+    build(prefix, Architecture::Amd64, Some(bridge::stand_in("deb")?), &folder)?;
     if prefix.wheels {
         stand_in(prefix, &folder)?;
     }
@@ -86,8 +92,8 @@ pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
     let root = format!("/opt/ros/{}", prefix.distro);
     let setup =
         format!("export AMENT_CURRENT_PREFIX={root} PATH={root}/bin:$PATH; . {root}/share/rmw_shoal/local_setup.sh");
-    let mut shell = Command::new("sh");
-    shell.arg(paths::workspace().join("tests/packages/clean_root.sh"));
+    let (mut shell, domain) = (Command::new("sh"), Domain::new());
+    shell.env("SHOAL_DIR", domain.path()).arg(paths::workspace().join("tests/packages/clean_root.sh"));
     shell
         .arg(paths::workspace())
         .arg(&folder)

@@ -3,7 +3,9 @@
 use super::bridge;
 use crate::bundled::children;
 use crate::capi::Domain;
-use crate::cases::{self, Counts};
+use crate::cases;
+use crate::jobs::Job;
+use crate::logged::run_one;
 use crate::paths;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
@@ -35,10 +37,12 @@ fn build_for(prefix: &Prefix, ready: Option<PathBuf>, out: &Path) -> Result<Path
 
 /// Installs the wheel of `prefix` and uses it, in a copy of that prefix. Also tries a copy of `other`, which has another
 /// distribution.
-pub fn test(prefix: &Prefix, other: &Prefix) -> Result<Counts, Failure> {
-    let wheel = build_for(prefix, Some(bridge::stand_in()?), &paths::target().join("packages"))?;
-    let domain = Domain::new()?;
-    let mut command = cases::python(prefix, None, "wheel.py");
-    command.arg(wheel).args([&prefix.root, &other.root]).env("SHOAL_DIR", domain.path());
-    cases::run_one("wheel", command, LIMIT, &paths::target().join("wheel.log"))
+pub fn job<'a>(prefix: &'a Prefix, other: &'a Prefix) -> Job<'a> {
+    Job::new("packages", || {
+        let wheel = build_for(prefix, Some(bridge::stand_in("wheel")?), &paths::packages())?;
+        let domain = Domain::new();
+        let mut command = cases::python(prefix, None, "wheel.py");
+        command.arg(wheel).args([&prefix.root, &other.root]).env("SHOAL_DIR", domain.path());
+        run_one("wheel", command, LIMIT, &paths::target().join("wheel.log"))
+    })
 }

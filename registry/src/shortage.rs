@@ -1,0 +1,58 @@
+//! What contexts tell each other when shared memory is short.
+//!
+//! All of it is advice, and orders nothing. A context that sees it late keeps some memory for one more message.
+
+use crate::hot_qos::COPY;
+use crate::ident::{Kind, SlotId};
+use crate::qos::{History, Reliability};
+use crate::registry::Registry;
+use shoal_shm::arena::KEEP;
+use shoal_shm::sync::Ordering;
+use std::os::unix::fs::MetadataExt;
+
+/// What happens to the unread samples of a publisher that has closed or died.
+#[derive(Copy, Clone, Eq, PartialEq, Debug)]
+pub enum Unread {
+    /// They stay until every matched reader has read them or is gone.
+    Keep,
+    /// Memory is short: they go, if they take much of it and the publisher's QoS lets samples be lost.
+    Evict,
+}
+
+impl Registry {
+    /// Makes the publishers of the domain check whether they keep more for slow readers than they may.
+    pub fn report_shortage(&self) {
+        self.map.header().shortages().fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// How often a shortage was reported.
+    #[inline]
+    pub fn shortages(&self) -> u64 {
+        self.map.header().shortages().load(Ordering::Relaxed)
+    }
+
+    /// Asks the readers of an own publisher to copy its samples instead of holding them, or ends that request.
+    pub fn ask_for_copies(&self, s: SlotId, asked: bool) {
+        self.with_own(s, |hot| {
+            match asked {
+                true => hot.flags().fetch_or(COPY, Ordering::Relaxed),
+                false => hot.flags().fetch_and(!COPY, Ordering::Relaxed),
+            };
+        });
+    }
+
+    /// Whether this is a publisher whose QoS lets samples be lost: one that is not both reliable and KEEP_ALL.
+    pub fn may_lose_samples(&self, index: u32) -> bool {
+        let is_publisher = self.word(index).is_some_and(|word| word.kind() == Some(Kind::Publisher));
+        let offered = self.map.hot(index).filter(|_| is_publisher).map(|hot| hot.qos());
+        offered.is_some_and(|qos| qos.history() == History::KeepLast || qos.reliability() == Reliability::BestEffort)
+    }
+
+    /// Whether the files of a context take much memory.
+    pub(crate) fn has_large_files(&self, id: u64) -> bool {
+        let prefix = format!("{id:016x}.");
+        let names = self.dir.names().unwrap_or_default().into_iter().filter(|name| name.starts_with(&prefix));
+        let files = names.filter_map(|name| self.dir.open_to_read(&name).ok()?.metadata().ok());
+        files.map(|file| file.blocks() * 512).sum::<u64>() > KEEP
+    }
+}

@@ -1,0 +1,155 @@
+//! The data writers of a context that were destroyed while readers still needed their memory.
+//!
+//! Freeing megabytes takes milliseconds, so no publish, take or wait of another entity does it. The memory is freed
+//! when an entity comes or goes, at a graph query, and when a publisher finds no room. While there is much of it, a
+//! thread of ordinary priority also checks a few times a second.
+
+use std::sync::{Arc, OnceLock};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use shoal_registry::{Registry, SlotId, Unread};
+use shoal_shm::arena::{Arena, Block, Cache, KEEP};
+use shoal_shm::background;
+use shoal_shm::ring::Writer;
+use shoal_shm::sync::{AtomicU64, Mutex};
+
+use crate::domain::{notice, queue};
+use crate::values::space::is_short;
+
+/// How long the thread sleeps between two checks.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// The shared memory of a data writer.
+pub(crate) struct Memory {
+    pub(crate) cache: Cache,
+    pub(crate) writers: Vec<Writer>,
+    pub(crate) table: Option<Block>,
+    /// The endpoint number of a publisher with a work queue, whose table is a file.
+    pub(crate) queue: Option<u32>,
+    /// The endpoint number of a publisher with a journal, which a file tells of.
+    pub(crate) journal: Option<u32>,
+}
+
+impl Memory {
+    /// Frees all of it but the chunks that readers hold. Returns whether nothing is left.
+    fn free(&mut self, registry: &Registry) -> bool {
+        // The slot is withdrawn, and its descriptor with it. Only this copy is left to clear.
+        let descriptor = AtomicU64::new(0);
+        let hold = &mut |chunk| registry.hazard_held_by_any(chunk);
+        self.writers.retain_mut(|writer| !writer.close(&mut self.cache, &descriptor, hold));
+        self.table.take().into_iter().for_each(|block| self.cache.free_later(block));
+        self.cache.shrink(0);
+        let (dir, context) = (registry.dir(), registry.context_id());
+        self.queue.take().into_iter().for_each(|endpoint| queue::remove(dir, context, endpoint));
+        self.journal.take().into_iter().for_each(|endpoint| notice::remove(dir, context, endpoint));
+        self.writers.is_empty()
+    }
+
+    fn is_large(&self) -> bool {
+        self.cache.bytes() > KEEP
+    }
+}
+
+/// One closed data writer.
+struct Closed {
+    /// `None` once no reader has samples to read. Readers may still hold chunks.
+    slot: Option<SlotId>,
+    memory: Memory,
+}
+
+/// All closed data writers of a context.
+pub(crate) struct ClosedWriters {
+    registry: Arc<Registry>,
+    arena: Arc<Mutex<Arena>>,
+    list: Mutex<List>,
+    /// Set when the context leaves its domain.
+    stopped: OnceLock<()>,
+}
+
+#[derive(Default)]
+struct List {
+    closed: Vec<Closed>,
+    /// The thread, while it runs. It removes itself as its last step.
+    thread: Option<JoinHandle<()>>,
+}
+
+impl ClosedWriters {
+    pub(crate) fn new(registry: Arc<Registry>, arena: Arc<Mutex<Arena>>) -> Arc<Self> {
+        Arc::new(Self { registry, arena, list: Mutex::new(List::default()), stopped: OnceLock::new() })
+    }
+
+    /// Takes a data writer out of the graph. Its memory is freed once its matched readers have read it.
+    pub(crate) fn add(self: &Arc<Self>, slot: SlotId, mut memory: Memory) {
+        self.registry.close(slot);
+        memory.cache.shrink(0);
+        let list = &mut *self.list.lock();
+        list.closed.push(Closed { slot: Some(slot), memory });
+        self.free(list, Unread::Keep);
+        if list.thread.is_none() && list.has_large() && self.stopped.get().is_none() {
+            let (builder, closed) = (thread::Builder::new().name("shoal-free".into()), self.clone());
+            // Without a thread the memory stays until the next call of `collect`.
+            list.thread = background::spawn(builder, move || closed.watch()).ok();
+        }
+    }
+
+    /// Frees what no reader needs any more.
+    pub(crate) fn collect(&self, unread: Unread) {
+        if !self.registry.is_forked() && self.stopped.get().is_none() {
+            self.free(&mut self.list.lock(), unread);
+        }
+    }
+
+    /// Collects for the last time, and waits for the thread to end.
+    pub(crate) fn stop(&self) {
+        self.collect(Unread::Keep);
+        let _ = self.stopped.set(());
+        let thread = self.list.lock().thread.take();
+        if let Some(thread) = thread {
+            thread.thread().unpark();
+            // The panic hook has printed a panic.
+            let _ = thread.join();
+        }
+    }
+
+    fn free(&self, list: &mut List, unread: Unread) {
+        let (registry, mut has_freed) = (&*self.registry, false);
+        list.closed.retain_mut(|Closed { slot, memory }| {
+            let evicts = |slot: &SlotId| {
+                unread == Unread::Evict && memory.is_large() && registry.may_lose_samples(slot.index)
+            };
+            if let Some(done) = slot.take_if(|slot| registry.is_drained(*slot) || evicts(slot)) {
+                registry.withdraw(done);
+            }
+            has_freed |= slot.is_none();
+            slot.is_some() || !memory.free(registry)
+        });
+        if has_freed {
+            self.arena.lock().trim();
+        }
+    }
+
+    /// The thread.
+    fn watch(&self) {
+        background::drop_real_time_priority();
+        loop {
+            thread::park_timeout(PAUSE);
+            let unread = if self.registry.dir().space().is_some_and(is_short) { Unread::Evict } else { Unread::Keep };
+            let list = &mut *self.list.lock();
+            if self.stopped.get().is_some() {
+                return;
+            }
+            self.free(list, unread);
+            if !list.has_large() {
+                list.thread = None;
+                return;
+            }
+        }
+    }
+}
+
+impl List {
+    fn has_large(&self) -> bool {
+        self.closed.iter().any(|closed| closed.memory.is_large())
+    }
+}

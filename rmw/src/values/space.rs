@@ -1,0 +1,60 @@
+//! How the publishers of a computer share the file system of shared memory.
+//!
+//! The rule is that of a network switch whose ports share one buffer: a queue may be only as long as the free space
+//! allows. So no publisher needs to know what the others have, and programs that are not ROS nodes count, too.
+
+use shoal_shm::segment::Space;
+
+/// Every publisher may have so many bytes, however full the file system is.
+const LEAST: u64 = 32 << 10;
+
+/// The bytes that are kept free for new messages: a quarter of the file system.
+fn reserve(space: Space) -> u64 {
+    space.total / 4
+}
+
+/// How many bytes a publisher may have in all before it drops samples that slow readers have not read. `owned` is what
+/// it has now.
+///
+/// A publisher may have as much as then stays free beyond the reserve. If other files have used up the reserve, it may
+/// still have an eighth of what is left, so that small topics keep their queues.
+pub(crate) fn share(space: Space, owned: u64) -> u64 {
+    let available = space.free.saturating_add(owned);
+    (available.saturating_sub(reserve(space)) / 2).max(available / 8).max(LEAST)
+}
+
+/// Whether less than the reserve is free.
+pub(crate) fn is_short(space: Space) -> bool {
+    space.free < reserve(space)
+}
+
+/// Whether the reserve is near once `more` bytes are taken. Other publishers should then compute their shares again.
+pub(crate) fn gets_tight(space: Space, more: u64) -> bool {
+    space.free.saturating_sub(more) < 2 * reserve(space)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    #[test]
+    fn a_share_does_not_depend_on_how_much_of_it_is_taken() {
+        let shares = [0, 10, 24].map(|owned| share(Space { free: (64 - owned) * MIB, total: 64 * MIB }, owned * MIB));
+        assert_eq!(shares, [24 * MIB; 3]);
+    }
+
+    #[test]
+    fn three_publishers_that_take_their_shares_leave_the_reserve() {
+        let mut space = Space { free: 512 * MIB, total: 512 * MIB };
+        (0..3).for_each(|_| space.free -= share(space, 0));
+        assert_eq!((space.free, is_short(space)), (176 * MIB, false));
+    }
+
+    #[test]
+    fn small_topics_keep_their_queues_in_a_file_system_that_is_nearly_full() {
+        assert_eq!(share(Space { free: 8 * MIB, total: 64 * MIB }, 0), MIB);
+        assert_eq!(share(Space { free: 0, total: 64 * MIB }, 0), LEAST);
+    }
+}

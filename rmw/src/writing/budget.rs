@@ -1,0 +1,236 @@
+//! How much shared memory a data writer uses, and what it gives up when memory is short.
+//!
+//! A data writer always keeps what its QoS promises: its history, and what reliable KEEP_ALL readers have not read.
+//! Beyond that it keeps unread samples and spare blocks only within its [share](space::share) of the file system. It
+//! asks the file system only when it needs more memory than before, or when memory is short.
+
+use shoal_registry::Unread;
+use shoal_shm::arena::{AllocError, Cache, KEEP};
+use shoal_shm::ring::{Reservation, Writer};
+use shoal_shm::sync::AtomicU64;
+
+use crate::domain::context::Context;
+use crate::values::clock::mono_ns;
+use crate::values::space;
+use crate::writing::readers::{Offer, Readers};
+
+/// A data writer may grow by so many bytes before it asks the file system again.
+const STEP: u64 = 64 << 10;
+
+/// A data writer that has reached its share asks the file system at most once in so many nanoseconds.
+const RECHECK: u64 = 100_000_000;
+
+/// What a data writer knows of the file system.
+#[derive(Default)]
+pub(crate) struct Budget {
+    /// Its share in bytes.
+    share: u64,
+    /// Up to so many bytes it need not ask the file system again. At most its share.
+    granted: u64,
+    /// When it has asked, in ns of CLOCK_MONOTONIC.
+    asked_at: u64,
+    /// How many shortages the domain had reported by then.
+    shortages: u64,
+    /// Whether its readers are asked to copy.
+    asks_for_copies: bool,
+    /// The depth of the deepest reader for which its spare blocks were allocated.
+    deepest: u32,
+}
+
+/// The samples that a data writer may not drop.
+#[derive(Clone, Copy)]
+pub(crate) enum Promise {
+    /// So many of the newest, and those that reliable KEEP_ALL readers have not read.
+    History(u32),
+    /// All within the ring's window: requests, and the items of a work queue.
+    Window,
+    /// None, because readers find them in the journal.
+    OnDisk,
+}
+
+/// The memory of a data writer, borrowed for one step of a publish. The caller has updated the list of readers after
+/// the last commit, so a reader that is not in the list needs no sample that is in the ring, except history.
+pub(crate) struct Keeper<'a> {
+    pub(crate) context: &'a Context,
+    pub(crate) offer: &'a Offer<'a>,
+    pub(crate) promise: Promise,
+    pub(crate) writer: &'a mut Writer,
+    pub(crate) cache: &'a mut Cache,
+    pub(crate) readers: &'a mut Readers,
+    pub(crate) budget: &'a mut Budget,
+}
+
+impl Keeper<'_> {
+    /// Reserves memory for a body of `size` bytes: a slot if it fits, or else a chunk.
+    #[inline]
+    pub(crate) fn reserve(&mut self, size: usize) -> Result<Reservation, AllocError> {
+        match size <= self.writer.inline_capacity() {
+            true => self.writer.reserve(self.cache, size),
+            false => self.reserve_chunk(size),
+        }
+    }
+
+    /// Reserves a chunk, whatever the size.
+    pub(crate) fn reserve_chunk(&mut self, size: usize) -> Result<Reservation, AllocError> {
+        self.reclaim();
+        self.admit(|_| size as u64);
+        self.protect_from_holders(size as u64);
+        self.allocate(size as u64, |writer, cache| writer.reserve_chunk(cache, size))
+    }
+
+    /// Retires the samples beyond the window, and makes sure that the ring has a slot for the next one.
+    #[inline]
+    pub(crate) fn make_slot(&mut self, ring: &AtomicU64) -> Result<(), AllocError> {
+        let (registry, offer) = (self.context.registry(), self.offer);
+        self.writer.retire_surplus(self.cache, &mut |chunk| self.readers.hold(registry, offer, chunk));
+        if self.writer.growth() == 0 {
+            return Ok(());
+        }
+        self.admit(Writer::growth);
+        self.allocate(0, |writer, cache| writer.make_room(cache, ring))
+    }
+
+    /// Retires all samples. No reader needs them.
+    pub(crate) fn retire_all(&mut self) {
+        let (registry, offer) = (self.context.registry(), self.offer);
+        self.writer.retire_all(self.cache, &mut |chunk| self.readers.hold(registry, offer, chunk));
+    }
+
+    /// After a sample of `size` bytes was sent: gives back the memory that the data writer may not or need not keep.
+    #[inline]
+    pub(crate) fn settle(&mut self, size: usize) {
+        if self.cache.bytes() > self.budget.share.min(KEEP) {
+            self.settle_slow(size as u64);
+        }
+    }
+
+    fn settle_slow(&mut self, size: u64) {
+        self.admit(|_| 0);
+        let (in_use, share) = (self.cache.in_use(), self.budget.share);
+        // A data writer with large samples keeps a block for the next one, unless that would use up the reserve.
+        let for_the_next = if in_use + size <= share.saturating_mul(2) { size + size / 8 } else { 0 };
+        let mut spare = share.saturating_sub(in_use).max(for_the_next);
+        if self.readers.deepest() < std::mem::replace(&mut self.budget.deepest, self.readers.deepest()) {
+            spare = spare.min(KEEP + 2 * for_the_next);
+        }
+        self.cache.shrink(spare);
+        self.cache.tidy(mono_ns());
+        self.budget.granted = self.budget.granted.min(self.cache.bytes() + STEP);
+    }
+
+    /// Drops the oldest samples, as far as it may, until the data writer stays within its share with `more` bytes.
+    #[inline]
+    fn admit(&mut self, more: impl Fn(&Writer) -> u64) {
+        if self.cache.in_use() + more(self.writer) > self.budget.granted || self.has_news_of_a_shortage() {
+            self.update_share(more(self.writer));
+            // The newest sample stays while the next one is written, or a late reader might never find one.
+            while self.cache.in_use() + more(self.writer) > self.budget.share
+                && (self.writer.kept_bytes() > 0 || self.writer.growth() > 0)
+                && self.drop_oldest(1)
+            {}
+        }
+    }
+
+    #[inline]
+    fn has_news_of_a_shortage(&self) -> bool {
+        self.cache.bytes() > KEEP && self.context.registry().shortages() != self.budget.shortages
+    }
+
+    /// Asks the file system how much is free, before the data writer takes `more` bytes.
+    #[cold]
+    fn update_share(&mut self, more: u64) {
+        let (registry, now, has_news) = (self.context.registry(), mono_ns(), self.has_news_of_a_shortage());
+        let (needed, owned) = (self.cache.in_use() + more, self.cache.bytes());
+        let has_asked_lately = self.budget.share > 0 && now.saturating_sub(self.budget.asked_at) < RECHECK;
+        if needed > self.budget.share && has_asked_lately && !has_news {
+            return;
+        }
+        if needed > KEEP && (self.writer.in_limbo() > 0 || self.writer.kept() > self.promised().max(1)) {
+            // The readers for which the data writer keeps these samples may have been killed.
+            registry.sweep();
+        }
+        let found = registry.dir().space();
+        if needed > owned && !has_news && found.is_some_and(|found| space::gets_tight(found, needed - owned)) {
+            registry.report_shortage();
+        }
+        let share = found.map_or(u64::MAX, |found| space::share(found, owned));
+        let granted = share.min(needed.max(owned) + STEP);
+        *self.budget = Budget { share, granted, asked_at: now, shortages: registry.shortages(), ..*self.budget };
+    }
+
+    /// Asks readers to copy while they hold so much that holding the samples that must stay would exceed the share.
+    fn protect_from_holders(&mut self, size: u64) {
+        let history = if let Promise::History(history) = self.promise { history.max(1) } else { 1 };
+        let staying = u64::from(history).min(self.writer.kept() as u64 + 1);
+        let asks = self.writer.limbo_bytes() + staying * size > self.budget.share;
+        if asks != std::mem::replace(&mut self.budget.asks_for_copies, asks) {
+            self.context.registry().ask_for_copies(self.offer.slot, asks);
+        }
+    }
+
+    /// Calls `attempt`, which allocates `size` bytes. If the file system is full, frees memory and calls it again.
+    #[inline]
+    fn allocate<T>(
+        &mut self,
+        size: u64,
+        attempt: impl Fn(&mut Writer, &mut Cache) -> Result<T, AllocError>,
+    ) -> Result<T, AllocError> {
+        let mut outcome = attempt(self.writer, self.cache);
+        let is_full = |outcome: &Result<T, AllocError>| matches!(outcome, Err(AllocError::NoSpace { .. }));
+        if is_full(&outcome) {
+            self.free_what_the_gone_have_left(size);
+            outcome = attempt(self.writer, self.cache);
+        }
+        while is_full(&outcome) && self.would_fit_alone(size) && self.drop_oldest(0) {
+            outcome = attempt(self.writer, self.cache);
+        }
+        outcome
+    }
+
+    /// Frees the memory of dead processes and of closed publishers, and the chunks that dead readers have held.
+    #[cold]
+    fn free_what_the_gone_have_left(&mut self, size: u64) {
+        let registry = self.context.registry();
+        let can_fit = registry.dir().space().is_none_or(|found| size < found.total);
+        let unread = if can_fit { Unread::Evict } else { Unread::Keep };
+        registry.report_shortage();
+        registry.sweep_with(unread);
+        self.context.closed().collect(unread);
+        self.readers.refresh_if_moved(registry, self.offer);
+        self.reclaim();
+    }
+
+    /// Whether `size` bytes would fit without the kept samples. If not, dropping these would lose them for nothing.
+    fn would_fit_alone(&self, size: u64) -> bool {
+        self.context.registry().dir().space().is_none_or(|found| size <= found.free + self.writer.kept_bytes())
+    }
+
+    /// Frees the chunks that readers no longer hold.
+    fn reclaim(&mut self) {
+        let (registry, offer) = (self.context.registry(), self.offer);
+        self.writer.reclaim(self.cache, &mut |chunk| self.readers.hold(registry, offer, chunk));
+    }
+
+    /// Drops the oldest sample, unless it is promised or among the `newest`. Returns whether it did.
+    fn drop_oldest(&mut self, newest: usize) -> bool {
+        if self.writer.kept() <= self.promised().max(newest) {
+            return false;
+        }
+        let (registry, offer) = (self.context.registry(), self.offer);
+        self.writer.retire_oldest(self.cache, &mut |chunk| self.readers.hold(registry, offer, chunk));
+        if let (Promise::History(_), Some(record)) = (self.promise, registry.record(offer.slot)) {
+            record.dropped();
+        }
+        true
+    }
+
+    /// How many of the newest samples may not be dropped.
+    fn promised(&mut self) -> usize {
+        let Promise::History(history) = self.promise else {
+            return if matches!(self.promise, Promise::Window) { usize::MAX } else { 0 };
+        };
+        let head = self.writer.head();
+        let unread = head.saturating_sub(self.readers.least_read(self.context, self.offer, head));
+        usize::try_from(unread.max(history.into())).unwrap_or(usize::MAX)
+    }
+}

@@ -1,0 +1,4 @@
+//! What publishers keep in shared memory, what they drop when it is short, and who frees it.
+
+mod freeing;
+mod shortage;

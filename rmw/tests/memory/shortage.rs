@@ -1,0 +1,206 @@
+//! No KEEP_LAST reader makes a publish fail. Each test has a file system with room for ten images.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use shoal_rmw::{EventKind, Node, Publisher, Qos, Status, Subscription};
+use shoal_test_support::{domain_root, isolated, listen, mount, own_mounts, say};
+
+use crate::common::loans::{borrower, lender, send_loan, take_loan};
+use crate::common::queues::keep_all;
+use crate::common::*;
+
+const MIB: usize = 1 << 20;
+const SIZE: usize = 16 * MIB;
+const IMAGE: usize = 3 * MIB / 2;
+
+/// Runs a test with a domain in a small file system.
+fn in_small_memory(test: impl FnOnce(usize)) {
+    isolated(|| {
+        let domain = domain();
+        match own_mounts().and_then(|()| mount("tmpfs", domain_root(), 0, &format!("size={SIZE}"))) {
+            Ok(()) => test(domain),
+            Err(why) => println!("skipped: no rights for a file system of its own ({why})"),
+        }
+    });
+}
+
+/// A node in a context of its own.
+fn process(domain: usize) -> Arc<Node> {
+    node(&context(domain), "n")
+}
+
+fn film(camera: &Publisher, numbers: std::ops::RangeInclusive<u8>) {
+    numbers.for_each(|number| assert!(send(camera, vec![number; IMAGE]) > 0));
+}
+
+/// The first byte of each message that can be taken.
+fn numbers(subscription: &Subscription) -> Vec<u8> {
+    take_all(subscription).iter().map(|body| body[0]).collect()
+}
+
+fn lost(subscription: &Subscription) -> u64 {
+    match subscription.event(EventKind::MessageLost).take() {
+        Ok(Status::Counted(lost)) => lost.total,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_slow_reader_gets_the_newest_images_and_counts_the_others_as_lost() {
+    in_small_memory(|domain| {
+        let camera = publisher(&process(domain), "/image", depth(10));
+        let detector = subscription(&process(domain), "/image", depth(10));
+        film(&camera, 1..=30);
+        assert_eq!((numbers(&detector), lost(&detector)), (vec![28, 29, 30], 7));
+    });
+}
+
+#[test]
+fn a_reader_that_never_takes_leaves_room_for_the_publishers_of_other_processes() {
+    in_small_memory(|domain| {
+        let camera = publisher(&process(domain), "/image", depth(5));
+        let _viewer = subscription(&process(domain), "/image", depth(1000));
+        film(&camera, 1..=30);
+        send(&publisher(&process(domain), "/cloud", depth(5)), vec![1; SIZE / 2]);
+    });
+}
+
+#[test]
+fn a_queue_shrinks_when_other_publishers_need_the_memory() {
+    in_small_memory(|domain| {
+        let camera = publisher(&process(domain), "/image", depth(5));
+        let viewer = subscription(&process(domain), "/image", depth(2));
+        film(&camera, 1..=5);
+        let map = publisher(&process(domain), "/map", latched(1));
+        send(&map, vec![1; SIZE / 2]);
+        film(&camera, 6..=6);
+        assert_eq!(numbers(&viewer), [6]);
+        assert!(usage(domain) < (SIZE * 3 / 4) as u64, "{} bytes leave no reserve", usage(domain));
+    });
+}
+
+#[test]
+fn short_messages_for_a_reader_that_never_takes_do_not_fill_the_memory() {
+    in_small_memory(|domain| {
+        let talker = publisher(&process(domain), "/text", depth(5));
+        let recorder = subscription(&process(domain), "/text", depth(65_536));
+        (0..70_000_u32).for_each(|number| assert!(send(&talker, number.to_le_bytes()) > 0));
+        assert!(usage(domain) < (SIZE * 3 / 4) as u64, "{} bytes leave no reserve", usage(domain));
+        let kept = take_all(&recorder);
+        assert_eq!(kept.last(), Some(&69_999_u32.to_le_bytes().to_vec()));
+        assert_eq!(kept.len() as u64 + lost(&recorder), 65_536);
+    });
+}
+
+#[test]
+fn a_message_that_fits_only_once_replaces_the_unread_one() {
+    in_small_memory(|domain| {
+        let lidar = publisher(&process(domain), "/cloud", depth(5));
+        let viewer = subscription(&process(domain), "/cloud", depth(5));
+        (1..=3).for_each(|number| assert!(send(&lidar, vec![number; SIZE * 5 / 8]) > 0));
+        assert_eq!((numbers(&viewer), lost(&viewer)), (vec![3], 2));
+    });
+}
+
+#[test]
+fn a_message_that_cannot_fit_costs_no_unread_one() {
+    in_small_memory(|domain| {
+        let camera = publisher(&process(domain), "/image", depth(5));
+        let viewer = subscription(&process(domain), "/image", depth(5));
+        film(&camera, 1..=2);
+        let refused = camera.publish(&Bytes(vec![3; 2 * SIZE])).expect_err("it is larger than the file system");
+        assert!(refused.to_string().contains("no room"), "{refused}");
+        assert_eq!(numbers(&viewer), [1, 2]);
+    });
+}
+
+/// Publishes until the file system is full. The reader gets every image that was accepted.
+fn nothing_is_dropped(qos: Qos) {
+    in_small_memory(|domain| {
+        let camera = publisher(&process(domain), "/image", qos);
+        let reader = subscription(&process(domain), "/image", qos);
+        let fits = |number: &u8| camera.publish(&Bytes(vec![*number; IMAGE])).is_ok();
+        let sent: Vec<u8> = (1..=20).take_while(fits).collect();
+        assert_eq!((sent.len(), numbers(&reader), lost(&reader)), (10, sent, 0));
+    });
+}
+
+#[test]
+fn history_is_never_dropped() {
+    nothing_is_dropped(latched(20));
+}
+
+#[test]
+fn what_a_reliable_keep_all_reader_has_not_read_is_never_dropped() {
+    nothing_is_dropped(keep_all());
+}
+
+#[test]
+fn a_keep_last_reader_does_not_stop_a_keep_all_publisher() {
+    in_small_memory(|domain| {
+        let camera = publisher(&process(domain), "/image", keep_all());
+        let [recorder, _viewer] = [keep_all(), depth(100)].map(|qos| subscription(&process(domain), "/image", qos));
+        for first in (1..30).step_by(5) {
+            film(&camera, first..=first + 4);
+            assert_eq!(numbers(&recorder), Vec::from_iter(first..first + 5));
+        }
+    });
+}
+
+#[test]
+fn takes_copy_while_held_images_use_up_the_memory() {
+    in_small_memory(|domain| {
+        let camera = lender(&process(domain), "/image", IMAGE, depth(1));
+        let synchronizer = borrower(&process(domain), "/image", IMAGE, depth(1));
+        let next = |number| {
+            send_loan(&camera, number, IMAGE);
+            take_loan(&synchronizer, IMAGE).expect("the image")
+        };
+        let held: VecDeque<_> = (0..12).map(next).collect();
+        let copies: Vec<bool> = held.iter().map(|image| image.private).collect();
+        assert!(!copies[0] && copies[6..] == [true; 6], "{copies:?}");
+        for (number, image) in (0..).zip(held) {
+            assert!(image.is_unchanged() && image.then[0] == number);
+            synchronizer.return_loan(image.at).expect("it was on loan");
+        }
+        assert!(!next(12).private, "there is room again");
+    });
+}
+
+#[test]
+fn cameras_that_end_with_unread_images_leave_room_for_the_next_one() {
+    in_small_memory(|domain| {
+        let viewer = subscription(&process(domain), "/image", depth(100));
+        let restarting = process(domain);
+        (1..=12).for_each(|number| film(&publisher(&restarting, "/image", depth(5)), number..=number));
+        drop(restarting);
+        (13..=24).for_each(|number| film(&publisher(&process(domain), "/image", depth(5)), number..=number));
+        assert_eq!(numbers(&viewer).last(), Some(&24));
+    });
+}
+
+/// A reader with a deep queue, which takes nothing.
+#[test]
+#[ignore = "role"]
+fn viewer() {
+    let _viewer = subscription(&process(parent_domain()), "/image", depth(100));
+    say("joined");
+    listen();
+}
+
+#[test]
+fn a_publisher_finds_out_by_itself_that_its_reader_was_killed() {
+    let domain = domain();
+    let camera = publisher(&process(domain), "/image", depth(5));
+    let mut viewer = start_child("shortage::viewer", domain);
+    viewer.hears("joined");
+    film(&camera, 1..=2);
+    viewer.kill();
+    // A domain looks for the dead at most once in 100 ms, so images come at 100 Hz and not in one burst.
+    for number in 3..=60 {
+        film(&camera, number..=number);
+        std::thread::sleep(std::time::Duration::from_millis(10));
+    }
+    assert!(usage(domain) < 6 * IMAGE as u64, "{} bytes are kept for a dead reader", usage(domain));
+}

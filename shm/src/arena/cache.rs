@@ -1,0 +1,175 @@
+//! The blocks of one endpoint, which it uses again without the arena's lock.
+
+use super::allocator::Arena;
+use super::block::Block;
+use super::error::AllocError;
+use super::give_back::KEEP;
+use super::spares::Spares;
+use crate::segment::Segment;
+use crate::sync::{AtomicU64, Mutex};
+use std::sync::Arc;
+
+/// A spare block that was not needed for this many nanoseconds goes back to the arena.
+const PERIOD: u64 = 2_000_000_000;
+
+/// One endpoint's part of the arena of its context.
+///
+/// A freed block stays here as a spare. So an endpoint that needs no more memory than before takes no lock that another
+/// endpoint may hold, makes no system call, and gets pages that are mapped already.
+///
+/// Dropping a cache gives nothing back, because a forked child must not lock the arena: call [`shrink`](Self::shrink).
+#[derive(Debug)]
+pub struct Cache {
+    arena: Arc<Mutex<Arena>>,
+    /// The segments in which the blocks are, sorted by number.
+    segments: Vec<Mapped>,
+    spares: Spares,
+    in_use: u64,
+    /// When the current [`PERIOD`] ends, in the caller's nanoseconds.
+    period_ends: u64,
+}
+
+#[derive(Debug)]
+struct Mapped {
+    number: u16,
+    segment: Arc<Segment>,
+    blocks: usize,
+}
+
+impl Cache {
+    /// A cache without blocks.
+    pub fn new(arena: Arc<Mutex<Arena>>) -> Cache {
+        Cache { arena, segments: Vec::new(), spares: Spares::default(), in_use: 0, period_ends: 0 }
+    }
+
+    /// A block of at least `len` bytes: a spare, or else one from the arena.
+    ///
+    /// # Errors
+    /// As [`Arena::alloc`].
+    #[inline]
+    pub fn alloc(&mut self, len: usize) -> Result<Block, AllocError> {
+        let block = match self.spares.take(len as u64) {
+            Some(block) => block,
+            None => self.alloc_slow(len)?,
+        };
+        self.in_use += block.len;
+        Ok(block)
+    }
+
+    #[cold]
+    fn alloc_slow(&mut self, len: usize) -> Result<Block, AllocError> {
+        // The new block serves these sizes, too. So messages that grow leave no trail of spares.
+        let outgrown = self.spares.take_outgrown(len as u64);
+        self.give_back(outgrown.into_iter().collect());
+        match self.fetch(with_headroom(len)) {
+            Err(AllocError::NoSpace { .. }) => {
+                self.shrink(0);
+                self.arena.lock().trim();
+                self.fetch(len)
+            }
+            fetched => fetched,
+        }
+    }
+
+    fn fetch(&mut self, len: usize) -> Result<Block, AllocError> {
+        let mut arena = self.arena.lock();
+        let block = arena.alloc(len)?;
+        match self.find(block.segment) {
+            Ok(at) => self.segments[at].blocks += 1,
+            Err(at) => {
+                let segment = arena.segment(block.segment).ok_or(AllocError::Closed)?.clone();
+                self.segments.insert(at, Mapped { number: block.segment, segment, blocks: 1 });
+            }
+        }
+        Ok(block)
+    }
+
+    /// Takes a block back, and keeps it as a spare.
+    #[inline]
+    pub fn free(&mut self, block: Block) {
+        self.in_use -= block.len;
+        self.spares.put(block);
+    }
+
+    /// Hands a block to [`Arena::free_later`].
+    pub fn free_later(&mut self, block: Block) {
+        self.in_use -= block.len;
+        self.forget(block);
+        self.arena.lock().free_later(block);
+    }
+
+    /// Gives back the spares that were not needed for two seconds, unless all spares together are small. `now` is a
+    /// monotonic time in nanoseconds.
+    pub fn tidy(&mut self, now: u64) {
+        if self.spares.bytes() > KEEP && now >= self.period_ends {
+            self.period_ends = now.saturating_add(PERIOD);
+            let unused = self.spares.end_period();
+            self.give_back(unused);
+        }
+    }
+
+    /// Gives back spares, the largest first, until at most `keep` bytes of spares are left.
+    pub fn shrink(&mut self, keep: u64) {
+        if self.spares.bytes() > keep {
+            let surplus = self.spares.take_beyond(keep);
+            self.give_back(surplus);
+        }
+    }
+
+    fn give_back(&mut self, blocks: Vec<Block>) {
+        if blocks.is_empty() {
+            return;
+        }
+        blocks.iter().for_each(|&block| self.forget(block));
+        let mut arena = self.arena.lock();
+        blocks.into_iter().for_each(|block| arena.free(block));
+        arena.tidy();
+    }
+
+    /// Lets go of a segment with its last block, so that the arena can close the file.
+    fn forget(&mut self, block: Block) {
+        let Ok(at) = self.find(block.segment) else { return };
+        self.segments[at].blocks -= 1;
+        if self.segments[at].blocks == 0 {
+            self.segments.remove(at);
+        }
+    }
+
+    #[inline]
+    fn find(&self, number: u16) -> Result<usize, usize> {
+        self.segments.binary_search_by_key(&number, |mapped| mapped.number)
+    }
+
+    /// A segment in which this cache has a block.
+    #[inline]
+    pub fn segment(&self, number: u16) -> Option<&Arc<Segment>> {
+        self.find(number).ok().map(|at| &self.segments[at].segment)
+    }
+
+    /// The words of a block. Empty if the block is not one of this cache.
+    #[inline]
+    pub fn words(&self, block: Block) -> &[AtomicU64] {
+        self.segment(block.segment).and_then(|segment| block.words_in(segment)).unwrap_or(&[])
+    }
+
+    /// How many bytes are in blocks that were not freed.
+    #[inline]
+    pub fn in_use(&self) -> u64 {
+        self.in_use
+    }
+
+    /// How many bytes the cache has from the arena: those in use, and the spares.
+    #[inline]
+    pub fn bytes(&self) -> u64 {
+        self.in_use + self.spares.bytes()
+    }
+}
+
+/// Rounds a length up by at most a sixteenth, so that messages of similar sizes fit into each other's blocks.
+fn with_headroom(len: usize) -> usize {
+    let step = 1 << len.max(16).ilog2() >> 4;
+    len.checked_next_multiple_of(step).unwrap_or(len)
+}
+
+#[cfg(all(test, not(loom)))]
+mod tests;

@@ -1,0 +1,88 @@
+"""Cameras in the 64 MB that Docker gives a container."""
+import collections
+import json
+import resource
+import time
+from typing import Any
+
+from rclpy.serialization import serialize_message
+from support import ros
+from support.actor import Me
+from support.case import case
+from support.ros import Inbox, UInt8MultiArray
+from support.shoal import check_opening, run
+
+from cases.waiting import package
+
+# The bytes of a 1080p colour image.
+IMAGE = 1920 * 1080 * 3
+
+
+@case(limit=60, shm="64m")
+def a_slow_detector_never_stops_a_camera_and_shoal_names_the_shortage(t: Any) -> None:
+    def camera(me: Me) -> None:
+        ros.start("camera")
+        publisher, image = ros.publisher(UInt8MultiArray, "/image", 10), ros.bulk(1, 1, IMAGE)
+        ros.matched(publisher)
+        while not me.heard():
+            publisher.publish(image)
+            time.sleep(1 / 15)
+
+    def detector(me: Me) -> None:
+        ros.start("detector")
+        inbox = Inbox(UInt8MultiArray, "/image", 10, value=lambda _: time.sleep(0.3))
+        ros.spin_until(lambda: len(inbox.got) >= 6, 40)
+        me.tell("behind")
+        ros.spin_for_ever()
+    sender = t.fork(camera)
+    t.fork(detector).expect(50)
+    words = ["/detector loses messages of /image", "shared memory is short", "--shm-size"]
+    t.note(check_opening(t, ["why", "/image"], words))
+    top = json.loads(run("top", "--once", "--json"))
+    t.check(any("shared memory is short" in line for line in top["troubles"]), f"top says {top['troubles']}")
+    t.check(sender.alive(), "a publish has raised")
+
+
+@case(limit=60, shm="64m")
+def a_synchronizer_that_holds_ten_zero_copy_images_never_stops_a_camera(t: Any) -> None:
+    def camera(me: Me) -> None:
+        ros.start("camera")
+        publisher, image = ros.publisher(UInt8MultiArray, "/image", 1), ros.bulk(1, 1, IMAGE)
+        ros.matched(publisher)
+        while me.hear():
+            publisher.publish(image)
+
+    def synchronizer(me: Me) -> None:
+        node = ros.start("synchronizer")
+        held: collections.deque[Any] = collections.deque(maxlen=10)
+
+        def hold(image: Any) -> None:
+            held.append(image)
+            me.tell(len(image.data))
+        package().create_subscription(node, UInt8MultiArray, "/image", hold, 1)
+        ros.spin_for_ever()
+    package()
+    sender, holder = t.fork(camera), t.fork(synchronizer)
+    for _ in range(25):
+        sender.tell(True)
+        t.equal(holder.expect(20), IMAGE, "the bytes of an image")
+
+
+@case(limit=60)
+def a_camera_keeps_the_buffer_for_a_reader_that_is_late_every_few_seconds(t: Any) -> None:
+    def camera(me: Me) -> list[int]:
+        ros.start("camera")
+        publisher, image = ros.publisher(UInt8MultiArray, "/image", 5), ros.bulk(1, 1, 2 << 20)
+        serialized = serialize_message(image)
+        inbox = Inbox(UInt8MultiArray, "/image", 5, value=lambda _: 1)
+        faults = []
+        for number in range(100):
+            before = resource.getrusage(resource.RUSAGE_THREAD).ru_minflt
+            publisher.publish(serialized)
+            faults.append(resource.getrusage(resource.RUSAGE_THREAD).ru_minflt - before)
+            time.sleep(0.05)
+            # The reader is one image late at the start, and again after more than four seconds.
+            if number not in (0, 95):
+                ros.spin_until(lambda: len(inbox.got) > number, 20)
+        return [number for number, count in enumerate(faults) if count > 100]
+    t.equal(t.fork(camera).result(50), [0, 1], "the publishes that faulted an image in")

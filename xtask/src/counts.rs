@@ -1,0 +1,67 @@
+//! The result of tests.
+
+use crate::run::Failure;
+
+/// How many tests passed, failed and were skipped.
+#[derive(Default, Eq, PartialEq, Debug)]
+pub struct Counts {
+    pub passed: u32,
+    pub failed: u32,
+    pub skipped: u32,
+    /// What has failed, and why.
+    pub reasons: Vec<String>,
+}
+
+impl std::ops::AddAssign for Counts {
+    fn add_assign(&mut self, o: Counts) {
+        self.passed += o.passed;
+        self.failed += o.failed;
+        self.skipped += o.skipped;
+        self.reasons.extend(o.reasons);
+    }
+}
+
+impl Counts {
+    /// Prints and counts one test that has passed.
+    pub fn pass(name: &str) -> Counts {
+        println!("ok   {name}");
+        Counts { passed: 1, ..Counts::default() }
+    }
+
+    /// Prints and counts one test that cannot run here.
+    pub fn skip(name: &str, why: &str) -> Counts {
+        println!("skip {name}: {why}");
+        Counts { skipped: 1, ..Counts::default() }
+    }
+
+    /// Prints and counts one failure.
+    pub fn failure(reason: String) -> Counts {
+        println!("FAIL {reason}");
+        Counts { failed: 1, reasons: vec![reason], ..Counts::default() }
+    }
+
+    /// Prints the failures again, and the totals. Returns an error if a test failed or none ran.
+    pub fn close(self) -> Result<(), Failure> {
+        self.reasons.iter().for_each(|reason| println!("failed: {reason}"));
+        println!("{} passed, {} failed, {} skipped", self.passed, self.failed, self.skipped);
+        if self.failed > 0 {
+            return Err(Failure::Advice(format!("{} failed", self.failed)));
+        }
+        if self.passed == 0 {
+            return Err(Failure::Advice("nothing was run".into()));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_of_nothing_is_not_a_pass() {
+        assert!(Counts::default().close().is_err());
+        assert!(Counts { passed: 3, failed: 1, ..Counts::default() }.close().is_err());
+        assert!(Counts { passed: 3, skipped: 1, ..Counts::default() }.close().is_ok());
+    }
+}

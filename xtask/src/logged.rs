@@ -1,0 +1,83 @@
+//! Runs a program with a time limit. Its output goes to a log.
+
+use crate::counts::Counts;
+use crate::interrupt;
+use crate::run::{self, at, Failure};
+use nix::sys::signal::{killpg, Signal};
+use nix::unistd::Pid;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// How a program has ended.
+pub struct Ended {
+    /// Its exit status. `None`: a signal ended it, or the time was up.
+    pub code: Option<i32>,
+    pub seconds: f64,
+    pub output: String,
+}
+
+/// Runs a program to its end, or to the end of its time.
+pub fn run(mut command: Command, limit: Duration, log: &Path) -> Result<Ended, Failure> {
+    log.parent().map_or(Ok(()), |folder| at(folder, std::fs::create_dir_all(folder)))?;
+    let out = at(log, std::fs::File::create(log))?;
+    let err = at(log, out.try_clone())?;
+    // The program gets a process group, so that all of its processes can be killed, even if it hangs.
+    command.process_group(0).stdin(Stdio::null()).stdout(out).stderr(err);
+    let start = Instant::now();
+    let child = command.spawn().map_err(|source| Failure::Start { what: run::shown(&command), source })?;
+    let code = watch(child, limit);
+    if interrupt::has_come() {
+        return Err(Failure::Interrupted);
+    }
+    let output = String::from_utf8_lossy(&at(log, std::fs::read(log))?).into_owned();
+    Ok(Ended { code, seconds: start.elapsed().as_secs_f64(), output })
+}
+
+/// Runs a program that is one test, and prints a line for it. The last line of its output is its own summary. It exits
+/// with 77 if it cannot run here.
+pub fn run_one(name: &str, command: Command, limit: Duration, log: &Path) -> Result<Counts, Failure> {
+    let Ended { code, seconds, output } = run(command, limit, log)?;
+    let last = output.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output");
+    let (timed, log) = (format!("{seconds:5.1} s  {name}"), log.display());
+    Ok(match code {
+        Some(0) => Counts::pass(&format!("{timed}: {last}")),
+        Some(77) => Counts::skip(&timed, last),
+        Some(_) => Counts::failure(format!("{timed}: {last} (log: {log})")),
+        None => Counts::failure(format!("{timed}: ended by a signal or by its limit of {limit:?} (log: {log})")),
+    })
+}
+
+/// Waits for the child, then kills what is left of its group. Returns None if a signal ended it or the time was up.
+fn watch(mut child: Child, limit: Duration) -> Option<i32> {
+    let group = Pid::from_raw(child.id() as i32);
+    let end = Instant::now() + limit;
+    let code = loop {
+        match child.try_wait() {
+            Ok(Some(status)) => break status.code(),
+            Ok(None) if Instant::now() < end && !interrupt::has_come() => std::thread::sleep(Duration::from_millis(20)),
+            _ => break None,
+        }
+    };
+    // This fails with ESRCH if the group is empty already.
+    let _ = killpg(group, Signal::SIGKILL);
+    let _ = child.wait();
+    code
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sh(script: &str) -> Child {
+        Command::new("sh").args(["-c", script]).process_group(0).spawn().expect("sh")
+    }
+
+    #[test]
+    fn the_watchdog_tells_an_exit_from_a_hang() {
+        assert_eq!(watch(sh("exit 77"), Duration::from_secs(20)), Some(77));
+        assert_eq!(watch(sh("kill -9 $$"), Duration::from_secs(20)), None);
+        assert_eq!(watch(sh("exec tail -f /dev/null"), Duration::from_millis(50)), None);
+    }
+}
