@@ -14,6 +14,19 @@ use shoal_shm::sync::{AtomicU64, Ordering};
 /// How many directory words a scan compares before it branches.
 const GROUP: usize = 16;
 
+#[cfg(test)]
+thread_local! {
+    /// How many directory words the searches of this thread have read.
+    pub(crate) static WORDS_READ: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
+/// Lets tests count the work of searches.
+#[inline(always)]
+pub(crate) fn count_words(_words: usize) {
+    #[cfg(test)]
+    WORDS_READ.set(WORDS_READ.get() + _words);
+}
+
 /// An endpoint that a scan found. Its slot may get another tenant at any time: compare the hot cell's `ctx_id` before
 /// using the cell later.
 pub struct Found<'a> {
@@ -40,6 +53,7 @@ impl Registry {
     /// It scans the whole directory, and does not ask whether the owners live. The scan holds no lock, so a slow
     /// callback delays nobody, but it sees older data.
     pub fn for_each_matching(&self, kinds: &[Kind], topic: TopicHash, match_key: u64, f: &mut dyn FnMut(Found<'_>)) {
+        count_words(self.map.slots());
         let wanted = Word::of(SlotState::Free, Kind::Node, 0, topic).0;
         let distance = |cell: &AtomicU64| (cell.load(Ordering::Relaxed) ^ wanted) & HASH_FIELD;
         for (i, group) in self.map.directory().flat_map(|block| block.chunks(GROUP)).enumerate() {
@@ -73,7 +87,7 @@ impl Registry {
     }
 
     /// Calls `f` for one slot, if it is still what the scan is looking for.
-    fn visit(
+    pub(crate) fn visit(
         &self,
         index: u32,
         cell: &AtomicU64,
@@ -82,6 +96,7 @@ impl Registry {
         match_key: u64,
         f: &mut dyn FnMut(Found<'_>),
     ) {
+        count_words(1);
         let is_wanted = |w: Word| w.topic().0 == topic.0 & HASH_MASK && w.kind().is_some_and(|k| kinds.contains(&k));
         // Most slots of a topic may be of other kinds: do not touch their hot cells.
         let look = |w: Word| is_wanted(w).then(|| self.map.hot(index)).flatten().map(|hot| (hot, hot.match_key()));

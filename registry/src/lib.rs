@@ -35,6 +35,7 @@
 //! - `hazards`: whether a reader still looks at a payload
 //! - `counters`: counters that the domain shares
 //! - `find`: searching the directory
+//! - `search`: finding the peers of one slot, or of many
 //! - `waker`: waking peers for what was stored for them
 //! - `watch`: generations, and waking those who asked
 //! - `changes`: which changes of the graph were reported
@@ -73,6 +74,7 @@ pub mod qos;
 mod reap;
 mod registry;
 mod requests;
+mod search;
 mod slots;
 mod snapshot;
 mod waker;

@@ -85,18 +85,22 @@ impl Registry {
     /// Withdraws every slot of this context, or closes it while a reader still wants its samples. Returns how many
     /// stay.
     fn give_up_slots(&self) -> usize {
-        let mut kept = 0;
-        let owned: Vec<u32> = self.owned.lock().iter().copied().collect();
-        for index in owned {
-            let Some(word) = self.word(index).filter(|w| w.is_readable()) else { continue };
-            let slot = SlotId { index, incarnation: word.incarnation() };
-            if self.is_unwanted(index, word) {
-                self.withdraw(slot);
+        let mut slots: Vec<_> =
+            self.owned.lock().iter().filter_map(|&index| Some((index, self.word(index)?))).collect();
+        let (search, mut kept) = (self.search_for(slots.len()), 0);
+        slots.retain_mut(|(index, word)| {
+            let slot = SlotId { index: *index, incarnation: word.incarnation() };
+            let changed = if !word.is_readable() {
+                None
+            } else if self.is_unwanted(&search, *index, *word) {
+                self.begin_dying(slot)
             } else {
-                self.close(slot);
                 kept += 1;
-            }
-        }
+                self.begin_closing(slot)
+            };
+            changed.inspect(|changed| *word = *changed).is_some()
+        });
+        self.finish_all(&slots);
         kept
     }
 }

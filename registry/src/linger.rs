@@ -8,6 +8,7 @@ use crate::interest::Interest;
 use crate::layout::{HotCell, SlotState, Word};
 use crate::qos::{qos_compatible, Durability, History, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH};
 use crate::registry::Registry;
+use crate::search::Search;
 use shoal_shm::sync::{fence, Ordering};
 use shoal_shm::unread;
 
@@ -19,13 +20,15 @@ impl Registry {
     /// for slots that are gone. Once it is true for a closed data writer, it stays true.
     pub fn is_drained(&self, s: SlotId) -> bool {
         match self.word(s.index) {
-            Some(word) if word.incarnation() == s.incarnation && word.is_readable() => self.is_unwanted(s.index, word),
+            Some(word) if word.incarnation() == s.incarnation && word.is_readable() => {
+                self.is_unwanted(&Search::Directory, s.index, word)
+            }
             _ => true,
         }
     }
 
     /// As [`is_drained`](Self::is_drained), for a slot whose directory word the caller has just read.
-    pub(crate) fn is_unwanted(&self, index: u32, word: Word) -> bool {
+    pub(crate) fn is_unwanted(&self, search: &Search, index: u32, word: Word) -> bool {
         let Some((reader, hot)) = word.kind().and_then(Kind::lingers_for).zip(self.map.hot(index)) else { return true };
         let (samples, ended) = (hot.has_samples(), self.has_ended(word, hot));
         if !samples && !ended {
@@ -36,7 +39,7 @@ impl Registry {
         let me = SlotId { index, incarnation: word.incarnation() };
         // The largest number of samples that a reader which is behind keeps. 0: no reader is behind.
         let mut deepest = 0;
-        self.for_each_reader(reader, word.topic(), hot, &mut |f| {
+        self.for_each_reader(search, reader, word.topic(), hot, &mut |f| {
             if reader == Kind::Subscription && !may_match(offered, f.hot.qos()) {
                 return;
             }
@@ -47,13 +50,13 @@ impl Registry {
                 deepest = deepest.max(kept_for(reader, f.hot.qos())).max(least);
             }
         });
-        deepest == 0 || self.closed_after(index, word, hot) >= deepest
+        deepest == 0 || self.closed_after(search, index, word, hot) >= deepest as usize
     }
 
     /// Marks the data writer as unread at every reader, and wakes them. The reaper does this because the owner may have
     /// died between its last commit and its mark. If it never committed anything, only readers that want to know how
     /// streams end are told.
-    pub(crate) fn mark_for(&self, index: u32, word: Word) {
+    pub(crate) fn mark_for(&self, search: &Search, index: u32, word: Word) {
         let Some((reader, hot)) = word.kind().and_then(Kind::lingers_for).zip(self.map.hot(index)) else { return };
         let (samples, ended) = (hot.has_samples(), self.has_ended(word, hot));
         if !samples && !ended {
@@ -63,7 +66,7 @@ impl Registry {
         let mut contexts = Vec::new();
         // ORDERING(registry.interest): the death, then fence, then wake-up requests; meets the fence in `want`.
         fence(Ordering::SeqCst);
-        self.for_each_reader(reader, word.topic(), hot, &mut |f| {
+        self.for_each_reader(search, reader, word.topic(), hot, &mut |f| {
             if samples || wants_endings(f.hot) {
                 unread::mark(f.hot.pending(), bit);
                 contexts.push(f.hot.owner().0);
@@ -74,8 +77,15 @@ impl Registry {
     }
 
     /// Calls `f` for every living reader with the data writer's topic and type.
-    fn for_each_reader(&self, kind: Kind, topic: TopicHash, data_writer: &HotCell, f: &mut dyn FnMut(&Found<'_>)) {
-        self.for_each_matching(&[kind], topic, data_writer.match_key(), &mut |found| {
+    fn for_each_reader(
+        &self,
+        search: &Search,
+        kind: Kind,
+        topic: TopicHash,
+        data_writer: &HotCell,
+        f: &mut dyn FnMut(&Found<'_>),
+    ) {
+        self.for_each_peer(search, kind, topic, data_writer.match_key(), &mut |found| {
             let (ctx, _) = found.hot.owner();
             if found.state != SlotState::Closed && self.is_live_entry(ctx, found.hot.ctx_id()) {
                 f(&found);
@@ -94,22 +104,6 @@ impl Registry {
             // One of them has just gone, or its slot is damaged.
             _ => false,
         }
-    }
-
-    /// How many data writers of the same topic and type closed later than this one. One without a stamp counts as the
-    /// newest.
-    fn closed_after(&self, index: u32, word: Word, hot: &HotCell) -> u32 {
-        let stamp = |i: u32| self.map.closed_at(i).map_or(0, |s| s.load(Ordering::Relaxed));
-        let (mine, Some(kind)) = (stamp(index), word.kind()) else { return 0 };
-        if mine == 0 || word.state() != Some(SlotState::Closed) {
-            return 0;
-        }
-        let mut later = 0;
-        self.for_each_matching(&[kind], word.topic(), hot.match_key(), &mut |f| {
-            let other = stamp(f.slot.index);
-            later += u32::from(f.state == SlotState::Closed && f.slot.index != index && (other == 0 || other > mine));
-        });
-        later
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::ident::SlotId;
 use crate::layout::ContextState;
 use crate::registry::Registry;
+use crate::search::Search;
 use shoal_shm::work_cell::Member;
 
 const INDEX_BITS: u32 = 12;
@@ -27,7 +28,7 @@ impl Registry {
     /// find there.
     pub fn mark_readers(&self, s: SlotId) {
         if let Some(word) = self.word(s.index).filter(|word| word.incarnation() == s.incarnation) {
-            self.mark_for(s.index, word);
+            self.mark_for(&Search::Directory, s.index, word);
         }
     }
 }

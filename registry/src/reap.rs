@@ -18,6 +18,7 @@ use crate::ident::Kind;
 use crate::layout::{ContextEntry, ContextState, SlotState, Word};
 use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::registry::Registry;
+use crate::search::Search;
 use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::segment::REMOVED;
@@ -117,7 +118,7 @@ impl Registry {
     fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>) -> usize {
         let id = entry.id();
         let was_killed = !self.leavers().any(|leaver| usize::from(leaver) == ctx);
-        let mut kept = 0;
+        let mut slots = Vec::new();
         for index in 0..self.map.slots() as u32 {
             let Some(word) = self.word(index) else { continue };
             match word.state() {
@@ -126,40 +127,44 @@ impl Registry {
                     self.free_slot(index, word);
                 }
                 Some(SlotState::Claimed) => {}
-                Some(state) if self.belongs_to(index, ctx as u16, id) => {
-                    kept += usize::from(self.reap_slot(index, word, state, was_killed));
-                }
+                Some(_) if self.belongs_to(index, ctx as u16, id) => slots.push((index, word)),
                 Some(_) => {}
             }
         }
+        let search = self.search_for(slots.len());
+        for (index, word) in &mut slots {
+            *word = self.reap_slot(&search, *index, *word, was_killed);
+        }
+        let stays = |word: Word| word.state() == Some(SlotState::Closed);
+        let kept = slots.iter().filter(|(_, word)| stays(*word)).count();
+        // A CLOSED slot that has a stamp was announced already.
+        let has_stamp = |index| self.map.closed_at(index).is_none_or(|stamp| stamp.load(Ordering::Relaxed) != 0);
+        slots.retain(|&(index, word)| !(stays(word) && has_stamp(index)));
+        self.finish_all(&slots);
         kept
     }
 
-    /// Reaps one slot of a dead context. Returns whether it stays.
-    fn reap_slot(&self, index: u32, word: Word, state: SlotState, was_killed: bool) -> bool {
-        if state == SlotState::Dying {
-            self.finish_dying(index, word);
-            return false;
-        }
-        if state != SlotState::Closed {
-            if was_killed {
-                self.mark_died(index, word);
+    /// Makes one slot of a dead context CLOSED if it stays, and otherwise DYING. Returns its new word.
+    fn reap_slot(&self, search: &Search, index: u32, word: Word, was_killed: bool) -> Word {
+        match word.state() {
+            Some(SlotState::Dying) => return word,
+            Some(SlotState::Closed) => {}
+            _ => {
+                if was_killed {
+                    self.mark_died(index, word);
+                }
+                self.mark_for(search, index, word);
             }
-            self.mark_for(index, word);
         }
-        if self.is_unwanted(index, word) {
+        if self.is_unwanted(search, index, word) {
             let dying = word.with_state(SlotState::Dying);
             self.set_word(index, dying);
-            self.finish_dying(index, dying);
-            return false;
+            return dying;
         }
         let closed = word.with_state(SlotState::Closed);
         self.set_word(index, closed);
         crash_point!("registry.reap.closed");
-        if self.map.closed_at(index).is_some_and(|stamp| stamp.load(Ordering::Relaxed) == 0) {
-            self.finish_closing(index, closed);
-        }
-        true
+        closed
     }
 
     /// Notes that the process ended without a shutdown. Readers that watch a publisher's liveliness look for that:

@@ -8,6 +8,7 @@ use crate::layout::{
     pack_detail, seqlock, DetailWords, SlotState, Word, DETAIL_LEN, HOT_LEN, MAX_NAME, MAX_SLOTS, SLOT_BATCH,
 };
 use crate::registry::Registry;
+use crate::search::Search;
 use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Ordering;
@@ -45,7 +46,7 @@ impl Registry {
         // ORDERING(registry.joined): Release, after the reader's looks at the heads; meets `has_joined`.
         if let Some(word) = self.step(s, &[SlotState::Joining], SlotState::Live) {
             crash_point!("registry.publish.live");
-            self.announce_slot(s.index, word);
+            self.announce_slot(&Search::Directory, s.index, word);
         }
     }
 
@@ -53,18 +54,47 @@ impl Registry {
     /// The owner calls [`is_drained`](Registry::is_drained) from time to time, and withdraws the slot once that is
     /// true.
     pub fn close(&self, s: SlotId) {
-        if let Some(word) = self.step(s, &[SlotState::Joining, SlotState::Live], SlotState::Closed) {
-            crash_point!("registry.close.closed");
-            self.finish_closing(s.index, word);
+        if let Some(word) = self.begin_closing(s) {
+            self.finish_closing(&Search::Directory, s.index, word);
         }
+    }
+
+    /// As [`close`](Self::close) for each slot, without a scan of the directory for each.
+    pub fn close_all(&self, slots: impl Iterator<Item = SlotId>) {
+        let closed: Vec<_> = slots.filter_map(|s| Some((s.index, self.begin_closing(s)?))).collect();
+        self.finish_all(&closed);
     }
 
     /// Gives an own slot back. When this returns, any context may claim it.
     pub fn withdraw(&self, s: SlotId) {
-        let from = [SlotState::Joining, SlotState::Live, SlotState::Closed];
-        if let Some(word) = self.step(s, &from, SlotState::Dying) {
-            self.owned.lock().remove(&s.index);
-            self.finish_dying(s.index, word);
+        if let Some(word) = self.begin_dying(s) {
+            self.finish_dying(&Search::Directory, s.index, word);
+        }
+    }
+
+    /// Makes an own slot CLOSED. If this returns its word, the caller has to finish the change.
+    pub(crate) fn begin_closing(&self, s: SlotId) -> Option<Word> {
+        let word = self.step(s, &[SlotState::Joining, SlotState::Live], SlotState::Closed)?;
+        crash_point!("registry.close.closed");
+        Some(word)
+    }
+
+    /// Makes an own slot DYING. If this returns its word, the caller has to finish the change.
+    pub(crate) fn begin_dying(&self, s: SlotId) -> Option<Word> {
+        let word = self.step(s, &[SlotState::Joining, SlotState::Live, SlotState::Closed], SlotState::Dying)?;
+        self.owned.lock().remove(&s.index);
+        Some(word)
+    }
+
+    /// Finishes the changes of slots that the caller has made CLOSED or DYING. The search for their peers begins after
+    /// all of these changes, so each peer either is woken or finds the changes when it joins.
+    pub(crate) fn finish_all(&self, changed: &[(u32, Word)]) {
+        let search = self.search_for(changed.len());
+        for &(index, word) in changed {
+            match word.state() {
+                Some(SlotState::Closed) => self.finish_closing(&search, index, word),
+                _ => self.finish_dying(&search, index, word),
+            }
         }
     }
 
@@ -77,8 +107,8 @@ impl Registry {
 
     /// Announces that a slot is CLOSED, and then stamps it. If the owner dies before the stamp, the reaper finds none
     /// and announces the slot again.
-    pub(crate) fn finish_closing(&self, index: u32, word: Word) {
-        self.announce_slot(index, word);
+    fn finish_closing(&self, search: &Search, index: u32, word: Word) {
+        self.announce_slot(search, index, word);
         crash_point!("registry.close.announced");
         if let Some(stamp) = self.map.closed_at(index) {
             stamp.store(self.graph_generation().max(1), Ordering::Relaxed);
@@ -86,9 +116,9 @@ impl Registry {
     }
 
     /// Announces that a slot is DYING, and then frees it. If the owner dies on the way, the reaper starts again.
-    pub(crate) fn finish_dying(&self, index: u32, word: Word) {
+    fn finish_dying(&self, search: &Search, index: u32, word: Word) {
         crash_point!("registry.withdraw.dying");
-        self.announce_slot(index, word);
+        self.announce_slot(search, index, word);
         crash_point!("registry.withdraw.announced");
         if let Some(record) = self.map.record(index) {
             record.end(word.kind(), Deadline::now().nanos());

@@ -16,6 +16,7 @@ use crate::interest::Interest;
 use crate::layout::{HotCell, SlotState, Word};
 use crate::qos::qos_compatible;
 use crate::registry::Registry;
+use crate::search::Search;
 use shoal_shm::ring;
 use shoal_shm::sync::{fence, AtomicU64, Ordering};
 
@@ -99,10 +100,10 @@ impl Registry {
     }
 
     /// Tells everybody that this slot entered or left the graph.
-    pub(crate) fn announce_slot(&self, index: u32, word: Word) {
+    pub(crate) fn announce_slot(&self, search: &Search, index: u32, word: Word) {
         if let Some(kind) = word.kind() {
             self.announce(kind, word.topic());
-            self.wake_interested(index, word);
+            self.wake_interested(search, index, word);
         }
     }
 
@@ -114,11 +115,11 @@ impl Registry {
     }
 
     /// Rings the peers that want to know what just happened to this slot. The caller has announced the change.
-    fn wake_interested(&self, index: u32, word: Word) {
+    fn wake_interested(&self, search: &Search, index: u32, word: Word) {
         let Some((peers, hot)) = word.kind().and_then(Kind::topic_peer).zip(self.map.hot(index)) else { return };
         let came = word.state() == Some(SlotState::Live);
         let own = SlotId { index, incarnation: word.incarnation() };
-        self.for_each_matching(&[peers], word.topic(), 0, &mut |peer| {
+        self.for_each_peer(search, peers, word.topic(), 0, &mut |peer| {
             let wants = peer.hot.qos().interest();
             if wants == Interest::default() || peer.state == SlotState::Closed {
                 return;

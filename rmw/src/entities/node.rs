@@ -73,7 +73,7 @@ impl Node {
             let registry = self.context.registry();
             let left = registry.snapshot().into_iter().filter(|entry| entry.node == Some(self.slot));
             // Close, do not withdraw: the owners may still write into the slots.
-            left.for_each(|entry| registry.close(entry.slot));
+            registry.close_all(left.map(|entry| entry.slot));
             registry.withdraw(self.slot);
         }
     }

@@ -1,0 +1,227 @@
+//! Finds the peers of slots that change: by a scan of the directory for each slot, or by one scan for many slots.
+//!
+//! A context that leaves or is reaped may own most of the directory. A scan for each of its slots would take quadratic
+//! time.
+
+use crate::find::{count_words, Found};
+use crate::hash::TopicHash;
+use crate::ident::{Kind, Side};
+use crate::layout::{HotCell, SlotState, Word};
+use crate::registry::Registry;
+use shoal_shm::sync::{fence, Ordering};
+
+/// For fewer slots than this, a scan for each is cheaper than an index, and allocates nothing.
+const INDEX_FROM: usize = 64;
+
+/// Where to find the peers of a slot.
+pub(crate) enum Search {
+    /// In the directory, as it is at each call.
+    Directory,
+    /// Among the endpoints that existed when the index was made.
+    Index(Index),
+}
+
+/// A topic's hash, and a kind of endpoint.
+type Key = (u64, u8);
+
+/// Two sorted lists.
+#[derive(Default)]
+pub(crate) struct Index {
+    /// The slots of live contexts.
+    slots: Vec<(Key, u32)>,
+    /// The match key and the stamp of each CLOSED slot.
+    closed: Vec<(Key, u64, u64)>,
+}
+
+fn key(topic: TopicHash, kind: Kind) -> Key {
+    (topic.0, kind as u8)
+}
+
+impl Registry {
+    /// The cheaper search for the peers of `count` slots. An endpoint that an index lacks has joined after this call.
+    /// So it finds whatever the caller stored before the call, and needs no wake-up for that.
+    pub(crate) fn search_for(&self, count: usize) -> Search {
+        if count < INDEX_FROM {
+            return Search::Directory;
+        }
+        // ORDERING(registry.interest): the caller's changes, then fence, then the directory; meets the fence in
+        // `announce` of an endpoint that joins.
+        fence(Ordering::SeqCst);
+        count_words(self.map.slots());
+        let mut index = Index::default();
+        for slot in 0..self.map.slots() as u32 {
+            let Some(word) = self.word(slot).filter(|word| word.is_readable()) else { continue };
+            let Some((kind, hot)) = word.kind().zip(self.map.hot(slot)) else { continue };
+            if word.state() == Some(SlotState::Closed) {
+                index.closed.push((key(word.topic(), kind), hot.match_key(), self.closing_order(slot)));
+            } else if self.is_live_entry(hot.owner().0, hot.ctx_id()) {
+                index.slots.push((key(word.topic(), kind), slot));
+            }
+        }
+        index.slots.sort_unstable();
+        index.closed.sort_unstable();
+        Search::Index(index)
+    }
+
+    /// As [`for_each_matching`](Self::for_each_matching). It may leave out slots that are CLOSED or whose context is
+    /// not live.
+    pub(crate) fn for_each_peer(
+        &self,
+        search: &Search,
+        kind: Kind,
+        topic: TopicHash,
+        match_key: u64,
+        f: &mut dyn FnMut(Found<'_>),
+    ) {
+        match search {
+            Search::Directory if self.never_had(kind, topic) => {}
+            Search::Directory => self.for_each_matching(&[kind], topic, match_key, f),
+            Search::Index(Index { slots, .. }) => {
+                let wanted = key(topic, kind);
+                let from = &slots[slots.partition_point(|(key, _)| *key < wanted)..];
+                let peers = from.iter().take_while(|(key, _)| *key == wanted).map(|(_, slot)| *slot as usize);
+                for (slot, cell) in self.map.cells(peers) {
+                    self.visit(slot as u32, cell, &[kind], topic, match_key, f);
+                }
+            }
+        }
+    }
+
+    /// Whether no endpoint has ever joined on this side of the topic's bucket. Each one moves the generation before it
+    /// reads anything of its peers.
+    fn never_had(&self, kind: Kind, topic: TopicHash) -> bool {
+        match kind.side() {
+            Side::DataWriter => self.map.writers_gen(topic).load(Ordering::Relaxed) == 0,
+            Side::DataReader => self.map.readers_gen(topic).load(Ordering::Relaxed) == 0,
+            Side::Neither => false,
+        }
+    }
+
+    /// How many data writers of the same topic and type closed later than this one.
+    pub(crate) fn closed_after(&self, search: &Search, slot: u32, word: Word, hot: &HotCell) -> usize {
+        let Some(kind) = word.kind().filter(|_| word.state() == Some(SlotState::Closed)) else { return 0 };
+        let (topic, match_key, mine) = (word.topic(), hot.match_key(), self.closing_order(slot));
+        match search {
+            Search::Directory => {
+                let mut later = 0;
+                self.for_each_matching(&[kind], topic, match_key, &mut |f| {
+                    later += usize::from(f.state == SlotState::Closed && self.closing_order(f.slot.index) > mine);
+                });
+                later
+            }
+            Search::Index(Index { closed, .. }) => {
+                let up_to = |order| closed.partition_point(|entry| *entry <= (key(topic, kind), match_key, order));
+                up_to(u64::MAX) - up_to(mine)
+            }
+        }
+    }
+
+    /// The stamp of a CLOSED slot. One that has no stamp yet counts as the newest.
+    fn closing_order(&self, slot: u32) -> u64 {
+        match self.map.closed_at(slot).map_or(0, |stamp| stamp.load(Ordering::Relaxed)) {
+            0 => u64::MAX,
+            stamp => stamp,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::find::WORDS_READ;
+    use crate::{Interest, JoinOptions, Kind, Qos, Registration, Registry, SlotId, SlotState};
+    use shoal_shm::doorbell::DoorbellId;
+    use shoal_shm::segment::Access;
+    use shoal_shm::sync::Ordering;
+    use std::path::PathBuf;
+    use std::sync::Arc;
+
+    const MANY: usize = 1000;
+    /// A scan for each slot would read `MANY` times as many.
+    const WORDS_FOR_EACH: usize = 20;
+
+    /// A folder that is removed with this value.
+    struct Root(PathBuf);
+
+    impl Root {
+        fn new(test: &str) -> Root {
+            let root = PathBuf::from(format!("/dev/shm/shoal-search-{test}-{}", std::process::id()));
+            std::fs::create_dir_all(&root).expect("a folder");
+            Root(root)
+        }
+
+        fn join(&self) -> Arc<Registry> {
+            let root = self.0.clone();
+            Registry::join(&JoinOptions { root, access: Access::Owner, domain: "1".into(), enclave: "/".into() })
+                .expect("room")
+        }
+    }
+
+    impl Drop for Root {
+        fn drop(&mut self) {
+            let _ = std::fs::remove_dir_all(&self.0);
+        }
+    }
+
+    /// A publisher has sent one sample. A subscription has a depth of `depth`, and has read nothing.
+    fn enter(registry: &Registry, kind: Kind, name: &str, depth: u32) -> SlotId {
+        let (qos, type_hash) = (Qos { depth, ..Qos::default() }, (1, [1; 32]));
+        let entry = Registration { kind, name, type_name: "T", node: None, type_hash, qos, endpoint: 1, flags: 0 };
+        let slot = registry.claim(&entry).expect("room");
+        registry.publish(slot);
+        let hot = registry.hot(slot.index).expect("claimed");
+        match kind {
+            Kind::Publisher => hot.head().store(1, Ordering::Relaxed),
+            _ => hot.pending().store(u64::MAX, Ordering::Relaxed),
+        }
+        slot
+    }
+
+    #[track_caller]
+    fn is_linear(what: impl FnOnce()) {
+        WORDS_READ.set(0);
+        what();
+        assert!(WORDS_READ.get() <= WORDS_FOR_EACH * MANY, "{} words for {MANY} publishers", WORDS_READ.get());
+    }
+
+    #[test]
+    fn a_context_with_many_endpoints_leaves_in_linear_time_and_wakes_their_peers() {
+        let root = Root::new("leaves");
+        let (leaver, other) = (root.join(), root.join());
+        for name in (0..MANY).map(|i| format!("/t{}", i % (MANY / 2))) {
+            enter(&leaver, Kind::Publisher, &name, 1);
+            enter(&leaver, Kind::Subscription, &name, 1);
+        }
+        other.want(enter(&other, Kind::Publisher, "/t77", 1), Interest::MATCHED);
+        let _ = other.doorbell().at(DoorbellId::CALLBACKS).arm();
+        is_linear(|| assert!(leaver.leave(), "nobody needs its samples"));
+        assert!(!other.doorbell().is_parked(), "the peer was not woken");
+        assert_eq!(other.usage().slots, 1);
+    }
+
+    #[test]
+    fn many_publishers_of_one_topic_linger_and_are_reaped_in_linear_time() {
+        const DEPTH: usize = 100;
+        let root = Root::new("lingers");
+        let (leaver, other) = (root.join(), root.join());
+        let reader = enter(&other, Kind::Subscription, "/t", DEPTH as u32);
+        let publishers: Vec<_> = (0..MANY).map(|_| enter(&leaver, Kind::Publisher, "/t", 1)).collect();
+        is_linear(|| drop(leaver));
+        let kept: Vec<_> = publishers.iter().filter(|s| other.slot_state(**s) == Some(SlotState::Closed)).collect();
+        assert!(kept.into_iter().eq(&publishers[MANY - DEPTH..]), "the newest fill the reader's history");
+        is_linear(|| other.sweep_now());
+        assert_eq!(other.usage().slots, 1 + DEPTH);
+        other.hot(reader.index).expect("claimed").pending().store(0, Ordering::Relaxed);
+        is_linear(|| other.sweep_now());
+        assert_eq!((other.usage().slots, other.usage().contexts), (1, 1));
+    }
+
+    #[test]
+    fn publishers_of_topics_that_nobody_reads_come_and_go_without_a_scan() {
+        let root = Root::new("unread");
+        let registry = root.join();
+        is_linear(|| {
+            let slots: Vec<_> = (0..MANY).map(|i| enter(&registry, Kind::Publisher, &format!("/t{i}"), 1)).collect();
+            slots.into_iter().for_each(|slot| registry.withdraw(slot));
+        });
+    }
+}
