@@ -213,7 +213,12 @@ impl Context {
 
     pub(crate) fn note_publisher(&self, publisher: Weak<dyn HasDays>) {
         let mut publishers = self.publishers.lock();
-        publishers.retain(|known| known.strong_count() > 0);
+        // Only when the list is full, and then with room for as many again: otherwise creation takes quadratic time.
+        if publishers.len() == publishers.capacity() {
+            publishers.retain(|known| known.strong_count() > 0);
+            let alive = publishers.len();
+            publishers.reserve(alive);
+        }
         publishers.push(publisher);
     }
 
