@@ -31,9 +31,9 @@ pub(super) static BINDING: Binding = Binding {
 const STRING_SIZE: usize = 32;
 
 static STRING: StringFunctions =
-    StringFunctions { size_of: STRING_SIZE, view: shoal_string_view, resize: shoal_string_resize };
+    StringFunctions { size_of: STRING_SIZE, view: shoal_string_view, resize: shoal_string_resize, assign: None };
 static U16STRING: StringFunctions =
-    StringFunctions { size_of: STRING_SIZE, view: shoal_u16string_view, resize: shoal_u16string_resize };
+    StringFunctions { size_of: STRING_SIZE, view: shoal_u16string_view, resize: shoal_u16string_resize, assign: None };
 static BOOLS: BoolVectorFunctions =
     BoolVectorFunctions { len: shoal_bools_len, read: shoal_bools_read, write: shoal_bools_write };
 
@@ -42,7 +42,7 @@ fn sequence(member: &Member, resize: Resize) -> Option<SequenceAccess> {
         return Some(buffer);
     }
     let (size, get_const, get) = (member.size_function?, member.get_const_function?, member.get_function?);
-    Some(SequenceAccess::Functions { size, get_const, get, resize })
+    Some(SequenceAccess::Functions { size, get_const, get, resize, overwrite: None })
 }
 
 fn words(member: &Member) -> Option<Words> {

@@ -38,6 +38,10 @@ pub enum SequenceAccess {
         get: unsafe extern "C" fn(*mut c_void, usize) -> *mut c_void,
         /// Changes the number of elements.
         resize: Resize,
+        /// Used instead of `resize` where one copy writes all elements, which are then numbers or structures of
+        /// numbers. Makes the elements take so many bytes, more than 0, and does not initialise them. Returns where to
+        /// write them; NULL when there is not enough memory.
+        overwrite: Option<unsafe extern "C" fn(*mut c_void, usize) -> *mut c_void>,
     },
     /// A sequence of bytes that may lie in the memory of a device (`rosidl::Buffer`).
     Buffer(&'static BufferFunctions),
@@ -120,6 +124,9 @@ pub struct StringFunctions {
     /// Sets the length of the string in characters, and returns where to write them. NULL when there is not enough
     /// memory.
     pub resize: unsafe extern "C" fn(*mut c_void, usize) -> *mut c_void,
+    /// Replaces a string of bytes by so many bytes. Unlike `resize` and a copy, it writes each byte once. False when
+    /// there is not enough memory.
+    pub assign: Option<unsafe extern "C" fn(*mut c_void, *const u8, usize) -> bool>,
 }
 
 /// Functions of a packed vector of booleans (`std::vector<bool>`). None of them may throw or unwind.

@@ -62,8 +62,10 @@ pub unsafe extern "C" fn get(at: *mut c_void, index: usize) -> *mut c_void {
     unsafe { get_const(at, index).cast_mut() }
 }
 
-pub static BYTES: StringFunctions = StringFunctions { size_of: CONTAINER, view, resize: resize_string::<1> };
-pub static UNITS: StringFunctions = StringFunctions { size_of: CONTAINER, view, resize: resize_string::<2> };
+pub static BYTES: StringFunctions =
+    StringFunctions { size_of: CONTAINER, view, resize: resize_string::<1>, assign: None };
+pub static UNITS: StringFunctions =
+    StringFunctions { size_of: CONTAINER, view, resize: resize_string::<2>, assign: None };
 
 unsafe extern "C" fn view(at: *const c_void) -> Span {
     // SAFETY: the plan calls this only for containers.

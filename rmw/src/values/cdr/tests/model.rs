@@ -115,7 +115,8 @@ fn extent(ty: &Type, count: Count, flavour: Flavour) -> Extent {
             Extent::BoolVector { bound, functions: &BOOLS }
         }
         (Count::Sequence(bound), Flavour::Functions) => {
-            let access = SequenceAccess::Functions { size: len, get_const, get, resize: resize_of(ty) };
+            let access =
+                SequenceAccess::Functions { size: len, get_const, get, resize: resize_of(ty), overwrite: None };
             Extent::Sequence { bound, access, words: Some(Words::FirstSizeCapacity) }
         }
     }
