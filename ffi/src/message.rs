@@ -195,51 +195,57 @@ impl<'a> Target<'a> {
 
 /// A byte array of the caller, which grows in memory of its own allocator.
 #[derive(Clone, Copy)]
-pub struct Bytes<'a>(InOut<'a, sys::rmw_serialized_message_t>);
+pub struct Bytes<'a> {
+    array: *mut sys::rmw_serialized_message_t,
+    /// The name of the argument.
+    name: &'static str,
+    call: PhantomData<&'a mut c_void>,
+}
 
 impl<'a> Bytes<'a> {
     /// Wraps an argument to which a serialized message is written.
     pub fn new(array: InOut<'a, sys::rmw_serialized_message_t>) -> Result<Bytes<'a>, Failure> {
-        array.pointer()?;
-        Ok(Bytes(array))
+        Ok(Bytes { array: array.pointer()?, name: array.shared().name(), call: PhantomData })
     }
 
     /// The address of the array.
     pub fn address(&self) -> *const c_void {
-        self.0.shared().pointer_or_null().cast()
+        self.array.cast_const().cast()
     }
 
-    /// Makes room for a header and `body` bytes after it. Writes the header, and returns the room for the body.
-    fn prepare(&self, encapsulation: [u8; HEADER], body: usize) -> Result<&'a mut [u8], Failure> {
-        let array = self.0.pointer()?;
+    /// Makes room for a header and `body` bytes after it. Writes the header, and returns where to write the body,
+    /// which may be uninitialized.
+    fn prepare(&self, encapsulation: [u8; HEADER], body: usize) -> Result<*mut u8, Failure> {
         let length = HEADER
             .checked_add(body)
             .ok_or_else(|| Failure::bad_alloc(format!("no memory for a message of {body} bytes")))?;
         // SAFETY: an initialized array, which this call may write.
-        let array = unsafe { &mut *array };
+        let array = unsafe { &mut *self.array };
         if array.buffer_capacity < length {
             // SAFETY: as above; the header of rmw_serialize allows to resize it.
             let code = unsafe { sys::rcutils_uint8_array_resize(array, length) };
             if code != sys::RMW_RET_OK {
-                return Err(Failure::bad_alloc(format!("{}: no memory for {length} bytes", self.0.shared().name())));
+                return Err(Failure::bad_alloc(format!("{}: no memory for {length} bytes", self.name)));
             }
         }
         array.buffer_length = length;
-        // SAFETY: the capacity is at least `length`. Resizing may have left the memory uninitialized, so it is zeroed
-        // first.
-        let bytes = unsafe {
-            array.buffer.write_bytes(0, length);
-            std::slice::from_raw_parts_mut(array.buffer, length)
-        };
-        let (header, room) = bytes.split_at_mut(HEADER);
-        header.copy_from_slice(&encapsulation);
-        Ok(room)
+        // SAFETY: the capacity is at least `length`, which includes the header.
+        unsafe {
+            array.buffer.cast::<[u8; HEADER]>().write(encapsulation);
+            Ok(array.buffer.add(HEADER))
+        }
     }
 
     /// Serializes a message into the array.
     pub fn write(&self, message: &dyn Outgoing) -> Result<(), Failure> {
-        let room = self.prepare(message.encapsulation(), message.size()?)?;
-        message.write(room)?;
+        let size = message.size()?;
+        let body = self.prepare(message.encapsulation(), size)?;
+        // SAFETY: there is room for `size` bytes. They are zeroed first, because a slice must be initialized.
+        let body = unsafe {
+            body.write_bytes(0, size);
+            std::slice::from_raw_parts_mut(body, size)
+        };
+        message.write(body)?;
         Ok(())
     }
 
@@ -247,10 +253,38 @@ impl<'a> Bytes<'a> {
     /// (DDSI-RTPS 9.4.2.15), and ROS's own tests of `topic echo --raw` expect it.
     pub fn fill(&self, incoming: Incoming) -> Result<(), Failure> {
         let padded = incoming.len.checked_next_multiple_of(PADDING).unwrap_or(usize::MAX);
-        let room = self.prepare(incoming.encapsulation, padded)?;
-        // SAFETY: the body is readable for `len` bytes during this call, and `room` is at least as long and overlaps
-        // nothing.
-        unsafe { std::ptr::copy_nonoverlapping(incoming.ptr, room.as_mut_ptr(), incoming.len) };
+        let body = self.prepare(incoming.encapsulation, padded)?;
+        // SAFETY: the sample is readable for `len` bytes during this call. The array has room for `padded` bytes, and
+        // overlaps nothing.
+        unsafe {
+            std::ptr::copy_nonoverlapping(incoming.ptr, body, incoming.len);
+            body.add(incoming.len).write_bytes(0, padded - incoming.len);
+        }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The sample and the array are two mappings of one page. So the copy changes nothing, and a fill before it would
+    /// destroy the sample.
+    #[test]
+    fn a_serialized_take_writes_each_byte_once_and_pads_with_zeros() {
+        const PAGE: usize = 4096;
+        // SAFETY: two new mappings of a new file of this length. Zero is a value of all fields of the array.
+        unsafe {
+            let file = libc::memfd_create(c"twice".as_ptr(), libc::MFD_CLOEXEC);
+            assert_eq!(libc::ftruncate(file, PAGE as libc::off_t), 0);
+            let rights = libc::PROT_READ | libc::PROT_WRITE;
+            let map = || libc::mmap(std::ptr::null_mut(), PAGE, rights, libc::MAP_SHARED, file, 0).cast::<u8>();
+            let (sample, buffer) = (map(), map());
+            sample.write_bytes(7, PAGE);
+            let mut array = sys::rmw_serialized_message_t { buffer, buffer_capacity: PAGE, ..std::mem::zeroed() };
+            let bytes = Bytes { array: &mut array, name: "array", call: PhantomData };
+            assert!(bytes.fill(Incoming { encapsulation: [0, 1, 0, 0], ptr: sample.add(HEADER), len: 5 }).is_ok());
+            assert_eq!(std::slice::from_raw_parts(buffer, array.buffer_length), [0, 1, 0, 0, 7, 7, 7, 7, 7, 0, 0, 0]);
+        }
     }
 }

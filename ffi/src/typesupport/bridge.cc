@@ -2,6 +2,7 @@
 
 #include <cstring>
 #include <exception>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -136,6 +137,16 @@ void * shoal_string_resize(void * string, std::size_t len) noexcept
   return resize<std::string>(string, len);
 }
 
+bool shoal_string_assign(void * string, const std::uint8_t * from, std::size_t len) noexcept
+{
+  try {
+    static_cast<std::string *>(string)->assign(reinterpret_cast<const char *>(from), len);
+    return true;
+  } catch (...) {
+    return false;
+  }
+}
+
 ShoalSpan shoal_u16string_view(const void * string) noexcept
 {
   return view<std::u16string>(string);
@@ -215,6 +226,10 @@ void * shoal_buffer_resize(void * buffer, std::size_t len) noexcept
     if (storage<Storage>(b) == nullptr) {
       b = Buffer();
     }
+    static const bool is_known = shoal_vector_is_three_addresses();
+    if (is_known && len > 0) {
+      return shoal_vector_overwrite(storage<Storage>(b), len);
+    }
     b.resize(len);
     return b.data();
   } catch (...) {
@@ -258,6 +273,33 @@ void * shoal_bytes_resize(void * sequence, std::size_t len) noexcept
   } catch (...) {
     return false;
   }
+}
+
+// No member of std::vector grows it without writing the elements. assign() would write them once, but needs the type of
+// the elements, and copies by memmove, which is slow for our usual addresses (see bulk.rs).
+void * shoal_vector_overwrite(void * vector, std::size_t bytes) noexcept
+{
+  struct {char * first, * end, * limit;} words;
+  std::memcpy(&words, vector, sizeof(words));
+  const auto capacity = static_cast<std::size_t>(words.limit - words.first);
+  if (capacity < bytes) {
+    // For elements that are aligned to at most 8 bytes, their own allocator makes the same calls.
+    std::allocator<char> allocator;
+    char * larger;
+    try {
+      larger = allocator.allocate(bytes);
+    } catch (...) {
+      return nullptr;
+    }
+    if (words.first != nullptr) {
+      allocator.deallocate(words.first, capacity);
+    }
+    words.first = larger;
+    words.limit = larger + bytes;
+  }
+  words.end = words.first + bytes;
+  std::memcpy(vector, &words, sizeof(words));
+  return words.first;
 }
 
 bool shoal_init(void (* init)(void *, enum rosidl_runtime_c__message_initialization), void * message) noexcept

@@ -26,9 +26,10 @@ typedef struct ShoalSpan
 } ShoalSpan;
 
 // std::string and std::u16string. `view` returns the characters. `resize` sets the length, and returns where to write
-// that many characters.
+// that many characters. `assign` replaces the characters.
 ShoalSpan shoal_string_view(const void * string) SHOAL_NOEXCEPT;
 void * shoal_string_resize(void * string, size_t len) SHOAL_NOEXCEPT;
+bool shoal_string_assign(void * string, const uint8_t * from, size_t len) SHOAL_NOEXCEPT;
 ShoalSpan shoal_u16string_view(const void * string) SHOAL_NOEXCEPT;
 void * shoal_u16string_resize(void * string, size_t len) SHOAL_NOEXCEPT;
 
@@ -52,6 +53,10 @@ void * shoal_bytes_resize(void * sequence, size_t len) SHOAL_NOEXCEPT;
 // Whether a std::vector consists of the addresses of its first element, of the end of the last one, and of the end of its
 // memory.
 bool shoal_vector_is_three_addresses(void) SHOAL_NOEXCEPT;
+
+// Makes the elements of a std::vector take `bytes` bytes, without initialising them, and returns where to write them.
+// Only for such vectors of three addresses, and for elements that consist of numbers.
+void * shoal_vector_overwrite(void * vector, size_t bytes) SHOAL_NOEXCEPT;
 
 // Calls the init function of an introspection type, for all fields.
 bool shoal_init(

@@ -12,8 +12,9 @@ use super::buffers;
 use super::introspection::{Binding, InitFunction, Member};
 use crate::log;
 use crate::sys::{
-    shoal_bools_len, shoal_bools_read, shoal_bools_write, shoal_init, shoal_resize, shoal_string_resize,
-    shoal_string_view, shoal_u16string_resize, shoal_u16string_view, shoal_vector_is_three_addresses,
+    shoal_bools_len, shoal_bools_read, shoal_bools_write, shoal_init, shoal_resize, shoal_string_assign,
+    shoal_string_resize, shoal_string_view, shoal_u16string_resize, shoal_u16string_view,
+    shoal_vector_is_three_addresses, shoal_vector_overwrite,
 };
 
 pub(super) static BINDING: Binding = Binding {
@@ -30,8 +31,12 @@ pub(super) static BINDING: Binding = Binding {
 /// The size of `std::string` and of `std::u16string`. `bridge.cc` does not compile when it is different.
 const STRING_SIZE: usize = 32;
 
-static STRING: StringFunctions =
-    StringFunctions { size_of: STRING_SIZE, view: shoal_string_view, resize: shoal_string_resize, assign: None };
+static STRING: StringFunctions = StringFunctions {
+    size_of: STRING_SIZE,
+    view: shoal_string_view,
+    resize: shoal_string_resize,
+    assign: Some(shoal_string_assign),
+};
 static U16STRING: StringFunctions =
     StringFunctions { size_of: STRING_SIZE, view: shoal_u16string_view, resize: shoal_u16string_resize, assign: None };
 static BOOLS: BoolVectorFunctions =
@@ -42,7 +47,8 @@ fn sequence(member: &Member, resize: Resize) -> Option<SequenceAccess> {
         return Some(buffer);
     }
     let (size, get_const, get) = (member.size_function?, member.get_const_function?, member.get_function?);
-    Some(SequenceAccess::Functions { size, get_const, get, resize, overwrite: None })
+    let overwrite = knows_vectors().then_some(shoal_vector_overwrite as _);
+    Some(SequenceAccess::Functions { size, get_const, get, resize, overwrite })
 }
 
 fn words(member: &Member) -> Option<Words> {

@@ -87,7 +87,7 @@ pub struct BufferFunctions {
     /// the reason, which ends with NUL, is in the last argument, which has room for [`REASON`] characters.
     pub fetch: unsafe extern "C" fn(*const c_void, *mut u8, usize, *mut c_char) -> bool,
     /// Moves the sequence to the processor's memory, sets its length, and returns where to write the bytes. Old
-    /// contents may be lost. NULL when there is not enough memory.
+    /// contents may be lost, and the bytes may be uninitialised. NULL when there is not enough memory.
     pub resize: unsafe extern "C" fn(*mut c_void, usize) -> *mut c_void,
 }
 

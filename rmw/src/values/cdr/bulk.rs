@@ -13,7 +13,7 @@
 const SHORTEST: usize = 2048;
 
 /// Longer copies are fast anyway.
-const LONGEST: usize = 512 << 10;
+pub(super) const LONGEST: usize = 512 << 10;
 
 /// How many bytes one step copies. A copy is slow if its target is less than this ahead of its source.
 const STEP: usize = 64;

@@ -1,12 +1,12 @@
 //! Decodes bodies into messages. Another process may change the body meanwhile, so each byte is copied once, and the
 //! copy is checked. Each count is compared with the number of remaining bytes before memory is allocated for it.
 
-use super::access::{BoolVectorFunctions, StringAccess};
+use super::access::{BoolVectorFunctions, StringAccess, StringFunctions};
 use super::bulk;
 use super::error::DecodeError;
 use super::place::{Keep, Nothing, Placed};
 use super::program::{Element, FieldId, Op, Program, Run, Sequence};
-use super::resize::{resize_raw_string, resize_sequence};
+use super::resize::{resize_raw_string, resize_sequence, resize_to_overwrite};
 use super::Plan;
 
 impl Plan {
@@ -143,7 +143,7 @@ pub(super) unsafe fn walk<const SWAP: bool, K: Keep>(
         // there is of the kind the operation is for.
         unsafe {
             match op {
-                Op::Run { mem, run, field } => copy::<SWAP>(reader, *run, run.align, msg.add(*mem), *field)?,
+                Op::Run { mem, run, field } => copy::<SWAP>(reader, *run, msg.add(*mem), *field)?,
                 Op::Bools { mem, count, field } => bools(reader, *count, msg.add(*mem), *field)?,
                 Op::String { mem, access, field } => string::<SWAP>(reader, *access, msg.add(*mem), *field)?,
                 Op::WString { mem, access, field } => wstring::<SWAP>(reader, *access, msg.add(*mem), *field)?,
@@ -167,16 +167,24 @@ pub(super) unsafe fn walk<const SWAP: bool, K: Keep>(
 /// # Safety
 /// `to` is writable for `run.len` bytes.
 #[inline]
-unsafe fn copy<const SWAP: bool>(reader: &mut Reader, run: Run, width: usize, to: *mut u8, field: FieldId) -> Outcome {
+unsafe fn copy<const SWAP: bool>(reader: &mut Reader, run: Run, to: *mut u8, field: FieldId) -> Outcome {
     let from = reader.take(run.align, run.len, field)?;
-    // SAFETY: both are valid for `run.len` bytes. They do not overlap, because a body is never part of a message.
+    // SAFETY: the caller's promise, and `take` returned `run.len` readable bytes.
+    unsafe { copy_values::<SWAP>(from, to, run) };
+    Ok(())
+}
+
+/// # Safety
+/// `from` is readable and `to` writable for `run.len` bytes.
+#[inline]
+unsafe fn copy_values<const SWAP: bool>(from: *const u8, to: *mut u8, run: Run) {
+    // SAFETY: the caller's promise. They do not overlap, because a body is never part of a message.
     unsafe {
         bulk::copy(from, to, run.len);
-        if SWAP && width > 1 {
-            std::slice::from_raw_parts_mut(to, run.len).chunks_exact_mut(width).for_each(<[u8]>::reverse);
+        if SWAP && run.align > 1 {
+            std::slice::from_raw_parts_mut(to, run.len).chunks_exact_mut(run.align).for_each(<[u8]>::reverse);
         }
     }
-    Ok(())
 }
 
 /// # Safety
@@ -235,6 +243,14 @@ unsafe fn string<const SWAP: bool>(reader: &mut Reader, access: StringAccess, at
         // Some implementations write the empty string without a terminator.
         None => 0,
     };
+    // A shorter string is zero-filled within the caches, and needs `bulk::copy`.
+    if let (StringAccess::Functions(StringFunctions { assign: Some(assign), .. }), true) = (access, len > bulk::LONGEST)
+    {
+        // SAFETY: the caller's promise, and the body has `len` bytes there.
+        return unsafe { assign(at.cast(), from, len) }
+            .then_some(())
+            .ok_or(Stop { field, why: Why::Allocation { len } });
+    }
     // SAFETY: `resize` makes room for `len` bytes, and the body has as many.
     unsafe {
         let to = resize_string(at, access, len, 1, field)?;
@@ -295,29 +311,30 @@ unsafe fn sequence<const SWAP: bool, K: Keep>(
 ) -> Outcome {
     let Sequence { access, bound, element, words } = sequence;
     let len = reader.count::<SWAP>(element.min_size(), *bound, field)?;
-    if let (Some(words), Element::Run(run)) = (words, element) {
-        if keep.wants(len * run.len) && reader.is_aligned(run.align) {
-            let first = reader.take(run.align, len * run.len, field)?.cast_mut();
-            // SAFETY: the caller's promise, and that of `decode_in_place`: the only caller that keeps arrays.
-            keep.keep(unsafe { Placed::new(at, *words, first, len, run.len) });
-            return Ok(());
-        }
-    }
-    // SAFETY: the caller's promise.
-    let data = unsafe { resize_sequence(at, access, len) };
     if len == 0 {
+        // SAFETY: the caller's promise.
+        unsafe { resize_sequence(at, access, 0) };
         return Ok(());
     }
-    let data = data.ok_or(Stop { field, why: Why::Allocation { len } })?;
-    // SAFETY: the container now has `len` initialised elements at `data`, each as large as `element` says. The products
-    // cannot overflow, because `len` elements of `min_size` fit into the body.
+    let made = |data: Option<*mut u8>| data.ok_or(Stop { field, why: Why::Allocation { len } });
+    // SAFETY: the caller's promise, and that of `decode_in_place`: the only caller that keeps arrays. After a resize the
+    // container has `len` elements at `data`, each as large as `element` says. The products cannot overflow, because
+    // `len` elements of `min_size` fit into the body.
     unsafe {
         match element {
-            Element::Run(run) => {
-                copy::<SWAP>(reader, Run { len: len * run.len, align: run.align }, run.align, data, field)
+            Element::Run(each) => {
+                let all = Run { len: len * each.len, align: each.align };
+                // Before the resize: nothing may fail while the elements are uninitialised.
+                let from = reader.take(all.align, all.len, field)?;
+                match words.filter(|_| keep.wants(all.len) && reader.is_aligned(all.align)) {
+                    Some(words) => keep.keep(Placed::new(at, words, from.cast_mut(), len, each.len)),
+                    None => copy_values::<SWAP>(from, made(resize_to_overwrite(at, access, len, each.len))?, all),
+                }
+                Ok(())
             }
-            Element::Bools => bools(reader, len, data, field),
+            Element::Bools => bools(reader, len, made(resize_sequence(at, access, len))?, field),
             Element::Program { stride, body } => {
+                let data = made(resize_sequence(at, access, len))?;
                 (0..len).try_for_each(|i| walk::<SWAP, K>(body, reader, data.add(i * stride), keep))
             }
         }

@@ -11,21 +11,45 @@ use super::access::{RawSequence, Resize, SequenceAccess};
 /// `raw` is a valid C string object of units of `width` bytes, whose data came from `malloc`.
 pub(super) unsafe fn resize_raw_string(raw: *mut RawSequence, len: usize, width: usize) -> *mut u8 {
     // SAFETY: `realloc` gets an address that `malloc` returned, or NULL. `data` has `capacity` writable units, which is
-    // more than `len`. New memory is zeroed, because the caller may stop early: a string must never show what the
-    // memory contained before.
+    // more than `len`. New memory of a wide string is zeroed, because the caller may stop early: a string must never
+    // show what the memory contained before. Bytes are written by one copy, which cannot fail.
     unsafe {
         if (*raw).data.is_null() || (*raw).capacity <= len {
             let data = libc::realloc((*raw).data, (len + 1) * width);
             if data.is_null() {
                 return std::ptr::null_mut();
             }
-            std::ptr::write_bytes(data.cast::<u8>(), 0, (len + 1) * width);
+            if width > 1 {
+                std::ptr::write_bytes(data.cast::<u8>(), 0, (len + 1) * width);
+            }
             ((*raw).data, (*raw).capacity) = (data, len + 1);
         }
         (*raw).size = len;
         let data = (*raw).data.cast::<u8>();
         std::ptr::write_bytes(data.add(len * width), 0, width);
         data
+    }
+}
+
+/// As [`resize_sequence`] for `len` elements of `width` bytes, which may be uninitialised afterwards. Filling them with
+/// zeros first would cost half as much as the copy.
+///
+/// # Safety
+/// As for [`resize_sequence`]. Any bytes are a valid element, and the caller writes all of them.
+pub(super) unsafe fn resize_to_overwrite(
+    at: *mut u8,
+    access: &SequenceAccess,
+    len: usize,
+    width: usize,
+) -> Option<*mut u8> {
+    // SAFETY: the caller's promise.
+    unsafe {
+        match access {
+            SequenceAccess::Functions { overwrite: Some(overwrite), .. } if len > 0 => {
+                Some(overwrite(at.cast(), len * width).cast::<u8>()).filter(|data| !data.is_null())
+            }
+            _ => resize_sequence(at, access, len),
+        }
     }
 }
 
