@@ -12,7 +12,7 @@ use shoal_rmw::{Held, Incoming, Outgoing, CDR_LITTLE_ENDIAN};
 use crate::boundary::{Failure, In, InOut};
 use crate::in_place::{self, Around, Arrays, Room};
 use crate::sys;
-use crate::typesupport::MessageType;
+use crate::typesupport::{heap, MessageType};
 
 /// Bytes of the encapsulation header before every serialized message.
 const HEADER: usize = 4;
@@ -55,7 +55,9 @@ impl<'a> Typed<'a> {
 impl Outgoing for Typed<'_> {
     fn size(&self) -> shoal_rmw::Result<usize> {
         // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
-        Ok(unsafe { self.plan.size(self.message) }?)
+        let size = unsafe { self.plan.size(self.message) }?;
+        heap::note_message(size);
+        Ok(size)
     }
 
     fn encapsulation(&self) -> [u8; HEADER] {
@@ -87,6 +89,7 @@ impl<'a> Serialized<'a> {
         }
         // SAFETY: the array tells how long its buffer is, and does not change during the call.
         let bytes = unsafe { std::slice::from_raw_parts(array.buffer.cast_const(), length) };
+        heap::note_message(length);
         let (header, body) = bytes.split_at(HEADER);
         let mut encapsulation = [0; HEADER];
         encapsulation.copy_from_slice(header);
@@ -187,6 +190,7 @@ impl<'a> Target<'a> {
     pub fn fill(&self, incoming: Incoming) -> shoal_rmw::Result<()> {
         self.clear();
         let Incoming { encapsulation, ptr, len } = incoming;
+        heap::note_message(len);
         // SAFETY: an initialized message of the plan's type, which this call may write (see `new`). The body is
         // readable for `len` bytes during this call.
         Ok(unsafe { self.plan.decode(encapsulation, ptr, len, self.message) }?)
@@ -252,6 +256,7 @@ impl<'a> Bytes<'a> {
     /// Copies a sample into the array, and adds zeros up to a multiple of 4 bytes. RTPS pads every payload like this
     /// (DDSI-RTPS 9.4.2.15), and ROS's own tests of `topic echo --raw` expect it.
     pub fn fill(&self, incoming: Incoming) -> Result<(), Failure> {
+        heap::note_message(incoming.len);
         let padded = incoming.len.checked_next_multiple_of(PADDING).unwrap_or(usize::MAX);
         let body = self.prepare(incoming.encapsulation, padded)?;
         // SAFETY: the sample is readable for `len` bytes during this call. The array has room for `padded` bytes, and

@@ -11,6 +11,7 @@ use shoal_rmw::cdr::Plan;
 use shoal_rmw::ForkSafe;
 
 use super::error::TypeSupportError;
+use super::heap;
 use super::introspection::{broken, layout, type_name, Binding, Introspection, Members};
 use super::lookup::find_introspection;
 use super::types::{MessageType, ServiceType, TypeHash};
@@ -103,6 +104,7 @@ unsafe fn compile(
         (layout(binding, members)?, hash(handle.map_or(std::ptr::null(), get)))
     };
     let plan = Plan::compile(&layout)?;
+    heap::prepare();
     // SAFETY: the caller's promise, and a type lives no longer than its library.
     let introspection = unsafe { Introspection::new(binding, members) };
     Ok(MessageType { name: layout.name, hash, plan, size_of: layout.size_of, introspection })

@@ -11,6 +11,7 @@ mod c;
 mod cpp;
 mod error;
 mod fields;
+pub(crate) mod heap;
 mod introspection;
 mod load;
 mod lookup;

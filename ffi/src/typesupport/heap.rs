@@ -1,0 +1,62 @@
+//! Keeps glibc from returning the memory of large messages to the kernel after each message, in Python processes.
+//!
+//! rclpy has three copies of an array at once, and then frees all of them. glibc trims the heap when twice the largest
+//! block that it has unmapped so far is free there. So it trims after every message, and the next message faults all
+//! pages in again.
+//!
+//! To allocate and free one larger block raises that threshold (see "dynamic mmap threshold" in mallopt(3)). Unlike a
+//! call of `mallopt`, this overrides nothing: glibc stops adjusting its thresholds once the user has set one.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Once;
+
+use crate::log;
+
+/// Three copies of a smaller message stay below the threshold with which glibc starts, 128 KiB.
+const LARGE: usize = 32 << 10;
+
+/// glibc ignores blocks of 32 MiB and more. A block in proportion to the message would not do for messages that grow:
+/// it might come from the free part of the heap, which raises nothing.
+const BLOCK: usize = 31 << 20;
+
+const SWITCH: &str = "SHOAL_HEAP_TUNING";
+
+/// Whether the next large message raises the thresholds.
+static IS_DUE: AtomicBool = AtomicBool::new(false);
+
+/// Decides whether this process needs it. Endpoints call this when they are created, so that no take has to.
+pub(super) fn prepare() {
+    static PREPARED: Once = Once::new();
+    PREPARED.call_once(|| {
+        // SAFETY: a handle that is always valid, and a string.
+        let is_python = !unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"Py_IsInitialized".as_ptr()) }.is_null();
+        IS_DUE.store(cfg!(target_env = "gnu") && is_python && is_allowed(), Ordering::Relaxed);
+    });
+}
+
+fn is_allowed() -> bool {
+    let value = std::env::var_os(SWITCH).unwrap_or_default();
+    match value.to_ascii_uppercase().to_str() {
+        Some("" | "ON" | "1") => true,
+        Some("OFF" | "0") => false,
+        _ => {
+            log::warn(&format!("{SWITCH}={value:?} is taken for OFF: set it to ON or OFF"));
+            false
+        }
+    }
+}
+
+/// Call this for each message that is copied from or to the heap. Only the first large one costs system calls.
+#[inline]
+pub fn note_message(bytes: usize) {
+    if bytes >= LARGE && IS_DUE.load(Ordering::Relaxed) {
+        raise_thresholds_slow();
+    }
+}
+
+#[cold]
+fn raise_thresholds_slow() {
+    IS_DUE.store(false, Ordering::Relaxed);
+    // SAFETY: frees what was just allocated, or NULL. Without `black_box` the compiler would remove both calls.
+    unsafe { libc::free(std::hint::black_box(libc::malloc(BLOCK))) };
+}
