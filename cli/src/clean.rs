@@ -8,6 +8,7 @@ use crate::problem::Problem;
 use crate::text::{bytes, count, folded, width};
 use shoal_registry::{ContextLife, ContextView, Deserted, JoinOptions, ObserveError, Observer, Registry};
 use shoal_rmw::Place;
+use shoal_shm::segment::DomainDir;
 use std::io::Write;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -43,7 +44,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
 
 /// The names of all domains of this user or group.
 pub fn names(place: &Place) -> Result<Vec<String>, Problem> {
-    let path = place.root.join(place.access.directory_name());
+    let path = DomainDir::parent_of(&place.root, place.access);
     let entries = match std::fs::read_dir(&path) {
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
         other => other.map_err(|source| Problem::Read { path, source })?,

@@ -57,6 +57,7 @@ pub fn whose(whose: Whose) -> String {
             Ok(Some(group)) => format!("group {}", group.name),
             _ => format!("group {gid}"),
         },
+        Whose::Outside => whose.to_string(),
     }
 }
 

@@ -3,7 +3,7 @@
 use shoal_registry::{Deserted, ObserveError, Observer};
 use shoal_rmw::neighbours::{neighbours, Neighbour, Whose};
 use shoal_rmw::Place;
-use shoal_shm::segment::Access;
+use shoal_shm::segment::{Access, DomainDir};
 use std::path::PathBuf;
 
 /// A domain, and an observer for it or the reason why it cannot be observed.
@@ -29,10 +29,11 @@ impl Places {
         let mut hidden = Vec::new();
         for neighbour in neighbours(&place.root, place.access) {
             let access = match neighbour.whose {
-                Whose::User(uid) => Access::User(uid),
-                Whose::Group(gid) => Access::Group(gid),
+                Whose::User(uid) => Some(Access::User(uid)),
+                Whose::Group(gid) => Some(Access::Group(gid)),
+                Whose::Outside => None,
             };
-            let mut theirs = look_into(place, access, neighbour.whose);
+            let mut theirs = access.map(|access| look_into(place, access, neighbour.whose)).unwrap_or_default();
             theirs.retain(|domain| domain.observer.is_ok());
             if theirs.is_empty() {
                 hidden.push(neighbour);
@@ -53,7 +54,7 @@ fn own(access: Access) -> Whose {
 }
 
 fn look_into(place: &Place, access: Access, whose: Whose) -> Vec<Found> {
-    let names = names(place.root.join(access.directory_name())).into_iter();
+    let names = names(DomainDir::parent_of(&place.root, access)).into_iter();
     let open = |name: String| {
         let observer = Observer::open(&place.root, access, &name);
         Found { name, whose, is_ours: access == place.access, observer }

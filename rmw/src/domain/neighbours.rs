@@ -21,6 +21,8 @@ pub enum Whose {
     User(u32),
     /// Nodes with `SHOAL_GROUP` set to this group.
     Group(u32),
+    /// Nodes of a user or group that has no number in this process's user namespace.
+    Outside,
 }
 
 impl fmt::Display for Whose {
@@ -31,6 +33,7 @@ impl fmt::Display for Whose {
                 _ => write!(f, "user {uid} (no SHOAL_GROUP)"),
             },
             Whose::Group(gid) => write!(f, "group {gid} (SHOAL_GROUP={gid})"),
+            Whose::Outside => write!(f, "a user or group outside of this container's user namespace"),
         }
     }
 }
@@ -52,9 +55,13 @@ pub const HOW_TO_MEET: &str =
 /// The neighbours of a process that uses the domains of `access` below `root`. If no other user or group has a
 /// directory there, this only reads the names.
 pub fn neighbours(root: &Path, access: Access) -> Vec<Neighbour> {
-    let own = access.directory_name();
-    let entries = read_dir(root).into_iter().flatten().flatten().filter(|entry| entry.file_name() != *own);
-    let others: Vec<_> = entries.filter_map(|entry| whose(&entry)).collect();
+    neighbours_of(root, &DomainDir::parent_of(root, access))
+}
+
+/// `own` holds the domains of this process.
+fn neighbours_of(root: &Path, own: &Path) -> Vec<Neighbour> {
+    let entries = read_dir(root).into_iter().flatten().flatten().filter(|entry| entry.path() != own);
+    let others: Vec<_> = entries.filter_map(|entry| whose(root, &entry)).collect();
     if others.is_empty() {
         return Vec::new();
     }
@@ -69,14 +76,17 @@ pub fn neighbours(root: &Path, access: Access) -> Vec<Neighbour> {
 }
 
 /// Who owns an entry in the directory of all domains, and how `/proc/locks` names it.
-fn whose(entry: &DirEntry) -> Option<(Whose, String)> {
-    let name = entry.file_name().into_string().ok()?;
-    let id = name.strip_prefix("shoal-")?;
-    let whose = match id.strip_prefix('g') {
-        Some(gid) => Whose::Group(gid.parse().ok()?),
-        None => Whose::User(id.parse().ok()?),
-    };
+fn whose(root: &Path, entry: &DirEntry) -> Option<(Whose, String)> {
+    let name = entry.file_name().into_string().ok().filter(|name| name.starts_with("shoal-"))?;
     let found = entry.metadata().ok()?;
+    // On the host, the number of unmapped owners is that of the real user `nobody`.
+    let is_inside = || root.metadata().is_ok_and(|root| root.uid() == Access::unmapped_uid());
+    let whose = match Access::of_directory(&name, &found)? {
+        Access::Group(gid) if gid == Access::unmapped_gid() && is_inside() => Whose::Outside,
+        Access::Group(gid) => Whose::Group(gid),
+        _ if found.uid() == Access::unmapped_uid() && is_inside() => Whose::Outside,
+        _ => Whose::User(found.uid()),
+    };
     let (major, minor) = (libc::major(found.dev()), libc::minor(found.dev()));
     Some((whose, format!("{major:02x}:{minor:02x}:{}", found.ino())))
 }
@@ -97,7 +107,7 @@ impl Shown {
     pub(crate) fn new(dir: &DomainDir, joined: &JoinOptions, domain: usize) -> Option<Shown> {
         let domain = domain as u64;
         let shown = LockFile::open_parent(dir).and_then(|lock| lock.try_shared(domain).map(|_| Shown(lock)));
-        let neighbours = neighbours(&joined.root, joined.access);
+        let neighbours = neighbours_of(&joined.root, dir.path().parent().unwrap_or(dir.path()));
         for Neighbour { whose, .. } in neighbours.iter().filter(|neighbour| neighbour.domains.contains(&domain)) {
             log::warn!("the nodes of {whose} in domain {domain} and those of this process do not see each other: {HOW_TO_MEET}");
         }

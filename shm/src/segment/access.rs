@@ -20,13 +20,49 @@ pub enum Access {
 }
 
 impl Access {
-    /// The name of the directory that holds all domains of this user or group.
+    /// The usual name of the directory that holds all domains of this user or group. It has another one if a process
+    /// in a user namespace created it: see `DomainDir::parent_of`.
     pub fn directory_name(self) -> String {
         match self {
             Access::Owner => format!("shoal-{}", sys::effective_uid()),
             Access::User(uid) => format!("shoal-{uid}"),
             Access::Group(gid) => format!("shoal-g{gid}"),
         }
+    }
+
+    /// A name for that directory which takes no other user's or group's usual name.
+    pub(super) fn foreign_name(self, number: usize) -> String {
+        format!("{}ns{number}", self.prefix())
+    }
+
+    /// Whether a process in some user namespace could have given this name to such a directory.
+    pub(super) fn may_use_name(self, name: &str) -> bool {
+        let number = name.strip_prefix(self.prefix()).map(|rest| rest.strip_prefix("ns").unwrap_or(rest));
+        number.is_some_and(|number| number.parse::<u32>().is_ok())
+    }
+
+    fn prefix(self) -> &'static str {
+        match self {
+            Access::Owner | Access::User(_) => "shoal-",
+            Access::Group(_) => "shoal-g",
+        }
+    }
+
+    /// Whose domains an entry of the directory of all domains holds, by the numbers of this user namespace. `None`: it
+    /// is something else.
+    pub fn of_directory(name: &str, found: &Metadata) -> Option<Access> {
+        let owners = [Access::User(found.uid()), Access::Group(found.gid())];
+        owners.into_iter().find(|access| found.is_dir() && access.may_use_name(name))
+    }
+
+    /// The number that the kernel reports for every user who has none in this user namespace.
+    pub fn unmapped_uid() -> u32 {
+        overflow("/proc/sys/kernel/overflowuid")
+    }
+
+    /// As [`unmapped_uid`](Self::unmapped_uid), for groups.
+    pub fn unmapped_gid() -> u32 {
+        overflow("/proc/sys/kernel/overflowgid")
     }
 
     pub(super) fn directory_mode(self) -> u32 {
@@ -54,6 +90,11 @@ impl Access {
         };
         (owner != me).then(|| (format!("{kind} {owner}"), format!("{kind} {me}")))
     }
+}
+
+fn overflow(setting: &str) -> u32 {
+    const DEFAULT: u32 = 65534;
+    std::fs::read_to_string(setting).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(DEFAULT)
 }
 
 /// What other processes of a domain do with a file.

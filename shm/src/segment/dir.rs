@@ -1,9 +1,12 @@
 //! The directory of a domain, `<root>/shoal-<uid>/<domain>`.
 
+mod parent;
+
 use super::access::{Access, Sharing, ATTEMPTS};
 use super::error::{DirError, OpenError};
 use super::level::{self, enter, not_opened, verify};
 use super::sys;
+use parent::Root;
 use std::fs::{File, Metadata, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
@@ -24,7 +27,8 @@ pub struct DomainDir {
 
 impl DomainDir {
     /// Opens `<root>/shoal-<uid>/<domain>`, or with [`Access::Group`] `<root>/shoal-g<gid>/<domain>`. Creates the two
-    /// lower levels if they are missing. `root` itself must exist and may be a symbolic link.
+    /// lower levels if they are missing. `root` itself must exist and may be a symbolic link. If the user or group has
+    /// a directory under the name that it has in another user namespace, that one is used.
     ///
     /// A new directory gets its name only when its owner and mode are right. So several processes may create it at
     /// once, die meanwhile, or have any umask, and never leave a directory that keeps others out.
@@ -34,13 +38,10 @@ impl DomainDir {
     /// bits are wrong, or the system refuses.
     pub fn open_or_create(root: &Path, access: Access, domain: &str) -> Result<DomainDir, DirError> {
         check_name(domain)?;
-        let io_error = |what, path: &Path, source| DirError::Io { what, path: path.to_owned(), source };
         let root_dir = open_root(root)?;
-        let parent_name = access.directory_name();
-        let parent_path = root.join(&parent_name);
-        let path = parent_path.join(domain);
         for _ in 0..ATTEMPTS {
-            let parent = enter(&root_dir, &parent_name, &parent_path, access)?;
+            let (parent, parent_name) = Root { dir: &root_dir, path: root, access }.enter()?;
+            let path = root.join(&parent_name).join(domain);
             match enter(&parent, domain, &path, access) {
                 // Somebody has removed the upper directory between the two steps: start again.
                 Err(DirError::Io { source, .. } | DirError::Create { source, .. })
@@ -52,7 +53,8 @@ impl DomainDir {
                 }
             }
         }
-        Err(io_error("keep", &path, io::Error::other("it is removed again and again")))
+        let source = io::Error::other("it is removed again and again");
+        Err(DirError::Io { what: "keep a directory in", path: root.to_owned(), source })
     }
 
     /// As [`open_or_create`](Self::open_or_create), but creates nothing. For tools that only look at a domain.
@@ -61,10 +63,10 @@ impl DomainDir {
     /// As there, and [`DirError::Io`] with `NotFound` if the domain does not exist.
     pub fn open(root: &Path, access: Access, domain: &str) -> Result<DomainDir, DirError> {
         check_name(domain)?;
-        let parent_name = access.directory_name();
+        let root_dir = open_root(root)?;
+        let parent_name = Root { dir: &root_dir, path: root, access }.name()?;
         let parent_path = root.join(&parent_name);
         let path = parent_path.join(domain);
-        let root_dir = open_root(root)?;
         let level = |base: &File, name: &str, path: &Path| {
             let opened = sys::open_at(base, name, libc::O_RDONLY | libc::O_DIRECTORY, 0);
             verify(opened.map_err(|error| not_opened(base, name, path, access, error))?, path, access)
@@ -72,6 +74,12 @@ impl DomainDir {
         let parent = level(&root_dir, &parent_name, &parent_path)?;
         let dir = level(&parent, domain, &path)?;
         Ok(DomainDir { root: root_dir, parent, dir, parent_name, domain: domain.to_owned(), path, access })
+    }
+
+    /// The directory below `root` that holds all domains of this user or group. It need not exist.
+    pub fn parent_of(root: &Path, access: Access) -> PathBuf {
+        let name = open_root(root).and_then(|dir| Root { dir: &dir, path: root, access }.name());
+        root.join(name.unwrap_or_else(|_| access.directory_name()))
     }
 
     /// The path of the directory, for messages only.

@@ -44,6 +44,12 @@ pub enum DirError {
         /// The system's answer.
         source: io::Error,
     },
+    /// The group has no number of its own in this process's user namespace.
+    #[error("SHOAL_GROUP={gid} names no group in this process's user namespace: give the number that the group has inside the container, as `id` shows it there (in a rootless container, your own group is usually 0)")]
+    UnmappedGroup {
+        /// The number that was given.
+        gid: u32,
+    },
     /// The permission bits of the directory are wrong.
     #[error(
         "{path} has mode {mode:o} but must have {wanted:o}: correct it with chmod, or remove it while no node runs"

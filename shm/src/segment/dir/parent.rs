@@ -1,0 +1,181 @@
+//! The directory above the domains, which holds all domains of one user or group.
+//!
+//! Its owner identifies it, not its name. A user has another number in each user namespace, and a process cannot find
+//! out its number outside: `/proc/self/uid_map` shows only the next namespace, and containers often have two. But the
+//! kernel translates the owner of a file into the numbers of the process that asks. Nobody can forge that owner.
+//!
+//! Processes in different namespaces may create directories of different names at the same time. They agree on one:
+//! 1. A process uses a directory only if a scan *after* it has opened the directory chooses that one.
+//! 2. A scan that finds several directories removes the empty ones, and chooses one that is not empty.
+//!
+//! So two directories never both get a domain: the later of the two scans would have found both. If a process dies on
+//! the way, it leaves an empty directory, which the next process uses or removes.
+
+use crate::segment::access::{Access, ATTEMPTS};
+use crate::segment::error::DirError;
+use crate::segment::{level, sys};
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::time::Duration;
+
+/// How often to wait for others to remove their empty directories. In a sticky directory such as `/dev/shm`, a member
+/// of a group cannot remove that of another member, who may have died.
+const PATIENCE: usize = 100;
+const PAUSE: Duration = Duration::from_millis(1);
+
+/// The directory of all domains, as one user or group sees it.
+pub(super) struct Root<'a> {
+    pub(super) dir: &'a File,
+    pub(super) path: &'a Path,
+    pub(super) access: Access,
+}
+
+impl Root<'_> {
+    /// Opens the directory of this user or group, and creates it if there is none. Returns it with its name.
+    pub(super) fn enter(&self) -> Result<(File, String), DirError> {
+        // That number stands for every group outside, also for that of a stranger who lets this process in by an ACL.
+        if let Access::Group(gid) = self.access {
+            if self.is_foreign() && gid == Access::unmapped_gid() {
+                return Err(DirError::UnmappedGroup { gid });
+            }
+        }
+        let mut opened: Option<(File, String)> = None;
+        for attempt in 0..ATTEMPTS {
+            let own = self.scan()?;
+            let chosen = match &own[..] {
+                [] => None,
+                [only] => Some(only),
+                [first, ..] => self.remove_empty(&own).or((attempt >= PATIENCE).then_some(first)),
+            };
+            opened = match (chosen, opened) {
+                (Some(chosen), Some(opened)) if *chosen == opened.1 => return Ok(opened),
+                (Some(chosen), _) => self.open_own(chosen).ok().flatten().map(|dir| (dir, chosen.clone())),
+                (None, _) if own.is_empty() => self.create()?,
+                (None, _) => {
+                    std::thread::sleep(PAUSE);
+                    None
+                }
+            };
+        }
+        Err(self.failed("keep a directory in", io::Error::other("it is removed again and again")))
+    }
+
+    /// The name of the directory of this user or group, or the name that it would get. Changes nothing.
+    pub(super) fn name(&self) -> Result<String, DirError> {
+        let own = self.scan()?;
+        match own.iter().find(|name| own.len() == 1 || self.is_in_use(name)).or(own.first()) {
+            Some(name) => Ok(name.clone()),
+            None if self.is_foreign() => Ok(self.free_name()),
+            None => Ok(self.access.directory_name()),
+        }
+    }
+
+    /// The names of the directories of this user or group, sorted, but with the usual name first.
+    fn scan(&self) -> Result<Vec<String>, DirError> {
+        let (mut own, mut failure) = (Vec::new(), None);
+        let listed = sys::each_name(self.dir, &mut |name| match self.open_own(name) {
+            Ok(Some(_)) => own.push(name.to_owned()),
+            Ok(None) => {}
+            Err(error) => failure = Some(error),
+        });
+        listed.and(failure.map_or(Ok(()), Err)).map_err(|source| self.failed("list", source))?;
+        let usual = self.access.directory_name();
+        own.sort_by(|a, b| (*a != usual, a).cmp(&(*b != usual, b)));
+        Ok(own)
+    }
+
+    /// Opens a directory if it is one of this user or group.
+    ///
+    /// All owners that this namespace does not know appear as `nobody`, who may be this very user. So the owner alone
+    /// proves nothing. But nobody else can open a directory of mode 0700.
+    fn open_own(&self, name: &str) -> io::Result<Option<File>> {
+        if !self.access.may_use_name(name) {
+            return Ok(None);
+        }
+        match self.open(name) {
+            Ok(dir) => Ok(level::verify(dir, self.path, self.access).ok()),
+            Err(error) => match error.raw_os_error() {
+                Some(libc::ENOENT | libc::EACCES | libc::EPERM | libc::ENOTDIR | libc::ELOOP) => Ok(None),
+                _ => Err(error),
+            },
+        }
+    }
+
+    /// Removes the empty ones among several directories. Returns the first one that is not empty.
+    fn remove_empty<'n>(&self, names: &'n [String]) -> Option<&'n String> {
+        names.iter().for_each(|name| drop(sys::unlink_at(self.dir, name, libc::AT_REMOVEDIR)));
+        names.iter().find(|name| self.is_in_use(name))
+    }
+
+    fn is_in_use(&self, name: &str) -> bool {
+        let mut has_entries = false;
+        let _ = self.open(name).and_then(|dir| sys::each_name(&dir, &mut |_| has_entries = true));
+        has_entries
+    }
+
+    /// `None`: another user was faster in taking the name.
+    fn create(&self) -> Result<Option<(File, String)>, DirError> {
+        let is_foreign = self.is_foreign();
+        let name = if is_foreign { self.free_name() } else { self.access.directory_name() };
+        match (level::enter(self.dir, &name, &self.path.join(&name), self.access), self.access) {
+            (Ok(dir), _) => Ok(Some((dir, name))),
+            (Err(_), _) if is_foreign && sys::stat_at(self.dir, &name).is_ok() => Ok(None),
+            (Err(DirError::Create { source, .. }), Access::Group(gid))
+                if source.raw_os_error() == Some(libc::EINVAL) =>
+            {
+                Err(DirError::UnmappedGroup { gid })
+            }
+            (Err(error), _) => Err(error),
+        }
+    }
+
+    /// Whether the directory of all domains belongs to somebody outside of this user namespace. Then the numbers of
+    /// this namespace are those of other users there, whose names this process must not take.
+    fn is_foreign(&self) -> bool {
+        self.dir.metadata().is_ok_and(|found| found.uid() == Access::unmapped_uid())
+    }
+
+    fn free_name(&self) -> String {
+        let mut names = (0..).map(|number| self.access.foreign_name(number));
+        names.find(|name| sys::stat_at(self.dir, name).is_err()).unwrap_or_default()
+    }
+
+    fn open(&self, name: &str) -> io::Result<File> {
+        sys::open_at(self.dir, name, libc::O_RDONLY | libc::O_DIRECTORY, 0)
+    }
+
+    fn failed(&self, what: &'static str, source: io::Error) -> DirError {
+        DirError::Io { what, path: self.path.to_owned(), source }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::Scratch;
+    use std::os::unix::fs::DirBuilderExt;
+    use std::sync::Barrier;
+
+    /// Each thread plays a process of another user namespace that found no directory, and has created its own.
+    #[test]
+    fn processes_that_created_different_directories_at_once_agree_on_one() {
+        const PROCESSES: usize = 4;
+        for _ in 0..50 {
+            let (scratch, start) = (Scratch::new(), Barrier::new(PROCESSES));
+            let join = |number| {
+                start.wait();
+                let own = scratch.path().join(Access::Owner.foreign_name(number));
+                std::fs::DirBuilder::new().mode(0o700).create(own).expect("a free name");
+                let dir = crate::segment::DomainDir::open_or_create(scratch.path(), Access::Owner, "1");
+                dir.expect("a domain").path().to_owned()
+            };
+            let paths: Vec<_> = std::thread::scope(|scope| {
+                let threads: Vec<_> = (0..PROCESSES).map(|number| scope.spawn(move || join(number))).collect();
+                threads.into_iter().map(|thread| thread.join().expect("it joins")).collect()
+            });
+            assert!(paths.iter().all(|path| *path == paths[0]), "{paths:?}");
+        }
+    }
+}

@@ -1,0 +1,159 @@
+"""Nodes in the namespaces that container runtimes make."""
+import ctypes
+import os
+import pathlib
+import subprocess
+from collections.abc import Callable
+from typing import Any
+
+import rclpy
+from support import ros, shoal, system
+from support.actor import ActorError, Me
+from support.case import Skip, Trial, case
+from support.ros import Inbox, Int32
+
+from cases.waiting import plugin_only
+
+USER, OTHER, NOBODY = 65011, 65012, 65534
+CLONE_NEWUSER = 0x10000000
+PR_SET_DUMPABLE = 4
+
+libc = ctypes.CDLL(None, use_errno=True)
+
+#: What a process does before it starts its node.
+Setting = Callable[[], None]
+
+
+def unshare(flags: int) -> None:
+    if libc.unshare(flags) != 0:
+        raise OSError(ctypes.get_errno(), "unshare")
+
+
+def needs_namespaces(t: Trial, flags: int) -> None:
+    plugin_only()
+    if not system.is_root() or t.shm != "/dev/shm":
+        raise Skip("this needs root, and a /dev/shm of its own")
+    if t.fork(lambda _: libc.unshare(flags), name="trial").result() != 0:
+        raise Skip(f"this kernel refuses the namespaces {flags:#x}")
+
+
+def user(uid: int, *inside: int, group: int | None = None) -> Setting:
+    """Becomes a user, and enters nested user namespaces in which that user and its group have the numbers `inside`."""
+    def become() -> None:
+        os.environ["ROS_LOG_DIR"] = "/dev/shm"
+        if group is not None:
+            os.environ["SHOAL_GROUP"] = str(group)
+        os.setgroups([])
+        os.setresgid(uid, uid, uid)
+        os.setresuid(uid, uid, uid)
+        # After a change of the user, only root could write the maps, and the process would outlive the case.
+        libc.prctl(PR_SET_DUMPABLE, 1, 0, 0, 0)
+        for outer, inner in zip((uid, *inside), inside):
+            unshare(CLONE_NEWUSER)
+            mapping = f"{inner} {outer} 1"
+            for name, text in (("setgroups", "deny"), ("uid_map", mapping), ("gid_map", mapping)):
+                pathlib.Path("/proc/self", name).write_text(text)
+        system.die_with_parent()
+    return become
+
+
+def load_as_root() -> None:
+    """Python loads modules late, and another user may not read them. So a first node starts as this user. It has
+    neither a log nor signal handlers, because a process with their threads cannot enter a user namespace."""
+    os.environ["ROS_AUTOMATIC_DISCOVERY_RANGE"] = "OFF"
+    context = rclpy.Context()
+    context.init(initialize_logging=False)
+    node = ros.make_node("warm", context=context, enable_rosout=False)
+    ros.numbers("warm", node=node)(0)
+    Inbox(Int32, "warm", node=node).take()
+    node.destroy_node()
+    context.shutdown()
+    del os.environ["ROS_AUTOMATIC_DISCOVERY_RANGE"]
+
+
+def member(me: Me, number: int, setting: Setting) -> None:
+    """Latches its number. Whenever it is asked, it tells the numbers that it has received."""
+    load_as_root()
+    me.tell("loaded")
+    me.hear()
+    setting()
+    ros.start(f"member{number}")
+    ros.numbers("members", ros.latched())(number)
+    inbox, got = Inbox(Int32, "members", ros.latched(100)), []
+    me.tell("up")
+    while True:
+        me.hear()
+        got += inbox.take_all()
+        me.tell(sorted(got))
+
+
+def members(t: Trial, *settings: Setting, at_once: bool = False) -> list[Any]:
+    """Starts a member for each setting, with the numbers from 0."""
+    actors = [t.fork(member, number, setting) for number, setting in enumerate(settings)]
+    for actor in actors:
+        actor.expect(30)
+    for actor in actors:
+        actor.tell()
+        if not at_once:
+            actor.expect(30)
+    for actor in actors if at_once else []:
+        actor.expect(30)
+    return actors
+
+
+def heard(actors: list[Any]) -> list[list[int]]:
+    """What each member has received. Ends them."""
+    answers = [actor.ask(timeout=30) for actor in actors]
+    for actor in actors:
+        actor.kill()
+    return answers
+
+
+def shoal_as(setting: Setting, *arguments: str) -> str:
+    """What `shoal` prints in this setting, without line breaks."""
+    (path, *_), variables = shoal.command()
+    # Another user may not enter the folder of the program.
+    with open(path, "rb") as program:
+        line = [f"/proc/self/fd/{program.fileno()}", *arguments]
+        done = subprocess.run(line, env=variables, pass_fds=[program.fileno()], preexec_fn=setting, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60)
+    return " ".join(done.stdout.split())
+
+
+@case(limit=120)
+def a_rootless_container_meets_its_own_user_and_blocks_nobody(t: Trial) -> None:
+    needs_namespaces(t, CLONE_NEWUSER)
+    # Root inside; the host; Podman's keep-id, which has two namespaces; another user's container; the real root; and a
+    # container in which the other users' directories seem to be its own.
+    actors = members(t, user(USER, 0), user(USER), user(USER, 0, USER), user(OTHER, 0), user(0), user(OTHER, NOBODY))
+    t.check("outside of this container's user namespace" in actors[3].errors(), f"the log: {actors[3].errors()}")
+    t.check(f"user {USER} " in actors[4].errors(), f"the log of root: {actors[4].errors()}")
+    t.equal(actors[1].errors() + actors[2].errors(), "", "the logs of nodes that meet")
+    said = shoal_as(user(USER, 0), "ls")
+    t.equal([n for n in range(6) if f"/member{n}" in said], [0, 1, 2], f"the nodes in the container's list {said}")
+    t.equal(heard(actors), [[0, 1, 2]] * 3 + [[3, 5], [4], [3, 5]], "who hears whom")
+    t.equal(heard(members(t, user(0), user(USER), user(USER, 0))), [[0], [1, 2], [1, 2]], "after all were killed")
+
+
+@case(limit=120)
+def rootless_containers_and_the_host_agree_on_a_directory_when_they_start_at_once(t: Trial) -> None:
+    needs_namespaces(t, CLONE_NEWUSER)
+    # What processes leave that are killed between creating their directories and agreeing on one.
+    for name in (f"shoal-{USER}", "shoal-ns0"):
+        os.mkdir(os.path.join(t.shm, name), 0o700)
+        os.chown(os.path.join(t.shm, name), USER, USER)
+    actors = members(t, *[user(USER), user(USER, 0), user(USER, 0, 1000)] * 2, at_once=True)
+    t.equal(heard(actors), [list(range(6))] * 6, "who hears whom")
+
+
+@case(limit=120)
+def a_rootless_container_names_a_group_by_its_number_inside(t: Trial) -> None:
+    needs_namespaces(t, CLONE_NEWUSER)
+    actors = members(t, user(USER, 0, group=0), user(USER, group=USER), user(0, group=USER), user(0, group=0))
+    t.equal(heard(actors), [[0, 1, 2]] * 3 + [[3]], "who hears whom")
+    for unmapped in (USER, NOBODY):
+        try:
+            members(t, user(USER, 0, group=unmapped))
+            t.check(False, f"group {unmapped} is accepted, although it is not mapped")
+        except ActorError as error:
+            t.check(f"SHOAL_GROUP={unmapped} names no group" in str(error), str(error))
