@@ -1,8 +1,12 @@
 //! Moments of the monotonic clock.
 
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-/// A moment of CLOCK_MONOTONIC, in nanoseconds of that clock.
+/// How many nanoseconds this process's CLOCK_MONOTONIC is ahead of the host's.
+static OFFSET: AtomicI64 = AtomicI64::new(0);
+
+/// A moment of the host's CLOCK_MONOTONIC, in nanoseconds of that clock. It means the same in all time namespaces.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Deadline(u64);
 
@@ -33,11 +37,21 @@ impl Deadline {
         now_nanos() >= self.0
     }
 
+    /// How many nanoseconds this process's own CLOCK_MONOTONIC is ahead of the host's.
+    #[inline]
+    pub fn offset() -> i64 {
+        OFFSET.load(Ordering::Relaxed)
+    }
+
+    /// Sets [`offset`](Self::offset) to that of the process's time namespace.
+    pub fn set_offset(nanos: i64) {
+        OFFSET.store(nanos, Ordering::Relaxed);
+    }
+
+    /// The moment by this process's own clock, as system calls take it.
     pub(super) fn timespec(self) -> libc::timespec {
-        libc::timespec {
-            tv_sec: (self.0 / 1_000_000_000) as libc::time_t,
-            tv_nsec: (self.0 % 1_000_000_000) as libc::c_long,
-        }
+        let own = self.0.saturating_add_signed(Deadline::offset());
+        libc::timespec { tv_sec: (own / 1_000_000_000) as libc::time_t, tv_nsec: (own % 1_000_000_000) as libc::c_long }
     }
 }
 
@@ -45,5 +59,5 @@ fn now_nanos() -> u64 {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: the clock exists on every Linux, and the result lives through the call.
     unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC, &mut now) };
-    now.tv_sec as u64 * 1_000_000_000 + now.tv_nsec as u64
+    (now.tv_sec as u64 * 1_000_000_000 + now.tv_nsec as u64).saturating_add_signed(-Deadline::offset())
 }
