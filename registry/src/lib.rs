@@ -14,6 +14,7 @@
 //! - `intake`: how many samples a subscription took and missed
 //! - [`qos`]: QoS profiles, and the rules by which they match
 //! - `ident`: kinds, slot ids, GIDs, and what an entity registers
+//! - `clock`: one monotonic clock for all time namespaces
 //! - `error`: why joining or claiming failed
 //!
 //! **The registry file**
@@ -50,6 +51,7 @@
 mod ask;
 mod bitmap;
 mod changes;
+mod clock;
 mod counters;
 mod deserted;
 mod ending;

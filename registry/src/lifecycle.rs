@@ -1,5 +1,6 @@
 //! A context joins its domain, leaves it, and is dropped.
 
+use crate::clock::use_host_clock;
 use crate::error::JoinError;
 use crate::ident::SlotId;
 use crate::layout::{ContextState, MAX_CONTEXTS, MAX_NAME};
@@ -18,6 +19,7 @@ impl Registry {
         if o.enclave.len() > MAX_NAME || o.enclave.contains('\0') {
             return Err(JoinError::Enclave { len: o.enclave.len(), limit: MAX_NAME });
         }
+        use_host_clock();
         let fork = fork_generation();
         let mut registry = Registry::without_entry(presence::enter(o)?, fork);
         if !registry.take_entry(&o.enclave)? {

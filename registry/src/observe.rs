@@ -113,6 +113,7 @@ impl Observer {
     /// # Errors
     /// See [`ObserveError`]. It is an error when nobody is in the domain.
     pub fn open(root: &Path, access: Access, domain: &str) -> Result<Observer, ObserveError> {
+        crate::clock::use_host_clock();
         let dir = match DomainDir::open(root, access, domain) {
             Err(DirError::Io { source, path, .. } | DirError::NoRoot { source, path })
                 if source.kind() == io::ErrorKind::NotFound =>

@@ -34,8 +34,8 @@ impl Registry {
         let now = Deadline::now().nanos() / 1_000_000;
         let stamp = self.map.header().last_sweep();
         let last = stamp.load(Ordering::Relaxed);
-        // The process that wrote the stamp may be in another time namespace, and its clock ahead of ours. So compare
-        // the absolute difference: this process then looks too often, and not too rarely.
+        // The stamp may be ahead of our clock: a process without /proc does not know the offset of its time namespace.
+        // So compare the absolute difference: this process then looks too often, and not too rarely.
         let due = now.abs_diff(last) >= SWEEP_INTERVAL;
         if due && !self.is_forked() && stamp.compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
             self.sweep_now();

@@ -19,9 +19,10 @@ pub(crate) fn wall_at(moment: u64) -> i64 {
     i64::try_from(moment).unwrap_or(i64::MAX).saturating_add(wall_ahead())
 }
 
-/// How far the wall clock is ahead of CLOCK_MONOTONIC. That changes only when the wall clock is set or the machine was
-/// suspended. The coarse clocks are cheap, and advance with the kernel's tick. Within one tick their difference is
-/// exact. So a sample's time is never later than the time that the user reads from the wall clock after taking it.
+/// How far the wall clock is ahead of the host's CLOCK_MONOTONIC. That changes only when the wall clock is set or the
+/// machine was suspended. The coarse clocks are cheap, and advance with the kernel's tick. Within one tick their
+/// difference is exact. So a sample's time is never later than the time that the user reads from the wall clock after
+/// taking it.
 fn wall_ahead() -> i64 {
     let read = |clock| clock_gettime(clock).map_or(0, |time| time.num_nanoseconds());
     let mut ahead = 0;
@@ -32,5 +33,5 @@ fn wall_ahead() -> i64 {
             break;
         }
     }
-    ahead
+    ahead.saturating_add(Deadline::offset())
 }

@@ -3,10 +3,12 @@ import ctypes
 import os
 import pathlib
 import subprocess
+import time
 from collections.abc import Callable
 from typing import Any
 
 import rclpy
+from rclpy.duration import Duration
 from support import ros, shoal, system
 from support.actor import ActorError, Me
 from support.case import Skip, Trial, case
@@ -15,7 +17,7 @@ from support.ros import Inbox, Int32
 from cases.waiting import plugin_only
 
 USER, OTHER, NOBODY = 65011, 65012, 65534
-CLONE_NEWUSER = 0x10000000
+CLONE_NEWTIME, CLONE_NEWUSER = 0x80, 0x10000000
 PR_SET_DUMPABLE = 4
 
 libc = ctypes.CDLL(None, use_errno=True)
@@ -157,3 +159,38 @@ def a_rootless_container_names_a_group_by_its_number_inside(t: Trial) -> None:
             t.check(False, f"group {unmapped} is accepted, although it is not mapped")
         except ActorError as error:
             t.check(f"SHOAL_GROUP={unmapped} names no group" in str(error), str(error))
+
+
+def with_clock(me: Me, offset: int) -> None:
+    """Latches a message with a lifespan, and then tells the time stamps of all that it receives."""
+    unshare(CLONE_NEWTIME)
+    pathlib.Path("/proc/self/timens_offsets").write_text(f"monotonic {offset} 0")
+    with open("/proc/self/ns/time_for_children") as namespace:
+        assert libc.setns(namespace.fileno(), CLONE_NEWTIME) == 0
+    ros.start("clock")
+    profile = ros.latched(10)
+    profile.lifespan = Duration(seconds=3600)
+    ros.numbers("lives", profile)(0)
+    subscription = Inbox(Int32, "lives", ros.latched(10)).subscription
+    me.tell("up")
+    me.hear()
+    taken = iter(lambda: subscription.handle.take_message(Int32, False), None)
+    stamps = [info["source_timestamp"] for _, info in taken]
+    # A time-out that was given to the kernel by the host's clock would not end.
+    ros.spin(0.02)
+    me.tell(stamps)
+    me.hear()
+
+
+@case(limit=90)
+def lifespans_and_time_stamps_hold_across_time_namespaces(t: Trial) -> None:
+    needs_namespaces(t, CLONE_NEWTIME)
+    begin = time.time_ns()
+    actors = [t.fork(with_clock, offset) for offset in (0, 86400, 1 - int(time.monotonic()))]
+    for actor in actors:
+        actor.expect(30)
+    end = time.time_ns()
+    for actor in actors:
+        stamps = actor.ask(timeout=30)
+        t.check(len(stamps) == 3 and all(begin <= stamp <= end for stamp in stamps),
+                f"{actor.label} got messages of {stamps}, want three from {begin} to {end}")
