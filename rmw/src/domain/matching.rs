@@ -1,9 +1,11 @@
 //! When two endpoints match: the same name and type, and profiles that fit.
 
 use shoal_registry::{
-    qos_compatible, Detail, History, HotCell, Qos, Registry, Reliability, SlotId, TopicHash, FLAG_REMOTE,
-    KEEP_ALL_DEPTH,
+    qos_compatible, Detail, History, HotCell, Kind, Qos, Registry, Reliability, SlotId, SlotState, TopicHash,
+    FLAG_REMOTE, KEEP_ALL_DEPTH,
 };
+
+use crate::values::message::type_hash_text;
 
 /// Registration flag of a subscription that takes no samples of its own context.
 pub(crate) const FLAG_IGNORE_LOCAL: u64 = 1;
@@ -61,4 +63,50 @@ pub(crate) fn requested_is_met(registry: &Registry, offered: &Qos, data_reader: 
 /// Whether a data writer's offer meets this request.
 pub(crate) fn offer_is_enough(registry: &Registry, data_writer: SlotId, hot: &HotCell, requested: &Qos) -> bool {
     registry.profile(data_writer, hot).is_some_and(|offered| qos_compatible(&offered, requested).is_ok())
+}
+
+/// Logs why an own client or service does not match a live peer of the same name. Returns whether there is such a peer.
+/// Publishers and subscriptions have QoS events for that, which ROS does not offer for services.
+pub(crate) fn warn_of_mismatch(registry: &Registry, own: SlotId, peers: Kind, channel: Channel, qos: &Qos) -> bool {
+    let mut warning = None;
+    registry.for_each_matching(&[peers], channel.topic, 0, &mut |peer| {
+        let fits = peer.hot.match_key() == channel.match_key
+            && match peers {
+                Kind::Service => requested_is_met(registry, qos, peer.slot, peer.hot),
+                _ => offer_is_enough(registry, peer.slot, peer.hot, qos),
+            };
+        let counts = || {
+            peer.state != SlotState::Closed
+                && !are_both_remote(registry, own, peer.hot)
+                && registry.context_alive(peer.hot.owner().0, peer.hot.ctx_id())
+        };
+        if warning.is_none() && !fits && counts() {
+            let ends = registry.detail(own).zip(registry.detail(peer.slot));
+            warning = ends.and_then(|(own, peer)| mismatch(&own, &peer));
+        }
+    });
+    warning.inspect(|warning| log::warn!("{warning}")).is_some()
+}
+
+/// Why a client and a service do not match, and what to do. `None` for two names that only have the same hash.
+fn mismatch(own: &Detail, peer: &Detail) -> Option<String> {
+    let (client, server) = if own.kind == Kind::Client { (own, peer) } else { (peer, own) };
+    let (name, ty) = (&client.name, &client.type_name);
+    let why = if *name != server.name {
+        return None;
+    } else if *ty != server.type_name {
+        format!("the client has the type {ty}, and the server {}; use one type at both ends", server.type_name)
+    } else if client.type_hash != server.type_hash {
+        format!(
+            "they were built with different definitions of {ty} (the client's type hash is {}, the server's {}); build \
+             both with the same version of {}",
+            type_hash_text(&client.type_hash),
+            type_hash_text(&server.type_hash),
+            ty.split('/').next().unwrap_or(ty)
+        )
+    } else {
+        let policy = qos_compatible(&client.qos, &server.qos).err()?;
+        format!("their QoS policies {policy:?} are incompatible; use the same QoS profile at both ends")
+    };
+    Some(format!("a client of {name} cannot call its server: {why}. `shoal why {name}` names the nodes"))
 }

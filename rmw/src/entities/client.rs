@@ -5,10 +5,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use shoal_registry::{gid, Kind, Qos, Registry, SlotState, SERVICE_DEPTH};
 use shoal_shm::doorbell::DoorbellId;
+use shoal_shm::sync::{AtomicBool, Ordering};
 
 use crate::domain::callbacks::{About, Callback};
 use crate::domain::context::Context;
-use crate::domain::matching::{requested_is_met, Channel};
+use crate::domain::matching::{requested_is_met, warn_of_mismatch, Channel};
 use crate::domain::sender::CallsBack;
 use crate::domain::watch::Watch;
 use crate::entities::endpoint::{enter, unread_per_peer, Entry};
@@ -25,6 +26,8 @@ pub struct Client {
     data_writer: DataWriter,
     inbox: Arc<Inbox>,
     gid: [u8; 16],
+    /// Whether it has logged that a service of its name does not match.
+    has_warned: AtomicBool,
     // Keeps the node in the graph as long as its client exists.
     _node: Arc<Node>,
 }
@@ -52,7 +55,18 @@ impl Client {
         let inbox = Arc::new(Inbox { context: context.clone(), reader });
         let (on_new, data_writer) =
             (Watch::new(context, entered.slot, About::Messages), DataWriter::new(context, plan));
-        Ok(Arc::new(Self { on_new, data_writer, inbox, gid, _node: node.clone() }))
+        let client = Self { on_new, data_writer, inbox, gid, has_warned: AtomicBool::new(false), _node: node.clone() };
+        client.warn_once_of_mismatch();
+        Ok(Arc::new(client))
+    }
+
+    fn warn_once_of_mismatch(&self) {
+        let (slot, channel) = (self.data_writer.slot(), self.data_writer.channel());
+        if !self.has_warned.load(Ordering::Relaxed)
+            && warn_of_mismatch(self.registry(), slot, Kind::Service, channel, self.qos())
+        {
+            self.has_warned.store(true, Ordering::Relaxed);
+        }
     }
 
     /// Sends a request to the services that match. Returns its number, from 1.
@@ -124,6 +138,9 @@ impl Client {
                     && requested_is_met(registry, self.qos(), found.slot, found.hot)
                     && registry.context_alive(owner, id);
         });
+        if !available {
+            self.warn_once_of_mismatch();
+        }
         Ok(available)
     }
 

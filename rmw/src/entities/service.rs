@@ -8,6 +8,7 @@ use shoal_shm::doorbell::DoorbellId;
 
 use crate::domain::callbacks::{About, Callback};
 use crate::domain::context::Context;
+use crate::domain::matching::warn_of_mismatch;
 use crate::domain::sender::CallsBack;
 use crate::domain::watch::Watch;
 use crate::entities::endpoint::{enter, unread_per_peer, Entry};
@@ -47,6 +48,7 @@ impl Service {
         };
         let data_reader = Arc::new(DataReader::join(context, plan)?);
         context.registry().publish(entered.slot);
+        warn_of_mismatch(context.registry(), entered.slot, Kind::Client, entered.channel, &qos);
         let responses = Mutex::new(Responses::new(entered.slot));
         let on_new = Watch::new(context, entered.slot, About::Messages);
         Ok(Arc::new(Self { on_new, data_reader, responses, _node: node.clone() }))
