@@ -7,6 +7,7 @@ use crate::snapshot::full_name;
 use crate::text::count;
 use crate::words::{distinct, list, span, whose};
 use shoal_registry::{Detail, Kind, SlotId};
+use shoal_rmw::neighbours::other_shm::HOW_TO_SHARE;
 use shoal_shm::futex::Deadline;
 use std::collections::BTreeSet;
 
@@ -174,6 +175,15 @@ impl Waiting<'_> {
             first.name
         ))
     }
+}
+
+/// Nodes of this domain that have another `/dev/shm`. Nothing shows which topics they have.
+pub fn other_shm(domain: u64) -> Finding {
+    let what = format!(
+        "nodes of domain {domain} on this network have another /dev/shm than this shell, as in a container, so they and \
+         the nodes here do not see each other"
+    );
+    note(what, HOW_TO_SHARE).cause("other-shm")
 }
 
 /// How nodes of two users meet.

@@ -1,6 +1,6 @@
 //! Checks the domains that this process can see: whether it can read them, and what goes wrong in them.
 
-use crate::cause::absent::SHARE;
+use crate::cause::absent::{other_shm, SHARE};
 use crate::cause::logging;
 use crate::cause::topic::Topic;
 use crate::cause::version::unreadable;
@@ -21,6 +21,7 @@ pub fn examine(place: &Place, sight: &Sight) -> Vec<Finding> {
         sight.domains.iter().filter(|domain| domain.is_inhabited()).flat_map(|domain| inhabited(sight, domain)),
     );
     findings.extend(strangers(place));
+    findings.extend(sight.other_shm.iter().copied().map(other_shm));
     match names(place) {
         Ok(names) if names.is_empty() => findings.push(ok("no node of this user is running")),
         Ok(names) => findings.extend(names.iter().filter_map(|name| deserted(place, name))),

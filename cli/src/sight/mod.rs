@@ -8,7 +8,7 @@ use crate::snapshot::{owner, Snapshot};
 use places::{Found, Places};
 use process::{FileId, Process};
 use shoal_registry::{ContextLife, Departed, Detail, Kind, ObserveError, Observer, SlotId};
-use shoal_rmw::neighbours::{Neighbour, Whose};
+use shoal_rmw::neighbours::{other_shm, Neighbour, Whose};
 use shoal_rmw::observe::{Lag, Peek};
 use shoal_rmw::{Newest, Place};
 use std::collections::HashMap;
@@ -25,6 +25,8 @@ pub struct Sight {
     pub unreadable: Vec<(String, ObserveError)>,
     /// Domains of others, of which only the numbers can be seen.
     pub hidden: Vec<Neighbour>,
+    /// The numbers of the domains in which nodes on this network have another `/dev/shm`.
+    pub other_shm: Vec<u64>,
     pub processes: Vec<Process>,
 }
 
@@ -65,7 +67,8 @@ impl Sight {
         let domains = open
             .into_iter()
             .map(|(name, whose, is_ours, observer, before)| Domain::look(name, whose, is_ours, observer, before));
-        Sight { domains: domains.collect(), unreadable, hidden, processes: process::all() }
+        let other_shm = other_shm::domains(&place.root);
+        Sight { domains: domains.collect(), unreadable, hidden, other_shm, processes: process::all() }
     }
 
     /// ROS programs that use another middleware.

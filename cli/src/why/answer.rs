@@ -3,6 +3,7 @@
 use super::nothing::nothing;
 use super::question::Question;
 use super::sides;
+use crate::cause::absent::other_shm;
 use crate::cause::flow::Pairing;
 use crate::cause::topic::{Sort, Topic};
 use crate::finding::{note, Finding};
@@ -54,7 +55,7 @@ impl Answer {
     pub fn to(question: &Question<'_>, root: &Path) -> Answer {
         let full = full(root, question.sight);
         let Some(topic) = question.topic() else {
-            return Answer::of([nothing(question)].into_iter().chain(full).collect(), false);
+            return Answer::of(with_other_shm(question, [nothing(question)].into_iter().chain(full).collect()), false);
         };
         let mut findings: Vec<Finding> = full.into_iter().chain(topic.troubles(true)).collect();
         if findings.is_empty() {
@@ -62,7 +63,7 @@ impl Answer {
         }
         match findings.is_empty() {
             true => Answer::fine(all_is_well(&topic)),
-            false => Answer::of(findings, topic.pairings().iter().any(works)),
+            false => Answer::of(with_other_shm(question, findings), topic.pairings().iter().any(works)),
         }
     }
 
@@ -92,6 +93,16 @@ impl Answer {
             "endpoints": sides::json(question),
         })
     }
+}
+
+/// If nobody is at one end, and nothing explains that, the missing node may have another `/dev/shm`. That comes first.
+fn with_other_shm(question: &Question<'_>, mut findings: Vec<Finding>) -> Vec<Finding> {
+    let domain = question.domain.parse().ok().filter(|domain| question.sight.other_shm.contains(domain));
+    let missing = findings.iter().position(|finding| ["nobody", "no-server"].contains(&finding.cause));
+    if let Some((domain, at)) = domain.zip(missing) {
+        findings.insert(at, Finding { level: findings[at].level, ..other_shm(domain).on(&question.name) });
+    }
+    findings
 }
 
 /// Whether something was sent to this reader, and nothing is wrong with it.

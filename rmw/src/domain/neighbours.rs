@@ -5,9 +5,12 @@
 //! byte N of the directory of its user's (or group's) domains. That tells other users the number and nothing else, and
 //! it ends with the process.
 
+pub mod other_shm;
+
 use std::fmt;
 use std::fs::{read_dir, read_to_string, DirEntry};
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
 use shoal_registry::JoinOptions;
@@ -97,8 +100,11 @@ fn locked_byte(line: &str, file: &str) -> Option<u64> {
     (words.next()? == file).then_some(words.next()?.parse().ok()?)
 }
 
-/// Shows other users that a node lives in a domain, for as long as this exists.
-pub(crate) struct Shown(#[expect(dead_code, reason = "closing it ends the lock")] LockFile);
+/// Shows other users, and containers with another `/dev/shm`, that a node lives in a domain, for as long as this exists.
+pub(crate) struct Shown {
+    _lock: LockFile,
+    _socket: Option<UnixDatagram>,
+}
 
 impl Shown {
     /// Shows it first, and then logs which users' nodes in `domain` this process cannot meet. In this order, at least
@@ -106,11 +112,11 @@ impl Shown {
     /// others do not hear of this process.
     pub(crate) fn new(dir: &DomainDir, joined: &JoinOptions, domain: usize) -> Option<Shown> {
         let domain = domain as u64;
-        let shown = LockFile::open_parent(dir).and_then(|lock| lock.try_shared(domain).map(|_| Shown(lock)));
+        let shown = LockFile::open_parent(dir).and_then(|lock| lock.try_shared(domain).map(|_| lock));
         let neighbours = neighbours_of(&joined.root, dir.path().parent().unwrap_or(dir.path()));
         for Neighbour { whose, .. } in neighbours.iter().filter(|neighbour| neighbour.domains.contains(&domain)) {
             log::warn!("the nodes of {whose} in domain {domain} and those of this process do not see each other: {HOW_TO_MEET}");
         }
-        shown.ok()
+        Some(Shown { _socket: other_shm::show(&joined.root, domain), _lock: shown.ok()? })
     }
 }

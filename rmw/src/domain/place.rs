@@ -1,10 +1,12 @@
 //! Where the shared files lie, and who may use them.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use shoal_shm::segment::Access;
 
 use crate::values::error::{Error, Result};
+
+const DEFAULT_ROOT: &str = "/dev/shm";
 
 /// What `SHOAL_DIR` and `SHOAL_GROUP` say.
 #[derive(Clone, Debug)]
@@ -21,9 +23,14 @@ impl Place {
     /// # Errors
     /// There is no such group.
     pub fn from_environment() -> Result<Place> {
-        let root = std::env::var_os("SHOAL_DIR").map_or_else(|| PathBuf::from("/dev/shm"), PathBuf::from);
+        let root = std::env::var_os("SHOAL_DIR").map_or_else(|| PathBuf::from(DEFAULT_ROOT), PathBuf::from);
         Ok(Place { root, access: access_from_environment()? })
     }
+}
+
+/// Whether `root` is the directory of all domains because the user has chosen none.
+pub(crate) fn is_default_root(root: &Path) -> bool {
+    root == Path::new(DEFAULT_ROOT) && std::env::var_os("SHOAL_DIR").is_none()
 }
 
 /// The domain that a value of `ROS_DOMAIN_ID` names. rcl reads it by `strtoul` with base 0: `052` and `0x2a` are 42, a

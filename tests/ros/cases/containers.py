@@ -17,7 +17,7 @@ from support.ros import Inbox, Int32
 from cases.waiting import plugin_only
 
 USER, OTHER, NOBODY = 65011, 65012, 65534
-CLONE_NEWTIME, CLONE_NEWUSER = 0x80, 0x10000000
+CLONE_NEWTIME, CLONE_NEWIPC, CLONE_NEWUSER, CLONE_NEWNET = 0x80, 0x8000000, 0x10000000, 0x40000000
 PR_SET_DUMPABLE = 4
 
 libc = ctypes.CDLL(None, use_errno=True)
@@ -194,3 +194,37 @@ def lifespans_and_time_stamps_hold_across_time_namespaces(t: Trial) -> None:
         stamps = actor.ask(timeout=30)
         t.check(len(stamps) == 3 and all(begin <= stamp <= end for stamp in stamps),
                 f"{actor.label} got messages of {stamps}, want three from {begin} to {end}")
+
+
+def container(*, ipc: bool, shm: bool, **environment: str) -> Setting:
+    """Makes a new IPC namespace, or a new /dev/shm, or both."""
+    def enter() -> None:
+        os.environ.update(environment)
+        unshare(CLONE_NEWIPC if ipc else 0)
+        assert not shm or system.own_shm("64m")
+    return enter
+
+
+@case(limit=120)
+def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> None:
+    needs_namespaces(t, CLONE_NEWNET | CLONE_NEWIPC)
+    unshare(CLONE_NEWNET)
+    del os.environ["SHOAL_DIR"]
+    try:
+        host, = members(t, container(ipc=False, shm=False))
+        for what, setting, warnings in (
+            ("a container that shares /dev/shm", container(ipc=True, shm=False), 0),
+            ("a test that only mounts its own /dev/shm", container(ipc=False, shm=True), 0),
+            ("a container that sets SHOAL_DIR", container(ipc=True, shm=True, SHOAL_DIR="/dev/shm"), 0),
+            ("a container in another domain", container(ipc=True, shm=True, ROS_DOMAIN_ID="177"), 0),
+            ("a container with its own /dev/shm", container(ipc=True, shm=True), 1),
+        ):
+            guest, = members(t, setting)
+            t.equal(guest.errors().count("--ipc=host"), warnings, f"the warnings of {what}")
+            if warnings:
+                shoal.check_opening(t, ["why", "/scan"], ["No: ", "have another /dev/shm", "--ipc=host"])
+            guest.kill()
+        t.check("another /dev/shm" not in shoal_as(lambda: None, "why", "/scan"), "a killed container is reported")
+        t.equal(heard([host, *members(t, lambda: unshare(CLONE_NEWNET))])[1], [0, 0], "on another network, a node got")
+    finally:
+        os.environ["SHOAL_DIR"] = t.shm

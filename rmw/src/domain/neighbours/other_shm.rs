@@ -1,0 +1,85 @@
+//! Nodes on the same network that have another `/dev/shm`, as in a container started with `--net=host` alone. With DDS
+//! they would meet this process, so their users expect that.
+//!
+//! All that they share with this process is the network namespace. So each context binds an abstract Unix socket, whose
+//! name says its domain and its `/dev/shm`, and reads the names of the others in `/proc/net/unix`. Nothing is ever sent.
+//! The name vanishes with the process and its forked children. Anybody can forge one, which causes only a warning.
+//!
+//! A user who sets `SHOAL_DIR` has chosen which nodes meet. Such a process neither binds a socket nor reads the names.
+
+use std::hash::{BuildHasher, RandomState};
+use std::net::Shutdown;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::path::Path;
+
+use crate::domain::place::is_default_root;
+
+const PREFIX: &str = "rmw_shoal/";
+
+/// Advice for a user whose nodes have different `/dev/shm`.
+pub const HOW_TO_SHARE: &str =
+    "give all of them the same /dev/shm (docker run --ipc=host); --net=host is not enough. To \
+                                keep them apart on purpose, set SHOAL_DIR=/dev/shm or different ROS_DOMAIN_IDs";
+
+/// What a process can see of the machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Surroundings {
+    /// The device and inode of `/dev/shm`.
+    shm: [u64; 2],
+    /// The device of `/`, and the IPC namespace. A container has its own of at least one of them. A test runner that
+    /// only mounts another `/dev/shm` for each test has not.
+    container: [u64; 2],
+}
+
+impl Surroundings {
+    /// `None` if the user has chosen the directory of all domains.
+    fn own(root: &Path) -> Option<Surroundings> {
+        let shm = is_default_root(root).then(|| root.metadata().ok())??;
+        let device = std::fs::metadata("/").map_or(0, |found| found.dev());
+        let ipc = std::fs::metadata("/proc/self/ns/ipc").map_or(0, |found| found.ino());
+        Some(Surroundings { shm: [shm.dev(), shm.ino()], container: [device, ipc] })
+    }
+
+    /// The domains and surroundings of the contexts on this network that have another `/dev/shm`.
+    fn others(self) -> Vec<(u64, Surroundings)> {
+        let sockets = std::fs::read("/proc/net/unix").unwrap_or_default();
+        String::from_utf8_lossy(&sockets).lines().filter_map(parse).filter(|(_, other)| other.shm != self.shm).collect()
+    }
+}
+
+/// Reads the name at the end of a line of `/proc/net/unix`.
+fn parse(line: &str) -> Option<(u64, Surroundings)> {
+    let name = line.rsplit_once(" @")?.1.strip_prefix(PREFIX)?;
+    let mut numbers = name.split('/').map(|number| number.parse().ok());
+    let mut next = || numbers.next().flatten();
+    Some((next()?, Surroundings { shm: [next()?, next()?], container: [next()?, next()?] }))
+}
+
+/// The numbers of the domains in which nodes on this network have another `/dev/shm` than this process, sorted.
+pub fn domains(root: &Path) -> Vec<u64> {
+    let others = Surroundings::own(root).into_iter().flat_map(Surroundings::others);
+    let mut domains: Vec<u64> = others.map(|(domain, _)| domain).collect();
+    domains.sort_unstable();
+    domains.dedup();
+    domains
+}
+
+/// Shows the network that this process is in a domain, as long as the socket exists. Then logs whether nodes of that
+/// domain in another container have another `/dev/shm`. In this order, at least one of two processes hears of the other.
+pub(super) fn show(root: &Path, domain: u64) -> Option<UnixDatagram> {
+    let own = Surroundings::own(root)?;
+    let Surroundings { shm: [shm, inode], container: [device, ipc] } = own;
+    let name =
+        format!("{PREFIX}{domain}/{shm}/{inode}/{device}/{ipc}/{}", RandomState::new().hash_one(std::process::id()));
+    let socket = SocketAddr::from_abstract_name(name).and_then(|address| UnixDatagram::bind_addr(&address));
+    if own.others().iter().any(|(theirs, other)| *theirs == domain && other.container != own.container) {
+        log::warn!(
+            "other nodes of domain {domain} on this network have another /dev/shm, so they and the nodes of this \
+             process do not see each other: {HOW_TO_SHARE}"
+        );
+    }
+    // The kernel then refuses whatever somebody sends to it.
+    socket.ok().filter(|socket| socket.shutdown(Shutdown::Read).is_ok())
+}
