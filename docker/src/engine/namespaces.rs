@@ -134,7 +134,9 @@ impl Namespaces {
         // If this program itself runs in a container, the kernel may not allow a new /proc.
         let script = format!("mount -t proc proc /proc 2>/dev/null; {mounts}exec \"$0\" crew {name} 2>&1");
         command.args(["sh", "-c", &script]).arg(at("this program's path", std::env::current_exe())?);
-        command.env("SHOAL_GROUP", "2000").env("SHOAL_NODES", self.nodes.to_string()).env_remove("SHOAL_DIR");
+        command.env("SHOAL_GROUP", "2000").env("SHOAL_NODES", self.nodes.to_string());
+        // Both hosts are on one network here. Without this, each bridge would warn of the other one's /dev/shm.
+        command.env("SHOAL_DIR", "/dev/shm");
         // Errors of `unshare` must not go to the records. The process group allows to stop all processes together.
         let child =
             command.process_group(0).stdin(Stdio::null()).stdout(file("jsonl")?).stderr(file("errors")?).spawn();
