@@ -23,6 +23,8 @@ pub struct Message {
     at: *mut c_void,
     layout: Layout,
     members: &'static Members,
+    /// Its containers are not those of C, so its fields are hidden.
+    is_cpp: bool,
     /// Gives back the arrays that are in shared memory, where there may be some.
     release: Option<unsafe extern "C" fn(*mut c_void) -> sys::rmw_ret_t>,
 }
@@ -33,7 +35,9 @@ impl Message {
     /// # Errors
     /// The type has no introspection.
     pub fn new(ty: MessageType) -> Result<Message> {
-        Ok(Message::of(ty.members()?))
+        let mut message = Message::of(ty.members()?);
+        message.is_cpp = ty.is_cpp();
+        Ok(message)
     }
 
     /// A request and a response.
@@ -58,7 +62,7 @@ impl Message {
         if at.is_null() {
             handle_alloc_error(layout);
         }
-        Message { at, layout, members, release: None }
+        Message { at, layout, members, is_cpp: false, release: None }
     }
 
     /// The message for the C API.
@@ -175,7 +179,7 @@ impl Message {
             (std::slice::from_raw_parts(self.members.members_, count), |m: &Member| CStr::from_ptr(m.name_))
         };
         let is_it = |m: &&Member| m.is_array_ == many && u32::from(m.type_id_) == ty && is_wanted(name(m));
-        let found = members.iter().find(is_it)?;
+        let found = members.iter().find(is_it).filter(|_| !self.is_cpp)?;
         Some(self.at.cast::<u8>().wrapping_add(found.offset_ as usize).cast())
     }
 }

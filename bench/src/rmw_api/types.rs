@@ -10,6 +10,7 @@ use std::path::Path;
 pub(super) type Members = sys::rosidl_typesupport_introspection_c__MessageMembers;
 
 const INTROSPECTION: &CStr = c"rosidl_typesupport_introspection_c";
+const INTROSPECTION_CPP: &CStr = c"rosidl_typesupport_introspection_cpp";
 
 /// The type support of a message type.
 #[derive(Copy, Clone)]
@@ -26,7 +27,22 @@ impl MessageType {
     /// There is no such package or type in the library path.
     pub fn load(package: &str, name: &str) -> Result<MessageType> {
         let symbol = format!("rosidl_typesupport_c__get_message_type_support_handle__{package}__msg__{name}");
-        Ok(MessageType(call_getter(package, &symbol)?))
+        Ok(MessageType(call_getter(package, "c", &symbol)?))
+    }
+
+    /// As [`load`](Self::load), for messages in C++. These can be taken and published, but show no fields.
+    ///
+    /// # Errors
+    /// As [`load`](Self::load).
+    pub fn load_cpp(package: &str, name: &str) -> Result<MessageType> {
+        let symbol = format!("rosidl_typesupport_cpp__get_message_type_support_handle__{package}__msg__{name}");
+        Ok(MessageType(call_getter(package, "cpp", &symbol)?))
+    }
+
+    /// Whether its messages are objects of C++.
+    pub(super) fn is_cpp(self) -> bool {
+        // SAFETY: a handle of a library that stays loaded; the identifier is NUL-terminated.
+        unsafe { CStr::from_ptr((*self.0).typesupport_identifier) }.to_bytes().ends_with(b"_cpp")
     }
 
     /// Makes a type that consists of `size` bytes and can be loaned. It has only an introspection type support.
@@ -54,12 +70,14 @@ impl MessageType {
 
     /// Describes how to create and destroy messages of this type. Loads the introspection library of the package.
     pub(super) fn members(self) -> Result<&'static Members> {
+        // The structures of both have the same layout.
+        let introspection = if self.is_cpp() { INTROSPECTION_CPP } else { INTROSPECTION };
         // SAFETY: a handle of a library that stays loaded; the identifier is NUL-terminated.
         let found = unsafe {
             let find = (*self.0).func.ok_or_else(|| Error::Argument("a type support without a function".into()))?;
-            find(self.0, INTROSPECTION.as_ptr()).as_ref()
+            find(self.0, introspection.as_ptr()).as_ref()
         };
-        let support = found.ok_or_else(|| Error::Argument("a type without C introspection".into()))?;
+        let support = found.ok_or_else(|| Error::Argument("a type without introspection".into()))?;
         // SAFETY: what introspection handles point to, by rosidl_typesupport_introspection_c; it is static.
         Ok(unsafe { &*support.data.cast() })
     }
@@ -72,7 +90,7 @@ impl ServiceType {
     /// There is no such package or type in the library path.
     pub fn load(package: &str, name: &str) -> Result<ServiceType> {
         let symbol = format!("rosidl_typesupport_c__get_service_type_support_handle__{package}__srv__{name}");
-        Ok(ServiceType(call_getter(package, &symbol)?))
+        Ok(ServiceType(call_getter(package, "c", &symbol)?))
     }
 
     /// Describes how to create and destroy requests and responses.
@@ -112,8 +130,8 @@ pub fn load_all(types: &[(&str, &str)]) -> Result<()> {
     types.iter().try_for_each(|(package, name)| MessageType::load(package, name)?.members().map(drop))
 }
 
-fn call_getter<T>(package: &str, symbol: &str) -> Result<*const T> {
-    let library = open(Path::new(&format!("lib{package}__rosidl_typesupport_c.so")))?;
+fn call_getter<T>(package: &str, language: &str, symbol: &str) -> Result<*const T> {
+    let library = open(Path::new(&format!("lib{package}__rosidl_typesupport_{language}.so")))?;
     // SAFETY: getters of type supports take nothing and answer a static handle.
     let getter = unsafe { library.get::<unsafe extern "C" fn() -> *const T>(symbol.as_bytes()) };
     let getter = *getter.map_err(|source| Error::Load { what: symbol.to_owned(), source })?;
