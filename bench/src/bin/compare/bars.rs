@@ -113,17 +113,25 @@ impl Checks<'_> {
         self.bar("cloud-held", "copies in the system, beside one".into(), off, 0.1, false);
     }
 
-    /// Images in place between nodes with rclpy, beside the usual way to receive one, and beside one copy of it.
+    /// Images in place between nodes with rclpy, compared with receiving one on Fast DDS, and with one copy of it.
     fn rclpy_images(&mut self) {
         let (row, events, cost) = ("rclpy-in-place", "rclpy-events-in-place", "sink cpu per message");
         // The second ratio includes what the other executor gains.
         for (in_place, copied) in [(row, "rclpy-images"), (events, "rclpy-images"), (events, "rclpy-events-images")] {
-            self.ratio(in_place, cost, format!("{cost} / {copied}"), self.own(copied, cost), 0.02);
+            self.ratio(in_place, cost, format!("{cost} / {F} {copied}"), self.figures.median(copied, F, cost), 0.02);
         }
         let cost = "source cpu per call";
         for (text, copy) in [("a memcpy at that rate", cost), ("mc", "mc")] {
             self.ratio(row, cost, format!("{cost} / {text}"), self.figures.median(row, FLOOR, copy), 1.3);
         }
+    }
+
+    /// Images between nodes that know nothing of rmw_shoal.
+    fn unmodified_nodes(&mut self) {
+        let (row, cost) = ("rclcpp-images", "sink cpu per message");
+        self.peer("rclpy-images", cost, F, 0.25);
+        self.peer(row, cost, F, 0.35);
+        self.ratio(row, "source publish p99", "publish p99 / p50".into(), self.own(row, "source publish p50"), 2.0);
     }
 
     fn others(&mut self) {
@@ -150,6 +158,7 @@ pub fn check(figures: &Figures) -> Vec<Bar> {
     checks.streams();
     checks.images();
     checks.rclpy_images();
+    checks.unmodified_nodes();
     checks.others();
     checks.bars
 }

@@ -62,6 +62,8 @@ pub enum Work {
     /// Images of 8 MB between two nodes with rclpy, at 30 Hz. They publish and receive as most nodes do, or in place.
     /// The receiver spins the default executor, or the events executor.
     Images { in_place: bool, events: bool },
+    /// Images of 8 MiB from a steady camera, at 30 Hz, to a subscriber that takes them as rclcpp does.
+    CppImages,
     /// This many processes that start at the same time.
     BringUp(usize),
     /// A process that only waits.
@@ -106,6 +108,7 @@ pub fn rows() -> Vec<Row> {
         row("cloud-fan", Work::ImageFan { in_place: true }),
         row("cloud-held-copied", Work::Held { in_place: false }),
         row("cloud-held", Work::Held { in_place: true }),
+        row("rclcpp-images", Work::CppImages),
         row("rclpy-images", Work::Images { in_place: false, events: false }),
         row("rclpy-in-place", Work::Images { in_place: true, events: false }),
         row("rclpy-events-images", Work::Images { in_place: false, events: true }),
@@ -186,6 +189,12 @@ impl Runner {
             Work::Images { in_place, events } => {
                 let job = Job { events, ..self.sensor(rmw, Payload::Image, in_place) };
                 self.stream((Role::Camera, Role::Detector), &job, 1, 1)
+            }
+            Work::CppImages => {
+                // With fewer than 100 images, the 99th percentile would be the maximum.
+                let count = ((self.pace.seconds * 150.0) as usize).max(150);
+                let job = Job { count, ..self.sensor(rmw, Payload::Image, false) };
+                self.stream((Role::SteadyCamera, Role::CppSubscriber), &job, 1, 1)
             }
             Work::BringUp(count) => self.bring_up(Role::Member, &self.many(rmw, count)),
             Work::Idle => self.idle(&self.job(rmw, 0)),

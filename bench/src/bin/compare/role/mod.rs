@@ -11,6 +11,7 @@ mod images;
 mod in_place;
 mod service;
 mod stream;
+mod unmodified;
 mod window;
 
 use crate::control::Control;
@@ -87,6 +88,10 @@ roles! {
     Camera = "camera" => images::camera,
     /// A node with rclpy that receives images.
     Detector = "detector" => images::detector,
+    /// Publishes images at a fixed rate, and measures each call.
+    SteadyCamera = "steady-camera" => unmodified::camera,
+    /// Takes each image into a new C++ message.
+    CppSubscriber = "cpp-subscriber" => unmodified::subscriber,
     /// Floor: a node with rclpy that copies each image, and publishes an empty message.
     BareCamera = "bare-camera" => images::bare_camera,
     /// Floor: a node with rclpy that receives messages, and does not convert them.

@@ -13,7 +13,7 @@ use crate::histogram::Times;
 use crate::job::Job;
 
 /// After the signal to stop, a sink ends when no message has arrived for this long.
-const QUIET: Duration = Duration::from_millis(200);
+pub const QUIET: Duration = Duration::from_millis(200);
 
 /// Publishes for some time, at a fixed rate or as fast as possible. Each message begins with the time.
 pub fn source(job: &Job, control: &Control) -> Result<()> {

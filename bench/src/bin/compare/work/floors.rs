@@ -47,6 +47,7 @@ impl Runner {
             | Work::CopiedTrip(_)
             | Work::ImageFan { .. }
             | Work::Images { .. }
+            | Work::CppImages
             | Work::Held { .. }
             | Work::LateJoin
             | Work::Idle => Ok(Vec::new()),
