@@ -180,8 +180,8 @@ impl Waiting<'_> {
 /// Nodes of this domain that have another `/dev/shm`. Nothing shows which topics they have.
 pub fn other_shm(domain: u64) -> Finding {
     let what = format!(
-        "nodes of domain {domain} on this network have another /dev/shm than this shell, as in a container, so they and \
-         the nodes here do not see each other"
+        "nodes of domain {domain} on this network have another /dev/shm than this shell, as in a container, so they \
+         and the nodes here do not see each other"
     );
     note(what, HOW_TO_SHARE).cause("other-shm")
 }

@@ -100,7 +100,7 @@ fn locked_byte(line: &str, file: &str) -> Option<u64> {
     (words.next()? == file).then_some(words.next()?.parse().ok()?)
 }
 
-/// Shows other users, and containers with another `/dev/shm`, that a node lives in a domain, for as long as this exists.
+/// Shows other users, and containers with another `/dev/shm`, that a node lives in a domain, while this exists.
 pub(crate) struct Shown {
     _lock: LockFile,
     _socket: Option<UnixDatagram>,

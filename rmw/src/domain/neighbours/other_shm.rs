@@ -2,7 +2,7 @@
 //! they would meet this process, so their users expect that.
 //!
 //! All that they share with this process is the network namespace. So each context binds an abstract Unix socket, whose
-//! name says its domain and its `/dev/shm`, and reads the names of the others in `/proc/net/unix`. Nothing is ever sent.
+//! name says its domain and its `/dev/shm`, and reads the names of the others in `/proc/net/unix`. Nothing is sent.
 //! The name vanishes with the process and its forked children. Anybody can forge one, which causes only a warning.
 //!
 //! A user who sets `SHOAL_DIR` has chosen which nodes meet. Such a process neither binds a socket nor reads the names.
@@ -67,7 +67,7 @@ pub fn domains(root: &Path) -> Vec<u64> {
 }
 
 /// Shows the network that this process is in a domain, as long as the socket exists. Then logs whether nodes of that
-/// domain in another container have another `/dev/shm`. In this order, at least one of two processes hears of the other.
+/// domain in another container have another `/dev/shm`. In this order, one of two processes always finds the other.
 pub(super) fn show(root: &Path, domain: u64) -> Option<UnixDatagram> {
     let own = Surroundings::own(root)?;
     let Surroundings { shm: [shm, inode], container: [device, ipc] } = own;

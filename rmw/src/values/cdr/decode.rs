@@ -317,9 +317,9 @@ unsafe fn sequence<const SWAP: bool, K: Keep>(
         return Ok(());
     }
     let made = |data: Option<*mut u8>| data.ok_or(Stop { field, why: Why::Allocation { len } });
-    // SAFETY: the caller's promise, and that of `decode_in_place`: the only caller that keeps arrays. After a resize the
-    // container has `len` elements at `data`, each as large as `element` says. The products cannot overflow, because
-    // `len` elements of `min_size` fit into the body.
+    // SAFETY: the caller's promise, and that of `decode_in_place`: the only caller that keeps arrays. After a resize
+    // the container has `len` elements at `data`, each as large as `element` says. The products cannot overflow,
+    // because `len` elements of `min_size` fit into the body.
     unsafe {
         match element {
             Element::Run(each) => {
