@@ -14,6 +14,7 @@
 //! - `intake`: how many samples a subscription took and missed
 //! - [`qos`]: QoS profiles, and the rules by which they match
 //! - `ident`: kinds, slot ids, GIDs, and what an entity registers
+//! - `clock`: one monotonic clock for all time namespaces
 //! - `error`: why joining or claiming failed
 //!
 //! **The registry file**
@@ -35,6 +36,7 @@
 //! - `hazards`: whether a reader still looks at a payload
 //! - `counters`: counters that the domain shares
 //! - `find`: searching the directory
+//! - `search`: finding the peers of one slot, or of many
 //! - `waker`: waking peers for what was stored for them
 //! - `watch`: generations, and waking those who asked
 //! - `changes`: which changes of the graph were reported
@@ -49,6 +51,7 @@
 mod ask;
 mod bitmap;
 mod changes;
+mod clock;
 mod counters;
 mod deserted;
 mod ending;
@@ -73,6 +76,7 @@ pub mod qos;
 mod reap;
 mod registry;
 mod requests;
+mod search;
 mod slots;
 mod snapshot;
 mod waker;

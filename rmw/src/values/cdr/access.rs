@@ -38,6 +38,10 @@ pub enum SequenceAccess {
         get: unsafe extern "C" fn(*mut c_void, usize) -> *mut c_void,
         /// Changes the number of elements.
         resize: Resize,
+        /// Used instead of `resize` where one copy writes all elements, which are then numbers or structures of
+        /// numbers. Makes the elements take so many bytes, more than 0, and does not initialise them. Returns where to
+        /// write them; NULL when there is not enough memory.
+        overwrite: Option<unsafe extern "C" fn(*mut c_void, usize) -> *mut c_void>,
     },
     /// A sequence of bytes that may lie in the memory of a device (`rosidl::Buffer`).
     Buffer(&'static BufferFunctions),
@@ -83,7 +87,7 @@ pub struct BufferFunctions {
     /// the reason, which ends with NUL, is in the last argument, which has room for [`REASON`] characters.
     pub fetch: unsafe extern "C" fn(*const c_void, *mut u8, usize, *mut c_char) -> bool,
     /// Moves the sequence to the processor's memory, sets its length, and returns where to write the bytes. Old
-    /// contents may be lost. NULL when there is not enough memory.
+    /// contents may be lost, and the bytes may be uninitialised. NULL when there is not enough memory.
     pub resize: unsafe extern "C" fn(*mut c_void, usize) -> *mut c_void,
 }
 
@@ -120,6 +124,9 @@ pub struct StringFunctions {
     /// Sets the length of the string in characters, and returns where to write them. NULL when there is not enough
     /// memory.
     pub resize: unsafe extern "C" fn(*mut c_void, usize) -> *mut c_void,
+    /// Replaces a string of bytes by so many bytes. Unlike `resize` and a copy, it writes each byte once. False when
+    /// there is not enough memory.
+    pub assign: Option<unsafe extern "C" fn(*mut c_void, *const u8, usize) -> bool>,
 }
 
 /// Functions of a packed vector of booleans (`std::vector<bool>`). None of them may throw or unwind.
