@@ -9,27 +9,25 @@
 //! 2. Whoever opens or closes a lock file, or locks a [`ForkSafe`] value, holds [`BUSY`] meanwhile.
 //! 3. `fork` runs three handlers. `prepare` takes `BUSY` before the fork. So at the moment of the fork the list is
 //!    exact, and no `ForkSafe` value is locked. `parent` and `child` give `BUSY` back after it.
-//! 4. `child` also closes the listed descriptors. It calls only close(2) and atomic operations, because nothing else is
-//!    safe in the child of a process with several threads.
+//! 4. `child` also closes the listed descriptors. It uses only system calls and atomic operations, because nothing else
+//!    is safe in the child of a process with several threads.
 //!
-//! These are std's atomics and not those of [`crate::sync`], because statics cannot hold loom's. The model of `BUSY`
-//! stands in `sync/flag.rs`.
+//! These are std's atomics and not those of [`crate::sync`], because statics cannot hold loom's.
 
 use super::fcntl::unlock_all;
-use crate::sync::flag;
-use parking_lot::{Mutex, MutexGuard};
+use crate::sync::mutex::{Mutex, MutexGuard};
 use std::fs::File;
 use std::io;
 use std::ops::{Deref, DerefMut};
 use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd, RawFd};
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicI32, AtomicU32, Ordering};
 use std::sync::Once;
 
 /// How many lock files one process may have open. A context has one to three.
 const MOST: usize = 1024;
 
 static SLOTS: [AtomicI32; MOST] = [const { AtomicI32::new(0) }; MOST];
-static BUSY: AtomicBool = AtomicBool::new(false);
+static BUSY: Mutex<()> = Mutex::new(());
 static GENERATION: AtomicU32 = AtomicU32::new(0);
 static INSTALL: Once = Once::new();
 
@@ -58,7 +56,7 @@ impl Guarded {
     /// Opens a file with `open` and lists it. No fork can happen between the two.
     pub(super) fn open(open: impl FnOnce() -> io::Result<File>) -> io::Result<Guarded> {
         let generation = fork_generation();
-        let _busy = Busy::take();
+        let _busy = BUSY.lock();
         let full = || io::Error::other(format!("this process has {MOST} lock files open, the most it may have"));
         let slot = SLOTS.iter().position(|slot| slot.load(Ordering::Relaxed) == 0).ok_or_else(full)?;
         let fd = open()?.into_raw_fd();
@@ -82,7 +80,7 @@ impl Guarded {
 
 impl Drop for Guarded {
     fn drop(&mut self) {
-        let _busy = Busy::take();
+        let _busy = BUSY.lock();
         if self.generation == fork_generation() {
             // Closing alone might leave the locks held for a moment: a child that another thread is starting with
             // posix_spawn, which runs no fork handler, has a copy of the descriptor until it executes its program.
@@ -114,11 +112,12 @@ impl<T> ForkSafe<T> {
     /// Locks the value.
     ///
     /// All `ForkSafe` values of a process, its lock files and its forks wait for each other. So hold it only for a
-    /// moment, and meanwhile open no lock file and lock no second value: that would wait for ever.
+    /// moment, and meanwhile open no lock file and lock no second value: that would wait for ever. A fork takes
+    /// milliseconds, so calls that a real-time thread makes must not lock one.
     pub fn lock(&self) -> impl DerefMut<Target = T> + '_ {
         // Installs the handlers.
         fork_generation();
-        let busy = Busy::take();
+        let busy = BUSY.lock();
         Held { value: self.0.lock(), _busy: busy }
     }
 }
@@ -126,7 +125,7 @@ impl<T> ForkSafe<T> {
 struct Held<'a, T> {
     // Dropped first, before `BUSY` is given back.
     value: MutexGuard<'a, T>,
-    _busy: Busy,
+    _busy: MutexGuard<'static, ()>,
 }
 
 impl<T> Deref for Held<'_, T> {
@@ -143,29 +142,13 @@ impl<T> DerefMut for Held<'_, T> {
     }
 }
 
-/// Holds [`BUSY`] until it is dropped. `BUSY` is no parking_lot mutex, because the child has to release it, and the
-/// threads in such a mutex's queue do not exist there.
-struct Busy;
-
-impl Busy {
-    fn take() -> Busy {
-        flag::take(&BUSY);
-        Busy
-    }
-}
-
-impl Drop for Busy {
-    fn drop(&mut self) {
-        flag::give(&BUSY);
-    }
-}
-
 extern "C" fn prepare() {
-    std::mem::forget(Busy::take());
+    std::mem::forget(BUSY.lock());
 }
 
 extern "C" fn parent() {
-    drop(Busy);
+    // SAFETY: `prepare` has locked it in this thread, and has forgotten the guard.
+    unsafe { BUSY.force_unlock() };
 }
 
 extern "C" fn child() {
@@ -178,5 +161,6 @@ extern "C" fn child() {
         }
     }
     GENERATION.fetch_add(1, Ordering::Relaxed);
-    drop(Busy);
+    // SAFETY: this thread is the copy of the one in which `prepare` has locked it.
+    unsafe { BUSY.force_unlock() };
 }

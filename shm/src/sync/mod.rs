@@ -10,13 +10,13 @@
 //!
 //! `SeqCst` is used for fences only, because loom treats other `SeqCst` operations as weaker ones.
 //!
-//! Files, lowest first: `atomics` (the switch), `turns` (waiting for a moment), `flag` (a lock for fork handlers),
+//! Files, lowest first: `mutex` (which inherits priority), `atomics` (the switch), `turns` (waiting for a moment),
 //! `model` (the macro `model!`), `cached_flags` (what a look found, as of a generation).
 
 mod atomics;
 mod cached_flags;
-pub(crate) mod flag;
 mod model;
+pub(crate) mod mutex;
 mod turns;
 
 pub use atomics::*;

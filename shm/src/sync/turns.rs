@@ -1,29 +1,29 @@
-//! Waiting for another thread that needs only a moment, by looking again and again.
+//! Waiting for another thread that needs only a moment, but cannot wake the waiter.
 
 use super::atomics::{thread, EXHAUSTIVE};
-use crossbeam_utils::Backoff;
 use std::time::Duration;
 
-/// How long a thread sleeps between two looks, once spinning and yielding have not helped.
-const SLEEP: Duration = Duration::from_micros(50);
+/// The first pause. The timer of a much shorter one can expire before the kernel has switched threads.
+const SHORTEST: Duration = Duration::from_micros(50);
 
-/// The pauses between the looks of one wait. They grow: the thread spins, then yields, then sleeps.
+/// The longest pause.
+const LONGEST: Duration = Duration::from_micros(200);
+
+/// The pauses between the checks of one wait.
+///
+/// The thread sleeps in each. It may have preempted the thread that it waits for: spinning would keep that thread from
+/// running, and a real-time thread yields only to threads of its own priority.
 #[derive(Debug, Default)]
-pub struct Turns(Backoff);
+pub struct Turns(Duration);
 
 impl Turns {
-    /// Lets other threads run before the next look.
-    ///
-    /// [`Backoff`] alone ends with yielding. That is not enough for a real-time thread: it yields only to threads of
-    /// its own priority, and may be waiting for one of a lower priority. So it sleeps in the end.
+    /// Lets other threads run before the next check.
     pub fn pass(&mut self) {
         if EXHAUSTIVE {
             // loom runs another thread only when this one yields to it.
-            thread::yield_now();
-        } else if self.0.is_completed() {
-            std::thread::sleep(SLEEP);
-        } else {
-            self.0.snooze();
+            return thread::yield_now();
         }
+        self.0 = (2 * self.0).clamp(SHORTEST, LONGEST);
+        std::thread::sleep(self.0);
     }
 }

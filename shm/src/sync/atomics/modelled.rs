@@ -56,7 +56,7 @@ impl Witness {
     }
 }
 
-/// loom's mutex with the functions of parking_lot's.
+/// loom's mutex with the functions of the product's.
 #[derive(Debug)]
 pub struct Mutex<T>(loom::sync::Mutex<T>);
 

@@ -1,6 +1,6 @@
-//! The atomics and threads of std, and the locks of parking_lot. These atomics may lie in mapped memory.
+//! The atomics and threads of std, and the mutex that inherits priority. These atomics may lie in mapped memory.
 
-pub use parking_lot::{Mutex, MutexGuard};
+pub use crate::sync::mutex::{Mutex, MutexGuard};
 pub use std::sync::atomic::{fence, AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 pub use std::sync::Arc;
 pub use std::thread;

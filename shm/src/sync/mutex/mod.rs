@@ -1,0 +1,180 @@
+//! A mutex that inherits priority.
+//!
+//! While a thread waits for this mutex, the kernel runs the holder at the waiter's priority, if that is higher. So a
+//! real-time thread waits only for the rest of the critical section, and not for every thread that could preempt the
+//! holder. A waiter never spins or yields: the holder may need the same CPU.
+//!
+//! # Rules
+//! 1. The word is 0, or the thread ID of the holder. The kernel sets the highest bit while threads wait.
+//! 2. Without contention, locking and unlocking are one compare-and-swap each.
+//! 3. Otherwise the kernel queues the thread (`FUTEX_LOCK_PI`), and hands the word to the waiter of the highest priority
+//!    (`FUTEX_UNLOCK_PI`).
+//!
+//! The word is private to the process, so no peer can damage it or die with it. All other state is in the kernel: the
+//! mutex allocates nothing, and a thread that holds it across `fork` can unlock it in the child.
+
+#[cfg(test)]
+mod models;
+#[cfg(all(test, not(loom)))]
+mod tests;
+
+use std::sync::atomic::{fence, AtomicU32, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::lock_api::{self, GuardNoSend, RawMutex as _};
+
+/// A mutex that inherits priority. It has the methods of parking_lot's, and is not poisoned by a panic.
+pub type Mutex<T> = lock_api::Mutex<RawMutex, T>;
+
+/// Holds a [`Mutex`] until it is dropped.
+pub type MutexGuard<'a, T> = lock_api::MutexGuard<'a, RawMutex, T>;
+
+/// How long a thread sleeps before it tries again, where the kernel refuses to queue it.
+const RETRY: Duration = Duration::from_micros(50);
+
+/// The word of a mutex. The product uses std's atomic, because statics cannot hold loom's. The model uses loom's.
+trait Word {
+    /// Stores `new` if the word is `old`, and returns whether it did.
+    fn replace(&self, old: u32, new: u32, order: Ordering) -> bool;
+}
+
+impl Word for AtomicU32 {
+    #[inline]
+    fn replace(&self, old: u32, new: u32, order: Ordering) -> bool {
+        self.compare_exchange(old, new, order, Ordering::Relaxed).is_ok()
+    }
+}
+
+/// The memory orders of the protocol. A model weakens one of them.
+trait Strength {
+    // ORDERING(mutex.hand_over): Acquire: this thread sees what the last holder did. Meets `release`.
+    const ACQUIRED: Ordering = Ordering::Acquire;
+    // ORDERING(mutex.hand_over): Release: the next holder sees what this thread did. Meets `acquire`.
+    const RELEASED: Ordering = Ordering::Release;
+}
+
+struct Full;
+impl Strength for Full {}
+
+#[inline]
+fn acquire<S: Strength>(word: &impl Word, thread: u32) -> bool {
+    word.replace(0, thread, S::ACQUIRED)
+}
+
+#[inline]
+fn release<S: Strength>(word: &impl Word, thread: u32) -> bool {
+    word.replace(thread, 0, S::RELEASED)
+}
+
+/// The lock of a [`Mutex`], without a value.
+#[derive(Debug)]
+pub struct RawMutex(AtomicU32);
+
+impl RawMutex {
+    /// Waits in the kernel's queue. False: `end` came first.
+    #[cold]
+    fn lock_slow(&self, end: Option<Instant>) -> bool {
+        loop {
+            let left = end.map(|end| end.saturating_duration_since(Instant::now()));
+            let is_locked = match left {
+                None => self.futex(libc::FUTEX_LOCK_PI, None),
+                // Only this operation takes a time of the monotonic clock. It needs Linux 5.14.
+                Some(left) => self.futex(libc::FUTEX_LOCK_PI2, Some(monotonic_after(left))),
+            };
+            if is_locked {
+                // The kernel has stored this thread's ID. Meets the fence of `unlock_slow`.
+                fence(Full::ACQUIRED);
+                return true;
+            }
+            if end.is_some_and(|end| end <= Instant::now()) {
+                return false;
+            }
+            // An old kernel or a sandbox lacks the operation. The mutex then works without inheritance.
+            std::thread::sleep(RETRY);
+            if self.try_lock() {
+                return true;
+            }
+        }
+    }
+
+    #[cold]
+    fn unlock_slow(&self) {
+        fence(Full::RELEASED);
+        if !self.futex(libc::FUTEX_UNLOCK_PI, None) {
+            // This is a forked child, where the thread has a new ID. The waiters have stayed in the parent.
+            self.0.store(0, Full::RELEASED);
+        }
+    }
+
+    fn futex(&self, operation: libc::c_int, end: Option<libc::timespec>) -> bool {
+        let end = end.as_ref().map_or(std::ptr::null(), std::ptr::from_ref);
+        // SAFETY: the word and the time live through the call. The kernel changes the word only atomically.
+        unsafe { libc::syscall(libc::SYS_futex, self.0.as_ptr(), operation | libc::FUTEX_PRIVATE_FLAG, 0, end) == 0 }
+    }
+}
+
+// SAFETY: the word names one thread at a time, and only that thread, or the kernel on its behalf, changes the name.
+unsafe impl lock_api::RawMutex for RawMutex {
+    const INIT: RawMutex = RawMutex(AtomicU32::new(0));
+
+    /// The kernel lets only the holder unlock.
+    type GuardMarker = GuardNoSend;
+
+    #[inline]
+    fn lock(&self) {
+        if !self.try_lock() {
+            self.lock_slow(None);
+        }
+    }
+
+    #[inline]
+    fn try_lock(&self) -> bool {
+        acquire::<Full>(&self.0, thread_id())
+    }
+
+    #[inline]
+    unsafe fn unlock(&self) {
+        if !release::<Full>(&self.0, thread_id()) {
+            self.unlock_slow();
+        }
+    }
+
+    fn is_locked(&self) -> bool {
+        self.0.load(Ordering::Relaxed) != 0
+    }
+}
+
+// SAFETY: both methods return true only where `lock` would have returned.
+unsafe impl lock_api::RawMutexTimed for RawMutex {
+    type Duration = Duration;
+    type Instant = Instant;
+
+    fn try_lock_for(&self, timeout: Duration) -> bool {
+        self.try_lock() || self.lock_slow(Instant::now().checked_add(timeout))
+    }
+
+    fn try_lock_until(&self, end: Instant) -> bool {
+        self.try_lock() || self.lock_slow(Some(end))
+    }
+}
+
+/// The kernel's ID of the calling thread, without a system call.
+///
+/// The C library keeps the ID, also up to date across `fork`, but reveals it only in the ID of the thread's CPU-time
+/// clock. Linux defines that as the complement of the thread ID, above three bits for the kind of clock.
+#[inline]
+fn thread_id() -> u32 {
+    let mut clock: libc::clockid_t = 0;
+    // SAFETY: the calling thread exists, so the call succeeds. The result lives through it.
+    unsafe { libc::pthread_getcpuclockid(libc::pthread_self(), &mut clock) };
+    !(clock >> 3) as u32
+}
+
+/// The time that CLOCK_MONOTONIC will show after `left`.
+fn monotonic_after(left: Duration) -> libc::timespec {
+    let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the clock exists on every Linux, and the result lives through the call.
+    unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC, &mut now) };
+    let end = Duration::new(now.tv_sec as u64, now.tv_nsec as u32).saturating_add(left);
+    libc::timespec { tv_sec: end.as_secs().try_into().unwrap_or(libc::time_t::MAX), tv_nsec: end.subsec_nanos().into() }
+}
