@@ -55,7 +55,9 @@ pub use reading::observe;
 pub use shoal_registry::{
     qos_compatible, Detail, Durability, Ending, History, Kind, Liveliness, PolicyKind, Qos, Reliability,
 };
+pub use shoal_shm::futex::Deadline;
 pub use shoal_shm::lock::ForkSafe;
+pub use shoal_shm::sync::{Mutex, MutexGuard};
 pub use shoal_shm::wait::{ArmError, Interrupt, Outcome, Trigger};
 pub use values::bounds::{Bounds, WhenBehind};
 pub use values::config::{configured_journals, toml_text};
