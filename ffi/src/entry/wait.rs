@@ -213,10 +213,22 @@ pub(super) fn wait_in(
         Some(context) => shoal_rmw::wait_in(mode, &context, &waitables, &mut ready, duration(timeout))?,
         None => shoal_rmw::wait_without_context(mode, &waitables, &mut ready, duration(timeout)),
     };
+    if set.outlasts_triggers {
+        outlast_triggers(&waitables, &ready);
+    }
     let mut found = ready.into_iter();
     arrays.keep_ready(items.iter().map(|item| !matches!(item, Item::Ended) && found.next() == Some(true)));
     set.ended(outcome);
     Ok(outcome)
+}
+
+/// Returns after the calls that have triggered the guard conditions that are `ready`.
+fn outlast_triggers(waitables: &[Waitable<'_>], ready: &[bool]) {
+    for entry in waitables.iter().zip(ready) {
+        if let (Waitable::Guard(guard), true) = entry {
+            guard.shared_trigger().outlast_pulls();
+        }
+    }
 }
 
 /// A timeout. `None` means for ever: NULL, and a time that does not fit into 63 bits of nanoseconds.

@@ -13,6 +13,7 @@ mod guard_condition;
 mod interrupt;
 mod node;
 mod publisher;
+mod python_thread;
 mod scraps;
 mod service;
 mod stream;

@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, Weak};
 
-use parking_lot::{Mutex, MutexGuard};
-use shoal_rmw::{Context, Outcome};
+use shoal_rmw::{Context, Mutex, MutexGuard, Outcome};
 
 use super::c_struct::{expose, handle, IDENTIFIER};
+use super::python_thread::is_python_thread;
 use crate::boundary::Failure;
 use crate::sys;
 
@@ -15,6 +15,12 @@ pub struct WaitSetData {
     context: Mutex<Weak<Context>>,
     in_use: Mutex<()>,
     last: Mutex<Option<Outcome>>,
+    /// Whether a wait that reports a guard condition returns only after the call that triggered it.
+    ///
+    /// rclpy needs that. Its signal thread triggers the guard conditions of a list, and reads on in the list after each
+    /// call. The thread that it wakes frees the list. So the wait sets of Python threads get this, and no others: the
+    /// delay depends on the priority of the thread that triggers.
+    pub outlasts_triggers: bool,
 }
 
 handle!(sys::rmw_wait_set_t => WaitSetData, data, "wait set");
@@ -26,6 +32,7 @@ impl WaitSetData {
             context: Mutex::new(Arc::downgrade(context)),
             in_use: Mutex::new(()),
             last: Mutex::new(None),
+            outlasts_triggers: is_python_thread(),
         };
         expose::<sys::rmw_wait_set_t>(data, |private, _| sys::rmw_wait_set_t {
             implementation_identifier: IDENTIFIER.as_ptr(),

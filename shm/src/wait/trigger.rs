@@ -13,12 +13,9 @@
 use std::time::{Duration, Instant};
 
 use super::doorbells::wake;
-use crate::sync::{fence, AtomicBool, AtomicU32, AtomicUsize, Ordering};
+use crate::sync::{fence, AtomicBool, AtomicU32, AtomicUsize, Ordering, Turns};
 
-/// How long a call of [`Trigger::pull`] takes if nothing delays it.
-const PULL: Duration = Duration::from_micros(5);
-
-/// The longest time for which a call that does not return delays a wait.
+/// The longest time for which a call that does not return delays [`Trigger::outlast_pulls`].
 const LONGEST_PULL: Duration = Duration::from_millis(100);
 
 /// The fence of the protocol. A model leaves it out.
@@ -87,27 +84,22 @@ impl Trigger {
         self.ended.load(Ordering::Acquire).wrapping_sub(begun) as i32 >= 0
     }
 
-    /// Clears the mark, if it is set, and waits for a limited time until the call of [`pull`](Self::pull) that set it
-    /// has returned. Without this the caller's program could free memory that the pulling thread still uses, as rclpy
-    /// does with its list of conditions. The kernel often runs a woken thread in place of the one that woke it, so that
-    /// call is often still under way.
+    /// Clears the mark, and returns whether it was set. It does not wait for the call of [`pull`](Self::pull) that set
+    /// the mark, which is often still under way: the kernel runs a woken thread in place of the one that woke it.
     pub fn take(&self) -> bool {
         // Most marks are not set. A load leaves their cache lines with all threads that wait.
-        if !self.set.load(Ordering::Relaxed) || !self.set.swap(false, Ordering::AcqRel) {
-            return false;
-        }
+        self.set.load(Ordering::Relaxed) && self.set.swap(false, Ordering::AcqRel)
+    }
+
+    /// Sleeps until the calls of [`pull`](Self::pull) that have begun are over, for a limited time.
+    ///
+    /// The pulling thread does not wake this one, because that could preempt it inside its call once more.
+    pub fn outlast_pulls(&self) {
         let begun = self.begun.load(Ordering::Relaxed);
-        if !self.has_ended(begun) {
-            let since = Instant::now();
-            while !self.has_ended(begun) && since.elapsed() < LONGEST_PULL {
-                match since.elapsed() < PULL {
-                    true => std::hint::spin_loop(),
-                    // The other thread may need this processor.
-                    false => std::thread::sleep(PULL),
-                }
-            }
+        let (since, mut turns) = (Instant::now(), Turns::default());
+        while !self.has_ended(begun) && since.elapsed() < LONGEST_PULL {
+            turns.pass();
         }
-        true
     }
 }
 
@@ -115,32 +107,29 @@ impl Trigger {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_mark_is_taken_when_the_call_that_set_it_is_over() {
+    /// A trigger with a call that has set the mark, but has not returned yet.
+    fn being_pulled() -> Trigger {
         let trigger = Trigger::default();
-        let returned = AtomicBool::new(false);
-        // A call that has set the mark, but has not returned yet.
         trigger.begun.fetch_add(1, Ordering::Relaxed);
         trigger.set.store(true, Ordering::Release);
+        trigger
+    }
+
+    #[test]
+    fn a_call_is_outlasted_until_it_is_over_or_the_time_is() {
+        let (trigger, since) = (being_pulled(), Instant::now());
         std::thread::scope(|scope| {
-            let waiter = scope.spawn(|| trigger.take() && returned.load(Ordering::Relaxed));
-            while trigger.set.load(Ordering::Relaxed) {
-                std::thread::yield_now();
-            }
-            // If `take` did not wait for the call to end, it would return within this time, and the test would fail.
-            std::thread::sleep(Duration::from_millis(10));
-            returned.store(true, Ordering::Relaxed);
-            trigger.ended.fetch_add(1, Ordering::Release);
-            assert!(waiter.join().unwrap(), "the wait was over before the call");
+            scope.spawn(|| trigger.ended.fetch_add(1, Ordering::Release));
+            trigger.outlast_pulls();
+            assert!(!trigger.is_pulled() || since.elapsed() >= LONGEST_PULL);
         });
     }
 
     #[test]
     fn a_call_that_never_returns_holds_nobody_up_for_ever() {
-        let trigger = Trigger::default();
-        trigger.begun.fetch_add(1, Ordering::Relaxed);
-        trigger.set.store(true, Ordering::Release);
+        let trigger = being_pulled();
         assert!(trigger.take());
+        trigger.outlast_pulls();
     }
 }
 
