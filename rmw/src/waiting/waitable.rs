@@ -109,8 +109,7 @@ impl Waitable<'_> {
             Waitable::Service(service) => service.listen(doorbell),
             Waitable::Client(client) => client.listen(doorbell),
             Waitable::Event(event) => event.listen(doorbell),
-            // A thread that sets a condition rings all doorbells.
-            Waitable::Guard(_) => {}
+            Waitable::Guard(guard) => guard.shared_trigger().listen(doorbell),
         }
     }
 

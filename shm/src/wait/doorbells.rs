@@ -211,20 +211,20 @@ pub fn interruption() -> Interruption {
 
 /// Raises the flag of the process and wakes its parked threads. Async-signal-safe once [`process`] has been called.
 pub(super) fn interrupt_process() {
-    process().interrupt(wake_all);
+    process().interrupt(|ticket| wake_named(ticket, u16::MAX));
 }
 
-/// Rings the doorbells at a [`place`](Enlisted::place), after the caller has stored its mark. If their context has
-/// left, it rings nobody, or needlessly the context that has the place now. Async-signal-safe.
-pub fn wake(place: usize) {
-    process().call(place, wake_all);
+/// Rings the doorbells with these names at a [`place`](Enlisted::place), after the caller has stored its mark. If their
+/// context has left, it rings nobody, or needlessly the context that has the place now. Async-signal-safe.
+pub fn wake(place: usize, names: u16) {
+    process().call(place, |ticket| wake_named(ticket, names));
 }
 
-fn wake_all(ticket: u64) {
+fn wake_named(ticket: u64, names: u16) {
     let words = std::ptr::with_exposed_provenance::<[AtomicU32; DOORBELLS]>(ticket as usize);
     // SAFETY: the ticket is the address of doorbell words, which `enlist` stored. They stay mapped while their slot is
     // pinned, and it is pinned during this call.
-    Doorbells(unsafe { &*words }).wake_after_fence();
+    Doorbells(unsafe { &*words }).wake_named(names);
 }
 
 /// A context's place in the table of the process. Dropping this takes its doorbells out.

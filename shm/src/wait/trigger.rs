@@ -1,18 +1,19 @@
 //! A mark that ends a wait of this process, whoever sets it.
 //!
 //! # Rules
-//! 1. [`pull`](Trigger::pull) sets the mark, executes a fence, and then rings the doorbells whose place the trigger
-//!    has.
-//! 2. A thread that waits first gives the trigger the place of its doorbells, then parks (which executes a fence), and
-//!    then looks at the mark.
+//! 1. [`pull`](Trigger::pull) sets the mark, executes a fence, and then rings the doorbells whose place and names the
+//!    trigger has.
+//! 2. A thread that waits first gives the trigger the place of its context's doorbells and the name of its own. Then it
+//!    parks (which executes a fence), and then checks the mark.
 //!
-//! So the thread finds the mark, or the puller finds the thread's place and rings there.
+//! So the thread finds the mark, or the puller finds the thread's doorbell and rings it.
 //!
 //! The trigger owns nothing that belongs to a context. So it may be pulled after the context has left.
 
 use std::time::{Duration, Instant};
 
 use super::doorbells::wake;
+use crate::doorbell::DoorbellId;
 use crate::sync::{fence, AtomicBool, AtomicU32, AtomicUsize, Ordering, Turns};
 
 /// The longest time for which a call that does not return delays [`Trigger::outlast_pulls`].
@@ -20,7 +21,7 @@ const LONGEST_PULL: Duration = Duration::from_millis(100);
 
 /// The fence of the protocol. A model leaves it out.
 trait Strength {
-    /// The fence between setting the mark and reading the place.
+    /// The fence between setting the mark and reading the place and the names.
     // ORDERING(park.ring): here the mark is the work, and the place names the doorbells. Meets the fence of the park.
     #[inline(always)]
     fn marked() {
@@ -41,19 +42,22 @@ pub struct Trigger {
     ended: AtomicU32,
     /// The place of the doorbells in the table of the process.
     place: AtomicUsize,
+    /// The doorbells of the threads that have waited for it, one bit each.
+    names: AtomicU32,
 }
 
 impl Trigger {
-    /// Sets the mark and wakes waiting threads. Async-signal-safe: a few atomic operations and at most one futex call.
+    /// Sets the mark and wakes waiting threads. Async-signal-safe: a few atomic operations, and one futex call for
+    /// each doorbell at which a thread sleeps that has waited for this trigger.
     pub fn pull(&self) {
         self.pull_with::<Full>(wake);
     }
 
-    fn pull_with<S: Strength>(&self, ring: impl FnOnce(usize)) {
+    fn pull_with<S: Strength>(&self, ring: impl FnOnce(usize, u16)) {
         self.begun.fetch_add(1, Ordering::Relaxed);
         self.set.store(true, Ordering::Release);
         S::marked();
-        ring(self.place.load(Ordering::Relaxed));
+        ring(self.place.load(Ordering::Relaxed), self.names.load(Ordering::Relaxed) as u16);
         self.ended.fetch_add(1, Ordering::Release);
     }
 
@@ -63,14 +67,23 @@ impl Trigger {
         self.place.store(place, Ordering::Relaxed);
     }
 
+    /// From now on [`pull`](Self::pull) rings this doorbell. Call this before parking at it.
+    pub fn listen(&self, doorbell: DoorbellId) {
+        let name = u32::from(doorbell.name());
+        if self.names.load(Ordering::Relaxed) & name == 0 {
+            self.names.fetch_or(name, Ordering::Relaxed);
+        }
+    }
+
     /// Whether the mark is set.
     pub fn is_set(&self) -> bool {
         self.set.load(Ordering::Acquire)
     }
 
-    /// Takes the mark away, whoever has set it.
+    /// Takes the mark away, and forgets who has waited. No thread may be waiting for the trigger.
     pub fn clear(&self) {
         self.set.store(false, Ordering::Relaxed);
+        self.names.store(0, Ordering::Relaxed);
     }
 
     /// Whether a call is under way.
@@ -116,6 +129,14 @@ mod tests {
     }
 
     #[test]
+    fn a_pull_rings_only_the_doorbells_of_threads_that_have_waited() {
+        let (trigger, own) = (Trigger::default(), DoorbellId::of_thread());
+        trigger.pull_with::<Full>(|_, names| assert_eq!(names, 0));
+        trigger.listen(own);
+        trigger.pull_with::<Full>(|_, names| assert_eq!(names, own.name()));
+    }
+
+    #[test]
     fn a_call_is_outlasted_until_it_is_over_or_the_time_is() {
         let (trigger, since) = (being_pulled(), Instant::now());
         std::thread::scope(|scope| {
@@ -147,11 +168,12 @@ mod models {
         let puller = thread::spawn(move || {
             let (trigger, doorbells) = &*theirs;
             let mut rang = false;
-            trigger.pull_with::<S>(|place| rang = Doorbell(&doorbells[place]).wake());
+            trigger.pull_with::<S>(|place, names| rang = names != 0 && Doorbell(&doorbells[place]).wake());
             rang
         });
         let (trigger, doorbells) = &*scene;
         trigger.ring_at(1);
+        trigger.listen(DoorbellId::CALLBACKS);
         let armed = Doorbell(&doorbells[1]).arm();
         let sleeps = !trigger.is_set() && doorbells[1].fetch_or(0, Ordering::Relaxed) == armed;
         let rang = puller.join().expect("the puller");
