@@ -18,11 +18,14 @@
 //!
 //! A thread whose waits have a time-out of zero polls without ever sleeping. That may keep the processor from the very
 //! thread that it waits for. After a few such waits in a row that found nothing, it yields at each.
+//!
+//! A real-time thread neither polls nor yields, and a thread with one CPU does not poll: see [`Scheduling`].
 
 use std::cell::Cell;
-use std::sync::OnceLock;
 use std::thread::LocalKey;
 use std::time::{Duration, Instant};
+
+use shoal_shm::wait::{give_way, poll_until, Scheduling};
 
 /// Points that a wasted poll costs.
 const PRICE: i32 = 8;
@@ -103,17 +106,8 @@ impl Pause {
     }
 
     /// Polls until `found`, for a moment, if the last waits say that it is worth it. True: it was found.
-    pub(crate) fn look(&self, mut found: impl FnMut() -> bool) -> bool {
-        if !self.before.looks() || is_alone() {
-            return false;
-        }
-        while self.since.elapsed() <= self.awaited.moment {
-            if found() {
-                return true;
-            }
-            std::hint::spin_loop();
-        }
-        false
+    pub(crate) fn look(&self, found: impl FnMut() -> bool) -> bool {
+        self.before.looks() && poll_until(self.since + self.awaited.moment, found)
     }
 
     /// The wait ends because something came.
@@ -134,10 +128,12 @@ thread_local! {
 /// Ends a wait, which found something or not. `pause`: the thread polled or slept in it; `None`: the first look ended
 /// it.
 pub(crate) fn end_wait(pause: Option<Pause>, found: bool) {
+    // The system calls for this belong into the thread's first wait, and not into a later one that finds nothing.
+    Scheduling::of_thread();
     match pause {
         Some(pause) if found => pause.end(),
         Some(_) => {}
-        None if gives_way(found) => std::thread::yield_now(),
+        None if gives_way(found) => give_way(),
         None => {}
     }
 }
@@ -154,12 +150,6 @@ fn gives_way(found: bool) -> bool {
 pub fn sleep_at_once() {
     LISTENING.set(Spin(i32::MIN / 2));
     TALKING.set(Spin(i32::MIN / 2));
-}
-
-/// Whether this process has only one processor. Then no other thread can do anything while it polls.
-fn is_alone() -> bool {
-    static ALONE: OnceLock<bool> = OnceLock::new();
-    *ALONE.get_or_init(|| std::thread::available_parallelism().is_ok_and(|processors| processors.get() == 1))
 }
 
 #[cfg(test)]

@@ -4,13 +4,14 @@
 //! a signal handler. A [`Trigger`] ends those that look at it.
 //!
 //! Files, lowest first: `outcome`, `doorbells` (the interrupt flag, and the table of doorbells to ring), `signals` (the
-//! handlers that the process installs), `guard` ([`Interrupt`]), `trigger`.
+//! handlers that the process installs), `guard` ([`Interrupt`]), `trigger`, `polling` (which threads may poll or yield).
 
 mod doorbells;
 mod guard;
 #[cfg(test)]
 mod models;
 mod outcome;
+mod polling;
 mod signals;
 #[cfg(all(test, not(loom)))]
 mod tests;
@@ -19,4 +20,5 @@ mod trigger;
 pub use doorbells::{enlist, interruption, wake, DoorbellTable, Enlisted, Interruption};
 pub use guard::{ArmError, Interrupt};
 pub use outcome::Outcome;
+pub use polling::{give_way, poll_until, Scheduling};
 pub use trigger::Trigger;

@@ -1,0 +1,166 @@
+//! Polling and yielding, for the threads to which they do no harm.
+//!
+//! A real-time thread does neither. It may have preempted the thread that it waits for, which then cannot run while it
+//! polls. Under SCHED_DEADLINE a yield gives up the rest of the period. A thread that has only one CPU does not poll
+//! either.
+//!
+//! Only a system call tells how a thread is scheduled, and that may change at any time. So a thread asks at its first
+//! wait, before each yield, and after each poll that found nothing. A real-time thread does none of the last two, so it
+//! never asks again.
+
+use std::cell::Cell;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+/// How a thread was scheduled when it last asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scheduling {
+    /// SCHED_FIFO, SCHED_RR or SCHED_DEADLINE.
+    RealTime,
+    /// An ordinary thread that is bound to one CPU, or whose control group has the CPU time of only one.
+    OneCpu,
+    /// An ordinary thread with several CPUs.
+    SeveralCpus,
+}
+
+thread_local! {
+    static KNOWN: Cell<Option<Scheduling>> = const { Cell::new(None) };
+}
+
+impl Scheduling {
+    /// That of the calling thread. Only the first call in a thread makes system calls.
+    #[inline]
+    pub fn of_thread() -> Scheduling {
+        KNOWN.get().unwrap_or_else(Scheduling::ask)
+    }
+
+    #[cold]
+    fn ask() -> Scheduling {
+        let found = if is_real_time() {
+            Scheduling::RealTime
+        } else if is_bound_to_one_cpu() || has_quota_of_one_cpu() {
+            Scheduling::OneCpu
+        } else {
+            Scheduling::SeveralCpus
+        };
+        KNOWN.set(Some(found));
+        found
+    }
+}
+
+/// Polls until `found` or until `end`, if the calling thread may poll. True: it was found.
+pub fn poll_until(end: Instant, mut found: impl FnMut() -> bool) -> bool {
+    if Scheduling::of_thread() != Scheduling::SeveralCpus {
+        return false;
+    }
+    while Instant::now() <= end {
+        if found() {
+            return true;
+        }
+        std::hint::spin_loop();
+    }
+    Scheduling::ask();
+    false
+}
+
+/// Lets another thread have the CPU, unless the calling thread is a real-time thread.
+pub fn give_way() {
+    if Scheduling::of_thread() == Scheduling::RealTime {
+        return;
+    }
+    match is_real_time() {
+        true => KNOWN.set(Some(Scheduling::RealTime)),
+        false => std::thread::yield_now(),
+    }
+}
+
+fn is_real_time() -> bool {
+    // SAFETY: takes no pointer. 0 is the calling thread.
+    let policy = unsafe { libc::sched_getscheduler(0) } & !libc::SCHED_RESET_ON_FORK;
+    matches!(policy, libc::SCHED_FIFO | libc::SCHED_RR | libc::SCHED_DEADLINE)
+}
+
+fn is_bound_to_one_cpu() -> bool {
+    // SAFETY: a plain set of bits that lives through the calls. Zeros are an empty set. 0 is the calling thread.
+    unsafe {
+        let mut cpus: libc::cpu_set_t = std::mem::zeroed();
+        libc::sched_getaffinity(0, size_of_val(&cpus), &mut cpus) == 0 && libc::CPU_COUNT(&cpus) == 1
+    }
+}
+
+/// std returns the smaller of the quota and the thread's affinity, so the caller must have several CPUs. It reads
+/// files for that, so the process asks only once.
+fn has_quota_of_one_cpu() -> bool {
+    static CPUS: AtomicUsize = AtomicUsize::new(0);
+    if CPUS.load(Ordering::Relaxed) == 0 {
+        CPUS.store(std::thread::available_parallelism().map_or(usize::MAX, usize::from), Ordering::Relaxed);
+    }
+    CPUS.load(Ordering::Relaxed) == 1
+}
+
+#[cfg(all(test, not(loom)))]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    /// Whether the calling thread polls for something that is there.
+    fn polls() -> bool {
+        poll_until(Instant::now() + Duration::from_secs(30), || true)
+    }
+
+    fn bind_to_one_cpu() -> bool {
+        // SAFETY: as in `is_bound_to_one_cpu`.
+        unsafe {
+            let mut cpus: libc::cpu_set_t = std::mem::zeroed();
+            libc::CPU_SET(libc::sched_getcpu() as usize, &mut cpus);
+            libc::sched_setaffinity(0, size_of_val(&cpus), &cpus) == 0
+        }
+    }
+
+    fn become_real_time() -> bool {
+        let priority = libc::sched_param { sched_priority: 1 };
+        // SAFETY: a plain structure that lives through the call. 0 is the calling thread.
+        unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO | libc::SCHED_RESET_ON_FORK, &priority) == 0 }
+    }
+
+    /// Changes the scheduling of one new thread before its first wait, and of another one after it.
+    fn stops_polling_after(change: fn() -> bool) {
+        let in_new_thread = |scene: &(dyn Fn() + Sync)| std::thread::scope(|scope| drop(scope.spawn(scene)));
+        if std::thread::available_parallelism().is_ok_and(|cpus| cpus.get() == 1) {
+            return println!("skipped: this process has one CPU");
+        }
+        if !std::thread::spawn(change).join().unwrap() {
+            return println!("skipped: this user may not schedule threads like that");
+        }
+        in_new_thread(&|| assert!(change() && !polls()));
+        in_new_thread(&|| {
+            assert!(polls() && change());
+            assert!(!poll_until(Instant::now(), || false));
+            assert!(!polls());
+        });
+        in_new_thread(&|| assert!(polls(), "other threads go on polling"));
+    }
+
+    #[test]
+    fn a_thread_with_one_cpu_polls_in_vain_at_most_once() {
+        stops_polling_after(bind_to_one_cpu);
+    }
+
+    #[test]
+    fn a_real_time_thread_polls_in_vain_at_most_once() {
+        stops_polling_after(become_real_time);
+    }
+
+    #[test]
+    fn a_thread_that_has_become_real_time_notices_before_it_yields() {
+        let scene = std::thread::spawn(|| {
+            give_way();
+            if !become_real_time() {
+                return println!("skipped: this user may not have real-time threads");
+            }
+            give_way();
+            assert_eq!(Scheduling::of_thread(), Scheduling::RealTime);
+        });
+        scene.join().unwrap();
+    }
+}
