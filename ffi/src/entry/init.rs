@@ -90,7 +90,7 @@ fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     let data = context.shared().initialized()?;
     data.context.shutdown()?;
     // Action servers finish their requests, before rcl marks its context invalid.
-    std::thread::sleep(data.entities.grace.left(std::time::Instant::now()));
+    data.entities.grace.wait();
     Ok(())
 }
 

@@ -7,21 +7,22 @@
 //! Executors do not tell the plugin when a callback has ended, so a request gets a fixed time. No request can be taken
 //! meanwhile, because the context is shut down already.
 
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
-use shoal_rmw::ForkSafe;
+use shoal_rmw::Deadline;
 
 use crate::typesupport::ServiceType;
 
 /// How long a request may take. This covers a few turns of the scheduler on a busy machine.
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// When an action server of one context last looked for a request.
-pub struct Grace(ForkSafe<Option<Instant>>);
+/// When the time of the last request of a context's action servers ends, in ns of CLOCK_MONOTONIC.
+pub struct Grace(AtomicU64);
 
 impl Grace {
     pub(super) fn new() -> Grace {
-        Grace(ForkSafe::new(None))
+        Grace(AtomicU64::new(0))
     }
 
     /// Whether the requests of a service get this time. Those of rclpy do not: its main thread races with the shutdown,
@@ -32,12 +33,16 @@ impl Grace {
 
     /// Call this before the take. Then a shutdown finds each request that was taken before it.
     pub fn begin(&self) {
-        *self.0.lock() = Some(Instant::now());
+        self.0.fetch_max(Deadline::after(PERIOD).nanos(), Ordering::Relaxed);
     }
 
-    /// How long a shutdown has to wait from `now` on.
-    pub fn left(&self, now: Instant) -> Duration {
-        self.0.lock().map_or(Duration::ZERO, |begun| (begun + PERIOD).saturating_duration_since(now))
+    /// Sleeps until the time of the last request is over.
+    pub fn wait(&self) {
+        std::thread::sleep(self.left(Deadline::now()));
+    }
+
+    fn left(&self, now: Deadline) -> Duration {
+        Duration::from_nanos(self.0.load(Ordering::Relaxed).saturating_sub(now.nanos()))
     }
 }
 
@@ -47,10 +52,10 @@ mod tests {
 
     #[test]
     fn a_shutdown_waits_only_for_a_recent_request() {
-        let (grace, before) = (Grace::new(), Instant::now());
+        let (grace, before) = (Grace::new(), Deadline::now());
         assert_eq!(grace.left(before), Duration::ZERO);
         grace.begin();
         assert!(grace.left(before) >= PERIOD);
-        assert_eq!(grace.left(Instant::now() + PERIOD), Duration::ZERO);
+        assert_eq!(grace.left(Deadline::after(PERIOD)), Duration::ZERO);
     }
 }

@@ -1,22 +1,21 @@
 //! Messages of the user whose long arrays lie in shared memory.
 //!
 //! A message is known here by its address, from the moment when it is announced or gets such an array until it is
-//! released. So `rmw_take` and `rmw_publish`, which client libraries call, can treat it accordingly. While no message is
-//! known, that costs them one relaxed load.
+//! released. So `rmw_take` and `rmw_publish`, which client libraries call, can treat it accordingly. For a message that
+//! is not known, that costs them a few loads and no lock.
 //!
 //! The arrays of a message must be taken out of it before anything else writes to it: its containers would free or
 //! overwrite memory that is not theirs. `crate::message::Target` does that for every message that the plugin fills.
 
 mod arrays;
+mod by_address;
 mod room;
 
-use std::collections::btree_map::{BTreeMap, Entry};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
 pub use arrays::Arrays;
+use by_address::ByAddress;
 pub use room::{Around, Margins, Room};
-use shoal_rmw::ForkSafe;
 
 /// Arrays of fewer bytes are copied. `shoal.h` tells this to the user.
 pub const LEAST: usize = crate::sys::SHOAL_IN_PLACE_BYTES as usize;
@@ -29,41 +28,29 @@ struct Known {
     arrays: Option<Arc<Arrays>>,
 }
 
-/// All known messages, by their address.
-static MESSAGES: ForkSafe<BTreeMap<usize, Known>> = ForkSafe::new(BTreeMap::new());
-
-/// How many messages are known.
-static COUNT: AtomicUsize = AtomicUsize::new(0);
+/// All known messages.
+static MESSAGES: ByAddress<Known> = ByAddress::new();
 
 /// Adds to what is known of a message.
 fn change<R>(message: *const u8, change: impl FnOnce(&mut Known) -> R) -> R {
-    let messages = &mut *MESSAGES.lock();
-    let result = change(messages.entry(message.addr()).or_default());
-    // Relaxed: a program that gives a message from one thread to another orders the two anyway.
-    COUNT.store(messages.len(), Ordering::Relaxed);
-    result
+    change(&mut MESSAGES.find_or_add(message).value.lock())
 }
 
 /// Changes what is known of a message, if anything is. Forgets the message if nothing is left.
 fn change_known<R>(message: *const u8, change: impl FnOnce(&mut Known) -> Option<R>) -> Option<R> {
-    if COUNT.load(Ordering::Relaxed) == 0 {
-        return None;
-    }
-    let messages = &mut *MESSAGES.lock();
-    let Entry::Occupied(mut known) = messages.entry(message.addr()) else { return None };
-    let result = change(known.get_mut());
-    if !known.get().accepts && known.get().arrays.is_none() {
-        known.remove();
-        COUNT.store(messages.len(), Ordering::Relaxed);
+    let entry = MESSAGES.find(message)?;
+    let mut known = entry.value.lock();
+    let result = change(&mut known);
+    if !known.accepts && known.arrays.is_none() {
+        // Unlocked first, so that no forked child finds a free entry locked.
+        drop(known);
+        entry.free();
     }
     result
 }
 
 fn look<R>(message: *const u8, look: impl FnOnce(&Known) -> R) -> Option<R> {
-    if COUNT.load(Ordering::Relaxed) == 0 {
-        return None;
-    }
-    MESSAGES.lock().get(&message.addr()).map(look)
+    MESSAGES.find(message).map(|entry| look(&entry.value.lock()))
 }
 
 /// Lets each take that fills this message leave arrays in place.

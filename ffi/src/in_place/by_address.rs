@@ -1,0 +1,112 @@
+//! A table of values by address, in which threads that use different addresses never wait for each other.
+//!
+//! Each bucket is a list that only grows, so a search needs no lock. An entry that was freed serves the next address of
+//! its bucket.
+//!
+//! The addresses are those of messages, and a program changes a message in one thread at a time. So no two threads add
+//! or free the same address at once, and a program that passes a message to another thread orders the two anyway. The
+//! value is ordered by its mutex.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::OnceLock;
+
+use shoal_rmw::{ForkSafe, Mutex};
+
+const BUCKET_BITS: u32 = 10;
+
+/// The address of an entry that is free.
+const FREE: usize = 0;
+
+/// Held while a list grows. A forked child would wait for ever for a link that a thread of its parent was setting.
+static GROWING: ForkSafe<()> = ForkSafe::new(());
+
+type Link<T> = OnceLock<Box<Entry<T>>>;
+
+pub(super) struct ByAddress<T>([Link<T>; 1 << BUCKET_BITS]);
+
+pub(super) struct Entry<T> {
+    address: AtomicUsize,
+    pub(super) value: Mutex<T>,
+    next: Link<T>,
+}
+
+impl<T: Default> ByAddress<T> {
+    pub(super) const fn new() -> Self {
+        Self([const { OnceLock::new() }; 1 << BUCKET_BITS])
+    }
+
+    /// The entry of an address. It takes no lock.
+    pub(super) fn find(&self, address: *const u8) -> Option<&Entry<T>> {
+        let mut entries = std::iter::successors(self.bucket(address).get(), |entry| entry.next.get());
+        let found = entries.find(|entry| entry.address.load(Ordering::Relaxed) == address.addr());
+        found.filter(|_| address.addr() != FREE).map(Box::as_ref)
+    }
+
+    /// The entry of an address that is not NULL. It allocates only if the bucket has no free entry.
+    pub(super) fn find_or_add(&self, address: *const u8) -> &Entry<T> {
+        if let Some(known) = self.find(address) {
+            return known;
+        }
+        let mut link = self.bucket(address);
+        loop {
+            let entry = link.get().map_or_else(|| grow(link), Box::as_ref);
+            if entry.address.compare_exchange(FREE, address.addr(), Ordering::Relaxed, Ordering::Relaxed).is_ok() {
+                return entry;
+            }
+            link = &entry.next;
+        }
+    }
+
+    fn bucket(&self, address: *const u8) -> &Link<T> {
+        // Fibonacci hashing: the high bits of the product depend on all bits of the address.
+        &self.0[((address.addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - BUCKET_BITS)) as usize]
+    }
+}
+
+impl<T> Entry<T> {
+    /// Leaves the entry to another address. The caller has put the default value back.
+    pub(super) fn free(&self) {
+        self.address.store(FREE, Ordering::Relaxed);
+    }
+}
+
+#[cold]
+fn grow<T: Default>(link: &Link<T>) -> &Entry<T> {
+    let new = Box::new(Entry { address: AtomicUsize::new(FREE), value: Mutex::default(), next: OnceLock::new() });
+    let _growing = GROWING.lock();
+    link.get_or_init(|| new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn threads_that_share_buckets_find_only_their_own_values() {
+        let table = ByAddress::<usize>::new();
+        let play = |thread: usize| {
+            let addresses = (1..=3000).map(|number| std::ptr::without_provenance::<u8>(64 * number + 8 * thread));
+            for _ in 0..3 {
+                for address in addresses.clone() {
+                    assert!(table.find(address).is_none());
+                    assert_eq!(std::mem::replace(&mut *table.find_or_add(address).value.lock(), address.addr()), 0);
+                }
+                for address in addresses.clone() {
+                    let entry = table.find(address).expect("it was added");
+                    assert_eq!(std::mem::take(&mut *entry.value.lock()), address.addr());
+                    entry.free();
+                }
+            }
+        };
+        std::thread::scope(|scope| (0..3).for_each(|thread| drop(scope.spawn(move || play(thread)))));
+        assert!(table.find(std::ptr::null()).is_none(), "NULL is no free entry");
+    }
+
+    #[test]
+    fn an_entry_that_was_freed_is_used_again() {
+        let (table, address) = (ByAddress::<()>::new(), std::ptr::without_provenance(64));
+        let first = table.find_or_add(address);
+        first.free();
+        assert!(std::ptr::eq(first, table.find_or_add(address)));
+    }
+}
