@@ -1,11 +1,11 @@
 //! rmw/rmw.h: wait sets.
 
+use std::cell::Cell;
 use std::ffi::c_void;
 use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_rmw::{Client, Context, GuardCondition, InterruptMode, Outcome, Service, Subscription, Waitable};
-use smallvec::{smallvec, SmallVec};
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::entry::event::{event_of, Held};
@@ -97,10 +97,23 @@ fn wait(
     }
 }
 
-/// An ordinary executor waits for at most this many items. Then a wait allocates nothing.
-const FEW: usize = 24;
+/// The lists of a wait. They are empty between waits, and keep their memory: a wait allocates only if it has more
+/// entries than any earlier wait of its thread.
+#[derive(Default)]
+struct Lists {
+    items: Vec<Item>,
+    waitables: Vec<Waitable<'static>>,
+    ready: Vec<bool>,
+}
 
-type Items = SmallVec<[Item; FEW]>;
+thread_local! {
+    static LISTS: Cell<Lists> = Cell::default();
+}
+
+/// An empty list with the memory of this one, for items of another lifetime. std collects such an iterator in place.
+fn emptied<'to>(list: Vec<Waitable<'_>>) -> Vec<Waitable<'to>> {
+    list.into_iter().map_while(|_| None).collect()
+}
 
 /// The entity of an entry, kept alive during the wait.
 enum Item {
@@ -165,11 +178,9 @@ impl<'call> Arrays<'call> {
         Ok(Arrays { handles, events: Entries::new(events, |a| (a.event_count, a.events))? })
     }
 
-    /// One item for each entry.
-    fn items(&self) -> Result<Items, Failure> {
+    /// Adds one item for each entry.
+    fn add_items(&self, items: &mut Vec<Item>) -> Result<(), Failure> {
         let [subscriptions, guards, services, clients] = &self.handles;
-        let mut items =
-            Items::with_capacity(self.handles.iter().chain([&self.events]).map(|array| array.slots.len()).sum());
         items.extend(
             subscriptions.items::<SubscriptionData>().map(|d| Item::new(d.subscription.get(), Item::Subscription)),
         );
@@ -185,7 +196,7 @@ impl<'call> Arrays<'call> {
                 Err(failure) => return Err(failure),
             });
         }
-        Ok(items)
+        Ok(())
     }
 
     /// Sets each entry to NULL that is not `ready`. `ready` has the entries of all arrays, one array after the other.
@@ -204,10 +215,12 @@ pub(super) fn wait_in(
     mut arrays: Arrays<'_>,
     timeout: In<sys::rmw_time_t>,
 ) -> Result<Outcome, Failure> {
-    let items = arrays.items()?;
-    let mut waitables = SmallVec::<[Waitable<'_>; FEW]>::with_capacity(items.len());
+    // A thread that is ending has no lists any more.
+    let Lists { mut items, waitables, mut ready } = LISTS.try_with(Cell::take).unwrap_or_default();
+    arrays.add_items(&mut items)?;
+    let mut waitables: Vec<Waitable<'_>> = waitables;
     waitables.extend(items.iter().filter_map(Item::waitable));
-    let mut ready: SmallVec<[bool; FEW]> = smallvec![false; waitables.len()];
+    ready.resize(waitables.len(), false);
     let _in_use = set.begin()?;
     let outcome = match set.context(|| items.iter().find_map(Item::context)) {
         Some(context) => shoal_rmw::wait_in(mode, &context, &waitables, &mut ready, duration(timeout))?,
@@ -216,9 +229,13 @@ pub(super) fn wait_in(
     if set.outlasts_triggers {
         outlast_triggers(&waitables, &ready);
     }
-    let mut found = ready.into_iter();
+    let mut found = ready.drain(..);
     arrays.keep_ready(items.iter().map(|item| !matches!(item, Item::Ended) && found.next() == Some(true)));
+    drop(found);
     set.ended(outcome);
+    let waitables = emptied(waitables);
+    items.clear();
+    let _ = LISTS.try_with(|lists| lists.set(Lists { items, waitables, ready }));
     Ok(outcome)
 }
 
