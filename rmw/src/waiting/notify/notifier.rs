@@ -3,8 +3,9 @@
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 
-use parking_lot::{Condvar, Mutex, MutexGuard};
+use shoal_shm::doorbell::{Doorbell, Parking};
 use shoal_shm::lock::fork_generation;
+use shoal_shm::sync::{AtomicU32, Mutex, MutexGuard};
 
 use super::state::{Busy, Due, State};
 use crate::domain::callbacks::Key;
@@ -16,9 +17,29 @@ pub(crate) struct Notifier {
     pub(super) moved: Condvar,
 }
 
+/// A condition variable for the mutex that inherits priority. Notifying takes no lock.
+#[derive(Default)]
+pub(super) struct Condvar {
+    doorbell: AtomicU32,
+    parking: Parking,
+}
+
+impl Condvar {
+    /// Unlocks the state and sleeps. The thread parks first, so each later change of the state wakes it. It may also
+    /// wake without a reason.
+    pub(super) fn wait(&self, state: &mut MutexGuard<'_, State>) {
+        let parked = self.parking.park(Doorbell(&self.doorbell));
+        MutexGuard::unlocked(state, move || parked.sleep(None));
+    }
+
+    pub(super) fn notify_all(&self) {
+        Doorbell(&self.doorbell).wake();
+    }
+}
+
 impl Notifier {
     pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { state: Mutex::new(State::default()), moved: Condvar::new() })
+        Arc::new(Self { state: Mutex::new(State::default()), moved: Condvar::default() })
     }
 
     /// Makes the thread end once its doorbell rings. No call begins after this, but one may be under way.
