@@ -15,7 +15,8 @@
 //!    entry that the mapping is not whole any more, and the read runs again. The zeros are checked like everything that
 //!    a peer may have written.
 //! 3. If the mapping may be edited, the handler notes the edit and makes the mapping writable. The kernel then copies
-//!    each page that the program writes to.
+//!    each page that the program writes to. A fault that is no write, such as a jump into a message, comes again at
+//!    once. The signal does not tell the two apart on every CPU, so the handler counts: see [`MOST_WRITE_FAULTS`].
 //! 4. Every other fault goes to the handler that was installed before, or has its default effect.
 //!
 //! The handler calls only atomic operations and system calls, because nothing else is safe in a signal handler.
@@ -29,7 +30,7 @@ mod tests;
 use super::protection::Protection;
 use super::sys::page_size;
 use std::io;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU16, AtomicU64, AtomicUsize, Ordering};
 use std::sync::OnceLock;
 
 /// The size of the table: as many mappings as Linux allows a process by default (`vm.max_map_count`). Mappings beyond
@@ -42,6 +43,10 @@ const UNIT: usize = 4096;
 /// The longest mapping that fits into an entry, in bytes. No segment can be longer.
 pub(super) const MOST_BYTES: usize = UNIT << UNITS_BITS;
 
+/// Writes cause at most one SIGSEGV for each thread, because the mapping is writable after the first handler. A mapping
+/// with more faults than this has one that writing does not explain.
+const MOST_WRITE_FAULTS: u16 = 4096;
+
 const LOST: u64 = 1;
 const WRITABLE: u64 = 2;
 const EDITABLE: u64 = 4;
@@ -53,6 +58,8 @@ const START_AT: u32 = UNITS_AT + UNITS_BITS;
 /// One word for each mapping, 0 for an empty place. From the high bit down:
 /// `{start/4096:38 | (length/4096 rounded up) - 1:22 | edited:1 | editable:1 | writable:1 | lost:1}`
 static MAPPINGS: [AtomicU64; MOST] = [const { AtomicU64::new(0) }; MOST];
+/// How often each mapping has caused SIGSEGV.
+static FAULTS: [AtomicU16; MOST] = [const { AtomicU16::new(0) }; MOST];
 static PAGE: AtomicUsize = AtomicUsize::new(UNIT);
 
 /// What the signal did before this process installed its handler.
@@ -83,6 +90,7 @@ impl Guard {
         let place = (0..MOST)
             .map(|i| (from + i) % MOST)
             .find(|&i| MAPPINGS[i].compare_exchange(0, entry, Ordering::Relaxed, Ordering::Relaxed).is_ok());
+        place.into_iter().for_each(|place| FAULTS[place].store(0, Ordering::Relaxed));
         HINT.store(place.map_or(0, |place| place + 1), Ordering::Relaxed);
         Guard(place)
     }
@@ -144,18 +152,18 @@ extern "C" fn on_fault(signal: libc::c_int, info: *mut libc::siginfo_t, context:
     let is_fault = code > 0;
     let is_mended = match signal {
         libc::SIGBUS => is_fault && patch(at.addr()),
-        _ => is_fault && is_write(context) && let_edit(at.addr()),
+        _ => is_fault && let_edit(at.addr()),
     };
     if !is_mended {
         pass_on(is_fault, signal, info, context);
     }
 }
 
-/// The entry of the mapping in which an address lies, and its content.
-fn find(at: usize) -> Option<(&'static AtomicU64, u64)> {
+/// The place and the entry of the mapping that contains an address.
+fn find(at: usize) -> Option<(usize, u64)> {
     let unit = (at / UNIT) as u64;
-    let entries = MAPPINGS.iter().map(|place| (place, place.load(Ordering::Relaxed)));
-    entries.into_iter().find(|(_, entry)| *entry != 0 && unit.wrapping_sub(entry >> START_AT) <= last_unit(*entry))
+    let entries = MAPPINGS.iter().map(|entry| entry.load(Ordering::Relaxed));
+    entries.enumerate().find(|(_, entry)| *entry != 0 && unit.wrapping_sub(entry >> START_AT) <= last_unit(*entry))
 }
 
 fn last_unit(entry: u64) -> u64 {
@@ -166,30 +174,18 @@ fn last_unit(entry: u64) -> u64 {
 /// is no memory.
 fn patch(at: usize) -> bool {
     let Some((place, entry)) = find(at) else { return false };
-    place.fetch_or(LOST, Ordering::Relaxed);
-    put_zeros(at, entry & WRITABLE != 0)
+    MAPPINGS[place].fetch_or(LOST, Ordering::Relaxed);
+    put_zeros(at, entry & (WRITABLE | EDITED) != 0)
 }
 
-/// Whether the fault was a write. On processors that do not say, every fault counts as one.
-fn is_write(context: *mut libc::c_void) -> bool {
-    #[cfg(target_arch = "x86_64")]
-    {
-        const WRITE: libc::greg_t = 2;
-        let context: *const libc::ucontext_t = context.cast_const().cast();
-        // SAFETY: the kernel gives a handler with SA_SIGINFO the state of the thread that it interrupts.
-        unsafe { (*context).uc_mcontext.gregs[libc::REG_ERR as usize] & WRITE != 0 }
-    }
-    #[cfg(not(target_arch = "x86_64"))]
-    {
-        let _ = context;
-        true
-    }
-}
-
-/// Makes the mapping writable, if it may be edited. False: it may not, or there is no memory.
+/// Makes the mapping writable, if it may be edited. False: it may not, that has not helped, or there is no memory.
 fn let_edit(at: usize) -> bool {
     let Some((place, entry)) = find(at).filter(|(_, entry)| entry & EDITABLE != 0) else { return false };
-    place.fetch_or(EDITED, Ordering::Relaxed);
+    let one_more = |faults| (faults < MOST_WRITE_FAULTS).then_some(faults + 1);
+    if FAULTS[place].fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_err() {
+        return false;
+    }
+    MAPPINGS[place].fetch_or(EDITED, Ordering::Relaxed);
     let start = std::ptr::without_provenance_mut::<libc::c_void>((entry >> START_AT) as usize * UNIT);
     let len = (last_unit(entry) as usize + 1) * UNIT;
     // SAFETY: the thread that faulted keeps the mapping, and a page that is written to becomes this process's own.
