@@ -1,17 +1,84 @@
 //! A mapping of a file.
+//!
+//! In a process that locks its future memory (`mlockall`), `mmap` reads every page of a new mapping. tmpfs allocates a
+//! page for each hole that is read, and the owner of the file does not know of that page. So a file with holes is
+//! mapped without access, which the kernel does not read. Access is allowed afterwards, and only pages with data are
+//! loaded. The mapping stays locked, so a page that is read later is locked from then on.
 
 use super::fault::{Guard, MOST_BYTES};
 use super::protection::Protection;
-use memmap2::{MmapOptions, MmapRaw};
+use super::sys;
 use std::fs::File;
 use std::io;
+use std::os::fd::AsRawFd;
 
 /// Mapped bytes of a file. Dropping this unmaps them.
 #[derive(Debug)]
 pub(crate) struct Mapping {
     /// Dropped before the mapping: afterwards the addresses may belong to another one.
     guard: Guard,
-    map: MmapRaw,
+    pages: Pages,
+}
+
+/// What `mmap` has returned. Dropping this unmaps it.
+#[derive(Debug)]
+struct Pages {
+    start: *mut libc::c_void,
+    len: usize,
+}
+
+// SAFETY: a mapping belongs to the process, and this type never touches its bytes.
+unsafe impl Send for Pages {}
+// SAFETY: as for Send.
+unsafe impl Sync for Pages {}
+
+impl Pages {
+    fn map(file: &File, len: usize, protection: Protection, access: libc::c_int) -> io::Result<Pages> {
+        match len {
+            0 => return Err(io::Error::from_raw_os_error(libc::EINVAL)),
+            1..=MOST_BYTES => {}
+            _ => return Err(io::Error::from_raw_os_error(libc::ENOMEM)),
+        }
+        let flags = libc::MAP_NORESERVE | protection.sharing();
+        // SAFETY: an open descriptor. The kernel chooses addresses that are not in use.
+        match unsafe { libc::mmap(std::ptr::null_mut(), len, access, flags, file.as_raw_fd(), 0) } {
+            libc::MAP_FAILED => Err(io::Error::last_os_error()),
+            start => Ok(Pages { start, len }),
+        }
+    }
+
+    fn allow(&self, access: libc::c_int) -> io::Result<()> {
+        // SAFETY: the whole of this mapping, which nothing uses yet.
+        match unsafe { libc::mprotect(self.start, self.len, access) } {
+            0 => Ok(()),
+            _ => Err(io::Error::last_os_error()),
+        }
+    }
+
+    fn is_locked(&self) -> bool {
+        // SAFETY: the whole of this mapping. On Linux this call changes nothing, and fails for locked memory.
+        let failed = unsafe { libc::msync(self.start, self.len, libc::MS_ASYNC | libc::MS_INVALIDATE) } != 0;
+        failed && io::Error::last_os_error().raw_os_error() == Some(libc::EBUSY)
+    }
+
+    /// Loads the pages in which the file has data. If that fails, as it does before Linux 5.14, each is loaded when it
+    /// is first read.
+    fn load_data(&self, file: &File) {
+        let mut from = 0;
+        while let Some(data) = sys::next_data(file, from).filter(|data| data.start < self.len) {
+            let (start, len) = (self.start.wrapping_byte_add(data.start), data.end.min(self.len) - data.start);
+            // SAFETY: a part of this mapping, whose content the call does not change.
+            unsafe { libc::madvise(start, len, libc::MADV_POPULATE_READ) };
+            from = data.end;
+        }
+    }
+}
+
+impl Drop for Pages {
+    fn drop(&mut self) {
+        // SAFETY: `map` has made it, and all addresses in it were borrowed from its owner.
+        unsafe { libc::munmap(self.start, self.len) };
+    }
 }
 
 impl Mapping {
@@ -21,31 +88,31 @@ impl Mapping {
     /// # Errors
     /// EINVAL for no bytes, ENOMEM for more than a segment can have, or the system's refusal.
     pub(crate) fn new(file: &File, len: usize, protection: Protection) -> io::Result<Mapping> {
-        match len {
-            0 => return Err(io::Error::from_raw_os_error(libc::EINVAL)),
-            1..=MOST_BYTES => {}
-            _ => return Err(io::Error::from_raw_os_error(libc::ENOMEM)),
+        Ok(Mapping::guarded(Pages::map(file, len, protection, protection.access())?, protection))
+    }
+
+    /// As [`new`](Self::new), for a file with holes. They stay holes, also if this process locks its memory.
+    pub(crate) fn with_holes(file: &File, len: usize, protection: Protection) -> io::Result<Mapping> {
+        let pages = Pages::map(file, len, protection, libc::PROT_NONE)?;
+        pages.allow(protection.access())?;
+        if pages.is_locked() {
+            pages.load_data(file);
         }
-        let mut options = MmapOptions::new();
-        options.len(len).no_reserve_swap();
-        let map = match protection {
-            Protection::Read => options.map_raw_read_only(file)?,
-            Protection::ReadWrite => options.map_raw(file)?,
-            // It is read-only at first. The first write is a fault, whose handler notes the edit and allows writing.
-            // SAFETY: it becomes a raw mapping at once, so no reference to memory exists that a peer may change.
-            Protection::Edit => unsafe { options.map_copy_read_only(file)? }.into(),
-        };
-        Ok(Mapping { guard: Guard::new(map.as_mut_ptr(), len, protection), map })
+        Ok(Mapping::guarded(pages, protection))
+    }
+
+    fn guarded(pages: Pages, protection: Protection) -> Mapping {
+        Mapping { guard: Guard::new(pages.start.cast(), pages.len, protection), pages }
     }
 
     /// The address of the first byte.
     pub(crate) fn start(&self) -> *mut u8 {
-        self.map.as_mut_ptr()
+        self.pages.start.cast()
     }
 
     /// How many bytes are mapped.
     pub(crate) fn len(&self) -> usize {
-        self.map.len()
+        self.pages.len
     }
 
     /// False once this process has touched a page of the mapping that was gone.

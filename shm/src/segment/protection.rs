@@ -11,3 +11,22 @@ pub(crate) enum Protection {
     /// mapping costs what reading costs.
     Edit,
 }
+
+impl Protection {
+    /// The access of a new mapping, for `mmap`.
+    pub(super) fn access(self) -> libc::c_int {
+        match self {
+            // The first write to an editable mapping is a fault, whose handler notes the edit and allows writing.
+            Protection::Read | Protection::Edit => libc::PROT_READ,
+            Protection::ReadWrite => libc::PROT_READ | libc::PROT_WRITE,
+        }
+    }
+
+    /// Whether writes reach the file, as a flag for `mmap`.
+    pub(super) fn sharing(self) -> libc::c_int {
+        match self {
+            Protection::Read | Protection::ReadWrite => libc::MAP_SHARED,
+            Protection::Edit => libc::MAP_PRIVATE,
+        }
+    }
+}

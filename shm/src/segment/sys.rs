@@ -3,6 +3,7 @@
 use std::ffi::{CStr, CString};
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd};
 
 /// Large ranges are reserved in steps of this many bytes. Before Linux 6.11 any signal interrupts fallocate in tmpfs,
@@ -128,6 +129,17 @@ pub(crate) fn punch(file: &File, offset: u64, len: u64) -> io::Result<()> {
             other => return other,
         }
     }
+}
+
+/// The next range of a file that has data, from byte `from` on. Pages that were reserved but never used have none.
+pub(crate) fn next_data(file: &File, from: usize) -> Option<Range<usize>> {
+    let seek = |from: usize, what| {
+        // SAFETY: takes an open descriptor and no pointer.
+        usize::try_from(unsafe { libc::lseek64(file.as_raw_fd(), from.try_into().ok()?, what) }).ok()
+    };
+    let start = seek(from, libc::SEEK_DATA)?;
+    // The owner may have given the page back between the two calls.
+    Some(start..seek(start, libc::SEEK_HOLE)?.max(start + page_size()))
 }
 
 fn fallocate(file: &File, mode: libc::c_int, offset: u64, len: u64) -> io::Result<()> {

@@ -5,6 +5,10 @@ use super::error::OpenError;
 use super::map::Mapping;
 use super::protection::Protection;
 use crate::sync::{words_at, AtomicU64};
+use std::os::unix::fs::MetadataExt;
+
+/// The unit in which the kernel counts the memory of a file, in bytes.
+const BLOCK: u64 = 512;
 
 /// A read-only mapping of another context's segment. Its content may change at any time and may be nonsense, so callers
 /// check every value that they take from it. It stays readable after the file was unlinked, but reads as zeros once its
@@ -52,11 +56,11 @@ impl View {
             source: std::io::Error::from_raw_os_error(libc::ENOMEM),
         };
         let len = usize::try_from(found.len()).map_err(|_| too_big(path.clone()))?.max(least);
-        let map = Mapping::new(&file, len, protection).map_err(|source| OpenError::AddressSpace {
-            needed: found.len(),
-            path,
-            source,
-        })?;
+        let map = match found.blocks() < found.len().div_ceil(BLOCK) {
+            true => Mapping::with_holes(&file, len, protection),
+            false => Mapping::new(&file, len, protection),
+        };
+        let map = map.map_err(|source| OpenError::AddressSpace { needed: found.len(), path, source })?;
         Ok(View { map })
     }
 
