@@ -1,4 +1,4 @@
-//! Safe Rust functions for the C API of an RMW that is loaded by path. All unsafe code of this crate is here.
+//! Safe Rust functions for the C API of an RMW that is loaded by path. All unsafe code of this library is here.
 //!
 //! A process loads one RMW and never unloads it, so its symbols stay valid.
 
@@ -15,6 +15,6 @@ pub use entities::{Client, Profile, Publisher, Request, Service, Subscription};
 pub use error::{Error, Result};
 pub use library::Rmw;
 pub use message::Message;
-pub use session::{Guard, Session};
+pub use session::{Context, Guard, Session};
 pub use types::{load_all, MessageType, ServiceType};
 pub use waiting::Ready;

@@ -6,12 +6,46 @@ use super::library::Rmw;
 use rmw_shoal::sys;
 use std::ffi::{CStr, CString};
 use std::ptr::{null, null_mut};
+use std::sync::Arc;
+
+/// A context. The sessions of several threads may share it.
+pub struct Context {
+    rmw: &'static Rmw,
+    /// From a box, because entities keep its address.
+    handle: *mut sys::rmw_context_t,
+}
+
+// SAFETY: any thread may create entities in a context, by rmw/rmw.h. Only its last owner shuts it down.
+unsafe impl Send for Context {}
+// SAFETY: as for Send.
+unsafe impl Sync for Context {}
+
+impl Context {
+    /// Joins a domain.
+    ///
+    /// # Errors
+    /// The RMW's.
+    pub fn new(rmw: &'static Rmw, domain: usize) -> Result<Arc<Context>> {
+        Ok(Arc::new(Context { rmw, handle: Box::into_raw(init(&rmw.functions, domain)?) }))
+    }
+}
+
+impl Drop for Context {
+    fn drop(&mut self) {
+        let api = &self.rmw.functions;
+        // SAFETY: what `new` made. Sessions keep the context, so they are gone.
+        unsafe {
+            (api.rmw_shutdown)(self.handle);
+            (api.rmw_context_fini)(self.handle);
+            drop(Box::from_raw(self.handle));
+        }
+    }
+}
 
 /// A context, a node and a wait set.
 pub struct Session {
     rmw: &'static Rmw,
-    /// In a box, because entities keep its address.
-    context: Box<sys::rmw_context_t>,
+    context: Arc<Context>,
     node: *mut sys::rmw_node_t,
     pub(super) wait_set: *mut sys::rmw_wait_set_t,
     /// Ends waits when it is triggered. Only some sessions need it.
@@ -44,15 +78,23 @@ impl Session {
     /// # Errors
     /// The RMW's.
     pub fn new(rmw: &'static Rmw, domain: usize, node: &str) -> Result<Session> {
+        Session::in_context(&Context::new(rmw, domain)?, node)
+    }
+
+    /// Adds a node of this name in the namespace `/load` to a context.
+    ///
+    /// # Errors
+    /// The RMW's.
+    pub fn in_context(context: &Arc<Context>, node: &str) -> Result<Session> {
         let name = CString::new(node).map_err(|_| Error::Argument("a NUL in the node's name".into()))?;
-        let context = init(&rmw.functions, domain)?;
+        let (rmw, context) = (context.rmw, context.clone());
         let mut session =
             Session { rmw, context, node: null_mut(), wait_set: null_mut(), guard: null_mut(), graph: null() };
         let api = &rmw.functions;
         // SAFETY: an initialised context that stays where it is, and NUL-terminated names.
         unsafe {
-            session.node = (api.rmw_create_node)(&mut *session.context, name.as_ptr(), c"/load".as_ptr());
-            session.wait_set = (api.rmw_create_wait_set)(&mut *session.context, 0);
+            session.node = (api.rmw_create_node)(session.context.handle, name.as_ptr(), c"/load".as_ptr());
+            session.wait_set = (api.rmw_create_wait_set)(session.context.handle, 0);
         }
         match session.node.is_null() || session.wait_set.is_null() {
             true => Err(failure("rmw_create_node or rmw_create_wait_set")),
@@ -79,7 +121,7 @@ impl Session {
     pub fn guard(&mut self) -> Result<Guard> {
         if self.guard.is_null() {
             // SAFETY: an initialised context that stays where it is.
-            self.guard = unsafe { (self.rmw.functions.rmw_create_guard_condition)(&mut *self.context) };
+            self.guard = unsafe { (self.rmw.functions.rmw_create_guard_condition)(self.context.handle) };
         }
         match self.guard.is_null() {
             true => Err(failure("rmw_create_guard_condition")),
@@ -151,8 +193,6 @@ impl Drop for Session {
             if !self.node.is_null() {
                 (api.rmw_destroy_node)(self.node);
             }
-            (api.rmw_shutdown)(&mut *self.context);
-            (api.rmw_context_fini)(&mut *self.context);
         }
     }
 }
