@@ -1,0 +1,96 @@
+//! What ordinary threads do beside the loop.
+
+use std::sync::Arc;
+
+use shoal_bench::rmw_api::{Client, Context, Message, MessageType, Publisher, ServiceType, Session, Subscription};
+
+use crate::link::{default_qos, small, COMMAND, PATIENCE, STATE};
+use crate::plan::{Plan, MS};
+use crate::system::{now, sleep_until, Result};
+
+/// The bytes of a 1080p image.
+const IMAGE: usize = 1920 * 1080 * 3;
+
+/// The bytes of the one message of a publisher that comes and goes.
+const MAP: usize = 8 << 20;
+
+/// The bytes of a message of a peer that is killed.
+const SCAN: usize = 100 << 10;
+
+/// The topics of the camera in the controller's process, and of the one in another process.
+pub const CAMERAS: [&str; 2] = ["/front/image", "/rear/image"];
+
+fn large() -> Result<MessageType> {
+    Ok(MessageType::load("sensor_msgs", "Image")?)
+}
+
+fn message(bytes: usize) -> Result<Message> {
+    let mut message = Message::new(large()?)?;
+    message.set_bytes(bytes);
+    Ok(message)
+}
+
+/// Repeats a step with a period in ns, until the run ends.
+fn every(plan: &Plan, period: u64, mut step: impl FnMut() -> Result<()>) -> Result<()> {
+    while plan.goes_on() {
+        let next = now() + period;
+        step()?;
+        sleep_until(next);
+    }
+    Ok(())
+}
+
+/// Runs a camera, a viewer of the other camera, and endpoint churn: each in a thread of its own, all in one context.
+pub fn run(plan: &Plan, context: &Arc<Context>, [own, other]: [&str; 2]) -> Result<()> {
+    std::thread::scope(|scope| {
+        let threads = [
+            scope.spawn(|| camera(plan, &Session::in_context(context, "camera")?, own)),
+            scope.spawn(|| viewer(plan, &Session::in_context(context, "viewer")?, other)),
+            scope.spawn(|| churn(plan, &Session::in_context(context, "churn")?)),
+        ];
+        threads.into_iter().try_for_each(|thread| thread.join().map_err(|_| "a thread has panicked")?)
+    })
+}
+
+fn camera(plan: &Plan, session: &Session, topic: &str) -> Result<()> {
+    let (publisher, image) = (Publisher::new(session, topic, large()?, default_qos())?, message(IMAGE)?);
+    every(plan, 33 * MS, || Ok(publisher.publish(&image)?))
+}
+
+/// Takes images, maps and scans.
+fn viewer(plan: &Plan, session: &Session, camera: &str) -> Result<()> {
+    let subscribe = |topic| -> Result<_> { Ok(Subscription::new(session, topic, large()?, default_qos())?) };
+    let (subscriptions, mut message) = ([&subscribe(camera)?, &subscribe("/map")?, &subscribe("/scan")?], message(0)?);
+    while plan.goes_on() {
+        session.wait(&subscriptions, &[], &[], Some(PATIENCE))?;
+        for subscription in subscriptions {
+            subscription.take(&mut message)?;
+        }
+    }
+    Ok(())
+}
+
+/// Ten times per second: creates endpoints, publishes a map, reads the graph, and destroys the endpoints.
+fn churn(plan: &Plan, session: &Session) -> Result<()> {
+    let (map, service) = (message(MAP)?, ServiceType::load("std_srvs", "SetBool")?);
+    every(plan, 100 * MS, || {
+        let publisher = Publisher::new(session, "/map", large()?, default_qos())?;
+        let _echo = Subscription::new(session, COMMAND, small()?, default_qos())?;
+        let _client = Client::new(session, "/other", service, default_qos())?;
+        publisher.publish(&map)?;
+        session.node_names()?;
+        Ok(())
+    })
+}
+
+/// Subscribes to the topics of the loop and to a camera, and publishes scans. It takes nothing, and is killed.
+pub fn peer(plan: &Plan) -> Result<()> {
+    let session = Session::in_context(&plan.context()?, "peer")?;
+    let _subscriptions = [
+        Subscription::new(&session, COMMAND, small()?, default_qos())?,
+        Subscription::new(&session, STATE, small()?, default_qos())?,
+        Subscription::new(&session, CAMERAS[0], large()?, default_qos())?,
+    ];
+    let (publisher, scan) = (Publisher::new(&session, "/scan", large()?, default_qos())?, message(SCAN)?);
+    every(plan, 25 * MS, || Ok(publisher.publish(&scan)?))
+}

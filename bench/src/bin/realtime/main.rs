@@ -1,0 +1,51 @@
+//! Measures a 1 kHz control loop at real-time priority under load, on any RMW and on bare futexes.
+//!
+//! docs/real-time.md describes the method. The program starts itself again for each process of a run.
+//!
+//! Files, lowest first: `system` (scheduling, namespaces, the clock), `allocations` and `system_calls` (counting them),
+//! `plan`, `meter` (what a real-time thread has cost), `link` and `bare` (the round trips), `load`, `roles` (the
+//! processes), `report`, `driver`.
+
+mod allocations;
+mod bare;
+mod driver;
+mod link;
+mod load;
+mod meter;
+mod plan;
+mod report;
+mod roles;
+mod system;
+mod system_calls;
+
+use std::process::ExitCode;
+
+use clap::Parser;
+
+#[derive(Parser)]
+#[command(about = "Measure a 1 kHz SCHED_FIFO loop under load. Needs root")]
+struct Arguments {
+    #[command(flatten)]
+    options: driver::Options,
+    /// Play one process of a run
+    #[arg(long, hide = true, requires = "plan")]
+    role: Option<roles::Role>,
+    /// The plan of that run, as JSON
+    #[arg(long, hide = true)]
+    plan: Option<String>,
+}
+
+fn main() -> ExitCode {
+    let Arguments { options, role, plan } = Arguments::parse();
+    let result = match role.zip(plan) {
+        Some((role, plan)) => roles::play(role, &plan),
+        None => driver::run(&options),
+    };
+    result.map_or_else(
+        |error| {
+            eprintln!("realtime: {error}");
+            ExitCode::FAILURE
+        },
+        |()| ExitCode::SUCCESS,
+    )
+}

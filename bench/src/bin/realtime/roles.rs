@@ -1,0 +1,182 @@
+//! The processes of a run. Each that ends well prints its [`Measured`] as one line of JSON.
+
+use std::sync::mpsc::channel;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hdrhistogram::Histogram;
+use serde::{Deserialize, Serialize};
+use shoal_bench::rmw_api::{Context, Session};
+
+use crate::bare::Lines;
+use crate::link::{answer_trigger, Controller, Plant};
+use crate::load::{self, CAMERAS};
+use crate::meter::{Costs, Meter};
+use crate::plan::{Plan, MS};
+use crate::system::{self, now, Result};
+
+/// The priority of the controller and of the plant.
+const PRIORITY: i32 = 80;
+
+/// The priority of the worker. The controller preempts it as soon as the worker has woken the controller.
+const WORKER_PRIORITY: i32 = 70;
+
+/// How long after the end of the run the kernel ends a process that is still there.
+const LAST_RESORT: Duration = Duration::from_secs(20);
+
+/// How many cycles of the warm-up must have succeeded.
+const WARM: u64 = 100;
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+pub enum Role {
+    /// The loop, the worker that answers its guard condition, and a load in the same context.
+    Controller,
+    /// Answers the loop's messages and requests.
+    Plant,
+    /// A second load.
+    Load,
+    /// Joins the loop's topics, and is killed.
+    Peer,
+}
+
+/// Percentiles of a time, in µs.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub struct Times {
+    pub p50: f64,
+    pub p999: f64,
+    pub max: f64,
+}
+
+impl Times {
+    fn of(times: &Histogram<u64>) -> Times {
+        let at = |quantile| times.value_at_quantile(quantile) as f64 / 1000.0;
+        Times { p50: at(0.5), p999: at(0.999), max: at(1.0) }
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct Measured {
+    pub cycles: u64,
+    /// Cycles in which an answer did not come in time.
+    pub unanswered: u64,
+    /// From the wake-up of the loop to the end of its cycle.
+    pub cycle: Times,
+    pub costs: Costs,
+}
+
+pub fn play(role: Role, plan: &str) -> Result<()> {
+    let plan: &Plan = &serde_json::from_str(plan)?;
+    system::limit_life(Duration::from_nanos(plan.until.saturating_sub(now())) + LAST_RESORT)?;
+    let measured = match role {
+        Role::Controller => controller(plan)?,
+        Role::Plant => Measured { costs: plant(plan)?, ..Measured::default() },
+        Role::Load => load::run(plan, &plan.context()?, [CAMERAS[1], CAMERAS[0]]).map(|()| Measured::default())?,
+        Role::Peer => load::peer(plan).map(|()| Measured::default())?,
+    };
+    println!("{}", serde_json::to_string(&measured)?);
+    Ok(())
+}
+
+fn controller(plan: &Plan) -> Result<Measured> {
+    system::lock_memory()?;
+    let context = plan.context()?;
+    std::thread::scope(|scope| {
+        let load = scope.spawn(|| load::run(plan, &context, CAMERAS));
+        let measured = if plan.is_bare { bare_loop(plan) } else { rmw_loop(plan, &context) };
+        load.join().map_err(|_| "the load has panicked")?.and(measured)
+    })
+}
+
+fn bare_loop(plan: &Plan) -> Result<Measured> {
+    let lines = Lines::open()?;
+    let answer = || {
+        lines.worker.answer();
+        Ok(())
+    };
+    with_worker(|| respond(plan, WORKER_PRIORITY, answer), || control(plan, || Ok(lines.cycle())))
+}
+
+fn rmw_loop(plan: &Plan, context: &Arc<Context>) -> Result<Measured> {
+    let mut session = Session::in_context(context, "controller")?;
+    let (own_guard, (tell_guard, workers_guard)) = (session.guard()?, channel());
+    let (loop_runs, loop_ended) = channel::<()>();
+    let worker = move || {
+        let mut session = Session::in_context(context, "worker")?;
+        tell_guard.send(session.guard()?).map_err(|_| "the loop has ended")?;
+        let costs = respond(plan, WORKER_PRIORITY, || answer_trigger(&session, own_guard));
+        // The session's guard condition has to stay for as long as the loop may trigger it.
+        let _ = loop_ended.recv();
+        costs
+    };
+    with_worker(worker, || {
+        let _runs = loop_runs;
+        let mut controller = Controller::new(&session, workers_guard.recv()?)?;
+        control(plan, || controller.cycle())
+    })
+}
+
+/// Runs the loop in this thread and the worker in another, and adds up their costs.
+fn with_worker(
+    worker: impl FnOnce() -> Result<Costs> + Send,
+    control: impl FnOnce() -> Result<Measured>,
+) -> Result<Measured> {
+    std::thread::scope(|scope| {
+        let (worker, measured) = (scope.spawn(worker), control()?);
+        let costs = measured.costs.plus(worker.join().map_err(|_| "the worker has panicked")??);
+        Ok(Measured { costs, ..measured })
+    })
+}
+
+fn plant(plan: &Plan) -> Result<Costs> {
+    system::lock_memory()?;
+    if plan.is_bare {
+        let lines = Lines::open()?;
+        return respond(plan, PRIORITY, || {
+            lines.plant.answer();
+            Ok(())
+        });
+    }
+    let session = Session::in_context(&plan.context()?, "plant")?;
+    let mut plant = Plant::new(&session)?;
+    respond(plan, PRIORITY, || plant.answer())
+}
+
+/// Runs a cycle each millisecond. A cycle that takes longer leaves out the periods that it has used up.
+fn control(plan: &Plan, mut cycle: impl FnMut() -> Result<bool>) -> Result<Measured> {
+    let mut times = Histogram::new_with_bounds(1, 10_000 * MS, 3)?;
+    let (mut meter, mut warm, mut unanswered) = (Meter::new(plan)?, 0, 0);
+    system::become_real_time(PRIORITY, plan.cpu)?;
+    while now() < plan.until {
+        let is_counting = meter.is_counting()?;
+        system::sleep_until(now().next_multiple_of(MS));
+        let (start, is_answered) = (now(), cycle()?);
+        if is_counting {
+            times.saturating_record(now() - start);
+            unanswered += u64::from(!is_answered);
+        } else {
+            warm += u64::from(is_answered);
+        }
+    }
+    // Each cycle has slept once.
+    let costs = meter.finish(times.len())?;
+    if warm < WARM {
+        return Err(format!("only {warm} cycles succeeded during the warm-up: give it more time with --warm-up").into());
+    }
+    Ok(Measured { cycles: times.len(), unanswered, cycle: Times::of(&times), costs })
+}
+
+/// Answers the loop at a real-time priority, until the run ends.
+fn respond(plan: &Plan, priority: i32, mut answer: impl FnMut() -> Result<()>) -> Result<Costs> {
+    let mut meter = Meter::new(plan)?;
+    system::become_real_time(priority, plan.cpu)?;
+    while now() < plan.until {
+        meter.is_counting()?;
+        answer()?;
+    }
+    // The other processes leave after this, which is no part of the measurement.
+    let costs = meter.finish(0)?;
+    while plan.goes_on() {
+        answer()?;
+    }
+    Ok(costs)
+}
