@@ -25,6 +25,7 @@ mod prefix;
 mod probes;
 mod programs;
 mod python;
+mod realtime;
 mod run;
 mod scale;
 mod soak;
@@ -83,6 +84,14 @@ enum Task {
     },
     /// Run the benchmark: compare the plugin with other RMWs. Writes JSON, a table and plots to target/bench
     Bench(bench::Choice),
+    /// Measure a 1 kHz SCHED_FIFO loop under load, compared with bare futexes and Fast DDS. Needs root. `-- --help`
+    /// lists the options
+    #[command(disable_help_flag = true)]
+    Realtime {
+        /// Options of the program `realtime`
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        options: Vec<std::ffi::OsString>,
+    },
     /// Check the whole workspace with clippy. A warning is an error
     Clippy,
     /// Check new Python files with ruff and mypy, and new C and C++ files with clang-format
@@ -160,6 +169,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Sanitize(choice) => capi::sanitize::run(&choice),
         Task::Scale { options } => scale::run(&options),
         Task::Bench(choice) => bench::run(&choice),
+        Task::Realtime { options } => realtime::run(&options),
         Task::Clippy => checks::clippy(),
         Task::Lint => lint::run(),
         Task::Storm(choice) => storm::run(&choice),
