@@ -2,9 +2,11 @@
 //! the receiver's take makes no system call either.
 
 mod common;
+mod real_time;
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
+use std::ops::Range;
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 
@@ -56,18 +58,23 @@ extern "C" fn on_trap(_: libc::c_int, info: *mut libc::siginfo_t, _: *mut libc::
     }
 }
 
-fn dispatch(mode: libc::c_ulong) {
+fn dispatch(mode: libc::c_ulong, excepted: Range<usize>) {
     let selector = match mode {
         PR_SYS_DISPATCH_ON => SELECTOR.as_ptr(),
         _ => null_mut(),
     };
-    // SAFETY: the selector lives for good; no range of code is excepted.
-    let code = unsafe { libc::prctl(PR_SET_SYSCALL_USER_DISPATCH, mode, 0usize, 0usize, selector) };
+    // SAFETY: the selector lives for good.
+    let code = unsafe { libc::prctl(PR_SET_SYSCALL_USER_DISPATCH, mode, excepted.start, excepted.len(), selector) };
     assert_eq!(code, 0, "syscall user dispatch (Linux 5.11): {}", std::io::Error::last_os_error());
 }
 
 /// Runs `f`, in which at most one system call is trapped: the first. Answers its number.
 fn first_system_call(f: impl FnOnce()) -> Option<usize> {
+    first_system_call_outside(0..0, f)
+}
+
+/// As [`first_system_call`], but the code at these addresses may make system calls.
+fn first_system_call_outside(excepted: Range<usize>, f: impl FnOnce()) -> Option<usize> {
     // SAFETY: a handler that only touches atomics.
     unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
@@ -76,11 +83,11 @@ fn first_system_call(f: impl FnOnce()) -> Option<usize> {
         assert_eq!(libc::sigaction(libc::SIGSYS, &action, null_mut()), 0);
     }
     TRAPPED.store(0, Ordering::Relaxed);
-    dispatch(PR_SYS_DISPATCH_ON);
+    dispatch(PR_SYS_DISPATCH_ON, excepted);
     SELECTOR.store(BLOCK, Ordering::Relaxed);
     f();
     SELECTOR.store(ALLOW, Ordering::Relaxed);
-    dispatch(PR_SYS_DISPATCH_OFF);
+    dispatch(PR_SYS_DISPATCH_OFF, 0..0);
     (TRAPPED.load(Ordering::Relaxed) > 0).then(|| FIRST.load(Ordering::Relaxed))
 }
 

@@ -1,0 +1,186 @@
+//! What docs/real-time.md promises of waits, guard conditions and the C layer.
+
+use std::ffi::c_void;
+use std::ptr::null_mut;
+use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
+
+use rmw_shoal::sys;
+use shoal_rmw::ForkSafe;
+
+use crate::common::{Text, World};
+use crate::{first_system_call_outside, Topic, ALLOCATIONS, ONE_AT_A_TIME, WARM_UP};
+
+/// Runs `f`, and returns the number of its first system call that is no futex call. The plugin makes those through the
+/// C library's function `syscall`, which is shorter than 64 bytes. It makes all others through functions of their own.
+fn first_call_but_futex(f: impl FnOnce()) -> Option<usize> {
+    let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(|e| e.into_inner());
+    let syscall = libc::syscall as *const () as usize;
+    first_system_call_outside(syscall..syscall + 64, f)
+}
+
+/// The first version of the kernel's `sched_attr`.
+#[repr(C)]
+#[derive(Default)]
+struct Policy {
+    size: u32,
+    policy: u32,
+    flags: u64,
+    nice: i32,
+    priority: u32,
+    runtime_ns: u64,
+    deadline_ns: u64,
+    period_ns: u64,
+}
+
+impl Policy {
+    fn fifo() -> Policy {
+        Policy { policy: libc::SCHED_FIFO as u32, priority: 1, ..Policy::default() }
+    }
+
+    fn deadline() -> Policy {
+        let (runtime_ns, deadline_ns, period_ns) = (1_000_000, 10_000_000, 10_000_000);
+        Policy { policy: libc::SCHED_DEADLINE as u32, runtime_ns, deadline_ns, period_ns, ..Policy::default() }
+    }
+
+    /// Runs `f` with this policy, unless this user may not.
+    fn during(self, f: impl FnOnce()) {
+        // SAFETY: a plain structure that lives through the call. 0 is the calling thread.
+        let set = |policy: Policy| unsafe { libc::syscall(libc::SYS_sched_setattr, 0, &policy, 0) == 0 };
+        if !set(self) {
+            return println!("skipped: this user may not have such real-time threads");
+        }
+        f();
+        set(Policy::default());
+    }
+}
+
+/// Binds the calling thread, and those that it starts, to the CPU on which it runs.
+fn bind_to_one_cpu() {
+    // SAFETY: a plain set of bits that lives through the calls. Zeros are an empty set. 0 is the calling thread.
+    unsafe {
+        let mut cpus: libc::cpu_set_t = std::mem::zeroed();
+        libc::CPU_SET(libc::sched_getcpu() as usize, &mut cpus);
+        assert_eq!(libc::sched_setaffinity(0, size_of_val(&cpus), &cpus), 0);
+    }
+}
+
+/// A wait set with guard conditions.
+struct Guards {
+    set: *mut sys::rmw_wait_set_t,
+    all: Vec<*mut sys::rmw_guard_condition_t>,
+    entries: Vec<*mut c_void>,
+}
+
+impl Guards {
+    fn new(world: &World, count: usize) -> Guards {
+        let context = (&raw const *world.context).cast_mut();
+        // SAFETY: a context that lives across the calls.
+        unsafe {
+            let all = (0..count).map(|_| sys::rmw_create_guard_condition(context)).collect();
+            Guards { set: sys::rmw_create_wait_set(context, count), all, entries: vec![null_mut(); count] }
+        }
+    }
+
+    /// Waits for all of them, and returns whether one was triggered.
+    fn wait(&mut self, sec: u64) -> bool {
+        // SAFETY: handles and arrays that live across the call.
+        unsafe {
+            self.entries.iter_mut().zip(&self.all).for_each(|(entry, guard)| *entry = (**guard).data);
+            let (guard_condition_count, guard_conditions) = (self.entries.len(), self.entries.as_mut_ptr());
+            let mut guards = sys::rmw_guard_conditions_t { guard_condition_count, guard_conditions };
+            let time = sys::rmw_time_t { sec, nsec: 0 };
+            sys::rmw_wait(null_mut(), &mut guards, null_mut(), null_mut(), null_mut(), self.set, &time)
+                == sys::RMW_RET_OK
+        }
+    }
+}
+
+impl Drop for Guards {
+    fn drop(&mut self) {
+        // SAFETY: what `new` made.
+        unsafe {
+            self.all.iter().for_each(|guard| assert_eq!(sys::rmw_destroy_guard_condition(*guard), sys::RMW_RET_OK));
+            assert_eq!(sys::rmw_destroy_wait_set(self.set), sys::RMW_RET_OK);
+        }
+    }
+}
+
+#[test]
+fn a_real_time_wait_does_not_wait_for_the_thread_that_has_triggered_it() {
+    const ROUNDS: usize = 5;
+    let world = World::new();
+    let mut guards = Guards::new(&world, 1);
+    let (guard, asked) = (AtomicPtr::new(guards.all[0]), AtomicUsize::new(0));
+    bind_to_one_cpu();
+    std::thread::scope(|scope| {
+        // This thread runs only while the other one sleeps, and is preempted inside its call.
+        scope.spawn(|| {
+            for round in 1..=ROUNDS {
+                while asked.load(Ordering::Relaxed) < round {
+                    std::thread::yield_now();
+                }
+                // SAFETY: a handle that outlives the thread.
+                unsafe { sys::rmw_trigger_guard_condition(guard.load(Ordering::Relaxed)) };
+            }
+        });
+        let mut round = || {
+            asked.fetch_add(1, Ordering::Relaxed);
+            guards.wait(30)
+        };
+        let mut found = (None, true);
+        Policy::fifo().during(|| {
+            found.1 = round();
+            found.0 = first_call_but_futex(|| (1..ROUNDS).for_each(|_| found.1 &= round()));
+        });
+        asked.store(ROUNDS, Ordering::Relaxed);
+        assert_eq!(found, (None, true));
+    });
+}
+
+fn empty_waits_make_no_system_call(policy: Policy) {
+    let world = World::new();
+    let mut guards = Guards::new(&world, 1);
+    policy.during(|| {
+        assert!(!guards.wait(0));
+        assert_eq!(first_call_but_futex(|| (0..20).for_each(|_| assert!(!guards.wait(0)))), None);
+    });
+}
+
+#[test]
+fn empty_waits_do_not_yield_under_sched_fifo() {
+    empty_waits_make_no_system_call(Policy::fifo());
+}
+
+#[test]
+fn empty_waits_do_not_give_up_a_period_of_sched_deadline() {
+    empty_waits_make_no_system_call(Policy::deadline());
+}
+
+#[test]
+fn a_wait_for_hundreds_of_entries_allocates_nothing_once_warm() {
+    let world = World::new();
+    let mut guards = Guards::new(&world, 300);
+    assert!(!guards.wait(0));
+    let before = ALLOCATIONS.get();
+    assert!(!guards.wait(0));
+    // SAFETY: a handle that lives across the call.
+    unsafe { sys::rmw_trigger_guard_condition(guards.all[299]) };
+    assert!(guards.wait(0));
+    assert_eq!(ALLOCATIONS.get() - before, 0);
+}
+
+#[test]
+fn publish_and_take_go_on_during_a_fork_although_a_zero_copy_message_exists() {
+    static ANY: ForkSafe<()> = ForkSafe::new(());
+    let world = World::new();
+    let (mut topic, mut other) = (Topic::new(&world, 40), Text::new(""));
+    // SAFETY: a message that is released below.
+    assert_eq!(unsafe { sys::shoal_message_accept_in_place(other.as_mut_ptr()) }, sys::RMW_RET_OK);
+    topic.both(WARM_UP);
+    // This takes the lock that a fork holds. A call that needs it blocks until the watchdog ends the test.
+    let forking = ANY.lock();
+    topic.both(3);
+    drop(forking);
+    // SAFETY: an initialized message.
+    assert_eq!(unsafe { sys::shoal_message_release(other.as_mut_ptr()) }, sys::RMW_RET_OK);
+}
