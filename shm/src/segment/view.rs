@@ -1,5 +1,8 @@
 //! The segment of a peer, which this process reads.
 
+#[cfg(all(test, not(loom)))]
+mod tests;
+
 use super::dir::DomainDir;
 use super::error::OpenError;
 use super::map::Mapping;
