@@ -1,29 +1,27 @@
 //! A mark that ends a wait of this process, whoever sets it.
 //!
 //! # Rules
-//! 1. [`pull`](Trigger::pull) sets the mark, executes a fence, and then rings the doorbells whose place the trigger
-//!    has.
-//! 2. A thread that waits first gives the trigger the place of its doorbells, then parks (which executes a fence), and
-//!    then looks at the mark.
+//! 1. [`pull`](Trigger::pull) sets the mark, executes a fence, and then rings the doorbells whose place and names the
+//!    trigger has.
+//! 2. A thread that waits first gives the trigger the place of its context's doorbells and the name of its own. Then it
+//!    parks (which executes a fence), and then checks the mark.
 //!
-//! So the thread finds the mark, or the puller finds the thread's place and rings there.
+//! So the thread finds the mark, or the puller finds the thread's doorbell and rings it.
 //!
 //! The trigger owns nothing that belongs to a context. So it may be pulled after the context has left.
 
 use std::time::{Duration, Instant};
 
 use super::doorbells::wake;
-use crate::sync::{fence, AtomicBool, AtomicU32, AtomicUsize, Ordering};
+use crate::doorbell::DoorbellId;
+use crate::sync::{fence, AtomicBool, AtomicU32, AtomicUsize, Ordering, Turns};
 
-/// How long a call of [`Trigger::pull`] takes if nothing delays it.
-const PULL: Duration = Duration::from_micros(5);
-
-/// The longest time for which a call that does not return delays a wait.
+/// The longest time for which a call that does not return delays [`Trigger::outlast_pulls`].
 const LONGEST_PULL: Duration = Duration::from_millis(100);
 
 /// The fence of the protocol. A model leaves it out.
 trait Strength {
-    /// The fence between setting the mark and reading the place.
+    /// The fence between setting the mark and reading the place and the names.
     // ORDERING(park.ring): here the mark is the work, and the place names the doorbells. Meets the fence of the park.
     #[inline(always)]
     fn marked() {
@@ -44,19 +42,22 @@ pub struct Trigger {
     ended: AtomicU32,
     /// The place of the doorbells in the table of the process.
     place: AtomicUsize,
+    /// The doorbells of the threads that have waited for it, one bit each.
+    names: AtomicU32,
 }
 
 impl Trigger {
-    /// Sets the mark and wakes waiting threads. Async-signal-safe: a few atomic operations and at most one futex call.
+    /// Sets the mark and wakes waiting threads. Async-signal-safe: a few atomic operations, and one futex call for
+    /// each doorbell at which a thread sleeps that has waited for this trigger.
     pub fn pull(&self) {
         self.pull_with::<Full>(wake);
     }
 
-    fn pull_with<S: Strength>(&self, ring: impl FnOnce(usize)) {
+    fn pull_with<S: Strength>(&self, ring: impl FnOnce(usize, u16)) {
         self.begun.fetch_add(1, Ordering::Relaxed);
         self.set.store(true, Ordering::Release);
         S::marked();
-        ring(self.place.load(Ordering::Relaxed));
+        ring(self.place.load(Ordering::Relaxed), self.names.load(Ordering::Relaxed) as u16);
         self.ended.fetch_add(1, Ordering::Release);
     }
 
@@ -66,14 +67,23 @@ impl Trigger {
         self.place.store(place, Ordering::Relaxed);
     }
 
+    /// From now on [`pull`](Self::pull) rings this doorbell. Call this before parking at it.
+    pub fn listen(&self, doorbell: DoorbellId) {
+        let name = u32::from(doorbell.name());
+        if self.names.load(Ordering::Relaxed) & name == 0 {
+            self.names.fetch_or(name, Ordering::Relaxed);
+        }
+    }
+
     /// Whether the mark is set.
     pub fn is_set(&self) -> bool {
         self.set.load(Ordering::Acquire)
     }
 
-    /// Takes the mark away, whoever has set it.
+    /// Takes the mark away, and forgets who has waited. No thread may be waiting for the trigger.
     pub fn clear(&self) {
         self.set.store(false, Ordering::Relaxed);
+        self.names.store(0, Ordering::Relaxed);
     }
 
     /// Whether a call is under way.
@@ -87,27 +97,22 @@ impl Trigger {
         self.ended.load(Ordering::Acquire).wrapping_sub(begun) as i32 >= 0
     }
 
-    /// Clears the mark, if it is set, and waits for a limited time until the call of [`pull`](Self::pull) that set it
-    /// has returned. Without this the caller's program could free memory that the pulling thread still uses, as rclpy
-    /// does with its list of conditions. The kernel often runs a woken thread in place of the one that woke it, so that
-    /// call is often still under way.
+    /// Clears the mark, and returns whether it was set. It does not wait for the call of [`pull`](Self::pull) that set
+    /// the mark, which is often still under way: the kernel runs a woken thread in place of the one that woke it.
     pub fn take(&self) -> bool {
         // Most marks are not set. A load leaves their cache lines with all threads that wait.
-        if !self.set.load(Ordering::Relaxed) || !self.set.swap(false, Ordering::AcqRel) {
-            return false;
-        }
+        self.set.load(Ordering::Relaxed) && self.set.swap(false, Ordering::AcqRel)
+    }
+
+    /// Sleeps until the calls of [`pull`](Self::pull) that have begun are over, for a limited time.
+    ///
+    /// The pulling thread does not wake this one, because that could preempt it inside its call once more.
+    pub fn outlast_pulls(&self) {
         let begun = self.begun.load(Ordering::Relaxed);
-        if !self.has_ended(begun) {
-            let since = Instant::now();
-            while !self.has_ended(begun) && since.elapsed() < LONGEST_PULL {
-                match since.elapsed() < PULL {
-                    true => std::hint::spin_loop(),
-                    // The other thread may need this processor.
-                    false => std::thread::sleep(PULL),
-                }
-            }
+        let (since, mut turns) = (Instant::now(), Turns::default());
+        while !self.has_ended(begun) && since.elapsed() < LONGEST_PULL {
+            turns.pass();
         }
-        true
     }
 }
 
@@ -115,32 +120,37 @@ impl Trigger {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_mark_is_taken_when_the_call_that_set_it_is_over() {
+    /// A trigger with a call that has set the mark, but has not returned yet.
+    fn being_pulled() -> Trigger {
         let trigger = Trigger::default();
-        let returned = AtomicBool::new(false);
-        // A call that has set the mark, but has not returned yet.
         trigger.begun.fetch_add(1, Ordering::Relaxed);
         trigger.set.store(true, Ordering::Release);
+        trigger
+    }
+
+    #[test]
+    fn a_pull_rings_only_the_doorbells_of_threads_that_have_waited() {
+        let (trigger, own) = (Trigger::default(), DoorbellId::of_thread());
+        trigger.pull_with::<Full>(|_, names| assert_eq!(names, 0));
+        trigger.listen(own);
+        trigger.pull_with::<Full>(|_, names| assert_eq!(names, own.name()));
+    }
+
+    #[test]
+    fn a_call_is_outlasted_until_it_is_over_or_the_time_is() {
+        let (trigger, since) = (being_pulled(), Instant::now());
         std::thread::scope(|scope| {
-            let waiter = scope.spawn(|| trigger.take() && returned.load(Ordering::Relaxed));
-            while trigger.set.load(Ordering::Relaxed) {
-                std::thread::yield_now();
-            }
-            // If `take` did not wait for the call to end, it would return within this time, and the test would fail.
-            std::thread::sleep(Duration::from_millis(10));
-            returned.store(true, Ordering::Relaxed);
-            trigger.ended.fetch_add(1, Ordering::Release);
-            assert!(waiter.join().unwrap(), "the wait was over before the call");
+            scope.spawn(|| trigger.ended.fetch_add(1, Ordering::Release));
+            trigger.outlast_pulls();
+            assert!(!trigger.is_pulled() || since.elapsed() >= LONGEST_PULL);
         });
     }
 
     #[test]
     fn a_call_that_never_returns_holds_nobody_up_for_ever() {
-        let trigger = Trigger::default();
-        trigger.begun.fetch_add(1, Ordering::Relaxed);
-        trigger.set.store(true, Ordering::Release);
+        let trigger = being_pulled();
         assert!(trigger.take());
+        trigger.outlast_pulls();
     }
 }
 
@@ -158,11 +168,12 @@ mod models {
         let puller = thread::spawn(move || {
             let (trigger, doorbells) = &*theirs;
             let mut rang = false;
-            trigger.pull_with::<S>(|place| rang = Doorbell(&doorbells[place]).wake());
+            trigger.pull_with::<S>(|place, names| rang = names != 0 && Doorbell(&doorbells[place]).wake());
             rang
         });
         let (trigger, doorbells) = &*scene;
         trigger.ring_at(1);
+        trigger.listen(DoorbellId::CALLBACKS);
         let armed = Doorbell(&doorbells[1]).arm();
         let sleeps = !trigger.is_set() && doorbells[1].fetch_or(0, Ordering::Relaxed) == armed;
         let rang = puller.join().expect("the puller");
