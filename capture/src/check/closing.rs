@@ -3,7 +3,8 @@
 use super::faults::Faults;
 use super::frame::{self, Look};
 use super::source::Source;
-use crate::file::frame::Frame;
+use crate::file::fields::parts;
+use crate::file::frame::{head, Frame};
 use crate::file::records::HEAD;
 use crc32fast::Hasher;
 use mcap::records::{op, Record};
@@ -32,6 +33,7 @@ pub(crate) fn check(file: &File, start: u64, data: &Hasher, messages: u64, fault
         let frame = match frame::look(file, at, length)? {
             Look::Record(frame) => frame,
             Look::Cut(_) => return Ok(Closing::Cut),
+            Look::Damaged if is_cut(file, at, length)? => return Ok(Closing::Cut),
             Look::Damaged => return Ok(Closing::Broken(at)),
         };
         if frame.is_mislabelled {
@@ -61,6 +63,15 @@ pub(crate) fn check(file: &File, start: u64, data: &Hasher, messages: u64, fault
         }
         at = frame.end;
     }
+}
+
+/// Whether the file ends within the record at `at`. The numbers in a summary can look like further records, but a file
+/// in which only a length has changed still has its last bytes.
+fn is_cut(file: &File, at: u64, length: u64) -> Result<bool> {
+    let (opcode, end) = head(file, at)?;
+    let mut last = [0; mcap::MAGIC.len()];
+    file.read_exact_at(&mut last, length - mcap::MAGIC.len() as u64)?;
+    Ok(parts(opcode).is_some() && end.is_some_and(|end| end > length) && last != mcap::MAGIC)
 }
 
 /// Checks the last bytes of a file.
