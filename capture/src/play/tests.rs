@@ -96,7 +96,7 @@ fn every_kind_of_file_is_played_in_the_order_of_time_and_of_the_file_for_equal_t
         WriteOptions::new().use_chunks(false).emit_summary_records(false),
     ];
     for (number, options) in kinds.iter().enumerate() {
-        let file = folder.join(&format!("kind {number}.mcap"));
+        let file = folder.join(format!("kind {number}.mcap"));
         write(&file, options, &sent);
         let (messages, said) = read(&file, |_| {}).expect("it can be played");
         assert_eq!((messages, said), (owned(&expected), Vec::new()), "kind {number}");

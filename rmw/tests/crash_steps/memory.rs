@@ -1,9 +1,9 @@
 //! Processes that die while they make or remove files and directories.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use shoal_registry::{Registry, Usage};
+use shoal_test_support::TempDir;
 
 use super::scene::{options, root, Scene};
 use super::victim::{Stage, Victim};
@@ -68,15 +68,6 @@ fn files_that_nothing_names_are_no_obstacle_for_the_next_to_join() {
     }
 }
 
-/// A place of its own for domains.
-fn own_root() -> PathBuf {
-    static NEXT: AtomicUsize = AtomicUsize::new(0);
-    domain();
-    let path = root().join(format!("own-{}", NEXT.fetch_add(1, Ordering::Relaxed)));
-    std::fs::create_dir(&path).expect("shared memory can be written");
-    path
-}
-
 /// Every directory below, at any depth.
 fn directories(below: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(below).expect("a directory").flatten().map(|entry| entry.path());
@@ -88,7 +79,9 @@ fn a_directory_whose_maker_died_before_it_had_its_name_goes_with_the_last_one_ou
     let step = "dir.made";
     // The victim makes the user's directory first, and the domain's directory second.
     for pass in [1, 2] {
-        let root = own_root();
+        domain();
+        let folder = TempDir::in_shared_memory();
+        let root = folder.to_path_buf();
         let victim = Victim::start(&root, 1, "newcomer", step, pass);
         victim.tell("join");
         victim.dies();

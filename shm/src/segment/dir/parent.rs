@@ -154,7 +154,7 @@ impl Root<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Scratch;
+    use shoal_test_support::TempDir;
     use std::os::unix::fs::DirBuilderExt;
     use std::sync::Barrier;
 
@@ -163,7 +163,7 @@ mod tests {
     fn processes_that_created_different_directories_at_once_agree_on_one() {
         const PROCESSES: usize = 4;
         for _ in 0..50 {
-            let (scratch, start) = (Scratch::new(), Barrier::new(PROCESSES));
+            let (scratch, start) = (TempDir::in_shared_memory(), Barrier::new(PROCESSES));
             let join = |number| {
                 start.wait();
                 let own = scratch.path().join(Access::Owner.foreign_name(number));

@@ -2,7 +2,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::{thread_id, Mutex};
-use crate::testing::watched;
+use shoal_test_support::watchdog;
 
 /// Returns once the kernel has queued a thread at the mutex.
 fn until_contended<T>(mutex: &Mutex<T>) {
@@ -26,79 +26,75 @@ fn the_thread_id_is_the_kernels() {
 
 #[test]
 fn threads_that_contend_lose_no_update() {
-    watched(|| {
-        let count = Mutex::new(0);
-        std::thread::scope(|scope| {
-            for _ in 0..4 {
-                scope.spawn(|| (0..2000).for_each(|_| *count.lock() += 1));
-            }
-        });
-        assert_eq!(count.into_inner(), 8000);
+    watchdog(60);
+    let count = Mutex::new(0);
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| (0..2000).for_each(|_| *count.lock() += 1));
+        }
     });
+    assert_eq!(count.into_inner(), 8000);
 }
 
 #[test]
 fn the_holder_runs_at_the_priority_of_a_real_time_waiter() {
-    watched(|| {
-        let (mutex, ordinary) = (Mutex::new(()), effective_priority());
-        let held = mutex.lock();
-        std::thread::scope(|scope| {
-            let waiter = scope.spawn(|| {
-                let priority = libc::sched_param { sched_priority: 7 };
-                // SAFETY: a plain structure that lives through the call. 0 is the calling thread.
-                if unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &priority) } == 0 {
-                    drop(mutex.lock());
-                }
-            });
-            while effective_priority() != -8 {
-                if waiter.is_finished() {
-                    return println!("skipped: this user may not have real-time threads");
-                }
-                std::thread::yield_now();
+    watchdog(60);
+    let (mutex, ordinary) = (Mutex::new(()), effective_priority());
+    let held = mutex.lock();
+    std::thread::scope(|scope| {
+        let waiter = scope.spawn(|| {
+            let priority = libc::sched_param { sched_priority: 7 };
+            // SAFETY: a plain structure that lives through the call. 0 is the calling thread.
+            if unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &priority) } == 0 {
+                drop(mutex.lock());
             }
-            drop(held);
         });
-        assert_eq!(effective_priority(), ordinary);
+        while effective_priority() != -8 {
+            if waiter.is_finished() {
+                return println!("skipped: this user may not have real-time threads");
+            }
+            std::thread::yield_now();
+        }
+        drop(held);
     });
+    assert_eq!(effective_priority(), ordinary);
 }
 
 #[test]
 fn a_timed_lock_fails_while_the_mutex_is_held_and_succeeds_when_it_is_released() {
-    watched(|| {
-        let (busy, released) = (Mutex::new(()), Mutex::new(()));
-        let held = (busy.lock(), released.lock());
-        std::thread::scope(|scope| {
-            let waiter = scope.spawn(|| {
-                [(&busy, Duration::from_micros(100)), (&released, Duration::from_secs(30))]
-                    .map(|(mutex, timeout)| mutex.try_lock_for(timeout).is_some())
-            });
-            until_contended(&released);
-            drop(held.1);
-            assert_eq!(waiter.join().unwrap(), [false, true]);
+    watchdog(60);
+    let (busy, released) = (Mutex::new(()), Mutex::new(()));
+    let held = (busy.lock(), released.lock());
+    std::thread::scope(|scope| {
+        let waiter = scope.spawn(|| {
+            [(&busy, Duration::from_micros(100)), (&released, Duration::from_secs(30))]
+                .map(|(mutex, timeout)| mutex.try_lock_for(timeout).is_some())
         });
-        drop(held.0);
-        assert!(busy.try_lock().is_some());
+        until_contended(&released);
+        drop(held.1);
+        assert_eq!(waiter.join().unwrap(), [false, true]);
     });
+    drop(held.0);
+    assert!(busy.try_lock().is_some());
 }
 
 #[test]
 fn a_forked_child_unlocks_what_its_thread_held_although_others_waited() {
-    watched(|| {
-        let mutex = Mutex::new(());
-        let held = mutex.lock();
-        std::thread::scope(|scope| {
-            scope.spawn(|| drop(mutex.lock()));
-            until_contended(&mutex);
-            // SAFETY: the child uses only atomics and system calls, and returns to no test harness.
-            unsafe {
-                let child = libc::fork();
-                drop(held);
-                if child == 0 {
-                    libc::_exit(i32::from(mutex.try_lock().is_none() || thread_id() != libc::gettid() as u32));
-                }
-                let mut status = 0;
-                assert_eq!((libc::waitpid(child, &mut status, 0), status), (child, 0));
+    watchdog(60);
+    let mutex = Mutex::new(());
+    let held = mutex.lock();
+    std::thread::scope(|scope| {
+        scope.spawn(|| drop(mutex.lock()));
+        until_contended(&mutex);
+        // SAFETY: the child uses only atomics and system calls, and returns to no test harness.
+        unsafe {
+            let child = libc::fork();
+            drop(held);
+            if child == 0 {
+                libc::_exit(i32::from(mutex.try_lock().is_none() || thread_id() != libc::gettid() as u32));
             }
-        });
+            let mut status = 0;
+            assert_eq!((libc::waitpid(child, &mut status, 0), status), (child, 0));
+        }
     });
 }
