@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 """Runs eight nodes through simulated days on which many things go wrong: `cargo xtask soak`.
 
-usage: soak.py MINUTES SEED
+usage: soak.py MINUTES SEED [DAYS]
+
+It runs for so many minutes, and for at least so many days.
 
 The nodes share a /dev/shm of 64 MB. At random they stop, crash, start again under the same name, freeze, fork, lock
-their memory, set their clock, create and destroy endpoints. Sometimes their user logs out, which removes their files;
-then all of them start again. After each day a new process, the visitor, has to find exactly the running nodes: in the
-graph, by their latched messages and by their services. At the end each node may hold no more descriptors, threads and
-mappings than a new process. When all nodes have ended, shared memory has to be empty."""
+their memory, set their clock, create and destroy endpoints. Two of them are cameras, whose images for slow, stopped
+and killed nodes would overfill the memory; no publish may fail. Sometimes their user logs out, which removes their
+files; then all of them start again. After each day a new process, the visitor, has to find exactly the running nodes:
+in the graph, by their latched messages and by their services. At the end each node may hold no more descriptors,
+threads and mappings than a new process. When all nodes have ended, shared memory has to be empty."""
 import os
 import random
 import shutil
@@ -16,14 +19,14 @@ import tempfile
 import time
 
 from support import actor, ros, system
-from support.node_life import NAMES, live, visit
+from support.node_life import CAMERAS, NAMES, live, visit
 
 SIZE = "64m"
 # How many deeds make a day, and the weight of each when one is drawn.
 DEEDS_A_DAY = 25
 DEEDS = {
     "stop": 4, "crash": 4, "freeze": 2, "restart": 2, "churn": 3,
-    "fork": 2, "lock": 1, "unlock": 1, "step": 2, "fill": 1,
+    "fork": 2, "lock": 1, "unlock": 1, "step": 2, "fill": 1, "film": 1,
 }
 
 
@@ -68,8 +71,21 @@ class Robot:
             node.stop()
             time.sleep(self.random.uniform(0, 0.3))
             node.resume()
+        elif kind == "film":
+            self.film(name)
         else:
             self.ask(name, kind)
+
+    def film(self, viewer: str) -> None:
+        """The cameras send more than the memory holds, while a node is stopped. Then it continues, or is killed."""
+        self.living[viewer].stop()
+        for camera in CAMERAS:
+            if camera in self.living and camera != viewer:
+                self.ask(camera, "film")
+        if self.random.random() < 0.5:
+            self.living.pop(viewer).kill()
+        else:
+            self.living[viewer].resume()
 
     def ask(self, name: str, kind: str) -> None:
         value = self.random.choice((3600, -3600, -86400, 1)) if kind == "step" else self.random.randrange(1 << 30)
@@ -166,10 +182,11 @@ def hidden() -> int:
 
 
 def main() -> int:
-    if len(sys.argv) != 3:
+    if len(sys.argv) not in (3, 4):
         print(__doc__)
         return 2
     minutes, seed = float(sys.argv[1]), int(sys.argv[2])
+    days = int(sys.argv[3]) if sys.argv[3:] else 0
     if not system.own_shm(SIZE):
         print("a /dev/shm of its own needs root")
         return 77
@@ -181,7 +198,7 @@ def main() -> int:
     robot, end = Robot(seed, work), time.monotonic() + minutes * 60
     print(f"seed {seed}", flush=True)
     try:
-        while time.monotonic() < end:
+        while time.monotonic() < end or robot.days < days:
             robot.day()
             print(f"day {robot.days}: {len(robot.living)} of {robot.lives} nodes live", flush=True)
         holding = robot.compare()

@@ -96,7 +96,9 @@ struct Case {
 }
 
 fn table(prefix: &Prefix, lib: Option<&Path>) -> Result<Vec<Case>, Failure> {
-    let listed = run::output(python(prefix, lib, "run.py").arg("--list")).ok_or_else(|| {
+    // This run leaves the compiled modules behind, which saves every case the time to compile all of them.
+    let mut list = python(prefix, lib, "run.py");
+    let listed = run::output(list.arg("--list").env_remove("PYTHONDONTWRITEBYTECODE")).ok_or_else(|| {
         Failure::Advice("tests/ros/run.py --list has failed: try it in a shell with `cargo xtask env`".into())
     })?;
     let case = |line: &str| {

@@ -3,7 +3,9 @@
 use crate::jobs::{self, Job};
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, Failure};
-use crate::{capi, cases, containers, demo, hosts, package, paths, plugin, rust_tests, scale, soak, stops, storm};
+use crate::{
+    capi, cases, containers, demo, hosts, libclang, package, paths, plugin, rust_tests, scale, soak, stops, storm,
+};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -25,6 +27,8 @@ const SLOW: &str = "storm, soak, containers, hosts, scale, stops, packages, and 
 pub fn test(choice: &Choice) -> Result<(), Failure> {
     let start = Instant::now();
     let prefix = prefix::find_or_make(None)?;
+    // Before the other downloads, because only one apt can run at a time.
+    libclang::find_or_fetch()?;
     let (other, lib, program, rust) = std::thread::scope(|scope| {
         // Downloads leave the cores to the compiler.
         let fetched = scope.spawn(|| fetch(&prefix, choice));
@@ -59,19 +63,20 @@ fn fetch(prefix: &Prefix, choice: &Choice) -> Result<Option<Prefix>, Failure> {
     hosts::install_programs()?;
     package::install_programs()?;
     if !choice.ros_only {
-        containers::install_programs(prefix)?;
+        containers::install_programs(prefix);
     }
     prefix.wheels.then(|| prefix::find_or_make(Some(Distro::Kilted))).transpose()
 }
 
 fn slow_jobs<'a>(prefix: &'a Prefix, lib: &Path, program: &Path, choice: &Choice) -> Result<Vec<Job<'a>>, Failure> {
-    let mut jobs = hosts::jobs(prefix, lib)?;
+    let mut jobs = vec![soak::job(prefix, lib)?];
+    jobs.extend(hosts::jobs(prefix, lib)?);
     let programs: PathBuf = if choice.ros_only { scale::build(prefix)? } else { paths::target().join("debug") };
     if !choice.ros_only {
         jobs.extend(containers::jobs(prefix, lib, [programs.join("containers"), program.to_owned()]));
         jobs.push(storm::job());
     }
-    jobs.extend([soak::job(prefix, lib)?, stops::job(prefix, lib)?]);
+    jobs.push(stops::job(prefix, lib)?);
     jobs.extend(package::jobs(prefix)?);
     jobs.extend(scale::jobs(prefix, lib, &programs));
     Ok(jobs)

@@ -27,14 +27,18 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
         return docker::build_image(&built, choice.base.as_deref(), name);
     }
     let built = &built;
-    let runs = (0..choice.runs).flat_map(|_| ENGINES.map(|engine| Job::new("containers", move || engine(built, choice))));
+    let runs =
+        (0..choice.runs).flat_map(|_| ENGINES.map(|engine| Job::new("containers", move || engine(built, choice))));
     let counts = jobs::run_in_turn(runs.collect())?;
     counts.close()
 }
 
 /// Installs what the containers of the tests need.
-pub fn install_programs(prefix: &Prefix) -> Result<(), Failure> {
-    docker::is_there().then(|| docker::prepare_base(prefix)).unwrap_or(Ok(()))
+pub fn install_programs(prefix: &Prefix) {
+    if docker::is_there() {
+        // If this fails, the job tries again and counts the failure.
+        let _ = docker::prepare_base(prefix);
+    }
 }
 
 /// A short run with each engine, as part of `cargo xtask test`. `programs`: `containers` and `shoal`.

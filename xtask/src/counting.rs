@@ -23,6 +23,11 @@ pub fn count(output: &str) -> (Counts, Vec<(String, String)>) {
     (counts, successes.skipped)
 }
 
+/// Whether the harness has come to its end. A test that calls `exit(0)` ends it before, and hides the tests after it.
+pub fn is_complete(output: &str) -> bool {
+    output.lines().any(|line| line.starts_with("test result: ") && line.contains(UNFILTERED))
+}
+
 /// What the tests that passed have printed. `--show-output` puts that before the failures and the result of a program.
 #[derive(Default)]
 struct Successes {
@@ -105,6 +110,12 @@ mod tests {
         let output = "test a ... ok\ntest child ... ignored, role\ntest b ... ignored, takes an hour\n\
             test result: ok. 1 passed; 0 failed; 2 ignored; 0 measured; 0 filtered out; finished in 0.10s";
         assert_eq!(count(output).0, Counts { passed: 1, skipped: 1, ..Counts::default() });
+    }
+
+    #[test]
+    fn a_program_that_exits_before_its_result_is_not_complete() {
+        assert!(is_complete("test result: ok. 0 passed; 0 failed; 0 ignored; 0 measured; 0 filtered out; finished"));
+        assert!(!is_complete("test a ... ok\ntest result: ok. 1 passed; 7 filtered out"));
     }
 
     #[test]

@@ -5,6 +5,7 @@
 use crate::counts::Counts;
 use crate::interrupt;
 use crate::run::Failure;
+use std::num::NonZeroUsize;
 use std::thread::{self, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 
@@ -13,6 +14,9 @@ const LEAST: usize = 2;
 
 /// No more run for each core, because jobs that sleep now may all wake up together.
 const MOST: usize = 8;
+
+/// The environment variable that limits the number of jobs.
+const JOBS: &str = "SHOAL_TEST_JOBS";
 
 /// How long a job gets to load its core before the next one may start.
 const TICK: Duration = Duration::from_millis(40);
@@ -50,7 +54,13 @@ struct Done {
 /// Runs jobs, in their order and several at a time. After Ctrl-C it ends them, and then this process.
 pub fn run(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
     let cores = thread::available_parallelism().map_or(1, usize::from);
-    run_while(jobs, |running| running < LEAST * cores || running < MOST * cores && has_idle_core(cores))
+    let most = match std::env::var(JOBS) {
+        Ok(text) => text.parse().map(NonZeroUsize::get).map_err(|_| {
+            Failure::Advice(format!("{JOBS} is '{text}': set it to how many tests may run at a time, or unset it"))
+        })?,
+        Err(_) => MOST * cores,
+    };
+    run_while(jobs, |running| running < most && (running < LEAST * cores || has_idle_core(cores)))
 }
 
 /// As [`run`], one job after the other.
@@ -119,7 +129,7 @@ mod tests {
 
     #[test]
     fn jobs_run_at_the_same_time_and_an_error_counts_as_a_failure() {
-        shoal_test_support::watchdog();
+        shoal_test_support::watchdog(60);
         let both = Barrier::new(2);
         let meets = |result: Result<Counts, Failure>| {
             Job::new("a stage", || {
@@ -127,7 +137,8 @@ mod tests {
                 result
             })
         };
-        let counts = run(vec![meets(Ok(Counts::pass("one"))), meets(Err(Failure::Advice("no such program".into())))]);
+        let jobs = vec![meets(Ok(Counts::pass("one"))), meets(Err(Failure::Advice("no such program".into())))];
+        let counts = run_while(jobs, |running| running < 2);
         let reasons = vec!["a stage: no such program".into()];
         assert_eq!(counts.expect("no signal"), Counts { passed: 1, failed: 1, skipped: 0, reasons });
     }
@@ -155,7 +166,8 @@ mod tests {
             Done { stage: stage.into(), start, end, counts: Counts { passed: 2, ..Counts::default() } }
         };
         let lines = times(&[done("a", 1, 9), done("b", 2, 3), done("a", 3, 7)]);
-        let words: Vec<String> = lines.iter().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+        let words: Vec<String> =
+            lines.iter().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
         assert_eq!(words[1..], ["a 4 1 s 9 s 12 s", "b 2 2 s 3 s 1 s"]);
     }
 }

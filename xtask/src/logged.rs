@@ -18,6 +18,20 @@ pub struct Ended {
     pub output: String,
 }
 
+impl Ended {
+    /// Prints and counts a failure. The last lines of the output are repeated at the end of the run, because a CI
+    /// server keeps no log.
+    pub fn failure(&self, reason: String) -> Counts {
+        const LINES: usize = 15;
+        let lines: Vec<&str> = self.output.lines().collect();
+        let mut counts = Counts::failure(reason);
+        lines[lines.len().saturating_sub(LINES)..]
+            .iter()
+            .for_each(|line| counts.reasons[0] += &format!("\n    {line}"));
+        counts
+    }
+}
+
 /// Runs a program to its end, or to the end of its time.
 pub fn run(mut command: Command, limit: Duration, log: &Path) -> Result<Ended, Failure> {
     log.parent().map_or(Ok(()), |folder| at(folder, std::fs::create_dir_all(folder)))?;
@@ -38,14 +52,15 @@ pub fn run(mut command: Command, limit: Duration, log: &Path) -> Result<Ended, F
 /// Runs a program that is one test, and prints a line for it. The last line of its output is its own summary. It exits
 /// with 77 if it cannot run here.
 pub fn run_one(name: &str, command: Command, limit: Duration, log: &Path) -> Result<Counts, Failure> {
-    let Ended { code, seconds, output } = run(command, limit, log)?;
+    let ended = run(command, limit, log)?;
+    let Ended { code, seconds, output } = &ended;
     let last = output.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output");
     let (timed, log) = (format!("{seconds:5.1} s  {name}"), log.display());
     Ok(match code {
         Some(0) => Counts::pass(&format!("{timed}: {last}")),
         Some(77) => Counts::skip(&timed, last),
-        Some(_) => Counts::failure(format!("{timed}: {last} (log: {log})")),
-        None => Counts::failure(format!("{timed}: ended by a signal or by its limit of {limit:?} (log: {log})")),
+        Some(_) => ended.failure(format!("{timed}: {last} (log: {log})")),
+        None => ended.failure(format!("{timed}: ended by a signal or by its limit of {limit:?} (log: {log})")),
     })
 }
 

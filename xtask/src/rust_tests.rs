@@ -18,7 +18,7 @@ const PROGRAMS: [&str; 3] = ["--bin=containers", "--bin=scale", "--bin=load_node
 const LIMIT: Duration = Duration::from_secs(1200);
 
 /// How many tests of one program run at a time. Most of them wait for other threads and processes.
-const THREADS: &str = "--test-threads=4";
+const THREADS: &str = "--test-threads=6";
 
 /// A program with tests.
 #[derive(Debug, PartialEq)]
@@ -67,13 +67,14 @@ fn cargo(verb: &str, prefix: &Prefix) -> Result<Command, Failure> {
 /// Runs a program and prints a line for it. If it fails without a failed test, that counts as one failure.
 fn run(name: &str, command: Command) -> Result<Counts, Failure> {
     let log = paths::target().join("rust-tests").join(format!("{name}.log"));
-    let Ended { code, seconds, output } = logged::run(command, LIMIT, &log)?;
-    let (mut counts, skipped) = counting::count(&output);
+    let ended = logged::run(command, LIMIT, &log)?;
+    let Ended { code, seconds, output } = &ended;
+    let (mut counts, skipped) = counting::count(output);
     skipped.iter().for_each(|(test, why)| println!("skip {name} {test}: {why}"));
     let (timed, log) = (format!("{seconds:5.1} s  {name}"), log.display());
     match (code, counts.failed) {
-        (Some(0), 0) => println!("ok   {timed}: {} tests", counts.passed),
-        (_, 0) => counts += Counts::failure(format!("{timed}: the program has died (log: {log})")),
+        (Some(0), 0) if counting::is_complete(output) => println!("ok   {timed}: {} tests", counts.passed),
+        (_, 0) => counts += ended.failure(format!("{timed}: the program has died (log: {log})")),
         (_, failed) => println!("FAIL {timed}: {failed} of {} tests (log: {log})", failed + counts.passed),
     }
     Ok(counts)
@@ -82,7 +83,8 @@ fn run(name: &str, command: Command) -> Result<Counts, Failure> {
 impl TestProgram {
     /// The program that a line of cargo's JSON names, if it has tests.
     fn parse(line: &str) -> Option<TestProgram> {
-        let message: Value = serde_json::from_str(line).ok().filter(|message: &Value| message["profile"]["test"] == true)?;
+        let message: Value =
+            serde_json::from_str(line).ok().filter(|message: &Value| message["profile"]["test"] == true)?;
         let path = PathBuf::from(message["executable"].as_str()?);
         let package = PathBuf::from(message["manifest_path"].as_str()?).parent()?.to_owned();
         let folder = package.strip_prefix(paths::workspace()).unwrap_or(&package).display();

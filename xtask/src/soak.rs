@@ -25,9 +25,9 @@ pub struct Choice {
     distro: Option<Distro>,
 }
 
-/// How many minutes a run takes in the tests.
-const MINUTES_IN_TESTS: f64 = 0.5;
-const LIMIT: Duration = Duration::from_secs(240);
+/// How many simulated days a run has in the tests. A time would give fewer days while other tests load the machine.
+const DAYS_IN_TESTS: &str = "20";
+const LIMIT: Duration = Duration::from_secs(1200);
 
 /// Fails if a node was affected, or if something is left at the end.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
@@ -38,7 +38,8 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 
 /// A short run, as one test.
 pub fn job(prefix: &Prefix, lib: &Path) -> Result<Job<'static>, Failure> {
-    let command = command(prefix, lib, MINUTES_IN_TESTS, None)?;
+    let mut command = command(prefix, lib, 0.0, None)?;
+    command.arg(DAYS_IN_TESTS);
     Ok(Job::new("soak", move || run_one("soak", command, LIMIT, &paths::target().join("soak.log"))))
 }
 

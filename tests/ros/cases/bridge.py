@@ -1,5 +1,7 @@
 """Nodes of two domains that `shoal bridge` connects, as if each were on a computer of its own."""
+import contextlib
 import os
+import random
 import socket
 import subprocess
 from typing import Any
@@ -18,10 +20,12 @@ MAP = 20_000_000
 
 
 def free_port() -> int:
-    with socket.socket() as found:
-        found.bind(("127.0.0.1", 0))
-        port: int = found.getsockname()[1]
-        return port
+    """Finds a port below those that the kernel gives to the connections of other tests."""
+    while True:
+        port = random.randrange(20_000, 32_000)
+        with socket.socket() as found, contextlib.suppress(OSError):
+            found.bind(("127.0.0.1", port))
+            return port
 
 
 def connect(domains: list[str]) -> list[subprocess.Popen[bytes]]:

@@ -390,7 +390,7 @@ def forks_after_init_harm_neither_side(t):
     t.note("9 forks")
 
 
-@case(limit=60)
+@case(limit=180)
 def create_and_destroy_while_another_thread_spins(t):
     def churner(me):
         node = ros.start("churner")
@@ -399,7 +399,7 @@ def create_and_destroy_while_another_thread_spins(t):
         me.tell("up")
         n, end = 0, time.monotonic() + 8
         rng = random.Random(3)
-        while time.monotonic() < end:
+        while time.monotonic() < end or n < 7000:
             made = [ros.publisher(Int32, "tmp"), node.create_subscription(Int32, "tmp", lambda m: None, 10),
                     node.create_service(EmptySrv, "tmp_s", lambda q, r: r), node.create_client(EmptySrv, "tmp_s")]
             time.sleep(rng.uniform(0, 0.001))
@@ -429,7 +429,7 @@ def create_and_destroy_while_another_thread_spins(t):
     c = t.fork(churner)
     c.expect()
     a = t.fork(talker)
-    n = c.expect(30)
+    n = c.expect(120)
     sent = a.ask("enough")
     got, errors = c.ask(sent, timeout=30)
     t.equal(errors, [], "errors of the executor")

@@ -85,7 +85,7 @@ def busy(seconds):
         pass
 
 
-@case(limit=120)
+@case(limit=180)
 def many_joiners_during_a_stream_miss_and_double_nothing(t):
     seconds = 8
 
@@ -94,11 +94,12 @@ def many_joiners_during_a_stream_miss_and_double_nothing(t):
         publish = ros.numbers("stream", ros.latched(200))
         me.tell("up")
         k, end = 0, time.monotonic() + seconds
-        while time.monotonic() < end:
+        while time.monotonic() < end or not me.heard():
             publish(k)
             k += 1
             if k % 8 == 0:
                 time.sleep(0.001)
+        me.hear()
         me.tell(k)
         me.hear()
 
@@ -114,6 +115,8 @@ def many_joiners_during_a_stream_miss_and_double_nothing(t):
                 time.sleep(0.002)
             node.destroy_subscription(inbox.subscription)
             joins += 1
+            if joins == 900:
+                me.tell("many")
             breaks = [(a, b) for a, b in zip(got, got[1:]) if b != a + 1]
             if breaks or len(got) < min(200, joins):
                 wrong.append((len(got), got[:1], breaks[:3]))
@@ -121,7 +124,9 @@ def many_joiners_during_a_stream_miss_and_double_nothing(t):
     a = t.fork(talker)
     a.expect()
     joiners = [t.fork(joiner) for _ in range(2)]
-    sent = a.expect(seconds + 20)
+    for j in joiners:
+        j.expect(120)
+    sent = a.ask("enough", timeout=seconds + 20)
     total = 0
     for j in joiners:
         joins, wrong = j.ask("enough", timeout=20)

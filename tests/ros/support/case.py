@@ -99,6 +99,7 @@ def run(c):
             trial.end()
     except Skip as e:
         print(e)
+        shutil.rmtree(work, ignore_errors=True)
         return 77
     finally:
         janitor.communicate(b"\n")

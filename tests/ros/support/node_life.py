@@ -12,6 +12,9 @@ from . import actor, payload, ros, system
 from .ros import EmptySrv, Int32, String, UInt8MultiArray
 
 NAMES = ("camera", "lidar", "map", "planner", "arm", "base", "battery", "watchdog")
+# The nodes that publish images. Every node has a deep queue for these, which would overfill the 64 MB.
+CAMERAS = NAMES[:2]
+_IMAGE, _IMAGES_IN_A_BURST = 3 << 20, 25
 _MCL_CURRENT, _MCL_FUTURE = 1, 2
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -30,6 +33,8 @@ class Life:
         self.word.publish(String(data=f"{self.name} {self.number}"))
         self.data = ros.publisher(UInt8MultiArray, "/data", ros.qos(5))
         self.node.create_subscription(UInt8MultiArray, "/data", self.take, ros.qos(5))
+        self.camera = ros.publisher(UInt8MultiArray, "/image", 10)
+        self.node.create_subscription(UInt8MultiArray, "/image", self.take, 30)
         self.node.create_service(EmptySrv, f"/{self.name}/answer", lambda request, response: response)
         self.sent = 0
 
@@ -40,12 +45,7 @@ class Life:
 
     def send(self, size: int) -> None:
         self.sent += 1
-        try:
-            self.data.publish(ros.bulk(self.number, self.sent, size))
-        except native.RCLError as error:
-            # The 64 MB may be full. Then the error has to say so.
-            if "shared memory" not in str(error):
-                raise
+        publish(self.data, ros.bulk(self.number, self.sent, size))
 
     # --- what soak.py asks for
     def life(self, _: int) -> int:
@@ -86,6 +86,11 @@ class Life:
         for _ in range(5):
             self.send(1 << 20 | seed & 0xFFFFF)
 
+    def film(self, _: int) -> None:
+        image = ros.bulk(self.number, 0, _IMAGE)
+        for _ in range(_IMAGES_IN_A_BURST):
+            publish(self.camera, image)
+
     def settle(self, _: int) -> None:
         """Works for a moment, so that the context releases what it still holds of ended processes."""
         # rclpy finalizes the context of an earlier life when Python frees the last object that refers to it.
@@ -97,6 +102,15 @@ class Life:
             self.node.get_node_names()
             self.send(1000)
             ros.spin(0.02)
+
+
+def publish(publisher: Any, message: Any) -> None:
+    """Publishes on a KEEP_LAST topic. That may fail only after a logout has removed the files of the domain."""
+    try:
+        publisher.publish(message)
+    except native.RCLError as error:
+        if "were removed while its nodes run" not in str(error):
+            raise
 
 
 def own_context() -> int:

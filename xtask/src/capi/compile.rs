@@ -99,10 +99,11 @@ fn finish(mut c: Command, prefix: &Prefix, lib: &Path, program: &Program, kinds:
     c.args(["-lrmw_shoal", "-lrmw", "-lrcutils", "-lrosidl_runtime_c", "-lpthread", "-Wl,--allow-shlib-undefined"]);
     let libraries = PACKAGES.iter().flat_map(|package| kinds.iter().map(move |kind| format!("-l{package}__{kind}")));
     c.env_remove("LD_PRELOAD").args(libraries);
-    // Written last, so that an interrupted compiler runs again.
-    let (stamp, line) = (program.path.with_extension("command"), run::shown(&c));
-    let is_the_same = std::fs::read_to_string(&stamp).is_ok_and(|before| before == line) && program.path.exists();
-    if is_the_same && last_change(&stamp) > last_change_of_inputs(prefix, program) {
+    // Made before the compiler reads a file, and written after it has ended. So the compiler runs again if it was
+    // interrupted, or if a file was saved meanwhile.
+    let line = format!("{}\n{:?}", run::shown(&c), last_changes(prefix, program));
+    let stamp = program.path.with_extension("command");
+    if std::fs::read_to_string(&stamp).is_ok_and(|before| before == line) && program.path.exists() {
         return Ok(());
     }
     let _ = std::fs::remove_file(&stamp);
@@ -110,11 +111,11 @@ fn finish(mut c: Command, prefix: &Prefix, lib: &Path, program: &Program, kinds:
     at(&stamp, std::fs::write(&stamp, line))
 }
 
-/// When a file changed that a program may be made of. The programs load the plugin at run time, so it does not count.
-fn last_change_of_inputs(prefix: &Prefix, program: &Program) -> Option<SystemTime> {
+/// When the files changed that a program may be made of. The programs load the plugin at run time, so it does not count.
+fn last_changes(prefix: &Prefix, program: &Program) -> Vec<SystemTime> {
     let own = ["tests/c", "ffi/include"].map(|folder| paths::workspace().join(folder));
     let others = [program.folder.join("counted.h"), prefix.root.join("lib/librmw.so")];
-    own.iter().chain(&others).filter_map(|path| last_change(path)).max()
+    own.iter().chain(&others).filter_map(|path| last_change(path)).collect()
 }
 
 /// The last change of a file, or of a folder with all that is in it.

@@ -55,10 +55,10 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 /// `cargo xtask asan`. Unlike valgrind, the address sanitizer also watches the stack and the statics of the plugin.
 pub fn addresses() -> Result<(), Failure> {
     let (mut cargo, host) = run::nightly_cargo("-Zsanitizer=address")?;
-    cargo.args(["test", "--package", "rmw_shoal", "--test", "in_place", "--target", &host]);
+    cargo.args(["test", "--package", "rmw_shoal", "--test", "plugin", "--target", &host]);
     cargo.arg("--target-dir").arg(paths::target().join("asan")).env("CARGO_PROFILE_DEV_OPT_LEVEL", "0");
     plugin::with_prefix(&mut cargo, &prefix::find_or_make(None)?)?;
-    run::run_as_is(&mut cargo)
+    run::run_as_is(cargo.args(["--", "in_place::", "--skip", "shoal::"]))
 }
 
 fn ensure_valgrind() -> Result<(), Failure> {

@@ -57,7 +57,8 @@ impl Built {
         let out = paths::target().join("containers").join(engine);
         storm.arg("storm").arg("--out").arg(&out).args(options);
         storm.args(["--seconds", &choice.seconds.to_string(), "--nodes", &choice.nodes.to_string()]);
-        storm.args(["--seed", &choice.seed.unwrap_or_else(now).to_string()]);
+        let seed = choice.seed.unwrap_or_else(now);
+        storm.args(["--seed", &seed.to_string()]);
         if let Some(bridge) = &self.bridge {
             storm.arg("--second-host").env("SHOAL_BRIDGE", bridge);
         }
@@ -65,6 +66,11 @@ impl Built {
         let folders = plugin.into_iter().chain(self.prefix.library_dirs());
         storm.env("LD_LIBRARY_PATH", std::env::join_paths(folders).unwrap_or_default()).env_remove("LD_PRELOAD");
         let limit = PATIENCE + Duration::from_secs(choice.seconds.into());
-        run_one(&format!("containers in {engine}"), storm, limit, &out.with_extension("log"))
+        run_one(
+            &format!("containers in {engine}, seed {seed}"),
+            storm,
+            limit,
+            &out.with_extension(format!("{seed}.log")),
+        )
     }
 }
