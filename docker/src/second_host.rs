@@ -3,6 +3,7 @@
 use crate::containers::{self, BRIDGED};
 use crate::engine::Engine;
 use crate::judge::crossing::{sent_by, Crossing};
+use crate::judge::Droppable;
 use crate::problem::{at, Result};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -52,12 +53,12 @@ fn wait(engine: &dyn Engine, missing: impl Fn(&Crossing) -> Option<String>) -> R
 }
 
 /// Keeps the records of both containers in a folder, prints how much has crossed, and returns the faults.
-pub fn judge(engine: &dyn Engine, folder: &Path) -> Result<Vec<String>> {
+pub fn judge(engine: &dyn Engine, folder: &Path, droppable: &Droppable) -> Result<Vec<String>> {
     let mut faults = Vec::new();
     for name in BRIDGED.map(|container| container.name) {
         let (records, path) = (engine.written(name)?, folder.join(format!("{name}.jsonl")));
         at(path.display(), std::fs::write(&path, &records))?;
-        let crossing = Crossing::of(&records);
+        let crossing = Crossing::allowing(&records, droppable);
         println!("{name} read {} samples of the other host", crossing.samples);
         faults.extend(crossing.faults.iter().map(|fault| format!("{name} {fault}")));
     }

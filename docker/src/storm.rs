@@ -196,8 +196,8 @@ impl Storm<'_> {
             }
             std::thread::sleep(TICK);
         }
-        // Messages for the paused nodes would have to be stored, but there is no memory. The publishers must get
-        // errors: nothing may be lost.
+        // Messages for the paused nodes would have to be stored, but there is no memory. The publishers may drop
+        // them. No message that is sent before or after that may be lost.
         self.act(Verb::Pause, &["steady"])?;
         std::thread::sleep(CALM);
         self.act(Verb::Resume, &["steady"])?;
@@ -282,7 +282,7 @@ impl Storm<'_> {
         let mut verdict = judge(&written, &self.fates, self.scarce);
         verdict.faults.append(&mut self.faults);
         if self.options.second_host {
-            verdict.faults.extend(second_host::judge(&*self.engine, &self.options.out)?);
+            verdict.faults.extend(second_host::judge(&*self.engine, &self.options.out, &verdict.droppable)?);
         }
         Ok(verdict)
     }

@@ -15,6 +15,8 @@ pub struct Story {
     pub newest_taken: u64,
     /// Of a subscription: how many samples its content filter rejected.
     pub rejected: u64,
+    /// Of a publisher: how many samples it dropped because shared memory was short.
+    pub dropped: u64,
     /// How it left the graph, if its process ended without a shutdown and another process has noticed that.
     pub gone: Option<Gone>,
 }
@@ -33,8 +35,8 @@ impl Observer {
     pub fn story(&self, of: &Detail) -> Option<Story> {
         let (cell, record) = (self.map.cell(of.slot.index)?, self.map.record(of.slot.index)?);
         let (word, story) = seqlock::read(cell, |_| {
-            let gone = record.gone();
-            Some(Story { since: record.since(), newest_taken: record.newest(), rejected: record.rejections(), gone })
+            let (rejected, dropped, gone) = (record.rejections(), record.drops(), record.gone());
+            Some(Story { since: record.since(), newest_taken: record.newest(), rejected, dropped, gone })
         })?;
         (word.incarnation() == of.slot.incarnation).then_some(story)
     }

@@ -40,11 +40,14 @@ pub const FLAG_REMOTE: u64 = 2;
 /// The same in the packed word.
 pub(crate) const REMOTE: u64 = 1 << 24;
 
+/// A publisher sets this bit while it has no room for more samples that readers hold. Readers then copy.
+pub(crate) const COPY: u64 = 1 << 25;
+
 /// The QoS word of a hot cell. From the low bit up: `{reliability:2, durability:2, history:2, liveliness:3,
 /// has_deadline:1, has_lifespan:1, has_lease:1, interest:4, finished:1, asks:1, bounded:1, waits:1, days:1, arrays:1,
-/// in_place:1, journaled:1, remote:1, spare:7, depth:32}`.
+/// in_place:1, journaled:1, remote:1, copy:1, spare:6, depth:32}`.
 ///
-/// The fields from `interest` to `remote` are no part of the profile. The owner sets them later, `remote` at once.
+/// The fields from `interest` to `copy` are no part of the profile. The owner sets them later, `remote` at once.
 #[derive(Copy, Clone, Eq, PartialEq, Hash, Debug)]
 pub struct HotQos(pub(crate) u64);
 
@@ -162,6 +165,12 @@ impl HotQos {
     #[inline]
     pub fn is_journaled(self) -> bool {
         self.0 & JOURNALED != 0
+    }
+
+    /// Whether the publisher asks its readers to copy its samples instead of holding them.
+    #[inline]
+    pub fn asks_for_copies(self) -> bool {
+        self.0 & COPY != 0
     }
 
     /// Whether the publisher has finished its stream.

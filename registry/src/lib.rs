@@ -77,6 +77,7 @@ mod reap;
 mod registry;
 mod requests;
 mod search;
+mod shortage;
 mod slots;
 mod snapshot;
 mod waker;
@@ -101,5 +102,6 @@ pub use qos::{
     qos_compatible, Durability, History, Liveliness, PolicyKind, Qos, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH,
 };
 pub use registry::Registry;
+pub use shortage::Unread;
 pub use snapshot::{Detail, Usage};
 pub use waker::Waker;

@@ -9,7 +9,7 @@
 //!    data writer keep samples.
 //! 2. Clear the context's watch bit and hazards.
 //! 3. Go through its slots. CLAIMED slots become free. Data writers with samples that a living reader wants are closed,
-//!    and stay. All other slots become DYING (which moves generations and wakes watchers) and then free. If the context
+//!    and stay, unless the reaper [evicts](Unread::Evict) them. All other slots become DYING (which moves generations and wakes watchers) and then free. If the context
 //!    had not announced that it leaves, its publishers are marked as killed. Then clear the context's mark as a leaver.
 //! 4. If no slot is left, unlink the segment files and free the entry, with the next incarnation.
 
@@ -19,6 +19,7 @@ use crate::layout::{ContextEntry, ContextState, SlotState, Word};
 use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::registry::Registry;
 use crate::search::Search;
+use crate::shortage::Unread;
 use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::segment::REMOVED;
@@ -44,17 +45,22 @@ impl Registry {
 
     /// As [`sweep`](Registry::sweep), but always looks. That takes one system call per context.
     pub fn sweep_now(&self) {
+        self.sweep_with(Unread::Keep);
+    }
+
+    /// As [`sweep_now`](Registry::sweep_now), with a choice of what happens to the unread samples of the dead.
+    pub fn sweep_with(&self, unread: Unread) {
         if self.is_forked() {
             return;
         }
-        if self.look() {
+        if self.look(unread) {
             // Write this after releasing our locks: the logger may wait for a thread that is leaving the domain.
             log::warn!("{}: {REMOVED}", self.dir.path().display());
         }
     }
 
     /// Finds and reaps the dead. Returns true once, when it finds that somebody removed the domain's directory.
-    fn look(&self) -> bool {
+    fn look(&self, unread: Unread) -> bool {
         // Hold the lock throughout, so that this context does not leave in the middle.
         let left = self.left.read();
         if *left {
@@ -68,7 +74,7 @@ impl Registry {
             bitmap::members(self.map.header().taken()).map(usize::from).filter(is_suspect).collect();
         // Mark all of them before reaping the first.
         let dead: Vec<usize> = suspects.into_iter().filter(|&i| self.mark_if_dead(i)).collect();
-        dead.into_iter().for_each(|i| self.reap(i));
+        dead.into_iter().for_each(|i| self.reap(i, unread));
         self.dir.is_removed() && !self.removed.swap(true, Ordering::Relaxed)
     }
 
@@ -96,7 +102,7 @@ impl Registry {
     }
 
     /// Steps 2 to 4, for one context.
-    fn reap(&self, index: usize) {
+    fn reap(&self, index: usize, unread: Unread) {
         let Ok(Some(_held)) = LivenessLock::try_take(&self.dir, index) else { return };
         let Some(entry) = self.map.context(index) else { return };
         let word = entry.word();
@@ -106,7 +112,8 @@ impl Registry {
         self.unwatch(index);
         entry.clear_hazards();
         crash_point!("registry.reap.cleared");
-        let kept = self.reap_slots(index, &entry);
+        let evicts = unread == Unread::Evict && self.has_large_files(entry.id());
+        let kept = self.reap_slots(index, &entry, evicts);
         self.clear_leaver(index);
         if kept == 0 && self.unlink_files_of(entry.id()) {
             crash_point!("registry.reap.unlinked");
@@ -115,7 +122,7 @@ impl Registry {
     }
 
     /// Step 3. Returns how many slots stay.
-    fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>) -> usize {
+    fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>, evicts: bool) -> usize {
         let id = entry.id();
         let was_killed = !self.leavers().any(|leaver| usize::from(leaver) == ctx);
         let mut slots = Vec::new();
@@ -132,8 +139,12 @@ impl Registry {
             }
         }
         let search = self.search_for(slots.len());
+        // The files stay as long as any slot does. Evicting only some slots would free nothing.
+        let can_go =
+            |&(index, word): &(u32, Word)| self.may_lose_samples(index) || self.is_unwanted(&search, index, word);
+        let evicts = evicts && slots.iter().all(can_go);
         for (index, word) in &mut slots {
-            *word = self.reap_slot(&search, *index, *word, was_killed);
+            *word = self.reap_slot(&search, *index, *word, was_killed, evicts);
         }
         let stays = |word: Word| word.state() == Some(SlotState::Closed);
         let kept = slots.iter().filter(|(_, word)| stays(*word)).count();
@@ -145,7 +156,7 @@ impl Registry {
     }
 
     /// Makes one slot of a dead context CLOSED if it stays, and otherwise DYING. Returns its new word.
-    fn reap_slot(&self, search: &Search, index: u32, word: Word, was_killed: bool) -> Word {
+    fn reap_slot(&self, search: &Search, index: u32, word: Word, was_killed: bool, evicts: bool) -> Word {
         match word.state() {
             Some(SlotState::Dying) => return word,
             Some(SlotState::Closed) => {}
@@ -156,7 +167,7 @@ impl Registry {
                 self.mark_for(search, index, word);
             }
         }
-        if self.is_unwanted(search, index, word) {
+        if evicts && self.may_lose_samples(index) || self.is_unwanted(search, index, word) {
             let dying = word.with_state(SlotState::Dying);
             self.set_word(index, dying);
             return dying;

@@ -43,7 +43,7 @@ impl Registry {
         });
     }
 
-    fn with_own(&self, s: SlotId, change: impl FnOnce(&HotCell)) {
+    pub(crate) fn with_own(&self, s: SlotId, change: impl FnOnce(&HotCell)) {
         if self.is_forked() {
             return;
         }

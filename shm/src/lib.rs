@@ -12,6 +12,7 @@
 //! |---|---|
 //! | [`sync`] | atomics, locks and threads of std, or of loom when the protocols are model-checked |
 //! | [`crash`] | named points at which a test may kill the process |
+//! | [`background`] | threads that the plugin starts for itself |
 //! | [`segment`] | files of shared memory, and their mappings |
 //! | [`lock`] | file locks that tell who is alive |
 //! | [`futex`] | sleeping on a word of shared memory |
@@ -34,6 +35,7 @@
 //!   the ordering is weakened.
 
 pub mod arena;
+pub mod background;
 pub mod crash;
 pub mod credit;
 pub mod doorbell;

@@ -33,7 +33,8 @@ impl<'a> Pairing<'a> {
     pub fn trouble(&self) -> Option<Finding> {
         let got = self.reader.got();
         let found = self.stopped_reader().or_else(|| self.stopped_senders()).or_else(|| self.stuck(&got));
-        let found = found.or_else(|| self.slow(&got)).or_else(|| self.holds_up(&got));
+        let found =
+            found.or_else(|| self.short_of_memory(&got)).or_else(|| self.slow(&got)).or_else(|| self.holds_up(&got));
         let found = found.or_else(|| self.filtered(&got)).or_else(|| self.too_early(&got));
         let found = found.map(|finding| finding.on(&self.reader.detail.name));
         found.map(|finding| if finding.nodes.is_empty() { finding.of([self.reader.node()]) } else { finding })
@@ -98,6 +99,25 @@ impl<'a> Pairing<'a> {
             .map(|process| format!(" See what it does: py-spy dump --pid {0}, or gdb -p {0}", process.pid));
         let advice = format!("spin the node, and let no callback block it.{}", look.unwrap_or_default());
         Some(wrong(what, advice).cause("stuck"))
+    }
+
+    /// A publisher has no room for the reader's queue, and drops messages that the reader's depth would keep.
+    fn short_of_memory(&self, got: &Got) -> Option<Finding> {
+        let sender = self.senders.iter().find(|sender| sender.sent().dropped_per_second > 0.0)?;
+        if got.missed == 0 {
+            return None;
+        }
+        let (from, node, name) = (sender.node(), self.reader.node(), self.name());
+        let what = format!(
+            "{node} loses messages of {name}: shared memory is short, so {from} drops {} per second before {node} has \
+             taken them",
+            rate(sender.sent().dropped_per_second)
+        );
+        let advice = format!(
+            "make /dev/shm larger (docker run --shm-size=1g), or make the callback of {node} faster. If {node} only \
+             wants the newest message, set depth=1 in its subscription"
+        );
+        Some(wrong(what, advice).cause("memory"))
     }
 
     /// More messages come than the reader takes.

@@ -18,7 +18,7 @@ pub fn flow(f: &Flow) -> Value {
 fn sender(s: &Sender) -> Value {
     json!({
         "node": s.node, "context": format!("{:016x}", s.context), "per_second": s.per_second, "total": s.total,
-        "bytes": s.size,
+        "bytes": s.size, "dropped_per_second": s.dropped_per_second,
     })
 }
 

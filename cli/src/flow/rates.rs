@@ -62,6 +62,7 @@ impl Change<'_> {
             node: owner(names, sender),
             context: sender.ctx_id,
             per_second: sent.per_second,
+            dropped_per_second: sent.dropped_per_second,
             total: sent.total,
             size: self.now.newest.get(&sender.slot).map(|newest| newest.size),
         }

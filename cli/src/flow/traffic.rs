@@ -21,6 +21,8 @@ pub struct Sender {
     pub node: String,
     pub context: u64,
     pub per_second: f64,
+    /// Messages per second that it drops because shared memory is short.
+    pub dropped_per_second: f64,
     /// Messages since it exists.
     pub total: u64,
     /// Bytes of its newest message.
@@ -66,6 +68,11 @@ impl Flow {
     pub fn bytes_per_second(&self) -> f64 {
         let bytes = |sender: &Sender| sender.per_second * f64::from(sender.size.unwrap_or(0));
         self.senders.iter().fold(0.0, |sum, sender| sum + bytes(sender))
+    }
+
+    /// Whether a publisher drops unread messages because shared memory is short.
+    pub fn is_short_of_memory(&self) -> bool {
+        self.senders.iter().any(|sender| sender.dropped_per_second > 0.0)
     }
 
     /// How many readers have unread messages.

@@ -39,7 +39,16 @@ pub fn share(reader: &Reader) -> String {
 /// What is wrong with a reader: `/detector takes 6 of 15 images/s from /camera/image`. Longer names are cut.
 pub fn trouble(flow: &Flow, reader: &Reader, longest: usize) -> String {
     let link = if matches!(reader.trouble, Some(Trouble::Behind(_))) { "on" } else { "from" };
-    format!("{} {} {link} {}", fit(&reader.node, longest), gets(flow, reader), fit(&flow.name, longest))
+    let (node, name) = (fit(&reader.node, longest), fit(&flow.name, longest));
+    format!("{node} {} {link} {name}{}", gets(flow, reader), shortage(flow))
+}
+
+/// The end of a sentence about a topic whose publishers drop unread messages.
+fn shortage(flow: &Flow) -> &'static str {
+    match flow.is_short_of_memory() {
+        true => "; shared memory is short",
+        false => "",
+    }
 }
 
 /// What is wrong in a domain: a sentence for each slow reader, or for a topic with many of them.
@@ -50,11 +59,12 @@ pub fn troubles(traffic: &Traffic, longest: usize) -> Vec<String> {
         let share = |reader: &Reader| reader.taken_per_second / all(reader).max(f64::MIN_POSITIVE);
         match slow.iter().min_by(|a, b| share(a).total_cmp(&share(b))) {
             Some(worst) if slow.len() >= MANY => said.push(format!(
-                "{} nodes cannot keep up with {}; {} {}",
+                "{} nodes cannot keep up with {}; {} {}{}",
                 slow.len(),
                 fit(&flow.name, longest),
                 fit(&worst.node, longest),
-                gets(flow, worst)
+                gets(flow, worst),
+                shortage(flow)
             )),
             _ => said.extend(slow.iter().map(|reader| trouble(flow, reader, longest))),
         }

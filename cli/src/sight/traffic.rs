@@ -10,8 +10,15 @@ use std::time::Instant;
 /// The counters of all endpoints of a domain at one moment.
 pub struct Counters {
     at: Instant,
-    heads: HashMap<SlotId, u64>,
+    sendings: HashMap<SlotId, Sending>,
     readings: HashMap<SlotId, Reading>,
+}
+
+/// How many messages a publisher or client had sent, and dropped for lack of memory, at one moment.
+#[derive(Clone, Copy, Default)]
+struct Sending {
+    head: u64,
+    dropped: u64,
 }
 
 /// What a reader had done at one moment.
@@ -29,6 +36,9 @@ pub struct Sent {
     /// Messages since it exists.
     pub total: u64,
     pub per_second: f64,
+    /// Messages that it dropped because shared memory was short: since it exists, and lately.
+    pub dropped: u64,
+    pub dropped_per_second: f64,
 }
 
 /// What a subscription or service does with what it is sent.
@@ -48,21 +58,23 @@ pub struct Got {
 
 impl Counters {
     pub fn take(observer: &Observer, slots: &[Detail]) -> Counters {
-        let (mut heads, mut readings) = (HashMap::new(), HashMap::new());
+        let (mut sendings, mut readings) = (HashMap::new(), HashMap::new());
         for slot in slots {
             let Some(hot) = observer.hot(slot.slot.index) else { continue };
+            let story = observer.story(slot).unwrap_or_default();
             match slot.kind {
-                Kind::Publisher | Kind::Client => drop(heads.insert(slot.slot, ring::newest(hot.head()))),
+                Kind::Publisher | Kind::Client => {
+                    sendings.insert(slot.slot, Sending { head: ring::newest(hot.head()), dropped: story.dropped });
+                }
                 Kind::Subscription | Kind::Service => {
                     let word = if slot.kind == Kind::Service { 0 } else { hot.intake().load(Ordering::Relaxed) };
                     let is_behind = !unread::is_drained(hot.pending(), hot.draining(), u64::MAX);
-                    let story = observer.story(slot).unwrap_or_default();
                     readings.insert(slot.slot, Reading { intake: Intake::of(word), story, is_behind });
                 }
                 Kind::Node => {}
             }
         }
-        Counters { at: Instant::now(), heads, readings }
+        Counters { at: Instant::now(), sendings, readings }
     }
 
     fn seconds_since(&self, before: &Counters) -> f64 {
@@ -74,12 +86,17 @@ impl Counters {
     /// Between two looks, a topic with a message every three seconds has one or none. So where there are that few, the
     /// time between the last two messages counts.
     pub fn sent(&self, before: &Counters, of: &Detail, newest: Option<&Newest>) -> Sent {
-        let total = self.heads.get(&of.slot).copied().unwrap_or(0);
         // One that is new since then began at 0.
-        let lately = total.saturating_sub(before.heads.get(&of.slot).copied().unwrap_or(0));
+        let [now, old] = [self, before].map(|counters| counters.sendings.get(&of.slot).copied().unwrap_or_default());
+        let lately = now.head.saturating_sub(old.head);
         let seconds = self.seconds_since(before);
         let slow = newest.and_then(Newest::pace).filter(|pace| lately <= 1 && pace * seconds < 2.0);
-        Sent { total, per_second: slow.unwrap_or(lately as f64 / seconds) }
+        Sent {
+            total: now.head,
+            per_second: slow.unwrap_or(lately as f64 / seconds),
+            dropped: now.dropped,
+            dropped_per_second: now.dropped.saturating_sub(old.dropped) as f64 / seconds,
+        }
     }
 
     /// What this subscription or service has done since an earlier look.

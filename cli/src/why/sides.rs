@@ -44,7 +44,11 @@ fn sender(topic: &Topic<'_>, end: End<'_>) -> Vec<String> {
         Sort::Topic => format!("{node} publishes {ty} on {}: {} messages so far{newest}.", topic.name, sent.total),
         Sort::Service => format!("{node} calls {} ({ty}): {} times so far.", topic.name, sent.total),
     };
-    vec![first, profile("It offers", &end.detail.qos), place(topic.sight, end)]
+    let mut sentences = vec![first, profile("It offers", &end.detail.qos), place(topic.sight, end)];
+    if sent.dropped > 0 {
+        sentences.push(format!("It dropped {} of its messages early, because shared memory was short.", sent.dropped));
+    }
+    sentences
 }
 
 fn reader(topic: &Topic<'_>, end: End<'_>) -> Vec<String> {
@@ -136,6 +140,7 @@ fn add_sent(object: &mut Value, end: End<'_>) {
     let (sent, newest) = (end.sent(), end.newest());
     object["sent"] = json!(sent.total);
     object["per_second"] = json!(sent.per_second);
+    object["dropped"] = json!(sent.dropped);
     object["bytes"] = json!(newest.map(|newest| newest.size));
     object["newest_age_ns"] = json!(newest.map(|newest| newest.age()));
 }

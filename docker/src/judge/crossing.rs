@@ -3,6 +3,8 @@
 //! Here a sample needs time to arrive, and a reader may miss the first samples of a new publisher. From then on it has
 //! to receive each one, once and in order, for as long as the publisher lives.
 
+use super::pair::follows;
+use super::Droppable;
 use crate::note::{Note, What};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,11 +42,16 @@ pub struct Crossing {
 impl Crossing {
     /// Reads the output of its container. The bridge may warn there, for example that memory is full.
     pub fn of(records: &str) -> Crossing {
+        Crossing::allowing(records, &Droppable::new())
+    }
+
+    /// As [`of`](Self::of), where these samples may be missing.
+    pub fn allowing(records: &str, droppable: &Droppable) -> Crossing {
         let mut crossing = Crossing::default();
         for line in records.lines().filter(|line| !line.starts_with("shoal bridge: ")) {
             match serde_json::from_str(line).map(|note: Note| note.what) {
                 Ok(What::Joined { topic, .. }) => drop(crossing.topics.insert(topic)),
-                Ok(What::Got { topic, from, number }) => crossing.got(&topic, from, number),
+                Ok(What::Got { topic, from, number }) => crossing.got(&topic, from, number, droppable),
                 Ok(What::Graph { nodes, .. }) => crossing.graph = nodes,
                 Ok(What::Torn { .. } | What::Remains { .. }) | Err(_) => crossing.faults.push(format!("wrote {line}")),
                 Ok(_) => {}
@@ -53,9 +60,11 @@ impl Crossing {
         crossing
     }
 
-    fn got(&mut self, topic: &str, from: u64, number: u64) {
+    fn got(&mut self, topic: &str, from: u64, number: u64, droppable: &Droppable) {
         self.samples += 1;
-        if let Some(before) = self.last.insert((topic.to_owned(), from), number).filter(|before| before + 1 != number) {
+        let flow = (topic.to_owned(), from);
+        let droppable = droppable.get(&flow).cloned().unwrap_or_default();
+        if let Some(before) = self.last.insert(flow, number).filter(|before| !follows(*before, number, &droppable)) {
             self.faults.push(format!("got {number} after {before} on {topic} from {from:016x}"));
         }
     }

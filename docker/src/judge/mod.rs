@@ -42,6 +42,9 @@ struct Life {
     got: HashMap<String, HashMap<u64, Vec<u64>>>,
 }
 
+/// Sample numbers by topic and process.
+pub type Droppable = HashMap<(String, u64), std::ops::Range<u64>>;
+
 /// The result.
 #[derive(Default)]
 pub struct Verdict {
@@ -53,6 +56,8 @@ pub struct Verdict {
     /// How many messages of each kind were sent and received.
     pub kinds: BTreeMap<&'static str, (usize, usize)>,
     pub refused: usize,
+    /// The samples that may be missing because memory was full, by topic and process.
+    pub droppable: Droppable,
 }
 
 /// Checks the records of all containers. `fates` says how each one ended, and `scarce` when `/dev/shm` may have been
@@ -72,6 +77,8 @@ pub fn judge(written: &[(&'static Container, String)], fates: &[Fate], scarce: S
     }
     for (id, life) in &mut lives {
         verdict.end(*id, life, fates, &views);
+        let flows = life.sent.iter().filter(|(topic, _)| kind(topic) == "samples");
+        verdict.droppable.extend(flows.map(|(topic, sent)| ((topic.clone(), *id), pair::droppable(sent, scarce))));
     }
     verdict.compare(&lives);
     verdict
@@ -156,7 +163,10 @@ impl Verdict {
             let numbers = got.get(id).map_or(&[][..], Vec::as_slice);
             let writer = lives.get(id).filter(|writer| writer.domain == life.domain);
             let outcome = match writer {
-                Some(writer) => reader.judge(&writer.on(topic), numbers),
+                Some(writer) => {
+                    let droppable = self.droppable.get(&(topic.to_owned(), *id)).cloned().unwrap_or_default();
+                    reader.judge(&Writer { droppable, ..writer.on(topic) }, numbers)
+                }
                 None => Err(format!("{numbers:?} arrived from a process that is not in the domain")),
             };
             match outcome {
@@ -178,7 +188,8 @@ impl Life {
     fn on(&self, topic: &str) -> Writer {
         let sent = self.sent.get(topic).cloned().unwrap_or_default();
         let takes_along = kind(topic) == "requests";
-        Writer { sent, killed: self.killed.is_some(), takes_along, ended: self.killed.or(self.left), gone: self.gone }
+        let (killed, ended) = (self.killed.is_some(), self.killed.or(self.left));
+        Writer { sent, killed, takes_along, ended, gone: self.gone, droppable: 0..0 }
     }
 }
 

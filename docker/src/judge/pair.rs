@@ -1,7 +1,7 @@
 //! Checks what one reader must have received from one writer.
 
 use crate::note::Span;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 /// A process that sent messages on a topic.
 #[derive(Clone, Debug, Default)]
@@ -16,6 +16,8 @@ pub struct Writer {
     pub ended: Option<u64>,
     /// When it was no longer in the graph. A reader that joined later cannot have found it.
     pub gone: Option<u64>,
+    /// The samples that it may have dropped before they were read, because memory was full.
+    pub droppable: Range<u64>,
 }
 
 /// A process that read messages on a topic.
@@ -36,6 +38,17 @@ struct Due {
     first: RangeInclusive<u64>,
     last: RangeInclusive<u64>,
     some: bool,
+}
+
+/// The samples that a writer may drop while memory is `scarce`: those sent meanwhile, and the last one before.
+pub fn droppable(sent: &[Span], scarce: Span) -> Range<u64> {
+    let before = |moment| sent.partition_point(|call| call.end < moment) as u64;
+    before(scarce.begin)..before(scarce.end) + 1
+}
+
+/// Whether a reader may get sample `next` right after sample `last`.
+pub fn follows(last: u64, next: u64, droppable: &Range<u64>) -> bool {
+    last < next && (last + 1..next).all(|missing| droppable.contains(&missing))
 }
 
 impl Writer {
@@ -76,7 +89,7 @@ impl Reader {
         if writer.gone.is_some_and(|gone| gone < self.joined.begin) {
             return Err(format!("{got:?} arrived from a process that had ended before"));
         }
-        if let Some(pair) = got.windows(2).find(|pair| pair[1] != pair[0] + 1) {
+        if let Some(pair) = got.windows(2).find(|pair| !follows(pair[0], pair[1], &writer.droppable)) {
             return Err(format!("{1} arrived after {0}", pair[0], pair[1]));
         }
         if !due.first.contains(first) || !due.last.contains(last) {

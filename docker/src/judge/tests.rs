@@ -1,6 +1,6 @@
 //! Checks that the judge finds each kind of fault, and reports none if there is none.
 
-use super::pair::{Reader, Writer};
+use super::pair::{droppable, Reader, Writer};
 use crate::note::Span;
 
 /// A writer that sends a sample at 100, 200, …, each in 10 ns.
@@ -63,4 +63,13 @@ fn questions_whose_asker_is_gone_may_stay_unread() {
     assert_eq!(reader().judge(&asker(900), &[1]), Ok(1));
     assert!(reader().judge(&asker(900), &[1, 3]).is_err());
     assert!(reader().judge(&asker(1100), &[1]).is_err());
+}
+
+#[test]
+fn only_samples_of_the_time_in_which_memory_was_full_may_be_missing() {
+    let writer = Writer { droppable: droppable(&writer(6).sent, Span { begin: 350, end: 450 }), ..writer(6) };
+    assert_eq!(reader().judge(&writer, &[1, 2, 5, 6]), Ok(4));
+    for wrong in [&[1, 5, 6][..], &[1, 2, 6], &[1, 2, 4, 4, 5, 6], &[1, 2, 4, 3, 5, 6]] {
+        assert!(reader().judge(&writer, wrong).is_err(), "{wrong:?}");
+    }
 }

@@ -6,7 +6,7 @@
 //!         8  graph generation
 //!        16  slots committed    17  contexts high   (both only grow)
 //!        24  time of the domain's last sweep, ms
-//!        32  how many contexts have gone
+//!        32  how many contexts have gone    33  how often a shortage of memory was reported
 //!        64..128  bitmap of the contexts that watch the graph: bit i % 64 of word i / 64 is context i
 //!       128..192  bitmap of the contexts that left while their process goes on: they may still read samples
 //!       192..256  bitmap of the context entries that are not free
@@ -123,6 +123,11 @@ impl<'a> Header<'a> {
     /// How many contexts have gone from the domain.
     pub(crate) fn departures(&self) -> &'a AtomicU64 {
         &self.0[32]
+    }
+
+    /// How often a context has reported that shared memory is short.
+    pub(crate) fn shortages(&self) -> &'a AtomicU64 {
+        &self.0[33]
     }
 
     /// The contexts that want to be woken for every change of the graph.

@@ -6,13 +6,14 @@
 //!        89   how the tenant left the graph: ms of CLOCK_MONOTONIC:48 | spare:7 | died:1 | kind:8; 0 until then
 //!        90   of a data reader: when the newest sample that it took was sent, in ns of CLOCK_MONOTONIC
 //!        91   of a subscription: how many samples its content filter rejected
+//!        92   of a publisher: how many samples it dropped because shared memory was short
 //! ```
 //! Word 89 stays after the slot was freed, until another tenant fills the slot.
 
 use crate::ident::Kind;
 use shoal_shm::sync::{AtomicU64, Ordering};
 
-const WORDS: usize = 4;
+const WORDS: usize = 5;
 /// Where the record lies among the words of the detail slot.
 const RECORD: std::ops::Range<usize> = 88..88 + WORDS;
 
@@ -20,6 +21,7 @@ const SINCE: usize = 0;
 const GONE: usize = 1;
 const NEWEST: usize = 2;
 const REJECTED: usize = 3;
+const DROPPED: usize = 4;
 
 /// The bit of [`GONE`] which says that the process ended without a shutdown.
 const DIED: u64 = 1 << 8;
@@ -54,7 +56,7 @@ impl<'a> Record<'a> {
     }
 }
 
-/// What a data reader writes. Its threads take turns.
+/// What an endpoint writes. Its threads take turns.
 impl Record<'_> {
     /// It took a sample that was sent at this moment of CLOCK_MONOTONIC.
     #[inline]
@@ -65,6 +67,11 @@ impl Record<'_> {
     /// Its content filter rejected a sample.
     pub fn rejected(self) {
         self.store(REJECTED, self.load(REJECTED).wrapping_add(1));
+    }
+
+    /// It dropped a sample because shared memory was short.
+    pub fn dropped(self) {
+        self.store(DROPPED, self.load(DROPPED).wrapping_add(1));
     }
 }
 
@@ -112,6 +119,10 @@ impl Record<'_> {
 
     pub(crate) fn rejections(self) -> u64 {
         self.load(REJECTED)
+    }
+
+    pub(crate) fn drops(self) -> u64 {
+        self.load(DROPPED)
     }
 }
 

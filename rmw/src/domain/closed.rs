@@ -86,7 +86,7 @@ impl ClosedWriters {
         let list = &mut *self.list.lock();
         list.closed.push(Closed { slot: Some(slot), memory });
         self.free(list, Unread::Keep);
-        if list.thread.is_none() && list.has_large() && self.stopped.get().is_none() {
+        if list.thread.is_none() && self.has_much(list) && self.stopped.get().is_none() {
             let (builder, closed) = (thread::Builder::new().name("shoal-free".into()), self.clone());
             // Without a thread the memory stays until the next call of `collect`.
             list.thread = background::spawn(builder, move || closed.watch()).ok();
@@ -115,41 +115,44 @@ impl ClosedWriters {
     fn free(&self, list: &mut List, unread: Unread) {
         let (registry, mut has_freed) = (&*self.registry, false);
         list.closed.retain_mut(|Closed { slot, memory }| {
-            let evicts = |slot: &SlotId| {
-                unread == Unread::Evict && memory.is_large() && registry.may_lose_samples(slot.index)
-            };
+            let evicts =
+                |slot: &SlotId| unread == Unread::Evict && memory.is_large() && registry.may_lose_samples(slot.index);
             if let Some(done) = slot.take_if(|slot| registry.is_drained(*slot) || evicts(slot)) {
                 registry.withdraw(done);
             }
             has_freed |= slot.is_none();
             slot.is_some() || !memory.free(registry)
         });
-        if has_freed {
-            self.arena.lock().trim();
+        let mut arena = self.arena.lock();
+        if has_freed || arena.leaving() > KEEP {
+            arena.trim();
         }
+    }
+
+    /// Whether much memory waits to be freed: that of closed data writers, or the slots of their rings.
+    fn has_much(&self, list: &List) -> bool {
+        list.closed.iter().any(|closed| closed.memory.is_large()) || self.arena.lock().leaving() > KEEP
     }
 
     /// The thread.
     fn watch(&self) {
         background::drop_real_time_priority();
+        let mut shortages = self.registry.shortages();
         loop {
             thread::park_timeout(PAUSE);
-            let unread = if self.registry.dir().space().is_some_and(is_short) { Unread::Evict } else { Unread::Keep };
+            // Unread samples go only for another publisher that has grown meanwhile, or has tried to.
+            let is_wanted = std::mem::replace(&mut shortages, self.registry.shortages()) != shortages;
+            let evicts = is_wanted && self.registry.dir().space().is_some_and(is_short);
+            let unread = if evicts { Unread::Evict } else { Unread::Keep };
             let list = &mut *self.list.lock();
             if self.stopped.get().is_some() {
                 return;
             }
             self.free(list, unread);
-            if !list.has_large() {
+            if !self.has_much(list) {
                 list.thread = None;
                 return;
             }
         }
-    }
-}
-
-impl List {
-    fn has_large(&self) -> bool {
-        self.closed.iter().any(|closed| closed.memory.is_large())
     }
 }

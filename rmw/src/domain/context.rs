@@ -4,18 +4,16 @@ use std::hash::{BuildHasher, Hasher};
 use std::sync::{Arc, Once, OnceLock, Weak};
 
 use nix::sys::pthread::{pthread_self, Pthread};
-use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use shoal_registry::{JoinOptions, Registry, SlotId};
-use shoal_shm::arena::{Arena, Block};
-use shoal_shm::ring::Writer;
-use shoal_shm::sync::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
+use parking_lot::{RwLock, RwLockReadGuard};
+use shoal_registry::{JoinOptions, Registry, SlotId, Unread};
+use shoal_shm::arena::{Arena, Cache};
+use shoal_shm::sync::{AtomicU32, Mutex, Ordering};
 
 use crate::domain::callbacks::Callbacks;
+use crate::domain::closed::{ClosedWriters, Memory};
 use crate::domain::neighbours::Shown;
-use crate::domain::notice;
 use crate::domain::peers::Peers;
 use crate::domain::place::Place;
-use crate::domain::queue;
 use crate::journal::folder::Home;
 use crate::values::config::Config;
 use crate::values::error::{Error, Result};
@@ -49,7 +47,7 @@ pub struct ContextOptions {
 /// A membership of one domain: owns shared-memory segments and a slot in the registry.
 pub struct Context {
     registry: Arc<Registry>,
-    arena: Mutex<Arena>,
+    arena: Arc<Mutex<Arena>>,
     peers: Peers,
     callbacks: Arc<dyn Callbacks>,
     next_endpoint: AtomicU32,
@@ -62,11 +60,7 @@ pub struct Context {
     left: Once,
     /// See [`using`](Self::using).
     in_use: RwLock<()>,
-    lingering: Mutex<Vec<Lingering>>,
-    lingering_count: AtomicUsize,
-    /// Closed rings with chunks that a reader still has on loan.
-    held: Mutex<Vec<Writer>>,
-    held_count: AtomicUsize,
+    closed: Arc<ClosedWriters>,
     config: Config,
     /// Whose journals this context reads and writes.
     home: Home,
@@ -80,23 +74,6 @@ pub(crate) trait HasDays: Send + Sync {
     fn end_of_day(&self) -> Result<()>;
     /// Lets another publisher go on with its journal.
     fn end_journal(&self);
-}
-
-/// A closed data writer with samples that a reader still has to read.
-struct Lingering {
-    slot: SlotId,
-    memory: Memory,
-}
-
-/// What a data writer owns in the arena.
-#[derive(Default)]
-pub(crate) struct Memory {
-    pub(crate) writers: Vec<Writer>,
-    pub(crate) table: Option<Block>,
-    /// The endpoint number of a publisher with a work queue, whose table is a file.
-    pub(crate) queue: Option<u32>,
-    /// The endpoint number of a publisher with a journal, which a file tells of.
-    pub(crate) journal: Option<u32>,
 }
 
 impl Context {
@@ -122,10 +99,11 @@ impl Context {
         }
         let shown = (options.discovery != Discovery::Off).then(|| Shown::new(registry.dir(), &join, options.domain_id));
         let prefix = format!("{:016x}", registry.context_id());
-        let arena = Arena::new(registry.dir().clone(), prefix);
+        let arena = Arc::new(Mutex::new(Arena::new(registry.dir().clone(), prefix)));
         Ok(Arc::new(Self {
             peers: Peers::new(registry.dir().clone()),
-            arena: Mutex::new(arena),
+            closed: ClosedWriters::new(registry.clone(), arena.clone()),
+            arena,
             registry,
             callbacks,
             next_endpoint: AtomicU32::new(1),
@@ -134,10 +112,6 @@ impl Context {
             shut_down: OnceLock::new(),
             left: Once::new(),
             in_use: RwLock::new(()),
-            lingering: Mutex::new(Vec::new()),
-            lingering_count: AtomicUsize::new(0),
-            held: Mutex::new(Vec::new()),
-            held_count: AtomicUsize::new(0),
             config,
             home,
             publishers: Mutex::new(Vec::new()),
@@ -186,7 +160,7 @@ impl Context {
         drop(self.in_use.write());
         self.left.call_once(|| {
             drop(self.shown.lock().take());
-            self.collect_drained();
+            self.closed.stop();
             // Samples that peers have still to read stay: the slots are closed, and the files are deleted after the
             // last reader has gone.
             if self.registry.leave() {
@@ -272,8 +246,20 @@ impl Context {
         &self.registry
     }
 
-    pub(crate) fn arena(&self) -> &Mutex<Arena> {
-        &self.arena
+    /// An endpoint's part of this context's shared memory.
+    pub(crate) fn new_cache(&self) -> Cache {
+        Cache::new(self.arena.clone())
+    }
+
+    /// For a sender that has found no room for `size` bytes: frees the memory of dead processes and of closed
+    /// publishers, and asks the other publishers to give back what they can.
+    #[cold]
+    pub(crate) fn free_what_the_gone_have_left(&self, size: u64) {
+        let can_fit = self.registry.dir().space().is_none_or(|space| size < space.total);
+        let unread = if can_fit { Unread::Evict } else { Unread::Keep };
+        self.registry.report_shortage();
+        self.registry.sweep_with(unread);
+        self.closed.collect(unread);
     }
 
     pub(crate) fn peers(&self) -> &Peers {
@@ -298,65 +284,15 @@ impl Context {
 
     /// Takes a data writer out of the graph. Its memory is freed once its matched readers have read it.
     pub(crate) fn retire_writer(&self, slot: SlotId, memory: Memory) {
-        if !self.must_withdraw() {
-            return;
+        if self.must_withdraw() {
+            self.closed.add(slot, memory);
         }
-        self.registry.close(slot);
-        self.lingering.lock().push(Lingering { slot, memory });
-        self.lingering_count.fetch_add(1, Ordering::Relaxed);
-        self.collect_drained();
     }
 
-    /// Frees the closed data writers that all their readers have read, and loans that readers have returned since the
-    /// data writer was closed. Called where entities come and go, and in waits.
+    /// Frees the memory of closed data writers that no reader needs any more. Called where entities come and go, and
+    /// in graph queries.
     pub(crate) fn collect_drained(&self) {
-        if self.registry.is_forked() {
-            return;
-        }
-        if self.held_count.load(Ordering::Relaxed) > 0 {
-            self.free(Memory::default());
-        }
-        if self.lingering_count.load(Ordering::Relaxed) == 0 {
-            return;
-        }
-        let mut lingering = self.lingering.lock();
-        let (drained, kept): (Vec<_>, Vec<_>) =
-            lingering.drain(..).partition(|closed| self.registry.is_drained(closed.slot));
-        *lingering = kept;
-        self.lingering_count.store(lingering.len(), Ordering::Relaxed);
-        drop(lingering);
-        for closed in drained {
-            self.registry.withdraw(closed.slot);
-            self.free(closed.memory);
-        }
-    }
-}
-
-impl Context {
-    /// Frees the memory of rings that no reader needs any more, and chunks that were on loan when an earlier ring was
-    /// closed.
-    pub(crate) fn free(&self, memory: Memory) {
-        let arena = &mut *self.arena.lock();
-        for mut writer in memory.writers {
-            // The slot is withdrawn, and its descriptor with it. Only this copy is left to clear.
-            let descriptor = AtomicU64::new(0);
-            let mut hold = |chunk| self.registry.hazard_held_by_any(chunk);
-            if !writer.close(arena, &descriptor, &mut hold) {
-                self.held.lock().push(writer);
-            }
-        }
-        let mut held = self.held.lock();
-        held.retain_mut(|writer| {
-            writer.reclaim(arena, &mut |chunk| self.registry.hazard_held_by_any(chunk));
-            writer.in_limbo() > 0
-        });
-        self.held_count.store(held.len(), Ordering::Relaxed);
-        drop(held);
-        memory.table.into_iter().for_each(|block| arena.free_later(block));
-        let (dir, context) = (self.registry.dir(), self.registry.context_id());
-        memory.queue.into_iter().for_each(|endpoint| queue::remove(dir, context, endpoint));
-        memory.journal.into_iter().for_each(|endpoint| notice::remove(dir, context, endpoint));
-        arena.trim();
+        self.closed.collect(Unread::Keep);
     }
 }
 

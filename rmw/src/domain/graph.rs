@@ -53,6 +53,7 @@ pub type NamesAndTypes = Vec<(String, Vec<String>)>;
 fn live<'a>(context: &'a Context, kinds: &'a [Kind]) -> Result<impl Iterator<Item = Detail> + 'a> {
     context.check()?;
     context.registry().sweep();
+    context.collect_drained();
     Ok(context.registry().entries_of(kinds).filter(|entry| entry.state == SlotState::Live))
 }
 
@@ -145,6 +146,7 @@ fn named(context: &Context, kind: Kind, name: &str) -> Result<Vec<Detail>> {
     context.check()?;
     let registry = context.registry();
     registry.sweep();
+    context.collect_drained();
     let mut slots = Vec::new();
     registry.for_each_matching(&[kind], shoal_registry::TopicHash::of(name), 0, &mut |found| {
         if found.state == SlotState::Live && registry.has_owner(&found) {

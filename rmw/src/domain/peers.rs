@@ -6,15 +6,14 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use elsa::FrozenVec;
-use parking_lot::Mutex;
 use shoal_shm::ring::Segments;
 use shoal_shm::segment::{DomainDir, OpenError, View};
-use shoal_shm::sync::AtomicU64;
+use shoal_shm::sync::{AtomicU64, Mutex};
 
 use crate::values::error::Result;
 
 /// With more mapped segments of one peer than this, a reader drops them all and maps again what it needs.
-const VIEWS_PER_PEER: usize = 16;
+const VIEWS_PER_PEER: usize = 64;
 
 /// The process's mappings, by context and segment number.
 pub(crate) struct Peers {
@@ -29,11 +28,13 @@ impl Peers {
 
     /// The mapping of one segment.
     fn view(&self, context: u64, segment: u16) -> std::result::Result<Arc<View>, OpenError> {
-        let mut open = self.open.lock();
-        if let Some(view) = open.get(&(context, segment)).and_then(Weak::upgrade) {
+        let known = self.open.lock().get(&(context, segment)).and_then(Weak::upgrade);
+        if let Some(view) = known {
             return Ok(view);
         }
+        // Without the lock, so that no reader waits while another one maps. Two readers may then map the same file.
         let view = Arc::new(View::open(&self.dir, &file_of(context, segment))?);
+        let mut open = self.open.lock();
         if open.len() == open.capacity() {
             // Remove the entries of mappings that are gone, but only when the table is full. Doing it for each new
             // mapping would cost too much with many peers.

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use shoal_registry::{gid, Kind, Qos, Registry, SlotState, SERVICE_DEPTH};
 use shoal_shm::doorbell::DoorbellId;
+use shoal_shm::sync::Mutex;
 use shoal_shm::sync::{AtomicBool, Ordering};
 
 use crate::domain::callbacks::{About, Callback};

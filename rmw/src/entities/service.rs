@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use shoal_registry::{gid, Kind, Qos, Registry};
 use shoal_shm::doorbell::DoorbellId;
+use shoal_shm::sync::Mutex;
 
 use crate::domain::callbacks::{About, Callback};
 use crate::domain::context::Context;
@@ -49,7 +49,7 @@ impl Service {
         let data_reader = Arc::new(DataReader::join(context, plan)?);
         context.registry().publish(entered.slot);
         warn_of_mismatch(context.registry(), entered.slot, Kind::Client, entered.channel, &qos);
-        let responses = Mutex::new(Responses::new(entered.slot));
+        let responses = Mutex::new(Responses::new(context, entered.slot));
         let on_new = Watch::new(context, entered.slot, About::Messages);
         Ok(Arc::new(Self { on_new, data_reader, responses, _node: node.clone() }))
     }
@@ -147,7 +147,7 @@ impl Drop for Service {
         // Once the slot is retired it may belong to another endpoint. So no callback may look at it through the data
         // reader after that.
         self.on_new.close();
-        let memory = self.responses.get_mut().take_memory();
+        let memory = self.responses.get_mut().take_memory(self.data_reader.context());
         self.data_reader.retire(memory);
     }
 }

@@ -33,13 +33,13 @@ mod work;
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use shoal_registry::{HotCell, Kind, Qos, SlotId};
 use shoal_shm::doorbell::DoorbellId;
-use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
+use shoal_shm::sync::{AtomicBool, CachedFlags, Mutex, Ordering};
 use shoal_shm::unread;
 
-use crate::domain::context::{Context, Memory};
+use crate::domain::closed::Memory;
+use crate::domain::context::Context;
 use crate::domain::marks::{class_bit, hot_cell, is_drained};
 use crate::domain::matching::{is_lossless, Channel};
 use crate::values::bounds::Limits;
@@ -113,7 +113,7 @@ impl DataReader {
             of_each,
             ignore_local: plan.ignore_local,
             joined_at: mono_ns(),
-            state: Mutex::new(State::new(of_each, plan.limits, tells_progress)),
+            state: Mutex::new(State::new(of_each, plan.limits, tells_progress, context.new_cache())),
             filtering: Mutex::default(),
             departures: CachedFlags::default(),
             watching: AtomicBool::new(false),
@@ -234,8 +234,8 @@ impl Drop for DataReader {
             self.leave_work();
             self.tell_wish(&mut self.state.lock(), None);
             self.context.registry().withdraw(self.slot);
-            if let Some(acks) = &mut self.state.get_mut().acks {
-                acks.free(&mut self.context.arena().lock());
+            if let State { acks: Some(acks), cache, .. } = self.state.get_mut() {
+                acks.free(cache);
             }
             self.context.collect_drained();
         }

@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use shoal_shm::hazard::HazardTicket;
 use shoal_shm::segment::View;
+use shoal_shm::sync::Mutex;
 
 use crate::domain::context::Context;
 use crate::values::error::Result;

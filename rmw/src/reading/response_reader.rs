@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use shoal_registry::{HotCell, Kind, Registry, SlotId, SERVICE_DEPTH};
 use shoal_shm::responses::find_head;
 use shoal_shm::ring::{self, InlineBuf, SlotMeta};
+use shoal_shm::sync::Mutex;
 use shoal_shm::unread;
 
 use crate::domain::callbacks::{after_refusal, ArrivalCount, Countable, SOON};
@@ -191,21 +191,18 @@ impl ResponseReader {
 
     #[cold]
     fn scan(&mut self, registry: &Registry) {
-        let mut known = std::mem::take(&mut self.services);
+        // The services that were found move to the front, so that a scan allocates nothing.
+        let (services, mut count) = (&mut self.services, 0);
         registry.for_each_matching(&[Kind::Service], self.channel.topic, self.channel.match_key, &mut |found| {
-            let service = match known.iter().position(|service| service.slot == found.slot) {
-                Some(at) => known.swap_remove(at),
-                None => KnownService {
-                    slot: found.slot,
-                    context: found.hot.owner().0,
-                    views: PeerViews::new(found.hot.ctx_id()),
-                    hint: 0,
-                    watermark: 0,
-                    counted: 0,
-                },
-            };
-            self.services.push(service);
+            let at = services.iter().position(|service| service.slot == found.slot).unwrap_or_else(|| {
+                let (context, views) = (found.hot.owner().0, PeerViews::new(found.hot.ctx_id()));
+                services.push(KnownService { slot: found.slot, context, views, hint: 0, watermark: 0, counted: 0 });
+                services.len() - 1
+            });
+            services.swap(count, at);
+            count += 1;
         });
+        services.truncate(count);
     }
 
     /// Sequence of the next unread response of one service. An error: this process cannot map the memory that says so.

@@ -13,4 +13,5 @@ pub(crate) mod label;
 pub(crate) mod loanable;
 pub(crate) mod message;
 pub(crate) mod relayed;
+pub(crate) mod space;
 pub(crate) mod wish;

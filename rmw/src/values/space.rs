@@ -28,9 +28,9 @@ pub(crate) fn is_short(space: Space) -> bool {
     space.free < reserve(space)
 }
 
-/// Whether the reserve is near once `more` bytes are taken. Other publishers should then compute their shares again.
-pub(crate) fn gets_tight(space: Space, more: u64) -> bool {
-    space.free.saturating_sub(more) < 2 * reserve(space)
+/// Whether the reserve is near. A publisher that has grown then makes the others compute their shares again.
+pub(crate) fn is_tight(space: Space) -> bool {
+    space.free < 2 * reserve(space)
 }
 
 #[cfg(test)]

@@ -63,7 +63,6 @@ pub fn wait_in(
     if ready.len() < items.len() {
         return Err(Error::InvalidArgument(format!("{} items, but room for {} answers", items.len(), ready.len())));
     }
-    context.collect_drained();
     let at = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
     if mode == InterruptMode::UntilResumed {
         // A caller that asks why a wait ended wants to know of streams that end.

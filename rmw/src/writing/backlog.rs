@@ -34,7 +34,7 @@ impl Backlog {
     pub(crate) fn adopt(&mut self, dir: &DomainDir, flags: u64) {
         self.orphans.retain(|(known, _)| *known != flags);
         if self.most_bytes == 0 {
-            self.most_bytes = dir.room().map_or(MOST_BYTES, |room| MOST_BYTES.min(room / SHARE));
+            self.most_bytes = dir.space().map_or(MOST_BYTES, |space| MOST_BYTES.min(space.free / SHARE));
         }
     }
 

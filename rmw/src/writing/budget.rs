@@ -4,7 +4,6 @@
 //! Beyond that it keeps unread samples and spare blocks only within its [share](space::share) of the file system. It
 //! asks the file system only when it needs more memory than before, or when memory is short.
 
-use shoal_registry::Unread;
 use shoal_shm::arena::{AllocError, Cache, KEEP};
 use shoal_shm::ring::{Reservation, Writer};
 use shoal_shm::sync::AtomicU64;
@@ -31,6 +30,8 @@ pub(crate) struct Budget {
     asked_at: u64,
     /// How many shortages the domain had reported by then.
     shortages: u64,
+    /// Its bytes when it last checked whether it has to report a shortage.
+    reported: u64,
     /// Whether its readers are asked to copy.
     asks_for_copies: bool,
     /// The depth of the deepest reader for which its spare blocks were allocated.
@@ -73,9 +74,13 @@ impl Keeper<'_> {
     /// Reserves a chunk, whatever the size.
     pub(crate) fn reserve_chunk(&mut self, size: usize) -> Result<Reservation, AllocError> {
         self.reclaim();
-        self.admit(|_| size as u64);
-        self.protect_from_holders(size as u64);
-        self.allocate(size as u64, |writer, cache| writer.reserve_chunk(cache, size))
+        // The ring refuses a longer body.
+        let bytes = size.min(u32::MAX as usize) as u64;
+        if bytes <= self.budget.share || self.would_fit_alone(bytes) {
+            self.admit(|_| bytes);
+        }
+        self.protect_from_holders(bytes);
+        self.allocate(bytes, |writer, cache| writer.reserve_chunk(cache, size))
     }
 
     /// Retires the samples beyond the window, and makes sure that the ring has a slot for the next one.
@@ -97,25 +102,40 @@ impl Keeper<'_> {
     }
 
     /// After a sample of `size` bytes was sent: gives back the memory that the data writer may not or need not keep.
+    /// `deepest` is the depth of the deepest reader at the time when the window of this sample was set.
     #[inline]
-    pub(crate) fn settle(&mut self, size: usize) {
+    pub(crate) fn settle(&mut self, size: usize, deepest: u32) {
         if self.cache.bytes() > self.budget.share.min(KEEP) {
-            self.settle_slow(size as u64);
+            self.settle_slow(size as u64, deepest);
         }
     }
 
-    fn settle_slow(&mut self, size: u64) {
+    fn settle_slow(&mut self, size: u64, deepest: u32) {
         self.admit(|_| 0);
         let (in_use, share) = (self.cache.in_use(), self.budget.share);
         // A data writer with large samples keeps a block for the next one, unless that would use up the reserve.
         let for_the_next = if in_use + size <= share.saturating_mul(2) { size + size / 8 } else { 0 };
         let mut spare = share.saturating_sub(in_use).max(for_the_next);
-        if self.readers.deepest() < std::mem::replace(&mut self.budget.deepest, self.readers.deepest()) {
+        if deepest < std::mem::replace(&mut self.budget.deepest, deepest) {
             spare = spare.min(KEEP + 2 * for_the_next);
         }
         self.cache.shrink(spare);
         self.cache.tidy(mono_ns());
         self.budget.granted = self.budget.granted.min(self.cache.bytes() + STEP);
+        self.report_growth();
+    }
+
+    /// Makes the other publishers compute their shares again, if this one has grown and left little room.
+    fn report_growth(&mut self) {
+        let (registry, owned) = (self.context.registry(), self.cache.bytes());
+        if owned <= self.budget.reported + STEP {
+            self.budget.reported = self.budget.reported.min(owned);
+            return;
+        }
+        self.budget.reported = owned;
+        if registry.dir().space().is_some_and(space::is_tight) {
+            registry.report_shortage();
+        }
     }
 
     /// Drops the oldest samples, as far as it may, until the data writer stays within its share with `more` bytes.
@@ -145,15 +165,12 @@ impl Keeper<'_> {
         if needed > self.budget.share && has_asked_lately && !has_news {
             return;
         }
-        if needed > KEEP && (self.writer.in_limbo() > 0 || self.writer.kept() > self.promised().max(1)) {
+        let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.promised().max(1);
+        if needed > KEEP && (has_backlog || self.writer.in_limbo() > 0) {
             // The readers for which the data writer keeps these samples may have been killed.
             registry.sweep();
         }
-        let found = registry.dir().space();
-        if needed > owned && !has_news && found.is_some_and(|found| space::gets_tight(found, needed - owned)) {
-            registry.report_shortage();
-        }
-        let share = found.map_or(u64::MAX, |found| space::share(found, owned));
+        let share = registry.dir().space().map_or(u64::MAX, |found| space::share(found, owned));
         let granted = share.min(needed.max(owned) + STEP);
         *self.budget = Budget { share, granted, asked_at: now, shortages: registry.shortages(), ..*self.budget };
     }
@@ -178,7 +195,8 @@ impl Keeper<'_> {
         let mut outcome = attempt(self.writer, self.cache);
         let is_full = |outcome: &Result<T, AllocError>| matches!(outcome, Err(AllocError::NoSpace { .. }));
         if is_full(&outcome) {
-            self.free_what_the_gone_have_left(size);
+            self.context.free_what_the_gone_have_left(size);
+            self.reclaim();
             outcome = attempt(self.writer, self.cache);
         }
         while is_full(&outcome) && self.would_fit_alone(size) && self.drop_oldest(0) {
@@ -187,22 +205,13 @@ impl Keeper<'_> {
         outcome
     }
 
-    /// Frees the memory of dead processes and of closed publishers, and the chunks that dead readers have held.
-    #[cold]
-    fn free_what_the_gone_have_left(&mut self, size: u64) {
-        let registry = self.context.registry();
-        let can_fit = registry.dir().space().is_none_or(|found| size < found.total);
-        let unread = if can_fit { Unread::Evict } else { Unread::Keep };
-        registry.report_shortage();
-        registry.sweep_with(unread);
-        self.context.closed().collect(unread);
-        self.readers.refresh_if_moved(registry, self.offer);
-        self.reclaim();
-    }
-
     /// Whether `size` bytes would fit without the kept samples. If not, dropping these would lose them for nothing.
     fn would_fit_alone(&self, size: u64) -> bool {
-        self.context.registry().dir().space().is_none_or(|found| size <= found.free + self.writer.kept_bytes())
+        self.context
+            .registry()
+            .dir()
+            .space()
+            .is_none_or(|found| size <= found.free + self.cache.bytes() - self.writer.limbo_bytes())
     }
 
     /// Frees the chunks that readers no longer hold.

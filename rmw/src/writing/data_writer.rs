@@ -9,18 +9,20 @@ mod state;
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use shoal_registry::{HotCell, Kind, Qos, Registry, SlotId};
 use shoal_shm::crash_point;
 use shoal_shm::ring::Writer;
+use shoal_shm::sync::Mutex;
 use shoal_shm::work_cell::Table;
 
-use crate::domain::context::{Context, Memory};
+use crate::domain::closed::Memory;
+use crate::domain::context::Context;
 use crate::domain::marks::hot_cell;
 use crate::domain::matching::Channel;
 use crate::values::error::{Error, Result};
 use crate::values::message::{Outgoing, Stamp};
 use crate::writing::back_pressure::{wait_for_bounded, BackPressure};
+use crate::writing::budget::{Budget, Keeper, Promise};
 use crate::writing::lent::{Lent, Loans};
 use crate::writing::readers::{Offer, Readers};
 use crate::writing::sample::{no_memory, stride_for, Prepared, Sample, Scratch};
@@ -74,6 +76,8 @@ impl DataWriter {
             least_unread: plan.least_unread,
             state: Mutex::new(State {
                 writer: Some(writer),
+                cache: context.new_cache(),
+                budget: Budget::default(),
                 readers: Readers::default(),
                 scratch: Scratch::new(),
                 loans: Loans::default(),
@@ -156,34 +160,38 @@ impl DataWriter {
         // Items of a queue that were read may still be given to another consumer, until they are acknowledged.
         let drained = unread == 0 && backlog <= 1 && state.queue.is_none();
         let window = state.in_memory(self.window(state, unread).max(backlog), size);
-        let State { writer: Some(writer), readers, scratch, loans, flow, queue, journal, .. } = state else {
+        let (promise, deepest) = (self.promise(state), state.readers.deepest());
+        let State { writer: Some(writer), cache, budget, readers, scratch, loans, flow, queue, journal, .. } = state
+        else {
             return Err(Error::ShutDown);
         };
         let is_spent = drained && self.history == 0 && writer.last_is_chunk();
         // A loan has its chunk already, so readers need not wait while the writer frees the last one.
         let frees_later = is_spent && matches!(content, Content::OnLoan(..));
         writer.set_window(window + u32::from(frees_later));
-        let hold = &mut |chunk| readers.hold(registry, &offer, chunk);
+        let mut keeper = Keeper { context: &self.context, offer: &offer, promise, writer, cache, readers, budget };
         if is_spent && !frees_later {
             // No reader needs the last sample any more, so the next one gets its chunk, which is still in the caches.
-            writer.retire_all(&mut *self.context.arena().lock(), hold);
+            keeper.retire_all();
         }
         if let Some(queue) = queue {
-            queue.open_item(writer.head() + 1)?;
+            queue.open_item(keeper.writer.head() + 1)?;
         }
-        let mut prepared = self.prepare(content, size, writer, scratch, loans)?;
+        keeper.make_slot(hot.ring()).map_err(|source| no_memory(size, source))?;
+        let mut prepared = prepare(content, size, &mut keeper, scratch, loans)?;
+        let Keeper { writer, cache, readers, .. } = &mut keeper;
         let logged = match journal {
-            Some(journal) => match journal.log(&mut prepared, self.context.arena(), scratch) {
+            Some(journal) => match journal.log(&mut prepared, cache, scratch) {
                 Ok(undo) => Some((journal, undo)),
                 Err(error) => {
-                    prepared.abandon(&mut self.context.arena().lock(), writer);
+                    prepared.abandon(cache, writer);
                     return Err(error);
                 }
             },
             None => None,
         };
-        let committed =
-            prepared.commit(&mut self.context.arena().lock(), writer, scratch, hot.head(), hot.ring(), hold);
+        let hold = &mut |chunk| readers.hold(registry, &offer, chunk);
+        let committed = prepared.commit(cache, writer, scratch, hot.head(), hot.ring(), hold);
         let (sequence, base) = match (committed, logged) {
             (Ok(sequence), logged) => (sequence, logged.map_or(0, |(journal, _)| journal.sent())),
             (Err(source), logged) => {
@@ -198,33 +206,18 @@ impl DataWriter {
         readers.announce(registry, offer.bit());
         if frees_later {
             writer.set_window(window);
-            writer
-                .retire_surplus(&mut *self.context.arena().lock(), &mut |chunk| readers.hold(registry, &offer, chunk));
+            writer.retire_surplus(*cache, &mut |chunk| readers.hold(registry, &offer, chunk));
         }
+        keeper.settle(size, deepest);
         Ok(base + sequence)
     }
 
-    /// Serializes a message, or ends the loan of the memory in which it lies.
-    fn prepare<'a>(
-        &self,
-        content: Content<'a>,
-        size: usize,
-        writer: &mut Writer,
-        scratch: &mut Scratch,
-        loans: &mut Loans,
-    ) -> Result<Prepared<'a>> {
-        match content {
-            Content::Message(message) => {
-                let related = message.relayed().map_or(0, |relayed| relayed.word());
-                Sample { message, size, related }.prepare(self.context.arena(), writer, scratch)
-            }
-            Content::OnLoan(lent, skip, stamped) => {
-                let mut reserved = loans.end(lent).ok_or_else(|| lent.error())?;
-                reserved.begin_at(skip);
-                reserved.shrink(size);
-                Ok(Prepared::on_loan(reserved, stamped))
-            }
+    /// The samples that stay when memory is short.
+    fn promise(&self, state: &State) -> Promise {
+        if state.queue.is_some() || self.readers == Kind::Service {
+            return Promise::Window;
         }
+        state.journal.as_ref().map_or(Promise::History(self.history), |_| Promise::OnDisk)
     }
 
     /// Ends the stream: nothing can be sent any more, and readers find the end behind the last sample. A second call
@@ -289,6 +282,29 @@ impl DataWriter {
     }
 }
 
+/// Serializes a message, or ends the loan of the memory in which it lies.
+fn prepare<'a>(
+    content: Content<'a>,
+    size: usize,
+    keeper: &mut Keeper<'_>,
+    scratch: &mut Scratch,
+    loans: &mut Loans,
+) -> Result<Prepared<'a>> {
+    match content {
+        Content::Message(message) => {
+            let related = message.relayed().map_or(0, |relayed| relayed.word());
+            let reserved = keeper.reserve(size).map_err(|source| no_memory(size, source))?;
+            Sample { message, size, related }.prepare(reserved, keeper.cache, keeper.writer, scratch)
+        }
+        Content::OnLoan(lent, skip, stamped) => {
+            let mut reserved = loans.end(lent).ok_or_else(|| lent.error())?;
+            reserved.begin_at(skip);
+            reserved.shrink(size);
+            Ok(Prepared::on_loan(reserved, stamped))
+        }
+    }
+}
+
 impl Drop for DataWriter {
     fn drop(&mut self) {
         let writers = self.close_loans().into_iter().collect();
@@ -296,6 +312,7 @@ impl Drop for DataWriter {
         let state = self.state.get_mut();
         let queue = state.queue.take().and(endpoint);
         let journal = state.journal.take().and(endpoint);
-        self.context.retire_writer(self.slot, Memory { writers, table: None, queue, journal });
+        let cache = std::mem::replace(&mut state.cache, self.context.new_cache());
+        self.context.retire_writer(self.slot, Memory { cache, writers, table: None, queue, journal });
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod back_pressure;
 mod backlog;
+mod budget;
 pub(crate) mod data_writer;
 pub(crate) mod lent;
 pub(crate) mod readers;

@@ -84,6 +84,9 @@ pub(crate) struct Readers {
     known_read: u64,
     /// The last commit after which it looked for new readers.
     looked_after: u64,
+    /// Where each reader started before the list was last made again, by slot. Kept, so that a publish allocates nothing
+    /// when readers come and go.
+    starts: Vec<(SlotId, u64)>,
     /// Made when the first reliable subscription on another computer matches.
     backlog: Option<Box<Backlog>>,
 }
@@ -114,7 +117,7 @@ impl Readers {
     #[cold]
     fn refresh_slow(&mut self, registry: &Registry, offer: &Offer<'_>) {
         let far = self.far_readers();
-        let before = self.forget();
+        self.forget();
         self.deepest = 0;
         self.known_read = 0;
         let Channel { topic, match_key } = offer.channel;
@@ -137,7 +140,7 @@ impl Readers {
                 let lossless = offer.is_lossless() && reliable && requested.history() == History::KeepAll;
                 let waited_for = requested.is_waited_for();
                 let is_latched = [offer.qos.durability, requested.durability()] == [Durability::TransientLocal; 2];
-                let start = self.start(&before, found.slot, is_latched);
+                let start = self.start(found.slot, is_latched);
                 let views = PeerViews::new(context_id);
                 let is_far = reliable && requested.is_remote() && offer.readers == Kind::Subscription;
                 let far = is_far.then(|| registry.detail(found.slot)).flatten().map(|detail| detail.flags);
@@ -157,7 +160,7 @@ impl Readers {
                 });
             }
         });
-        self.list.sort_by_key(|reader| reader.context);
+        self.list.sort_unstable_by_key(|reader| reader.context);
         self.given_up.retain(|slot| self.list.iter().any(|reader| reader.slot == *slot));
         self.settle_backlog(registry, &far);
     }
@@ -190,10 +193,10 @@ impl Readers {
         backlog.add(size, least.and_then(|least| head.checked_sub(least)))
     }
 
-    /// The last sample that a reader does not need in any case. `before` is the result of [`forget`](Self::forget).
-    fn start(&self, before: &[(SlotId, u64)], slot: SlotId, is_latched: bool) -> u64 {
-        match before.binary_search_by_key(&slot.index, |(known, _)| known.index) {
-            Ok(at) if before[at].0 == slot => before[at].1,
+    /// The last sample that a reader does not need in any case.
+    fn start(&self, slot: SlotId, is_latched: bool) -> u64 {
+        match self.starts.binary_search_by_key(&slot.index, |(known, _)| known.index) {
+            Ok(at) if self.starts[at].0 == slot => self.starts[at].1,
             _ if is_latched => 0,
             // The look after that commit did not find the reader. So the reader has found the commit, and starts there
             // or later.
@@ -201,12 +204,12 @@ impl Readers {
         }
     }
 
-    /// Empties the list, and returns where each reader starts, by slot. Readers whose progress does not count now are
-    /// in it, too: it may count later.
-    fn forget(&mut self) -> Vec<(SlotId, u64)> {
-        let mut starts: Vec<_> = self.list.drain(..).map(|reader| (reader.slot, reader.start)).collect();
-        starts.sort_unstable_by_key(|(slot, _)| slot.index);
-        starts
+    /// Empties the list, and notes where each reader starts. Readers whose progress does not count now are noted, too:
+    /// it may count later.
+    fn forget(&mut self) {
+        self.starts.clear();
+        self.starts.extend(self.list.drain(..).map(|reader| (reader.slot, reader.start)));
+        self.starts.sort_unstable_by_key(|(slot, _)| slot.index);
     }
 
     /// Makes the readers that have not read everything up to `head` look again, and wakes them. The caller keeps the
@@ -244,6 +247,11 @@ impl Readers {
     /// The readers that may not miss a sample.
     pub(crate) fn lossless(&self) -> impl Iterator<Item = &Reader> {
         self.list.iter().filter(|reader| reader.lossless)
+    }
+
+    /// Whether a reader may miss samples.
+    pub(crate) fn any_lossy(&self) -> bool {
+        self.list.iter().any(|reader| !reader.lossless)
     }
 
     /// The last result of [`least_read`](Self::least_read).

@@ -5,15 +5,18 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use shoal_registry::{Registry, SlotId, SERVICE_DEPTH};
-use shoal_shm::arena::{AllocError, Arena};
+use shoal_shm::arena::{AllocError, Cache, KEEP};
 use shoal_shm::responses::ResponseTable;
 use shoal_shm::ring::Writer;
+use shoal_shm::sync::AtomicU64;
 use shoal_shm::unread;
 
 use crate::domain::adaptive_spin;
-use crate::domain::context::{Context, Memory};
+use crate::domain::closed::Memory;
+use crate::domain::context::Context;
 use crate::domain::marks::{class_bit, hot_cell, is_drained};
 use crate::domain::sender::names_to_ring;
+use crate::values::clock::mono_ns;
 use crate::values::error::Result;
 use crate::values::message::Outgoing;
 use crate::writing::sample::{no_memory, stride_for, Sample, Scratch};
@@ -25,6 +28,9 @@ pub(crate) struct Responses {
     table: Option<ResponseTable>,
     free: Vec<usize>,
     scratch: Scratch,
+    cache: Cache,
+    /// The rings of clients that have gone, with chunks that a hazard still named.
+    closing: Vec<Writer>,
 }
 
 struct ClientRing {
@@ -33,8 +39,9 @@ struct ClientRing {
 }
 
 impl Responses {
-    pub(crate) fn new(service: SlotId) -> Self {
-        Self { service, clients: HashMap::new(), table: None, free: Vec::new(), scratch: Scratch::new() }
+    pub(crate) fn new(context: &Context, service: SlotId) -> Self {
+        let (clients, scratch, cache) = (HashMap::new(), Scratch::new(), context.new_cache());
+        Self { service, clients, table: None, free: Vec::new(), scratch, cache, closing: Vec::new() }
     }
 
     /// Notes where the client of a request that was taken stands in the registry, and forgets clients that are gone.
@@ -50,18 +57,21 @@ impl Responses {
             .map(|(client, _)| *client)
             .collect();
         for client in gone {
-            self.forget(context, client);
+            self.forget(client);
         }
+        // The entry has left the table, and its descriptor with it. Only this copy is left to clear.
+        let (descriptor, hold) = (AtomicU64::new(0), &mut |chunk| registry.hazard_held_by_any(chunk));
+        self.closing.retain_mut(|writer| !writer.close(&mut self.cache, &descriptor, hold));
         self.clients.insert(client, ClientRing { client: slot, ring: None });
     }
 
-    fn forget(&mut self, context: &Context, client: [u8; 16]) {
+    fn forget(&mut self, client: [u8; 16]) {
         let Some((index, writer)) = self.clients.remove(&client).and_then(|client| client.ring) else { return };
         if let Some(table) = &self.table {
-            table.leave(&context.arena().lock(), index);
+            table.leave(&self.cache, index);
         }
         self.free.push(index);
-        context.free(Memory { writers: vec![writer], ..Memory::default() });
+        self.closing.push(writer);
     }
 
     /// Writes a response into the client's ring, and wakes the client. Drops the response if the client is gone.
@@ -86,6 +96,9 @@ impl Responses {
         let waker = registry.waker();
         waker.wake_named(cell.owner().0, names_to_ring(waker, slot));
         adaptive_spin::note_sent();
+        if self.cache.bytes() > KEEP {
+            self.cache.tidy(mono_ns());
+        }
         Ok(())
     }
 
@@ -96,11 +109,16 @@ impl Responses {
         let Some((index, writer)) = known.ring.as_mut() else { return Ok(()) };
         let drained = is_drained(cell, class_bit(self.service));
         writer.set_window(if drained { 1 } else { SERVICE_DEPTH });
-        let prepared = sample.prepare(context.arena(), writer, &mut self.scratch)?;
+        let reserved = writer.reserve(&mut self.cache, sample.size).or_else(|_| {
+            context.free_what_the_gone_have_left(sample.size as u64);
+            writer.reserve(&mut self.cache, sample.size)
+        });
+        let reserved = reserved.map_err(|source| no_memory(sample.size, source))?;
+        let prepared = sample.prepare(reserved, &mut self.cache, writer, &mut self.scratch)?;
         let reader = cell.owner().0;
         let hold = &mut |chunk| registry.hazard_held(reader, chunk);
-        let sent = table.commit(&mut context.arena().lock(), *index, |arena, head, ring| {
-            prepared.commit(arena, writer, &self.scratch, head, ring, hold)
+        let sent = table.commit(&mut self.cache, *index, |cache, head, ring| {
+            prepared.commit(cache, writer, &self.scratch, head, ring, hold)
         });
         sent.map(|_| ()).map_err(|source| no_memory(sample.size, source))
     }
@@ -110,35 +128,36 @@ impl Responses {
         if self.clients.get(&client).is_none_or(|known| known.ring.is_some()) {
             return Ok(());
         }
-        let mut arena = context.arena().lock();
         let index = match self.free.pop() {
             Some(index) => index,
-            None => self.next_index(context.registry(), &mut arena)?,
+            None => self.next_index(context.registry())?,
         };
         let Some(table) = &self.table else { return Ok(()) };
-        table.enter(&arena, index, client);
+        table.enter(&self.cache, index, client);
         if let Some(known) = self.clients.get_mut(&client) {
             known.ring = Some((index, Writer::new(context.registry().context_index(), stride_for(None), 1)));
         }
         Ok(())
     }
 
-    fn next_index(&mut self, registry: &Registry, arena: &mut Arena) -> std::result::Result<usize, AllocError> {
+    fn next_index(&mut self, registry: &Registry) -> std::result::Result<usize, AllocError> {
         if let Some(index) = self.table.as_mut().and_then(ResponseTable::next_index) {
             return Ok(index);
         }
         let Some(hot) = registry.hot(self.service.index) else { return Ok(0) };
-        let mut larger = ResponseTable::replaced(arena, hot.response_table(), self.table.as_ref())?;
+        let mut larger = ResponseTable::replaced(&mut self.cache, hot.response_table(), self.table.as_ref())?;
         let index = larger.next_index().unwrap_or(0);
         if let Some(old) = self.table.replace(larger) {
-            arena.free_later(old.block());
+            self.cache.free_later(old.block());
         }
         Ok(index)
     }
 
     /// The memory of all rings, which outlives the service: responses stay until they are read.
-    pub(crate) fn take_memory(&mut self) -> Memory {
-        let writers = self.clients.drain().filter_map(|(_, client)| client.ring).map(|(_, writer)| writer).collect();
-        Memory { writers, table: self.table.take().map(|table| table.block()), ..Memory::default() }
+    pub(crate) fn take_memory(&mut self, context: &Context) -> Memory {
+        let rings = self.clients.drain().filter_map(|(_, client)| client.ring).map(|(_, writer)| writer);
+        let writers = rings.chain(self.closing.drain(..)).collect();
+        let cache = std::mem::replace(&mut self.cache, context.new_cache());
+        Memory { cache, writers, table: self.table.take().map(|table| table.block()), queue: None, journal: None }
     }
 }

@@ -2,8 +2,7 @@
 
 use std::io;
 
-use parking_lot::Mutex;
-use shoal_shm::arena::{AllocError, Arena};
+use shoal_shm::arena::{AllocError, Cache};
 use shoal_shm::ring::{Reservation, SlotMeta, Writer, HEADER, MAX_STRIDE};
 use shoal_shm::sync::AtomicU64;
 
@@ -27,18 +26,15 @@ pub(crate) struct Sample<'a> {
 }
 
 impl<'a> Sample<'a> {
-    /// Serializes the message into reserved memory. The arena is not locked meanwhile, so that other publishers of the
-    /// process can go on. A body that goes into a slot is in `scratch` afterwards.
+    /// Serializes the message into reserved memory. A body that goes into a slot is in `scratch` afterwards.
     pub(crate) fn prepare(
         &self,
-        arena: &Mutex<Arena>,
+        mut reserved: Reservation,
+        cache: &mut Cache,
         writer: &mut Writer,
         scratch: &mut Scratch,
     ) -> Result<Prepared<'a>> {
-        let mut reserved =
-            writer.reserve(&mut *arena.lock(), self.size).map_err(|source| no_memory(self.size, source))?;
-        let chunk = reserved.body(&arena.lock());
-        let written = match chunk {
+        let written = match reserved.body(cache) {
             Some(mut chunk) => self.message.write(&mut chunk),
             None => self.message.write(room(scratch, self.size)),
         };
@@ -58,7 +54,7 @@ impl<'a> Sample<'a> {
             )),
             Err(error) => error,
         };
-        writer.abandon(&mut *arena.lock(), reserved);
+        writer.abandon(cache, reserved);
         Err(problem)
     }
 }
@@ -100,7 +96,7 @@ impl<'a> Prepared<'a> {
         Self { reserved, encapsulation: CDR_LITTLE_ENDIAN, related: 0, stamped: Stamped::OnLoan(stamped), logged: None }
     }
 
-    /// The sample's time. The arena is locked, so among the publishers of a process earlier samples have earlier times.
+    /// The sample's time.
     fn stamp(&self, sequence: u64) -> SlotMeta {
         let sent_at = mono_ns();
         let source_timestamp = wall_at(sent_at);
@@ -120,11 +116,11 @@ impl<'a> Prepared<'a> {
     }
 
     /// Writes the sample to a journal. It gets its time and its number there. `scratch` is what it was prepared with.
-    pub(crate) fn log(&mut self, journal: &mut Journal, arena: &Mutex<Arena>, scratch: &Scratch) -> io::Result<Undo> {
+    pub(crate) fn log(&mut self, journal: &mut Journal, cache: &Cache, scratch: &Scratch) -> io::Result<Undo> {
         let number = journal.last() + 1;
         let meta = SlotMeta { related: number, ..self.stamp(number) };
         let size = self.reserved.size();
-        let chunk = self.reserved.body(&arena.lock());
+        let chunk = self.reserved.body(cache);
         let body = chunk.as_deref().unwrap_or_else(|| scratch.get(..size).unwrap_or_default());
         let SlotMeta { sent_at, source_timestamp, .. } = meta;
         let (size, encapsulation) = (size as u32, self.encapsulation);
@@ -136,15 +132,15 @@ impl<'a> Prepared<'a> {
     }
 
     /// Gives up a sample that was not committed.
-    pub(crate) fn abandon(self, arena: &mut Arena, writer: &mut Writer) {
-        writer.abandon(arena, self.reserved);
+    pub(crate) fn abandon(self, cache: &mut Cache, writer: &mut Writer) {
+        writer.abandon(cache, self.reserved);
     }
 
     /// Gives the sample the next sequence number of the ring, and shows it to readers. `scratch` is what it was
     /// prepared with.
     pub(crate) fn commit(
         self,
-        arena: &mut Arena,
+        cache: &mut Cache,
         writer: &mut Writer,
         scratch: &Scratch,
         head: &AtomicU64,
@@ -153,9 +149,7 @@ impl<'a> Prepared<'a> {
     ) -> std::result::Result<u64, AllocError> {
         let meta = self.logged.unwrap_or_else(|| self.stamp(writer.head() + 1));
         let inline = scratch.get(..self.reserved.size()).unwrap_or_default();
-        let sequence = writer.commit(arena, self.reserved, meta, inline, head, ring, hold);
-        arena.tidy();
-        sequence
+        writer.commit(cache, self.reserved, meta, inline, head, ring, hold)
     }
 }
 

@@ -4,10 +4,9 @@ use std::path::PathBuf;
 use std::sync::mpsc::channel;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Duration;
 
 use shoal_registry::{ContextLife, JoinOptions, Observer, Registry};
-use shoal_rmw::{wait, Context, Node, Outcome};
+use shoal_rmw::{Context, Node, Outcome};
 use shoal_shm::segment::Access;
 
 use super::victim::Victim;
@@ -65,7 +64,7 @@ impl Scene {
 
     /// Makes the surviving context free the memory that nobody needs any more.
     pub fn collect(&self) {
-        assert_eq!(wait(&self.context, &[], &mut [], Some(Duration::ZERO)).expect("it lives"), Outcome::TimedOut);
+        drop(node(&self.context, "comes_and_goes"));
     }
 
     /// How many slots of the registry are in use, but not shown in the graph.

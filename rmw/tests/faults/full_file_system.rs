@@ -15,8 +15,9 @@ use std::time::Duration;
 use crate::common::loans::{body, fixed, LARGE};
 use crate::common::*;
 use shoal_rmw::{
-    filter::SampleFilter, wait, Client, Context, ContextOptions, Discovery, Durability, History, Incoming, Node,
-    Offered, Outcome, Publisher, Qos, Result, Service, Stream, Subscription, SubscriptionOptions, Waitable,
+    filter::SampleFilter, wait, Client, Context, ContextOptions, Discovery, Durability, EventKind, History, Incoming,
+    Node, Offered, Outcome, Publisher, Qos, Result, Service, Status, Stream, Subscription, SubscriptionOptions,
+    Waitable,
 };
 use shoal_test_support::{isolated, mount, own_mounts};
 
@@ -81,6 +82,16 @@ impl Space {
         }
     }
 
+    /// Checks that a subscription gets these messages. If memory was short and its publisher `may_drop` messages, the
+    /// oldest may be missing. Then the subscription has counted them as lost.
+    fn check_newest(&self, subscription: &Subscription, sent: &[Vec<u8>], may_drop: bool) {
+        let taken = take_all(subscription);
+        assert!(sent.ends_with(&taken), "{} of {} messages are not the newest", taken.len(), sent.len());
+        let Ok(Status::Counted(lost)) = subscription.event(EventKind::MessageLost).take() else { panic!("no event") };
+        let may_miss = if may_drop && self.free < PLENTY / 2 { lost.total } else { 0 };
+        assert!((sent.len() - taken.len()) as u64 <= may_miss, "{} of {}, {lost:?}", taken.len(), sent.len());
+    }
+
     fn check(&self, what: &'static str, error: &str) {
         let words: Vec<_> = error.split(' ').collect();
         let sizes = words.windows(2).filter(|pair| pair[1] == "bytes").filter_map(|pair| pair[0].parse::<u64>().ok());
@@ -136,7 +147,8 @@ fn scenario(space: &Space) {
             space.run(topic, || publisher.publish(&Bytes(body.clone())));
         }
         let kept = if qos.history == History::KeepAll { bodies.len() } else { qos.depth as usize };
-        assert_eq!(take_all(&subscription), bodies[bodies.len() - kept..], "{topic}");
+        let may_drop = qos.durability == Durability::Volatile;
+        space.check_newest(&subscription, &bodies[bodies.len() - kept..], may_drop);
     }
     // More than the registry has slots for at the start.
     let many = |_| space.run("slots", || Publisher::new(&node, "/many", bytes_type(), depth(1)));
@@ -157,7 +169,7 @@ fn filter(space: &Space, node: &Arc<Node>) {
     for number in 0..100 {
         space.run("/rare", || publisher.publish(&Bytes(body(number, 5000))));
     }
-    assert_eq!(take_all(&subscription), [body(40, 5000), body(80, 5000)]);
+    space.check_newest(&subscription, &[body(40, 5000), body(80, 5000)], true);
 }
 
 fn lend(space: &Space, node: &Arc<Node>) {
@@ -170,7 +182,7 @@ fn lend(space: &Space, node: &Arc<Node>) {
         unsafe { at.as_ptr().copy_from_nonoverlapping(body(number, LARGE).as_ptr(), LARGE) };
         space.run("publish loan", || publisher.publish_loan(at.as_ptr()));
     }
-    assert_eq!(take_all(&subscription), [0, 1, 2].map(|number| body(number, LARGE)));
+    space.check_newest(&subscription, &[0, 1, 2].map(|number| body(number, LARGE)), true);
 }
 
 fn serve(space: &Space, node: &Arc<Node>) {

@@ -27,7 +27,7 @@ fn publishing_and_waiting_free_no_memory_of_other_publishers() {
     let [command, scan] = ["/command", "/scan"].map(|topic| publisher(&robot, topic, depth(10)));
     let viewer = subscription(&far, "/scan", depth(10));
     send(&command, [1]);
-    (0..4).for_each(|_| assert!(send(&scan, vec![1; 200_000]) > 0));
+    (0..4).for_each(|_| assert!(send(&scan, vec![1; 100_000]) > 0));
     drop(scan);
     assert_eq!(take_all(&viewer).len(), 4);
     let before = usage(domain);
@@ -35,7 +35,7 @@ fn publishing_and_waiting_free_no_memory_of_other_publishers() {
     assert_eq!(wait(&context, &[], &mut [], Some(Duration::ZERO)).expect("it lives"), Outcome::TimedOut);
     assert_eq!(usage(domain), before);
     graph::endpoints(&context, Kind::Publisher, "/scan").expect("it lives");
-    assert!(usage(domain) + 800_000 < before, "a graph query frees it: {} of {before} bytes", usage(domain));
+    assert!(usage(domain) + 400_000 < before, "a graph query frees it: {} of {before} bytes", usage(domain));
 }
 
 #[test]
@@ -48,4 +48,15 @@ fn the_images_of_a_destroyed_camera_are_freed_once_they_are_read_though_its_node
     drop(camera);
     assert_eq!(take_all(&viewer).len(), 4);
     until("the images to be freed", || usage(domain) < MIB as u64);
+}
+
+#[test]
+fn the_slots_of_a_long_queue_are_freed_after_their_publisher() {
+    let domain = domain();
+    let robot = node(&context(domain), "robot");
+    let recorder = subscription(&robot, "/text", depth(20_000));
+    let talker = publisher(&robot, "/text", depth(1));
+    (0..20_000).for_each(|_| assert!(send(&talker, [1]) > 0));
+    drop((recorder, talker));
+    until("the slots to be freed", || usage(domain) < MIB as u64);
 }

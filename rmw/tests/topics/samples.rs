@@ -313,6 +313,7 @@ fn memory_that_is_kept_for_a_reader_is_free_as_soon_as_it_unsubscribes() {
     assert!(held - before >= (COUNT * LEN) as u64, "{held} bytes with what is kept for the reader, {before} before");
     drop(kept);
     send(&one, [2]);
+    assert!(usage(domain) < before + (2 << 20), "{} bytes are kept for a reader that has gone", usage(domain));
     (0..COUNT).for_each(|_| assert!(send(&other, vec![1; LEN]) > 0));
-    assert_eq!(usage(domain), held, "another publisher uses the memory again, and needs no more");
+    assert!(usage(domain) < held + (4 << 20), "another publisher uses the memory again: {} bytes", usage(domain));
 }

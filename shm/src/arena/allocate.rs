@@ -7,7 +7,10 @@ use crate::segment::sys::page_size;
 use crate::sync::FIRST_SEGMENT;
 use std::sync::Arc;
 
-/// A new segment is as large as all others together, but at most this many bytes, unless one block needs more.
+/// Up to this many bytes, a new segment is as large as all others together.
+const DOUBLING: u64 = 128 << 10;
+
+/// No segment is larger than this many bytes, unless one block needs more.
 const MAX_GROWTH: u64 = 64 << 20;
 
 /// Sizes from here on are rounded up to a multiple of this.
@@ -34,7 +37,6 @@ impl Arena {
                 self.pool.take_whole(rounded)
             }
         };
-        self.peak = self.peak.max(self.pool.in_use());
         block.ok_or(AllocError::TooLarge { asked: len as u64, most: MAX_SEGMENT })
     }
 
@@ -74,11 +76,11 @@ impl Arena {
         }
     }
 
-    /// Adds a segment that is as large as all others together. If there is no room for that, it is just large enough.
+    /// Adds a segment with room for further blocks. If the file system has no room for that, it is just large enough.
     fn grow(&mut self, needed: u64) -> Result<(), AllocError> {
         let page = (page_size() as u64).min(FIRST_SEGMENT as u64);
         let needed = needed.next_multiple_of(page);
-        let wanted = self.pool.committed().clamp(FIRST_SEGMENT as u64, MAX_GROWTH).max(needed).next_multiple_of(page);
+        let wanted = segment_for(needed, self.pool.committed());
         let number = u16::try_from(self.next_number).map_err(|_| AllocError::TooManySegments)?;
         let segment = match self.backing.create(number, wanted) {
             Err(AllocError::NoSpace { .. }) if wanted > needed => self.backing.create(number, needed)?,
@@ -89,6 +91,14 @@ impl Arena {
         self.segments.insert(number, Arc::new(segment));
         Ok(())
     }
+}
+
+/// The length of the next segment: a whole number of the blocks that are needed. Beyond [`DOUBLING`] it adds at most a
+/// quarter to the arena, so that few pages are reserved in vain, and readers still have few files to map.
+fn segment_for(needed: u64, committed: u64) -> u64 {
+    let quarter = (committed / 4).min(MAX_GROWTH);
+    let step = committed.clamp(FIRST_SEGMENT as u64, DOUBLING).max(quarter);
+    (step / needed).max(1) * needed
 }
 
 /// The length of a block for `len` bytes. `None` if it is beyond the longest segment.

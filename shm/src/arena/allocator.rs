@@ -27,10 +27,6 @@ pub struct Arena {
     pub(super) next_number: u32,
     pub(super) generation: u32,
     closed: bool,
-    /// The most bytes that were in use since [`looked`](Self::looked).
-    pub(super) peak: u64,
-    /// When the arena last looked for memory to give back.
-    pub(super) looked: Instant,
     /// Blocks that are free soon, and since when nobody uses them. See [`free_later`](Self::free_later).
     pub(super) leaving: VecDeque<(Instant, Block)>,
     pub(super) grace: Duration,
@@ -61,8 +57,6 @@ impl Arena {
             next_number: 0,
             generation: fork_generation(),
             closed: false,
-            peak: 0,
-            looked: Instant::now(),
             leaving: VecDeque::new(),
             grace: GRACE,
         }
@@ -76,9 +70,7 @@ impl Arena {
 
     /// The words of a block. Empty if the block is not one of this arena.
     pub fn words(&self, block: Block) -> &[AtomicU64] {
-        let words = self.segments.get(&block.segment).and_then(|segment| {
-            segment.words(usize::try_from(block.offset).ok()?, usize::try_from(block.len / 8).ok()?)
-        });
+        let words = self.segments.get(&block.segment).and_then(|segment| block.words_in(segment));
         debug_assert!(words.is_some(), "{block:?} is not a block of this arena");
         words.unwrap_or(&[])
     }

@@ -1,5 +1,8 @@
 //! Where a piece of an arena's memory lies.
 
+use crate::segment::Segment;
+use crate::sync::AtomicU64;
+
 /// The longest segment in bytes: an offset in units of 64 bytes then fits into 28 bits.
 pub const MAX_SEGMENT: u64 = 1 << 34;
 
@@ -13,4 +16,12 @@ pub struct Block {
     pub offset: u64,
     /// Length in bytes. It is what the caller asked for, rounded up: to 64 bytes below 4 KiB, to 4 KiB from there on.
     pub len: u64,
+}
+
+impl Block {
+    /// The words of this block, given its segment.
+    #[inline]
+    pub(super) fn words_in(self, segment: &Segment) -> Option<&[AtomicU64]> {
+        segment.words(usize::try_from(self.offset).ok()?, usize::try_from(self.len / 8).ok()?)
+    }
 }

@@ -4,23 +4,20 @@ use super::allocator::Arena;
 use super::block::Block;
 use std::time::Instant;
 
-/// The arena keeps this many free bytes in any case: giving them back is not worth a system call.
-const KEEP: u64 = 1 << 20;
+/// So many bytes count as little memory: giving them back is not worth a system call.
+pub const KEEP: u64 = 512 << 10;
 
 /// From this segment number on, the arena keeps empty segments and gives back only their pages. Numbers are never used
 /// twice, so a process that allocates and frees for years would otherwise run out of them.
 pub(super) const THRIFT: u32 = 1 << 15;
 
 impl Arena {
-    /// Takes a block back. What is then free for longer goes back to the file system, see [`tidy`](Self::tidy).
+    /// Takes a block back. Its pages stay reserved until [`tidy`](Self::tidy) or [`trim`](Self::trim).
     ///
     /// A block that is not in use is a bug of the caller, and is ignored.
     pub fn free(&mut self, block: Block) {
         let known = self.pool.give(block);
         debug_assert!(known, "{block:?} is not in use");
-        if known {
-            self.settle();
-        }
     }
 
     /// Takes a block back, but leaves its content for another second. The first call to the arena after that frees it.
@@ -33,6 +30,11 @@ impl Arena {
         self.leaving.push_back((Instant::now(), block));
     }
 
+    /// How many bytes are in the blocks of [`free_later`](Self::free_later).
+    pub fn leaving(&self) -> u64 {
+        self.leaving.iter().map(|(_, block)| block.len).sum()
+    }
+
     /// Frees the blocks of [`free_later`](Self::free_later) whose time is over.
     pub(super) fn free_due(&mut self) {
         while let Some(&(_, block)) = self.leaving.front().filter(|(since, _)| since.elapsed() >= self.grace) {
@@ -41,34 +43,11 @@ impl Arena {
         }
     }
 
-    /// Gives back memory that was not needed lately. The owner calls this after every publication; it is cheap while
-    /// little memory is free.
-    ///
-    /// Once a second the arena compares its free bytes with the most bytes that were in use during that second (and at
-    /// least [`KEEP`]). If more is free, it gives back memory until half of that is left. So large samples that come
-    /// and go cost no system call, and the memory of a burst goes back with the next publication after it.
-    ///
-    /// When twice that much is free, the arena does not wait for the second to end. This happens when samples grow, and
-    /// none fits into the memory of an earlier one.
+    /// Gives free memory back to the file system, if there is more than [`KEEP`].
     pub fn tidy(&mut self) {
         self.free_due();
-        self.settle();
-    }
-
-    /// As [`tidy`](Self::tidy), without looking for blocks that are due.
-    fn settle(&mut self) {
-        let most = self.peak.max(KEEP);
-        if self.pool.idle() <= most && self.peak == self.pool.in_use() || self.usable().is_err() {
-            return;
-        }
-        if self.looked.elapsed() >= self.grace {
-            self.looked = Instant::now();
-            self.peak = self.pool.in_use();
-            if self.pool.idle() > most {
-                self.give_back(most / 2);
-            }
-        } else if self.pool.idle() > most * 2 {
-            self.give_back(most);
+        if self.pool.idle() > KEEP && self.usable().is_ok() {
+            self.give_back(KEEP / 2);
         }
     }
 

@@ -1,6 +1,6 @@
 //! The allocator for the shared memory that one context owns: its rings and its payloads.
 //!
-//! Each context has one [`Arena`] and shares it with nobody. Only the blocks that it hands out lie in shared memory.
+//! Each context has one [`Arena`] behind a lock, and each of its endpoints a [`Cache`] in front of it. Only the blocks that it hands out lie in shared memory.
 //! The lists of free and used blocks lie on the ordinary heap, so no other process can read or damage them. When the
 //! process dies, it leaves nothing but segment files, which another process unlinks.
 //!
@@ -18,19 +18,24 @@
 //!
 //! # Files, lowest first
 //! `block` and `error` (what callers see), `ranges` and `pool` (which bytes are free), `backing` (where segments come
-//! from), `allocator` (the [`Arena`] itself), `give_back` (freeing), `allocate`.
+//! from), `allocator` (the [`Arena`] itself), `give_back` (freeing), `allocate`; `spares` and `cache` (the blocks of
+//! one endpoint).
 
 mod allocate;
 mod allocator;
 mod backing;
 mod block;
+mod cache;
 mod error;
 mod give_back;
 mod pool;
 mod ranges;
+mod spares;
 #[cfg(test)]
 mod tests;
 
 pub use allocator::Arena;
 pub use block::{Block, MAX_SEGMENT};
+pub use cache::Cache;
 pub use error::AllocError;
+pub use give_back::KEEP;

@@ -54,6 +54,16 @@ fn the_first_segment_is_small_and_further_ones_double() {
 }
 
 #[test]
+fn large_blocks_reserve_at_most_a_quarter_more_than_they_need() {
+    let mut arena = Arena::heap();
+    for count in 1..=20 {
+        arena.alloc(2 << 20).unwrap();
+        arena.alloc(64).unwrap();
+        assert!(arena.committed() <= count * (2 << 20) * 5 / 4 + (1 << 20), "{} for {count}", arena.committed());
+    }
+}
+
+#[test]
 fn where_doubling_does_not_fit_what_is_needed_does() {
     let mut arena = Arena::heap_with_budget(100 << 10);
     arena.alloc(32 << 10).unwrap();
@@ -115,8 +125,6 @@ fn a_load_that_goes_is_given_back_and_its_segment_number_is_not_used_again() {
     arena.free(large);
     assert_eq!(arena.alloc(8 << 20).unwrap(), large, "a load that comes and goes makes no system call");
     arena.free(large);
-    arena.grace = std::time::Duration::ZERO; // as if time had passed
-    arena.tidy();
     arena.tidy();
     assert_eq!(arena.committed(), FIRST_SEGMENT);
     assert_eq!(dir.names().unwrap(), ["c0ffee.0"]);
@@ -242,8 +250,6 @@ fn op() -> impl Strategy<Value = Op> {
 fn compare(mut arena: Arena, ops: Vec<Op>) {
     let mut live: Vec<(Block, u64)> = Vec::new();
     let mut most_live = 0;
-    arena.grace = std::time::Duration::ZERO; // every free is a look
-    let mut peak = 0;
     for (op, tag) in ops.into_iter().zip(1_u64..) {
         let freed = matches!(op, Op::Free(_)) && !live.is_empty();
         match op {
@@ -260,6 +266,7 @@ fn compare(mut arena: Arena, ops: Vec<Op>) {
                 let (block, tag) = live.swap_remove(index.index(live.len()));
                 assert_intact(&arena, block, tag);
                 arena.free(block);
+                arena.tidy();
             }
             Op::Free(_) => {}
             Op::Trim => arena.trim(),
@@ -268,13 +275,11 @@ fn compare(mut arena: Arena, ops: Vec<Op>) {
         let in_use: u64 = live.iter().map(|(block, _)| block.len).sum();
         assert_eq!(arena.in_use() as u64, in_use);
         most_live = most_live.max(live.len() as u64);
-        peak = peak.max(in_use);
         if freed {
             let idle = arena.committed() as u64 - in_use;
             // The arena cannot give back the parts of pages beside each block.
             let fragments = (most_live + 8) * 8192;
-            assert!(idle <= 2 * peak.max(1 << 20) + fragments, "{idle} idle, {in_use} in use, {peak} lately");
-            peak = in_use;
+            assert!(idle <= (1 << 20) + fragments, "{idle} idle, {in_use} in use");
         }
     }
     live.iter().for_each(|&(block, tag)| assert_intact(&arena, block, tag));

@@ -9,9 +9,9 @@
 //! reaped.
 
 use super::{acked, acknowledge};
-use crate::arena::{AllocError, Arena, Block};
+use crate::arena::{AllocError, Block};
 use crate::crash_point;
-use crate::ring::{RingDesc, Segments};
+use crate::ring::{Memory, RingDesc, Segments};
 use crate::sync::{fence, AtomicU64, Ordering};
 
 const LINE: usize = 64;
@@ -56,13 +56,18 @@ impl AckTable {
     ///
     /// # Errors
     /// There is no memory. The old table stays.
-    pub fn rebuild(&mut self, arena: &mut Arena, name: &AtomicU64, writers: &[(u64, u64)]) -> Result<(), AllocError> {
+    pub fn rebuild(
+        &mut self,
+        arena: &mut impl Memory,
+        name: &AtomicU64,
+        writers: &[(u64, u64)],
+    ) -> Result<(), AllocError> {
         self.rebuild_with::<Full>(arena, name, writers)
     }
 
     fn rebuild_with<S: Strength>(
         &mut self,
-        arena: &mut Arena,
+        arena: &mut impl Memory,
         name: &AtomicU64,
         writers: &[(u64, u64)],
     ) -> Result<(), AllocError> {
@@ -89,20 +94,20 @@ impl AckTable {
     /// Says that a writer has been read up to `sequence`. `index` is the place that its entry would have in a new
     /// table. `wanted` and the answer are those of [`acknowledge`].
     #[must_use = "a blocked writer is to be rung"]
-    pub fn acknowledge(&self, arena: &Arena, key: u64, index: usize, sequence: u64, wanted: &AtomicU64) -> bool {
+    pub fn acknowledge(&self, arena: &impl Memory, key: u64, index: usize, sequence: u64, wanted: &AtomicU64) -> bool {
         self.entry(arena, key, index).is_some_and(|entry| acknowledge(entry, sequence, wanted))
     }
 
     /// The word that tells a writer how far it has been read. It is not at `index` in a table that could not be
     /// replaced.
-    fn entry<'a>(&self, arena: &'a Arena, key: u64, index: usize) -> Option<&'a AtomicU64> {
+    fn entry<'a>(&self, arena: &'a impl Memory, key: u64, index: usize) -> Option<&'a AtomicU64> {
         let mut entries = arena.words(self.block?).chunks_exact(ENTRY_WORDS);
         let own = |entry: &&[AtomicU64]| entry[0].load(Ordering::Relaxed) == key;
         entries.clone().nth(index).filter(own).or_else(|| entries.find(own)).map(|entry| &entry[1])
     }
 
     /// Frees the table.
-    pub fn free(&mut self, arena: &mut Arena) {
+    pub fn free(&mut self, arena: &mut impl Memory) {
         self.block.take().into_iter().for_each(|block| arena.free_later(block));
     }
 }

@@ -9,9 +9,9 @@
 //! Only the service writes the table. If it dies between any two stores, a client sees an entry that is not in use, or
 //! a head from before the response.
 
-use crate::arena::{AllocError, Arena, Block};
+use crate::arena::{AllocError, Block};
 use crate::crash_point;
-use crate::ring::{plausible, RingDesc, Segments};
+use crate::ring::{plausible, Memory, RingDesc, Segments};
 use crate::sync::{fence, AtomicU64, Ordering};
 
 const ENTRY_BYTES: usize = 64;
@@ -66,7 +66,7 @@ impl ResponseTable {
     /// # Errors
     /// There is no memory. Nothing has changed.
     pub fn replaced(
-        arena: &mut Arena,
+        arena: &mut impl Memory,
         name: &AtomicU64,
         old: Option<&ResponseTable>,
     ) -> Result<ResponseTable, AllocError> {
@@ -74,7 +74,7 @@ impl ResponseTable {
     }
 
     fn replaced_with<S: Strength>(
-        arena: &mut Arena,
+        arena: &mut impl Memory,
         name: &AtomicU64,
         old: Option<&ResponseTable>,
     ) -> Result<ResponseTable, AllocError> {
@@ -101,11 +101,11 @@ impl ResponseTable {
     }
 
     /// Gives a free entry to a client.
-    pub fn enter(&self, arena: &Arena, index: usize, client: [u8; 16]) {
+    pub fn enter(&self, arena: &impl Memory, index: usize, client: [u8; 16]) {
         self.enter_with::<Full>(arena, index, client);
     }
 
-    fn enter_with<S: Strength>(&self, arena: &Arena, index: usize, client: [u8; 16]) {
+    fn enter_with<S: Strength>(&self, arena: &impl Memory, index: usize, client: [u8; 16]) {
         let entry = self.entry(arena, index);
         let (low, high) = words_of(client);
         entry[HEAD].store(0, Ordering::Relaxed);
@@ -118,7 +118,7 @@ impl ResponseTable {
     }
 
     /// Frees a client's entry.
-    pub fn leave(&self, arena: &Arena, index: usize) {
+    pub fn leave(&self, arena: &impl Memory, index: usize) {
         self.entry(arena, index)[IN_USE].store(0, Ordering::Release);
     }
 
@@ -126,11 +126,11 @@ impl ResponseTable {
     ///
     /// These words lie in the arena that the commit changes. So it gets copies, which are then stored in the order of a
     /// commit.
-    pub fn commit<R>(
+    pub fn commit<M: Memory, R>(
         &self,
-        arena: &mut Arena,
+        arena: &mut M,
         index: usize,
-        commit: impl FnOnce(&mut Arena, &AtomicU64, &AtomicU64) -> R,
+        commit: impl FnOnce(&mut M, &AtomicU64, &AtomicU64) -> R,
     ) -> R {
         let entry = self.entry(arena, index);
         let [head, ring] = [HEAD, RING].map(|word| AtomicU64::new(entry[word].load(Ordering::Relaxed)));
@@ -144,7 +144,7 @@ impl ResponseTable {
         committed
     }
 
-    fn grown(arena: &mut Arena, old: Option<&ResponseTable>) -> Result<ResponseTable, AllocError> {
+    fn grown(arena: &mut impl Memory, old: Option<&ResponseTable>) -> Result<ResponseTable, AllocError> {
         let log2_capacity = old.map_or(2, |old| old.log2_capacity + 1);
         let block = arena.alloc(ENTRY_BYTES << log2_capacity)?;
         let table = ResponseTable {
@@ -167,7 +167,7 @@ impl ResponseTable {
         RingDesc::pack(segment, offset, self.log2_capacity, ENTRY_BYTES, self.generation)
     }
 
-    fn entry<'a>(&self, arena: &'a Arena, index: usize) -> &'a [AtomicU64] {
+    fn entry<'a>(&self, arena: &'a impl Memory, index: usize) -> &'a [AtomicU64] {
         &arena.words(self.block)[index * ENTRY_WORDS..(index + 1) * ENTRY_WORDS]
     }
 }

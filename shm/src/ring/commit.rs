@@ -63,6 +63,7 @@ impl<S: Strength> Writer<S> {
         crash_point!("ring.slot_committed");
         self.head = seq;
         self.chunks.push_back(reservation.block);
+        self.kept_bytes += reservation.block.map_or(0, |block| block.len);
         head.store(seq, S::HEAD);
         crash_point!("ring.head_moved");
         self.retire_surplus(arena, hazard_held);

@@ -14,13 +14,27 @@ use crate::sync::{AtomicU64, Ordering, EXHAUSTIVE};
 pub(super) const FIRST_LOG2: u32 = if EXHAUSTIVE { 1 } else { 2 };
 
 impl<S: Strength> Writer<S> {
-    /// Makes sure that the next sample overwrites none that is kept.
+    /// Makes sure that the next sample overwrites none that is kept. A commit does this, too.
+    ///
+    /// # Errors
+    /// There is no memory for a larger region. Nothing has changed.
     #[inline]
-    pub(super) fn make_room(&mut self, arena: &mut impl Memory, desc: &AtomicU64) -> Result<(), AllocError> {
+    pub fn make_room(&mut self, arena: &mut impl Memory, desc: &AtomicU64) -> Result<(), AllocError> {
+        self.next_log2().map_or(Ok(()), |log2_capacity| self.grow_slow(arena, desc, log2_capacity))
+    }
+
+    /// How many bytes [`make_room`](Self::make_room) would allocate.
+    #[inline]
+    pub fn growth(&self) -> u64 {
+        self.next_log2().map_or(0, |log2_capacity| (self.stride as u64) << log2_capacity)
+    }
+
+    /// The capacity of the region that the next sample needs, as a power of two. `None`: the ring has a free slot.
+    #[inline]
+    fn next_log2(&self) -> Option<u32> {
         match self.region {
-            Some(region) if self.chunks.len() < 1 << region.log2_capacity => Ok(()),
-            Some(region) => self.grow_slow(arena, desc, region.log2_capacity + 1),
-            None => self.grow_slow(arena, desc, FIRST_LOG2),
+            Some(region) => (self.chunks.len() >= 1 << region.log2_capacity).then_some(region.log2_capacity + 1),
+            None => Some(FIRST_LOG2),
         }
     }
 

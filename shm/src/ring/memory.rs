@@ -1,9 +1,11 @@
-//! How a ring's writer gets memory.
+//! How the writer of a ring or of a table gets memory.
 
-use crate::arena::{AllocError, Arena, Block};
+use crate::arena::{AllocError, Arena, Block, Cache};
+use crate::segment::Segment;
 use crate::sync::AtomicU64;
+use std::sync::Arc;
 
-/// An allocator of shared memory. [`Arena`] is the real one; models and tests have their own.
+/// An allocator of shared memory. Endpoints use a [`Cache`]; models and tests use an [`Arena`], or their own.
 pub trait Memory {
     /// A block of at least `len` bytes that starts on a cache line. It may contain anything.
     fn alloc(&mut self, len: usize) -> Result<Block, AllocError>;
@@ -17,6 +19,8 @@ pub trait Memory {
     }
     /// The words of a block that [`alloc`](Memory::alloc) gave.
     fn words(&self, block: Block) -> &[AtomicU64];
+    /// The segment of such a block, by its number.
+    fn segment(&self, number: u16) -> Option<&Arc<Segment>>;
 }
 
 impl Memory for Arena {
@@ -37,5 +41,35 @@ impl Memory for Arena {
     #[inline]
     fn words(&self, block: Block) -> &[AtomicU64] {
         Arena::words(self, block)
+    }
+
+    fn segment(&self, number: u16) -> Option<&Arc<Segment>> {
+        Arena::segment(self, number)
+    }
+}
+
+impl Memory for Cache {
+    #[inline]
+    fn alloc(&mut self, len: usize) -> Result<Block, AllocError> {
+        Cache::alloc(self, len)
+    }
+
+    #[inline]
+    fn free(&mut self, block: Block) {
+        Cache::free(self, block);
+    }
+
+    fn free_later(&mut self, block: Block) {
+        Cache::free_later(self, block);
+    }
+
+    #[inline]
+    fn words(&self, block: Block) -> &[AtomicU64] {
+        Cache::words(self, block)
+    }
+
+    #[inline]
+    fn segment(&self, number: u16) -> Option<&Arc<Segment>> {
+        Cache::segment(self, number)
     }
 }

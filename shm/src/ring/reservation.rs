@@ -1,6 +1,7 @@
 //! Room for a sample that is not published yet.
 
-use crate::arena::{Arena, Block};
+use super::memory::Memory;
+use crate::arena::Block;
 use crate::segment::Segment;
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
@@ -56,8 +57,8 @@ pub struct Body<'a> {
 
 impl Reservation {
     /// The bytes of the chunk, to write the body into them. No reader sees them before the commit. `None` if the body
-    /// is inline. While the caller writes, other threads may use the arena.
-    pub fn body<'a>(&'a mut self, arena: &Arena) -> Option<Body<'a>> {
+    /// is inline.
+    pub fn body<'a>(&'a mut self, arena: &impl Memory) -> Option<Body<'a>> {
         let block = self.block?;
         let segment = arena.segment(block.segment)?.clone();
         let at = segment.bytes_mut_ptr(usize::try_from(block.offset).ok()? + usize::from(self.skip), self.size())?;

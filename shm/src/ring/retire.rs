@@ -29,8 +29,9 @@ impl<S: Strength> Writer<S> {
         }
     }
 
+    /// Retires the oldest sample, even if it is within the window. A reader that has not read it finds it lapped.
     #[inline]
-    fn retire_oldest(&mut self, arena: &mut impl Memory, hazard_held: &mut dyn FnMut(u64) -> bool) {
+    pub fn retire_oldest(&mut self, arena: &mut impl Memory, hazard_held: &mut dyn FnMut(u64) -> bool) {
         let seq = self.head + 1 - self.chunks.len() as u64;
         let Some(chunk) = self.chunks.pop_front() else { return };
         if let Some(slot) = self.slot(arena, seq) {
@@ -38,6 +39,7 @@ impl<S: Strength> Writer<S> {
         }
         crash_point!("ring.retired");
         if let Some(block) = chunk {
+            self.kept_bytes -= block.len;
             self.release(arena, block, hazard_held);
         }
     }
@@ -78,6 +80,11 @@ impl<S: Strength> Writer<S> {
     /// How many chunks are in limbo: they wait until readers clear their hazards.
     pub fn in_limbo(&self) -> usize {
         self.limbo.len()
+    }
+
+    /// How many bytes those chunks take.
+    pub fn limbo_bytes(&self) -> u64 {
+        self.limbo.iter().map(|block| block.len).sum()
     }
 
     /// Ends the ring: the descriptor says "no ring", and all memory is freed that no hazard names. True if that was

@@ -79,6 +79,10 @@ impl Memory for Pool {
     fn words(&self, block: Block) -> &[AtomicU64] {
         self.segment.words(block.offset as usize, (block.len as usize).div_ceil(8)).expect("a block of this pool")
     }
+
+    fn segment(&self, number: u16) -> Option<&Arc<Segment>> {
+        (number == SEGMENT).then_some(&self.segment)
+    }
 }
 
 /// The memory of the ring as a reader sees it: the owner's heap, or a read-only mapping of the owner's file.

@@ -30,6 +30,8 @@ pub struct Writer<S = Full> {
     pub(super) region: Option<Region>,
     /// The samples that are kept, with the chunk of each that has one. The last one is sample `head`.
     pub(super) chunks: VecDeque<Option<Block>>,
+    /// The length of these chunks together.
+    pub(super) kept_bytes: u64,
     /// Chunks of retired samples that a reader may still be looking at.
     pub(super) limbo: Vec<Block>,
     strength: PhantomData<S>,
@@ -55,6 +57,7 @@ impl<S: Strength> Writer<S> {
             generation: 0,
             region: None,
             chunks: VecDeque::new(),
+            kept_bytes: 0,
             limbo: Vec::new(),
             strength: PhantomData,
         }
@@ -68,6 +71,16 @@ impl<S: Strength> Writer<S> {
     /// How many samples the writer keeps.
     pub fn window(&self) -> u32 {
         self.window
+    }
+
+    /// How many samples are not retired.
+    pub fn kept(&self) -> usize {
+        self.chunks.len()
+    }
+
+    /// How many bytes the chunks of those samples take.
+    pub fn kept_bytes(&self) -> u64 {
+        self.kept_bytes
     }
 
     /// The last committed sequence number. 0 before the first one.

@@ -170,9 +170,9 @@ impl DomainDir {
         written.and_then(|()| sys::rename(&self.dir, &new, name, 0)).inspect_err(|_| drop(self.unlink(&new)))
     }
 
-    /// How many bytes are free in its file system. `None` if that has no limit.
-    pub fn room(&self) -> Option<u64> {
-        sys::room(&self.dir)
+    /// The size of its file system, and how much is free. `None` if the file system has no limit.
+    pub fn space(&self) -> Option<sys::Space> {
+        sys::space(&self.dir)
     }
 
     /// Opens an ordinary file of the directory for reading.

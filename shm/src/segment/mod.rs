@@ -30,4 +30,5 @@ pub use access::Access;
 pub use dir::DomainDir;
 pub use error::{with_remedy, CreateError, DirError, OpenError, REMOVED};
 pub use owned::Segment;
+pub use sys::Space;
 pub use view::View;

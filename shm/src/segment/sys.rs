@@ -87,7 +87,7 @@ pub(crate) fn rename(dir: &File, from: &str, to: &str, flags: libc::c_uint) -> i
 
 /// Reserves the pages under a byte range, so that writing there cannot fail. Makes the file as long as that needs.
 pub(crate) fn allocate(file: &File, offset: u64, len: u64) -> io::Result<()> {
-    if len > FALLOCATE_STEP && room(file).is_some_and(|room| room < len) {
+    if len > FALLOCATE_STEP && space(file).is_some_and(|space| space.free < len) {
         // The steps before the failure would fill the file system for a moment, and other processes would find no
         // space.
         return Err(io::Error::from_raw_os_error(libc::ENOSPC));
@@ -112,13 +112,23 @@ pub(super) fn in_steps(len: u64, mut reserve: impl FnMut(u64, u64) -> io::Result
     Ok(())
 }
 
-/// How many bytes are free in the file's file system. `None` if it has no limit.
-pub(crate) fn room(file: &File) -> Option<u64> {
+/// The size of a file system, and how much of it is free, in bytes.
+#[derive(Copy, Clone, Debug)]
+pub struct Space {
+    /// What is not in use.
+    pub free: u64,
+    /// All of it.
+    pub total: u64,
+}
+
+/// The space of the file's file system. `None` if it has no limit.
+pub(crate) fn space(file: &File) -> Option<Space> {
     // SAFETY: all zeros is a valid value of this plain structure.
     let mut found: libc::statvfs64 = unsafe { std::mem::zeroed() };
     // SAFETY: an open descriptor, and a result that lives through the call.
     retry(|| unsafe { libc::fstatvfs64(file.as_raw_fd(), &mut found) }).ok()?;
-    (found.f_blocks > 0).then(|| found.f_bavail.saturating_mul(found.f_frsize))
+    let [free, total] = [found.f_bavail, found.f_blocks].map(|blocks| blocks.saturating_mul(found.f_frsize));
+    (total > 0).then_some(Space { free, total })
 }
 
 /// Gives the pages that lie wholly inside a byte range back to the file system. They read as zeros afterwards.

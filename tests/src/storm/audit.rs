@@ -11,7 +11,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
-/// How many unused bytes each context may keep (`shoal_shm::arena`).
+/// How many unused bytes each context may keep: in its arena, and as spares of an endpoint (`shoal_shm::arena`).
 const IDLE: u64 = 1 << 20;
 
 /// The size of the responses that the server keeps for a client. A victim leaves at most 30 of them unread, in a ring

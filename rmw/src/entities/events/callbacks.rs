@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use shoal_registry::SlotId;
+use shoal_shm::sync::Mutex;
 
 use super::status::EventKind;
 use crate::domain::callbacks::About;

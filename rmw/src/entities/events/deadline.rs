@@ -1,8 +1,8 @@
 //! Deadlines: each period that passes without a sample is a miss. Misses are computed when a thread asks for them. A
 //! thread that waits for a miss sleeps until the next period ends.
 
-use parking_lot::Mutex;
 use shoal_registry::{Qos, SlotId};
+use shoal_shm::sync::Mutex;
 
 use super::count::Count;
 use super::status::Totals;

@@ -4,8 +4,8 @@
 //! is alive, by a call or by publishing a sample. It then counts as alive until its lease ends. Before its first
 //! assertion it is neither alive nor not alive.
 
-use parking_lot::Mutex;
 use shoal_registry::{HotCell, Liveliness, Qos};
+use shoal_shm::sync::Mutex;
 
 use super::count::Count;
 use super::status::{LivelinessStatus, Totals};

@@ -4,7 +4,7 @@
 //! for that. A sample is lost when a KEEP_ALL subscription was too slow for it. It is also lost when it was overwritten
 //! or unreadable although it was among the newest `depth`.
 
-use parking_lot::Mutex;
+use shoal_shm::sync::Mutex;
 
 use super::status::Totals;
 use crate::reading::data_reader::DataReader;

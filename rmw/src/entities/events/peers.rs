@@ -1,8 +1,8 @@
 //! Events about peers: which of them match and which do not. Each peer is counted once, when it is first seen in the
 //! graph.
 
-use parking_lot::Mutex;
 use shoal_registry::{qos_compatible, Found, Interest, Kind, PolicyKind, Qos, SlotId, SlotState};
+use shoal_shm::sync::Mutex;
 use shoal_shm::sync::{AtomicU32, CachedFlags, Ordering};
 
 use super::count::Count;
@@ -25,6 +25,8 @@ pub(super) struct PeerEvents {
 struct State {
     /// Sorted by slot.
     peers: Vec<Peer>,
+    /// The peers before the last scan. Kept, so that a scan allocates nothing.
+    earlier: Vec<Peer>,
     ever: Count,
     current: u64,
     current_taken: u64,
@@ -135,7 +137,8 @@ impl PeerEvents {
     #[cold]
     fn scan(&self, endpoint: &Endpoint) {
         let state = &mut *self.state.lock();
-        let known = std::mem::take(&mut state.peers);
+        let known = std::mem::replace(&mut state.peers, std::mem::take(&mut state.earlier));
+        state.peers.clear();
         let peers = match endpoint.kind {
             Kind::Publisher => Kind::Subscription,
             _ => Kind::Publisher,
@@ -155,6 +158,7 @@ impl PeerEvents {
                 state.went(endpoint, peer);
             }
         }
+        state.earlier = known;
         self.unread.set(state.unread());
     }
 

@@ -121,7 +121,7 @@ impl DataReader {
             read.extend(state.sources.iter().map(|source| (arrived_key(source.slot), source.arrived)));
         }
         let Ok(hot) = hot_cell(self.context.registry(), self.slot) else { return };
-        let made = acks.rebuild(&mut self.context.arena().lock(), hot.ack_table(), &read);
+        let made = acks.rebuild(&mut state.cache, hot.ack_table(), &read);
         self.untold.store(made.is_err(), Ordering::Relaxed);
         if made.is_err() {
             // The old table stays, and data writers that are not in it wait. The next look tries again.
@@ -154,8 +154,7 @@ impl DataReader {
         let (Some(acks), Some(source)) = (&state.acks, state.sources.get(index)) else { return };
         let registry = self.context.registry();
         let Some(data_writer) = registry.hot(source.slot.index) else { return };
-        let arena = self.context.arena().lock();
-        if acks.acknowledge(&arena, source.slot.word(), index, source.done(), data_writer.wake_at()) {
+        if acks.acknowledge(&state.cache, source.slot.word(), index, source.done(), data_writer.wake_at()) {
             registry.wake_blocked(data_writer);
         }
     }

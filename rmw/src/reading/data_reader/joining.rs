@@ -5,8 +5,8 @@
 //! committed later, and its mark finds a reader that will look. A sample whose mark was taken before lies at or below
 //! the head.
 
-use parking_lot::MutexGuard;
 use shoal_registry::{gid, HotCell, Kind, SlotId};
+use shoal_shm::sync::MutexGuard;
 use shoal_shm::{ring, unread};
 
 use super::state::State;

@@ -14,8 +14,8 @@ use crate::values::message::{Incoming, CDR_LITTLE_ENDIAN};
 
 impl DataReader {
     /// As [`take`](Self::take), but lends the sample where it lies if that is possible: it must lie outside its slot,
-    /// have the native byte order and at least `in_place` bytes, and a hazard word must be free. Otherwise, and always
-    /// with `None`, `copy` makes a private message.
+    /// have the native byte order and at least `in_place` bytes, a hazard word must be free, and its publisher must
+    /// have room for samples that are held. Otherwise, and always with `None`, `copy` makes a private message.
     pub(crate) fn take_loan(&self, in_place: Option<usize>, copy: Copier<'_>) -> Result<Option<(Taken, Loan)>> {
         let mut lent = None;
         let taken = self.take_held(in_place, &mut |sample, held| {
@@ -46,11 +46,12 @@ impl DataReader {
     ) -> Result<Option<Result<Taken>>> {
         let source = state.sources[index];
         let registry = self.context.registry();
-        let word = in_place.and_then(|least| Some((least, registry.hazards().acquire_for_loan()?)));
-        let Some((least, word)) = word else {
-            return self.read(state, index, sequence, &mut |sample| holder(sample, None));
-        };
-        let Some(data_writer) = registry.hot(source.slot.index) else {
+        let data_writer = registry.hot(source.slot.index).filter(|hot| !hot.qos().asks_for_copies());
+        let word = data_writer.zip(in_place).and_then(|(hot, least)| {
+            let word = registry.hazards().acquire_for_loan()?;
+            Some((hot, least, word))
+        });
+        let Some((data_writer, least, word)) = word else {
             return self.read(state, index, sequence, &mut |sample| holder(sample, None));
         };
         let reach = Noting {

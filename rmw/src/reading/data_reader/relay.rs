@@ -170,9 +170,9 @@ impl DataReader {
             unread::keep(hot.draining(), class_bit(slot));
         }
         if let Some(acks) = &state.acks {
-            let (arena, place) = (self.context.arena().lock(), state.sources.len() + index);
+            let place = state.sources.len() + index;
             // No publisher waits for this number.
-            let _ = acks.acknowledge(&arena, arrived_key(slot), place, source.arrived, data_writer.wake_at());
+            let _ = acks.acknowledge(&state.cache, arrived_key(slot), place, source.arrived, data_writer.wake_at());
         }
         self.acknowledge(state, index);
         self.tell_intake(state);

@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use shoal_registry::SlotId;
+use shoal_shm::arena::Cache;
 use shoal_shm::credit::AckTable;
 use shoal_shm::ring::{InlineBuf, SlotMeta};
 
@@ -105,6 +106,8 @@ pub(super) struct State {
     pub(super) missed: u64,
     /// The table that tells data writers how far they have been read, where they look at one.
     pub(super) acks: Option<AckTable>,
+    /// The shared memory of that table.
+    pub(super) cache: Cache,
     /// The samples that were taken and not yet consumed, if the user reports what it has consumed.
     pub(super) held: Option<Held>,
     pub(super) counting: Counting,
@@ -121,7 +124,7 @@ pub(super) struct State {
 impl State {
     /// `reach`: how many of a data writer's newest samples count. `tells_progress`: data writers look how far it has
     /// read.
-    pub(super) fn new(reach: u64, limits: Option<Limits>, tells_progress: bool) -> Self {
+    pub(super) fn new(reach: u64, limits: Option<Limits>, tells_progress: bool, cache: Cache) -> Self {
         Self {
             scan: Scan::default(),
             sources: Vec::new(),
@@ -136,6 +139,7 @@ impl State {
             lost: 0,
             missed: 0,
             acks: tells_progress.then(AckTable::default),
+            cache,
             held: None,
             counting: Counting::default(),
             streams: Streams::default(),

@@ -3,8 +3,8 @@
 use std::ops::Bound;
 use std::sync::{Arc, Weak};
 
-use nix::sys::signal::{SigSet, SigmaskHow, Signal};
 use shoal_registry::Registry;
+use shoal_shm::background;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 
@@ -17,24 +17,15 @@ use crate::values::error::{Error, Result};
 /// As much as the threads of a C program have, because callbacks are user code.
 const STACK_BYTES: usize = 8 << 20;
 
-/// Signals of faults that a thread causes itself. If they were blocked they would end the process, for example when a
-/// page of a shared file is gone.
-const OF_A_FAULT: [Signal; 5] = [Signal::SIGBUS, Signal::SIGSEGV, Signal::SIGFPE, Signal::SIGILL, Signal::SIGTRAP];
-
-/// Starts the thread if there is none. It leaves all signals to the user's threads, except those of its own faults.
-/// Those it accepts even if the thread that starts it blocks them.
+/// Starts the thread if there is none.
 pub(super) fn start(notifier: &Arc<Notifier>, state: &mut State, registry: &Arc<Registry>) -> Result<()> {
     if state.thread.is_some() {
         return Ok(());
     }
     let failed = |source: std::io::Error| Error::Other(format!("cannot start the thread that calls back: {source}"));
-    let mut others = SigSet::all();
-    OF_A_FAULT.into_iter().for_each(|signal| others.remove(signal));
-    let before = others.thread_swap_mask(SigmaskHow::SIG_SETMASK).map_err(|errno| failed(errno.into()))?;
     let (notifier, registry) = (notifier.clone(), Arc::downgrade(registry));
     let builder = std::thread::Builder::new().name("shoal-notify".into()).stack_size(STACK_BYTES);
-    let started = builder.spawn(move || run(&notifier, &registry));
-    before.thread_set_mask().map_err(|errno| failed(errno.into()))?;
+    let started = background::spawn(builder, move || run(&notifier, &registry));
     // Detached: stopping waits as rule 5 says.
     state.thread = Some(started.map_err(failed)?.thread().id());
     Ok(())

@@ -1,8 +1,7 @@
 //! Data writers whose samples are kept in a journal on disk, too. `docs/journal.md` has the argument.
 
-use parking_lot::Mutex;
 use shoal_registry::{Durability, Reliability};
-use shoal_shm::arena::Arena;
+use shoal_shm::arena::Cache;
 
 use super::state::{Journaled, State};
 use super::DataWriter;
@@ -73,8 +72,8 @@ impl Journaled {
     }
 
     /// Writes a sample to disk. If this fails, nothing was written.
-    pub(super) fn log(&mut self, sample: &mut Prepared<'_>, arena: &Mutex<Arena>, scratch: &Scratch) -> Result<Undo> {
-        sample.log(&mut self.journal, arena, scratch).map_err(|error| {
+    pub(super) fn log(&mut self, sample: &mut Prepared<'_>, cache: &Cache, scratch: &Scratch) -> Result<Undo> {
+        sample.log(&mut self.journal, cache, scratch).map_err(|error| {
             let folder = self.journal.root().display();
             Error::Other(format!(
                 "the message was not sent, because its journal in {folder} cannot take it: {error}; make room there, or set \

@@ -11,6 +11,7 @@ use super::{Content, DataWriter};
 use crate::values::error::{Error, Result};
 use crate::values::loanable::not_on_loan;
 use crate::values::message::Stamp;
+use crate::writing::budget::Keeper;
 use crate::writing::lent::Lent;
 use crate::writing::sample::no_memory;
 
@@ -19,14 +20,17 @@ impl DataWriter {
     pub(crate) fn borrow_loan(&self, size: usize) -> Result<Lent> {
         let _using = self.context.using()?;
         let state = &mut *self.state.lock();
-        let State { writer: Some(writer), loans, .. } = state else { return Err(Error::ShutDown) };
-        let arena = &mut *self.context.arena().lock();
-        let mut reserved = writer.reserve_chunk(arena, size).map_err(|source| no_memory(size, source))?;
-        let at = reserved.body(arena).and_then(|mut body| NonNull::new(body.as_mut_ptr()));
+        let (offer, promise) = (self.offer(), self.promise(state));
+        let State { writer: Some(writer), cache, budget, readers, loans, .. } = state else {
+            return Err(Error::ShutDown);
+        };
+        let mut keeper = Keeper { context: &self.context, offer: &offer, promise, writer, cache, readers, budget };
+        let mut reserved = keeper.reserve_chunk(size).map_err(|source| no_memory(size, source))?;
+        let at = reserved.body(cache).and_then(|mut body| NonNull::new(body.as_mut_ptr()));
         match at {
             Some(at) => Ok(loans.begin(at, reserved)),
             None => {
-                writer.abandon(arena, reserved);
+                writer.abandon(cache, reserved);
                 Err(Error::Other(format!("the memory for a message of {size} bytes is not mapped")))
             }
         }
@@ -74,7 +78,7 @@ impl DataWriter {
         }
         let state = &mut *self.state.lock();
         if let (Some(reserved), Some(writer)) = (state.loans.end(lent), &mut state.writer) {
-            writer.abandon(&mut *self.context.arena().lock(), reserved);
+            writer.abandon(&mut state.cache, reserved);
         }
     }
 
@@ -82,10 +86,7 @@ impl DataWriter {
     pub(super) fn close_loans(&mut self) -> Option<Writer> {
         let state = self.state.get_mut();
         let mut writer = state.writer.take()?;
-        if !self.context.registry().is_forked() {
-            let arena = &mut *self.context.arena().lock();
-            state.loans.end_all().for_each(|reserved| writer.abandon(arena, reserved));
-        }
+        state.loans.end_all().for_each(|reserved| writer.abandon(&mut state.cache, reserved));
         Some(writer)
     }
 }

@@ -1,10 +1,12 @@
 //! What a data writer keeps under its lock.
 
+use shoal_shm::arena::Cache;
 use shoal_shm::ring::Writer;
 use shoal_shm::work_cell::Table;
 
 use crate::journal::writer::Writer as Journal;
 use crate::values::error::{Error, Result};
+use crate::writing::budget::Budget;
 use crate::writing::lent::Loans;
 use crate::writing::readers::Readers;
 use crate::writing::sample::Scratch;
@@ -12,6 +14,9 @@ use crate::writing::sample::Scratch;
 pub(super) struct State {
     /// `None` only while the data writer is being dropped.
     pub(super) writer: Option<Writer>,
+    /// The shared memory of the ring and of the loans.
+    pub(super) cache: Cache,
+    pub(super) budget: Budget,
     pub(super) readers: Readers,
     pub(super) scratch: Scratch,
     pub(super) loans: Loans,

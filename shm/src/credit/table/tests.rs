@@ -1,4 +1,5 @@
 use super::*;
+use crate::arena::Arena;
 
 const OLD: u64 = 5;
 const NEW: u64 = 3;

@@ -108,6 +108,10 @@ impl Memory for Files {
     fn words(&self, block: Block) -> &[AtomicU64] {
         self.arena.words(block)
     }
+
+    fn segment(&self, number: u16) -> Option<&Arc<Segment>> {
+        self.arena.segment(number)
+    }
 }
 
 /// A publisher with an arena.
