@@ -20,6 +20,9 @@ const LIMIT: Duration = Duration::from_secs(1200);
 /// How many tests of one program run at a time. Most of them wait for other threads and processes.
 const THREADS: &str = "--test-threads=6";
 
+/// The same for the tests of the bridge, whose sessions share the few threads of Zenoh's runtime.
+const THREADS_WITH_ZENOH: &str = "--test-threads=2";
+
 /// A program with tests.
 #[derive(Debug, PartialEq)]
 pub struct TestProgram {
@@ -47,7 +50,8 @@ pub fn jobs(prefix: &Prefix, programs: Vec<TestProgram>) -> Result<Vec<Job<'stat
     let mut commands = Vec::new();
     for TestProgram { name, path, package } in programs {
         let mut command = Command::new(path);
-        command.current_dir(package).env_remove("LD_PRELOAD").args([THREADS, "--show-output"]);
+        let threads = if package.ends_with("bridge") { THREADS_WITH_ZENOH } else { THREADS };
+        command.current_dir(package).env_remove("LD_PRELOAD").args([threads, "--show-output"]);
         plugin::with_prefix(&mut command, prefix)?;
         commands.push((name, command));
     }
