@@ -77,7 +77,7 @@ fn a_repair_that_is_killed_leaves_the_old_file_or_the_new_one() {
         publisher.publish(&Number(number, 1 << 20)).expect("publishing works");
     }
     let file = files(&robot.bag()).remove(0);
-    until("a flush", || std::fs::metadata(&file).expect("the file").len() >= MESSAGES << 20);
+    until("a flush", || shoal_capture::validate(&file).is_ok_and(|found| found.messages() == MESSAGES));
     recording.signal(Signal::SIGKILL);
     recording.wait();
     let old = std::fs::read(&file).expect("the file");
