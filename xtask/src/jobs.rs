@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 const LEAST: usize = 2;
 
 /// No more run for each core, because jobs that sleep now may all wake up together.
-const MOST: usize = 8;
+const MOST: usize = 5;
 
 /// The environment variable that limits the number of jobs.
 const JOBS: &str = "SHOAL_TEST_JOBS";

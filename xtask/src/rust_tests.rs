@@ -45,8 +45,9 @@ pub fn build(prefix: &Prefix) -> Result<Vec<TestProgram>, Failure> {
     Ok(programs)
 }
 
-/// A job for each program, and one for the examples in the documentation.
-pub fn jobs(prefix: &Prefix, programs: Vec<TestProgram>) -> Result<Vec<Job<'static>>, Failure> {
+/// A job for each program, and one for the examples in the documentation. The first list has the jobs that have to run
+/// alone: on an overloaded machine, a bridge sometimes gets no answer to its first query.
+pub fn jobs(prefix: &Prefix, programs: Vec<TestProgram>) -> Result<[Vec<Job<'static>>; 2], Failure> {
     let mut commands = Vec::new();
     for TestProgram { name, path, package } in programs {
         let mut command = Command::new(path);
@@ -58,7 +59,9 @@ pub fn jobs(prefix: &Prefix, programs: Vec<TestProgram>) -> Result<Vec<Job<'stat
     let mut examples = cargo("test", prefix)?;
     examples.args(["--doc", "--no-fail-fast", "--", "--show-output"]);
     commands.push(("documentation".into(), examples));
-    Ok(commands.into_iter().map(|(name, command)| Job::new("Rust tests", move || run(&name, command))).collect())
+    let (alone, others) = commands.into_iter().partition(|(name, _)| name == "bridge/network");
+    let job = |(name, command): (String, Command)| Job::new("Rust tests", move || run(&name, command));
+    Ok([alone, others].map(|commands: Vec<_>| commands.into_iter().map(job).collect()))
 }
 
 fn cargo(verb: &str, prefix: &Prefix) -> Result<Command, Failure> {
