@@ -1,0 +1,20 @@
+#!/usr/bin/env python3
+"""Prints the strings on /chatter, until Ctrl-C. It uses only rclpy, so it runs on any RMW."""
+import rclpy
+from rclpy.executors import ExternalShutdownException
+from std_msgs.msg import String
+
+
+def main() -> None:
+    rclpy.init()
+    node = rclpy.create_node("listener")
+    node.create_subscription(String, "chatter", lambda message: print(f"heard: {message.data}", flush=True), 10)
+    print(f"listening on {rclpy.get_rmw_implementation_identifier()}", flush=True)
+    try:
+        rclpy.spin(node)
+    except (KeyboardInterrupt, ExternalShutdownException):
+        rclpy.try_shutdown()
+
+
+if __name__ == "__main__":
+    main()
