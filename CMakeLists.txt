@@ -1,5 +1,7 @@
 # Has cargo build the plugin and the programs, and installs them as a ROS 2 package; see docs/packaging.md.
 cmake_minimum_required(VERSION 3.25)
+include(packaging/cargo.cmake)
+check_requirements(cmake)
 project(rmw_shoal)
 
 find_package(ament_cmake REQUIRED)
@@ -29,42 +31,9 @@ endif()
 list(REMOVE_DUPLICATES prefixes)
 list(JOIN prefixes ":" ros_prefix)
 
-# Find a cargo that is new enough. Ubuntu installs versions newer than its default in separate folders.
-file(STRINGS Cargo.toml oldest REGEX "^rust-version")
-string(REGEX MATCH "[0-9.]+" oldest "${oldest}")
-function(is_new_enough result cargo)
-  execute_process(COMMAND "${cargo}" --version OUTPUT_VARIABLE version ERROR_QUIET)
-  string(REGEX MATCH "[0-9.]+" version "${version}")
-  if(version VERSION_LESS oldest)
-    set(${result} FALSE PARENT_SCOPE)
-  endif()
-endfunction()
-file(GLOB versioned /usr/lib/rust-*/bin)
-list(SORT versioned COMPARE NATURAL ORDER DESCENDING)
-find_program(CARGO cargo PATHS "$ENV{HOME}/.cargo/bin" ${versioned} VALIDATOR is_new_enough)
-if(NOT CARGO)
-  message(FATAL_ERROR "rmw_shoal needs cargo ${oldest} or newer. Install it with `apt install cargo-${oldest}` (Ubuntu), "
-    "`apt install cargo-web` (Debian 12) or rustup, or name it with -DCARGO=<path>.")
-endif()
-cmake_path(GET CARGO PARENT_PATH rust)
-
-set(target_dir "$ENV{CARGO_TARGET_DIR}")
-if(NOT target_dir)
-  set(target_dir "${CMAKE_CURRENT_BINARY_DIR}/cargo")
-endif()
-set(environment "PATH=${rust}:$ENV{PATH}" "ROS_PREFIX=${ros_prefix}" "CARGO_TARGET_DIR=${target_dir}")
-set(built "${target_dir}/release")
-if(CMAKE_CROSSCOMPILING)
-  set(triple "${CMAKE_SYSTEM_PROCESSOR}-unknown-linux-gnu")
-  string(TOUPPER "CARGO_TARGET_${triple}_LINKER" linker)
-  string(REPLACE "-" "_" linker "${linker}")
-  list(APPEND environment "CARGO_BUILD_TARGET=${triple}" "${linker}=${CMAKE_C_COMPILER}")
-  set(built "${target_dir}/${triple}/release")
-endif()
-set(cargo_build ${CMAKE_COMMAND} -E env ${environment} ${CARGO} build --release --locked)
+prepare_cargo("ROS_PREFIX=${ros_prefix}")
 
 # Always run cargo, which finds out by itself what has changed.
-set(out "${CMAKE_CURRENT_BINARY_DIR}/out")
 add_custom_target(build_with_cargo ALL
   COMMAND ${cargo_build} --package rmw_shoal --package shoal-cli --package shoal-bridge-dds
     --lib --bin shoal --bin shoal-bridge-dds
@@ -76,31 +45,15 @@ add_custom_target(build_with_cargo ALL
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}" USES_TERMINAL VERBATIM)
 
 # The bridge contains Zenoh, which takes longer to compile than all the rest.
-if(NOT DEFINED SHOAL_WITH_BRIDGE)
-  set(SHOAL_WITH_BRIDGE "$ENV{SHOAL_WITH_BRIDGE}")
-endif()
 file(STRINGS bridge/Cargo.toml oldest REGEX "^rust-version")
 string(REGEX MATCH "[0-9.]+" oldest "${oldest}")
-set(can_build_bridge TRUE)
-is_new_enough(can_build_bridge "${CARGO}")
-if(SHOAL_WITH_BRIDGE STREQUAL "" AND NOT can_build_bridge)
+execute_process(COMMAND "${cargo}" --version OUTPUT_VARIABLE cargo_version)
+string(REGEX MATCH "[0-9.]+" cargo_version "${cargo_version}")
+if(SHOAL_WITH_BRIDGE STREQUAL "" AND cargo_version VERSION_LESS oldest)
   message(WARNING "shoal-bridge is left out: it needs cargo ${oldest} or newer.")
-elseif(SHOAL_WITH_BRIDGE MATCHES "^(ON)?$")
-  set(bridge "${built}/shoal-bridge")
-  set(build_bridge COMMAND ${cargo_build} --package shoal-bridge --bin shoal-bridge)
-elseif(IS_ABSOLUTE "${SHOAL_WITH_BRIDGE}" AND EXISTS "${SHOAL_WITH_BRIDGE}" AND NOT IS_DIRECTORY "${SHOAL_WITH_BRIDGE}")
-  set(bridge "${SHOAL_WITH_BRIDGE}")
 elseif(NOT SHOAL_WITH_BRIDGE STREQUAL "OFF")
-  message(FATAL_ERROR "SHOAL_WITH_BRIDGE is '${SHOAL_WITH_BRIDGE}': set it to ON, to OFF, or to the absolute path of a "
-    "shoal-bridge that is built already.")
-endif()
-if(bridge)
-  add_custom_target(bridge ALL ${build_bridge}
-    COMMAND ${CMAKE_STRIP} -o "${out}/shoal-bridge" "${bridge}"
-    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}" USES_TERMINAL VERBATIM)
+  add_bridge()
   add_dependencies(bridge build_with_cargo)
-  install(PROGRAMS "${out}/shoal-bridge" DESTINATION bin)
-  install(FILES packaging/shoal-bridge.service DESTINATION share/rmw_shoal)
 endif()
 
 install(FILES "${out}/librmw_shoal.so" DESTINATION lib)
@@ -129,4 +82,8 @@ register_rmw_implementation(
   "c:rosidl_typesupport_c:rosidl_typesupport_introspection_c"
   "cpp:rosidl_typesupport_cpp:rosidl_typesupport_introspection_cpp")
 ament_package()
+set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "ROS 2 middleware for many nodes on one Linux computer
+Nodes find each other, exchange samples, call services and read latched history
+through shared memory. There is no daemon and no network. Select it with
+RMW_IMPLEMENTATION=rmw_shoal.")
 include(packaging/debian/package.cmake)

@@ -1,7 +1,24 @@
-# A ROS 2 image that uses rmw_shoal. `cargo xtask containers --image NAME` prepares the build context and builds it.
+# Adds rmw_shoal to an image that has ROS 2 in /opt/ros/$ROS_DISTRO. Run this in the root of the repository:
+#   docker build -f docker/Dockerfile --build-arg BASE=ros:jazzy-ros-core -t my_robot .
 ARG BASE=ros:jazzy-ros-core
+
+FROM ${BASE} AS build
+USER root
+SHELL ["/bin/bash", "-c"]
+WORKDIR /rmw_shoal
+# ON adds the Zenoh bridge.
+ARG SHOAL_WITH_BRIDGE=OFF
+# Docker keeps the installed compilers until one of these files changes.
+COPY Cargo.toml ./
+COPY bridge/Cargo.toml bridge/
+COPY packaging/check packaging/
+RUN source "/opt/ros/${ROS_DISTRO:?the base image has to set it}/setup.bash" && packaging/check --install cmake
+COPY . .
+RUN source "/opt/ros/$ROS_DISTRO/setup.bash" \
+    && cmake -S . -B /build -DCMAKE_INSTALL_PREFIX="/opt/ros/$ROS_DISTRO" \
+    && cmake --build /build \
+    && cmake --install /build --prefix /staged
+
 FROM ${BASE}
-COPY . /opt/rmw_shoal/
-ENV PATH=/opt/rmw_shoal/bin:${PATH} \
-    LD_LIBRARY_PATH=/opt/rmw_shoal/lib \
-    RMW_IMPLEMENTATION=rmw_shoal
+COPY --from=build /staged /opt/ros/${ROS_DISTRO}
+ENV RMW_IMPLEMENTATION=rmw_shoal

@@ -1,4 +1,5 @@
-# Lets `cpack` pack what is installed as ros-<distribution>-rmw-shoal. `cargo xtask package` does that.
+# Lets `cpack` pack what is installed as ros-<distribution>-rmw-shoal or ros-<distribution>-rmw-shoal-bridge.
+# `cargo xtask package` does that.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGING_INSTALL_PREFIX "${CMAKE_INSTALL_PREFIX}")
 set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
@@ -7,12 +8,15 @@ set(CPACK_PRE_BUILD_SCRIPTS "${CMAKE_CURRENT_LIST_DIR}/documents.cmake")
 
 # These are the names that ROS gives its packages.
 set(ros "ros-$ENV{ROS_DISTRO}")
-list(TRANSFORM rmw_shoal_EXEC_DEPENDS PREPEND "${ros}-" OUTPUT_VARIABLE depends)
+list(TRANSFORM ${PROJECT_NAME}_EXEC_DEPENDS PREPEND "${ros}-" OUTPUT_VARIABLE depends)
 list(JOIN depends ", " depends)
 string(REPLACE "_" "-" CPACK_DEBIAN_PACKAGE_DEPENDS "${depends}")
-set(CPACK_PACKAGE_NAME "${ros}-rmw-shoal")
-set(CPACK_PACKAGE_VERSION "${rmw_shoal_VERSION}")
-set(CPACK_PACKAGE_CONTACT "${rmw_shoal_MAINTAINER}")
+string(REPLACE "_" "-" CPACK_PACKAGE_NAME "${ros}-${PROJECT_NAME}")
+set(CPACK_PACKAGE_VERSION "${${PROJECT_NAME}_VERSION}")
+set(CPACK_PACKAGE_CONTACT "${${PROJECT_NAME}_MAINTAINER}")
+# Both packages may have the Zenoh bridge. The package that is installed last then owns its files.
+set(CPACK_DEBIAN_PACKAGE_REPLACES "${ros}-rmw-shoal" "${ros}-rmw-shoal-bridge")
+list(REMOVE_ITEM CPACK_DEBIAN_PACKAGE_REPLACES "${CPACK_PACKAGE_NAME}")
 
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_COMPRESSION_TYPE xz)
@@ -23,8 +27,4 @@ endif()
 # Adds the packages of the C and C++ libraries, with the versions that the plugin needs.
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 list(TRANSFORM prefixes APPEND /lib OUTPUT_VARIABLE CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS)
-set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "ROS 2 middleware for many nodes on one Linux computer
-Nodes find each other, exchange samples, call services and read latched history
-through shared memory. There is no daemon and no network. Select it with
-RMW_IMPLEMENTATION=rmw_shoal.")
 include(CPack)

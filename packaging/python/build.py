@@ -1,20 +1,24 @@
-"""Hooks of hatchling for the wheel. They have cargo build the plugin and the programs `shoal` and `shoal-bridge`.
+"""Hooks of hatchling for the wheels rmw-shoal and rmw-shoal-bridge. They have cargo build the plugin and the programs.
 
-These are for the ROS 2 of the Python that runs the hooks. pip runs them with the one that it installs into."""
+The plugin is for the ROS 2 of the Python that runs the hooks. pip runs them with the Python that it installs into."""
 from __future__ import annotations
 
+import importlib.metadata
 import os
 import platform
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 from hatchling.metadata.plugin.interface import MetadataHookInterface
+
+ROOT = Path(__file__).resolve().parents[2]
+BRIDGE_WHEEL = "rmw-shoal-bridge"
 
 # What ROS 2 finds in share/ament_index/resource_index.
 TYPESUPPORT = {language: f"rosidl_typesupport_{language};rosidl_typesupport_introspection_{language}"
@@ -27,115 +31,196 @@ INDEX = {
     "rmw_typesupport_cpp": TYPESUPPORT["cpp"],
 }
 
+# Where the built files go that do not belong in bin. rmw_shoal.py starts the DDS bridge.
+OUTSIDE_BIN = {"librmw_shoal.so": "lib/librmw_shoal.so", "shoal-bridge-dds": "lib/rmw_shoal/shoal-bridge-dds"}
+
+# With their dependencies, these wheels have all headers of ROS 2 that the build reads.
+HEADERS = ("ros-rmw", "ros-rosidl-typesupport-introspection-cpp", "ros-rosidl-typesupport-fastrtps-cpp")
+# The extra `ros`. rclpy is linked to Fast DDS, and cannot be imported without it.
+RUNTIME = ("rclpy", "rmw-fastrtps-cpp", "std-msgs", "std-srvs", "geometry-msgs", "sensor-msgs")
+LIBCLANG = "libclang==18.1.1"
+
 
 class Ros(NamedTuple):
     """The ROS 2 that the wheel is for."""
     distro: str
-    rmw: str  # The version of its package rmw, without the last number.
-    prefix: Path | None  # None if it still has to be found or made.
+    prefix: Path | None  # None unless it is installed with all headers.
+
+    def pinned(self, package: str) -> str:
+        return f"{package}=={pins()[self.distro][package]}"
 
 
-class Dependencies(MetadataHookInterface):
-    """Binds the wheel to its ROS 2: the plugin has the layouts of one distribution."""
+class Metadata(MetadataHookInterface):
+    """Binds the wheel of the plugin to its ROS 2: the plugin has the layouts of one distribution."""
 
     def update(self, metadata: dict[str, Any]) -> None:
-        metadata["dependencies"] = [f"ros-rmw=={find_ros(Path(self.root)).rmw}.*"]
+        metadata["version"] = manifest_value(ROOT, "version")
+        if metadata["name"] == BRIDGE_WHEEL:
+            return
+        ros = find_ros()
+        metadata["version"] += f"+{ros.distro}"
+        metadata["dependencies"] = [f"ros-rmw=={rmw_series(ros.distro)}.*"]
+        metadata["optional-dependencies"] = {
+            "ros": [*(ros.pinned(f"ros-{ros.distro}-{name}") for name in RUNTIME), "numpy"]}
 
 
 class Files(BuildHookInterface[Any]):
     """Adds the files that are not in the checkout."""
 
+    def dependencies(self) -> list[str]:
+        """What pip has to fetch for the build. pip asks this first, so this also reports what the machine lacks."""
+        if self.metadata.name == BRIDGE_WHEEL:
+            find_cargo("bridge")
+            return []
+        find_cargo("wheel")
+        ros = find_ros()
+        return ([] if ros.prefix else [ros.pinned(name) for name in HEADERS]) + ([] if has_libclang() else [LIBCLANG])
+
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         # It is removed when Python ends.
         self.folder = tempfile.TemporaryDirectory()
         folder = Path(self.folder.name)
-        names = ("librmw_shoal.so", "shoal", "shoal-bridge-dds", "shoal-bridge")
-        files = build(Path(self.root))
-        files.insert(2, files[1].with_name(names[2]))
-        library, *programs = (strip(file, folder / name) for file, name in zip(files, names))
+        prebuilt = prebuilt_bridge()
+        is_bridge = self.metadata.name == BRIDGE_WHEEL
+        files = {} if is_bridge else build_plugin()
+        if is_bridge or wants_bridge():
+            files["shoal-bridge"] = prebuilt or build_bridge()
+        stripped = [strip(file, folder / name) for name, file in files.items()]
         build_data["pure_python"] = False
-        build_data["tag"] = f"py3-none-{platform_tag([library, *programs])}"
-        build_data["shared_data"][str(library)] = f"lib/{library.name}"
-        build_data["shared_scripts"].update({str(program): program.name for program in programs})
-        share = folder / "share"
-        for kind, text in INDEX.items():
-            entry = share / "ament_index/resource_index" / kind / "rmw_shoal"
-            entry.parent.mkdir(parents=True)
-            entry.write_text(text)
-        build_data["shared_data"][str(share)] = "share"
+        build_data["tag"] = f"py3-none-{platform_tag(stripped)}"
+        for file in stripped:
+            kind = "shared_data" if file.name in OUTSIDE_BIN else "shared_scripts"
+            build_data[kind][str(file)] = OUTSIDE_BIN.get(file.name, file.name)
+        if not is_bridge:
+            build_data["shared_data"][str(write_index(folder / "share"))] = "share"
 
 
-def find_ros(root: Path) -> Ros:
-    """Finds the ROS 2 of this Python, or that of ROS_PREFIX. Else the wheel is for ROS_DISTRO, or for Jazzy."""
-    pins = {file.stem: re.search(r"^ros-rmw==(\d+\.\d+)", file.read_text(), re.M)
-            for file in sorted((root / "xtask/pins").glob("*.txt"))}
-    versions = {distro: found[1] for distro, found in pins.items() if found}
+def write_index(share: Path) -> Path:
+    for kind, text in INDEX.items():
+        entry = share / "ament_index/resource_index" / kind / "rmw_shoal"
+        entry.parent.mkdir(parents=True)
+        entry.write_text(text)
+    return share
+
+
+def pins() -> dict[str, dict[str, str]]:
+    """The versions of the wheels that the tests run on, for each distribution."""
+    lists = {file.stem: dict(re.findall(r"^(\S+)==(\S+)", file.read_text(), re.M))
+             for file in sorted((ROOT / "xtask/pins").glob("*.txt"))}
+    return {distro: versions for distro, versions in lists.items() if "ros-rmw" in versions}
+
+
+def rmw_series(distro: str) -> str:
+    """The version of the package rmw without its last number, which identifies the distribution."""
+    return pins()[distro]["ros-rmw"].rpartition(".")[0]
+
+
+def fetched(wheel: str, name: str) -> Path | None:
+    """Finds a file of a wheel that pip has fetched for this build."""
+    try:
+        files = importlib.metadata.files(wheel) or []
+    except importlib.metadata.PackageNotFoundError:
+        return None
+    return next((Path(file.locate()).resolve() for file in files if file.name == name), None)
+
+
+def find_ros() -> Ros:
+    """Finds the ROS 2 of this Python, or that of ROS_PREFIX. Otherwise the wheel is for ROS_DISTRO, or for Jazzy."""
     for prefix in (Path(sys.prefix), Path(os.environ.get("ROS_PREFIX", "/nowhere"))):
         if (prefix / "include/rmw").is_dir() and (prefix / "lib/librmw.so").exists():
             text = (prefix / "share/rmw/package.xml").read_text()
-            for distro, version in versions.items():
-                if f"<version>{version}." in text:
-                    return Ros(distro, version, prefix)
-            sys.exit(f"rmw-shoal: the ROS 2 in {prefix} is none of {', '.join(versions)}: install one of these there")
+            has_headers = all((prefix / "include" / name[4:].replace("-", "_")).is_dir() for name in HEADERS)
+            for distro in pins():
+                if f"<version>{rmw_series(distro)}." in text:
+                    return Ros(distro, prefix if has_headers else None)
+            sys.exit(f"rmw-shoal: the ROS 2 in {prefix} is none of {', '.join(pins())}: install one of these there")
     distro = os.environ.get("ROS_DISTRO", "jazzy")
-    if distro not in versions:
-        sys.exit(f"rmw-shoal: PyPI has no ROS 2 {distro}: set ROS_DISTRO to one of {', '.join(versions)}")
-    return Ros(distro, versions[distro], None)
+    if distro not in pins():
+        sys.exit(f"rmw-shoal: PyPI has no ROS 2 {distro}: set ROS_DISTRO to one of {', '.join(pins())}")
+    return Ros(distro, None)
 
 
-def build(root: Path) -> list[Path]:
-    """Builds the plugin, `shoal`, the DDS bridge and, if it is wanted, the Zenoh bridge. Returns their paths."""
-    bridge = os.environ.get("SHOAL_WITH_BRIDGE") or ("ON" if can_build_bridge(root) else "OFF")
-    ready = [] if bridge in ("ON", "OFF") else [Path(bridge)]
-    if not all(path.is_absolute() and path.is_file() for path in ready):
-        sys.exit(f"rmw-shoal: SHOAL_WITH_BRIDGE is '{bridge}': set it to ON, to OFF, or to the absolute path of a "
+def build_plugin() -> dict[str, Path]:
+    """Builds the plugin, `shoal` and the DDS bridge in one run of cargo. Returns their paths by their names."""
+    ros = find_ros()
+    library = fetched("ros-rmw", "librmw.so")
+    prefix = ros.prefix or library and library.parents[1]
+    if not prefix:
+        sys.exit(f"rmw-shoal: the headers of ROS 2 are missing: pip install {' '.join(map(ros.pinned, HEADERS))}")
+    variables = {"ROS_PREFIX": str(prefix), "ROS_DISTRO": ros.distro}
+    if not has_libclang() and (libclang := fetched("libclang", "libclang.so")):
+        variables["LIBCLANG_PATH"] = str(libclang.parent)
+    packages = [f"--package={name}" for name in ("rmw_shoal", "shoal-cli", "shoal-bridge-dds")]
+    built = build(find_cargo("wheel"), [*packages, "--lib", "--bin=shoal", "--bin=shoal-bridge-dds"], variables)
+    return {name: built / name for name in ("librmw_shoal.so", "shoal", "shoal-bridge-dds")}
+
+
+def build_bridge() -> Path:
+    return build(find_cargo("bridge"), ["--package=shoal-bridge", "--bin=shoal-bridge"], {}) / "shoal-bridge"
+
+
+def prebuilt_bridge() -> Path | None:
+    """The program that SHOAL_WITH_BRIDGE names, if it names one."""
+    value = os.environ.get("SHOAL_WITH_BRIDGE", "")
+    if value in ("", "ON", "OFF"):
+        return None
+    if not (Path(value).is_absolute() and Path(value).is_file()):
+        sys.exit(f"rmw-shoal: SHOAL_WITH_BRIDGE is '{value}': set it to ON, to OFF, or to the absolute path of a "
                  "shoal-bridge that is built already")
-    for compiler in ("gcc", "g++"):
-        if not shutil.which(compiler):
-            sys.exit(f"rmw-shoal: it is built with {compiler}, which is missing: install gcc and g++")
-    ros = find_ros(root)
-    environment = dict(os.environ, PATH=f"{find_cargo(root)}:{os.environ['PATH']}")
-    # pip has put its own modules there, which are not for other programs in Python.
-    environment.pop("PYTHONPATH", None)
-    if ros.prefix:
-        environment.update(AMENT_PREFIX_PATH=str(ros.prefix), ROS_DISTRO=ros.distro)
-    command = ["cargo", "xtask", "build", ros.distro] + (["--bridge"] if bridge == "ON" else [])
-    cargo = subprocess.run(command, cwd=root, env=environment, stdout=subprocess.PIPE, text=True)
-    if cargo.returncode != 0:
-        sys.exit("rmw-shoal: cargo could not build the plugin: see the lines above")
-    return [Path(line) for line in cargo.stdout.splitlines()] + ready
+    return Path(value)
 
 
-def oldest_rust(folder: Path) -> str:
-    return str(re.findall(r'^rust-version = "(.+)"', (folder / "Cargo.toml").read_text(), re.M)[0])
-
-
-def can_build_bridge(root: Path) -> bool:
-    told = subprocess.run([find_cargo(root) / "cargo", "--version"], cwd=root, capture_output=True, text=True)
-    if numbers(told.stdout) >= numbers(oldest := oldest_rust(root / "bridge")):
+def wants_bridge() -> bool:
+    if value := os.environ.get("SHOAL_WITH_BRIDGE"):
+        return value != "OFF"
+    if check("bridge").returncode == 0:
         return True
+    oldest = manifest_value(ROOT / "bridge", "rust-version")
     print(f"rmw-shoal: shoal-bridge is left out: it needs cargo {oldest} or newer", file=sys.stderr)
     return False
 
 
-def find_cargo(root: Path) -> Path:
-    """Finds the folder of a cargo that is new enough. Ubuntu has newer ones beside its own, in folders of their own."""
-    oldest = oldest_rust(root)
-    folders = [Path(folder) for folder in os.environ["PATH"].split(":")]
-    folders += [Path.home() / ".cargo/bin", *sorted(Path("/usr/lib").glob("rust-*/bin"), reverse=True)]
-    seen = "none was found"
-    for folder in folders:
-        if (folder / "cargo").is_file():
-            told = subprocess.run([folder / "cargo", "--version"], cwd=root, capture_output=True, text=True)
-            seen = f"{folder / 'cargo'} says: {(told.stdout or told.stderr).strip()}"
-            if numbers(told.stdout) >= numbers(oldest):
-                return folder
-    sys.exit(f"rmw-shoal: it is built with cargo {oldest} or newer ({seen}): install one with "
-             f"`apt install cargo-{oldest}` (Ubuntu), `apt install cargo-web` (Debian 12) or rustup")
+def build(cargo: Path, arguments: list[str], variables: dict[str, str]) -> Path:
+    """Runs cargo, and returns the folder of its output."""
+    target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+    environment = dict(os.environ, PATH=f"{cargo.parent}:{os.environ['PATH']}", CARGO=str(cargo), **variables)
+    command = [str(cargo), "build", "--release", "--locked", "--color=never", f"--target-dir={target}", *arguments]
+    with subprocess.Popen(command, cwd=ROOT, env=environment, stderr=subprocess.PIPE, text=True) as process:
+        crates = 0
+        for line in process.stderr or ():
+            print(line, end="", file=sys.stderr, flush=True)
+            if line.lstrip().startswith("Compiling"):
+                crates += 1
+                show(f"rmw-shoal: compiling crate {crates}, {line.split()[1]}")
+    if process.returncode != 0:
+        sys.exit("rmw-shoal: cargo has failed: see the lines above")
+    return target / "release"
 
 
-def numbers(version: str) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", version)[:2]]
+def show(progress: str) -> None:
+    """Replaces the last line of the user's terminal, if there is one. pip hides what a build prints."""
+    with suppress(OSError), open("/dev/tty", "w") as terminal:
+        terminal.write(f"\r\x1b[K  {progress} ...  ")
+
+
+def check(way: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(["sh", ROOT / "packaging/check", "--print-cargo", way], capture_output=True, text=True)
+
+
+def has_libclang() -> bool:
+    return check("libclang").returncode == 0
+
+
+def find_cargo(way: str) -> Path:
+    """Returns the cargo to build with, or exits with one message that lists all that is missing."""
+    checked = check(way)
+    if checked.returncode != 0:
+        sys.exit(checked.stderr)
+    return Path(checked.stdout.strip())
+
+
+def manifest_value(folder: Path, key: str) -> str:
+    return str(re.findall(rf'^{key} = "(.+)"', (folder / "Cargo.toml").read_text(), re.M)[0])
 
 
 def strip(file: Path, copy: Path) -> Path:

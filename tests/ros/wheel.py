@@ -27,12 +27,14 @@ class Environment:
             shutil.rmtree(root, ignore_errors=True)
             subprocess.run(["cp", "--archive", original, root], check=True)
 
+    def variables(self) -> dict[str, str]:
+        kept = {name: os.environ[name] for name in ("HOME", "SHOAL_DIR") if name in os.environ}
+        # Without new files of Python's own, the files before and after can be compared.
+        return {**kept, "PATH": f"{self.root / 'bin'}:{os.defpath}", "PYTHONDONTWRITEBYTECODE": "1"}
+
     def run(self, program: str, *arguments: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
         """Runs a program of the environment with nothing else set but these variables."""
-        kept = {name: os.environ[name] for name in ("HOME", "SHOAL_DIR") if name in os.environ}
-        path = f"{self.root / 'bin'}:{os.defpath}"
-        # Without new files of Python's own, the files before and after can be compared.
-        given = {**kept, "PATH": path, "PYTHONDONTWRITEBYTECODE": "1", **variables}
+        given = {**self.variables(), **variables}
         done = subprocess.run([self.root / "bin" / program, *arguments], cwd=self.root.parent, env=given, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         print("$", program, *arguments, variables or "", f"\n{done.stdout}", flush=True)
@@ -55,12 +57,26 @@ def must(true: bool, otherwise: str) -> None:
         sys.exit(otherwise)
 
 
+def start_dds_bridge(ros: Environment) -> None:
+    """The DDS bridge has to find the Fast DDS of the wheels. It runs without a network, so that DDS reaches nobody."""
+    offline = ["unshare", "--user", "--map-current-user", "--net"]
+    if subprocess.run([*offline, "true"]).returncode != 0:
+        print("the DDS bridge is not started: this machine allows no network namespace")
+        return
+    with subprocess.Popen([*offline, "shoal", "bridge", "--dds"], env=ros.variables(), text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as bridge:
+        first = next((line for line in bridge.stdout or () if line.startswith("shoal")), "")
+        bridge.terminate()
+    must("is connected with" in first, f"the DDS bridge should start, not print: {first}")
+
+
 def use(ros: Environment) -> None:
     """Does what users do, and what they do wrong."""
     ros.works("python", "demo.py", RMW_IMPLEMENTATION="rmw_shoal")
     ros.works("shoal", "ls")
     must(ros.works("shoal", "bridge", "--version") == "the bridge runs", "the wheel should have the bridge")
     must("--humble" in ros.works("shoal", "bridge", "--dds", "--help"), "the wheel should have the DDS bridge")
+    start_dds_bridge(ros)
     must((ros.root / "include/rmw_shoal/shoal_captures.hpp").is_file(), "the wheel should have the headers")
     must(ros.works("python", "-c", WHICH) == "rmw_fastrtps_cpp", "without RMW_IMPLEMENTATION, Fast DDS should run")
     chosen = f"import os; os.environ['RMW_IMPLEMENTATION'] = 'rmw_shoal'; import shoal; {WHICH}"

@@ -74,7 +74,7 @@ pub fn find_or_make(distro: Option<Distro>) -> Result<Prefix, Failure> {
 
 /// The ROS 2 in AMENT_PREFIX_PATH and ROS_DISTRO, if it is the requested distribution. Prefixes that we have made do
 /// not count: `cargo xtask env` sets these variables, too.
-fn installed(asked: Option<Distro>) -> Result<Option<Prefix>, Failure> {
+pub fn installed(asked: Option<Distro>) -> Result<Option<Prefix>, Failure> {
     let path = std::env::var_os("AMENT_PREFIX_PATH").unwrap_or_default();
     let named = std::env::var("ROS_DISTRO").unwrap_or_default();
     let is_ros = |dir: &PathBuf| dir.join("include/rmw").is_dir() && dir.join("lib/librmw.so").exists();

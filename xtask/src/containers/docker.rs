@@ -36,7 +36,7 @@ pub fn build_image(built: &Built, base: Option<&str>, name: &str) -> Result<(), 
     let base = find_base(built, base, &own)?;
     let context = paths::target().join("containers/image");
     stage(built, &context, has_ros(&base))?;
-    let file = paths::workspace().join("docker/Dockerfile");
+    let file = paths::workspace().join("docker/prebuilt.Dockerfile");
     let mut build = docker(["build", "--quiet", "--tag", name, "--build-arg", &format!("BASE={base}"), "--file"]);
     let outcome = quietly(build.arg(file).arg(context));
     if base == own {

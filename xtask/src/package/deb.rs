@@ -1,8 +1,8 @@
-//! The Debian packages `ros-<distribution>-rmw-shoal`. `CMakeLists.txt` lists their files, and
-//! `packaging/debian/package.cmake` has their Debian metadata.
+//! The Debian packages `ros-<distribution>-rmw-shoal` and `…-rmw-shoal-bridge`. A `CMakeLists.txt` lists the files of
+//! each, and `packaging/debian/package.cmake` has their Debian metadata.
 
 use super::tools::Tools;
-use super::{bridge, cross, installed};
+use super::{bridge, cross, installed, Package};
 use crate::capi::Domain;
 use crate::counts::Counts;
 use crate::logged::run_one;
@@ -45,12 +45,19 @@ pub fn install_programs() -> Result<(), Failure> {
 
 /// Builds the package into the folder `out`, and returns its path. `ready` is a prebuilt bridge to include, whatever
 /// `SHOAL_WITH_BRIDGE` is set to.
-pub fn build(prefix: &Prefix, arch: Architecture, ready: Option<PathBuf>, out: &Path) -> Result<PathBuf, Failure> {
+pub(super) fn build(
+    package: Package,
+    prefix: &Prefix,
+    arch: Architecture,
+    ready: Option<PathBuf>,
+    out: &Path,
+) -> Result<PathBuf, Failure> {
     install_programs()?;
     let tools = Tools::find_or_fetch()?;
     let distro = prefix.distro;
     let root = format!("/opt/ros/{distro}");
-    let folder = paths::packages().join(format!("{distro}-{}", arch.name()));
+    let name = format!("ros-{distro}-{}", package.name().replace('_', "-"));
+    let folder = paths::packages().join(format!("{name}-{}", arch.name()));
     let prefix = match arch {
         Architecture::Amd64 => prefix.clone(),
         Architecture::Arm64 => cross::prefix(prefix, &folder.with_extension("ros"))?,
@@ -64,12 +71,12 @@ pub fn build(prefix: &Prefix, arch: Architecture, ready: Option<PathBuf>, out: &
     if arch == Architecture::Arm64 {
         configure.args(cross::CMAKE);
     }
-    configure.arg("-S").arg(paths::workspace()).arg("-B").arg(&folder);
+    configure.arg("-S").arg(package.folder()).arg("-B").arg(&folder);
     configure.arg(format!("-DCMAKE_INSTALL_PREFIX={root}")).arg(format!("-DPYTHON_INSTALL_DIR={}", python_dir(distro)));
     run::run(&mut configure)?;
     run::run(command("cmake")?.arg("--build").arg(&folder))?;
     run::run(command("cpack")?.current_dir(&folder).arg("-B").arg(out))?;
-    Ok(out.join(format!("ros-{distro}-rmw-shoal_{}_{}.deb", env!("CARGO_PKG_VERSION"), arch.name())))
+    Ok(out.join(format!("{name}_{}_{}.deb", env!("CARGO_PKG_VERSION"), arch.name())))
 }
 
 /// How long apt and the demo may take.
@@ -84,7 +91,11 @@ pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
     let folder = paths::packages().join("test");
     let _ = std::fs::remove_dir_all(&folder);
     at(&folder, std::fs::create_dir_all(&folder))?;
-    build(prefix, Architecture::Amd64, Some(bridge::stand_in("deb")?), &folder)?;
+    // Both packages have the bridge, and apt has to accept that.
+    let bridge = bridge::stand_in("deb")?;
+    for package in [Package::Plugin, Package::Bridge] {
+        build(package, prefix, Architecture::Amd64, Some(bridge.clone()), &folder)?;
+    }
     if prefix.wheels {
         stand_in(prefix, &folder)?;
     }

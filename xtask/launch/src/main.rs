@@ -1,0 +1,31 @@
+//! The first step of `cargo xtask`: runs xtask with a cargo that is new enough, or reports how to install one.
+//!
+//! This crate has no dependencies, so that an old cargo can build it.
+#![forbid(unsafe_code)]
+
+use std::env;
+use std::io::{Error, Result};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+const CHECK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../packaging/check");
+
+fn main() -> Result<()> {
+    let found = Command::new(CHECK).args(["--print-cargo", "cargo"]).env_remove("LD_PRELOAD").output()?;
+    if !found.status.success() {
+        // The same message also lists what else the task would miss.
+        let way = if env::args_os().nth(1).is_some_and(|task| task == "package") { "deb" } else { "pip" };
+        return Err(Command::new(CHECK).arg(way).env_remove("LD_PRELOAD").exec());
+    }
+    let cargo = String::from_utf8(found.stdout).map_err(Error::other)?;
+    let cargo = Path::new(cargo.trim_end());
+    let mut xtask = Command::new(cargo);
+    if env::var_os("CARGO").is_some_and(|own| own != cargo) {
+        // cargo takes rustc from PATH.
+        let path = env::var_os("PATH").unwrap_or_default();
+        let folders = cargo.parent().map(Path::to_owned).into_iter().chain(env::split_paths(&path));
+        xtask.env("CARGO", cargo).env("PATH", env::join_paths(folders).map_err(Error::other)?);
+    }
+    Err(xtask.args(["run", "--quiet", "--package", "xtask", "--"]).args(env::args_os().skip(1)).exec())
+}

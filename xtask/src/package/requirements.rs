@@ -1,0 +1,58 @@
+//! Tests `packaging/check` on machines that lack something. Such a machine is a PATH with few programs.
+
+use crate::paths;
+use shoal_test_support::TempDir;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::{Command, Output};
+
+/// Runs the script where PATH has only its own tools and `programs`, and the given variables are set.
+fn check(way: &str, programs: &[&str], variables: &[(&str, &str)]) -> Output {
+    let folder = TempDir::on_disk();
+    for tool in ["dirname", "grep", "id", "sed", "sort", "tr"] {
+        let found = ["/usr/bin", "/bin"].iter().map(|bin| Path::new(bin).join(tool)).find(|path| path.exists());
+        symlink(found.expect(tool), folder.join(tool)).expect("a link");
+    }
+    for program in programs {
+        symlink("/bin/true", folder.join(program)).expect("a link");
+    }
+    let mut script = Command::new(paths::workspace().join("packaging/check"));
+    script.env_clear().env("PATH", folder.join("")).envs(variables.iter().copied());
+    script.args(["--print-cargo", way]).output().expect("the script")
+}
+
+#[test]
+fn all_that_is_missing_is_reported_with_one_command() {
+    let checked = check("colcon", &["make"], &[("LIBCLANG_PATH", "/nowhere"), ("ROS_DISTRO", "humble")]);
+    let message = String::from_utf8_lossy(&checked.stderr);
+    assert_eq!(checked.status.code(), Some(1), "{message}");
+    let commands: Vec<_> = message.lines().filter(|line| line.contains("apt install")).collect();
+    let [command] = commands[..] else { panic!("not one command: {message}") };
+    for package in [" g++", " cmake", " libclang-dev", "colcon"] {
+        assert!(command.contains(package), "{package}: {message}");
+    }
+    assert!(!command.contains(" make") && message.contains("Humble"), "{message}");
+}
+
+#[test]
+fn a_cargo_that_is_new_enough_is_taken_and_another_program_is_not() {
+    let checked = check("wheel", &["cc", "c++", "cargo"], &[("CARGO", env!("CARGO"))]);
+    assert_eq!(String::from_utf8_lossy(&checked.stdout).trim_end(), env!("CARGO"), "{checked:?}");
+    let checked = check("wheel", &["cc", "c++", "cargo"], &[]);
+    // The machine may have a cargo in /usr/lib.
+    assert!(!checked.status.success() || checked.stdout.starts_with(b"/usr/lib/rust-"), "{checked:?}");
+}
+
+#[test]
+fn the_readme_has_the_rust_versions_of_the_manifests() {
+    let oldest = |manifest: &'static str| manifest.split("rust-version = \"").nth(1)?.split('"').next();
+    let plugin = oldest(include_str!("../../../Cargo.toml")).expect("a version");
+    let bridge = oldest(include_str!("../../../bridge/Cargo.toml")).expect("a version");
+    let stated = format!("Rust {plugin} or newer ({bridge} for");
+    assert!(include_str!("../../../README.md").contains(&stated), "the README does not have '{stated}'");
+}
+
+#[test]
+fn the_default_cargo_of_ubuntu_can_read_the_lock_file() {
+    assert!(include_str!("../../../Cargo.lock").contains("\nversion = 3\n"), "xtask/launch needs version 3");
+}
