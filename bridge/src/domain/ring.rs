@@ -11,37 +11,37 @@ const SHORTEST_SLEEP: Duration = Duration::from_millis(100);
 /// The progress of a local publisher, and a relay: the reader through which the bridge reads the publisher's messages
 /// for a remote subscription.
 pub(crate) struct Ring<'a> {
-    pub(crate) course: &'a PublisherProgress,
+    pub(crate) progress: &'a PublisherProgress,
     pub(crate) relay: &'a Relay,
 }
 
 impl Stream for Ring<'_> {
     fn head(&self) -> u64 {
-        self.course.head
+        self.progress.head
     }
 
     fn start(&self) -> u64 {
-        self.course.bound
+        self.progress.bound
     }
 
     fn end_of_day(&self, day: u64) -> Option<u64> {
-        self.course.end_of_day(day)
+        self.progress.end_of_day(day)
     }
 
     fn ending(&self) -> Option<Ending> {
-        self.course.ending
+        self.progress.ending
     }
 
     fn has_left(&self) -> bool {
-        self.course.has_left
+        self.progress.has_left
     }
 
     fn asserted_ago(&self) -> Option<Duration> {
-        self.relay.asserted_ago(self.course.slot)
+        self.relay.asserted_ago(self.progress.slot)
     }
 
     fn peek(&self, messages: RangeInclusive<u64>, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
-        let Some(found) = self.relay.peek(self.course.slot, messages, out)? else { return Ok(None) };
+        let Some(found) = self.relay.peek(self.progress.slot, messages, out)? else { return Ok(None) };
         // The monotonic clock, which gives a message's age, stops during a suspend, so correct the age by the wall
         // clock. The wall clock keeps running but may be set, so the correction is limited to the time that the
         // computer was suspended.
@@ -52,7 +52,7 @@ impl Stream for Ring<'_> {
     }
 
     fn queue(&self) -> Result<Option<Box<dyn Queue>>> {
-        Ok(self.relay.queue(self.course.slot)?.map(|queue| Box::new(queue) as _))
+        Ok(self.relay.queue(self.progress.slot)?.map(|queue| Box::new(queue) as _))
     }
 }
 

@@ -51,7 +51,7 @@ enum Transport {
 }
 
 pub(super) struct Publication {
-    course: PublisherProgress,
+    progress: PublisherProgress,
     /// How many days (sessions within its stream) the publisher had ended before the subscriptions joined.
     days: u64,
     qos: Qos,
@@ -59,38 +59,38 @@ pub(super) struct Publication {
     limits: Limits,
     transport: Transport,
     /// The relays have new progress to confirm to the publisher.
-    has_progress: bool,
+    must_confirm: bool,
     /// The publisher no longer has to keep the messages up to this sequence number.
     released: u64,
 }
 
 impl Publication {
-    pub(super) fn new(course: PublisherProgress, qos: Qos) -> Self {
-        let (bounds, limits, has_progress, released) = Default::default();
+    pub(super) fn new(progress: PublisherProgress, qos: Qos) -> Self {
+        let (bounds, limits, must_confirm, released) = Default::default();
         Self {
-            course,
-            days: course.days_before,
+            progress,
+            days: progress.days_before,
             qos,
             bounds,
             limits,
             transport: Transport::Unknown,
-            has_progress,
+            must_confirm,
             released,
         }
     }
 
     /// Records the publisher's progress, as one subscription's relay reports it. `arrived` is how far an earlier bridge
     /// had delivered the publisher's messages, if it recorded that.
-    pub(super) fn see(&mut self, reader: Id, course: PublisherProgress, arrived: Option<Position>) {
-        if course.journal.is_some() && self.course.journal.is_none() {
+    pub(super) fn see(&mut self, reader: Id, progress: PublisherProgress, arrived: Option<Position>) {
+        if progress.journal.is_some() && self.progress.journal.is_none() {
             // The publisher has started a journal (its messages on disk) before its first message, which changes all
             // sequence numbers.
-            let bounds = self.bounds.keys().map(|reader| (*reader, course.bound)).collect();
-            *self = Self { bounds, has_progress: true, ..Self::new(course, self.qos) };
+            let bounds = self.bounds.keys().map(|reader| (*reader, progress.bound)).collect();
+            *self = Self { bounds, must_confirm: true, ..Self::new(progress, self.qos) };
         }
-        self.course.update(course);
-        self.has_progress |= !self.bounds.contains_key(&reader);
-        self.bounds.entry(reader).or_insert(arrived.map_or(course.bound, |arrived| arrived.sequence));
+        self.progress.update(progress);
+        self.must_confirm |= !self.bounds.contains_key(&reader);
+        self.bounds.entry(reader).or_insert(arrived.map_or(progress.bound, |arrived| arrived.sequence));
         if let (Transport::Unknown, Some(arrived)) = (&self.transport, arrived) {
             self.days = arrived.days;
         }
@@ -99,17 +99,17 @@ impl Publication {
     /// Removes a subscription. Returns false if it was the last one.
     pub(super) fn remove(&mut self, reader: Id) -> bool {
         self.bounds.remove(&reader);
-        self.has_progress = true;
+        self.must_confirm = true;
         !self.bounds.is_empty()
     }
 
     /// Resumes sending after the site has become reachable again.
     pub(super) fn resume(&mut self) {
-        self.has_progress = true;
+        self.must_confirm = true;
         match &mut self.transport {
             Transport::Feed(_, feed) => feed.offer_again(),
             Transport::Refused(_) => {
-                self.bounds.values_mut().for_each(|bound| *bound = self.course.head);
+                self.bounds.values_mut().for_each(|bound| *bound = self.progress.head);
                 self.transport = Transport::Unknown;
             }
             Transport::Unknown | Transport::Hidden | Transport::Samples(_) => {}
@@ -129,13 +129,13 @@ impl Publication {
     /// The ID of the journal that keeps the publisher's messages on disk, and the last sequence number that earlier
     /// publishers wrote to that journal. `None`: the publisher has no journal.
     pub(super) fn journal(&self) -> Option<(u64, u64)> {
-        Some((self.course.journal?, self.course.base))
+        Some((self.progress.journal?, self.progress.base))
     }
 
     /// Drops the messages that wait for `rmw_zenoh_cpp`, except for the latched history.
     pub(super) fn drop_backlog(&mut self) {
         if let Transport::Samples(sender) = &mut self.transport {
-            sender.cursor.drop_to(self.course.head.saturating_sub(history(&self.qos)));
+            sender.cursor.drop_to(self.progress.head.saturating_sub(history(&self.qos)));
         }
     }
 
@@ -154,7 +154,7 @@ impl Publication {
         subscriptions: &RemoteSubscriptions,
         path: &mut Path,
     ) -> Traffic {
-        self.has_progress = true;
+        self.must_confirm = true;
         let terms = match frame.extension {
             Some(Extension::Receiver(terms)) => Some(terms),
             _ => None,
@@ -163,7 +163,7 @@ impl Publication {
         match (&mut self.transport, frame.says, relay) {
             (transport, FrameBody::Refuse, _) => *transport = Transport::Refused(now + REFUSAL),
             (Transport::Feed(_, feed), says, Some(relay)) => {
-                let stream = &Ring { course: &self.course, relay };
+                let stream = &Ring { progress: &self.progress, relay };
                 let step = Step { now, stream, bounds: &mut self.bounds, path, limits: self.limits };
                 return feed.hear(step, frame.round, says, terms);
             }
@@ -177,7 +177,7 @@ impl Publication {
     pub(super) fn is_held_up(&self) -> bool {
         match &self.transport {
             Transport::Unknown => true,
-            Transport::Samples(sender) => sender.cursor.sequence < self.course.head,
+            Transport::Samples(sender) => sender.cursor.sequence < self.progress.head,
             Transport::Hidden | Transport::Refused(_) | Transport::Feed(..) => false,
         }
     }
@@ -194,10 +194,11 @@ impl Publication {
             self.resume();
         }
         self.limits = self.limits(&turn.budget.policy, subscriptions);
-        if matches!(self.transport, Transport::Unknown) && (exports.knows(&self.course.gid) || self.course.has_left) {
-            (self.transport, self.has_progress) = (self.find_transport(turn, subscriptions, exports, relay)?, true);
+        if matches!(self.transport, Transport::Unknown) && (exports.knows(&self.progress.gid) || self.progress.has_left)
+        {
+            (self.transport, self.must_confirm) = (self.find_transport(turn, subscriptions, exports, relay)?, true);
         }
-        let stream = &Ring { course: &self.course, relay };
+        let stream = &Ring { progress: &self.progress, relay };
         match (&mut self.transport, subscriptions.site) {
             (Transport::Feed(id, feed), Some(site)) => {
                 let step =
@@ -205,17 +206,17 @@ impl Publication {
                 let (mut frames, priorities) = (Vec::new(), priorities(&turn.budget.policy, history(&self.qos) > 0));
                 let next = feed.poll(step, turn.budget, &mut frames);
                 frames.into_iter().for_each(|frame| turn.outbox.send(site, *id, frame, priorities));
-                self.has_progress |= feed.shares_work();
+                self.must_confirm |= feed.shares_work();
                 Ok(next?)
             }
             (Transport::Samples(sender), _) => {
                 let before = sender.cursor.sequence;
                 sender
                     .send(turn, stream, &self.limits)
-                    .inspect(|_| self.has_progress |= sender.cursor.sequence != before)
+                    .inspect(|_| self.must_confirm |= sender.cursor.sequence != before)
             }
             (Transport::Refused(until), _) => {
-                self.has_progress = true;
+                self.must_confirm = true;
                 Ok(Some(*until))
             }
             _ => Ok(None),
@@ -227,7 +228,7 @@ impl Publication {
         let requested = || subscriptions.of(&self.bounds).map(Relay::qos);
         let is_reliable = requested().any(|qos| qos.reliability == Reliability::Reliable);
         let keeps_all =
-            self.qos.history == History::KeepAll || self.course.journal.is_some() || requested().any(is_lossless);
+            self.qos.history == History::KeepAll || self.progress.journal.is_some() || requested().any(is_lossless);
         let is_complete = policy.congestion == Some(Congestion::Block)
             || is_reliable && keeps_all && !policy.drops()
             || is_lossless(&self.qos) && requested().any(is_lossless);
@@ -249,16 +250,17 @@ impl Publication {
         exports: &Exports,
         relay: &Relay,
     ) -> Result<Transport> {
-        let Some(sender) = exports.sender(&self.course.gid, &subscriptions.token, self.qos) else {
+        let Some(sender) = exports.sender(&self.progress.gid, &subscriptions.token, self.qos) else {
             return Ok(Transport::Hidden);
         };
         if subscriptions.site.is_some() {
             let id = frame::id(&token::gid(&sender.token));
-            let origin = self.course.journal.unwrap_or(id) as u32;
+            let origin = self.progress.journal.unwrap_or(id) as u32;
             let (offer, round) = (Offer { token: sender.token, origin, lease: None }, RandomState::new().hash_one(()));
             return Ok(Transport::Feed(id, Box::new(FeedSender::new(offer, self.qos, self.days, round as u32))));
         }
-        let (stream, bound) = (Ring { course: &self.course, relay }, self.bounds.values().copied().min().unwrap_or(0));
+        let (stream, bound) =
+            (Ring { progress: &self.progress, relay }, self.bounds.values().copied().min().unwrap_or(0));
         let is_awaited = subscriptions.of(&self.bounds).any(|relay| history(relay.qos()) > 0);
         Ok(Transport::Samples(Box::new(SampleSender::new(
             turn,
@@ -271,7 +273,7 @@ impl Publication {
 
     /// Confirms the progress of the remote subscriptions to the publisher. Returns false if nothing more will be sent.
     pub(super) fn confirm(&mut self, subscriptions: &RemoteSubscriptions) -> bool {
-        let PublisherProgress { slot, head, has_left, .. } = self.course;
+        let PublisherProgress { slot, head, has_left, .. } = self.progress;
         let is_over = match &self.transport {
             Transport::Unknown => false,
             Transport::Hidden => true,
@@ -283,17 +285,17 @@ impl Publication {
         let replaced = self.limits.newest.map_or(0, |newest| head.saturating_sub(newest));
         if is_over {
             subscriptions.of(&self.bounds).for_each(|relay| relay.forget(slot));
-        } else if std::mem::take(&mut self.has_progress) || replaced > self.released {
+        } else if std::mem::take(&mut self.must_confirm) || replaced > self.released {
             for (reader, relay) in
                 self.bounds.keys().filter_map(|reader| Some((reader, subscriptions.relays.get(reader)?)))
             {
-                let progress = match &self.transport {
+                let delivered = match &self.transport {
                     Transport::Unknown | Transport::Hidden => None,
                     Transport::Feed(_, feed) => feed.progress(*reader),
                     Transport::Refused(_) => Some((head, head)),
                     Transport::Samples(sender) => Some((sender.cursor.sequence, sender.cursor.sequence)),
                 };
-                let Some((taken, arrived)) = progress else { continue };
+                let Some((taken, arrived)) = delivered else { continue };
                 self.released = arrived.max(replaced);
                 relay.confirm(slot, taken, self.released);
             }

@@ -165,11 +165,11 @@ impl Route {
     fn read_progress(&mut self) -> Result<bool> {
         let mut any = false;
         for (reader, relay) in self.subscriptions.relays.iter_mut().filter(|(_, relay)| relay.has_news()) {
-            for course in relay.poll()? {
-                let new = || Publication::new(course, relay.qos_of(course.slot).unwrap_or(*relay.qos()));
+            for progress in relay.poll()? {
+                let new = || Publication::new(progress, relay.qos_of(progress.slot).unwrap_or(*relay.qos()));
                 let arrived =
-                    self.inherited.arrived.get(&course.gid).filter(|_| self.inherited.readers.contains(reader));
-                self.publications.entry(course.gid).or_insert_with(new).see(*reader, course, arrived.copied());
+                    self.inherited.arrived.get(&progress.gid).filter(|_| self.inherited.readers.contains(reader));
+                self.publications.entry(progress.gid).or_insert_with(new).see(*reader, progress, arrived.copied());
                 any = true;
             }
         }
