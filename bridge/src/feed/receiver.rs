@@ -211,10 +211,14 @@ impl<S: Sink> FeedReceiver<S> {
     /// How many messages before an entry will never come. `None`: the entry is out of order, and must not be published.
     fn missing_before(&mut self, entry: &Entry, may_skip: bool) -> Option<u64> {
         let (last, next) = (self.delivery.position, entry.position);
-        if next.number == last.map_or(0, |last| last.number).wrapping_add(1) {
+        // Only the items of a work queue come in any order. In any other stream, a step back shows that this entry or
+        // the last one has wrong numbers. The last one may then have taken the place of a message, and the sender can
+        // notice that only while this receiver still reports the wrong position.
+        let goes_back = self.delivery.purpose.lease.is_none() && last.is_some_and(|last| next.sequence < last.sequence);
+        if next.number == last.map_or(0, |last| last.number).wrapping_add(1) && !goes_back {
             return Some(entry.dropped);
         }
-        let Some(last) = last.filter(|_| may_skip) else {
+        let Some(last) = last.filter(|last| may_skip && (next.number <= last.number || !goes_back)) else {
             self.ask();
             return None;
         };

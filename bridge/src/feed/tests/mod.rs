@@ -22,6 +22,10 @@ use std::time::Duration;
 
 const RUNS: u64 = 2000;
 
+/// The seeds of runs with rare events. 4800: an entry with wrong numbers takes the place of a lost message, and the next
+/// entry follows before the sender gets a receipt.
+const RARE: [u64; 1] = [4800];
+
 /// The publisher sends for so long, and faults happen until then.
 const STORM: Duration = Duration::from_secs(20);
 
@@ -86,9 +90,9 @@ fn stormy_run(seed: u64) {
 #[test]
 fn feeds_keep_the_promises_of_their_qos_through_any_faults() {
     let scale = std::env::var("SHOAL_TEST_SCALE").map_or(1, |scale| scale.parse().expect("a number"));
-    for seed in 0..RUNS * scale {
-        assert!(std::panic::catch_unwind(|| stormy_run(seed)).is_ok(), "with the seed {seed}");
-    }
+    let fails = |seed: &u64| std::panic::catch_unwind(|| stormy_run(*seed)).is_err();
+    let failed: Vec<_> = RARE.into_iter().chain(0..RUNS * scale).filter(fails).take(10).collect();
+    assert!(failed.is_empty(), "with the seeds {failed:?}");
 }
 
 /// Sends so many messages at 30 Hz over a link without faults.

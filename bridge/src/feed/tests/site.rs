@@ -233,6 +233,9 @@ impl Site {
     pub(super) fn check_end(&self, publisher: &Publisher) {
         let subscription = self.subscription.borrow();
         assert_eq!(subscription.end, Some(true), "the stream is broken");
+        // Only after wrong numbers may the sender start over under a new origin, which repeats messages.
+        let is_once = self.taken.is_sorted_by(|earlier, later| earlier.0 < later.0);
+        assert!(is_once || self.happened.contains(&Fault::WrongNumbers), "a message came twice or out of order");
         let is_reliable = self.qos.reliability == Reliability::Reliable;
         if self.qos.lifespan == Qos::INFINITE {
             // The last message was published after the last fault.
