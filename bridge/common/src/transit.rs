@@ -13,6 +13,10 @@ const DRIFT: u64 = 10_000;
 /// each message has less delay than the previous one.
 const CLOCK_WAS_SET: Duration = Duration::from_secs(10);
 
+/// If the first messages of a publisher all have the same delay for this many times their age limit, the sender's clock
+/// is behind. That time is at least a second, and at most [`CLOCK_WAS_SET`].
+const CLOCK_IS_BEHIND: u32 = 5;
+
 /// At least this many equally late messages are needed to conclude that the sender's clock was set back.
 const WITNESSES: u32 = 3;
 
@@ -25,18 +29,51 @@ pub struct Transit {
     late: Option<(Time, i128, u32)>,
 }
 
+fn transit(now: Time, source_timestamp: i64) -> i128 {
+    i128::from(now.0) - i128::from(source_timestamp)
+}
+
 impl Transit {
     /// Whether a live message that arrives now has waited for longer than `max_age`.
     pub fn is_too_late(&mut self, now: Time, source_timestamp: i64, max_age: Duration) -> bool {
-        let transit = i128::from(now.0) - i128::from(source_timestamp);
+        let transit = transit(now, source_timestamp);
         let drift = i128::from(now.0.saturating_sub(std::mem::replace(&mut self.last, now).0) / DRIFT);
         let least = self.least.map_or(transit, |least| transit.min(least + drift));
-        let is_near = |other: i128| transit.abs_diff(other) <= max_age.as_nanos();
-        let (since, first, count) = self.late.filter(|(_, first, _)| is_near(*first)).unwrap_or((now, transit, 0));
-        let was_set = now - since > CLOCK_WAS_SET && count >= WITNESSES;
-        self.late = (!is_near(least) && !was_set).then_some((since, first, count.saturating_add(1)));
+        let was_set = self.is_steady(now, transit, max_age, CLOCK_WAS_SET);
+        self.late.take_if(|_| was_set || transit.abs_diff(least) <= max_age.as_nanos());
         self.least = Some(if was_set { transit } else { least });
         self.late.is_some()
+    }
+
+    /// As [`is_too_late`](Self::is_too_late), which lets a publisher's first message pass because there is nothing to
+    /// compare it with. This method compares the first messages with this computer's `wall` clock instead, as DDS does,
+    /// until one is fresh or their steady delay shows that the sender's clock is behind.
+    pub fn may_be_too_late(&mut self, now: Time, wall: f64, source_timestamp: i64, max_age: Duration) -> bool {
+        if self.least.is_none() && self.is_old(now, wall, source_timestamp, max_age) {
+            let enough = max_age.saturating_mul(CLOCK_IS_BEHIND).clamp(Duration::from_secs(1), CLOCK_WAS_SET);
+            if !self.is_steady(now, transit(now, source_timestamp), max_age, enough) {
+                return true;
+            }
+        }
+        self.is_too_late(now, source_timestamp, max_age)
+    }
+
+    /// Whether a message is older than `max_age`, compared with the live messages so far, or else with the `wall` clock.
+    /// This records nothing, so it suits latched messages.
+    pub fn is_old(&self, now: Time, wall: f64, source_timestamp: i64, max_age: Duration) -> bool {
+        let age = match self.least {
+            Some(least) => (transit(now, source_timestamp) - least) as f64 / 1e9,
+            None => wall - source_timestamp as f64 / 1e9,
+        };
+        age > max_age.as_secs_f64()
+    }
+
+    /// Records a message as late. Returns true if the late messages have had this transit time for longer than `enough`.
+    fn is_steady(&mut self, now: Time, transit: i128, max_age: Duration, enough: Duration) -> bool {
+        let alike = self.late.filter(|(_, first, _)| transit.abs_diff(*first) <= max_age.as_nanos());
+        let (since, first, count) = alike.unwrap_or((now, transit, 0));
+        self.late = Some((since, first, count.saturating_add(1)));
+        now - since > enough && count >= WITNESSES
     }
 }
 
@@ -56,6 +93,29 @@ mod tests {
     #[test]
     fn what_has_waited_in_an_outage_is_late_whatever_the_clocks_show() {
         assert_eq!(refused([(1, 5001), (2, 5002), (9, 5003), (9, 5004), (9, 5009), (10, 5010)]), [9, 9]);
+    }
+
+    /// As `refused`, but in tenths of a second, and with the wall clock, which shows the time of arrival.
+    fn refused_from_the_start(messages: impl IntoIterator<Item = (u64, i64)>) -> Vec<u64> {
+        let (mut transit, max_age) = (Transit::default(), Duration::from_millis(150));
+        let mut is_late = |(now, sent): &(u64, i64)| {
+            transit.may_be_too_late(Time(now * 100_000_000), *now as f64 / 10.0, sent * 100_000_000, max_age)
+        };
+        messages.into_iter().filter(|message| is_late(message)).map(|(now, _)| now).collect()
+    }
+
+    #[test]
+    fn first_messages_that_have_waited_in_an_outage_are_late_by_the_wall_clock() {
+        assert_eq!(refused_from_the_start([(90, 10), (90, 50), (90, 89), (91, 91)]), [90, 90]);
+        let slow_link = (0..=40).map(|step| (90 + step, 50 + 2 * step as i64));
+        assert_eq!(refused_from_the_start(slow_link), Vec::from_iter(90..=128));
+    }
+
+    #[test]
+    fn a_clock_that_is_behind_costs_only_the_first_second_and_one_that_is_ahead_nothing() {
+        let messages = |ahead: i64| (0..30).map(move |now| (now, now as i64 + ahead));
+        assert_eq!(refused_from_the_start(messages(-36_000)), Vec::from_iter(0..=10));
+        assert!(refused_from_the_start(messages(36_000)).is_empty());
     }
 
     #[test]

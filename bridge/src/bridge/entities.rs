@@ -139,7 +139,7 @@ impl Bridge {
 
     /// Shows the entities that another bridge no longer shows, and hides the entities that another bridge shows. Also
     /// recreates the stand-in of a ROS 2 Humble endpoint, which has no type hash, when the domain knows its type hash,
-    /// and an `rmw_zenoh_cpp` subscription when a local publisher does not offer its QoS.
+    /// and an `rmw_zenoh_cpp` subscription when a local publisher that does not offer its QoS appears or leaves.
     pub(super) fn settle(&mut self) {
         let mut changed = Vec::new();
         for (key, entity) in &self.network.entities {
@@ -147,7 +147,9 @@ impl Bridge {
             let humble = entity.token.endpoint.as_ref().filter(|_| entity.has_no_hash());
             let gets_hash =
                 humble.is_some_and(|old| self.exports.hash_for(old).is_some_and(|new| new != old.type_hash));
-            let gets_qos = entity.matches_any_qos().is_some_and(|old| self.exports.fitting_qos(old) != old.qos);
+            let gets_qos = entity
+                .matches_any_qos()
+                .is_some_and(|(old, requested)| self.exports.fitting_qos(&old.name, requested) != old.qos);
             if is_elsewhere == entity.node.is_some() || (gets_hash || gets_qos) && !is_elsewhere {
                 changed.push(key.clone());
             }
@@ -188,7 +190,7 @@ impl Bridge {
         if let (true, Some(endpoint)) = (entity.has_no_hash(), &mut entity.token.endpoint) {
             endpoint.type_hash = self.exports.hash_for(endpoint).unwrap_or(endpoint.type_hash);
         }
-        let qos = entity.matches_any_qos().map(|endpoint| self.exports.fitting_qos(endpoint));
+        let qos = entity.matches_any_qos().map(|(endpoint, qos)| self.exports.fitting_qos(&endpoint.name, qos));
         qos.zip(entity.token.endpoint.as_mut()).into_iter().for_each(|(qos, endpoint)| endpoint.qos = qos);
         let Some(endpoint) = &entity.token.endpoint else { return Ok(()) };
         match endpoint.kind {
@@ -213,16 +215,17 @@ impl Bridge {
             || format!("the process {session:.32}"),
             |site| format!("{} ({site:x})", bridge.unwrap_or("?")),
         );
-        let stand_in = StandIn::new(node, endpoint, Account::new(&self.memory, &peer, &endpoint.qos))?;
         let (counter, max_age) =
             (self.arrived.of(&endpoint.name), Policy::of(&self.options.topics, &endpoint.name, bridge).max_age);
+        let stand_in = StandIn::new(node, endpoint, Account::new(&self.memory, &peer, &endpoint.qos), max_age)?;
         self.leases.add(key, &endpoint.qos);
         if let Some(site) = site {
             let limits = ReceiveLimits { longest: self.options.link.quotas.message as u64, max_age };
             self.feeds.add((site, entity), FeedReceiver::new(stand_in, endpoint.qos, limits), counter, &self.exports);
         } else {
-            let stand_in = Arc::new(stand_in.into());
-            let target = Target { stand_in, counter, max_age: least([max_age, span(endpoint.qos.lifespan)]) };
+            let (stand_in, is_strict) = (Arc::new(stand_in.into()), max_age.is_some());
+            let target =
+                Target { stand_in, counter, max_age: least([max_age, span(endpoint.qos.lifespan)]), is_strict };
             self.samples.add(&self.outbox.session, &entity.topic, entity.gid, target);
         }
         Ok(())

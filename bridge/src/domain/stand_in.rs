@@ -5,7 +5,7 @@ use crate::feed::ends::{Sink, Unpublished};
 use crate::format::attachment::Gid;
 use crate::format::token::EndpointToken;
 use shoal_bridge_common::memory::Account;
-use shoal_rmw::{Error, History, Liveliness, Node, Publisher, Relayed, Reliability, Result};
+use shoal_rmw::{Error, History, Liveliness, Node, Publisher, Qos, Relayed, Reliability, Result};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -36,6 +36,9 @@ pub(crate) struct StandIn {
     pub(crate) endpoint: EndpointToken,
     publisher: Arc<Publisher>,
     account: Account,
+    /// The user's age limit. The publisher has it as its lifespan, so that it also holds for late joiners and for slow
+    /// subscriptions.
+    max_age: Option<Duration>,
     /// A failure to publish was logged, and no message has been published since.
     has_warned: bool,
     /// When a publish last waited in vain for a KEEP_ALL subscription, and how far the subscriptions had read then.
@@ -43,12 +46,27 @@ pub(crate) struct StandIn {
 }
 
 impl StandIn {
-    pub(crate) fn new(node: &Arc<Node>, endpoint: &EndpointToken, account: Account) -> Result<Self> {
-        let publisher = Publisher::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
+    pub(crate) fn new(
+        node: &Arc<Node>,
+        endpoint: &EndpointToken,
+        account: Account,
+        max_age: Option<Duration>,
+    ) -> Result<Self> {
+        let longest = max_age.and_then(|max_age| max_age.as_nanos().try_into().ok()).unwrap_or(Qos::INFINITE);
+        let qos = Qos { lifespan: endpoint.qos.lifespan.min(longest), ..endpoint.qos };
+        let publisher = Publisher::new(node, &endpoint.name, endpoint.type_info(), qos)?;
         if endpoint.qos.liveliness == Liveliness::Automatic {
             publisher.assert_liveliness()?;
         }
-        Ok(Self { node: node.clone(), endpoint: endpoint.clone(), publisher, account, has_warned: false, stall: None })
+        Ok(Self {
+            node: node.clone(),
+            endpoint: endpoint.clone(),
+            publisher,
+            account,
+            max_age,
+            has_warned: false,
+            stall: None,
+        })
     }
 
     /// Whether a publish has just timed out, and would probably block and time out again. Such waits are avoided,
@@ -79,13 +97,17 @@ impl Sink for StandIn {
     type Payload = ZBytes;
 
     fn renew(&mut self) {
-        match Self::new(&self.node, &self.endpoint, self.account.renewed()) {
+        match Self::new(&self.node, &self.endpoint, self.account.renewed(), self.max_age) {
             Ok(renewed) => *self = renewed,
             Err(reason) => log::warn!("{:?}: old latched messages stay: {reason}", self.endpoint.name),
         }
     }
 
     fn prepare(&mut self, lease: Option<Duration>) -> bool {
+        if lease.is_some() && self.max_age.take().is_some() {
+            // A work queue cannot have a lifespan.
+            self.renew();
+        }
         // This call makes subscriptions report their progress from the first message on.
         self.behind();
         let made = lease.map_or(Ok(()), |lease| self.publisher.stream().make_queue(ITEMS, lease));

@@ -83,8 +83,10 @@ impl Requests {
     /// Listens for requests to exactly these services.
     pub(crate) fn follow(&mut self, session: &Session, served: &HashSet<String>, inbox: &Inbox) {
         self.services.retain(|key, _| served.contains(key));
-        for client in self.clients.values_mut().filter(|client| !served.contains(&client.key)) {
-            // Dropping the queries tells the remote client at once that no response will come.
+        for client in self.clients.values_mut().filter(|it| !it.unanswered.is_empty() && !served.contains(&it.key)) {
+            // The service may have responded just before it left. Dropping the other queries tells the remote client at
+            // once that no response will come.
+            client.answer();
             client.unanswered.clear();
         }
         for key in served {

@@ -49,6 +49,9 @@ pub(crate) struct Target {
     pub(crate) counter: Counter,
     /// Messages that are older than this are dropped.
     pub(crate) max_age: Option<Duration>,
+    /// The user has set `max-age`. So a message is also dropped if it may be too old, and only the clocks could show
+    /// that. A mere lifespan lets it pass, because nodes must keep working on computers whose clocks differ.
+    pub(crate) is_strict: bool,
 }
 
 /// The state of one remote publisher.
@@ -73,11 +76,15 @@ impl RemotePublisher {
     }
 
     fn publish(&mut self, next: Vec<Next<Message>>) {
-        let Target { stand_in, counter, max_age } = &mut self.target;
+        let Target { stand_in, counter, max_age, is_strict } = &mut self.target;
         counter.add(Traffic::dropped(self.order.take_missing()));
         for Next { sequence, is_history, message: Message { source_timestamp, payload } } in next {
             let relayed = Relayed { origin: self.origin, sequence: sequence as u32, is_history, source_timestamp };
-            let is_late = |max_age| !is_history && self.transit.is_too_late(now(), source_timestamp, max_age);
+            let is_late = |max_age| match (is_history, *is_strict) {
+                (true, is_strict) => is_strict && self.transit.is_old(now(), wall(), source_timestamp, max_age),
+                (false, true) => self.transit.may_be_too_late(now(), wall(), source_timestamp, max_age),
+                (false, false) => self.transit.is_too_late(now(), source_timestamp, max_age),
+            };
             let has_crossed =
                 !max_age.is_some_and(is_late) && stand_in.lock().publish(&payload, 0..payload.len(), relayed).is_ok();
             counter.add(if has_crossed { Traffic::message(payload.len()) } else { Traffic::dropped(1) });

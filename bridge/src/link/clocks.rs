@@ -42,8 +42,8 @@ pub(crate) struct Clocks(HashMap<ZenohId, Shared>);
 pub(crate) fn warn_of_skew(whose: &str, ahead: f64) {
     let side = if ahead > 0.0 { "ahead of" } else { "behind" };
     log::warn!(
-        "the clock of {whose} is {:.1} s {side} this computer's. No message is lost for that, but time stamps do not \
-         fit: set both clocks with chrony or PTP",
+        "the clock of {whose} is {:.1} s {side} this computer's. Time stamps do not fit: set both \
+         clocks with chrony or PTP",
         ahead.abs()
     );
 }

@@ -6,7 +6,7 @@
 
 use crate::format::history::{self, Wanted};
 use parking_lot::Mutex;
-use shoal_bridge_common::time::Time;
+use shoal_bridge_common::time::{now, Time};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
@@ -30,6 +30,8 @@ pub(crate) struct Message {
     pub(crate) number: u32,
     pub(crate) payload: ZBytes,
     pub(crate) attachment: ZBytes,
+    /// When the message's lifespan or age limit ends.
+    pub(crate) expiry: Option<Time>,
 }
 
 /// What late joiners get.
@@ -47,11 +49,12 @@ impl Kept {
         let parameters = query.parameters();
         let Wanted { numbers, most } = Wanted::parse(parameters.get("_sn"), parameters.get("_max"));
         let wanted: Vec<_> = {
-            let messages = self.messages.lock();
+            let mut messages = self.messages.lock();
+            messages.retain(|message| message.expiry.is_none_or(|expiry| expiry > now()));
             let fitting = messages.iter().rev().filter(|message| numbers.contains(&message.number));
             fitting.take(most).cloned().collect()
         };
-        for Message { number, payload, attachment } in wanted.into_iter().rev() {
+        for Message { number, payload, attachment, .. } in wanted.into_iter().rev() {
             let reply = query.reply(&self.key, payload).attachment(attachment);
             let sent = reply.source_info(SourceInfo::new(self.source, number)).wait();
             if let Err(reason) = sent {

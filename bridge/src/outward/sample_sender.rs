@@ -10,7 +10,7 @@ use crate::link::latched::{Latched, Message};
 use crate::link::outbox::{priorities, Outbox};
 use crate::routes::exports::ExportedPublisher;
 use shoal_bridge_common::policy::Budget;
-use shoal_bridge_common::time::{least, Time};
+use shoal_bridge_common::time::{least, now, span, Time};
 use shoal_bridge_common::traffic::{Counter, Traffic};
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
@@ -119,7 +119,7 @@ impl SampleSender {
         // After one long message all messages keep its priority, so no message overtakes an earlier one.
         self.priorities[0] = self.priorities[usize::from(length > SHORT)];
         self.latched.iter_mut().for_each(|latched| latched.keep(turn.now, message.clone()));
-        let Message { number, payload, attachment } = message;
+        let Message { number, payload, attachment, .. } = message;
         let put =
             turn.outbox.session.put(&self.key, payload).attachment(attachment).allowed_destination(Locality::Remote);
         let put = put.source_info(self.latched.is_some().then(|| SourceInfo::new(self.sender.source, number)));
@@ -133,6 +133,8 @@ impl SampleSender {
         let Some(found) = self.cursor.message(stream, limits, &mut payload)? else { return Ok(None) };
         let (sequence, source_timestamp) = (found.sequence as i64, found.source_timestamp);
         let attachment = ZBytes::from(Attachment { sequence, source_timestamp, gid: self.sender.gid }.to_bytes());
-        Ok(Some(Message { number: found.sequence.wrapping_sub(1) as u32, payload: ZBytes::from(payload), attachment }))
+        let expiry = least([limits.max_age, span(self.sender.qos.lifespan)]).map(|limit| now() + limit - found.age);
+        let number = found.sequence.wrapping_sub(1) as u32;
+        Ok(Some(Message { number, payload: ZBytes::from(payload), attachment, expiry }))
     }
 }

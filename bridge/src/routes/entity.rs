@@ -3,7 +3,7 @@
 use crate::format::attachment::Gid;
 use crate::format::frame::{self, Id, Site};
 use crate::format::token::{EndpointToken, Token};
-use shoal_rmw::{Kind, Node, Reliability};
+use shoal_rmw::{Kind, Node, Qos, Reliability};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -14,7 +14,7 @@ pub(crate) struct Entity {
     pub(crate) topic: String,
     /// The token as it was received.
     pub(crate) original: Token,
-    /// The token with the names and the type hash that the entity has in the domain.
+    /// The token with the names, the type hash and the QoS that the entity has in the domain.
     pub(crate) token: Token,
     /// Keeps the entity's node in the domain. `None`: another bridge represents the entity in the domain, or it cannot
     /// be represented.
@@ -42,9 +42,15 @@ impl Entity {
         self.site().is_none() && self.original.endpoint.as_ref().is_some_and(|endpoint| endpoint.type_hash.0 == 0)
     }
 
-    /// The endpoint, if it is a subscription of `rmw_zenoh_cpp`. Such a subscription matches publishers of any QoS.
-    pub(crate) fn matches_any_qos(&self) -> Option<&EndpointToken> {
-        self.token.endpoint.as_ref().filter(|endpoint| endpoint.kind == Kind::Subscription && self.site().is_none())
+    /// The endpoint in the domain and the QoS that it has requested, if it is a subscription of `rmw_zenoh_cpp`. Such a
+    /// subscription matches publishers of any QoS.
+    pub(crate) fn matches_any_qos(&self) -> Option<(&EndpointToken, Qos)> {
+        let requested = self.original.endpoint.as_ref().map(|endpoint| endpoint.qos);
+        self.token
+            .endpoint
+            .as_ref()
+            .zip(requested)
+            .filter(|_| self.kind() == Kind::Subscription && self.site().is_none())
     }
 
     /// Whether the local endpoint that represents this entity stays in the domain for a while after the token is

@@ -134,9 +134,8 @@ impl Exports {
 
     /// A remote subscription's QoS, weakened until it matches every exported publisher of its topic. In
     /// `rmw_zenoh_cpp`, a subscription matches publishers of any QoS.
-    pub(crate) fn fitting_qos(&self, subscription: &EndpointToken) -> Qos {
-        let mut qos = subscription.qos;
-        for offer in self.offers.get(&subscription.name).into_iter().flatten() {
+    pub(crate) fn fitting_qos(&self, topic: &str, mut qos: Qos) -> Qos {
+        for offer in self.offers.get(topic).into_iter().flatten() {
             while let Err(policy) = qos_compatible(offer, &qos) {
                 match policy {
                     PolicyKind::Reliability => qos.reliability = offer.reliability,

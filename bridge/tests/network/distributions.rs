@@ -62,4 +62,8 @@ fn a_subscription_matches_publishers_of_any_qos() {
     until_matched(&sensor, 1);
     send(&sensor, [1]);
     assert_eq!(until("the message", || listener.bodies().pop()), [1]);
+
+    drop(sensor);
+    let shown = || graph::endpoints(&scene.context, Kind::Subscription, "/t").expect("the graph").pop();
+    until("the requested QoS", || shown().filter(|shown| shown.qos == strict));
 }

@@ -1,5 +1,6 @@
 //! Bridges on loopback: between domains of this process, and with a peer that speaks as `rmw_zenoh_cpp` does.
 
+mod ages;
 mod bad_links;
 mod cable;
 mod commands;

@@ -2,6 +2,7 @@
 
 use crate::common::bytes_type;
 use shoal_bridge::format::attachment::{Attachment, Gid};
+use shoal_bridge::format::frame::Site;
 use shoal_bridge::format::names::{data_key, TypeHash};
 use shoal_bridge::format::token::{self, EndpointToken, NodeToken, Token};
 use shoal_rmw::{Durability, Kind, Qos, Reliability};
@@ -65,6 +66,16 @@ impl Peer {
 
     /// Shows an endpoint of the node, and returns its token and GID.
     pub fn show(&self, kind: Kind, name: &str, qos: Qos) -> (LivelinessToken, Gid) {
+        let key = self.token(None, kind, name, qos);
+        (self.declare(&key), token::gid(&key))
+    }
+
+    pub fn declare(&self, token: &str) -> LivelinessToken {
+        self.session.liveliness().declare_token(token.to_owned()).wait().expect("a token")
+    }
+
+    /// The token of a new endpoint. With a `site`, the endpoint seems to be behind a bridge.
+    pub fn token(&self, site: Option<Site>, kind: Kind, name: &str, qos: Qos) -> String {
         let id = self.next.fetch_add(1, Ordering::Relaxed).to_string();
         let node = NodeToken {
             domain: 0,
@@ -73,13 +84,11 @@ impl Peer {
             enclave: "/".into(),
             namespace: "/".into(),
             name: "far".into(),
-            site: None,
+            site,
         };
         let ty = bytes_type();
         let endpoint = EndpointToken { id, kind, name: name.into(), type_name: ty.name, type_hash: self.hash, qos };
-        let key = Token { node, endpoint: Some(endpoint) }.to_key();
-        let gid = token::gid(&key);
-        (self.session.liveliness().declare_token(key).wait().expect("a token"), gid)
+        Token { node, endpoint: Some(endpoint) }.to_key()
     }
 
     pub fn talker(&self, topic: &str, qos: Qos) -> Talker {
@@ -127,8 +136,12 @@ impl Talker {
     }
 
     pub fn say(&mut self, body: &[u8]) {
+        self.say_at(1_001 + self.sequence, body);
+    }
+
+    pub fn say_at(&mut self, source_timestamp: i64, body: &[u8]) {
         self.sequence += 1;
-        let attachment = Attachment { sequence: self.sequence, source_timestamp: 1_000 + self.sequence, gid: self.gid };
+        let attachment = Attachment { sequence: self.sequence, source_timestamp, gid: self.gid };
         let payload = [&HEADER, body].concat();
         self.publisher.put(payload).attachment(attachment.to_bytes()).wait().expect("it is sent");
     }

@@ -2,8 +2,11 @@
 
 use crate::common::services::{echo, response};
 use crate::common::*;
+use crate::pair::pair;
 use crate::running::{until, Running};
 use crate::scene::scene;
+use nix::sys::signal::{kill, Signal};
+use nix::unistd::Pid;
 use shoal_rmw::Client;
 
 fn until_available(client: &Client) {
@@ -56,4 +59,25 @@ fn an_answer_of_64_mib_arrives_whole() {
     client.send(&Bytes(vec![3; 64 << 20])).expect("sent");
     let (body, _) = until("the answer", || response(&client));
     assert!(body.len() == (64 << 20) + 1 && body[0] == 7 && body[1..].iter().all(|byte| *byte == 3));
+}
+
+#[test]
+fn the_response_of_a_service_that_leaves_at_once_arrives() {
+    let pair = pair(&[], &[]);
+    let (service, client) = (service(&pair.robot.node, "/shutdown"), client(&pair.laptop.node, "/shutdown"));
+    until_available(&client);
+    client.send(&Bytes(vec![1])).expect("sent");
+    until("the request", || service.has_data().then_some(()));
+    // With the next status, the bridge has read the graph and waits. It is stopped there, so that it sees the response
+    // and the end of the service together.
+    let before = pair.robot.status();
+    until("the next status", || (pair.robot.status().time > before.time + 1.5).then_some(()));
+    let worker = Pid::from_raw(before.worker_pid.cast_signed());
+    kill(worker, Signal::SIGSTOP).expect("the worker runs");
+    let stat = || std::fs::read_to_string(format!("/proc/{worker}/stat")).expect("the worker runs");
+    until("its stop", || stat().contains(") T ").then_some(()));
+    echo(&service);
+    drop(service);
+    kill(worker, Signal::SIGCONT).expect("the worker runs");
+    assert_eq!(until("the response", || response(&client)).0, [1]);
 }
