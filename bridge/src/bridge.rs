@@ -264,7 +264,9 @@ impl Bridge {
             remote_nodes: self.network.nodes.count(),
             ..Status::new(&self.options, &mut self.arrived, &mut self.senders.counters)
         };
-        self.status.write_refused(&self.member.context, self.hidden.iter().chain(self.network.refused.values()));
+        let of_peers = self.outbox.links.refusals();
+        let refused = self.hidden.iter().chain(self.network.refused.values()).chain(&of_peers);
+        self.status.write_refused(&self.member.context, refused);
         self.status.write(&self.member.context, status);
     }
 }

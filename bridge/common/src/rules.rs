@@ -18,12 +18,16 @@ pub struct Refusal {
     pub name: String,
     /// The `--deny` rule that matches. `None`: no `--allow` rule matches.
     pub denied_by: Option<String>,
+    /// The name in the certificate of the peer for which the rules have decided so. `None`: for all peers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer: Option<String>,
 }
 
 impl std::fmt::Display for Refusal {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let why = self.denied_by.as_ref().map_or("no --allow names it".into(), |rule| format!("--deny {rule}"));
-        write!(f, "{} does not cross: {why}", self.name.escape_debug())
+        let peer = self.peer.as_ref().map(|peer| format!("for the peer {}, ", peer.escape_debug())).unwrap_or_default();
+        write!(f, "{peer}{} does not cross: {why}", self.name.escape_debug())
     }
 }
 
@@ -127,7 +131,11 @@ impl Rules {
         // A rule for a whole action is reported once, and not for each of the action's five parts.
         let is_whole = |action: &&str| denied_by.is_none_or(|rule| rule.covers(Class::Action, action));
         let (class, name) = action_of(name).filter(is_whole).map_or((class, name), |action| (Class::Action, action));
-        Err(Refusal { name: format!("{}{name}", class.prefix()), denied_by: denied_by.map(Rule::to_string) })
+        Err(Refusal {
+            name: format!("{}{name}", class.prefix()),
+            denied_by: denied_by.map(Rule::to_string),
+            peer: None,
+        })
     }
 
     /// Whether a node crosses even if none of its endpoints does. With `--allow` it does not, so that discovery traffic

@@ -59,8 +59,9 @@ pub struct Settings {
     /// Connect to a bridge, or to a Zenoh router such as rmw_zenohd
     #[arg(long, value_name = "HOST:PORT")]
     pub connect: Vec<Text<Endpoint>>,
-    /// Let only these cross: /scan, /camera/**, service:/reset, action:/dock or node:/talker. For one
-    /// direction add ,direction=in or ,direction=out. For the name in a certificate add ,peer=NAME
+    /// Let only these cross: /scan, /camera/**, service:/reset, action:/dock. With node:/talker, only the
+    /// nodes named so cross, local and remote. For one direction add ,direction=in or ,direction=out. For the
+    /// name in a certificate add ,peer=NAME
     #[arg(long, value_name = "NAME")]
     #[serde(deserialize_with = "not_empty")]
     pub allow: Vec<Text<Rule>>,

@@ -198,7 +198,8 @@ impl StatusWriter {
         }
         self.refused = refused.into_iter().cloned().collect();
         write(context, REFUSED, &self.refused);
-        for refusal in &self.refused {
+        // `Rejections` logs the refusals for single peers.
+        for refusal in self.refused.iter().filter(|refusal| refusal.peer.is_none()) {
             if self.logged.len() < LOGGED && self.logged.insert(refusal.clone()) {
                 let more = if self.logged.len() == LOGGED { "; `shoal bridge --status` lists the others" } else { "" };
                 log::info!("{refusal}{more}");

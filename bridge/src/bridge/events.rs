@@ -4,6 +4,7 @@
 
 use super::Bridge;
 use crate::format::frame::{parse_bridge_token, Frame, FrameBody, Site};
+use crate::format::token::Token;
 use crate::routes::inbox::Event;
 use shoal_bridge_common::rejections::Excess;
 use shoal_bridge_common::time::now;
@@ -107,8 +108,11 @@ impl Bridge {
             return self.network.entities.contains_key(key);
         }
         // Check the quota here too: the gateway, which checks each link's traffic, counts only tokens, and may have
-        // refused this publisher's token.
-        if self.network.of_site.get(&site).is_some_and(|count| *count >= self.options.link.quotas.entities) {
+        // refused this publisher's token. The publisher has to be of the sender's site, or it would not be counted.
+        if Token::parse(key).is_none_or(|token| token.node.site != Some(site)) {
+            return false;
+        }
+        if self.outbox.links.sum_behind(site, &self.network.of_site) >= self.options.link.quotas.entities {
             let name = self.network.sites.name(site).unwrap_or_default();
             self.outbox.links.rejections.exceed(&format!("{name} ({site:x})"), Excess::Entities);
             return false;

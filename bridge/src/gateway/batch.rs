@@ -9,12 +9,14 @@ use std::io::{self, ErrorKind};
 use std::ops::Range;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use zenoh_buffers::{ZBuf, ZSlice};
+use zenoh_codec::common::extension::skip_all;
 use zenoh_codec::{RCodec, WCodec, Zenoh080, Zenoh080Condition, Zenoh080Header, Zenoh080Reliability};
 use zenoh_protocol::common::{iext, imsg};
-use zenoh_protocol::core::{CongestionControl, Reliability, WireExpr};
+use zenoh_protocol::core::{CongestionControl, Encoding, Reliability, Timestamp, WireExpr};
 use zenoh_protocol::network::{id, push, Mapping, NetworkMessage};
 use zenoh_protocol::transport::frame::FrameHeader;
 use zenoh_protocol::transport::{self, TransportBody, TransportMessage};
+use zenoh_protocol::zenoh::{self, put};
 
 /// The size of the length prefix of a batch.
 const PREFIX: usize = 2;
@@ -50,12 +52,12 @@ impl Batch {
         Self::of([&[transport::id::CLOSE, reason][..]])
     }
 
-    /// A frame with only an [`unanswerable`] query.
-    pub(super) fn of_unanswerable(header: &FrameHeader, request: u32) -> Self {
+    /// A frame with one encoded message.
+    pub(super) fn of_message(header: &FrameHeader, message: &[u8]) -> Self {
         let mut bytes = Vec::new();
         // Writing to a vector does not fail.
         let _ = Zenoh080::new().write(&mut &mut bytes, header);
-        Self::of([&bytes[..], &unanswerable(request)])
+        Self::of([&bytes[..], message])
     }
 
     pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
@@ -130,8 +132,31 @@ pub(super) fn unanswerable(request: u32) -> Vec<u8> {
     let mut bytes = vec![id::REQUEST | push::flag::N];
     // Writing to a vector does not fail.
     let _ = Zenoh080::new().write(&mut &mut bytes, request);
-    bytes.extend([0, 1, b'@', zenoh_protocol::zenoh::id::QUERY]);
+    bytes.extend([0, 1, b'@', zenoh::id::QUERY]);
     bytes
+}
+
+/// Encodes the sample that begins with this fragment, with its key and attachment but an empty payload. `None`: the
+/// message is no sample, or its payload begins in a later fragment.
+pub(super) fn without_payload(first: &ZSlice) -> Option<Vec<u8>> {
+    let (codec, rest) = (Zenoh080::new(), &mut first.clone());
+    let header: u8 = codec.read(&mut *rest).ok().filter(|header| imsg::mid(*header) == id::PUSH)?;
+    let _: WireExpr<'static> = Zenoh080Condition::new(imsg::has_flag(header, push::flag::N)).read(&mut *rest).ok()?;
+    if imsg::has_flag(header, push::flag::Z) {
+        skip_all(rest, "Push").ok()?;
+    }
+    let header: u8 = codec.read(&mut *rest).ok().filter(|header| imsg::mid(*header) == zenoh::id::PUT)?;
+    if imsg::has_flag(header, put::flag::T) {
+        let _: Timestamp = codec.read(&mut *rest).ok()?;
+    }
+    if imsg::has_flag(header, put::flag::E) {
+        let _: Encoding = codec.read(&mut *rest).ok()?;
+    }
+    if imsg::has_flag(header, put::flag::Z) {
+        skip_all(rest, "Put").ok()?;
+    }
+    // The length of the payload comes next.
+    Some([&first[..first.len() - rest.len()], &[0]].concat())
 }
 
 /// The message that these fragments make up.

@@ -1,6 +1,9 @@
 //! One link (a connection to a peer), from its handshake to its end: it carries batches of Zenoh messages between
 //! Zenoh's local socket and the network.
 
+#[cfg(test)]
+mod tests;
+
 use super::batch::Batch;
 use super::datagrams::{Datagrams, Port, Received};
 use super::failure::{because, closed, explain};
@@ -9,7 +12,7 @@ use super::links::{Link, Links};
 use super::queue::{Packet, Queue};
 use super::screen::{Filter, Screen};
 use parking_lot::Mutex;
-use shoal_bridge_common::options::LinkOptions;
+use shoal_bridge_common::options::{LinkOptions, Quotas};
 use shoal_bridge_common::rejections::Excess;
 use shoal_bridge_common::rule::Direction;
 use std::convert::Infallible;
@@ -190,8 +193,9 @@ impl<'a> Connection<'a> {
                 self.push(state, packet);
             }
         }
-        let queue = self.queue.lock();
-        match queue.bytes > self.setup.options.quotas.message.saturating_mul(2).saturating_add(SPARE) {
+        // A lower quota limits only what this bridge receives. The peer may accept larger messages.
+        let (queue, longest) = (self.queue.lock(), self.setup.options.quotas.message.max(Quotas::default().message));
+        match queue.bytes > longest.saturating_mul(2).saturating_add(SPARE) {
             true => Err(because(format!("it is too slow: {} MiB wait that may not be dropped", queue.bytes >> 20))),
             false => Ok(()),
         }
@@ -311,6 +315,7 @@ impl<'a> Connection<'a> {
             is_routed: (!state.handshake.is_router()).into(),
             has_datagrams: false.into(),
             queue: self.queue.clone(),
+            sites: state.screen.keys.sites.clone(),
         });
         let secret = peer.proof.as_ref().map_or(&state.handshake.cookie[..], |proof| &proof.secret);
         let datagrams = |port| Datagrams::new(port, secret, (peer.address, peer.was_dialed), self.received.clone());
@@ -321,13 +326,13 @@ impl<'a> Connection<'a> {
     async fn watch(&self) -> End {
         loop {
             tokio::time::sleep(TICK).await;
-            self.check(&mut self.state.lock())?;
+            self.check(&mut self.state.lock(), Instant::now())?;
         }
     }
 
-    fn check(&self, state: &mut State<'a>) -> io::Result<()> {
+    fn check(&self, state: &mut State<'a>, now: Instant) -> io::Result<()> {
         let Some(link) = state.link.clone() else {
-            let is_late = self.begun.elapsed() > self.setup.options.timeout;
+            let is_late = now - self.begun > self.setup.options.timeout;
             return if is_late { Err(ErrorKind::TimedOut.into()) } else { Ok(()) };
         };
         if let Some(datagrams) = &mut state.datagrams {
@@ -336,22 +341,22 @@ impl<'a> Connection<'a> {
         }
         // Send a keep-alive. Zenoh sends none while it has other traffic, but that traffic may not reach this stream:
         // the gateway may send it as UDP datagrams, hold it until it can be checked, or drop it as not allowed.
-        if state.last_queued.elapsed() > self.setup.options.timeout / 3 {
+        if now - state.last_queued > self.setup.options.timeout / 3 {
             self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
         }
-        if self.begun.elapsed() > SETTLED[usize::from(state.last_declared.elapsed() < UNROUTED)] {
+        let has_paused = now - state.last_declared > UNROUTED;
+        if now - self.begun > SETTLED[usize::from(!has_paused)] {
             state.screen.keys.settle();
         }
-        let is_silent =
-            state.has_declared.is_none() && state.handshake.is_router() && state.last_declared.elapsed() > UNROUTED;
+        let is_silent = state.has_declared.is_none() && state.handshake.is_router() && has_paused;
         state.has_declared = state.has_declared.or(is_silent.then_some(false));
         if self.setup.peer.proof.as_ref().is_some_and(|proof| proof.expiry < SystemTime::now()) {
             Err(because("a certificate has expired"))
-        } else if !link.is_routed.load(Ordering::Relaxed) && state.last_declared.elapsed() > UNROUTED {
+        } else if !link.is_routed.load(Ordering::Relaxed) && has_paused {
             Err(because("Zenoh has found no route through it, so the bridge connects again"))
         } else if is_silent && self.setup.links.note_silence(link.session, true) {
             Err(because("it has declared nothing, so the bridge connects once more"))
-        } else if state.recount_at.is_some_and(|at| at <= Instant::now()) {
+        } else if state.recount_at.is_some_and(|at| at <= now) {
             Err(because("its entities have to be counted again, so the bridge connects again"))
         } else if state.screen.keys.has_room_again() {
             Err(because("there is room for the entities that were refused, so the bridge connects again"))

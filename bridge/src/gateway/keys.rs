@@ -4,12 +4,15 @@
 //! Zenoh gives each key a number of 16 bits on each link, and frees neither the number nor the key before the link ends.
 //! So a link that has far more keys than it began with is *worn*, and the gateway connects again.
 
+use crate::format::frame::{is_address, parse_bridge_token, Site};
 use crate::format::token::is_token;
+use parking_lot::Mutex;
 use shoal_bridge_common::options::Quotas;
 use shoal_bridge_common::rejections::Excess;
 use shoal_bridge_common::rule::Direction;
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 use zenoh_protocol::core::WireExpr;
 use zenoh_protocol::network::{DeclareBody, Mapping};
 
@@ -21,6 +24,9 @@ const WILDCARDS: usize = 16;
 /// How many declarations a peer may make for each entity of its quota, besides the entity's token. An endpoint may
 /// declare the key of its token, the key of its topic or service, and a subscriber or a queryable.
 const DECLARATIONS_OF_AN_ENTITY: usize = 4;
+
+/// How many different sites a peer may announce on one link.
+const SITES: usize = 1 << 16;
 
 /// A link is worn when it has twice its initial number of keys, plus this many.
 const WEAR: usize = 20_000;
@@ -37,6 +43,9 @@ pub(super) struct Keys {
     declared: HashMap<(Direction, u16), Box<str>>,
     /// The tokens of the peer's nodes and endpoints, by their [`identity`].
     entities: HashSet<u64>,
+    /// The sites (domains on other computers) whose bridges the peer has announced. A site stays after its bridge has
+    /// gone, because its entities stay for a while, too.
+    pub(super) sites: Arc<Mutex<HashSet<Site>>>,
     /// The number of the peer's other declarations that it has not withdrawn.
     others: usize,
     /// How many keys were declared when both sides had made their initial declarations. `None` until then.
@@ -56,7 +65,8 @@ fn identity(number: u32, key: &str) -> u64 {
 
 impl Keys {
     pub(super) fn new(quotas: Quotas) -> Self {
-        Self { quotas, declared: HashMap::new(), entities: HashSet::new(), others: 0, settled: None, was_full: false }
+        let (declared, entities, sites) = Default::default();
+        Self { quotas, declared, entities, sites, others: 0, settled: None, was_full: false }
     }
 
     /// The whole key of a message that goes this way. `None`: it refers to a key that was refused, or never declared.
@@ -116,14 +126,20 @@ impl Keys {
                 self.was_full |= is_full;
                 Err(Excess::Entities)
             }
-            DeclareKeyExpr(_) | DeclareSubscriber(_) | DeclareQueryable(_) | DeclareToken(_) => {
-                step(&mut self.others, true, others)
-            }
+            DeclareToken(_) => self.note_site(key).and_then(|()| step(&mut self.others, true, others)),
+            DeclareKeyExpr(_) | DeclareSubscriber(_) | DeclareQueryable(_) => step(&mut self.others, true, others),
             UndeclareKeyExpr(_) | UndeclareSubscriber(_) | UndeclareQueryable(_) | UndeclareToken(_) => {
                 step(&mut self.others, false, others)
             }
             DeclareFinal(_) => Ok(()),
         }
+    }
+
+    /// Remembers the site, if the token is that of a bridge.
+    fn note_site(&self, key: &str) -> Result<(), Excess> {
+        let Some((_, site, _)) = parse_bridge_token(key).filter(|_| is_address(key)) else { return Ok(()) };
+        let sites = &mut *self.sites.lock();
+        (sites.len() < SITES || sites.contains(&site)).then(|| _ = sites.insert(site)).ok_or(Excess::Entities)
     }
 
     /// Records that the initial declarations of both sides are complete. Only the first call has an effect.

@@ -2,11 +2,13 @@
 //! queue.
 
 use super::queue::Queue;
+use crate::format::frame::Site;
 use parking_lot::Mutex;
 use shoal_bridge_common::rejections::Rejections;
-use std::collections::HashSet;
+use shoal_bridge_common::rules::Refusal;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 use tokio::sync::watch;
 use zenoh::qos::Priority;
@@ -32,6 +34,8 @@ pub(crate) struct Link {
     pub(super) is_routed: AtomicBool,
     pub(super) has_datagrams: AtomicBool,
     pub(super) queue: Arc<Mutex<Queue>>,
+    /// The sites (domains on other computers) that the peer has announced.
+    pub(super) sites: Arc<Mutex<HashSet<Site>>>,
 }
 
 impl Link {
@@ -46,6 +50,9 @@ impl Link {
     }
 }
 
+/// What the rules have kept from crossing one link.
+pub(crate) type Refusals = Mutex<BTreeSet<Refusal>>;
+
 #[derive(Default)]
 struct State {
     open: Vec<Arc<Link>>,
@@ -54,6 +61,7 @@ struct State {
     silent: HashSet<ZenohId>,
     lost: Option<Instant>,
     warnings: HashSet<String>,
+    refusals: Vec<Weak<Refusals>>,
 }
 
 /// The links of one gateway.
@@ -86,6 +94,31 @@ impl Links {
 
     pub(crate) fn all(&self) -> Vec<Arc<Link>> {
         self.state.lock().open.clone()
+    }
+
+    /// The sum of `counts` over all sites behind the link to `site`. If several links lead there, the least sum. If
+    /// none does, the count of that site.
+    pub(crate) fn sum_behind(&self, site: Site, counts: &HashMap<Site, usize>) -> usize {
+        let sum = |link: &Arc<Link>| {
+            let sites = link.sites.lock();
+            let behind = counts.iter().filter(|(other, _)| sites.contains(other));
+            sites.contains(&site).then(|| behind.map(|(_, count)| count).sum())
+        };
+        self.all().iter().filter_map(sum).min().or(counts.get(&site).copied()).unwrap_or(0)
+    }
+
+    /// An empty set for a new link. [`refusals`](Self::refusals) includes the set until it is dropped.
+    pub(crate) fn new_refusals(&self) -> Arc<Refusals> {
+        let (new, all) = (Arc::default(), &mut self.state.lock().refusals);
+        all.retain(|set| set.strong_count() > 0);
+        all.push(Arc::downgrade(&new));
+        new
+    }
+
+    /// What the rules have kept from crossing the open links.
+    pub(crate) fn refusals(&self) -> Vec<Refusal> {
+        let sets = self.state.lock().refusals.clone();
+        sets.iter().filter_map(Weak::upgrade).flat_map(|set| set.lock().clone()).collect()
     }
 
     /// When a link was last lost.

@@ -1,7 +1,7 @@
 //! Decides for each Zenoh message of one link whether it passes, and how it may be queued. Messages come in *batches*,
 //! and a long message in *fragments*. The *rules* are the user's allow and deny rules.
 
-use super::batch::{assemble, unanswerable, Batch, Head, Part};
+use super::batch::{assemble, unanswerable, without_payload, Batch, Head, Part};
 use super::keys::Keys;
 use super::queue::{Loss, Packet};
 use crate::format::frame::{is_address, Frame};
@@ -10,7 +10,7 @@ use shoal_bridge_common::rejections::Excess;
 use shoal_bridge_common::rule::Direction;
 use std::collections::HashMap;
 use zenoh_buffers::buffer::SplitBuffer;
-use zenoh_buffers::ZBuf;
+use zenoh_buffers::{ZBuf, ZSlice};
 use zenoh_protocol::core::{Priority, Reliability, WireExpr};
 use zenoh_protocol::network::interest::InterestMode;
 use zenoh_protocol::network::{DeclareBody, NetworkBody, NetworkMessage, NetworkMessageExt};
@@ -59,6 +59,7 @@ enum Fate {
 struct Unfinished {
     fate: Fate,
     head: Option<Head>,
+    first: ZSlice,
     bytes: usize,
     /// The number of the last fragment.
     last: u32,
@@ -148,11 +149,29 @@ impl Screen {
         }
         if fragment.more && fragment.ext_drop.is_none() {
             self.unfinished.insert(channel, message);
-        } else if let Some(request) = message.head.and_then(|head| head.request).filter(|_| out.packets.len() == before)
-        {
+        } else if out.packets.len() == before {
             let header = FrameHeader { reliability: fragment.reliability, sn: fragment.sn, ext_qos: fragment.ext_qos };
-            out.packets.push(Packet::plain(Batch::of_unanswerable(&header, request), priority));
+            let substitute = self.substitute(direction, &message, fragment.reliability, out);
+            out.packets.extend(substitute.map(|bytes| Packet::plain(Batch::of_message(&header, &bytes), priority)));
         }
+    }
+
+    /// What takes the place of a long message that has not passed. A frame of a feed that is too long passes without its
+    /// payload. Its receiver then counts the messages as dropped, and does not ask for them again and again.
+    fn substitute(
+        &mut self,
+        direction: Direction,
+        message: &Unfinished,
+        reliability: Reliability,
+        out: &mut Screened,
+    ) -> Option<Vec<u8>> {
+        if let Some(request) = message.head.as_ref()?.request {
+            return Some(unanswerable(request));
+        }
+        let is_too_long = direction == Direction::In && message.bytes > self.longest;
+        let bytes = without_payload(&message.first).filter(|_| is_too_long)?;
+        let is_feed = self.admit(direction, &assemble(&bytes.clone().into(), reliability)?, out)?;
+        is_feed.then_some(bytes)
     }
 
     /// Decides at the first fragment what happens to a long message. Without rules, only the key of a sample, query or
@@ -164,7 +183,7 @@ impl Screen {
                 .map_or(Fate::Dropped, |key| Fate::Passes { is_feed: is_address(&key) }),
             None => Fate::Waits(Vec::new(), ZBuf::empty()),
         };
-        Unfinished { fate, head, bytes: 0, last: 0 }
+        Unfinished { fate, head, first: first.payload.clone(), bytes: 0, last: 0 }
     }
 
     pub(super) fn has_rules(&self) -> bool {

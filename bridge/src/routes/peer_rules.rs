@@ -6,7 +6,7 @@
 use crate::format::frame::{self, Frame, FrameBody, Id};
 use crate::format::names::parse_data_key;
 use crate::format::token::{self, Token};
-use crate::gateway::links::Links;
+use crate::gateway::links::{Links, Refusals};
 use crate::gateway::screen::{Filter, Passing};
 use crate::gateway::sockets::Filters;
 use shoal_bridge_common::rule::Direction;
@@ -20,12 +20,16 @@ use std::sync::Arc;
 /// cleared, and the senders have to offer their feeds again.
 const FEEDS: usize = 1 << 18;
 
+/// The status lists at most this many refusals of a link.
+const REFUSALS: usize = 4096;
+
 struct PeerRules {
     view: Arc<View>,
     links: Arc<Links>,
     certificate: Option<String>,
     /// The feeds whose offers the rules have permitted.
     feeds: HashSet<(Direction, Id)>,
+    refusals: Arc<Refusals>,
 }
 
 /// Makes the filter of each link. Without rules that name a peer, links need none.
@@ -33,8 +37,8 @@ pub(crate) fn filters(view: &View, links: &Arc<Links>) -> Filters {
     let (view, links) = (Arc::new(view.clone()), links.clone());
     Box::new(move |certificate| {
         let (view, links, certificate) = (view.clone(), links.clone(), certificate.map(str::to_owned));
-        let mut rules =
-            view.rules.are_about_peers().then(|| PeerRules { view, links, certificate, feeds: HashSet::new() })?;
+        let refusals = view.rules.are_about_peers().then(|| links.new_refusals())?;
+        let mut rules = PeerRules { view, links, certificate, feeds: HashSet::new(), refusals };
         Some(Box::new(move |direction, passing: Passing<'_>| rules.permit(direction, passing)) as Filter)
     })
 }
@@ -91,11 +95,18 @@ impl PeerRules {
         // A topic outside this bridge's namespace is only routed through, and is checked under its name on the network.
         let inside = self.view.to_domain(kind, name);
         let crossing = Crossing::of(kind, inside.as_deref().unwrap_or(name), direction, node);
-        let report = |refusal: Refusal| {
-            let rule = refusal.denied_by.as_ref().map_or("no --allow".into(), |rule| format!("--deny {rule}"));
-            self.links.rejections.deny(self.certificate.as_deref().unwrap_or("without a name"), &rule, &refusal);
-        };
-        self.view.rules.permit(crossing, Peer::Certified(self.certificate.as_deref())).map_err(report).is_ok()
+        let verdict = self.view.rules.permit(crossing, Peer::Certified(self.certificate.as_deref()));
+        verdict.map_err(|refusal| self.report(refusal)).is_ok()
+    }
+
+    fn report(&self, refusal: Refusal) {
+        let rule = refusal.denied_by.as_ref().map_or("no --allow".into(), |rule| format!("--deny {rule}"));
+        let peer = self.certificate.as_deref().unwrap_or("without a name");
+        self.links.rejections.deny(peer, &rule, &refusal);
+        let refusals = &mut *self.refusals.lock();
+        if refusals.len() < REFUSALS {
+            refusals.insert(Refusal { peer: Some(peer.to_owned()), ..refusal });
+        }
     }
 }
 

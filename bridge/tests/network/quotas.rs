@@ -56,6 +56,37 @@ fn publishers_beyond_the_quota_do_not_get_in_by_offering_their_messages() {
 }
 
 #[test]
+fn all_computers_behind_a_hub_share_the_quota_of_its_link() {
+    let endpoint = endpoint();
+    let hub = Computer::new("hub", ["--listen", &endpoint], &[]);
+    let console = Computer::new("console", ["--connect", &endpoint], &["--quota", "entities=20"]);
+    let _crowd: Vec<_> = (0..30).map(|_| publisher(&hub.node, "/crowd", depth(1))).collect();
+    until_refused(&console, "entities", 1);
+    let count = |topic| graph::count(console.node.context(), Kind::Publisher, topic).expect("the graph");
+    until("as many as fit", || (count("/crowd") >= 19).then_some(()));
+
+    let robot = Computer::new("robot", ["--connect", &endpoint], &[]);
+    let _ends = (publisher(&robot.node, "/t", depth(1)), subscription(&console.node, "/t", depth(1)));
+    until("the refusal of its offer", || {
+        console.status().rejections.into_iter().find(|it| it.peer.starts_with("robot"))
+    });
+    assert_eq!(count("/t"), 0);
+}
+
+#[test]
+fn a_message_beyond_the_quota_of_a_hub_is_dropped_and_the_topic_goes_on() {
+    let endpoint = endpoint();
+    let hub = Computer::new("hub", ["--listen", &endpoint], &["--quota", "message=100K"]);
+    let [robot, console] = ["robot", "console"].map(|name| Computer::new(name, ["--connect", &endpoint], &[]));
+    let (map, viewer) = (publisher(&robot.node, "/map", depth(10)), subscription(&console.node, "/map", depth(10)));
+    until_matched(&map, 1);
+    [vec![1; 1 << 20], vec![2]].into_iter().for_each(|body| _ = send(&map, body));
+    assert_eq!(until_taken(&viewer, 1), [[2]]);
+    assert_eq!(console.until_counted("/map", 2).dropped, 1);
+    until_refused(&hub, "message", 1);
+}
+
+#[test]
 fn a_message_beyond_the_quota_is_dropped_and_the_topic_goes_on() {
     let pair = pair(&[], &["--quota", "message=100K"]);
     let (publisher, subscription) = pair.topic("/t", depth(10));

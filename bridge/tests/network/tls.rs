@@ -148,4 +148,9 @@ fn a_viewer_may_read_and_never_write() {
     assert_eq!(until_taken(&base, 1), [[2]]);
     assert_eq!((base.matched_publishers().expect("the graph"), snooper.has_data()), (1, false));
     assert_eq!(graph::count(viewer.node.context(), Kind::Service, "/reset").expect("the graph"), 0);
+
+    let refusal = until("the status", || robot.status().refused.into_iter().find(|it| it.name == "topic:/secret"));
+    assert_eq!(refusal.to_string(), "for the peer viewer, topic:/secret does not cross: no --allow names it");
+    drop(viewer);
+    until("the end of the viewer's refusals", || robot.status().refused.is_empty().then_some(()));
 }
