@@ -1,6 +1,7 @@
 //! Findings for a bridge that hides a topic or service from other computers, by a rule or by its namespace.
 
 use crate::finding::{note, Finding};
+use crate::format::{distinct, list};
 use crate::observe::Domain;
 use serde_json::Value;
 use shoal_registry::Kind;
@@ -28,18 +29,36 @@ fn by_rule(status: &Value, refused: &Value, name: &str, nodes: &[String]) -> Opt
         Some((_, refused)) => refused == name,
         None => false,
     };
-    let refusal = refused.as_array()?.iter().find(is_meant)?;
+    let meant: Vec<_> = refused.as_array()?.iter().filter(is_meant).collect();
+    let refusal = meant.iter().min_by_key(|refusal| refusal["peer"].is_string())?;
     let (bridge, what) = (text(&status["name"]), text(&refusal["name"]));
+    let alike = meant.iter().filter(|other| other["denied_by"] == refusal["denied_by"]);
+    let crossing = match refusal["peer"] {
+        Value::Null => blocked_way(status, refusal).to_owned(),
+        _ => format!("crossing its link with {}", list(&distinct(alike.map(|other| text(&other["peer"]))))),
+    };
     Some(match &refusal["denied_by"] {
         Value::Null => note(
-            format!("the bridge {bridge} keeps {what} from crossing, because no --allow names it"),
+            format!("the bridge {bridge} keeps {what} from {crossing}, because no --allow names it"),
             format!("if the other end is on another computer, start the bridge with --allow {what}"),
         ),
         rule => note(
-            format!("the bridge {bridge} keeps {what} from crossing, by --deny {}", text(rule)),
+            format!("the bridge {bridge} keeps {what} from {crossing}, by --deny {}", text(rule)),
             "if the other end is on another computer, start the bridge without that rule",
         ),
     })
+}
+
+/// The direction that a refusal is about. A rule may block one direction only, which shows if messages cross in the other.
+fn blocked_way(status: &Value, refusal: &Value) -> &'static str {
+    let topic = refusal["name"].as_str().and_then(|name| name.strip_prefix("topic:"));
+    let mut topics = status["topics"].as_array().into_iter().flatten();
+    let crossing = topics.find(|known| topic.is_some_and(|topic| known["name"] == topic));
+    match crossing.and_then(|crossing| crossing["direction"].as_str()) {
+        Some("out") => "coming in",
+        Some("in") => "going out",
+        _ => "crossing",
+    }
 }
 
 fn by_namespace(status: &Value, name: &str) -> Option<Finding> {
@@ -72,6 +91,24 @@ mod tests {
         assert!(said("/dock/_action/status", "/a").is_some_and(|said| said.contains("no --allow names it")));
         assert!(said("/joints", "/arm").is_some_and(|said| said.contains("--deny node:/arm")));
         assert_eq!(said("/joints", "/a"), None);
+    }
+
+    #[test]
+    fn a_rule_for_some_peers_or_one_direction_is_named_as_such() {
+        let refused = json!([
+            {"name": "topic:/scan", "denied_by": "/scan,peer=desk-*", "peer": "desk-1"},
+            {"name": "topic:/scan", "denied_by": "/scan,peer=desk-*", "peer": "desk-2"},
+            {"name": "topic:/map", "denied_by": null, "peer": "desk-1"},
+            {"name": "topic:/map", "denied_by": "/map,direction=in"},
+        ]);
+        let status = json!({"name": "r1", "topics": [{"name": "/map", "direction": "out"}]});
+        assert_eq!(
+            ["/scan", "/map"].map(|name| by_rule(&status, &refused, name, &[]).expect("a finding").what),
+            [
+                "the bridge r1 keeps topic:/scan from crossing its link with desk-1 and desk-2, by --deny /scan,peer=desk-*",
+                "the bridge r1 keeps topic:/map from coming in, by --deny /map,direction=in"
+            ]
+        );
     }
 
     #[test]

@@ -65,7 +65,7 @@ impl Answer {
             findings.extend(silence(&topic));
         }
         match findings.is_empty() {
-            true => Answer::fine(all_is_well(&topic)),
+            true => Answer { more: bridges(question).collect(), ..Answer::fine(all_is_well(&topic)) },
             false => Answer::of(with_missing_end(question, findings), topic.pairings().iter().any(works)),
         }
     }
@@ -107,15 +107,21 @@ impl Answer {
     }
 }
 
+/// A note for each bridge that hides the name from other computers.
+fn bridges<'a>(question: &'a Question<'_>) -> impl Iterator<Item = Finding> + 'a {
+    question.home.into_iter().flat_map(|home| obstacles(home, &question.name))
+}
+
 /// If one side is missing without an explanation, puts two possible reasons before that finding: a bridge blocks the
-/// name, or the missing node has another `/dev/shm`.
+/// name, or the missing node has another `/dev/shm`. Otherwise the notes on bridges come last.
 fn with_missing_end(question: &Question<'_>, mut findings: Vec<Finding>) -> Vec<Finding> {
     let Some(at) = findings.iter().position(|finding| ["nobody", "no-server"].contains(&finding.cause)) else {
+        findings.extend(bridges(question));
         return findings;
     };
     let domain = question.domain.parse().ok().filter(|domain| question.host.other_shm.contains(domain));
-    let bridges = question.home.into_iter().flat_map(|home| obstacles(home, &question.name));
-    let (level, reasons) = (findings[at].level, bridges.chain(domain.map(|it| other_shm(it).on(&question.name))));
+    let (level, reasons) =
+        (findings[at].level, bridges(question).chain(domain.map(|it| other_shm(it).on(&question.name))));
     findings.splice(at..at, reasons.map(|reason| Finding { level, ..reason }));
     findings
 }

@@ -40,11 +40,20 @@ pub fn carry_out(role: &str) -> Endpoints {
             }
             "srv" => made._others.push(Box::new(Service::new(&node, name, ty, qos).expect("a service"))),
             "cli" => made._others.push(Box::new(Client::new(&node, name, ty, qos).expect("a client"))),
+            "denied" => made._others.push(Box::new(bridge_that_denies(node.context(), name))),
             other => panic!("{other} is no endpoint"),
         }
     }
     made._others.push(Box::new(node));
     made
+}
+
+/// Leaves in the domain what a bridge with `--deny TOPIC` does: a remote node, and two notes.
+fn bridge_that_denies(context: &Arc<Context>, topic: &str) -> Arc<Node> {
+    let refused = serde_json::json!([{"name": format!("topic:{topic}"), "denied_by": topic}]);
+    context.write_note("bridge", br#"{"name": "robot"}"#).expect("a note");
+    context.write_note("refused", refused.to_string().as_bytes()).expect("a note");
+    Node::new_remote(context, "_bridge", "/", 1).expect("a node")
 }
 
 fn context(words: &[&str]) -> Arc<Context> {

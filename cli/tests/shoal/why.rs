@@ -155,3 +155,16 @@ fn ls_shows_the_robot_first_and_the_usual_in_one_line() {
         all.iter().any(|line| line.starts_with("topic /rosout")) && all.iter().any(|l| l.contains("get_parameters"))
     );
 }
+
+#[test]
+fn the_rule_of_a_bridge_is_named_also_if_the_topic_works_locally() {
+    let root = Root::new();
+    let [mut talker, mut listener, _bridge] =
+        ["talker; pub /x", "listener; sub /x", "bridge; denied /x"].map(|plan| Peer::start(&root, plan));
+    assert_eq!(why(&root, &["/x"])["findings"][1]["cause"], "bridge", "after the finding that nothing was published");
+    talker.publish();
+    listener.take();
+    let said = root.text(&["why", "/x"]);
+    assert!(said.starts_with("Yes: "), "{said}");
+    assert!(said.contains("Also: the bridge robot keeps topic:/x from crossing, by --deny /x"), "{said}");
+}
