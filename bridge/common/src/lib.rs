@@ -6,12 +6,13 @@
 //! - `names`, `rule`, `rules`, `view`: which nodes and endpoints cross, and under which names
 //! - `time`, `transit`, `policy`: rate limits, and the age of messages
 //! - `rejections`, `memory`: the quotas of peers
-//! - `member`: the bridge's own context and node in the domain
+//! - `member`, `inbox`: the bridge's own context and node in the domain, and the events for its loop
 //! - `traffic`, `status`: what a bridge reports about itself
 //! - `options`, `settings`: the command line and the configuration file
 //! - `supervisor`, `program`: the two processes of a bridge
 #![forbid(unsafe_code)]
 
+pub mod inbox;
 pub mod member;
 pub mod memory;
 pub mod names;

@@ -132,7 +132,7 @@ impl Calls {
     /// `endpoint` has the name in the domain.
     pub(crate) fn add_service(&mut self, guid: Guid, node: &Arc<Node>, endpoint: &Endpoint) -> Result<()> {
         let service = Service::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
-        service.on_new_request(self.inbox.callback(Event::LocalRequests, guid))?;
+        service.on_new_request(self.inbox.callback(move || Event::LocalRequests(guid)))?;
         self.stand_ins.insert(guid, (endpoint.name.clone(), service));
         self.by_name.entry(endpoint.name.clone()).or_default().push(guid);
         Ok(())

@@ -104,7 +104,7 @@ impl Requests {
     /// `endpoint` has the name in the domain.
     pub(crate) fn add_client(&mut self, guid: Guid, node: &Arc<Node>, endpoint: &Endpoint) -> Result<()> {
         let client = Client::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
-        client.on_new_response(self.inbox.callback(Event::LocalResponses, guid))?;
+        client.on_new_response(self.inbox.callback(move || Event::LocalResponses(guid)))?;
         self.stand_ins.insert(guid, StandIn { client, unanswered: BTreeMap::new() });
         self.by_participant.entry((guid.participant(), endpoint.name.clone())).or_default().push(guid);
         for (arrived, service, id, request) in std::mem::take(&mut self.early) {
@@ -120,7 +120,7 @@ impl Requests {
         let heir = self.by_participant.get(&key).and_then(|others| others.first().copied());
         if let (Some(removed), Some(heir)) = (self.stand_ins.remove(&guid), heir) {
             if !removed.unanswered.is_empty()
-                && removed.client.on_new_response(self.inbox.callback(Event::LocalResponses, heir)).is_ok()
+                && removed.client.on_new_response(self.inbox.callback(move || Event::LocalResponses(heir))).is_ok()
             {
                 self.stand_ins.insert(heir, removed);
                 self.forward_responses(heir);
