@@ -274,7 +274,7 @@ impl Bridge {
 /// Sends the loop an event for each token under `key` that exists, appears or disappears.
 fn watch(session: &Session, key: String, inbox: &Inbox, event: fn(String, bool) -> Event) -> Result<()> {
     let inbox = inbox.clone();
-    let tell = move |token: Sample| inbox.tell(event(token.key_expr().to_string(), token.kind() == SampleKind::Put));
+    let tell = move |token: Sample| inbox.send(event(token.key_expr().to_string(), token.kind() == SampleKind::Put));
     let tokens = session.liveliness().declare_subscriber(key).history(true).callback(tell);
     tokens.background().wait().map_err(link("cannot listen for nodes on the network"))
 }

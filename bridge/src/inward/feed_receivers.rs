@@ -55,11 +55,11 @@ fn receive(all: &All, inbox: &Inbox, sample: &Sample) {
             let before = receiver.due();
             counter.add(receiver.take(now(), frame.round, (entries, timing), sample.payload()));
             if receiver.due() != before {
-                inbox.tell(Event::Received(frame.feed));
+                inbox.send(Event::Received(frame.feed));
             }
         }
         (FrameBody::Alive(at), Some(feed)) => feed.lock().receiver.was_alive(now(), *at),
-        _ => inbox.tell(Event::Frame(frame)),
+        _ => inbox.send(Event::Frame(frame)),
     }
 }
 

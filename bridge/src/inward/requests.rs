@@ -94,7 +94,7 @@ impl Requests {
                 let (inbox, own) = (inbox.clone(), session.zid());
                 let pass_on = move |query: Query| {
                     if query.source_info().is_none_or(|source| source.source_id().zid() != own) {
-                        inbox.tell(Event::Request(query));
+                        inbox.send(Event::Request(query));
                     }
                 };
                 let service = session.declare_queryable(key.clone()).complete(true).allowed_origin(Locality::Remote);

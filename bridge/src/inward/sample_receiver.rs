@@ -206,7 +206,7 @@ impl Shared {
     fn wait_for(&self, state: &mut State, place: String) {
         state.asking += 1;
         state.streams.values_mut().for_each(|stream| stream.order.wait());
-        self.inbox.tell(Event::History { topic: self.key.clone(), place });
+        self.inbox.send(Event::History { topic: self.key.clone(), place });
     }
 
     /// Handles the token with which a latched publisher offers its history.

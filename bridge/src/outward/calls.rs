@@ -62,8 +62,8 @@ impl Calls {
         inbox: &Inbox,
     ) -> Result<()> {
         let service = Service::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
-        let (inbox, asked) = (inbox.clone(), key.to_owned());
-        service.on_new_request(Some(Arc::new(move |_| inbox.tell(Event::Asked(asked.clone())))))?;
+        let asked = key.to_owned();
+        service.on_new_request(inbox.callback(move || Event::Asked(asked.clone())))?;
         self.take(key);
         self.services.entry(key.to_owned()).or_default().insert(gid, service);
         Ok(())
@@ -235,7 +235,7 @@ impl Drop for Call {
         match self.sender.upgrade().filter(|sender| sender.0 == std::thread::current().id()) {
             _ if *self.is_answered.get_mut() => {}
             Some(sender) => sender.1.store(true, Ordering::Relaxed),
-            None if is_result(&self.request) => self.inbox.tell(Event::Unanswered(self.request.clone())),
+            None if is_result(&self.request) => self.inbox.send(Event::Unanswered(self.request.clone())),
             None => {}
         }
     }

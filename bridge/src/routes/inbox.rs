@@ -2,9 +2,7 @@
 //! bridge, node or endpoint on the network.
 
 use crate::format::frame::{Frame, Id};
-use shoal_rmw::{GuardCondition, ServiceInfo};
-use std::sync::mpsc::{Receiver, Sender};
-use std::sync::Arc;
+use shoal_rmw::ServiceInfo;
 use std::time::Instant;
 use zenoh::bytes::ZBytes;
 use zenoh::query::Query;
@@ -52,22 +50,4 @@ pub(crate) enum Event {
 }
 
 /// Sends events to the main loop, from any thread.
-#[derive(Clone)]
-pub(crate) struct Inbox {
-    events: Sender<Event>,
-    wake_up: Arc<GuardCondition>,
-}
-
-impl Inbox {
-    pub(crate) fn new(wake_up: Arc<GuardCondition>) -> (Self, Receiver<Event>) {
-        let (events, received) = std::sync::mpsc::channel();
-        (Self { events, wake_up }, received)
-    }
-
-    pub(crate) fn tell(&self, event: Event) {
-        // This fails only after the loop has ended, which then needs no event.
-        if self.events.send(event).is_ok() {
-            self.wake_up.trigger();
-        }
-    }
-}
+pub(crate) type Inbox = shoal_bridge_common::inbox::Inbox<Event>;
