@@ -59,7 +59,7 @@ pub fn jobs(prefix: &Prefix, lib: &Path) -> Result<Vec<Job<'static>>, Failure> {
     let Some(bridge) = plugin::bridge_of_tests() else {
         return Ok(vec![Job::new("hosts", || Ok(Counts::skip("hosts", "the program shoal-bridge was not built")))]);
     };
-    let only = "answers,link-down,killed,two-bridges,ring,slow-history,robots,dds-answers,dds-faults,dds-qos,dds-bridges,dds-forward".into();
+    let only = "answers,link-down,killed,two-bridges,ring,slow-history,robots,dds-answers,dds-faults,dds-qos,dds-changes,dds-bridges,dds-forward".into();
     // The wheel that the tests build contains this release build, too, so it is compiled only once.
     scenes(
         prefix,

@@ -141,6 +141,10 @@ impl Rule {
         matches!(self.class, None | Some(Class::Service)) && matches!(self.last(), "*" | "**")
     }
 
+    pub(crate) fn matches_any_name(&self) -> bool {
+        self.parts == ["**"]
+    }
+
     fn last(&self) -> &str {
         self.parts.last().map_or("", String::as_str)
     }

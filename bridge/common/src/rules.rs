@@ -149,6 +149,18 @@ impl Rules {
         self.all().any(Rule::is_of_nodes)
     }
 
+    /// Whether the node of a local publisher may decide whether its messages on this topic cross.
+    pub fn depend_on_node(&self, topic: &str) -> bool {
+        self.are_about_nodes() || topic == PARAMETER_EVENTS && !self.deny.is_empty()
+    }
+
+    /// A rule that keeps remote nodes out by their names. `None`: all remote nodes are admitted.
+    pub(crate) fn against_remote_nodes(&self) -> Option<&Rule> {
+        let is_inward = |rule: &&Rule| rule.is_of_nodes() && rule.direction != Some(Direction::Out);
+        let admits_all = self.allow.iter().filter(is_inward).any(Rule::matches_any_name);
+        self.deny.iter().find(is_inward).or(self.allow.iter().find(|rule| rule.is_of_nodes() && !admits_all))
+    }
+
     /// Whether any rule has a `peer=`.
     pub fn are_about_peers(&self) -> bool {
         self.all().any(Rule::has_peer)
@@ -197,6 +209,14 @@ mod tests {
         assert_eq!(said("/arm/secret"), Err("node:/arm/secret does not cross: --deny node:/arm/secret".into()));
         assert_eq!(said("/talker"), Err("node:/talker does not cross: no --allow names it".into()));
         assert_eq!(topics(&rules).len(), 4);
+    }
+
+    #[test]
+    fn a_denied_service_makes_the_node_matter_for_parameter_events() {
+        let topics = |rules: Rules| ["/scan", PARAMETER_EVENTS].map(|topic| rules.depend_on_node(topic));
+        assert_eq!(topics(rules(&["/**"], &[])), [false, false]);
+        assert_eq!(topics(rules(&[], &["/arm/**"])), [false, true]);
+        assert_eq!(topics(rules(&[], &["node:/arm"])), [true, true]);
     }
 
     #[test]

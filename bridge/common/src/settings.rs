@@ -276,7 +276,16 @@ impl Settings {
             return useless(format!("DDS has no domain {domain}: give --network-domain with a number from 0 to 232"));
         }
         let link = LinkOptions { quotas: self.quotas(), ..LinkOptions::default() };
-        self.with_link(domain_id, link)
+        let options = self.with_link(domain_id, link)?;
+        // A DDS writer sends to each reader that matches, before the bridge can know the reader's node.
+        match options.view.rules.against_remote_nodes() {
+            Some(rule) => useless(format!(
+                "'{rule}' cannot be enforced against nodes on DDS: name topics and services, or use the permissions of \
+                 SROS2. For a node of this computer add ,direction=out, and with --allow also give --allow \
+                 'node:/**,direction=in'"
+            )),
+            None => Ok(options),
+        }
     }
 
     fn with_link(self, domain_id: usize, link: LinkOptions) -> Result<Options, SettingsError> {
@@ -413,11 +422,17 @@ mod tests {
             ("link-timeout = 5", "--link-timeout"),
             ("tls-key = 'k'", "--tls-key"),
             ("deny = ['/a,peer=b']", "/a,peer=b"),
+            ("deny = ['node:/rviz']", "node:/rviz"),
+            ("deny = ['node:/rviz,direction=in']", "node:/rviz"),
+            ("allow = ['node:/arm']", "node:/arm"),
+            ("allow = ['node:/**,direction=out']", "node:/**,direction=out"),
             ("topic = ['/a,priority=low']", "priority="),
             ("network-domain = 233", "233"),
         ] {
             assert!(read(file).dds_options(0).expect_err(file).to_string().contains(named), "{file}");
         }
+        let local_nodes = "deny = ['node:/a/b,direction=out']\nallow = ['node:/a/*', 'node:/**,direction=in']";
+        read(local_nodes).dds_options(0).expect("these rules keep out only local nodes");
         let options = read("forward = true\nquota = ['entities=7']").dds_options(232).expect("they are right");
         assert!(options.dds.forward && options.link.listen.is_empty() && options.link.quotas.entities == 7);
     }

@@ -10,7 +10,7 @@ use crate::fast_dds::{DdsClient, DdsNode, DdsReader, DdsWriter};
 use crate::payload::Payload;
 use crate::requests::{unlist, UNANSWERED};
 use shoal_rmw::{Node, Service, ServiceInfo};
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -72,8 +72,8 @@ impl Caller {
 /// A request that a stand-in has taken.
 struct Request {
     taken: Instant,
-    /// Keeps the stand-in, because a DDS service may leave right after its last response.
-    service: Arc<Service>,
+    /// The name of the service in the domain. The request reaches all DDS services of this name, and any may respond.
+    service: Arc<str>,
     info: ServiceInfo,
 }
 
@@ -87,9 +87,9 @@ pub(crate) struct Calls {
     /// By the GIDs of the local clients.
     mirrors: HashMap<Gid, Mirror>,
     /// Each with its name in the domain.
-    stand_ins: HashMap<Guid, (String, Arc<Service>)>,
+    stand_ins: HashMap<Guid, (Arc<str>, Arc<Service>)>,
     /// The DDS services of each name. A request on DDS reaches all of them, so only the first stand-in forwards.
-    by_name: HashMap<String, Vec<Guid>>,
+    by_name: HashMap<Arc<str>, Vec<Guid>>,
     /// The requests that are not sent yet, oldest first.
     waiting: VecDeque<(Request, Payload)>,
     inbox: Inbox,
@@ -133,18 +133,33 @@ impl Calls {
     pub(crate) fn add_service(&mut self, guid: Guid, node: &Arc<Node>, endpoint: &Endpoint) -> Result<()> {
         let service = Service::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
         service.on_new_request(self.inbox.callback(move || Event::LocalRequests(guid)))?;
-        self.stand_ins.insert(guid, (endpoint.name.clone(), service));
-        self.by_name.entry(endpoint.name.clone()).or_default().push(guid);
+        let name = Arc::<str>::from(&*endpoint.name);
+        self.stand_ins.insert(guid, (name.clone(), service));
+        self.by_name.entry(name).or_default().push(guid);
         Ok(())
     }
 
     /// The caller has handled the responses that arrived before the service left.
     pub(crate) fn remove_service(&mut self, guid: Guid) {
-        let Some((name, service)) = self.stand_ins.remove(&guid) else { return };
+        let Some((name, _)) = self.stand_ins.get(&guid).cloned() else { return };
+        // Each stand-in has a copy of a request that is not taken yet. The next one must not forward its copy, too.
+        self.by_name[&name].clone().into_iter().for_each(|stand_in| self.take_requests(stand_in));
+        self.stand_ins.remove(&guid);
         unlist(&mut self.by_name, &name, &guid);
-        let is_other = |request: &Request| !Arc::ptr_eq(&request.service, &service);
-        self.waiting.retain(|(request, _)| is_other(request));
-        self.mirrors.values_mut().for_each(|mirror| mirror.unanswered.retain(|_, request| is_other(request)));
+        if let Some(heir) = self.first_stand_in(&name) {
+            let sent = self.mirrors.values().flat_map(|mirror| mirror.unanswered.values());
+            let open = sent.chain(self.waiting.iter().map(|(request, _)| request)).filter(|it| it.service == name);
+            let clients: HashSet<_> = open.map(|request| request.info.client).collect();
+            clients.into_iter().for_each(|client| heir.take_over(client));
+        } else {
+            self.waiting.retain(|(request, _)| request.service != name);
+            self.mirrors.values_mut().for_each(|mirror| mirror.unanswered.retain(|_, request| request.service != name));
+        }
+    }
+
+    /// The stand-in that forwards the requests to this name, and passes on the responses.
+    fn first_stand_in(&self, name: &str) -> Option<&Arc<Service>> {
+        Some(&self.stand_ins.get(self.by_name.get(name)?.first()?)?.1)
     }
 
     /// Takes the requests that the stand-in of a DDS service has received.
@@ -160,7 +175,7 @@ impl Calls {
             };
             if is_first {
                 self.waiting.drain(..(self.waiting.len() + 1).saturating_sub(EARLY));
-                self.waiting.push_back((Request { taken: Instant::now(), service: service.clone(), info }, body));
+                self.waiting.push_back((Request { taken: Instant::now(), service: name.clone(), info }, body));
             }
         }
     }
@@ -186,6 +201,7 @@ impl Calls {
     pub(crate) fn forward_response(&mut self, client: Gid, sequence: i64, response: &Payload) {
         let request = self.mirrors.get_mut(&client).and_then(|mirror| mirror.unanswered.remove(&sequence));
         let Some(Request { service, info, .. }) = request else { return };
+        let Some(service) = self.first_stand_in(&service) else { return };
         if let Err(reason) = service.respond(info.client, info.sequence, &response.outgoing(None)) {
             log::warn!("a response from DDS is lost: {reason}");
         }

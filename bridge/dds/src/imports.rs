@@ -185,11 +185,11 @@ impl Imports {
         fits
     }
 
-    /// The node for the last messages of a writer that has left before the bridge saw it. `None`: the messages must not
-    /// cross, because the rules might deny the writer's unknown node.
-    pub(crate) fn fallback_node(&self, writer: Guid, options: &Options) -> Option<NodeKey> {
+    /// The node for the last messages of a writer that has left before the bridge saw it. `None`: another bridge
+    /// passes them on.
+    pub(crate) fn fallback_node(&self, writer: Guid) -> Option<NodeKey> {
         let (participant, namespace, name) = (writer.participant(), "/".into(), BARE_NODE.into());
-        let may_cross = !options.view.rules.are_about_nodes() && !self.left_to_others.contains(&participant);
+        let may_cross = !self.left_to_others.contains(&participant);
         may_cross.then_some(NodeKey { participant, namespace, name, twin: 0, is_forwarded: false })
     }
 }

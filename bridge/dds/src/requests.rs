@@ -24,21 +24,21 @@ const LONGEST_EARLY: Duration = Duration::from_secs(10);
 pub(crate) const UNANSWERED: usize = 4096;
 
 struct Mirror {
-    service: Arc<DdsService>,
+    service: DdsService,
     /// The name in the domain.
     name: String,
 }
 
 /// What is needed to answer a request.
 struct Unanswered {
-    /// Keeps the mirror, because a local service may leave right after its last response.
-    service: Arc<DdsService>,
     id: RequestId,
     cyclone_header: Option<CycloneHeader>,
 }
 
 struct StandIn {
     client: Arc<Client>,
+    /// The name of the service in the domain. A request reaches all local services of this name, and any may respond.
+    service: String,
     /// By the numbers that the stand-in has given to the requests.
     unanswered: BTreeMap<i64, Unanswered>,
 }
@@ -82,22 +82,20 @@ impl Requests {
                 inbox.send(Event::DdsRequest(gid, id, request));
             }
         })?;
-        self.mirrors.insert(gid, Mirror { service: Arc::new(service), name: name.to_owned() });
+        self.mirrors.insert(gid, Mirror { service, name: name.to_owned() });
         self.by_name.entry(name.to_owned()).or_default().push(gid);
         Ok(())
     }
 
     pub(crate) fn remove_service(&mut self, gid: &Gid) {
-        let Some(Mirror { service, name }) = self.mirrors.remove(gid) else { return };
+        let Some(name) = self.mirrors.get(gid).map(|mirror| mirror.name.clone()) else { return };
+        // A local service may leave right after its last response.
+        let waiting = self.stand_ins.iter().filter(|(_, it)| it.service == name && !it.unanswered.is_empty());
+        waiting.map(|(guid, _)| *guid).collect::<Vec<_>>().into_iter().for_each(|guid| self.forward_responses(guid));
+        self.mirrors.remove(gid);
         unlist(&mut self.by_name, &name, gid);
-        let is_open = |request: &Unanswered| Arc::ptr_eq(&request.service, &service);
-        let waiting = self.stand_ins.iter().filter(|(_, stand_in)| stand_in.unanswered.values().any(is_open));
-        for guid in waiting.map(|(guid, _)| *guid).collect::<Vec<_>>() {
-            self.forward_responses(guid);
-            self.stand_ins
-                .get_mut(&guid)
-                .into_iter()
-                .for_each(|it| it.unanswered.retain(|_, request| !is_open(request)));
+        if !self.by_name.contains_key(&name) {
+            self.stand_ins.values_mut().filter(|it| it.service == name).for_each(|it| it.unanswered.clear());
         }
     }
 
@@ -105,7 +103,7 @@ impl Requests {
     pub(crate) fn add_client(&mut self, guid: Guid, node: &Arc<Node>, endpoint: &Endpoint) -> Result<()> {
         let client = Client::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
         client.on_new_response(self.inbox.callback(move || Event::LocalResponses(guid)))?;
-        self.stand_ins.insert(guid, StandIn { client, unanswered: BTreeMap::new() });
+        self.stand_ins.insert(guid, StandIn { client, service: endpoint.name.clone(), unanswered: BTreeMap::new() });
         self.by_participant.entry((guid.participant(), endpoint.name.clone())).or_default().push(guid);
         for (arrived, service, id, request) in std::mem::take(&mut self.early) {
             self.forward_request(arrived, service, id, request);
@@ -148,9 +146,7 @@ impl Requests {
                 if stand_in.unanswered.len() == UNANSWERED {
                     stand_in.unanswered.pop_first();
                 }
-                stand_in
-                    .unanswered
-                    .insert(sequence, Unanswered { service: mirror.service.clone(), id, cyclone_header });
+                stand_in.unanswered.insert(sequence, Unanswered { id, cyclone_header });
             }
             Err(reason) => log::warn!("a request to {:?} is lost: {reason}", mirror.name),
         };
@@ -158,13 +154,14 @@ impl Requests {
 
     /// Forwards the responses that the stand-in of a DDS client has received.
     pub(crate) fn forward_responses(&mut self, guid: Guid) {
-        let Some(StandIn { client, unanswered }) = self.stand_ins.get_mut(&guid) else { return };
+        let Some(StandIn { client, service, unanswered }) = self.stand_ins.get_mut(&guid) else { return };
+        let first = self.by_name.get(service).and_then(|all| self.mirrors.get(all.first()?));
         let mut forward_one = || -> Result<bool> {
             let mut response = Payload::default();
             let Some(info) = client.take_serialized(&mut response.0)? else { return Ok(false) };
-            if let Some(Unanswered { service, id, cyclone_header }) = unanswered.remove(&info.sequence) {
+            if let Some((Unanswered { id, cyclone_header }, mirror)) = unanswered.remove(&info.sequence).zip(first) {
                 cyclone_header.into_iter().for_each(|header| response.insert_cyclone_header(header));
-                if let Err(reason) = service.respond(id, &mut response) {
+                if let Err(reason) = mirror.service.respond(id, &mut response) {
                     log::warn!("a response to {} is lost: {reason}", peer_name(guid.participant()));
                 }
             }

@@ -3,7 +3,7 @@
 use crate::calls::Calls;
 use crate::discovery::{own_participant, Discovery, Graph};
 use crate::entity::{Endpoint, Gid, Guid, ParticipantId};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
 use crate::exports::{Export, Exports};
 use crate::fast_dds::{DdsNode, Participant};
@@ -30,11 +30,17 @@ const SLICE: Duration = Duration::from_millis(100);
 /// The loop handles at most this many events before it checks the graphs again.
 const EVENTS_AT_ONCE: usize = 1024;
 
+/// The pause before the bridge tries again to create a mirror. DDS refuses an endpoint, for example, as long as another
+/// mirror uses the same topic with another type.
+const RETRY: Duration = Duration::from_secs(1);
+
 /// A mirror that exists, or that could not be created.
 struct Mirrored {
     export: Export,
     /// The mirror is a client that calls in the way of Cyclone DDS.
     is_for_cyclone: bool,
+    /// When to try again. `None`: the mirror exists.
+    retry: Option<Instant>,
 }
 
 /// The fields are dropped in this order: first the threads, then the endpoints, and then the nodes.
@@ -66,7 +72,7 @@ impl Session {
         let space = member.context.dir().space().map_or(u64::MAX, |space| space.total);
         Ok(Self {
             _discovery: Discovery::start(&own_node, own, move |graph| graphs.send(Event::Graph(graph)))?,
-            outward: Outward::new(options, &own_node),
+            outward: Outward::new(options, &own_node, member.context.id()),
             inward: Inward::new(options, Memory::new(space, quotas.memory, quotas.message, rejections.clone())),
             requests: Requests::new(own, inbox.clone(), quotas.message, rejections.clone()),
             calls: Calls::new(inbox),
@@ -116,10 +122,16 @@ impl Session {
         let (graph, exports, before) = (&self.graph, &self.exports, &self.imports);
         let imports = Imports::of(&Situation { options, site: member.site, graph, exports, before });
         self.update_stand_ins(imports, options, &member.context);
-        self.deliver_last_messages(options, &member.context);
+        self.deliver_last_messages(&member.context);
         let unfinished = (!self.update_mirrors()).then(Instant::now);
+        for writer in self.inward.outdated_writers() {
+            let Some(import) = self.imports.endpoints.get(&writer).cloned() else { continue };
+            self.remove_stand_in(writer, &import.endpoint);
+            self.add_stand_in(writer, &import, options);
+        }
         let waits = self.imports.unannounced.values().map(|since| *since + ANNOUNCEMENT_DELAY);
-        Ok(least([unfinished, waits.filter(|end| *end + SLICE > Instant::now()).min()]))
+        let retry = self.mirrored.values().filter_map(|mirrored| mirrored.retry).min();
+        Ok(least([unfinished, retry, waits.filter(|end| *end + SLICE > Instant::now()).min()]))
     }
 
     fn warn_of_humble(&mut self, options: &Options) {
@@ -153,22 +165,16 @@ impl Session {
         for (guid, import) in
             imports.endpoints.iter().filter(|(guid, import)| before.endpoints.get(guid) != Some(import))
         {
-            if let Err(reason) = self.add_stand_in(*guid, import, options) {
-                log::warn!(
-                    "cannot show {:?} in the domain: {}",
-                    import.endpoint.name,
-                    reason.to_string().escape_debug()
-                );
-            }
+            self.add_stand_in(*guid, import, options);
         }
         gone.into_iter().for_each(|(guid, import)| self.remove_stand_in(*guid, &import.endpoint));
         self.stand_in_nodes.retain(|node, _| imports.nodes.contains(node));
         self.imports = imports;
     }
 
-    fn add_stand_in(&mut self, guid: Guid, Import { node: key, endpoint }: &Import, options: &Options) -> Result<()> {
-        let Some(Some(node)) = self.stand_in_nodes.get(key) else { return Ok(()) };
-        match endpoint.kind {
+    fn add_stand_in(&mut self, guid: Guid, Import { node: key, endpoint }: &Import, options: &Options) {
+        let Some(Some(node)) = self.stand_in_nodes.get(key) else { return };
+        let added = match endpoint.kind {
             Kind::Publisher => self.inward.add_writer(guid, node, endpoint, key.is_forwarded),
             Kind::Subscription => {
                 self.outward.add_reader(guid, node, endpoint, options.view.to_network(endpoint.kind, &endpoint.name))
@@ -176,6 +182,9 @@ impl Session {
             Kind::Service => self.calls.add_service(guid, node, endpoint),
             Kind::Client => self.requests.add_client(guid, node, endpoint),
             Kind::Node => Ok(()),
+        };
+        if let Err(reason) = added {
+            log::warn!("cannot show {:?} in the domain: {}", endpoint.name, reason.to_string().escape_debug());
         }
     }
 
@@ -190,10 +199,10 @@ impl Session {
     }
 
     /// Publishes the messages of writers that have left again before they got a stand-in.
-    fn deliver_last_messages(&mut self, options: &Options, context: &Arc<Context>) {
+    fn deliver_last_messages(&mut self, context: &Arc<Context>) {
         for (writer, endpoint) in self.inward.waiting_writers(self.graph.read_at) {
             let has_left = self.graph.endpoints.iter().all(|(guid, _)| *guid != writer);
-            let key = self.imports.fallback_node(writer, options).filter(|_| has_left);
+            let key = self.imports.fallback_node(writer).filter(|_| has_left);
             if let Some(node) = key.and_then(|key| stand_in_node(context, &key)) {
                 if let Err(reason) = self.inward.add_writer(writer, &node, &endpoint, false) {
                     log::warn!("the last messages of a publisher of {:?} are lost: {reason}", endpoint.name);
@@ -221,13 +230,14 @@ impl Session {
                 }
                 _ => None,
             };
-            let is_right = |mirrored: &Mirrored| is_for_cyclone.is_none_or(|wanted| wanted == mirrored.is_for_cyclone);
-            if !self.mirrored.get(&gid).is_some_and(is_right) {
+            let is_due = |retry: Instant| retry <= Instant::now();
+            let is_needed = match self.mirrored.get(&gid) {
                 // The mirror of a client for the wrong vendor must not send, so it is replaced even if the time is up.
-                if self.mirrored.contains_key(&gid) || Instant::now() < end {
-                    self.remove_mirror(&gid);
-                    self.add_mirror(gid, Mirrored { export, is_for_cyclone: is_for_cyclone == Some(true) });
-                }
+                Some(mirrored) if is_for_cyclone.is_some_and(|wanted| wanted != mirrored.is_for_cyclone) => true,
+                known => Instant::now() < end && known.is_none_or(|mirrored| mirrored.retry.is_some_and(is_due)),
+            };
+            if is_needed {
+                self.replace_mirror(gid, export, is_for_cyclone == Some(true));
             }
         }
         let gone: Vec<_> = self.mirrored.keys().filter(|gid| !living.contains(*gid)).copied().collect();
@@ -235,25 +245,31 @@ impl Session {
         Instant::now() < end
     }
 
-    fn add_mirror(&mut self, gid: Gid, mirrored: Mirrored) {
-        let (name, created) = match &mirrored.export {
+    fn replace_mirror(&mut self, gid: Gid, export: Export, is_for_cyclone: bool) {
+        let has_warned = self.mirrored.get(&gid).is_some_and(|mirrored| mirrored.retry.is_some());
+        self.remove_mirror(&gid);
+        let created = self.create_mirror(gid, &export, is_for_cyclone);
+        if let (Err(reason), false) = (&created, has_warned) {
+            let (Export::Node { name, .. } | Export::Endpoint { name, .. }) = &export;
+            log::warn!("cannot show {name:?} on DDS for now: {}", reason.to_string().escape_debug());
+        }
+        let retry = created.is_err().then(|| Instant::now() + RETRY);
+        self.mirrored.insert(gid, Mirrored { export, is_for_cyclone, retry });
+    }
+
+    fn create_mirror(&mut self, gid: Gid, export: &Export, is_for_cyclone: bool) -> Result<()> {
+        match export {
             Export::Node { namespace, name } => {
-                (name, self.participant.create_node(namespace, name).map(|node| drop(self.dds_nodes.insert(gid, node))))
+                self.participant.create_node(namespace, name).map(|node| drop(self.dds_nodes.insert(gid, node)))
             }
             Export::Endpoint { node, name, endpoint } => match (self.dds_nodes.get(node), endpoint.kind) {
-                (Some(node), Kind::Publisher) => (name, self.outward.add_writer(gid, name, node, endpoint)),
-                (Some(node), Kind::Subscription) => (name, self.inward.add_reader(gid, name, node, endpoint)),
-                (Some(node), Kind::Service) => (name, self.requests.add_service(gid, name, node, endpoint)),
-                (Some(node), Kind::Client) => {
-                    (name, self.calls.add_client(gid, node, endpoint, mirrored.is_for_cyclone))
-                }
-                (None, _) | (_, Kind::Node) => (name, Ok(())),
+                (Some(node), Kind::Publisher) => self.outward.add_writer(gid, name, node, endpoint),
+                (Some(node), Kind::Subscription) => self.inward.add_reader(gid, name, node, endpoint),
+                (Some(node), Kind::Service) => self.requests.add_service(gid, name, node, endpoint),
+                (Some(node), Kind::Client) => self.calls.add_client(gid, node, endpoint, is_for_cyclone),
+                (None, _) | (_, Kind::Node) => Err(Error::Dds("its node is not on DDS".into())),
             },
-        };
-        if let Err(reason) = created {
-            log::warn!("cannot show {name:?} on DDS: {}", reason.to_string().escape_debug());
         }
-        self.mirrored.insert(gid, mirrored);
     }
 
     fn remove_mirror(&mut self, gid: &Gid) {

@@ -1,5 +1,6 @@
 """Scenes for `shoal bridge --dds`. A foreign host runs its nodes on DDS, and has no bridge."""
 import difflib
+import itertools
 import re
 import signal
 import subprocess
@@ -25,7 +26,8 @@ class Agent:
     """The scene's side of a node from nodes/agent.py."""
 
     def __init__(self, stage: Stage, host: Host, name: str) -> None:
-        self.stage, self.name, self.program = stage, name, stage.node(host, "agent.obey", name)
+        self.stage, self.host, self.name = stage, host, name
+        self.program = stage.node(host, "agent.obey", name)
 
     def do(self, *request: Any) -> Any:
         return self.program.ask(request)
@@ -140,6 +142,9 @@ def faults(stage: Stage) -> None:
         one.do("advertise", f"/{one.name}/command", {"depth": 1})
         other.do("subscribe", f"/{one.name}/state", LATCHED | {"depth": 1000})
         other.do("subscribe", f"/{one.name}/command", {})
+        one.do("advertise", f"/{one.name}/constant", LATCHED)
+        one.do("publish", f"/{one.name}/constant", 7)
+        other.do("subscribe", f"/{one.name}/constant", LATCHED)
 
     def change_values(value: int) -> None:
         for one in agents:
@@ -183,6 +188,8 @@ def faults(stage: Stage) -> None:
         stage.check(commands.count(-1) == before, f"{other.name} has received a replaced command: {commands}")
         other.do("subscribe", f"/{one.name}/state", LATCHED | {"depth": 1000})
         other.expect([states, [value]], "received", f"/{one.name}/state")
+        other.do("subscribe", f"/{one.name}/constant", LATCHED)
+        other.until(lambda got: got[1] == [7], "received", f"/{one.name}/constant")
     kills = stage.options.dds_kills
     stage.note(f"{kills} kills, recovered within {max(waits[:kills]):.1f} s; "
                f"{len(waits) - kills} outages, recovered within {max(waits[kills:]):.1f} s")
@@ -380,4 +387,37 @@ def forward(stage: Stage) -> None:
         send(one, other, f"/{one.name}/state", 3)
         other.expect(8, "call", f"/{one.name}/double", 4, 5)
         other.expect(["/console", "/laptop"], "nodes")
-    stage.note("topics, latched messages, calls and nodes cross both bridges")
+    local = Agent(stage, robot, "robot")
+    check_no_echo(local, agents[0])
+    check_no_outdated_value(local, agents[0])
+    stage.note("topics, latched messages, calls and nodes cross both bridges, and nothing returns")
+
+
+def check_no_echo(local: Agent, remote: Agent) -> None:
+    """The bridge does not return the messages of DDS publishers that leave before it has seen them."""
+    connect(local, remote, "/brief", {})
+    local.do("subscribe", "/brief", {})
+    numbers = itertools.count()
+
+    def have_some_crossed(got: list[list[int]]) -> bool:
+        remote.do("flash", "/brief", *itertools.islice(numbers, 20))
+        return len(got[0]) >= 20
+    local.until(have_some_crossed, "received", "/brief")
+    local.do("publish", "/brief", -1)
+    remote.until(lambda got: -1 in got[0], "received", "/brief")
+    (got,) = remote.do("received", "/brief")
+    local.stage.check(len(got) == len(set(got)), f"the laptop has received {len(got) - len(set(got))} messages twice")
+
+
+def check_no_outdated_value(local: Agent, remote: Agent) -> None:
+    """A late joiner does not get the latched value from the time when the topic last had a subscription."""
+    connect(remote, local, "/mode", LATCHED)
+    send(remote, local, "/mode", 1)
+    local.do("unsubscribe_oldest", "/mode")
+    remote.expect(0, "matched", "/mode")
+    remote.do("publish", "/mode", 2)
+    # The bridge has finished with the old subscription when a later one works.
+    connect(remote, local, "/later", {})
+    local.do("subscribe", "/mode", LATCHED | {"depth": 10})
+    local.until(lambda got: 2 in got[0], "received", "/mode")
+    local.stage.check(local.do("received", "/mode") == [[2]], "a late joiner has got an outdated value")

@@ -4,22 +4,28 @@
 //! of Fast DDS publish into the domain themselves. They hold the lock of a reader while they lock a topic, so the main
 //! loop never calls into DDS while it has locked a topic.
 //!
-//! - `stand_in`: publishes each message of one writer once
+//! DDS sends a latched history to each latched reader. So that a large history crosses only once, a subscription that
+//! joins later is a *follower*: its mirror asks for no history, and it gets its messages through an earlier mirror.
+//!
+//! - `carriers`: decides which copy of a message is published
+//! - `stand_in`: publishes the messages of one writer
 //! - `topic`: the stand-ins of one topic, and the messages that wait for a stand-in
 
+mod carriers;
 mod stand_in;
 mod topic;
 
 use crate::entity::{Endpoint, Gid, Guid, ParticipantId};
 use crate::error::Result;
 use crate::fast_dds::{DdsNode, DdsReader};
+use carriers::is_latched;
 use parking_lot::Mutex;
 use shoal_bridge_common::memory::{Account, Memory};
 use shoal_bridge_common::options::Options;
 use shoal_bridge_common::policy::{Policy, TopicSetting};
 use shoal_bridge_common::time::span;
 use shoal_bridge_common::traffic::Counters;
-use shoal_rmw::{qos_compatible, Kind, Liveliness, Node, Publisher, Qos};
+use shoal_rmw::{qos_compatible, Durability, History, Kind, Liveliness, Node, Publisher, Qos, Reliability};
 use stand_in::{Admission, StandIn};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -35,6 +41,16 @@ struct Mirror {
     endpoint: Endpoint,
 }
 
+struct Follower {
+    /// Only shows the subscription on DDS.
+    _reader: DdsReader,
+    node: Arc<DdsNode>,
+    /// The name in the domain.
+    topic: String,
+    /// With the name on DDS.
+    endpoint: Endpoint,
+}
+
 /// The liveliness lease of a stand-in.
 struct Lease {
     publisher: Arc<Publisher>,
@@ -46,6 +62,7 @@ struct Lease {
 pub(crate) struct Inward {
     /// By the GIDs of the local subscriptions.
     mirrors: HashMap<Gid, Mirror>,
+    followers: HashMap<Gid, Follower>,
     /// By their names in the domain.
     topics: HashMap<String, Arc<Mutex<Topic>>>,
     leases: HashMap<Guid, Lease>,
@@ -56,24 +73,53 @@ pub(crate) struct Inward {
 
 impl Inward {
     pub(crate) fn new(options: &Options, memory: Arc<Memory>) -> Self {
-        let (mirrors, topics, leases, counters) = Default::default();
-        Self { mirrors, topics, leases, memory, settings: options.topics.clone(), counters }
+        let (mirrors, followers, topics, leases, counters) = Default::default();
+        Self { mirrors, followers, topics, leases, memory, settings: options.topics.clone(), counters }
     }
 
     /// `topic` is the name in the domain, and `endpoint` has the name on DDS.
     pub(crate) fn add_reader(&mut self, gid: Gid, topic: &str, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<()> {
+        let shared = self.topics.get(topic).filter(|_| is_latched(&endpoint.qos) && self.can_follow(topic, endpoint));
+        if !shared.is_some_and(|shared| shared.lock().repeat_large_history(&endpoint.qos)) {
+            return self.add_mirror(gid, topic, node, endpoint);
+        }
+        // Cyclone DDS sends its history to each reliable reader of Fast DDS, even to a volatile one.
+        let qos = Qos { durability: Durability::Volatile, reliability: Reliability::BestEffort, ..endpoint.qos };
+        let _reader = DdsReader::new(node, &Endpoint { qos, ..endpoint.clone() }, |_, _| {})?;
+        let follower = Follower { _reader, node: node.clone(), topic: topic.to_owned(), endpoint: endpoint.clone() };
+        self.followers.insert(gid, follower);
+        Ok(())
+    }
+
+    /// Whether a mirror exists that receives all that a mirror of this subscription would.
+    fn can_follow(&self, topic: &str, subscription: &Endpoint) -> bool {
+        let wanted = Endpoint { name: topic.to_owned(), qos: reader_qos(subscription.qos), ..subscription.clone() };
+        self.mirrors.values().any(|mirror| mirror.endpoint == wanted)
+    }
+
+    fn add_mirror(&mut self, gid: Gid, topic: &str, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<()> {
+        let endpoint = Endpoint { qos: reader_qos(endpoint.qos), ..endpoint.clone() };
         let shared = self.topics.entry(topic.to_owned()).or_default().clone();
         shared.lock().add_reader(gid, endpoint.qos);
-        let reader = DdsReader::new(node, endpoint, move |info, message| shared.lock().receive(gid, info, message));
-        let reader = reader.inspect_err(|_| self.remove_reader(&gid, topic))?;
-        self.mirrors.insert(gid, Mirror { reader, endpoint: Endpoint { name: topic.to_owned(), ..endpoint.clone() } });
+        let reader = DdsReader::new(node, &endpoint, move |info, message| shared.lock().receive(gid, info, message));
+        let reader = reader.inspect_err(|_| self.change(topic, |topic| topic.remove_reader(&gid)))?;
+        self.mirrors.insert(gid, Mirror { reader, endpoint: Endpoint { name: topic.to_owned(), ..endpoint } });
         Ok(())
     }
 
     pub(crate) fn remove_reader(&mut self, gid: &Gid, topic: &str) {
-        // Another reader becomes the carrier first, so that no message is lost while this reader is destroyed.
+        self.followers.remove(gid);
+        // Other readers take over first, so that no message is lost while this reader is destroyed.
+        let _removed = self.mirrors.remove(gid);
+        let is_orphan = |it: &Follower| it.topic == topic && !self.can_follow(topic, &it.endpoint);
+        let orphan = self.followers.iter().find(|(_, follower)| is_orphan(follower)).map(|(gid, _)| *gid);
+        if let Some((heir, Follower { node, endpoint, .. })) = orphan.and_then(|gid| self.followers.remove_entry(&gid))
+        {
+            if let Err(reason) = self.add_mirror(heir, topic, &node, &endpoint) {
+                log::warn!("a subscription of {topic:?} gets no more messages from DDS: {reason}");
+            }
+        }
         self.change(topic, |topic| topic.remove_reader(gid));
-        self.mirrors.remove(gid);
     }
 
     /// `endpoint` has the name in the domain. `is_forwarded`: `node` counts as a local node.
@@ -132,6 +178,11 @@ impl Inward {
         waiting.filter_map(|(writer, reader)| Some((writer, describe(self.mirrors.get(&reader)?)))).collect()
     }
 
+    /// The writers whose stand-ins have to be replaced, because they keep a latched message that may be outdated.
+    pub(crate) fn outdated_writers(&self) -> Vec<Guid> {
+        self.topics.values().flat_map(|topic| topic.lock().outdated_writers()).collect()
+    }
+
     /// Renews the leases of the stand-ins whose writers are alive, and returns when the next renewal is due.
     pub(crate) fn renew_leases(&mut self) -> Option<Instant> {
         for lease in self.leases.values_mut().filter(|lease| lease.due <= Instant::now()) {
@@ -152,6 +203,15 @@ impl Inward {
             lease.due = Instant::now() + period;
         }
         self.leases.values().map(|lease| lease.due).min()
+    }
+}
+
+/// The QoS of a subscription's mirror. The bridge takes each message at once, so the history holds only the messages that
+/// wait for a retransmission of an earlier one. The mirror keeps them all, because it may carry for deeper subscriptions.
+fn reader_qos(subscription: Qos) -> Qos {
+    match subscription.reliability {
+        Reliability::Reliable => Qos { history: History::KeepAll, depth: 0, ..subscription },
+        _ => subscription,
     }
 }
 

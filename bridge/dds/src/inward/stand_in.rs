@@ -1,23 +1,20 @@
 //! The publisher that represents one DDS writer in the domain.
 //!
-//! Each local subscription has its own DDS reader, so a message arrives once for each subscription. The stand-in
-//! publishes only the copy from one reader, the *carrier*. Volatile and latched readers get different messages, so each
-//! of the two kinds has a carrier.
-//!
-//! DDS does not announce how many messages a latched writer keeps. So the stand-in keeps none. The writer sends its
-//! history to the reader of each late joiner, and the stand-in publishes that history again. The other subscriptions
-//! recognize those messages by their numbers, and skip them.
+//! DDS does not announce how many messages a latched writer keeps. So the stand-in has no history in the domain. The
+//! writer sends its history to the reader of each late joiner, and the stand-in publishes that history again. The other
+//! subscriptions recognize those messages by their numbers, and skip them. Where the newest message is all that a late
+//! joiner would get, the stand-in can repeat that message without the writer.
 
+use super::carriers::{is_latched, Carriers, Delivery};
 use crate::entity::{Endpoint, Gid, Guid};
 use crate::error::Result;
 use crate::fast_dds::SampleInfo;
 use crate::payload::Payload;
 use shoal_bridge_common::memory::Account;
-use shoal_bridge_common::time::now;
+use shoal_bridge_common::time::{now, span};
 use shoal_bridge_common::traffic::{Counter, Traffic};
 use shoal_bridge_common::transit::Transit;
-use shoal_rmw::{qos_compatible, Durability, Liveliness, Node, Publisher, Qos, Relayed, Reliability};
-use std::collections::HashMap;
+use shoal_rmw::{kept, qos_compatible, Liveliness, Node, Publisher, Qos, Relayed};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,18 +34,10 @@ pub(super) struct StandIn {
     transit: Transit,
     /// Subscriptions recognize the writer by this number, also after a restart of the bridge.
     origin: u32,
-    /// The carriers among the volatile readers and among the latched readers.
-    carriers: [Option<Gid>; 2],
-    /// The last message that was published, and the last one that volatile subscriptions could take.
-    last: u64,
-    last_live: u64,
-    /// For each latched reader that joined late: the last message that was published before.
-    late_joiners: HashMap<Gid, u64>,
+    pub(super) carriers: Carriers,
+    /// The newest message of a latched writer.
+    newest: Option<(Relayed, Payload)>,
     has_warned: bool,
-}
-
-fn is_latched(qos: &Qos) -> bool {
-    qos.durability == Durability::TransientLocal
 }
 
 impl StandIn {
@@ -59,51 +48,58 @@ impl StandIn {
             publisher.assert_liveliness()?;
         }
         let origin = xxhash_rust::xxh3::xxh3_64(&writer.0) as u32;
-        let (transit, carriers, last, last_live, late_joiners, has_warned) = Default::default();
-        Ok(Self { publisher, admission, transit, origin, carriers, last, last_live, late_joiners, has_warned })
+        let (transit, carriers, newest, has_warned) = Default::default();
+        Ok(Self { publisher, admission, transit, origin, carriers, newest, has_warned })
     }
 
-    /// Chooses the carriers among the topic's readers, which are sorted by age. A reliable reader is preferred, and then
-    /// the oldest one: a newer reader starts at the writer's latest message, and would skip those that are still on
-    /// their way.
+    pub(super) fn matches(&self, reader: &Qos) -> bool {
+        qos_compatible(self.publisher.qos(), reader).is_ok()
+    }
+
+    /// `readers` are all readers of the topic, sorted by age.
     pub(super) fn choose_carriers(&mut self, readers: &[(Gid, Qos)]) {
-        let matching = readers.iter().filter(|(_, qos)| qos_compatible(self.publisher.qos(), qos).is_ok());
-        self.carriers = [false, true].map(|latched| {
-            let candidates = matching.clone().filter(|(_, qos)| is_latched(qos) == latched);
-            candidates.min_by_key(|(_, qos)| qos.reliability != Reliability::Reliable).map(|(gid, _)| *gid)
-        });
-        self.late_joiners.retain(|joiner, _| readers.iter().any(|(gid, _)| gid == joiner));
+        let matching: Vec<_> = readers.iter().filter(|(_, qos)| self.matches(qos)).copied().collect();
+        self.carriers.choose(&matching);
     }
 
-    pub(super) fn add_reader(&mut self, reader: Gid, qos: &Qos) {
-        if is_latched(qos) && self.last > 0 && !self.admission.is_forwarded {
-            self.late_joiners.insert(reader, self.last);
-        } else if !is_latched(qos) && self.carriers[0].is_none() {
-            // Cyclone DDS sends its history to a volatile reader, too, and Fast DDS does not skip it.
-            self.last_live = self.last;
+    /// Whether the stand-in keeps a message for late joiners, but no longer learns of newer ones.
+    pub(super) fn is_outdated(&self) -> bool {
+        self.admission.is_forwarded
+            && is_latched(self.publisher.qos())
+            && self.carriers.last > 0
+            && self.carriers.is_empty()
+    }
+
+    /// The bytes of the history that the writer would send to a late joiner. `None`: only the writer knows that history.
+    pub(super) fn known_history(&self, joiner: &Qos) -> Option<usize> {
+        let (_, message) = self.newest.as_ref().filter(|_| span(self.publisher.qos().lifespan).is_none())?;
+        (self.carriers.last == 1 || kept(joiner.history, joiner.depth) == 1).then_some(message.0.len())
+    }
+
+    /// Publishes the [known history](Self::known_history) for a late joiner.
+    pub(super) fn repeat_history(&mut self) {
+        if let Some((relayed, message)) = self.newest.take() {
+            if !self.admission.is_forwarded {
+                self.publish(&message, Relayed { is_history: true, ..relayed });
+            }
+            self.newest = Some((relayed, message));
         }
     }
 
     /// Publishes a message that the DDS reader of the subscription `reader` has received, unless it is a duplicate.
-    pub(super) fn receive(&mut self, reader: Gid, info: SampleInfo, message: &Payload) {
-        let (sequence, is_live) = (info.sequence, self.carriers[0] == Some(reader));
-        let is_new = self.carriers.contains(&Some(reader)) && sequence > self.last;
-        let is_repeated = match is_live {
-            true => sequence > self.last_live && !self.admission.is_forwarded,
-            false => self.late_joiners.get(&reader).is_some_and(|before| sequence <= *before),
-        };
-        if !is_new && !is_repeated {
-            return;
-        }
-        let lost = if is_new && self.last > 0 { sequence - self.last - 1 } else { 0 };
-        (self.last, self.last_live) = (self.last.max(sequence), if is_live { sequence } else { self.last_live });
-        let source_timestamp = info.source_timestamp;
+    pub(super) fn receive(&mut self, reader: Gid, info: SampleInfo, message: Payload) {
+        let SampleInfo { sequence, source_timestamp, .. } = info;
+        let delivery = self.carriers.receive(reader, sequence).filter(|it| it.is_new || !self.admission.is_forwarded);
+        let Some(Delivery { is_new, is_live, lost }) = delivery else { return };
         let is_late = |max_age| is_new && self.transit.is_too_late(now(), source_timestamp, max_age);
         let relayed =
             Relayed { origin: self.origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
-        let has_crossed = !self.admission.max_age.is_some_and(is_late) && self.publish(message, relayed);
+        let has_crossed = !self.admission.max_age.is_some_and(is_late) && self.publish(&message, relayed);
         let traffic = if has_crossed { Traffic::message(message.0.len()) } else { Traffic::dropped(1) };
         self.admission.counter.add(Traffic { dropped: traffic.dropped.saturating_add(lost), ..traffic });
+        if is_new && is_latched(self.publisher.qos()) {
+            self.newest = has_crossed.then_some((relayed, message));
+        }
     }
 
     fn publish(&mut self, message: &Payload, relayed: Relayed) -> bool {

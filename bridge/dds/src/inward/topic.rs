@@ -14,6 +14,9 @@ const EARLY: usize = 16_384;
 const EARLY_BYTES: usize = 256 << 20;
 const LONGEST_EARLY: Duration = Duration::from_secs(30);
 
+/// A history of this many bytes is large: it is not fetched again for a late joiner, if the stand-ins can repeat it.
+const LARGE_HISTORY: usize = 1 << 20;
+
 struct Early {
     arrived: Instant,
     reader: Gid,
@@ -40,9 +43,19 @@ impl Topic {
     pub(super) fn add_reader(&mut self, reader: Gid, qos: Qos) {
         self.readers.push((reader, qos));
         for stand_in in self.stand_ins.values_mut() {
-            stand_in.add_reader(reader, &qos);
+            stand_in.carriers.add_reader(reader, &qos);
             stand_in.choose_carriers(&self.readers);
         }
+    }
+
+    /// Publishes the history again for a latched subscription, if the history is large and the stand-ins know all of
+    /// it. Returns whether they have.
+    pub(super) fn repeat_large_history(&mut self, joiner: &Qos) -> bool {
+        let mut matching: Vec<_> = self.stand_ins.values_mut().filter(|stand_in| stand_in.matches(joiner)).collect();
+        let bytes: Option<usize> = matching.iter().map(|stand_in| stand_in.known_history(joiner)).sum();
+        let is_repeated = self.early.is_empty() && bytes.is_some_and(|bytes| bytes >= LARGE_HISTORY);
+        matching.iter_mut().filter(|_| is_repeated).for_each(|stand_in| stand_in.repeat_history());
+        is_repeated
     }
 
     pub(super) fn remove_reader(&mut self, reader: &Gid) {
@@ -54,9 +67,13 @@ impl Topic {
     pub(super) fn add_stand_in(&mut self, writer: Guid, mut stand_in: StandIn) {
         stand_in.choose_carriers(&self.readers);
         for Early { reader, info, message, .. } in self.take_early(|early| early.info.writer == writer) {
-            stand_in.receive(reader, info, &message);
+            stand_in.receive(reader, info, message);
         }
         self.stand_ins.insert(writer, stand_in);
+    }
+
+    pub(super) fn outdated_writers(&self) -> Vec<Guid> {
+        self.stand_ins.iter().filter(|(_, stand_in)| stand_in.is_outdated()).map(|(writer, _)| *writer).collect()
     }
 
     pub(super) fn remove_stand_in(&mut self, writer: &Guid) {
@@ -65,7 +82,7 @@ impl Topic {
 
     pub(super) fn receive(&mut self, reader: Gid, info: SampleInfo, message: Payload) {
         if let Some(stand_in) = self.stand_ins.get_mut(&info.writer) {
-            return stand_in.receive(reader, info, &message);
+            return stand_in.receive(reader, info, message);
         }
         if !self.ignored.contains(&info.writer) {
             while self.early.len() >= EARLY || self.early_bytes > EARLY_BYTES {

@@ -41,8 +41,10 @@ impl Mirror {
 /// What the bridge knows about a local publisher.
 pub(super) enum Lookup {
     Mirrored(Arc<Mirror>),
-    /// The publisher must not cross, or its writer could not be created.
+    /// The publisher must not cross.
     Hidden,
+    /// The writer could not be created. The main loop will try again.
+    Failed,
     /// The main loop has not handled the publisher yet, or the publisher has left.
     Unknown,
 }
@@ -51,13 +53,13 @@ pub(super) struct Mirrors {
     /// `None`: the writer could not be created.
     writers: Mutex<HashMap<Gid, Option<Arc<Mirror>>>>,
     hidden: Mutex<HashSet<Gid>>,
-    /// The node for publishers that have left before the bridge saw their nodes. `None`: a rule might deny such a node.
-    pub(super) fallback_node: Option<Arc<DdsNode>>,
+    /// The context of this bridge, whose ID is the first half of each stand-in's GID.
+    own_context: u64,
 }
 
 impl Mirrors {
-    pub(super) fn new(fallback_node: Option<Arc<DdsNode>>) -> Self {
-        Self { writers: Mutex::default(), hidden: Mutex::default(), fallback_node }
+    pub(super) fn new(own_context: u64) -> Self {
+        Self { writers: Mutex::default(), hidden: Mutex::default(), own_context }
     }
 
     pub(super) fn insert(&self, gid: Gid, mirror: Option<Arc<Mirror>>) {
@@ -75,7 +77,9 @@ impl Mirrors {
 
     pub(super) fn find(&self, gid: &Gid) -> Lookup {
         match self.writers.lock().get(gid) {
-            Some(mirror) => mirror.clone().map_or(Lookup::Hidden, Lookup::Mirrored),
+            Some(mirror) => mirror.clone().map_or(Lookup::Failed, Lookup::Mirrored),
+            // With `--forward`, relays match the stand-ins of DDS writers, whose messages are on DDS already.
+            None if gid.starts_with(&self.own_context.to_le_bytes()) => Lookup::Hidden,
             None if self.hidden.lock().contains(gid) => Lookup::Hidden,
             None => Lookup::Unknown,
         }

@@ -18,6 +18,7 @@ use crate::fast_dds::DdsNode;
 use mirror::{Mirror, Mirrors};
 use shoal_bridge_common::options::Options;
 use shoal_bridge_common::policy::{Policy, TopicSetting};
+use shoal_bridge_common::rules::Rules;
 use shoal_bridge_common::traffic::Counters;
 use shoal_rmw::{Node, Qos, Relay};
 use std::collections::hash_map::Entry;
@@ -29,15 +30,18 @@ pub(crate) struct Outward {
     /// The topics that have DDS readers, by their names in the domain.
     topics: HashMap<String, TopicThread>,
     mirrors: Arc<Mirrors>,
+    own_node: Arc<DdsNode>,
+    rules: Rules,
     settings: Vec<TopicSetting>,
     pub(crate) counters: Counters,
 }
 
 impl Outward {
-    /// `node` is the bridge's own node.
-    pub(crate) fn new(options: &Options, node: &Arc<DdsNode>) -> Self {
-        let mirrors = Arc::new(Mirrors::new((!options.view.rules.are_about_nodes()).then(|| node.clone())));
-        Self { topics: HashMap::new(), mirrors, settings: options.topics.clone(), counters: Counters::default() }
+    /// `node` is the bridge's own node on DDS, and `context` the ID of its context in the domain.
+    pub(crate) fn new(options: &Options, node: &Arc<DdsNode>, context: u64) -> Self {
+        let (mirrors, rules, settings) =
+            (Arc::new(Mirrors::new(context)), options.view.rules.clone(), options.topics.clone());
+        Self { topics: HashMap::new(), mirrors, own_node: node.clone(), rules, settings, counters: Counters::default() }
     }
 
     /// `topic` is the name in the domain, and `endpoint` has the name on DDS.
@@ -78,7 +82,11 @@ impl Outward {
                 new.insert(TopicThread::start(node.context(), self.mirrors.clone(), policy, counter)?)
             }
         };
-        thread.add(guid, RemoteReader { relay, endpoint: Endpoint { name: dds_name, ..endpoint.clone() } });
+        let fallback_node = (!self.rules.depend_on_node(name)).then(|| self.own_node.clone());
+        thread.add(
+            guid,
+            RemoteReader { relay, endpoint: Endpoint { name: dds_name, ..endpoint.clone() }, fallback_node },
+        );
         Ok(())
     }
 

@@ -134,6 +134,11 @@ impl Publication {
         Ok(None)
     }
 
+    /// Drops the messages that would be stale by the time that the publisher gets a writer.
+    pub(super) fn skip_all_but_history(&mut self, counter: &Counter) {
+        self.skip_to(self.progress.head.saturating_sub(history(&self.qos)), counter);
+    }
+
     /// Skips the messages up to this one. Those from before the first reader joined do not count as dropped.
     fn skip_to(&mut self, sequence: u64, counter: &Counter) {
         if sequence > self.sent {

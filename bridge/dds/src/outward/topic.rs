@@ -7,6 +7,7 @@ use super::mirror::{Lookup, Mirror, Mirrors};
 use super::publication::{Publication, TopicLimits};
 use crate::entity::{Endpoint, Gid, Guid};
 use crate::error::Result;
+use crate::fast_dds::DdsNode;
 use crate::payload::Payload;
 use shoal_bridge_common::memory::history;
 use shoal_bridge_common::policy::{Budget, Policy};
@@ -33,6 +34,8 @@ pub(super) struct RemoteReader {
     pub(super) relay: Relay,
     /// With the name that the topic has on DDS.
     pub(super) endpoint: Endpoint,
+    /// The node for publishers that have left before the bridge saw their nodes. `None`: a rule might deny such a node.
+    pub(super) fallback_node: Option<Arc<DdsNode>>,
 }
 
 /// Adds a reader, or with `None` removes it.
@@ -154,7 +157,7 @@ impl Topic {
         let (mut due, mut finished) = (None, Vec::new());
         for (gid, publication) in &mut self.publications {
             let Some(reader) = publication.readers.first().and_then(|guid| self.readers.get(guid)) else { continue };
-            let may_cross = attach_mirror(publication, &self.mirrors, reader, &self.limits.budget.policy);
+            let may_cross = attach_mirror(publication, &self.mirrors, reader, &self.limits);
             let waits_for_mirror = may_cross && publication.mirror.is_none();
             let next = publication.send(&reader.relay, &mut self.limits, &mut self.buffer)?;
             due = least([due, next, waits_for_mirror.then(|| Instant::now() + POLL)]);
@@ -177,15 +180,23 @@ impl Topic {
 }
 
 /// Gives a publication its writer as soon as there is one. Returns false if the publisher does not cross.
-fn attach_mirror(publication: &mut Publication, mirrors: &Mirrors, reader: &RemoteReader, policy: &Policy) -> bool {
+fn attach_mirror(
+    publication: &mut Publication,
+    mirrors: &Mirrors,
+    reader: &RemoteReader,
+    limits: &TopicLimits,
+) -> bool {
     if publication.mirror.is_none() {
         match mirrors.find(&publication.progress.gid) {
             Lookup::Mirrored(mirror) => publication.mirror = Some(mirror),
             Lookup::Hidden => return false,
+            Lookup::Failed if publication.progress.has_left => return false,
+            Lookup::Failed => publication.skip_all_but_history(&limits.counter),
             // The publisher has left before the main loop saw it. Its messages cross through a writer of the bridge's node.
             Lookup::Unknown if publication.progress.has_left && !publication.is_complete() => {
                 let endpoint = Endpoint { kind: Kind::Publisher, qos: publication.qos, ..reader.endpoint.clone() };
-                let mirror = mirrors.fallback_node.as_ref().map(|node| Mirror::new(node, endpoint, policy));
+                let mirror =
+                    reader.fallback_node.as_ref().map(|node| Mirror::new(node, endpoint, &limits.budget.policy));
                 publication.mirror = mirror.and_then(Result::ok);
                 return publication.mirror.is_some();
             }

@@ -2,6 +2,7 @@
 import os
 from typing import Any
 
+from rclpy.callback_groups import ReentrantCallbackGroup
 from rclpy.duration import Duration
 from rclpy.event_handler import SubscriptionEventCallbacks
 from rclpy.qos import HistoryPolicy, LivelinessPolicy
@@ -22,6 +23,11 @@ def profile(depth: int = 1000, latched: bool = False, reliable: bool = True, lea
     return qos
 
 
+class NeverExecuted(ReentrantCallbackGroup):  # type: ignore[misc]
+    def can_execute(self, entity: Any) -> bool:
+        return False
+
+
 class Agent:
     """All topics carry numbers. `qos` has the arguments of `profile`."""
 
@@ -33,6 +39,9 @@ class Agent:
         self.alive_counts: dict[str, int] = {}
         self.timers: dict[str, Any] = {}
         self.requests: list[int] = []
+        self.offers: dict[str, list[Any]] = {}
+        self.held: dict[str, Any] = {}
+        self.calls: dict[str, Any] = {}
 
     def advertise(self, topic: str, qos: dict[str, Any]) -> None:
         self.publishers[topic] = ros.publisher(Int32, topic, profile(**qos))
@@ -41,6 +50,9 @@ class Agent:
         for number in numbers:
             self.publishers[topic].publish(Int32(data=number))
 
+    def unadvertise(self, topic: str) -> None:
+        self.node.destroy_publisher(self.publishers.pop(topic))
+
     def publish_and_leave(self, topic: str, number: int) -> None:
         """Creates a publisher, and destroys it as soon as its one message is acknowledged."""
         publisher = ros.publisher(Int32, topic, profile())
@@ -48,6 +60,16 @@ class Agent:
         publisher.publish(Int32(data=number))
         publisher.wait_for_all_acked(Duration(seconds=30))
         self.node.destroy_publisher(publisher)
+
+    def flash(self, topic: str, *numbers: int) -> None:
+        """Sends each number through a publisher of its own, which waits for nothing."""
+        for number in numbers:
+            publisher = ros.publisher(Int32, topic, profile())
+            publisher.publish(Int32(data=number))
+            self.node.destroy_publisher(publisher)
+
+    def is_acknowledged(self, topic: str) -> bool:
+        return bool(self.publishers[topic].wait_for_all_acked(Duration(seconds=0.1)))
 
     def keep_asserting(self, topic: str, on: bool) -> None:
         if on:
@@ -66,10 +88,13 @@ class Agent:
         inbox = ros.Inbox(UInt8MultiArray, topic, profile(**qos), value=lambda message: len(message.data))
         self.inboxes.setdefault(topic, []).append(inbox)
 
-    def publish_bytes(self, topic: str, size: int) -> None:
-        """Publishes one best-effort message, which DDS never sends a second time."""
+    def unsubscribe_oldest(self, topic: str) -> None:
+        self.node.destroy_subscription(self.inboxes[topic].pop(0).subscription)
+
+    def publish_bytes(self, topic: str, size: int, qos: dict[str, Any] | None = None) -> None:
+        """The publisher is best effort by default, so that DDS never sends a message a second time."""
         if topic not in self.publishers:
-            self.publishers[topic] = ros.publisher(UInt8MultiArray, topic, profile(reliable=False))
+            self.publishers[topic] = ros.publisher(UInt8MultiArray, topic, profile(**qos or {"reliable": False}))
         self.publishers[topic].publish(ros.bulk(0, 0, size))
 
     def received(self, topic: str) -> list[list[int]]:
@@ -92,14 +117,45 @@ class Agent:
             return response
         self.node.create_service(BasicTypes, name, double)
 
+    def offer(self, name: str) -> None:
+        """Adds a service that answers only at `respond`."""
+        service = self.node.create_service(BasicTypes, name, None, callback_group=NeverExecuted())
+        self.offers.setdefault(name, []).append(service)
+
+    def withdraw_oldest(self, name: str) -> None:
+        self.node.destroy_service(self.offers[name].pop(0))
+
+    def hold_request(self, name: str) -> bool:
+        """Whether the newest service of this name has got a request."""
+        request, self.held[name] = self.offers[name][-1].handle.service_take_request(BasicTypes.Request)
+        return request is not None
+
+    def respond(self, name: str, number: int) -> None:
+        self.offers[name][-1].send_response(BasicTypes.Response(int32_value=number), self.held.pop(name))
+
+    def servers(self, name: str) -> int:
+        return int(self.node.count_services(name))
+
     def served(self) -> list[int]:
         return self.requests
 
-    def call(self, name: str, number: int, seconds: float) -> int | None:
-        """The response. None if the service is not there, or does not answer in time."""
+    def client(self, name: str) -> Any:
         if name not in self.clients:
             self.clients[name] = self.node.create_client(BasicTypes, name)
-        client = self.clients[name]
+        return self.clients[name]
+
+    def begin_call(self, name: str) -> bool:
+        """Returns false if the service is not there."""
+        if self.client(name).service_is_ready():
+            self.calls[name] = self.client(name).call_async(BasicTypes.Request())
+        return name in self.calls
+
+    def response(self, name: str) -> int | None:
+        return int(self.calls[name].result().int32_value) if self.calls[name].done() else None
+
+    def call(self, name: str, number: int, seconds: float) -> int | None:
+        """The response. None if the service is not there, or does not answer in time."""
+        client = self.client(name)
         response = client.service_is_ready() and ros.call(client, BasicTypes.Request(int32_value=number), seconds)
         return int(response.int32_value) if response else None
 

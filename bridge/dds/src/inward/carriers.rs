@@ -1,0 +1,127 @@
+//! Decides which copies of a DDS writer's messages are published in the domain.
+//!
+//! Each local subscription has its own DDS reader, so a message arrives once for each subscription. A subscription skips
+//! each message whose number is not above the last one that it has taken. So a new message is published only from a
+//! *carrier*: a reader that skips no message which another reader will still get.
+
+use crate::entity::Gid;
+use shoal_rmw::{Durability, Qos, Reliability};
+use std::collections::HashMap;
+
+pub(super) fn is_latched(qos: &Qos) -> bool {
+    qos.durability == Durability::TransientLocal
+}
+
+fn is_reliable(qos: &Qos) -> bool {
+    qos.reliability == Reliability::Reliable
+}
+
+/// Why a copy is published.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Delivery {
+    /// The message was not published before.
+    pub(super) is_new: bool,
+    /// The message is for volatile subscriptions, too.
+    pub(super) is_live: bool,
+    /// How many messages before this one have not arrived.
+    pub(super) lost: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Carriers {
+    volatile: Option<Gid>,
+    latched: Vec<Gid>,
+    /// The volatile carrier is best effort, and the latched carriers are reliable.
+    is_volatile_lossy: bool,
+    /// The first message that the volatile carrier has left to the latched carriers, because it came after a gap.
+    live_from: Option<u64>,
+    /// The last message that was published, and the last one that volatile subscriptions could take.
+    pub(super) last: u64,
+    last_live: u64,
+    /// For each latched reader that joined late: the last message that was published before.
+    late_joiners: HashMap<Gid, u64>,
+}
+
+impl Carriers {
+    /// Chooses among the readers that match the writer, which are sorted by age. Reliable readers are preferred.
+    ///
+    /// Only the oldest volatile reader carries: a newer one starts at the writer's latest message, and would skip those
+    /// that are still on their way. All latched readers carry: DDS sends a history only to new readers, so an old one
+    /// may have nothing for a new stand-in.
+    pub(super) fn choose(&mut self, readers: &[(Gid, Qos)]) {
+        let [(volatile, is_volatile_reliable), (latched, is_latched_reliable)] = [false, true].map(|latched| {
+            let of_kind = readers.iter().filter(|(_, qos)| is_latched(qos) == latched);
+            let has_reliable = of_kind.clone().any(|(_, qos)| is_reliable(qos));
+            let best = of_kind.filter(|(_, qos)| is_reliable(qos) == has_reliable);
+            (best.map(|(gid, _)| *gid).collect::<Vec<_>>(), has_reliable)
+        });
+        (self.volatile, self.latched) = (volatile.first().copied(), latched);
+        self.is_volatile_lossy = is_latched_reliable && !is_volatile_reliable;
+        self.late_joiners.retain(|joiner, _| readers.iter().any(|(gid, _)| gid == joiner));
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.volatile.is_none() && self.latched.is_empty()
+    }
+
+    /// Call this before the carriers are chosen again.
+    pub(super) fn add_reader(&mut self, reader: Gid, qos: &Qos) {
+        if is_latched(qos) {
+            self.late_joiners.insert(reader, self.last);
+        } else if self.volatile.is_none() {
+            // Cyclone DDS sends its history to a volatile reader, too, and Fast DDS does not skip it.
+            self.last_live = self.last;
+        }
+    }
+
+    /// Records that a reader has received a message. `None`: this copy is not published.
+    pub(super) fn receive(&mut self, reader: Gid, sequence: u64) -> Option<Delivery> {
+        let is_volatile = self.volatile == Some(reader);
+        if is_volatile && self.is_volatile_lossy && sequence.saturating_sub(self.last) > 1 {
+            self.live_from.get_or_insert(sequence);
+            return None;
+        }
+        let is_new = (is_volatile || self.latched.contains(&reader)) && sequence > self.last;
+        let is_repeated = match is_volatile {
+            true => sequence > self.last_live,
+            false => self.late_joiners.get(&reader).is_some_and(|before| sequence <= *before),
+        };
+        if !is_new && !is_repeated {
+            return None;
+        }
+        let is_live = is_volatile || is_new && self.live_from.is_some_and(|first| sequence >= first);
+        let lost = if is_new && self.last > 0 { sequence - self.last - 1 } else { 0 };
+        (self.last, self.last_live) = (self.last.max(sequence), if is_live { sequence } else { self.last_live });
+        Some(Delivery { is_new, is_live, lost })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LATCHED: Qos = Qos { durability: Durability::TransientLocal, ..Qos::DEFAULT };
+    const BEST_EFFORT: Qos = Qos { reliability: Reliability::BestEffort, ..Qos::DEFAULT };
+
+    /// The messages that are published, each with whether it is live. A copy is a reader's index and a message's number.
+    fn published(readers: &[Qos], copies: &[(u8, u64)]) -> Vec<(u64, bool)> {
+        let mut carriers = Carriers::default();
+        carriers.choose(&Vec::from_iter((0..).map(|index| [index; 16]).zip(readers.iter().copied())));
+        let publish = |&(reader, sequence): &_| Some((sequence, carriers.receive([reader; 16], sequence)?.is_live));
+        copies.iter().filter_map(publish).collect()
+    }
+
+    #[test]
+    fn a_history_that_only_a_newer_reader_gets_is_published_and_later_messages_come_once() {
+        let copies = [(1, 4), (1, 5), (0, 6), (1, 6)];
+        assert_eq!(published(&[LATCHED; 2], &copies), [(4, false), (5, false), (6, false)]);
+    }
+
+    #[test]
+    fn a_best_effort_reader_does_not_overtake_a_message_that_is_sent_again() {
+        let copies = [(1, 1), (0, 1), (1, 3), (1, 4), (0, 2), (0, 3), (0, 4), (0, 5), (1, 5)];
+        let expected = [(1, true), (2, false), (3, true), (4, true), (5, true)];
+        assert_eq!(published(&[LATCHED, BEST_EFFORT], &copies), expected);
+        assert_eq!(published(&[BEST_EFFORT], &[(0, 1), (0, 3)]), [(1, true), (3, true)]);
+    }
+}

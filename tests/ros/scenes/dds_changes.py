@@ -1,0 +1,86 @@
+"""Endpoints come and go while `shoal bridge --dds` serves others of the same name."""
+from .dds import LATCHED, Agent, connect, robot_and_laptop, send, start_bridge
+from .network import Link
+from .stage import Stage
+
+MAP = 2_000_000
+
+
+def endpoints_come_and_go(stage: Stage) -> None:
+    robot, laptop, link = robot_and_laptop(stage)
+    start_bridge(stage, robot)
+    local, remote = Agent(stage, robot, "robot"), Agent(stage, laptop, "laptop")
+    check_respawned_server(local, remote)
+    check_respawned_server(remote, local)
+    check_changed_type(local, remote)
+    check_map_crosses_once(local, remote, link)
+    check_shallow_neighbour(local, remote, link)
+    stage.note("a respawned server, a changed type, one map for three subscriptions, subscriptions of two depths")
+
+
+def check_respawned_server(server: Agent, client: Agent) -> None:
+    """A call gets its response although the server's predecessor leaves the graph meanwhile."""
+    name = f"/{server.name}/slow"
+    for count in (1, 2):
+        server.do("offer", name)
+        client.expect(count, "servers", name)
+    client.expect(True, "begin_call", name)
+    server.expect(True, "hold_request", name)
+    server.do("withdraw_oldest", name)
+    client.expect(1, "servers", name)
+    server.do("respond", name, 5)
+    client.expect(5, "response", name)
+
+
+def check_changed_type(local: Agent, remote: Agent) -> None:
+    """A publisher crosses, with its history, as soon as the publisher of another type has left its topic."""
+    local.do("publish_bytes", "/changed", 100)
+    remote.until(lambda topics: "/changed" in topics, "topics")
+    successor = Agent(local.stage, local.host, "successor")
+    successor.do("advertise", "/changed", LATCHED)
+    remote.do("subscribe", "/changed", LATCHED | {"depth": 10})
+    successor.expect(1, "matched", "/changed")
+    successor.do("publish", "/changed", 1, 2)
+    # The bridge has handled the successor's first publisher when a later one crosses.
+    connect(successor, remote, "/later", {})
+    send(successor, remote, "/later", 1)
+    local.do("unadvertise", "/changed")
+    remote.expect([[2]], "received", "/changed")
+    send(successor, remote, "/changed", 3)
+
+
+def check_map_crosses_once(local: Agent, remote: Agent, link: Link) -> None:
+    """Late joiners get a large latched message from the bridge, and later ones after the first subscription has left."""
+    remote.do("publish_bytes", "/map", MAP, LATCHED)
+    local.do("watch", "/map", LATCHED)
+    local.expect([[MAP]], "received", "/map")
+    remote.expect(True, "is_acknowledged", "/map")
+    before = link.carried()
+    for count, depth in ((2, 1), (3, 5)):
+        local.do("watch", "/map", LATCHED | {"depth": depth})
+        local.expect([[MAP]] * count, "received", "/map")
+        remote.expect(count, "matched", "/map")
+    remote.expect(True, "is_acknowledged", "/map")
+    copies = (link.carried() - before) / MAP
+    local.stage.check(copies < 0.5, f"the map has crossed {copies:.1f} more times for two late joiners")
+    local.do("unsubscribe_oldest", "/map")
+    remote.until(lambda count: count < 3, "matched", "/map")
+    remote.do("publish_bytes", "/map", 100)
+    local.expect([[MAP, 100]] * 2, "received", "/map")
+
+
+def check_shallow_neighbour(local: Agent, remote: Agent, link: Link) -> None:
+    """A deep subscription gets the messages that DDS sends again, although an older subscription has a depth of 1."""
+    remote.do("advertise", "/depths", {})
+    for count, depth in ((1, 1), (2, 1000)):
+        local.do("subscribe", "/depths", {"depth": depth})
+        remote.expect(count, "matched", "/depths")
+    remote.do("publish", "/depths", 0)
+    local.expect([[0], [0]], "received", "/depths")
+    link.cut()
+    remote.do("publish", "/depths", *range(1, 10))
+    link.mend()
+    remote.do("publish", "/depths", *range(10, 20))
+    local.until(lambda got: 19 in got[1], "received", "/depths")
+    got = local.do("received", "/depths")[1]
+    local.stage.check(got == list(range(20)), f"the deep subscription has received {got}")
