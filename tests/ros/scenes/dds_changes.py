@@ -1,21 +1,27 @@
 """Endpoints come and go while `shoal bridge --dds` serves others of the same name."""
+import time
+
 from .dds import LATCHED, Agent, connect, robot_and_laptop, send, start_bridge
 from .network import Link
 from .stage import Stage
 
 MAP = 2_000_000
 
+#: The age limit of commands, in seconds.
+MAX_AGE = 0.5
+
 
 def endpoints_come_and_go(stage: Stage) -> None:
     robot, laptop, link = robot_and_laptop(stage)
-    start_bridge(stage, robot)
+    start_bridge(stage, robot, ["--topic", f"/command,max-age={MAX_AGE}"])
     local, remote = Agent(stage, robot, "robot"), Agent(stage, laptop, "laptop")
     check_respawned_server(local, remote)
     check_respawned_server(remote, local)
     check_changed_type(local, remote)
     check_map_crosses_once(local, remote, link)
     check_shallow_neighbour(local, remote, link)
-    stage.note("a respawned server, a changed type, one map for three subscriptions, subscriptions of two depths")
+    check_old_command(local, remote)
+    stage.note("a respawned server, a changed type, one map for three subscriptions, two depths, an old command")
 
 
 def check_respawned_server(server: Agent, client: Agent) -> None:
@@ -50,7 +56,7 @@ def check_changed_type(local: Agent, remote: Agent) -> None:
 
 
 def check_map_crosses_once(local: Agent, remote: Agent, link: Link) -> None:
-    """Late joiners get a large latched message from the bridge, and later ones after the first subscription has left."""
+    """Late joiners get a large latched message from the bridge, and still get new ones without the first joiner."""
     remote.do("publish_bytes", "/map", MAP, LATCHED)
     local.do("watch", "/map", LATCHED)
     local.expect([[MAP]], "received", "/map")
@@ -84,3 +90,20 @@ def check_shallow_neighbour(local: Agent, remote: Agent, link: Link) -> None:
     local.until(lambda got: 19 in got[1], "received", "/depths")
     got = local.do("received", "/depths")[1]
     local.stage.check(got == list(range(20)), f"the deep subscription has received {got}")
+
+
+def check_old_command(local: Agent, remote: Agent) -> None:
+    """Neither the first subscription nor a later one gets a latched command that is older than `max-age`."""
+    remote.do("advertise", "/command", {"latched": True})
+    remote.do("publish", "/command", 0)
+    for count in (1, 2):
+        time.sleep(2 * MAX_AGE)
+        local.do("subscribe", "/command", {"latched": True})
+
+        def has_new_command(got: list[list[int]], number: int = count) -> bool:
+            if remote.do("matched", "/command") == number and remote.do("is_acknowledged", "/command"):
+                remote.do("publish", "/command", number)
+            return number in got[-1]
+        local.until(has_new_command, "received", "/command")
+        got = local.do("received", "/command")[-1]
+        local.stage.check(set(got) == {count}, f"subscription {count} has received the commands {got}")

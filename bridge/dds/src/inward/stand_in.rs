@@ -11,7 +11,7 @@ use crate::error::Result;
 use crate::fast_dds::SampleInfo;
 use crate::payload::Payload;
 use shoal_bridge_common::memory::Account;
-use shoal_bridge_common::time::{now, span};
+use shoal_bridge_common::time::{now, span, wall};
 use shoal_bridge_common::traffic::{Counter, Traffic};
 use shoal_bridge_common::transit::Transit;
 use shoal_rmw::{kept, qos_compatible, Liveliness, Node, Publisher, Qos, Relayed};
@@ -43,7 +43,10 @@ pub(super) struct StandIn {
 impl StandIn {
     pub(super) fn new(writer: Guid, node: &Arc<Node>, endpoint: &Endpoint, admission: Admission) -> Result<Self> {
         let depth = if is_latched(&endpoint.qos) { admission.is_forwarded.into() } else { endpoint.qos.depth };
-        let publisher = Publisher::new(node, &endpoint.name, endpoint.type_info(), Qos { depth, ..endpoint.qos })?;
+        // As a lifespan, the age limit also holds while a message waits in the domain.
+        let max_age = admission.max_age.and_then(|age| i64::try_from(age.as_nanos()).ok());
+        let qos = Qos { depth, lifespan: endpoint.qos.lifespan.min(max_age.unwrap_or(Qos::INFINITE)), ..endpoint.qos };
+        let publisher = Publisher::new(node, &endpoint.name, endpoint.type_info(), qos)?;
         if endpoint.qos.liveliness == Liveliness::Automatic {
             publisher.assert_liveliness()?;
         }
@@ -91,7 +94,10 @@ impl StandIn {
         let SampleInfo { sequence, source_timestamp, .. } = info;
         let delivery = self.carriers.receive(reader, sequence).filter(|it| it.is_new || !self.admission.is_forwarded);
         let Some(Delivery { is_new, is_live, lost }) = delivery else { return };
-        let is_late = |max_age| is_new && self.transit.is_too_late(now(), source_timestamp, max_age);
+        let is_late = |max_age| match is_new {
+            true => self.transit.may_be_too_late(now(), wall(), source_timestamp, max_age),
+            false => self.transit.is_old(now(), wall(), source_timestamp, max_age),
+        };
         let relayed =
             Relayed { origin: self.origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
         let has_crossed = !self.admission.max_age.is_some_and(is_late) && self.publish(&message, relayed);

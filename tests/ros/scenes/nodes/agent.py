@@ -23,7 +23,7 @@ def profile(depth: int = 1000, latched: bool = False, reliable: bool = True, lea
     return qos
 
 
-class NeverExecuted(ReentrantCallbackGroup):  # type: ignore[misc]
+class NeverExecuted(ReentrantCallbackGroup):
     def can_execute(self, entity: Any) -> bool:
         return False
 
