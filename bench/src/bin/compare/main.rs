@@ -182,6 +182,7 @@ fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) ->
     write("table.txt", &text)?;
     plot::round_trips(&out.join("rtt.svg"), figures, "rtt", names)?;
     plot::round_trips(&out.join("loan.svg"), figures, "loan", names)?;
+    plot::headline(&out.join("latency.svg"), figures, names)?;
     plot::ratios(&out.join("ratios.svg"), figures, &COMPARED, names)?;
     println!("{text}");
     println!("results.json, table.txt and the plots are in {}", out.display());

@@ -8,7 +8,15 @@ use crate::error::{Error, Result};
 use crate::figures::{Figures, BASELINE};
 use crate::work::SIZES;
 
-const COLOURS: [RGBColor; 5] = [BLUE, RED, GREEN, MAGENTA, BLACK];
+/// Colours that people with colour blindness can tell apart (Okabe and Ito).
+const COLOURS: [RGBColor; 6] = [
+    RGBColor(0, 114, 178),
+    RGBColor(213, 94, 0),
+    RGBColor(230, 159, 0),
+    RGBColor(204, 121, 167),
+    RGBColor(0, 158, 115),
+    BLACK,
+];
 
 fn failed(path: &Path) -> impl Fn(&dyn std::fmt::Display) -> Error + '_ {
     move |error| Error::Other(format!("{}: {error}", path.display()))
@@ -20,42 +28,88 @@ fn failed(path: &Path) -> impl Fn(&dyn std::fmt::Display) -> Error + '_ {
 /// # Errors
 /// The file cannot be written.
 pub fn round_trips(path: &Path, figures: &Figures, family: &str, names: &[String]) -> Result<()> {
+    let baseline = |name: &str| {
+        let of = |figure| figures.median(&format!("{family}-{name}"), BASELINE, figure);
+        Some(of("fx")? + if family == "rtt" { 4.0 * of("mc")? } else { 0.0 })
+    };
+    let mut curves: Vec<_> = names.iter().map(|who| Curve::of_rows(figures, family, who, who.clone())).collect();
+    curves.push(Curve::new("baseline".into(), baseline));
+    draw_curves(path, &curves)
+}
+
+/// Draws the plot of the README: the round-trip latency of each RMW, and of the first RMW's zero-copy images.
+///
+/// # Errors
+/// The file cannot be written.
+pub fn headline(path: &Path, figures: &Figures, names: &[String]) -> Result<()> {
+    let mut curves: Vec<_> = names.iter().map(|who| Curve::of_rows(figures, "rtt", who, product(who))).collect();
+    curves.extend(names.first().map(|who| Curve::of_rows(figures, "image", who, product(who) + ", zero-copy")));
+    draw_curves(path, &curves)
+}
+
+/// The name by which users know an RMW.
+fn product(short_name: &str) -> String {
+    match short_name {
+        "fastrtps" => "Fast DDS".into(),
+        "cyclonedds" => "Cyclone DDS".into(),
+        "zenoh" => "Zenoh".into(),
+        other => format!("rmw_{other}"),
+    }
+}
+
+/// Latencies in µs by payload size in bytes.
+struct Curve {
+    label: String,
+    points: Vec<(f64, f64)>,
+}
+
+impl Curve {
+    /// `latency` gets the name of each size. Sizes that were not measured are left out.
+    fn new(label: String, latency: impl Fn(&str) -> Option<f64>) -> Curve {
+        Curve { label, points: SIZES.iter().filter_map(|(name, size)| Some((*size as f64, latency(name)?))).collect() }
+    }
+
+    fn of_rows(figures: &Figures, family: &str, who: &str, label: String) -> Curve {
+        Curve::new(label, |size| figures.median(&format!("{family}-{size}"), who, "p50"))
+    }
+}
+
+/// Writes no file if nothing was measured.
+fn draw_curves(path: &Path, curves: &[Curve]) -> Result<()> {
     let fail = failed(path);
-    let value = |who: &str, name: &str| {
-        let row = format!("{family}-{name}");
-        match who {
-            BASELINE if family == "rtt" => {
-                Some(figures.median(&row, who, "fx")? + 4.0 * figures.median(&row, who, "mc")?)
-            }
-            BASELINE => figures.median(&row, who, "fx"),
-            _ => figures.median(&row, who, "p50"),
-        }
-    };
-    let line = |who: &str| -> Vec<(f64, f64)> {
-        SIZES.iter().filter_map(|(name, size)| Some((*size as f64, value(who, name)?))).collect()
-    };
-    let lines: Vec<(&str, Vec<(f64, f64)>)> =
-        names.iter().map(String::as_str).chain([BASELINE]).map(|who| (who, line(who))).collect();
-    let all = || lines.iter().flat_map(|(_, points)| points.iter().map(|point| point.1));
+    let all = || curves.iter().flat_map(|curve| curve.points.iter().map(|point| point.1));
     let (Some(least), Some(most)) = (all().min_by(f64::total_cmp), all().max_by(f64::total_cmp)) else { return Ok(()) };
-    let area = SVGBackend::new(path, (800, 500)).into_drawing_area();
+    let area = SVGBackend::new(path, (640, 360)).into_drawing_area();
     area.fill(&WHITE).map_err(|e| fail(&e))?;
+    let sizes = (50f64..1.2e7).log_scale().with_key_points([6, 10, 16, 20, 23].map(|bits| 2f64.powi(bits)).into());
     let mut chart = ChartBuilder::on(&area)
-        .caption(format!("{family}: median round trip, µs, by payload, bytes"), ("sans-serif", 18))
+        .caption("Median round-trip latency by message size", ("sans-serif", 20))
         .margin(10)
-        .x_label_area_size(30)
+        .x_label_area_size(25)
         .y_label_area_size(60)
-        .build_cartesian_2d((50f64..1e7).log_scale(), (least * 0.8..most * 1.2).log_scale())
+        .build_cartesian_2d(sizes, (least * 0.4..most * 1.5).log_scale())
         .map_err(|e| fail(&e))?;
-    chart.configure_mesh().draw().map_err(|e| fail(&e))?;
-    for ((who, points), colour) in lines.iter().zip(COLOURS) {
-        let series = LineSeries::new(points.iter().copied(), colour.stroke_width(2)).point_size(3);
+    let bytes = |size: &f64| with_unit(*size, 1024.0, ["B", "KiB", "MiB"]);
+    let time = |micros: &f64| with_unit(*micros, 1000.0, ["µs", "ms", "s"]);
+    let mut mesh = chart.configure_mesh();
+    mesh.max_light_lines(0).label_style(("sans-serif", 15)).x_label_formatter(&bytes).y_label_formatter(&time);
+    mesh.y_labels(8).bold_line_style(BLACK.mix(0.1)).draw().map_err(|e| fail(&e))?;
+    for (curve, colour) in curves.iter().zip(COLOURS).filter(|(curve, _)| !curve.points.is_empty()) {
+        let style = colour.stroke_width(2);
+        let series = LineSeries::new(curve.points.iter().copied(), style.filled()).point_size(3);
         let drawn = chart.draw_series(series).map_err(|e| fail(&e))?;
-        drawn.label(*who).legend(move |(x, y)| PathElement::new([(x, y), (x + 15, y)], colour));
+        drawn.label(&curve.label).legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], style));
     }
     let mut labels = chart.configure_series_labels();
-    labels.position(SeriesLabelPosition::UpperLeft).border_style(BLACK).draw().map_err(|e| fail(&e))?;
+    labels.position(SeriesLabelPosition::UpperLeft).label_font(("sans-serif", 16)).background_style(WHITE);
+    labels.draw().map_err(|e| fail(&e))?;
     area.present().map_err(|e| fail(&e))
+}
+
+/// The value in the largest of the units that fits. Each unit is `step` times the one before it.
+fn with_unit(value: f64, step: f64, units: [&str; 3]) -> String {
+    let power = (1..3).rfind(|&power| value >= step.powi(power)).unwrap_or(0);
+    format!("{} {}", value / step.powi(power), units[power as usize])
 }
 
 /// Draws each RMW's median divided by that of the first RMW, for one figure of several rows.

@@ -31,6 +31,9 @@ pub struct Options {
     /// Bind the real-time threads to this CPU (default: the kernel chooses)
     #[arg(long)]
     cpu: Option<usize>,
+    /// The program `rmw_zenohd`. It is started for the run of `rmw_zenoh_cpp`, in the network of that run
+    #[arg(long)]
+    router: Option<PathBuf>,
 }
 
 /// Measures the bare loop and each RMW. Fails if the first RMW misses a target.
@@ -64,11 +67,20 @@ fn name_of(rmw: &Path) -> String {
 fn measure(options: &Options, rmw: &Path, is_bare: bool) -> Result<Measured> {
     let isolated = || {
         system::isolate()?;
+        let router = options.router.as_deref().filter(|_| name_of(rmw).contains("zenoh"));
+        // Dropping the process kills it.
+        let _router = router.map(start_router).transpose()?;
         let (tracepoint, from) = (system_calls::tracepoint()?, now() + u64::from(options.warm_up) * 1000 * MS);
         let until = from + u64::from(options.seconds) * 1000 * MS;
         conduct(&Plan { rmw: rmw.to_owned(), is_bare, cpu: options.cpu, tracepoint, from, until })
     };
     std::thread::scope(|scope| scope.spawn(isolated).join().map_err(|_| "the run has panicked")?)
+}
+
+/// Nodes that start before the router listens connect to it during the warm-up.
+fn start_router(program: &Path) -> Result<ChildProcess> {
+    ChildProcess::start(Command::new(program).stdout(Stdio::null()))
+        .map_err(|error| format!("cannot start the router {}: {error}", program.display()).into())
 }
 
 fn conduct(plan: &Plan) -> Result<Measured> {
