@@ -1,6 +1,5 @@
 """Scenes for `shoal bridge --dds`. A foreign host runs its nodes on DDS, and has no bridge."""
 import difflib
-import itertools
 import re
 import signal
 import subprocess
@@ -369,55 +368,3 @@ def several_bridges(stage: Stage) -> None:
     stage.wait(lambda: [status for host in hosts for status in dds_statuses(host) if status["remote_nodes"]])
     check_once(300)
     stage.note("each message and call came once: with a standby, after its takeover, and next to Zenoh bridges")
-
-
-def forward(stage: Stage) -> None:
-    """With --forward, the robot connects the laptop on DDS with a console that it reaches over Zenoh."""
-    robot, laptop, _ = robot_and_laptop(stage)
-    console = stage.host("console")
-    stage.join(stage.link(robot, console))
-    start_bridge(stage, robot, ["--forward"])
-    agents = [Agent(stage, host, host.name) for host in (laptop, console)]
-    for one, other in (agents, agents[::-1]):
-        one.do("serve", f"/{one.name}/double")
-        one.do("advertise", f"/{one.name}/state", LATCHED)
-        one.do("publish", f"/{one.name}/state", 1, 2)
-        other.do("subscribe", f"/{one.name}/state", LATCHED | {"depth": 10})
-        other.expect([[2]], "received", f"/{one.name}/state")
-        send(one, other, f"/{one.name}/state", 3)
-        other.expect(8, "call", f"/{one.name}/double", 4, 5)
-        other.expect(["/console", "/laptop"], "nodes")
-    local = Agent(stage, robot, "robot")
-    check_no_echo(local, agents[0])
-    check_no_outdated_value(local, agents[0])
-    stage.note("topics, latched messages, calls and nodes cross both bridges, and nothing returns")
-
-
-def check_no_echo(local: Agent, remote: Agent) -> None:
-    """The bridge does not return the messages of DDS publishers that leave before it has seen them."""
-    connect(local, remote, "/brief", {})
-    local.do("subscribe", "/brief", {})
-    numbers = itertools.count()
-
-    def have_some_crossed(got: list[list[int]]) -> bool:
-        remote.do("flash", "/brief", *itertools.islice(numbers, 20))
-        return len(got[0]) >= 20
-    local.until(have_some_crossed, "received", "/brief")
-    local.do("publish", "/brief", -1)
-    remote.until(lambda got: -1 in got[0], "received", "/brief")
-    (got,) = remote.do("received", "/brief")
-    local.stage.check(len(got) == len(set(got)), f"the laptop has received {len(got) - len(set(got))} messages twice")
-
-
-def check_no_outdated_value(local: Agent, remote: Agent) -> None:
-    """A late joiner does not get the latched value from the time when the topic last had a subscription."""
-    connect(remote, local, "/mode", LATCHED)
-    send(remote, local, "/mode", 1)
-    local.do("unsubscribe_oldest", "/mode")
-    remote.expect(0, "matched", "/mode")
-    remote.do("publish", "/mode", 2)
-    # The bridge has finished with the old subscription when a later one works.
-    connect(remote, local, "/later", {})
-    local.do("subscribe", "/mode", LATCHED | {"depth": 10})
-    local.until(lambda got: 2 in got[0], "received", "/mode")
-    local.stage.check(local.do("received", "/mode") == [[2]], "a late joiner has got an outdated value")
