@@ -97,7 +97,10 @@ impl Recorder {
         let (files, messages, bytes) = self.output.bag.totals();
         let mut notes = self.discovery.without_effect();
         let has_no_clock = self.options.uses_sim_time && self.clock.first().is_none();
-        notes.extend(has_no_clock.then(|| "no message came on /clock, so --use-sim-time has written nothing".into()));
+        notes.extend(has_no_clock.then(|| match self.options.ends_with_lock_step {
+            true => "no message came on /clock, so --lock-step has written nothing; give the player --clock".into(),
+            false => "no message came on /clock, so --use-sim-time has written nothing".into(),
+        }));
         Report {
             folder: self.output.bag.folder().to_owned(),
             end,
@@ -170,7 +173,9 @@ impl Recorder {
             let (name, type_name, is_defined) =
                 (topic.name.clone(), topic.type_name.clone(), topic.definition.is_some());
             let Some(channel) = self.output.bag.add_topic(topic) else { continue };
-            match RecordedTopic::join(&self.node, &name, ty, start, channel, self.options.buffer) {
+            // In lock-step the recorder cannot take anything before its turn, so a limit would lose parts of a burst.
+            let buffer = (!self.options.ends_with_lock_step).then_some(self.options.buffer);
+            match RecordedTopic::join(&self.node, &name, ty, start, channel, buffer) {
                 Ok(source) => {
                     // Sorted, so that the order of messages with one log time does not depend on the order of discovery.
                     let index = self.sources.partition_point(|other| other.topic <= source.topic);

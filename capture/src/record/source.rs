@@ -27,8 +27,9 @@ pub(super) struct RecordedTopic {
     pub(super) latched: LatchedHistory,
     /// Messages that their publishers overwrote before the recorder took them.
     pub(super) dropped: u64,
-    /// The bytes that each publisher may keep for the recorder. `largest` is the size of the largest message so far.
-    buffer: u64,
+    /// The bytes that each publisher may keep for the recorder. `None`: no limit.
+    buffer: Option<u64>,
+    /// The size of the largest message so far.
     largest: usize,
     /// How many messages each publisher keeps. `None` while history is being taken, because a limit would cut it short.
     kept: Option<u32>,
@@ -66,7 +67,7 @@ impl RecordedTopic {
         ty: TypeInfo,
         start: Start,
         channel: u16,
-        buffer: u64,
+        buffer: Option<u64>,
     ) -> Result<RecordedTopic> {
         Ok(RecordedTopic {
             topic: topic.to_owned(),
@@ -145,7 +146,8 @@ impl RecordedTopic {
 
     /// Converts the byte limit into a message count, so publishers keep fewer messages if the messages are large.
     fn divide_buffer(&mut self) -> Result<()> {
-        let fitting = self.buffer.checked_div(self.largest as u64);
+        let Some(buffer) = self.buffer else { return Ok(()) };
+        let fitting = buffer.checked_div(self.largest as u64);
         let messages = Some(fitting.map_or(FIRST, |count| count.clamp(LEAST.into(), DEEPEST.into()) as u32));
         if self.kept != messages {
             self.subscription.bounds().set(LagBounds { messages, ..LagBounds::default() })?;

@@ -322,9 +322,9 @@ impl Context {
 
     /// Tells a lock-step run that this thread may soon wait for a response. Call this before sending a request.
     #[inline]
-    pub(crate) fn note_request(&self) {
+    pub(crate) fn note_request(&self, client: SlotId) {
         if let Some(gate) = self.gate().filter(|_| !self.registry.is_forked()) {
-            gate.note_request(&self.registry);
+            gate.note_request(&self.registry, client);
         }
     }
 

@@ -71,7 +71,7 @@ impl Client {
     /// The request cannot be serialized, or there is no shared memory for it; nothing was sent then.
     pub fn send(&self, message: &dyn Outgoing) -> Result<i64> {
         let _calls = CallsBack(self.data_writer.context());
-        self.context().note_request();
+        self.context().note_request(self.slot());
         let sequence = self.data_writer.send(message)?;
         if self.registry().record(self.data_writer.slot()).is_some_and(|record| record.drops() > 0) {
             self.warn_once_of_drops();

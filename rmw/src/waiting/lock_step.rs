@@ -13,6 +13,7 @@ use crate::domain::callbacks::Countable;
 use crate::domain::context::Context;
 use crate::domain::lock_step::gate::{Gate, Passed, Scope, Waiter};
 use crate::domain::lock_step::schedule::Interest;
+use crate::entities::events::status::EventKind;
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::waitable::{collect_ready, Waitable};
 
@@ -38,6 +39,20 @@ pub(super) fn wait(
     }
 }
 
+/// Registers the thread as a waiter if its poll has found nothing but guard conditions. `rclpy.spin_once` triggers a
+/// guard condition before each wait, so a loop around it never sleeps here, and a run would not know that it spins.
+pub(super) fn announce_poll(items: &[Waitable<'_>], ready: &[bool]) {
+    if items.iter().zip(ready).all(|(item, is_ready)| !is_ready || matches!(item, Waitable::Guard(_))) {
+        items.iter().for_each(|item| item.listen(DoorbellId::of_thread()));
+    }
+}
+
+/// Whether changes of the graph make the item ready. Such an item is reported only in a turn, because a node may react
+/// to it by subscribing.
+fn follows_graph(item: &Waitable<'_>) -> bool {
+    item.is_graph() || matches!(item, Waitable::Event(event) if event.kind() == EventKind::Matched)
+}
+
 struct GatedWait<'a> {
     mode: InterruptMode,
     context: &'a Context,
@@ -61,7 +76,7 @@ impl GatedWait<'_> {
     fn may_report(&self, item: &Waitable<'_>, scope: Scope) -> bool {
         match self.endpoint(item) {
             Some(slot) => scope == Scope::Turn(Some(slot)),
-            None => scope != Scope::BetweenTurns || !item.is_graph(),
+            None => scope != Scope::BetweenTurns || !follows_graph(item),
         }
     }
 }
@@ -86,8 +101,8 @@ impl Waiter for GatedWait<'_> {
                     interest.endpoints.push((slot, subscription.data_reader().queue_depth()));
                 }
                 (_, Some(slot)) => interest.endpoints.push((slot, None)),
-                (Waitable::Guard(guard), _) if guard.is_graph() => {
-                    let known = generation.wrapping_sub(guard.is_set().into());
+                _ if follows_graph(item) => {
+                    let known = generation.wrapping_sub(item.is_ready(self.mode).into());
                     interest.graph = Some(interest.graph.map_or(known, |other| other.min(known)));
                 }
                 (Waitable::Guard(guard), _) => interest.triggers.push(guard.shared_trigger().clone()),

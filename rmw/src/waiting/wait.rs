@@ -79,6 +79,9 @@ pub fn wait_in(
     // A busy executor finds work at once, and need not ask for wake-ups.
     match step_or_collect(mode, context, items, ready, at) {
         Some(outcome) => {
+            if timeout == Some(Duration::ZERO) {
+                lock_step::announce_poll(items, ready);
+            }
             adaptive_spin::end_wait(None, true);
             Ok(outcome)
         }

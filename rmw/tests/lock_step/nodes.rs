@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_rmw::{
-    wait, Context, GuardCondition, LockStep, Node, Outcome, Publisher, Qos, Reliability, StepError, StepOptions,
-    Subscription, Waitable,
+    wait, Context, EventKind, GuardCondition, LockStep, Node, Outcome, Publisher, Qos, Reliability, StepError,
+    StepOptions, Subscription, Waitable,
 };
 use shoal_test_support::{parameter, say, Process};
 
@@ -22,6 +22,9 @@ const KIND: &str = "SHOAL_TEST_KIND";
 /// Longer than the player needs to give a turn to the next node, if it wrongly takes this node for done.
 const WORK: Duration = Duration::from_millis(3);
 
+/// The period of a slow loop. It is longer than the player needs to begin a run.
+const PERIOD: Duration = Duration::from_millis(200);
+
 /// Starts a node. Its name is one letter, which it appends to each message that it passes on.
 pub fn start(domain: usize, name: &str, kind: &str) -> Process {
     let process = Process::start(child_process("nodes::run_node", domain).env(NAME, name).env(KIND, kind));
@@ -36,6 +39,10 @@ fn run_node() {
     let kind: String = parameter(KIND);
     let (input, output) = if kind == "join" { ("/middle", "/out") } else { ("/in", "/middle") };
     let relay = Relay::new(parent_domain(), &parameter::<String>(NAME), input, output);
+    if kind.starts_with("slow") {
+        // The loop has had a round without a message, so the player knows that it spins.
+        relay.wait_for(Waitable::Subscription(&relay.input), Some(Duration::ZERO));
+    }
     say("ready");
     match kind.as_str() {
         "relay" | "join" => relay.spin(None, |message| relay.pass_on(message)),
@@ -50,6 +57,12 @@ fn run_node() {
         "server" => relay.serve(),
         "wall timer" => relay.publish_by_the_wall_clock(),
         "helper" => relay.spin_a_helper_once(),
+        "slow loop" => relay.beside_a_clock_thread(|| relay.poll_slowly(|| ())),
+        "slow caller" => relay.beside_a_clock_thread(|| {
+            let client = client(&relay.node, "/echo");
+            relay.poll_slowly(|| _ = client.send(&Bytes(Vec::new())).expect("sending works"));
+        }),
+        "lazy" => relay.beside_a_clock_thread(|| relay.subscribe_when_matched()),
         other => panic!("no node of the kind {other}"),
     }
 }
@@ -86,6 +99,37 @@ impl Relay {
                 take(&self.input).into_iter().for_each(|(message, _)| callback(&message));
             }
             timeout.into_iter().for_each(|_| std::thread::sleep(Duration::from_millis(1)));
+        }
+    }
+
+    /// With `use_sim_time`, rclcpp waits for `/clock` in a thread of its own.
+    fn beside_a_clock_thread(&self, main: impl FnOnce()) {
+        let clock = subscription(&self.node, "/clock", depth(1));
+        std::thread::scope(|scope| {
+            scope.spawn(|| self.wait_for(Waitable::Subscription(&clock), None));
+            main();
+        });
+    }
+
+    /// A loop around `spin_some` with an `rclcpp::Rate`, which sleeps on a condition variable.
+    fn poll_slowly(&self, callback: impl Fn()) {
+        loop {
+            if self.wait_for(Waitable::Subscription(&self.input), Some(Duration::ZERO)) {
+                take(&self.input).into_iter().for_each(|(message, _)| self.pass_on(&message));
+                callback();
+            }
+            std::thread::park_timeout(PERIOD);
+        }
+    }
+
+    /// Passes `/in` on to `/lazy`, but subscribes only when `/lazy` has a subscriber.
+    fn subscribe_when_matched(&self) {
+        let output = publisher(&self.node, "/lazy", depth(1));
+        self.wait_for(Waitable::Event(output.event(EventKind::Matched)), None);
+        std::thread::sleep(PERIOD);
+        let input = subscription(&self.node, "/in", depth(1));
+        while self.wait_for(Waitable::Subscription(&input), None) {
+            take(&input).into_iter().for_each(|(message, _)| _ = send(&output, message));
         }
     }
 

@@ -53,6 +53,43 @@ fn a_step_includes_the_work_of_every_kind_of_executor() {
     player.reaches("free", &["a", "b", "c", "d", "e"]);
 }
 
+/// Sends two messages in one step to a slow loop `a` and to a relay `b`. The loop's turn has to include both.
+fn check_turn_of_a_loop(kind: &str, earlier_steps: usize) {
+    let domain = domain();
+    let _nodes = [start(domain, "b", "relay"), start(domain, "a", kind)];
+    let player = Player::new(domain);
+    // After this message, the loop sleeps for a whole period.
+    player.reaches("free", &["a"]);
+    let mut run = player.begin(&["a", "b"], StepOptions::default()).expect("the run begins");
+    (0..earlier_steps).for_each(|_| player.step(&mut run, "0").expect("a step"));
+    texts(&player.middle);
+    send(&player.input, "1");
+    player.step(&mut run, "2").expect("a step");
+    assert_eq!(texts(&player.middle), ["1a", "2a", "1b", "2b"]);
+}
+
+#[test]
+fn the_first_step_waits_for_a_loop_that_sleeps() {
+    check_turn_of_a_loop("slow loop", 0);
+}
+
+#[test]
+fn a_loop_keeps_its_turn_while_it_sleeps_after_an_asynchronous_request() {
+    check_turn_of_a_loop("slow caller", 1);
+}
+
+#[test]
+fn a_step_includes_the_callback_of_a_matched_event() {
+    let domain = domain();
+    let _node = start(domain, "a", "lazy");
+    let player = Player::new(domain);
+    let mut run = player.begin(&["a"], StepOptions::default()).expect("the run begins");
+    let output = subscription(&node(&player.context, "_reader"), "/lazy", depth(10));
+    run.settle(&|| false).expect("a step");
+    player.step(&mut run, "1").expect("a step");
+    assert_eq!(texts(&output), ["1"]);
+}
+
 #[test]
 fn a_wait_reports_the_clock_first_and_one_topic_at_a_time_and_the_depth_returns_after_the_run() {
     let domain = domain();

@@ -22,6 +22,9 @@ from cases.waiting import plugin_only
 
 EXAMPLE = os.path.join(rclcpp.ROOT, "examples/lock_step")
 
+#: More messages than a publisher keeps for an ordinary recorder at first.
+BURST = 1100
+
 
 def bag(t: Trial, count: int, rate: int) -> str:
     """A bag with so many numbers on /in."""
@@ -66,6 +69,8 @@ def summer(me: Any, name: str, inputs: list[str], traits: set[str]) -> None:
     node = own.node
     if "timer" in traits:
         node.create_timer(0.25, lambda: own.publish(0))
+    if "bursts" in traits:
+        own.on_number = lambda value: [own.publish(value) for _ in range(BURST)]
     if "server" in traits:
         node.create_service(BasicTypes, "sum",
                             lambda request, _: BasicTypes.Response(int32_value=own.add(request.int32_value)))
@@ -79,6 +84,9 @@ def summer(me: Any, name: str, inputs: list[str], traits: set[str]) -> None:
         other.add_node(helper)
         threading.Thread(target=other.spin, daemon=True).start()
         own.on_number = lambda value: own.publish(client.call(BasicTypes.Request(int32_value=value), 60).int32_value)
+    while "polls" in traits:
+        rclpy.spin_once(node, timeout_sec=0)
+        time.sleep(0.001)
     executor = (events_executor if "events" in traits else MultiThreadedExecutor if "multi" in traits
                 else SingleThreadedExecutor)()
     # Older releases of rclpy have no events executor.
@@ -185,6 +193,19 @@ def a_multi_threaded_executor_in_lock_step_loses_nothing(t: Trial) -> None:
     result = os.path.join(t.work, "result")
     record_run(t, bag(t, 100, 100), result, nodes)
     t.equal(message_counts(result), {"first": 100, "second": 200}, "messages")
+
+
+@case(limit=120)
+def a_loop_around_spin_once_takes_part_in_lock_step(t: Trial) -> None:
+    nodes: dict[str, Callable[[], Any]] = {"loop": lambda: t.fork(summer, "loop", ["in"], {"polls", "timer"})}
+    same_runs(t, bag(t, 11, 5), nodes, 2, {"loop": 11 + 9})
+
+
+@case(limit=120)
+def the_recorder_in_lock_step_keeps_all_of_a_burst(t: Trial) -> None:
+    result = os.path.join(t.work, "result")
+    record_run(t, bag(t, 1, 1), result, {"burst": lambda: t.fork(summer, "burst", ["in"], {"bursts"})})
+    t.equal(message_counts(result), {"burst": BURST}, "messages")
 
 
 @case(limit=900)

@@ -48,7 +48,10 @@ pub enum StepError {
     )]
     Missing(String, Duration),
     /// This node had the turn when this time was over.
-    #[error("{0} has not finished a step within {1:?}; give a longer --step-timeout, or name it with --leave-out")]
+    #[error(
+        "{0} has not finished a step within {1:?}; give a longer --step-timeout, or name it with --leave-out. Simulated \
+         time stands still during a step, so a callback must not poll the clock, as a tf2 lookup with a timeout does"
+    )]
     Hung(String, Duration),
     /// This node had not taken the messages of this topic or service after this time.
     #[error(

@@ -84,7 +84,7 @@ impl State {
             return None;
         };
         self.has_run = true;
-        Some((self.schedule.get_or_insert_with(|| Schedule::new(turn.run())), turn))
+        Some((self.schedule.get_or_insert_with(|| Schedule::new(registry, turn.run())), turn))
     }
 
     fn has_player(&mut self, registry: &Registry) -> bool {
@@ -192,11 +192,11 @@ impl Gate {
         }
     }
 
-    /// The calling thread is about to send a request.
+    /// The calling thread is about to send a request of this client.
     #[cold]
-    pub(crate) fn note_request(&self, registry: &Registry) {
+    pub(crate) fn note_request(&self, registry: &Registry, client: SlotId) {
         if let Some((schedule, _)) = self.0.lock().current(registry) {
-            schedule.note_request(this_thread());
+            schedule.note_request(this_thread(), client);
         }
     }
 

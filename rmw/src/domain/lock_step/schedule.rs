@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use shoal_registry::{Registry, SlotId};
+use shoal_registry::{Kind, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::turn::{Turn, TurnEnd};
 use shoal_shm::wait::Trigger;
@@ -88,13 +88,29 @@ struct Thread {
     interest: Interest,
     /// The thread took its first message without having waited in the gate, as the threads of an events executor do.
     is_worker: bool,
-    /// The thread has sent a request since its last wait, so it may sleep until the response comes.
+    /// The thread has sent a request since its last wait, and may sleep until another thread has taken the response.
     has_sent_request: bool,
+    /// All waits of the thread in this run had a timeout of zero, as in a loop around `spin_some`.
+    only_polls: bool,
     /// See [`MOST_POLLS`].
     polls: u8,
 }
 
 impl Thread {
+    fn new(id: ThreadId, is_worker: bool) -> Thread {
+        let (activity, interest) = (Activity::Away, Interest::default());
+        Thread {
+            id,
+            doorbell: None,
+            activity,
+            interest,
+            is_worker,
+            has_sent_request: false,
+            only_polls: true,
+            polls: 0,
+        }
+    }
+
     fn has_signal(&self, registry: &Registry) -> bool {
         let is_triggered = self.interest.triggers.iter().any(|trigger| trigger.is_set());
         let has_graph_change = self.interest.graph.is_some_and(|known| known != registry.graph_generation());
@@ -162,6 +178,8 @@ pub(super) struct Schedule {
     turn: Option<Turn>,
     /// No turn has ended yet, so some waiting threads may not have reached the gate.
     is_first_turn: bool,
+    /// The endpoints that a thread waited for before the run, but not yet in the gate. No thread runs until then.
+    awaited: Vec<SlotId>,
     /// The endpoints that were reported in this turn.
     reported: Vec<SlotId>,
     /// The endpoints that were marked as unread in this turn, but had nothing to report.
@@ -178,13 +196,14 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    pub(super) fn new(run: u32) -> Schedule {
+    pub(super) fn new(registry: &Registry, run: u32) -> Schedule {
         Schedule {
             run,
             threads: Vec::new(),
             endpoints: HashMap::new(),
             turn: None,
             is_first_turn: true,
+            awaited: spun_endpoints(registry),
             reported: Vec::new(),
             declined: Vec::new(),
             chosen: None,
@@ -211,10 +230,7 @@ impl Schedule {
     /// Finds a thread, or adds it.
     fn thread(&mut self, id: ThreadId, is_worker: bool) -> &mut Thread {
         let index = self.threads.iter().position(|thread| thread.id == id).unwrap_or_else(|| {
-            let (activity, interest) = (Activity::Away, Interest::default());
-            let thread =
-                Thread { id, doorbell: None, activity, interest, is_worker, has_sent_request: false, polls: 0 };
-            self.threads.push(thread);
+            self.threads.push(Thread::new(id, is_worker));
             self.threads.len() - 1
         });
         &mut self.threads[index]
@@ -230,6 +246,7 @@ impl Schedule {
         let was_chosen = self.is_chosen(id);
         let thread = self.thread(id, false);
         thread.polls = if interest.is_poll { thread.polls } else { 0 };
+        thread.only_polls &= interest.is_poll;
         let keeps_turn =
             was_chosen && thread.activity == Activity::Busy && interest.is_poll && thread.polls < MOST_POLLS;
         (thread.doorbell, thread.activity, thread.has_sent_request) = (Some(doorbell), Activity::Waiting, false);
@@ -262,6 +279,10 @@ impl Schedule {
         };
         if self.turn.replace(turn) != Some(turn) {
             self.begin_turn();
+        }
+        self.awaited.retain(|slot| !self.endpoints.contains_key(slot) && self.chosen_at.elapsed() < PATIENCE);
+        if !self.awaited.is_empty() {
+            return Next::Hold;
         }
         let is_asleep = self.asleep_at == Some(self.changes);
         if self.chosen.is_none() && (is_asleep || !self.has_work_outside()) {
@@ -383,8 +404,13 @@ impl Schedule {
         }
     }
 
-    pub(super) fn note_request(&mut self, id: ThreadId) {
-        self.threads.iter_mut().filter(|thread| thread.id == id).for_each(|thread| thread.has_sent_request = true);
+    /// A thread is about to send a request of this client. A loop around `spin_some` sleeps between its rounds, and
+    /// takes the response itself unless another thread waits for the client.
+    pub(super) fn note_request(&mut self, id: ThreadId, client: SlotId) {
+        let has_taker = self.threads.iter().any(|other| other.id != id && other.interest.slots().any(|s| s == client));
+        for thread in self.threads.iter_mut().filter(|thread| thread.id == id) {
+            thread.has_sent_request |= has_taker || !thread.only_polls;
+        }
     }
 
     /// Takes the result of the watcher's check, which began at `changes`. True: no thread works any more.
@@ -417,6 +443,13 @@ impl Schedule {
     pub(super) fn watch_period(&self) -> Duration {
         (self.chosen_at.elapsed() / 4).clamp(SHORTEST_WATCH, CHECK_PERIOD / 3)
     }
+}
+
+/// The subscriptions and services of this context that a thread has waited for.
+fn spun_endpoints(registry: &Registry) -> Vec<SlotId> {
+    let all = registry.entries_of(&[Kind::Subscription, Kind::Service]);
+    let own = all.filter(|entry| entry.ctx_id == registry.context_id()).map(|entry| entry.slot);
+    own.filter(|slot| registry.hot(slot.index).is_some_and(|hot| hot.doorbells() != 0)).collect()
 }
 
 /// Whether a subscription, service or client of any context is marked as having unread messages.

@@ -191,6 +191,10 @@ impl Event<'_> {
         }
     }
 
+    pub(crate) fn kind(&self) -> EventKind {
+        self.kind
+    }
+
     /// Whether the event ends a wait: it [is ready](Self::is_ready), and its callback, if there is one, was called for
     /// it.
     pub(crate) fn ends_a_wait(&self) -> bool {
