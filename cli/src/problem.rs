@@ -25,7 +25,7 @@ pub enum Problem {
     /// `play` has found nothing to send.
     #[error("no message was played; `shoal info` shows the topics and times of the bag")]
     NothingPlayed,
-    /// The user gave an option of `ros2 bag` that `shoal` refuses.
+    /// The user gave an option of `ros2` that `shoal` refuses.
     #[error("{option} is not supported: {why}")]
     Unsupported { option: String, why: &'static str },
     #[error(transparent)]
@@ -50,9 +50,8 @@ pub enum Problem {
     #[error("nothing came in time; {0}")]
     TimedOut(&'static str),
     #[error(
-        "the program shoal-bridge is neither beside this one nor in PATH; install rmw_shoal without \
-         SHOAL_WITH_BRIDGE=OFF, or build it in its repository with `cargo build --release -p shoal-bridge`, \
-         and put target/release/shoal-bridge there"
+        "the program shoal-bridge is neither beside this one nor in PATH; install the Zenoh bridge, which is a \
+         package of its own: see \"Add the Zenoh bridge\" in the README of rmw_shoal"
     )]
     NoBridge,
     #[error(
