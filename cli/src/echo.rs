@@ -6,6 +6,7 @@
 use crate::cause::alike::closest;
 use crate::format::{count, plain};
 use crate::problem::Problem;
+use crate::ros2_bag::{no_effect, Given, Other, Table};
 use crate::seconds::seconds;
 use crate::{contents, place};
 use shoal_capture::{full_topic, Decoder};
@@ -28,6 +29,8 @@ const QUEUE: u32 = 100;
 pub struct Options {
     /// The topic, such as /scan
     topic: String,
+    #[arg(hide = true)]
+    message_type: Option<String>,
     /// Print one message and end
     #[arg(long)]
     once: bool,
@@ -42,9 +45,31 @@ pub struct Options {
     no_latched: bool,
     #[command(flatten)]
     contents: contents::Options,
+    #[command(flatten)]
+    others: Given<Others>,
 }
 
+/// Options of `ros2 topic echo`.
+struct Others;
+
+impl Table for Others {
+    const OTHERS: &'static [Other] = &[
+        Other::no_effect("qos-profile", 1..=1, ANY_QOS),
+        Other::no_effect("qos-reliability", 1..=1, ANY_QOS),
+        Other::no_effect("qos-history", 1..=1, ANY_QOS),
+        Other::no_effect("qos-depth", 1..=1, ANY_QOS),
+        Other::no_effect("qos-durability", 1..=1, "latched messages are printed, unless you give --no-latched"),
+        Other::refused("csv", 0..=0, "use --json, and convert its lines with a program such as jq"),
+        Other::refused("filter", 1..=1, "use --json, and select its lines with a program such as jq"),
+        Other::refused("no-str", 0..=0, "use --truncate-length"),
+    ];
+}
+
+const ANY_QOS: &str = "the subscription is compatible with every publisher";
+
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
+    options.others.answer()?;
+    options.message_type.iter().for_each(|name| no_effect(&plain(name), "the type is that of each publisher"));
     let topic = full_topic(&options.topic);
     let is_word = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
     if !topic.split('/').skip(1).all(is_word) {
@@ -152,11 +177,26 @@ impl Echo<'_> {
     }
 
     fn report_waiting(&self) -> Result<(), Problem> {
-        let topics = graph::topic_names_and_types(self.node.context())?;
-        let similar = closest(&self.topic, topics.iter().map(|(name, _)| name.as_str()));
-        let hint = similar.map(|(name, _)| format!("; did you mean {name}?")).unwrap_or_default();
+        let hint = self.hint()?.map(|hint| format!("; {hint}")).unwrap_or_default();
         eprintln!("{}", plain(&format!("waiting for a publisher of {}{hint}", self.topic)));
         Ok(())
+    }
+
+    /// What the user may have meant by a name that has no publisher.
+    fn hint(&self) -> Result<Option<String>, Problem> {
+        let (context, wanted) = (self.node.context(), &self.topic);
+        let topics = graph::topic_names_and_types(context)?;
+        let names = || topics.iter().map(|(name, _)| name.as_str());
+        let feedback = format!("{wanted}/_action/feedback");
+        if names().any(|name| name == feedback) {
+            return Ok(Some(format!("it is an action, whose feedback is on {feedback}")));
+        }
+        if !graph::endpoints(context, Kind::Service, wanted)?.is_empty() {
+            return Ok(Some("it is a service".into()));
+        }
+        let field = names().find_map(|name| Some((name, wanted.strip_prefix(name)?.strip_prefix('/')?)));
+        let field = field.map(|(name, rest)| format!("for a field, write {name} --field {}", rest.replace('/', ".")));
+        Ok(closest(wanted, names()).map(|(name, _)| format!("did you mean {name}?")).or(field))
     }
 
     fn report_losses(&mut self, info: &MessageInfo) {

@@ -94,6 +94,14 @@ enum Command {
     WritePages(pages::Options),
 }
 
+/// Names the commands that replace `ros2 topic hz`, `bw` and `delay`, if the user has tried one of those words.
+fn explain_topic_verbs(error: &clap::Error) {
+    let word = error.get(clap::error::ContextKind::InvalidSubcommand).map(ToString::to_string);
+    if word.is_some_and(|word| ["hz", "bw", "delay"].contains(&word.as_str())) {
+        eprintln!("`shoal top` shows the rate, bandwidth and latency of all topics, and `shoal why /topic` of one");
+    }
+}
+
 fn main() -> std::process::ExitCode {
     let cli = Cli::try_parse().unwrap_or_else(|error| {
         if frames::has_client() {
@@ -101,6 +109,7 @@ fn main() -> std::process::ExitCode {
             std::process::exit(2);
         }
         ros2_bag::explain_dash_d(None);
+        explain_topic_verbs(&error);
         error.exit()
     });
     let result = match &cli.command {

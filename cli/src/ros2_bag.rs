@@ -1,4 +1,5 @@
-//! Command lines that were copied from `ros2 bag`: options that mean something else here, have no effect, or are refused.
+//! Command lines that were copied from `ros2 bag` or `ros2 topic`: options that mean something else here, have no
+//! effect, or are refused.
 
 use crate::format::plain;
 use crate::problem::Problem;
@@ -6,7 +7,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use std::marker::PhantomData;
 use std::ops::RangeInclusive;
 
-/// An option of `ros2 bag` that `shoal` parses only to report that it has no effect or is refused.
+/// An option of `ros2` that `shoal` parses only to report that it has no effect or is refused.
 pub struct Other {
     pub long: &'static str,
     pub short: Option<char>,

@@ -5,7 +5,7 @@ use super::question::Question;
 use crate::cause::delivery::described;
 use crate::cause::pair::obstacle;
 use crate::cause::topic::{Topic, TopicKind};
-use crate::format::{bytes, distinct, history, latency, list, number, rate, span, whose};
+use crate::format::{bytes, count, distinct, history, latency, list, number, rate, span, whose};
 use crate::json;
 use crate::observe::Endpoint;
 use serde_json::{json, Value};
@@ -40,8 +40,14 @@ fn sender(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
     });
     let newest = newest.unwrap_or_default();
     let first = match topic.kind {
-        TopicKind::Topic => format!("{node} publishes {ty} on {}: {} messages so far{newest}.", topic.name, sent.total),
-        TopicKind::Service => format!("{node} calls {} ({ty}): {} times so far.", topic.name, sent.total),
+        TopicKind::Topic => format!(
+            "{node} publishes {ty} on {}: {} so far{newest}.",
+            topic.name,
+            count(sent.total as usize, "message")
+        ),
+        TopicKind::Service => {
+            format!("{node} calls {} ({ty}): {} so far.", topic.name, count(sent.total as usize, "time"))
+        }
     };
     let mut sentences = vec![first, qos_sentence("It offers", &end.detail.qos), process_sentence(end)];
     sentences.extend(
@@ -64,7 +70,8 @@ fn reader(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
                 n => format!(", and its content filter rejected {n}"),
             };
             let (taken, missed) = (received.since_start.taken, received.since_start.missed);
-            format!("{node} subscribes to {} ({ty}): it took {taken} messages and missed {missed}{filter}.", topic.name)
+            let taken = count(taken as usize, "message");
+            format!("{node} subscribes to {} ({ty}): it took {taken} and missed {missed}{filter}.", topic.name)
         }
     };
     let mut sentences = vec![first, qos_sentence("It asks for", &end.detail.qos), process_sentence(end)];

@@ -54,9 +54,11 @@ def echo_and_tail_agree_with_rclpy_for_every_type(t: Trial) -> None:
 @case(limit=60)
 def echo_waits_for_a_publisher_shortens_arrays_and_explains_mistakes(t: Trial) -> None:
     def talker(me: Me) -> None:
-        ros.start("talker")
+        node = ros.start("talker")
         long = ros.publisher(UInt8MultiArray, "/long", ros.latched())
         long.publish(UInt8MultiArray(data=bytes(1000)))
+        node.create_service(ros.EmptySrv, "/reset", lambda _, response: response)
+        ros.publisher(String, "/drive/_action/feedback")
         me.tell("up")
         me.hear()
         late = ros.publisher(String, "/lang", ros.qos(5, reliable=False))
@@ -68,9 +70,17 @@ def echo_waits_for_a_publisher_shortens_arrays_and_explains_mistakes(t: Trial) -
     t.equal(next(yaml.safe_load_all(shoal.run("echo", "long", "--once")))["data"], [0] * 128 + ["..."], "the array")
     t.equal(shoal.run("echo", "long", "--once", "--field", "data", "-l2"), "[0, 0, '...']\n---\n", "one line")
     t.equal(shoal.run("echo", "long", "--once", "--field", "data[999]"), "0\n---\n", "one element")
+    copied = ["/long", "std_msgs/msg/UInt8MultiArray", "--qos-durability", "transient_local", "--once"]
+    t.equal(shoal.run("echo", *copied, "--field", "data[0]"), "0\n---\n", "a command line of ros2 topic echo")
+    t.check("1 message so far" in shoal.run("why", "/long"), "the number of messages")
+    t.check("`shoal top` shows the rate" in shoal.start("hz", "/long").communicate()[1], "the hint for hz")
     for arguments, status, words in [(["/long", "--field", "date"], 2, "has layout, data"),
                                      (["/long", "--once", "--field", "data[1000]"], 2, "beyond the end"),
                                      (["/long", "--no-latched", "--timeout", "0.1"], 1, "nothing came in time"),
+                                     (["/long/layout/dim", "--timeout", "0.1"], 1, "/long --field layout.dim"),
+                                     (["/drive", "--timeout", "0.1"], 1, "feedback is on /drive/_action/feedback"),
+                                     (["/reset", "--timeout", "0.1"], 1, "it is a service"),
+                                     (["/long", "--csv"], 2, "use --json"),
                                      (["/a b"], 2, "is not a topic name")]:
         echo = shoal.start("echo", *arguments)
         printed, error = echo.communicate()
