@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""A camera driver whose images are copied once, with rclpy on rmw_shoal. The folder `python` must be in PYTHONPATH.
+"""A camera driver whose images are copied once, with rclpy on rmw_shoal.
 
 It sends ten images of a white spot that moves, once it has a subscriber. Run `rclpy_detector.py`, too."""
+import sys
 import time
 
 import numpy
@@ -16,6 +17,7 @@ def main() -> None:
     rclpy.init()
     node = rclpy.create_node("camera")
     publisher = node.create_publisher(Image, "image", COUNT)
+    print("the camera waits for a subscriber", file=sys.stderr, flush=True)
     while publisher.get_subscription_count() == 0:
         time.sleep(0.01)
     frame = numpy.zeros((HEIGHT, WIDTH, 3), numpy.uint8)

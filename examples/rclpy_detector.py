@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A detector that reads images zero-copy, with rclpy on rmw_shoal. The folder `python` must be in PYTHONPATH.
+"""A detector that reads images zero-copy, with rclpy on rmw_shoal.
 
 It finds the white spot in ten images of `rclpy_camera.py`. No image is copied, however many nodes read it."""
 import numpy
