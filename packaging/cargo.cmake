@@ -40,7 +40,8 @@ macro(prepare_cargo)
     list(APPEND environment "CARGO_BUILD_TARGET=${triple}" "${linker}=${CMAKE_C_COMPILER}")
     set(built "${target_dir}/${triple}/release")
   endif()
-  set(cargo_build ${CMAKE_COMMAND} -E env ${environment} ${cargo} build --release --locked)
+  # make does not pass its job server on to this command, and cargo would warn about that.
+  set(cargo_build ${CMAKE_COMMAND} -E env --unset=MAKEFLAGS ${environment} ${cargo} build --release --locked)
   set(out "${CMAKE_CURRENT_BINARY_DIR}/out")
 endmacro()
 

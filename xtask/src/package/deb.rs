@@ -71,11 +71,13 @@ pub(super) fn build(
     if arch == Architecture::Arm64 {
         configure.args(cross::CMAKE);
     }
-    configure.arg("-S").arg(package.folder()).arg("-B").arg(&folder);
+    configure.arg("--no-warn-unused-cli").arg("-S").arg(package.folder()).arg("-B").arg(&folder);
     configure.arg(format!("-DCMAKE_INSTALL_PREFIX={root}")).arg(format!("-DPYTHON_INSTALL_DIR={}", python_dir(distro)));
     run::run(&mut configure)?;
     run::run(command("cmake")?.arg("--build").arg(&folder))?;
-    run::run(command("cpack")?.current_dir(&folder).arg("-B").arg(out))?;
+    // Only tests have a prebuilt bridge here, and xz would take a good part of their time.
+    let compression = ready.is_some().then_some(["-D", "CPACK_DEBIAN_COMPRESSION_TYPE=none"]);
+    run::run(command("cpack")?.current_dir(&folder).args(compression.iter().flatten()).arg("-B").arg(out))?;
     Ok(out.join(format!("{name}_{}_{}.deb", env!("CARGO_PKG_VERSION"), arch.name())))
 }
 
