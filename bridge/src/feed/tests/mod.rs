@@ -6,8 +6,10 @@
 //!
 //! - `domain`: the publisher, and a subscription with its stand-in
 //! - `network`: one direction of a link
+//! - `allowance`: how late a long message may arrive
 //! - `site`: the two ends of one feed, and what has to hold for its subscription
 
+mod allowance;
 mod domain;
 mod network;
 mod site;
@@ -22,9 +24,11 @@ use std::time::Duration;
 
 const RUNS: u64 = 2000;
 
-/// The seeds of runs with rare events. 4800: an entry with wrong numbers takes the place of a lost message, and the next
-/// entry follows before the sender gets a receipt.
-const RARE: [u64; 1] = [4800];
+/// The seeds of runs with rare events.
+/// - 4800: an entry with wrong numbers takes the place of a message, and the next entry follows before any receipt.
+/// - 8030: a fast link carries a backlog of more than 100 full frames at once.
+/// - 37,716: a short outage begins while many bytes are in flight.
+const RARE: [u64; 3] = [4800, 8030, 37_716];
 
 /// The publisher sends for so long, and faults happen until then.
 const STORM: Duration = Duration::from_secs(20);

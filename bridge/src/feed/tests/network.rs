@@ -8,6 +8,9 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+/// The bytes of a frame besides its messages.
+const OVERHEAD: usize = 100;
+
 /// What a link does to its frames.
 #[derive(Clone, Default)]
 pub(super) struct LinkFaults {
@@ -59,7 +62,7 @@ impl Wire {
         if now < calm && self.rng.f64() < loss || outage.is_some() && frame.lane == Lane::Datagram {
             return;
         }
-        let bytes = (frame.payload.len() + 100) as f64;
+        let bytes = (frame.payload.len() + OVERHEAD) as f64;
         self.free = self.free.max(outage.unwrap_or(now)) + Duration::from_secs_f64(bytes / bytes_per_second);
         self.sent += 1;
         self.datagrams += u64::from(frame.lane == Lane::Datagram);
@@ -79,8 +82,9 @@ impl Wire {
         self.link_faults.bytes_per_second
     }
 
-    /// How many frames are on their way, and their bytes.
+    /// How many frames without a message are on their way, and the bytes of all frames.
     pub(super) fn load(&self) -> (usize, usize) {
-        (self.frames.len(), self.frames.values().map(|frame| frame.payload.len()).sum())
+        let lengths = self.frames.values().map(|frame| frame.payload.len());
+        (lengths.clone().filter(|length| *length == 0).count(), lengths.map(|length| length + OVERHEAD).sum())
     }
 }

@@ -1,6 +1,7 @@
 //! The two ends of the feed to one site, and what has to hold for the subscription there. A *feed* is a publisher's
 //! stream to one *site*, which is a domain on another computer.
 
+use super::allowance::Allowance;
 use super::domain::{Publisher, StandIn, Subscription};
 use super::millis;
 use super::network::{LinkFaults, Wire};
@@ -21,13 +22,15 @@ use std::time::Duration;
 
 const READER: u64 = 7;
 
-/// A message may arrive at most this long after newer messages have replaced it. Outages last up to 12 s.
+/// A message may arrive at most this long after newer messages have replaced it, plus its [`Allowance`]. Outages
+/// last up to 12 s.
 const REPLACED: Duration = Duration::from_secs(3);
 
 /// The error in the age of a message: half a round trip, and the drift of a clock.
 const AGE_ERROR: Duration = Duration::from_millis(55);
 
-/// The limits for the queue of a link: the frames, and the bytes beyond what the link carries in a second.
+/// The limits for the queue of a link: the frames without a message, which flow control does not hold back, and the
+/// bytes beyond what the link carries in a second.
 const FRAMES: usize = 100;
 const BYTES: f64 = 1e6;
 
@@ -51,6 +54,7 @@ pub(super) struct Site {
     subscription: Rc<RefCell<Subscription>>,
     there: Wire,
     back: Wire,
+    allowance: Allowance,
     /// The round of the sender's last frame.
     round: u32,
     faults: Vec<(Time, Fault)>,
@@ -83,6 +87,7 @@ impl Site {
             subscription,
             there: Wire::new(link_faults.clone(), rng.fork()),
             back: Wire::new(link_faults, rng.fork()),
+            allowance: Allowance::default(),
             round: 0,
             faults: Vec::new(),
             happened: Vec::new(),
@@ -131,7 +136,7 @@ impl Site {
         let (frames, bytes) = self.there.load();
         assert!(
             frames <= FRAMES && bytes as f64 <= BYTES + self.there.bytes_per_second(),
-            "{frames} frames with {bytes} bytes wait on the link"
+            "{bytes} bytes and {frames} frames without a message wait on the link"
         );
         least([
             receiving,
@@ -195,7 +200,9 @@ impl Site {
         let (now, newest) = (stream.now, (!is_lossless(&self.qos)).then_some(self.qos.depth.into()));
         let limits =
             Limits { newest, is_best_effort: self.qos.reliability == Reliability::BestEffort, ..Limits::default() };
-        while let Some(Transmit { round, says, extension, .. }) = self.back.receive(now) {
+        while let Some(frame) = self.back.receive(now) {
+            self.allowance.note_heard(&frame);
+            let Transmit { round, says, extension, .. } = frame;
             let terms = extension.map(|extension| match extension {
                 Extension::Receiver(terms) => terms,
                 other => panic!("a receiver has sent {other:?}"),
@@ -212,6 +219,7 @@ impl Site {
         let next = self.sender.poll(step, &mut Budget::new(Policy::default()), &mut frames).expect("it can be read");
         for frame in frames {
             self.round = frame.round;
+            self.allowance.note_sent(&frame);
             self.there.send(now, frame);
         }
         next
@@ -224,7 +232,11 @@ impl Site {
             let lifespan = span(self.qos.lifespan);
             assert!(lifespan.is_none_or(|lifespan| age <= lifespan + AGE_ERROR), "{sequence} has expired: {age:?}");
             let replaced = publisher.age(sequence + u64::from(self.qos.depth)).filter(|_| !is_lossless(&self.qos));
-            assert!(replaced.is_none_or(|since| since < REPLACED), "{sequence} was replaced {replaced:?} ago");
+            let limit = REPLACED + self.allowance.of(sequence);
+            assert!(
+                replaced.is_none_or(|since| since < limit),
+                "{sequence} was replaced {replaced:?} ago, not {limit:?}"
+            );
             self.taken.push((sequence, age));
         }
     }
