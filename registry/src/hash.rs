@@ -53,7 +53,8 @@ mod tests {
 
     #[test]
     fn hashes_are_the_same_in_every_build() {
-        assert_eq!(TopicHash::of("/chatter").0, TopicHash::of("/chatter").0);
+        assert_eq!(TopicHash::of("/chatter").0, 0x81_dcaa);
+        assert_eq!(match_key("/t", "a/msg/B", &(1, [7; 32])), 0x695a_1f21_b902_0c10);
         assert_eq!(absorb(BASIS, b"a"), 0xaf63_dc4c_8601_ec8c, "published FNV-1a test vector");
         assert!(TopicHash::of("/rosout").0 <= HASH_MASK);
     }

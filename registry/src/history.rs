@@ -1,6 +1,7 @@
 //! Statistics for observers: when an entity was created, what it has read or dropped, and how it left the graph.
 
 use crate::ages::Ages;
+use crate::capability::Capability;
 use crate::hash::TopicHash;
 use crate::layout::{seqlock, DetailWords, Gone, SlotState, Word};
 use crate::observe::Observer;
@@ -40,9 +41,13 @@ impl Observer {
     /// The statistics of an entity. `None` if another entity has reused its slot.
     pub fn stats(&self, of: &Detail) -> Option<EntityStats> {
         let (cell, record) = (self.map.cell(of.slot.index)?, self.map.record(of.slot.index)?);
+        // An older release leaves the words that it does not know as the slot's previous owner wrote them.
+        let owner = self.map.capabilities(of.ctx, of.ctx_id);
         let (word, stats) = seqlock::read(cell, |_| {
-            let (rejected, dropped, gone) = (record.rejections(), record.drops(), record.gone());
-            let (newest_taken, last_age, ages) = (record.newest(), record.last_age(), record.ages());
+            let (rejected, newest_taken, gone) = (record.rejections(), record.newest(), record.gone());
+            let dropped = if owner.has(Capability::MemoryShortage) { record.drops() } else { 0 };
+            let (last_age, ages) =
+                if owner.has(Capability::Ages) { (record.last_age(), record.ages()) } else { Default::default() };
             Some(EntityStats { since: record.since(), newest_taken, last_age, ages, rejected, dropped, gone })
         })?;
         (word.incarnation() == of.slot.incarnation).then_some(stats)

@@ -13,6 +13,7 @@
 //! - `hash`: hashes of names, the same in every process
 //! - `interest`: the changes for which an endpoint wants to be woken
 //! - `ages`: how old the samples were that a data reader took
+//! - `capability`: what a context understands beyond the oldest compatible release
 //! - `intake`: how many samples a subscription took and missed
 //! - [`qos`]: QoS profiles, and the rules by which they match
 //! - `ident`: kinds, slot ids, GIDs, and what an entity registers
@@ -54,6 +55,7 @@
 mod ages;
 mod ask;
 mod bitmap;
+mod capability;
 mod changes;
 mod clock;
 mod counters;
@@ -89,6 +91,7 @@ mod waker;
 mod watch;
 
 pub use ages::Ages;
+pub use capability::{Capabilities, Capability};
 pub use changes::GraphChanges;
 pub use counters::COUNTER_COUNT;
 pub use deserted::Deserted;

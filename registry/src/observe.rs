@@ -1,6 +1,7 @@
 //! Inspecting a domain without joining it. An observer takes no entry, holds no lock and stores nothing, so the
 //! domain's members cannot notice the observer.
 
+use crate::capability::Capabilities;
 use crate::layout::{
     ContextState, Header, HotCell, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, MAX_CONTEXTS, REGISTRY_LEN,
 };
@@ -96,6 +97,8 @@ pub struct ContextView {
     pub uid: u32,
     /// The name of the context's enclave.
     pub enclave: String,
+    /// What the context understands.
+    pub capabilities: Capabilities,
     /// How often other processes made a system call to wake the context. The count wraps around at 2^30.
     pub rings: u32,
     /// Whether a thread of the context is asleep at one of its doorbells (the futex words through which peers wake it).
@@ -190,6 +193,7 @@ impl Observer {
             pid,
             uid,
             enclave: entry.enclave_of_any().unwrap_or_default(),
+            capabilities: entry.capabilities(entry.id()),
             rings: doorbell.rings(),
             parked: doorbell.is_parked(),
         };

@@ -5,6 +5,7 @@
 //! `lifecycle`.
 
 use crate::bitmap;
+use crate::capability::Capabilities;
 use crate::error::JoinError;
 use crate::ident::SlotId;
 use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, HotCell, Map, Record, SlotState, Word};
@@ -247,6 +248,11 @@ impl Registry {
         self.map
             .context(usize::from(ctx))
             .is_some_and(|e| e.word().state() == Some(ContextState::Live) && e.id() == ctx_id)
+    }
+
+    /// What a context understands, by its index and id. The set is empty once its entry has been reused.
+    pub fn capabilities_of(&self, ctx: u16, ctx_id: u64) -> Capabilities {
+        self.map.capabilities(ctx, ctx_id)
     }
 
     /// The enclave of a context, by its index and id. `None` when the context has left.

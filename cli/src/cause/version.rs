@@ -1,11 +1,29 @@
-//! Findings for domains that cannot be read, mostly because their nodes run on another version of the plugin.
+//! Findings about nodes that run on another version of the plugin, and about domains that cannot be read.
 
-use crate::finding::{wrong, Finding};
-use crate::format::{count, list};
-use crate::observe::Process;
-use shoal_registry::ObserveError;
+use crate::finding::{note, wrong, Finding};
+use crate::format::{count, distinct, list};
+use crate::observe::{full_name, Process, Snapshot};
+use shoal_registry::{Capability, Detail, ObserveError};
 use shoal_shm::segment::DirError;
 use std::path::Path;
+
+/// A note on the nodes whose release lacks a capability of this release.
+pub fn older(snapshot: &Snapshot) -> Option<Finding> {
+    let lacks = |node: &Detail, capability| {
+        snapshot.contexts.iter().any(|c| c.view.id == node.ctx_id && !c.view.capabilities.has(capability))
+    };
+    let is_older = |node: &&Detail| Capability::RELEASED.iter().any(|(capability, _)| lacks(node, *capability));
+    let nodes: Vec<&Detail> = snapshot.nodes().filter(is_older).collect();
+    let missing = Capability::RELEASED.iter().filter(|(capability, _)| nodes.iter().any(|n| lacks(n, *capability)));
+    let missing: Vec<&str> = missing.map(|(_, what)| *what).collect();
+    let names = distinct(nodes.into_iter().map(full_name));
+    (!names.is_empty()).then(|| {
+        let what = format!("{}: an older rmw_shoal, which does not {}", list(&names), missing.join(", or "));
+        note(what, "nothing: messages, services and the graph work. To get these features, update rmw_shoal there")
+            .cause("older-release")
+            .of(names)
+    })
+}
 
 /// A finding on why a domain of this user or group cannot be read.
 pub fn unreadable(domain: &str, e: &ObserveError, processes: &[Process]) -> Finding {

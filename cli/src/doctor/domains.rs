@@ -2,7 +2,7 @@
 
 use crate::cause::absent::{other_shm, SHARE};
 use crate::cause::topic::domain_findings;
-use crate::cause::version::unreadable;
+use crate::cause::version::{older, unreadable};
 use crate::clean::names;
 use crate::copies;
 use crate::finding::{note, ok, wrong, Finding};
@@ -59,6 +59,7 @@ fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
         finding.what += &format!(" (domain {})", domain.name);
     }
     findings.extend(copies::lately(domain));
+    findings.extend(older(&domain.snapshot));
     findings.extend(leftovers(domain));
     let nodes = count(domain.snapshot.nodes().count(), "node");
     findings.push(ok(format!("domain {}: {nodes} of {}", domain.name, whose(domain.owner))));

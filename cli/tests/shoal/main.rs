@@ -3,6 +3,7 @@
 mod agreeing;
 mod contents;
 mod dying;
+mod older;
 mod peer;
 mod plan;
 mod reading;

@@ -5,6 +5,7 @@
 //! words   0        state:8 | incarnation:16
 //!         1        ctx_id        2   pid | uid << 32 (for people to read; no code depends on them)
 //!         3, 4     turn cell of a lock-step run (the player writes word 3)
+//!         5        capabilities
 //!         8..16    doorbells (two a word; any peer may ring)
 //!        16..80    hazard words (the context's own)
 //!        80..112   enclave, NUL-padded
@@ -14,12 +15,14 @@
 
 use super::sizes::{CONTEXT_LEN, HAZARDS};
 use super::text::{read_text, write_text};
+use crate::capability::Capabilities;
 use shoal_shm::doorbell::{Doorbells, DOORBELLS};
 use shoal_shm::sync::{fence, halves, AtomicU64, Ordering, EXHAUSTIVE};
 use shoal_shm::turn::TurnCell;
 
 const WORDS: usize = CONTEXT_LEN / 8;
 const TURN_AT: usize = 3;
+const CAPABILITIES: usize = 5;
 const DOORBELLS_AT: usize = 8;
 const DOORBELL_WORDS: usize = DOORBELLS / 2;
 const HAZARD: usize = 16;
@@ -92,7 +95,7 @@ impl<'a> ContextEntry<'a> {
     }
 
     pub(crate) fn word(&self) -> CtxWord {
-        // ORDERING(registry.context): Acquire; pairs with `set`, so id and enclave are those of this state.
+        // ORDERING(registry.context): Acquire; pairs with `set`, so id, capabilities and enclave are those of this state.
         CtxWord(self.0[0].load(Ordering::Acquire))
     }
 
@@ -114,6 +117,11 @@ impl<'a> ContextEntry<'a> {
         (word as u32, (word >> 32) as u32)
     }
 
+    /// The capabilities of the context `id`. The set is empty if another context has this entry now.
+    pub(crate) fn capabilities(&self, id: u64) -> Capabilities {
+        Capabilities::of_word(self.0[CAPABILITIES].load(Ordering::Relaxed), id)
+    }
+
     /// Fills everything but the state. The caller has set CLAIMED.
     pub(crate) fn fill(&self, id: u64, pid: u32, uid: u32, enclave: &str) -> bool {
         self.fill_with::<Full>(id, pid, uid, enclave)
@@ -127,6 +135,7 @@ impl<'a> ContextEntry<'a> {
         S::claimed();
         self.0[1].store(id, Ordering::Relaxed);
         self.0[2].store(u64::from(pid) | u64::from(uid) << 32, Ordering::Relaxed);
+        self.0[CAPABILITIES].store(Capabilities::OWN.word(id), Ordering::Relaxed);
         for (word, value) in self.0[ENCLAVE..].iter().zip(text) {
             word.store(value, Ordering::Relaxed);
         }
@@ -207,7 +216,7 @@ mod models {
 
     fn read_id(entry: ContextEntry<'_>) {
         if entry.word() == CtxWord::new(ContextState::Live, 1) {
-            assert_eq!(entry.id(), 2, "{EARLY}");
+            assert_eq!((entry.id(), entry.capabilities(2)), (2, Capabilities::OWN), "{EARLY}");
         }
     }
 
@@ -239,7 +248,7 @@ mod models {
     model! {
         an_entry_belongs_to_one_context {
             edges: ["registry.context"],
-            claim: "a process that sees a context live sees its id, and the enclave of one context or none",
+            claim: "a process that sees a context live sees its id, its capabilities, and the enclave of one context or none",
             scenes: [
                 || next_context::<Full>(read_id),
                 || next_context::<Full>(read_enclave),

@@ -13,6 +13,7 @@ use super::sizes::{
     HEADER_LEN, HOT, MAX_CONTEXTS, MAX_SLOTS, SLOT_BATCH,
 };
 use super::word::Word;
+use crate::capability::Capabilities;
 use crate::hash::TopicHash;
 use shoal_shm::ending;
 use shoal_shm::segment::{CreateError, Segment, View};
@@ -183,6 +184,11 @@ impl Map {
     fn checked(&self, index: u32) -> Option<usize> {
         let index = index as usize;
         (index < self.header().slots_committed()).then_some(index)
+    }
+
+    /// The capabilities of the context with this index and id. The set is empty once its entry has been reused.
+    pub(crate) fn capabilities(&self, index: u16, id: u64) -> Capabilities {
+        self.context(usize::from(index)).map_or_else(Capabilities::default, |entry| entry.capabilities(id))
     }
 
     /// The counters of the domain.

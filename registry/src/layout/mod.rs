@@ -18,6 +18,8 @@ mod detail;
 mod header;
 mod hot;
 mod map;
+#[cfg(all(test, not(loom)))]
+mod pinned;
 mod record;
 pub(crate) mod seqlock;
 mod sizes;

@@ -6,7 +6,8 @@
 
 /// Name of the registry file in a domain directory.
 pub(crate) const FILE: &str = "registry";
-/// The version of the shared-memory layout: of the registry, the segments and everything in them.
+/// The version of the shared-memory layout: of the registry, the segments and everything in them. Contexts of
+/// different versions cannot share a domain, so a new feature gets a [`Capability`](crate::Capability) instead.
 pub(crate) const LAYOUT_VERSION: u64 = 11;
 /// The first word of a finished registry file.
 pub(crate) const MAGIC: u64 = u64::from_le_bytes(*b"SHOALREG");

@@ -18,6 +18,7 @@ use crate::reading::data_reader::sources::bits;
 use crate::reading::hazard::hazard;
 use crate::values::clock::wall_at;
 use crate::values::error::Result;
+use crate::values::marked_response::unmark;
 use crate::values::message::{Incoming, ServiceInfo, Sink};
 use crate::values::relayed::Related;
 
@@ -277,7 +278,7 @@ impl ResponseReader {
             source_timestamp: meta.source_timestamp,
             received_timestamp: wall_at(self.last_received),
             client: self.gid,
-            sequence: Related::request_of(meta),
+            sequence: unmark(Related::request_of(meta)),
         }
     }
 

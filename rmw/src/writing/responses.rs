@@ -18,6 +18,7 @@ use crate::domain::marks::{class_bit, hot_cell, is_drained};
 use crate::domain::sender::names_to_ring;
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
+use crate::values::marked_response::mark;
 use crate::values::message::Outgoing;
 use crate::values::relayed::Related;
 use crate::writing::sample::{no_memory, stride_for, Sample, Scratch};
@@ -97,7 +98,11 @@ impl Responses {
             return Ok(());
         };
         let slot = known.client;
-        let sample = Sample { message, size, related: Related::Request(sequence) };
+        let capabilities = || {
+            let cell = registry.hot(slot.index);
+            cell.map(|cell| registry.capabilities_of(cell.owner().0, cell.ctx_id())).unwrap_or_default()
+        };
+        let sample = Sample { message, size, related: Related::Request(mark(sequence, capabilities)) };
         self.make_ring(context, client).map_err(|source| no_memory(sample.size, source))?;
         self.free_read(registry);
         match self.write(context, client, slot, &sample) {

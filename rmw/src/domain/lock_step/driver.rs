@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use shoal_registry::{PlayerLock, Registry};
+use shoal_registry::{Capability, PlayerLock, Registry};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 use shoal_shm::turn::{Turn, TurnEnd};
@@ -61,6 +61,9 @@ pub enum StepError {
     /// This node has died or left.
     #[error("{0} has ended during the run; if that is expected, name it with --leave-out")]
     Gone(String),
+    /// This node cannot take turns.
+    #[error("{0} runs on an older rmw_shoal without lock-step replay; update it, or name it with --leave-out")]
+    Older(String),
     /// The caller has asked to stop.
     #[error("the run was stopped")]
     Stopped,
@@ -237,6 +240,11 @@ impl LockStep {
                 continue;
             }
             let (name, order) = (self.members[index].name(), self.members[index].order());
+            let Member { index: ctx, id, .. } = self.members[index];
+            if !self.context.registry().capabilities_of(ctx, id).has(Capability::LockStep) {
+                let is_alive = self.context.registry().context_alive(ctx, id);
+                return Err(if is_alive { StepError::Older(name) } else { StepError::Gone(name) });
+            }
             if self.audited.is_some() {
                 self.warn(format!("{name} has joined after the first step; name it with --wait-for or --leave-out"));
             }
