@@ -172,7 +172,11 @@ impl Publisher {
         let _calls = CallsBack(self.data_writer.context());
         let _using = self.data_writer.context().using()?;
         let revived = self.events.assert_liveliness();
-        let sequence = send()?;
+        let sequence = send().inspect_err(|_| {
+            if revived {
+                self.announce_revival();
+            }
+        })?;
         self.events.published(revived);
         Ok(sequence)
     }
@@ -194,11 +198,17 @@ impl Publisher {
     pub(crate) fn assert_liveliness_since(&self, age: u64) -> Result<()> {
         let _using = self.data_writer.context().using()?;
         if self.events.assert_liveliness_since(age) {
-            let registry = self.data_writer.context().registry();
-            registry.wake_matched(self.data_writer.slot());
-            registry.doorbell().wake();
+            self.announce_revival();
         }
         Ok(())
+    }
+
+    /// Wakes the threads that watch this publisher's liveliness, where no sample does that.
+    #[cold]
+    fn announce_revival(&self) {
+        let registry = self.data_writer.context().registry();
+        registry.wake_matched(self.data_writer.slot());
+        registry.doorbell().wake();
     }
 
     /// The publisher's GID, unique in the domain.

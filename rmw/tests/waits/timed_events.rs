@@ -128,6 +128,42 @@ fn manual_publishers_are_alive_for_a_lease_after_each_assertion() {
 }
 
 #[test]
+fn the_end_of_a_lease_that_a_failed_publish_has_begun_wakes_the_publisher() {
+    struct Unserializable;
+    impl shoal_rmw::Outgoing for Unserializable {
+        fn size(&self) -> shoal_rmw::Result<usize> {
+            Err(shoal_rmw::Error::InvalidArgument("too long".into()))
+        }
+
+        fn encapsulation(&self) -> shoal_rmw::Encapsulation {
+            shoal_rmw::CDR_LITTLE_ENDIAN
+        }
+
+        fn write(&self, _: &mut [u8]) -> shoal_rmw::Result<usize> {
+            self.size()
+        }
+    }
+    let context = context(domain());
+    let manual = Qos { liveliness: Liveliness::ManualByTopic, lease: 100 * MS, ..Qos::default() };
+    let writer = publisher(&node(&context, "n"), "/t", manual);
+    let lost = writer.event(EventKind::Liveliness);
+    woken_by(&context, lost, || writer.publish(&Unserializable).expect_err("nothing is sent"));
+    assert_eq!(lost.take().unwrap(), Status::Counted(totals(1, 1)));
+}
+
+#[test]
+fn the_proxy_of_an_older_bridge_is_alive_without_assertions() {
+    let domain = domain();
+    let (a, bridge) = (context(domain), context(domain));
+    let remote = shoal_rmw::Node::new_remote(&bridge, "remote", "/", 5).expect("a node can be created");
+    let _proxy = publisher(&remote, "/t", Qos { lease: 1000 * MS, ..Qos::default() });
+    let status = || subscription(&node(&a, "a"), "/t", Qos::default()).event(EventKind::Liveliness).take().unwrap();
+    assert_eq!(status(), liveliness((0, 0), (0, 0)), "a bridge of this release asserts it");
+    erase_capabilities(a.dir().path());
+    assert_eq!(status(), liveliness((1, 1), (0, 0)));
+}
+
+#[test]
 fn an_asserting_publisher_never_loses_its_liveliness() {
     let context = context(domain());
     let node = node(&context, "n");

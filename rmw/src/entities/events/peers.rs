@@ -1,7 +1,7 @@
 //! Events about peers: which peers match and which do not. Each peer is counted once, when it is first seen in the
 //! graph. *Peers* are the subscriptions of a publisher's topic, or the publishers of a subscription's topic.
 
-use shoal_registry::{qos_compatible, Found, Interest, Kind, PolicyKind, Qos, SlotId, SlotState};
+use shoal_registry::{qos_compatible, Capability, Found, Interest, Kind, PolicyKind, Qos, SlotId, SlotState};
 use shoal_shm::sync::{AtomicU32, CachedFlags, Mutex, Ordering};
 
 use super::count::Count;
@@ -181,8 +181,11 @@ impl PeerEvents {
             Kind::Publisher => qos_compatible(&endpoint.qos, &peer),
             _ => qos_compatible(&peer, &endpoint.qos),
         };
+        // A bridge of an older release asserts nothing for its proxies, so they count as local publishers.
+        let is_remote = found.hot.qos().is_remote()
+            && endpoint.registry.capabilities_of(found.hot.owner().0, context_id).has(Capability::ProxyLiveliness);
         let (relation, life) = match verdict {
-            Ok(()) => (Relation::Matched, state.matched(endpoint, &peer, found.hot.qos().is_remote())),
+            Ok(()) => (Relation::Matched, state.matched(endpoint, &peer, is_remote)),
             Err(policy) => (state.mismatched(policy), None),
         };
         state.peers.push(Peer { slot: found.slot, relation, context_id, life });
