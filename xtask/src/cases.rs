@@ -54,7 +54,7 @@ pub fn chosen(prefix: &Prefix, built: Option<(&Path, &Path)>, only: &str) -> Res
     let (lib, program) = built.unzip();
     let (bridge, readers) = (plugin::bridge_of_tests(), readers()?);
     let logs = paths::target().join("ros-cases").join(prefix.distro.name());
-    let mut table = table(prefix, lib)?;
+    let mut table = table(python(prefix, lib, "run.py"))?;
     table.retain(|case| is_chosen(&case.name, only));
     table.sort_by_key(|case| std::cmp::Reverse(case.limit));
     let job = |Case { name, limit }| {
@@ -84,23 +84,24 @@ pub fn is_chosen(name: &str, only: &str) -> bool {
 }
 
 /// The command that runs one of our Python scripts on the plugin.
-pub fn python(prefix: &Prefix, lib: Option<&Path>, script: &str) -> Command {
+pub fn python(prefix: &Prefix, lib: Option<&Path>, script: impl AsRef<Path>) -> Command {
     let mut c = Command::new(prefix.python());
     c.env_remove("LD_PRELOAD").env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
     c.envs(env::variables(prefix, lib)).arg(paths::ros_scripts().join(script));
     c
 }
 
-struct Case {
-    name: String,
-    limit: Duration,
+/// A case and its time limit.
+pub struct Case {
+    pub name: String,
+    pub limit: Duration,
 }
 
-fn table(prefix: &Prefix, lib: Option<&Path>) -> Result<Vec<Case>, Failure> {
+/// The cases of the script that the command `list` runs.
+pub fn table(mut list: Command) -> Result<Vec<Case>, Failure> {
     // This run caches Python's compiled modules, so the cases do not each have to compile them.
-    let mut list = python(prefix, lib, "run.py");
     let listed = run::output(list.arg("--list").env_remove("PYTHONDONTWRITEBYTECODE")).ok_or_else(|| {
-        Failure::Advice("tests/ros/run.py --list has failed: try it in a shell with `cargo xtask env`".into())
+        Failure::Advice(format!("`{}` has failed: try it in a shell with `cargo xtask env`", run::shown(&list)))
     })?;
     let case = |line: &str| {
         let (name, limit) = line.split_once(' ')?;
@@ -109,7 +110,8 @@ fn table(prefix: &Prefix, lib: Option<&Path>) -> Result<Vec<Case>, Failure> {
     let cases: Option<Vec<Case>> = listed.lines().map(case).collect();
     cases.ok_or_else(|| {
         Failure::Advice(format!(
-            "tests/ros/run.py --list should print lines like `name seconds`, but printed: {listed}"
+            "`{}` should print lines like `name seconds`, but printed: {listed}",
+            run::shown(&list)
         ))
     })
 }

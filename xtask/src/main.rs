@@ -21,6 +21,7 @@ mod lint;
 mod logged;
 mod loom;
 mod machine;
+mod mixed;
 mod package;
 mod paths;
 mod plugin;
@@ -138,6 +139,8 @@ enum Task {
     Containers(containers::Choice),
     /// Connect hosts in network namespaces with bridges, cut their links, kill the bridges, and measure. Needs root
     Hosts(hosts::Choice),
+    /// Run the rclpy cases and a storm with nodes of this work tree and of the oldest compatible release in one domain
+    Mixed(mixed::Choice),
     /// Run the loom models, which check the memory orderings, and print a table of the results
     Loom,
     /// Fuzz shared memory, messages, filters and files: each target of tests/fuzz for some time
@@ -183,6 +186,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Work { options } => programs::run("work", &options),
         Task::Containers(choice) => containers::run(&choice),
         Task::Hosts(choice) => hosts::run(&choice),
+        Task::Mixed(choice) => mixed::run(&choice),
         Task::Loom => loom::run(),
         Task::Fuzz(choice) => fuzz::run(&choice),
         Task::Probes(choice) => probes::run(&choice),

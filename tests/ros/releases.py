@@ -1,0 +1,183 @@
+"""The cases of `cargo xtask mixed` in which it matters which node runs on which release.
+
+usage: releases.py --list | NAME. tests/c/two_plugins.c has to be preloaded, with the oldest release as plugin 0."""
+import ctypes
+import itertools
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from typing import Any
+
+from std_msgs.msg import Int32, UInt8MultiArray
+from support import ros, shoal
+from support.actor import Me
+from support.case import SCALE, TABLE, Trial, case, run
+from test_msgs.srv import BasicTypes
+
+OLD, NEW = 0, 1
+RELEASES = {OLD: "old", NEW: "new"}
+SIZES = (16, 200, 5000, 300_000)
+KILLS = round(600 * SCALE)
+
+# More crash points than a victim passes before its work repeats.
+CRASH_STEPS = 400
+
+
+def start(release: int, name: str) -> Any:
+    """The node of this process, on this release."""
+    ctypes.CDLL(None).choose_plugin(release)
+    return ros.start(name)
+
+
+def increment(request: Any, response: Any) -> Any:
+    response.int32_value = request.int32_value + 1
+    return response
+
+
+def files() -> list[str]:
+    return [name for _, _, names in os.walk(os.environ["SHOAL_DIR"]) for name in names if "lttng" not in name]
+
+
+def owners() -> set[str]:
+    """The contexts that have files."""
+    return {name.split(".")[0] for name in files()} - {"lock", "registry"}
+
+
+def survivor(me: Me, release: int) -> dict[str, Any]:
+    """Exchanges numbers and calls with the other survivor, and reads and answers the victims, until it is told to
+    stop."""
+    own, other = RELEASES[release], RELEASES[1 - release]
+    node = start(release, own)
+    node.create_service(BasicTypes, f"/{own}/increment", increment)
+    client = node.create_client(BasicTypes, f"/{other}/increment")
+    numbers = ros.Inbox(Int32, f"/{other}/numbers", ros.latched(10_000))
+    of_victims = ros.Inbox(UInt8MultiArray, "/victims", ros.latched(10), value=ros.whole)
+    publish = ros.numbers(f"/{own}/numbers", ros.latched(10_000))
+    bulk = ros.publisher(UInt8MultiArray, "/survivors", ros.latched(3))
+    assert client.wait_for_service(30), "the other survivor is missing"
+    me.tell("ready")
+    sent = 0
+    while not me.heard():
+        publish(sent)
+        bulk.publish(ros.bulk(release, sent, SIZES[sent % len(SIZES)]))
+        answer = ros.call(client, BasicTypes.Request(int32_value=sent), timeout=30)
+        assert answer and answer.int32_value == sent + 1, f"call {sent} was answered with {answer}"
+        sent += 1
+        ros.spin(0.005)
+    me.hear()
+    ros.keep_spinning()
+    me.tell(sent)
+    expected = me.hear()
+    # Reading the graph cleans up after the last victims.
+    ros.until(lambda: len(node.get_node_names()) == len(owners()) == 2 and len(numbers.got) >= expected, timeout=30)
+    me.tell({"numbers": numbers.got, "of_victims": of_victims.got, "nodes": sorted(node.get_node_names())})
+    return me.hear()
+
+
+def victim(me: Me, release: int, number: int, crash_step: int | None) -> None:
+    """Publishes, reads, calls, and creates and deletes endpoints, until it is killed."""
+    if crash_step:
+        os.environ["SHOAL_CRASH_STEP"] = str(crash_step)
+    node = start(release, f"victim_{number}")
+    inbox = ros.Inbox(UInt8MultiArray, "/survivors", ros.latched(3), value=ros.whole)
+    clients = [node.create_client(BasicTypes, f"/{name}/increment") for name in RELEASES.values()]
+    sent = itertools.count()
+    for cycle in itertools.count():
+        publisher = ros.publisher(UInt8MultiArray, "/victims", ros.latched(2))
+        for size in SIZES:
+            publisher.publish(ros.bulk(number, next(sent), size))
+        for client in clients:
+            answer = ros.call(client, BasicTypes.Request(int32_value=cycle), timeout=30)
+            assert answer and answer.int32_value == cycle + 1, f"{client.srv_name} answered with {answer}"
+        assert not any(isinstance(got, str) for got in inbox.got), inbox.got
+        node.destroy_publisher(publisher)
+        if cycle == 0 and not crash_step:
+            me.tell("working")
+
+
+def kill_victims(t: Trial, first: int) -> None:
+    """Runs a victim of each release. Each dies at a crash point or at a random moment."""
+    steps = [t.random.choice([None, t.random.randint(1, CRASH_STEPS)]) for _ in RELEASES]
+    victims = [t.fork(victim, (first + i) % 2, first + i, step) for i, step in enumerate(steps)]
+    for actor, step in zip(victims, steps):
+        if not step:
+            actor.expect(60)
+            time.sleep(t.random.random() / 100)
+            actor.signal(signal.SIGKILL)
+        t.equal(actor.exit_code(60), -signal.SIGKILL, f"the end of {actor.label}, at crash step {step}")
+        actor.kill()
+        if not t.wrong:
+            t.actors.remove(actor)
+
+
+@case(limit=600)
+def a_storm_of_both_releases_affects_no_survivor(t: Trial) -> None:
+    survivors = [t.fork(survivor, release) for release in RELEASES]
+    for actor in survivors:
+        actor.expect(60)
+    for first in itertools.takewhile(lambda _: not t.wrong, range(0, KILLS, 2)):
+        kill_victims(t, first)
+    sent = [actor.ask(timeout=60) for actor in survivors]
+    for actor, expected in zip(survivors, reversed(sent)):
+        report = actor.ask(expected, timeout=60)
+        t.equal(report["numbers"], list(range(expected)), f"what {actor.label} got from the other survivor")
+        t.equal(report["nodes"], ["new", "old"], f"the nodes that {actor.label} sees")
+        t.equal([got for got in report["of_victims"] if isinstance(got, str)], [], "damaged messages")
+        t.equal(len(set(report["of_victims"])), len(report["of_victims"]), "messages without duplicates")
+        t.equal({got[0] % 2 for got in report["of_victims"]}, {OLD, NEW}, f"the releases that {actor.label} has heard")
+    t.equal(len(owners()), len(survivors), "the contexts that still have files")
+    t.equal([actor.leave() for actor in survivors], [0, 0], "the ends of the survivors")
+    t.equal(files(), [], "the files that are left")
+    t.note(f"{KILLS} kills; the survivors exchanged {sum(sent)} messages and as many calls")
+
+
+def listener(me: Me, release: int) -> None:
+    """Publishes a message and reads it, at its start and each time that it is asked. It also reads the graph, which
+    cleans up after dead nodes."""
+    node = start(release, RELEASES[release])
+    inbox, publish = ros.Inbox(Int32, "/numbers"), ros.numbers("/numbers")
+    ros.keep_spinning()
+    while True:
+        inbox.got.clear()
+        publish(1)
+        assert ros.until(lambda: inbox.got)
+        me.tell(node.get_node_names())
+        me.hear()
+
+
+@case()
+def what_the_old_release_lacks_is_named_or_refused(t: Trial) -> None:
+    new = t.fork(listener, NEW)
+    new.expect()
+    bag = os.path.join(t.work, "bag")
+    recorder = shoal.Recorder("/numbers", "-o", bag)
+    recorder.hear("records /numbers")
+    new.ask()
+    recorder.stop()
+    # The old node gets the context entry and the slots of a new node, with all that the new node has written there.
+    earlier = t.fork(listener, NEW)
+    earlier.expect()
+    earlier.kill()
+    t.check(ros.until(lambda: new.ask() == ["new"]), "the killed node stays in the graph")
+    t.fork(listener, OLD).expect()
+    findings = json.loads(shoal.run("doctor", "--json"))
+    t.equal([found["nodes"] for found in findings if found["cause"] == "older-release"], [["/old"]], "older nodes")
+    endpoints = json.loads(shoal.run("why", "/numbers", "--json"))["endpoints"]
+    ages = {end["node"]: end["age_ns"] is not None for end in endpoints if end["kind"] == "subscription"}
+    t.equal(ages, {"/new": True, "/old": False}, "which nodes have an age")
+    play = ["play", bag, "--lock-step", "--wait-for", "new"]
+    line, variables = shoal.command(*play)
+    refused = subprocess.run(line, env=variables, capture_output=True, text=True, timeout=50)
+    t.check(refused.returncode != 0 and "/old runs on an older rmw_shoal" in refused.stderr, refused.stderr)
+    line, variables = shoal.command(*play, "--leave-out", "old")
+    t.equal(subprocess.run(line, env=variables, timeout=50).returncode, 0, "a run without the old node")
+
+
+if __name__ == "__main__":
+    if sys.argv[1:] == ["--list"]:
+        print("\n".join(f"{c.name} {c.limit * max(1.0, SCALE)}" for c in TABLE.values()))
+    else:
+        sys.exit(run(TABLE[sys.argv[1]]))
