@@ -4,6 +4,7 @@ import os
 import signal
 import statistics
 import time
+from functools import partial
 from pathlib import Path
 from typing import Callable
 
@@ -14,6 +15,9 @@ from .speed import LEAST_RATE, MOST_LATENCY, ROWS, Row
 from .stage import Stage, own_memory
 
 LARGE_ROWS = [Row("round trip of 8 MiB, median µs", 8 << 20), Row("8 MiB, messages/s", 8 << 20, 1)]
+
+#: The messages per second of the role `source`. The other roles send as fast as they can.
+RATE = 1000
 
 #: `compare` turns multicast off, so it needs the addresses of the first host on each of the two links.
 PEERS = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Profiles">
@@ -26,8 +30,8 @@ PEERS = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Profiles
 def start_role(stage: Stage, host: Host, role: str, row: Row) -> Program:
     """Starts a role of the benchmark's program `compare`."""
     job = {"rmw": stage.library(host), "domain": stage.domain, "size": row.size, "seconds": stage.options.seconds,
-           "count": row.batch, "keep_all": row.batch > 0, "depth": 10, "peers": 1, "rate": 0, "index": 0, "file": "",
-           "python": "", "in_place": False, "events": False, "payload": "Bytes"}
+           "count": row.batch, "keep_all": row.batch > 0, "depth": 10, "peers": 1, "rate": RATE, "index": 0,
+           "file": "", "python": "", "in_place": False, "events": False, "payload": "Bytes"}
     profile = Path(stage.options.logs, "peers.xml")
     profile.write_text(PEERS)
     line = [stage.options.compare, "role", role, json.dumps(job)]
@@ -83,25 +87,47 @@ def many_nodes(stage: Stage) -> None:
                f"{own_memory(worker) / 1e6:.0f} MB; the link has carried {(link.carried() - before) / 1e6:.1f} MB")
 
 
+def paced_latency(stage: Stage, host: Host, row: Row, prepare: Callable[[], None]) -> float:
+    """The p99 one-way latency of messages at a fixed rate."""
+    source, sink = [start_role(stage, host, role, row) for role in ("source", "sink")]
+    source.answer()
+    sink.answer()
+    sink.ask()
+    prepare()
+    source.ask()
+    found = json.loads(sink.finish().splitlines()[-1])
+    source.finish()
+    stage.say(f"{host.name} to {host.name}, {row.size} B at {RATE} Hz: {found}")
+    return float(found["p99"])
+
+
+def with_stopped_viewer(stage: Stage, hosts: tuple[Host, Host], topic: str,
+                        run: Callable[[Callable[[], None]], float]) -> float:
+    """`run` measures, and calls its argument when its nodes are ready."""
+    robot, viewer = hosts[0], Agent(stage, hosts[1], "viewer")
+
+    def watch_and_stop() -> None:
+        viewer.do("watch", topic, {"depth": 10})
+        stage.wait(lambda: not any(status["remote_nodes"] for status in stage.status(robot)) and "no viewer")
+        viewer.program.process.send_signal(signal.SIGSTOP)
+    figure = run(watch_and_stop)
+    stage.wait(lambda: topic not in crossed(stage, robot) and "the bridge has sent nothing to the viewer")
+    viewer.program.process.send_signal(signal.SIGCONT)
+    viewer.program.finish()
+    stage.wait(lambda: any(status["remote_nodes"] for status in stage.status(robot)) and "the viewer stays")
+    return figure
+
+
 def stopped_viewer(stage: Stage) -> None:
     """The latency between two local nodes, without a DDS reader of their topic and with one that is stopped."""
     robot, laptop, _ = robot_and_laptop(stage)
     start_bridge(stage, robot)
     for row in ROWS[:2]:
-        alone = statistics.median(measure(stage, (robot, robot), row, "p99") for _ in range(stage.options.rounds))
-        watched = []
-        for _ in range(stage.options.rounds):
-            viewer = Agent(stage, laptop, "viewer")
-
-            def watch_and_stop(viewer: Agent = viewer) -> None:
-                viewer.do("watch", "/there", {"depth": 10})
-                stage.wait(lambda: not any(status["remote_nodes"] for status in stage.status(robot)) and "no viewer")
-                viewer.program.process.send_signal(signal.SIGSTOP)
-            watched.append(measure(stage, (robot, robot), row, "p99", watch_and_stop))
-            stage.check("/there" in crossed(stage, robot), "the bridge has sent nothing to the viewer")
-            viewer.program.process.send_signal(signal.SIGCONT)
-            viewer.program.finish()
-            stage.wait(lambda: any(status["remote_nodes"] for status in stage.status(robot)) and "the viewer stays")
-        ratio = statistics.median(watched) / alone
-        stage.report(f"p99 round trip of {row.size} B: {alone:.1f} µs alone, {ratio:.2f} times that with a stopped "
-                     f"viewer  {'met' if ratio < 1.1 else 'MISSED'}")
+        for name, topic, run in ((f"one way at {RATE} Hz", "/stream", partial(paced_latency, stage, robot, row)),
+                                 ("round trip", "/there", partial(measure, stage, (robot, robot), row, "p99"))):
+            rounds = [(run(lambda: None), with_stopped_viewer(stage, (robot, laptop), topic, run))
+                      for _ in range(stage.options.rounds)]
+            alone, watched = map(statistics.median, zip(*rounds))
+            stage.report(f"p99 of {row.size} B, {name}: {alone:.1f} µs alone, {watched:.1f} µs with a stopped viewer  "
+                         f"{'met' if watched < 1.1 * alone else 'MISSED'}")
+    stage.note(f"medians of {stage.options.rounds} rounds of {stage.options.seconds} s")
