@@ -63,6 +63,10 @@ class Summer:
     def publish(self, value: int) -> None:
         self.publisher.publish(Int32(data=self.add(value)))
 
+    def publish_burst(self, value: int) -> None:
+        for _ in range(BURST):
+            self.publish(value)
+
 
 def summer(me: Any, name: str, inputs: list[str], traits: set[str]) -> None:
     own = Summer(name, inputs)
@@ -70,7 +74,7 @@ def summer(me: Any, name: str, inputs: list[str], traits: set[str]) -> None:
     if "timer" in traits:
         node.create_timer(0.25, lambda: own.publish(0))
     if "bursts" in traits:
-        own.on_number = lambda value: [own.publish(value) for _ in range(BURST)]
+        own.on_number = own.publish_burst
     if "server" in traits:
         node.create_service(BasicTypes, "sum",
                             lambda request, _: BasicTypes.Response(int32_value=own.add(request.int32_value)))
