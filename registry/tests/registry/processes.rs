@@ -158,14 +158,15 @@ fn processes_of_another_pid_namespace_live_and_die_alike() {
     let root = Root::new();
     let mut command = through(&["unshare", "--pid", "--fork", "--kill-child=KILL"], &peer_command(&root, "live"));
     let r = root.join();
-    let mut peer = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::piped()));
+    let peer = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::piped()));
     if peer.hear().is_none() {
         println!("skipped: this system does not permit PID namespaces");
         return;
     }
     r.sweep_now();
     assert_eq!(r.snapshot().len(), 6);
-    peer.kill();
+    // `kill` would also close the peer's input, and the peer might begin to leave in order before it is killed.
+    peer.signal(libc::SIGKILL);
     // The kernel ends the namespace a moment after `unshare` dies. The watchdog limits the wait.
     while r.usage().slots > 0 {
         r.sweep_now();

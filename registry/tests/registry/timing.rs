@@ -4,7 +4,7 @@
 
 use crate::common::*;
 use shoal_registry::*;
-use shoal_test_support::isolated;
+use shoal_test_support::{isolated_with, through};
 use std::time::Instant;
 
 const CONTEXTS: usize = 200;
@@ -18,10 +18,11 @@ fn timed<T>(what: &str, per: usize, f: impl FnOnce() -> T) -> T {
     out
 }
 
-/// The contexts take most of the files that a process may open.
+/// The contexts need more than the 1,024 open files that Linux allows a process by default.
 #[test]
 fn two_hundred_contexts_with_twelve_endpoints() {
-    isolated(|| {
+    let more_files = |command| through(&["sh", "-c", "ulimit -n \"$(ulimit -Hn)\" && exec \"$0\" \"$@\""], &command);
+    isolated_with(more_files, || {
         watchdog(240);
         let root = Root::new();
         let all: Vec<_> = timed("join", CONTEXTS, || (0..CONTEXTS).map(|_| root.join()).collect());

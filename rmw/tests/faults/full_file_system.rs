@@ -22,7 +22,6 @@ use shoal_rmw::{
 use shoal_test_support::{isolated, mount, own_mounts};
 
 const ROOT: &str = "/dev/shm";
-const PAGE: u64 = 4096;
 const PLENTY: u64 = 256 << 20;
 
 /// A new file system, in which `free` bytes are left before each call.
@@ -53,7 +52,7 @@ impl Space {
 
     fn resize(&self, bytes: u64) {
         // The size 0 means no limit.
-        let size = bytes.max(PAGE);
+        let size = bytes.max(1);
         mount("tmpfs", Path::new(ROOT), libc::MS_REMOUNT, &format!("size={size}"))
             .expect("a file system of another size");
     }
@@ -257,7 +256,7 @@ fn fill(stop: &AtomicBool) -> io::Result<()> {
     let path = Path::new(ROOT).join("filler");
     let mut file = std::fs::File::create(&path)?;
     while !stop.load(Ordering::Relaxed) {
-        while file.write_all(&[1; PAGE as usize]).is_ok() {}
+        while file.write_all(&[1; 4096]).is_ok() {}
         std::thread::yield_now();
         file.set_len(0)?;
         file.rewind()?;
@@ -334,13 +333,15 @@ impl Drop for StopAtEnd<'_> {
 #[test]
 fn each_call_says_how_many_bytes_a_full_file_system_lacks_and_works_once_there_is_room() {
     with_own_mounts(|| {
+        // SAFETY: takes no pointer.
+        let page = unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as u64;
         let afterwards = |pages| {
-            let space = Space::new(pages * PAGE);
+            let space = Space::new(pages * page);
             scenario(&space);
             let leftovers = (left(Path::new(ROOT)), used(Path::new(ROOT)));
             (leftovers, space.failures.get(), space.failed.take())
         };
-        let (clean, failures, _) = afterwards(PLENTY / PAGE / 2);
+        let (clean, failures, _) = afterwards(PLENTY / page / 2);
         assert_eq!(failures, 0, "with room for all");
         for pages in 0.. {
             let (leftovers, failures, failed) = afterwards(pages);

@@ -1,5 +1,6 @@
 use super::give_back::KEEP_SEGMENTS_FROM;
 use super::{AllocError, Arena, Block};
+use crate::segment::sys::page_size;
 use crate::segment::View;
 use crate::sync::{Ordering, FIRST_SEGMENT};
 use crate::testing::{domain, role, role_root};
@@ -65,15 +66,15 @@ fn large_blocks_reserve_at_most_a_quarter_more_than_they_need() {
 
 #[test]
 fn where_doubling_does_not_fit_what_is_needed_does() {
-    let mut arena = Arena::heap_with_budget(100 << 10);
+    let mut arena = Arena::heap_with_budget(224 << 10);
+    for kib in [32, 32, 64, 64] {
+        arena.alloc(kib << 10).unwrap();
+    }
+    assert_eq!(arena.committed(), 192 << 10);
+    let refused = arena.alloc(64 << 10).unwrap_err();
+    assert!(matches!(refused, AllocError::NoSpace { needed: 65536, .. }), "{refused}");
+    assert_eq!((arena.committed(), arena.in_use()), (192 << 10, 192 << 10));
     arena.alloc(32 << 10).unwrap();
-    arena.alloc(32 << 10).unwrap();
-    arena.alloc(20 << 10).unwrap();
-    assert_eq!(arena.committed(), 84 << 10);
-    let refused = arena.alloc(20 << 10).unwrap_err();
-    assert!(matches!(refused, AllocError::NoSpace { needed: 20480, .. }), "{refused}");
-    assert_eq!((arena.committed(), arena.in_use()), (84 << 10, 84 << 10));
-    arena.alloc(16 << 10).unwrap();
 }
 
 #[test]
@@ -278,7 +279,7 @@ fn compare(mut arena: Arena, ops: Vec<Op>) {
         if freed {
             let idle = arena.committed() as u64 - in_use;
             // The arena cannot release a page that is partly covered by a block.
-            let fragments = (most_live + 8) * 8192;
+            let fragments = (most_live + 8) * 2 * page_size() as u64;
             assert!(idle <= (1 << 20) + fragments, "{idle} idle, {in_use} in use");
         }
     }

@@ -211,13 +211,13 @@ fn a_segment_takes_space_where_it_is_committed_until_it_is_punched() {
     let segment = Segment::create_growing(&dir, "a", 1 << 20).unwrap();
     let path = dir.path_of("a");
     assert_eq!(blocks(&path), 0);
-    segment.commit(4096, 8192).unwrap();
-    segment.words(4096, 1).unwrap()[0].store(7, Ordering::Relaxed);
-    segment.commit(0, 16384).unwrap();
-    assert_eq!(segment.words(4096, 1).unwrap()[0].load(Ordering::Relaxed), 7, "committing again keeps the content");
-    let before = blocks(&path);
-    assert!(before >= 16384);
     let page = super::sys::page_size();
+    segment.commit(page, 2 * page).unwrap();
+    segment.words(page, 1).unwrap()[0].store(7, Ordering::Relaxed);
+    segment.commit(0, 4 * page).unwrap();
+    assert_eq!(segment.words(page, 1).unwrap()[0].load(Ordering::Relaxed), 7, "committing again keeps the content");
+    let before = blocks(&path);
+    assert!(before >= 4 * page as u64);
     if !segment.punch(1, 2 * page) {
         println!("skipped: this file system cannot punch holes");
         return;

@@ -1,4 +1,5 @@
 use super::*;
+use crate::segment::sys::page_size;
 
 const MIB: usize = 1 << 20;
 
@@ -63,7 +64,7 @@ fn messages_that_grow_leave_no_spares_behind() {
 
 #[test]
 fn in_a_full_file_system_spares_and_headroom_give_way() {
-    let (mut cache, _) = cache_over(Arena::heap_with_budget(8 * MIB as u64 + 8192));
+    let (mut cache, _) = cache_over(Arena::heap_with_budget((8 * MIB + 2 * page_size()) as u64));
     burst(&mut cache, 4, MIB);
     let block = cache.alloc(8 * MIB + 1).unwrap();
     assert_eq!(cache.bytes(), block.len);

@@ -1,3 +1,4 @@
+use crate::segment::sys::page_size;
 use crate::segment::{DomainDir, OpenError, Segment, View};
 use crate::sync::Ordering;
 use crate::testing::{domain, role, role_root};
@@ -9,7 +10,11 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 
 const PAGES: usize = 4;
-const LEN: usize = PAGES * 4096;
+
+/// The length of the tests' segments, in bytes.
+fn length() -> usize {
+    PAGES * page_size()
+}
 
 /// Truncates a file. The file is read-only, but its owner may change the mode.
 fn cut(dir: &DomainDir, name: &str, len: u64) {
@@ -20,36 +25,36 @@ fn cut(dir: &DomainDir, name: &str, len: u64) {
 
 /// The first word of each page.
 fn firsts(words: &[crate::sync::AtomicU64]) -> Vec<u64> {
-    words.iter().step_by(4096 / 8).map(|word| word.load(Ordering::Relaxed)).collect()
+    words.iter().step_by(page_size() / 8).map(|word| word.load(Ordering::Relaxed)).collect()
 }
 
 #[test]
 fn a_file_that_is_cut_short_under_its_readers_and_its_owner_reads_as_zeros() {
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);
-    let segment = Segment::create(&dir, "a", LEN).unwrap();
+    let segment = Segment::create(&dir, "a", length()).unwrap();
     let view = View::open(&dir, "a").unwrap();
-    let other = Segment::create(&dir, "b", LEN).unwrap();
-    segment.words(0, LEN / 8).unwrap().iter().for_each(|word| word.store(7, Ordering::Relaxed));
-    cut(&dir, "a", 4096);
+    let other = Segment::create(&dir, "b", length()).unwrap();
+    segment.words(0, length() / 8).unwrap().iter().for_each(|word| word.store(7, Ordering::Relaxed));
+    cut(&dir, "a", page_size() as u64);
     assert!(view.is_whole() && segment.is_whole(), "nobody has looked yet");
-    assert_eq!(firsts(view.words(0, LEN / 8).unwrap()), [7, 0, 0, 0]);
+    assert_eq!(firsts(view.words(0, length() / 8).unwrap()), [7, 0, 0, 0]);
     assert!(!view.is_whole() && segment.is_whole());
-    let own = segment.words(0, LEN / 8).unwrap();
+    let own = segment.words(0, length() / 8).unwrap();
     own.iter().for_each(|word| word.store(9, Ordering::Relaxed));
     assert_eq!(firsts(own), [9; PAGES], "who stores there sees it, and nobody else");
     assert!(!segment.is_whole());
-    assert_eq!(firsts(view.words(0, LEN / 8).unwrap()), [9, 0, 0, 0]);
-    assert!(other.is_whole() && firsts(other.words(0, LEN / 8).unwrap()) == [0; PAGES]);
+    assert_eq!(firsts(view.words(0, length() / 8).unwrap()), [9, 0, 0, 0]);
+    assert!(other.is_whole() && firsts(other.words(0, length() / 8).unwrap()) == [0; PAGES]);
 }
 
 #[test]
 fn a_file_that_was_cut_short_before_it_is_opened_is_an_error() {
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);
-    drop(Segment::create(&dir, "a", LEN).unwrap());
+    drop(Segment::create(&dir, "a", length()).unwrap());
     cut(&dir, "a", 100);
-    let refused = Segment::open_rw(&dir, "a", LEN).unwrap_err();
+    let refused = Segment::open_rw(&dir, "a", length()).unwrap_err();
     assert!(matches!(refused, OpenError::TooSmall { len: 100, .. }), "{refused}");
     assert_eq!(View::open(&dir, "a").unwrap().words(0, 13).map(<[_]>::len), None, "100 bytes are 12 words");
     cut(&dir, "a", 0);
@@ -60,7 +65,7 @@ fn a_file_that_was_cut_short_before_it_is_opened_is_an_error() {
 fn a_file_longer_than_any_segment_is_not_mapped() {
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);
-    drop(Segment::create(&dir, "a", LEN).unwrap());
+    drop(Segment::create(&dir, "a", length()).unwrap());
     cut(&dir, "a", super::MOST_BYTES as u64 + 1);
     assert!(matches!(View::open(&dir, "a"), Err(OpenError::AddressSpace { .. })));
     cut(&dir, "a", super::MOST_BYTES as u64);
@@ -72,8 +77,8 @@ fn threads_that_read_while_the_file_is_cut_and_grown_again_go_on() {
     watchdog(30);
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);
-    let segment = Segment::create(&dir, "a", LEN).unwrap();
-    segment.words(0, LEN / 8).unwrap().iter().for_each(|word| word.store(7, Ordering::Relaxed));
+    let segment = Segment::create(&dir, "a", length()).unwrap();
+    segment.words(0, length() / 8).unwrap().iter().for_each(|word| word.store(7, Ordering::Relaxed));
     std::thread::scope(|scope| {
         for _ in 0..3 {
             scope.spawn(|| {
@@ -86,8 +91,8 @@ fn threads_that_read_while_the_file_is_cut_and_grown_again_go_on() {
             });
         }
         for _ in 0..200 {
-            cut(&dir, "a", 4096);
-            cut(&dir, "a", LEN as u64);
+            cut(&dir, "a", page_size() as u64);
+            cut(&dir, "a", length() as u64);
         }
     });
 }
@@ -95,9 +100,9 @@ fn threads_that_read_while_the_file_is_cut_and_grown_again_go_on() {
 /// Causes a fault in a mapping that is not in the table, after a fault in one that is.
 fn fault_elsewhere(root: &Path) {
     let scratch = DomainDir::open_or_create(root, crate::segment::Access::Owner, "7").unwrap();
-    let segment = Segment::create(&scratch, "a", LEN).unwrap();
+    let segment = Segment::create(&scratch, "a", length()).unwrap();
     cut(&scratch, "a", 0);
-    assert_eq!(firsts(segment.words(0, LEN / 8).unwrap()), [0; PAGES]);
+    assert_eq!(firsts(segment.words(0, length() / 8).unwrap()), [0; PAGES]);
     let file = File::options().read(true).write(true).create(true).truncate(true).open(root.join("foreign")).unwrap();
     // SAFETY: a new mapping, longer than its empty file: the read is meant to fault.
     unsafe {
@@ -118,7 +123,7 @@ fn default_role() {
 /// Writes to read-only memory that is not in the table, after an edit of a message.
 fn write_elsewhere(root: &Path) {
     let dir = DomainDir::open_or_create(root, crate::segment::Access::Owner, "7").unwrap();
-    let _segment = Segment::create(&dir, "a", LEN).unwrap();
+    let _segment = Segment::create(&dir, "a", length()).unwrap();
     let view = View::open_to_edit(&dir, "a").unwrap();
     // SAFETY: the view's own pages; then a new mapping that may only be read: the write is meant to fault.
     unsafe {
@@ -171,7 +176,7 @@ fn sent_role() {
     // SAFETY: the default action is a valid one.
     unsafe { libc::signal(libc::SIGBUS, libc::SIG_DFL) };
     let dir = DomainDir::open_or_create(&root, crate::segment::Access::Owner, "7").unwrap();
-    let _segment = Segment::create(&dir, "a", LEN).unwrap();
+    let _segment = Segment::create(&dir, "a", length()).unwrap();
     // SAFETY: `raise` takes no pointer.
     unsafe { libc::raise(libc::SIGBUS) };
 }
