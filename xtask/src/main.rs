@@ -1,6 +1,7 @@
 //! The tasks of `cargo xtask`: set-up, build, demo and tests. `cargo xtask --help` lists them.
 #![forbid(unsafe_code)]
 
+mod arm64;
 mod bench;
 mod bundled;
 mod capi;
@@ -145,6 +146,8 @@ enum Task {
     Loom,
     /// Fuzz shared memory, messages, filters and files: each target of tests/fuzz for some time
     Fuzz(fuzz::Choice),
+    /// Cross-compile the Rust tests that need no ROS 2, and run them on an emulated arm64 machine with 16 KiB pages
+    Arm64(arm64::Choice),
     /// Run black-box programs that are kept outside of this work tree
     #[command(hide = true)]
     Probes(probes::Choice),
@@ -189,6 +192,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Mixed(choice) => mixed::run(&choice),
         Task::Loom => loom::run(),
         Task::Fuzz(choice) => fuzz::run(&choice),
+        Task::Arm64(choice) => arm64::run(&choice),
         Task::Probes(choice) => probes::run(&choice),
     }
 }

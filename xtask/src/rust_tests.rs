@@ -7,7 +7,7 @@ use crate::prefix::Prefix;
 use crate::run::{self, Failure};
 use crate::{counting, paths, plugin, storm};
 use serde_json::Value;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -24,15 +24,21 @@ const THREADS: &str = "--test-threads=6";
 #[derive(Debug, PartialEq)]
 pub struct TestProgram {
     /// The folder of its package and the name of its target, such as `rmw/topics`.
-    name: String,
-    path: PathBuf,
-    package: PathBuf,
+    pub name: String,
+    pub path: PathBuf,
+    pub package: PathBuf,
 }
 
 /// Builds all tests and the [`PROGRAMS`].
 pub fn build(prefix: &Prefix) -> Result<Vec<TestProgram>, Failure> {
     let mut cargo = cargo("build", prefix)?;
-    cargo.arg("--tests").args(PROGRAMS).arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit());
+    cargo.arg("--tests").args(PROGRAMS);
+    built_by(cargo)
+}
+
+/// Runs a `cargo build`, and returns the programs with tests that it has built.
+pub fn built_by(mut cargo: Command) -> Result<Vec<TestProgram>, Failure> {
+    cargo.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit());
     let built = cargo.output().map_err(|source| Failure::Start { what: run::shown(&cargo), source })?;
     if !built.status.success() {
         return Err(Failure::Status { what: run::shown(&cargo), status: built.status });
@@ -64,11 +70,14 @@ fn cargo(verb: &str, prefix: &Prefix) -> Result<Command, Failure> {
     Ok(cargo)
 }
 
-/// Runs a program and prints a line for it. If it fails without a failed test, that counts as one failure.
 fn run(name: &str, command: Command) -> Result<Counts, Failure> {
     let log = paths::target().join("rust-tests").join(format!("{name}.log"));
-    let ended = logged::run(command, LIMIT, &log)?;
-    let Ended { code, seconds, output } = &ended;
+    Ok(report(name, &logged::run(command, LIMIT, &log)?, &log))
+}
+
+/// Prints a line for a program, and counts its tests. If it fails without a failed test, that counts as one failure.
+pub fn report(name: &str, ended: &Ended, log: &Path) -> Counts {
+    let Ended { code, seconds, output } = ended;
     let (mut counts, skipped) = counting::count(output);
     skipped.iter().for_each(|(test, why)| println!("skip {name} {test}: {why}"));
     let (timed, log) = (format!("{seconds:5.1} s  {name}"), log.display());
@@ -77,7 +86,7 @@ fn run(name: &str, command: Command) -> Result<Counts, Failure> {
         (_, 0) => counts += ended.failure(format!("{timed}: the program has died (log: {log})")),
         (_, failed) => println!("FAIL {timed}: {failed} of {} tests (log: {log})", failed + counts.passed),
     }
-    Ok(counts)
+    counts
 }
 
 impl TestProgram {

@@ -5,7 +5,7 @@ use std::process::{Child, ChildStdin, Command, ExitStatus};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 use crate::janitor::supervised;
-use crate::time_limit::PATIENCE;
+use crate::time_limit::patience;
 
 /// Marks the lines of [`say`](crate::say) among those of the test harness.
 pub(crate) const MARK: char = '@';
@@ -76,9 +76,9 @@ impl Process {
     #[track_caller]
     pub fn line(&self) -> Option<String> {
         let is_silent = |lines: &mut Lines| lines.read == lines.all.len() && !lines.have_ended;
-        let waited = self.output.has_changed.wait_timeout_while(self.output.lock(), PATIENCE, is_silent);
+        let waited = self.output.has_changed.wait_timeout_while(self.output.lock(), patience(), is_silent);
         let (mut lines, wait) = waited.unwrap_or_else(PoisonError::into_inner);
-        assert!(!wait.timed_out(), "process {} has printed nothing for {PATIENCE:?}", self.id());
+        assert!(!wait.timed_out(), "process {} has printed nothing for {:?}", self.id(), patience());
         let line = lines.all.get(lines.read)?.clone();
         lines.read += 1;
         Some(line)

@@ -1,0 +1,65 @@
+//! `cargo xtask arm64`: the Rust tests that need no ROS, cross-compiled and run under emulation.
+//!
+//! Files, in order of dependency: `debian` (downloads and unpacks packages), `tools` (compilers and emulators),
+//! `selection` (which tests run), `system` (a whole machine with 16 KiB pages), `user` (a kernel without
+//! `futex_waitv`).
+
+mod debian;
+mod selection;
+mod system;
+mod tools;
+mod user;
+
+use crate::run::Failure;
+use crate::{interrupt, paths, rust_tests};
+use std::path::PathBuf;
+use std::time::Instant;
+use tools::Tools;
+
+/// The packages whose tests run. The others need ROS 2 libraries, which exist for arm64 only as part of an
+/// installation.
+const PACKAGES: [&str; 4] = ["shoal-shm", "shoal-registry", "shoal-rmw", "shoal-capture"];
+
+/// The emulated CPU, that of the Raspberry Pi 5. It supports 16 KiB pages.
+const CPU: &str = "cortex-a76";
+
+/// The environment variable that makes the tests' watchdogs wait longer, and its value.
+const SLOWDOWN: (&str, &str) = ("SHOAL_TEST_SLOWDOWN", "10");
+
+/// Which tests to run.
+#[derive(clap::Args)]
+pub struct Choice {
+    /// Run only tests whose name contains one of these words, separated by commas (default: all). A name consists of
+    /// the emulator, the program and the test: `qemu-user shm/lib futex::tests::any_of_several_words_wakes`
+    #[arg(long, default_value = "")]
+    only: String,
+}
+
+/// Sets up the tools, builds the tests, runs them under both emulators, and prints the counts.
+pub fn run(choice: &Choice) -> Result<(), Failure> {
+    let start = Instant::now();
+    let tools = Tools::find_or_fetch()?;
+    let machine = system::Machine::find_or_fetch()?;
+    let mut cargo = tools.cargo("build");
+    cargo.args(PACKAGES.map(|name| format!("--package={name}"))).args(["--tests", "--features=shoal-rmw/crash-steps"]);
+    let programs = rust_tests::built_by(cargo)?;
+    let listed = programs.iter().map(|program| selection::list(&tools, program)).collect::<Result<Vec<_>, _>>()?;
+    let built = start.elapsed();
+    let counts = interrupt::after(|| {
+        let mut counts = user::run(&tools, &listed, &choice.only)?;
+        counts += machine.run(&tools, &listed, &choice.only)?;
+        Ok(counts)
+    })?;
+    println!("{} s to set up and build, {} s to test", built.as_secs(), (start.elapsed() - built).as_secs());
+    counts.close()
+}
+
+/// The folder for everything that this task downloads, builds and logs.
+fn home() -> PathBuf {
+    paths::target().join("arm64")
+}
+
+/// The log of one emulator or test program.
+fn log(name: &str) -> PathBuf {
+    home().join("logs").join(format!("{}.log", name.replace([' ', '/'], "-")))
+}
