@@ -48,8 +48,7 @@ pub(crate) struct Exports {
     known: HashSet<Gid>,
     /// When the graph was last read.
     pub(crate) surveyed: Option<Instant>,
-    /// Some allow or deny rule names nodes, so an endpoint of an unknown node must not be sent to the network.
-    is_guarded: bool,
+    view: View,
     /// The type hashes that local endpoints use, keyed by the name of the topic or service and the name of the type.
     hashes: HashMap<(String, String), TypeHash>,
     /// The network has endpoints without type hashes, so each topic and service also gets a key without a hash.
@@ -66,7 +65,7 @@ pub(crate) struct Exports {
 
 impl Exports {
     pub(crate) fn new(site: Site, view: &View) -> Self {
-        Self { site, is_guarded: view.rules.are_about_nodes(), ..Self::default() }
+        Self { site, view: view.clone(), ..Self::default() }
     }
 
     /// Records the current graph. `entries` is everything in the domain, and `own` is the part that the network may
@@ -154,14 +153,16 @@ impl Exports {
     }
 
     /// Whether the endpoint left before the bridge saw it in the graph, and its messages may be forwarded all the same.
-    /// They may not if an allow or deny rule names nodes, because the endpoint's node is unknown.
-    fn is_stranger(&self, gid: &Gid) -> bool {
-        !self.is_guarded && !self.knows(gid)
+    /// They may not if the rules depend on the endpoint's node, which is unknown. `topic` is a publisher's topic, with its
+    /// name on the network.
+    fn is_stranger(&self, gid: &Gid, topic: Option<&str>) -> bool {
+        let (rules, topic) = (&self.view.rules, topic.and_then(|topic| self.view.to_domain(Kind::Publisher, topic)));
+        !topic.map_or(rules.are_about_nodes(), |topic| rules.depend_on_node(&topic)) && !self.knows(gid)
     }
 
     /// Converts a local client's GID to its GID on the network. `None`: the rules hide the client.
     pub(crate) fn client(&self, gid: &Gid) -> Option<Gid> {
-        self.shown.get(gid).map(|(key, _)| token::gid(key)).or(self.is_stranger(gid).then_some(*gid))
+        self.shown.get(gid).map(|(key, _)| token::gid(key)).or(self.is_stranger(gid, None).then_some(*gid))
     }
 
     /// Finds a local publisher by its GID. `reader` is the token of a matching remote subscription. `None`: the rules
@@ -174,7 +175,9 @@ impl Exports {
             let (id, namespace, name) = ("0".into(), "/".into(), UNKNOWN_NODE.into());
             Token { node: NodeToken { session, id, namespace, name, site, ..reader.node.clone() }, endpoint }.to_key()
         };
-        let token = self.shown.get(gid).map(|(key, _)| key.clone()).or_else(|| self.is_stranger(gid).then(stranger))?;
+        let topic = reader.endpoint.as_ref().map(|endpoint| endpoint.name.as_str());
+        let shown = self.shown.get(gid).map(|(key, _)| key.clone());
+        let token = shown.or_else(|| self.is_stranger(gid, topic).then(stranger))?;
         let source = EntityGlobalId::new(ZenohId::try_from(&gid[..8]).unwrap_or_default(), number);
         Some(ExportedPublisher { gid: token::gid(&token), token, source, qos })
     }

@@ -4,6 +4,8 @@ use crate::cable::Cable;
 use crate::common::{context, domain, node, publisher, subscription, take_all};
 use crate::program::Process;
 use crate::running::{endpoint, until};
+use nix::sys::signal::{kill, Signal};
+use nix::unistd::Pid;
 use shoal_bridge::{status, Status, Traffic};
 use shoal_rmw::{Node, Outcome, Publisher, Qos, Subscription};
 use std::sync::Arc;
@@ -26,6 +28,16 @@ impl Computer {
 
     pub fn start_bridge(&mut self) {
         self.bridge = Some(Process::start(self.domain, &self.arguments));
+    }
+
+    /// Calls `change` while the bridge is stopped, so that it sees all of the change at once.
+    pub fn while_stopped(&self, change: impl FnOnce()) {
+        let worker = Pid::from_raw(self.status().worker_pid.cast_signed());
+        kill(worker, Signal::SIGSTOP).expect("the worker runs");
+        let stat = || std::fs::read_to_string(format!("/proc/{worker}/stat")).expect("the worker runs");
+        until("its stop", || stat().contains(") T ").then_some(()));
+        change();
+        kill(worker, Signal::SIGCONT).expect("the worker runs");
     }
 
     pub fn status(&self) -> Status {

@@ -5,8 +5,6 @@ use crate::common::*;
 use crate::pair::pair;
 use crate::running::{until, Running};
 use crate::scene::scene;
-use nix::sys::signal::{kill, Signal};
-use nix::unistd::Pid;
 use shoal_rmw::Client;
 
 fn until_available(client: &Client) {
@@ -72,12 +70,9 @@ fn the_response_of_a_service_that_leaves_at_once_arrives() {
     // and the end of the service together.
     let before = pair.robot.status();
     until("the next status", || (pair.robot.status().time > before.time + 1.5).then_some(()));
-    let worker = Pid::from_raw(before.worker_pid.cast_signed());
-    kill(worker, Signal::SIGSTOP).expect("the worker runs");
-    let stat = || std::fs::read_to_string(format!("/proc/{worker}/stat")).expect("the worker runs");
-    until("its stop", || stat().contains(") T ").then_some(()));
-    echo(&service);
-    drop(service);
-    kill(worker, Signal::SIGCONT).expect("the worker runs");
+    pair.robot.while_stopped(|| {
+        echo(&service);
+        drop(service);
+    });
     assert_eq!(until("the response", || response(&client)).0, [1]);
 }

@@ -139,3 +139,17 @@ fn a_namespace_stands_before_what_goes_out() {
     assert_eq!(until_taken(&subscription(&pair.laptop.node, "/r1/up", latched(1)), 1), [[1]]);
     assert_eq!(until_taken(&subscription(&pair.robot.node, "/down", latched(1)), 1), [[2]]);
 }
+
+#[test]
+fn denied_parameters_stay_hidden_if_their_node_leaves_before_the_bridge_sees_it() {
+    let pair = pair(&["--deny", "/arm/get_parameters"], &[]);
+    let topics = ["/parameter_events", "/other"];
+    let [(allowed, events), (_publisher, other)] = topics.map(|name| pair.topic(name, depth(10)));
+    pair.robot.while_stopped(|| {
+        let arm = node(pair.robot.node.context(), "arm");
+        topics.iter().for_each(|name| _ = send(&publisher(&arm, name, depth(10)), [1]));
+    });
+    assert_eq!(until_taken(&other, 1), [[1]]);
+    send(&allowed, [2]);
+    assert_eq!(until_taken(&events, 1), [[2]]);
+}
