@@ -67,8 +67,8 @@ struct Network {
     /// Events that wait until Zenoh has computed its routes. `since` is the time at which the wait began.
     postponed: Vec<Event>,
     since: Option<Instant>,
-    /// This bridge is waiting for another bridge of this domain to create the stand-ins of some nodes. At this time it
-    /// creates those that are still missing.
+    /// When to check the stand-ins again. Some wait for another bridge of this domain to create them, or for their
+    /// messages to be sent before they are replaced.
     deferred: Option<Instant>,
 }
 

@@ -1,12 +1,12 @@
 //! Creates and removes *stand-ins*: the local entities that represent (*show*) remote nodes and endpoints. Each remote
 //! entity announces itself with a Zenoh liveliness *token*.
 
-use super::Bridge;
+use super::{Bridge, TICK};
 use crate::domain::stand_in::{RemovalCause, StandIn};
 use crate::error::Result;
 use crate::feed::receiver::{FeedReceiver, ReceiveLimits};
 use crate::format::frame::{FrameBody, Id, Site};
-use crate::format::token::{self, Token};
+use crate::format::token::{self, EndpointToken, Token};
 use crate::inward::sample_receiver::Target;
 use crate::routes::entity::Entity;
 use crate::routes::tokens;
@@ -147,9 +147,14 @@ impl Bridge {
             let humble = entity.token.endpoint.as_ref().filter(|_| entity.has_no_hash());
             let gets_hash =
                 humble.is_some_and(|old| self.exports.hash_for(old).is_some_and(|new| new != old.type_hash));
-            let gets_qos = entity
-                .matches_any_qos()
-                .is_some_and(|(old, requested)| self.exports.fitting_qos(&old.name, requested) != old.qos);
+            let differs = |old: &EndpointToken, qos| self.exports.fitting_qos(&old.name, qos) != old.qos;
+            let must_weaken = entity.matches_any_qos().is_some_and(|(old, _)| differs(old, old.qos));
+            let may_recover = entity.matches_any_qos().is_some_and(|(old, requested)| differs(old, requested));
+            // A new relay would lose the unsent messages, such as the last ones of the publisher that has just left.
+            let gets_qos = must_weaken || may_recover && self.senders.is_drained(entity);
+            if may_recover && !gets_qos {
+                self.network.deferred = least([self.network.deferred, Some(Instant::now() + TICK)]);
+            }
             if is_elsewhere == entity.node.is_some() || (gets_hash || gets_qos) && !is_elsewhere {
                 changed.push(key.clone());
             }

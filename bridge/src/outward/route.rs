@@ -100,6 +100,12 @@ impl Route {
         self.due = Some(Time::default());
     }
 
+    /// Whether no message waits to be read, or to be sent to `rmw_zenoh_cpp`.
+    pub(super) fn is_drained(&self) -> bool {
+        !self.subscriptions.relays.values().any(|relay| relay.has_news())
+            && !self.publications.values().any(Publication::is_held_up)
+    }
+
     pub(super) fn page(&self) -> Page {
         let arrived = self.publications.iter().filter_map(|(gid, publication)| Some((*gid, publication.arrived()?)));
         Page { readers: self.subscriptions.relays.keys().copied().collect(), arrived: arrived.collect() }

@@ -72,6 +72,11 @@ impl Senders {
         }
     }
 
+    /// Whether all messages for a subscription of `rmw_zenoh_cpp` have been sent.
+    pub(crate) fn is_drained(&self, subscription: &Entity) -> bool {
+        self.routes.get(&place(subscription)).is_none_or(Route::is_drained)
+    }
+
     /// Records whether the Zenoh liveliness token of an entity is absent.
     pub(crate) fn note(&mut self, entity: &Entity, is_absent: bool) {
         self.routes.get_mut(&place(entity)).into_iter().for_each(|route| route.note(entity.id(), is_absent));

@@ -2,8 +2,9 @@
 
 use crate::common::services::{echo, response};
 use crate::common::*;
-use crate::pair::{until_matched, until_taken};
-use crate::running::until;
+use crate::pair::{until_matched, until_taken, Computer};
+use crate::peer::Peer;
+use crate::running::{endpoint, until};
 use crate::scene::scene;
 use shoal_bridge::format::attachment::Attachment;
 use shoal_rmw::{graph, Kind, Qos, Reliability};
@@ -66,4 +67,24 @@ fn a_subscription_matches_publishers_of_any_qos() {
     drop(sensor);
     let shown = || graph::endpoints(&scene.context, Kind::Subscription, "/t").expect("the graph").pop();
     until("the requested QoS", || shown().filter(|shown| shown.qos == strict));
+}
+
+#[test]
+fn the_last_messages_of_a_weaker_publisher_cross_before_the_subscription_gets_its_qos_back() {
+    let endpoint = endpoint();
+    let (peer, robot) = (Peer::listen(&endpoint), Computer::new("robot", ["--connect", &endpoint], &[]));
+    let (listener, volatile) = (peer.listener("/t", latched(10)), publisher(&robot.node, "/t", depth(10)));
+    until_matched(&volatile, 1);
+    send(&volatile, [1]);
+    until("the first message", || listener.bodies().pop());
+    // After the next status, the bridge reads a changed graph without delay.
+    let before = robot.status().time;
+    until("the next status", || (robot.status().time > before + 1.5).then_some(()));
+    robot.while_stopped(|| {
+        send(&volatile, [2]);
+        drop(volatile);
+    });
+    until("the last message", || listener.bodies().contains(&vec![2]).then_some(()));
+    let shown = || graph::endpoints(robot.node.context(), Kind::Subscription, "/t").expect("the graph").pop();
+    until("the requested QoS", || shown().filter(|shown| shown.qos == latched(10)));
 }
