@@ -63,6 +63,10 @@ impl StandIn {
     pub(super) fn choose_carriers(&mut self, readers: &[(Gid, Qos)]) {
         let matching: Vec<_> = readers.iter().filter(|(_, qos)| self.matches(qos)).copied().collect();
         self.carriers.choose(&matching);
+        if self.carriers.is_empty() {
+            // The stand-in will not learn of newer messages.
+            self.newest = None;
+        }
     }
 
     /// Whether the stand-in keeps a message for late joiners, but no longer learns of newer ones.
@@ -103,7 +107,7 @@ impl StandIn {
         let has_crossed = !self.admission.max_age.is_some_and(is_late) && self.publish(&message, relayed);
         let traffic = if has_crossed { Traffic::message(message.0.len()) } else { Traffic::dropped(1) };
         self.admission.counter.add(Traffic { dropped: traffic.dropped.saturating_add(lost), ..traffic });
-        if is_new && is_latched(self.publisher.qos()) {
+        if sequence == self.carriers.last && is_latched(self.publisher.qos()) {
             self.newest = has_crossed.then_some((relayed, message));
         }
     }
@@ -117,5 +121,32 @@ impl StandIn {
             log::warn!("cannot publish a message from DDS: {reason}");
         }
         published.is_ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_bridge_common::memory::Memory;
+    use shoal_test_fixtures::{context, domain, latched, node};
+
+    #[test]
+    fn the_newest_message_is_known_only_while_a_reader_would_bring_a_newer_one() {
+        let (writer, qos) = (Guid([9; 16]), latched(1));
+        let account = Account::new(&Memory::new(1000, None, 1000, Arc::default()), "peer", &qos);
+        let admission = Admission { account, counter: Counter::default(), max_age: None, is_forwarded: false };
+        let (kind, name, type_name) = (shoal_rmw::Kind::Publisher, "/map".into(), "test/msg/Bytes".into());
+        let endpoint = Endpoint { kind, name, type_name, type_hash: (1, [7; 32]), qos };
+        let mut stand_in =
+            StandIn::new(writer, &node(&context(domain()), "n"), &endpoint, admission).expect("a stand-in");
+        for reader in [[1; 16], [2; 16]] {
+            stand_in.carriers.add_reader(reader, &qos);
+            stand_in.choose_carriers(&[(reader, qos)]);
+            assert_eq!(stand_in.known_history(&qos), None);
+            let info = SampleInfo { writer, sequence: 1, source_timestamp: 0 };
+            stand_in.receive(reader, info, Payload(vec![0, 1, 0, 0, 5]));
+            assert_eq!(stand_in.known_history(&qos), Some(5));
+            stand_in.choose_carriers(&[]);
+        }
     }
 }
