@@ -348,7 +348,7 @@ typedef struct shoal_array_s
 ///
 /// Nothing has to be known about where the arrays are: those that cannot be left in place are copied, and the message
 /// is the same. That is so when the message is short, has the other byte order or numbers that are not aligned, or when
-/// the process holds as many messages as it can, about 50. shoal_message_arrays() tells which arrays are in place.
+/// the context holds as many messages as it can, which is 56. shoal_message_arrays() tells which arrays are in place.
 ///
 /// The next message that is taken into the same one releases it, so one message can be used for many takes.
 rmw_ret_t shoal_subscription_take_in_place(

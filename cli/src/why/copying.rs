@@ -95,7 +95,7 @@ impl Copying {
                  keep fewer messages, or enlarge /dev/shm."
             }
             (Copying::Held, _) => {
-                "It asks for zero-copy, but copied its last message: its process holds 56 messages already, or the \
+                "It asks for zero-copy, but copied its last message: its context holds 56 messages already, or the \
                  message has no aligned array of 4096 bytes in this computer's byte order."
             }
             (Copying::IntraProcess, _) => {
