@@ -161,6 +161,14 @@ impl Session {
     }
 }
 
+/// LOCALHOST, so that a benchmark stays off the network, unless the user asks for ROS's default.
+fn discovery_range() -> sys::rmw_automatic_discovery_range_e {
+    match std::env::var("SHOAL_BENCH_DISCOVERY_RANGE").as_deref() {
+        Ok("SUBNET") => sys::RMW_AUTOMATIC_DISCOVERY_RANGE_SUBNET,
+        _ => sys::RMW_AUTOMATIC_DISCOVERY_RANGE_LOCALHOST,
+    }
+}
+
 fn init(api: &Functions, domain: usize) -> Result<Box<sys::rmw_context_t>> {
     // SAFETY: zero-initialised structures as the C API wants them, and out-parameters that live across the calls. The
     // enclave is copied by the allocator that the options were initialised with.
@@ -171,7 +179,7 @@ fn init(api: &Functions, domain: usize) -> Result<Box<sys::rmw_context_t>> {
         options.domain_id = domain;
         options.instance_id = 1;
         options.enclave = sys::rcutils_strdup(c"/".as_ptr(), allocator);
-        options.discovery_options.automatic_discovery_range = sys::RMW_AUTOMATIC_DISCOVERY_RANGE_LOCALHOST;
+        options.discovery_options.automatic_discovery_range = discovery_range();
         let mut context = Box::new(sys::rmw_get_zero_initialized_context());
         check("rmw_init", (api.rmw_init)(&options, &mut *context))?;
         check("rmw_init_options_fini", (api.rmw_init_options_fini)(&mut options))?;
