@@ -2,19 +2,21 @@
 """A camera driver whose images are copied once, with rclpy on rmw_shoal.
 
 It sends ten images of a white spot that moves, once it has a subscriber. Run `rclpy_detector.py`, too."""
+import contextlib
 import sys
 import time
 
 import numpy
 import rclpy
 import shoal
+from rclpy.signals import SignalHandlerOptions
 from sensor_msgs.msg import Image
 
 WIDTH, HEIGHT, COUNT = 1920, 1080, 10
 
 
 def main() -> None:
-    rclpy.init()
+    rclpy.init(signal_handler_options=SignalHandlerOptions.NO)
     node = rclpy.create_node("camera")
     publisher = node.create_publisher(Image, "image", COUNT)
     print("the camera waits for a subscriber", file=sys.stderr, flush=True)
@@ -33,4 +35,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    with contextlib.suppress(KeyboardInterrupt):
+        main()

@@ -2,9 +2,12 @@
 """A detector that reads images zero-copy, with rclpy on rmw_shoal.
 
 It finds the white spot in ten images of `rclpy_camera.py`. No image is copied, however many nodes read it."""
+import contextlib
+
 import numpy
 import rclpy
 import shoal
+from rclpy.executors import ExternalShutdownException
 from sensor_msgs.msg import Image
 
 COUNT = 10
@@ -30,4 +33,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    with contextlib.suppress(KeyboardInterrupt, ExternalShutdownException):
+        main()
