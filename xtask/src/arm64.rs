@@ -1,30 +1,24 @@
 //! `cargo xtask arm64`: the Rust tests that need no ROS, cross-compiled and run under emulation.
 //!
-//! Files, in order of dependency: `debian` (downloads and unpacks packages), `tools` (compilers and emulators),
-//! `selection` (which tests run), `system` (a whole machine with 16 KiB pages), `user` (a kernel without
+//! Files, in order of dependency: `settings`, `debian` (downloads and unpacks packages), `tools` (compilers and
+//! emulators), `selection` (which tests run), `system` (a whole machine with 16 KiB pages), `user` (a kernel without
 //! `futex_waitv`).
 
 mod debian;
 mod selection;
+mod settings;
 mod system;
 mod tools;
 mod user;
 
 use crate::run::Failure;
-use crate::{interrupt, paths, rust_tests};
-use std::path::PathBuf;
+use crate::{interrupt, rust_tests};
 use std::time::Instant;
 use tools::Tools;
 
 /// The packages whose tests run. The others need ROS 2 libraries, which exist for arm64 only as part of an
 /// installation.
 const PACKAGES: [&str; 4] = ["shoal-shm", "shoal-registry", "shoal-rmw", "shoal-capture"];
-
-/// The emulated CPU, that of the Raspberry Pi 5. It supports 16 KiB pages.
-const CPU: &str = "cortex-a76";
-
-/// The environment variable that makes the tests' watchdogs wait longer, and its value.
-const SLOWDOWN: (&str, &str) = ("SHOAL_TEST_SLOWDOWN", "10");
 
 /// Which tests to run.
 #[derive(clap::Args)]
@@ -52,14 +46,4 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     })?;
     println!("{} s to set up and build, {} s to test", built.as_secs(), (start.elapsed() - built).as_secs());
     counts.close()
-}
-
-/// The folder for everything that this task downloads, builds and logs.
-fn home() -> PathBuf {
-    paths::target().join("arm64")
-}
-
-/// The log of one emulator or test program.
-fn log(name: &str) -> PathBuf {
-    home().join("logs").join(format!("{}.log", name.replace([' ', '/'], "-")))
 }

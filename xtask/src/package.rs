@@ -5,6 +5,7 @@ mod colcon;
 mod cross;
 mod deb;
 mod installed;
+mod kind;
 #[cfg(test)]
 mod requirements;
 mod source;
@@ -16,34 +17,8 @@ use crate::prefix::{self, Distro, Prefix};
 use crate::run::{at, Failure};
 use crate::{machine, paths};
 use deb::Architecture;
-use std::path::{Path, PathBuf};
-
-/// One of the two packages, in any format.
-#[derive(Copy, Clone)]
-enum Package {
-    /// The plugin, `shoal` and the DDS bridge, and the Zenoh bridge unless `SHOAL_WITH_BRIDGE` leaves it out.
-    Plugin,
-    /// Only the Zenoh bridge.
-    Bridge,
-}
-
-impl Package {
-    /// The name of the ROS 2 package.
-    fn name(self) -> &'static str {
-        match self {
-            Package::Plugin => "rmw_shoal",
-            Package::Bridge => "rmw_shoal_bridge",
-        }
-    }
-
-    /// The folder of its `CMakeLists.txt` and `pyproject.toml`.
-    fn folder(self) -> PathBuf {
-        match self {
-            Package::Plugin => paths::workspace().to_owned(),
-            Package::Bridge => paths::workspace().join("packaging/bridge"),
-        }
-    }
-}
+use kind::Package;
+use std::path::Path;
 
 /// What to build.
 #[derive(clap::Args)]

@@ -3,6 +3,7 @@
 //! apt runs with its own sources and state here. So this needs no root, installs nothing, and gets the same packages on
 //! Debian and on Ubuntu, which has no kernel with 16 KiB pages.
 
+use super::settings;
 use crate::machine;
 use crate::run::{self, at, Failure};
 use std::path::{Path, PathBuf};
@@ -23,7 +24,7 @@ pub struct Packages {
 impl Packages {
     /// Returns the folder with the packages' files. Downloads them unless an earlier run has finished doing that.
     pub fn find_or_fetch(&self) -> Result<PathBuf, Failure> {
-        let folder = super::home().join(self.folder);
+        let folder = settings::home().join(self.folder);
         let (stamp, names) = (folder.join(format!(".unpacked-{}", self.architecture)), self.names.join(" "));
         if std::fs::read_to_string(&stamp).is_ok_and(|unpacked| unpacked == names) {
             return Ok(folder);
@@ -65,7 +66,7 @@ struct Apt {
 impl Apt {
     /// Writes the configuration. That of the machine is read first, so its proxy applies.
     fn new(architecture: &str) -> Result<Apt, Failure> {
-        let state = super::home().join("apt").join(architecture);
+        let state = settings::home().join("apt").join(architecture);
         for folder in ["lists/partial", "archives/partial", "empty"].map(|name| state.join(name)) {
             at(&folder, std::fs::create_dir_all(&folder))?;
         }

@@ -1,5 +1,6 @@
 //! Which tests of a program run, and their results.
 
+use super::settings;
 use super::tools::Tools;
 use crate::counts::Counts;
 use crate::logged::Ended;
@@ -71,7 +72,7 @@ impl Selection<'_> {
         }
         let mut counts = Counts::default();
         self.skipped.iter().for_each(|(test, why)| counts += Counts::skip(&format!("{} {test}", self.name), why));
-        counts += rust_tests::report(&self.name, &ended, &super::log(&self.name));
+        counts += rust_tests::report(&self.name, &ended, &settings::log(&self.name));
         counts
     }
 }

@@ -4,8 +4,8 @@
 
 use super::debian::Packages;
 use super::selection::{Emulator, Listed, Selection};
+use super::settings::{self, SLOWDOWN};
 use super::tools::{quoted, Tools};
-use super::SLOWDOWN;
 use crate::counts::Counts;
 use crate::logged::{self, Ended};
 use crate::run::{self, at, Failure};
@@ -84,7 +84,7 @@ impl Machine {
         if selections.is_empty() {
             return Ok(Counts::default());
         }
-        let (initrd, log) = (self.pack(tools, &selections)?, super::log(NAME));
+        let (initrd, log) = (self.pack(tools, &selections)?, settings::log(NAME));
         eprintln!("xtask: booting the arm64 machine. Its console is {}", log.display());
         let mut ended = logged::run(self.qemu(tools, &initrd), LIMIT, &log)?;
         ended.output = ended.output.replace('\r', "");
@@ -95,7 +95,7 @@ impl Machine {
         println!("{NAME}: {machine}");
         let mut counts = Counts::default();
         for selection in &selections {
-            let (part, log) = (part_of(&ended.output, &selection.name), super::log(&selection.name));
+            let (part, log) = (part_of(&ended.output, &selection.name), settings::log(&selection.name));
             at(&log, std::fs::write(&log, &part.output))?;
             counts += selection.report(part);
         }
@@ -104,7 +104,7 @@ impl Machine {
 
     fn qemu(&self, tools: &Tools, initrd: &Path) -> Command {
         let mut qemu = tools.command("usr/bin/qemu-system-aarch64");
-        qemu.args(["-M", "virt", "-cpu", super::CPU, "-smp", "2", "-m", "4G", "-nic", "none", "-no-reboot"]);
+        qemu.args(["-M", "virt", "-cpu", settings::CPU, "-smp", "2", "-m", "4G", "-nic", "none", "-no-reboot"]);
         qemu.args(["-display", "none", "-monitor", "none", "-serial", "stdio"]);
         qemu.arg("-kernel").arg(&self.kernel).arg("-initrd").arg(initrd);
         // The kernel puts options that it does not know into the environment of `/init`.
@@ -115,10 +115,10 @@ impl Machine {
     /// Writes the initial RAM disk: the userland, `/init`, and the programs and their packages. Tests find their sample
     /// files by absolute paths, so programs and packages have the same paths as on this machine.
     fn pack(&self, tools: &Tools, selections: &[Selection<'_>]) -> Result<PathBuf, Failure> {
-        let (initrd, init) = (super::home().join("initrd"), self.userland.join("init"));
+        let (initrd, init) = (settings::home().join("initrd"), self.userland.join("init"));
         at(&init, std::fs::write(&init, init_script(selections)))?;
         at(&init, std::fs::set_permissions(&init, std::fs::Permissions::from_mode(0o755)))?;
-        let tests = super::home().join("tests");
+        let tests = settings::home().join("tests");
         let _ = std::fs::remove_dir_all(&tests);
         at(&tests, std::fs::create_dir(&tests))?;
         for Selection { program, .. } in selections {

@@ -3,6 +3,7 @@
 //! They run from the folders into which they were unpacked, with Debian's libraries and this machine's C library.
 
 use super::debian::Packages;
+use super::settings;
 use crate::machine;
 use crate::run::{self, at, Failure};
 use std::os::unix::fs::PermissionsExt;
@@ -60,7 +61,7 @@ impl Tools {
     /// A command for cargo that compiles for arm64.
     pub fn cargo(&self, verb: &str) -> Command {
         let mut cargo = run::cargo();
-        cargo.args([verb, "--target", TARGET, "--target-dir"]).arg(super::home().join("build"));
+        cargo.args([verb, "--target", TARGET, "--target-dir"]).arg(settings::home().join("build"));
         cargo.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", &self.gcc);
         cargo.env("CC_aarch64_unknown_linux_gnu", &self.gcc).env("AR_aarch64_unknown_linux_gnu", &self.ar);
         // The programs are loaded into the emulated machine's memory, where debug information would only cost time.
@@ -79,7 +80,7 @@ impl Tools {
     /// A command for qemu-user. The caller adds QEMU's further options, and the program for arm64.
     pub fn qemu_user(&self) -> Command {
         let mut qemu = self.command("usr/bin/qemu-aarch64");
-        qemu.args(["-cpu", super::CPU, "-L"]).arg(self.root.join("usr/aarch64-linux-gnu"));
+        qemu.args(["-cpu", settings::CPU, "-L"]).arg(self.root.join("usr/aarch64-linux-gnu"));
         qemu
     }
 }
@@ -123,7 +124,7 @@ fn libraries(root: &Path) -> String {
 
 /// Writes a script that runs `line` with the script's arguments.
 fn script(name: &str, line: &str) -> Result<PathBuf, Failure> {
-    let path = super::home().join(format!("aarch64-{name}"));
+    let path = settings::home().join(format!("aarch64-{name}"));
     at(&path, std::fs::write(&path, format!("#!/bin/sh\n{line} \"$@\"\n")))?;
     at(&path, std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)))?;
     Ok(path)

@@ -1,8 +1,9 @@
 //! The Debian packages `ros-<distribution>-rmw-shoal` and `…-rmw-shoal-bridge`. A `CMakeLists.txt` lists the files of
 //! each, and `packaging/debian/package.cmake` has their Debian metadata.
 
+use super::kind::Package;
 use super::tools::Tools;
-use super::{bridge, cross, installed, Package};
+use super::{bridge, cross, installed};
 use crate::capi::Domain;
 use crate::counts::Counts;
 use crate::logged::run_one;

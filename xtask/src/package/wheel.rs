@@ -1,6 +1,7 @@
 //! The wheels `rmw-shoal` and `rmw-shoal-bridge`, for ROS 2 from PyPI. A `pyproject.toml` lists the files of each.
 
-use super::{bridge, Package};
+use super::bridge;
+use super::kind::Package;
 use crate::bundled::children;
 use crate::capi::Domain;
 use crate::cases;
