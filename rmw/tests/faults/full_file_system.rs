@@ -164,14 +164,17 @@ fn scenario(space: &Space) {
     // More than the registry has slots for at the start.
     let many = |_| space.run("slots", || Publisher::new(&node, "/many", bytes_type(), depth(1)));
     assert_eq!((0..150).map(many).collect::<Vec<_>>().len(), 150);
-    filter(space, &node);
+    filter(space);
     lend(space, &node);
     serve(space, &node);
     share(space, &node);
 }
 
 /// A reader with a filter asks publishers to keep more samples.
-fn filter(space: &Space, node: &Arc<Node>) {
+fn filter(space: &Space) {
+    // A new context has no spare memory, which would hold these small messages without a new page.
+    let context = space.run("context", || Context::new(options()));
+    let node = &space.run("node", || Node::new(&context, "f", "/"));
     let publisher = space.run("publisher", || Publisher::new(node, "/rare", bytes_type(), depth(2)));
     let subscription = space.run("filtered", || {
         let options = SubscriptionOptions { filter: Some(Arc::new(Rare)), ..SubscriptionOptions::default() };
