@@ -58,7 +58,7 @@ def must(true: bool, otherwise: str) -> None:
 
 
 def start_dds_bridge(ros: Environment) -> None:
-    """The DDS bridge has to find the Fast DDS of the wheels. It runs without a network, so that DDS reaches nobody."""
+    """The DDS bridge has to find the Fast DDS of the wheels. It runs without a network, so no multicast leaves."""
     offline = ["unshare", "--user", "--map-current-user", "--net"]
     if subprocess.run([*offline, "true"]).returncode != 0:
         print("the DDS bridge is not started: this machine allows no network namespace")

@@ -126,7 +126,7 @@ impl Machine {
             copy.args(["--recursive", "--parents"]).args([&program.path, &program.package, &tests]);
             run::run(&mut copy)?;
         }
-        // Some tests run as another user, who has to reach the files whatever the umask is here.
+        // Some tests run as another user, so the files must be readable by all, whatever the umask is.
         run::run(Command::new("chmod").args(["--recursive", "a+rX"]).arg(&tests))?;
         let archives = at(&initrd, File::create(&initrd))?;
         for folder in [&tests, &self.userland] {
