@@ -39,7 +39,7 @@ def create_subscription(node: Node, message_type: type | None = None, topic: str
     Long arrays are in the publisher's shared memory. An array, and whatever refers to it, can be kept as long as you
     like: its memory stays as it is, even after the publisher has ended. Copy what you want to change.
 
-    A process can keep about 50 messages in this way. Further ones are copied, and so is every message on another RMW.
+    A context can keep 56 messages in this way. Further ones are copied, and so is every message on another RMW.
     It can subscribe to 256 combinations of a type and `fields`; a further one raises shoal.Error."""
     kind = _one_of(message_type=message_type, msg_type=msg_type)
     profile = _one_of(qos=qos, qos_profile=qos_profile)
