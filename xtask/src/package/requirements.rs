@@ -47,7 +47,7 @@ fn a_cargo_that_is_new_enough_is_taken_and_another_program_is_not() {
 fn the_readme_has_the_rust_versions_of_the_manifests() {
     let oldest = |manifest: &'static str| manifest.split("rust-version = \"").nth(1)?.split('"').next();
     let plugin = oldest(include_str!("../../../Cargo.toml")).expect("a version");
-    let bridge = oldest(include_str!("../../../bridge/Cargo.toml")).expect("a version");
+    let bridge = oldest(include_str!("../../../bridges/zenoh/Cargo.toml")).expect("a version");
     let stated = format!("Rust {plugin} or newer ({bridge} for");
     assert!(include_str!("../../../README.md").contains(&stated), "the README does not have '{stated}'");
 }

@@ -1,0 +1,203 @@
+//! Reads the DDS graph in a thread of its own, and translates it into ROS nodes and endpoints.
+//!
+//! The topic `/a` is `rt/a` on DDS. The service `/a` is a reader of `rq/aRequest` and a writer of `rr/aReply`, and its
+//! client is the opposite pair. The bridge parses the announcements of nodes itself, because the plugin cannot read
+//! those of ROS 2 Humble.
+
+use crate::announcement::Announcement;
+use crate::entity::{Endpoint, Guid, ParticipantId, TypeHash};
+use crate::error::Result;
+use crate::fast_dds::{DdsNode, DdsReader, DdsWriter, Discovered, GraphWatcher};
+use parking_lot::Mutex;
+use shoal_bridge_core::names::from_dds;
+use shoal_rmw::{Durability, History, Kind, Qos};
+use std::collections::{HashMap, HashSet};
+use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+const ANNOUNCEMENTS: &str = "ros_discovery_info";
+
+/// The thread checks this often whether the bridge has stopped, or an announcement has arrived.
+const POLL: Duration = Duration::from_millis(50);
+
+/// After reading the graph, the thread pauses this many times as long as the reading took, but at most [`LONGEST_PAUSE`].
+const PAUSE_FACTOR: u32 = 4;
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// The announcements of at most this many participants that have left are kept.
+const MOST_ABSENT: usize = 1024;
+
+/// The participants and endpoints on DDS, without those of this bridge.
+pub(crate) struct Graph {
+    /// When the thread began to read this graph.
+    pub(crate) read_at: Instant,
+    /// The participants that use ROS. `None`: the participant's announcement has not arrived yet.
+    pub(crate) announcements: HashMap<ParticipantId, Option<Announcement>>,
+    /// A service is identified by its request reader, and a client by its request writer.
+    pub(crate) endpoints: Vec<(Guid, Endpoint)>,
+}
+
+impl Graph {
+    pub(crate) fn empty() -> Self {
+        Self { read_at: Instant::now(), announcements: HashMap::new(), endpoints: Vec::new() }
+    }
+}
+
+/// The latest announcement of each participant, and when it arrived.
+type Announcements = Mutex<HashMap<ParticipantId, (Instant, Announcement)>>;
+
+/// Runs the thread until it is dropped.
+pub(crate) struct Discovery {
+    stop: Sender<()>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Discovery {
+    /// Calls `on_graph` after each change. `own` is the participant of this bridge.
+    pub(crate) fn start(
+        node: &Arc<DdsNode>,
+        own: ParticipantId,
+        on_graph: impl Fn(Graph) + Send + 'static,
+    ) -> Result<Self> {
+        let announcements = Arc::<Announcements>::default();
+        let received = announcements.clone();
+        let reader = DdsReader::new(node, &announcement_endpoint(node)?, move |info, message| {
+            if let Some(announcement) = Announcement::parse(message.body(), message.is_little_endian()) {
+                received.lock().insert(info.writer.participant(), (Instant::now(), announcement));
+            }
+        })?;
+        let (watcher, (stop, stopped)) = (GraphWatcher::new(node)?, channel());
+        let reading = GraphReader { node: node.clone(), own, announcements, _reader: reader };
+        let thread = std::thread::Builder::new().name("discovery".into());
+        Ok(Self { stop, thread: Some(thread.spawn(move || reading.run(watcher, &stopped, on_graph))?) })
+    }
+}
+
+impl Drop for Discovery {
+    fn drop(&mut self) {
+        // Both fail only if the thread has panicked, which ends the process.
+        let _ = self.stop.send(());
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+/// The hash is that of the plugin's own writer. A node on Cyclone DDS logs a warning for an endpoint without a hash.
+fn announcement_endpoint(node: &DdsNode) -> Result<Endpoint> {
+    let type_hash = node.writers(ANNOUNCEMENTS)?.iter().map(|writer| writer.type_hash).max().unwrap_or_default();
+    Ok(Endpoint {
+        kind: Kind::Subscription,
+        name: ANNOUNCEMENTS.into(),
+        type_name: "rmw_dds_common/msg/ParticipantEntitiesInfo".into(),
+        type_hash,
+        qos: Qos { history: History::KeepAll, durability: Durability::TransientLocal, ..Qos::DEFAULT },
+    })
+}
+
+/// The participant of the bridge that owns `node`. Call this before the node has a [`Discovery`].
+pub(crate) fn own_participant(node: &Arc<DdsNode>) -> Result<ParticipantId> {
+    // The RMW API reveals GUIDs only for endpoints. This writer never sends anything.
+    Ok(DdsWriter::new(node, &announcement_endpoint(node)?)?.guid()?.participant())
+}
+
+struct GraphReader {
+    node: Arc<DdsNode>,
+    own: ParticipantId,
+    announcements: Arc<Announcements>,
+    _reader: DdsReader,
+}
+
+impl GraphReader {
+    fn run(&self, mut watcher: GraphWatcher, stopped: &Receiver<()>, on_graph: impl Fn(Graph)) {
+        let (mut last_read, mut pause) = (None, Duration::ZERO);
+        while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
+            let has_news = || self.announcements.lock().values().any(|(arrived, _)| Some(*arrived) >= last_read);
+            pause = Duration::ZERO;
+            if has_news() || watcher.wait(POLL) {
+                let begun = Instant::now();
+                match self.read(begun) {
+                    Ok(graph) => on_graph(graph),
+                    Err(reason) => log::warn!("cannot read the DDS graph: {reason}"),
+                }
+                (last_read, pause) = (Some(begun), LONGEST_PAUSE.min(begun.elapsed() * PAUSE_FACTOR));
+            }
+        }
+    }
+
+    fn read(&self, read_at: Instant) -> Result<Graph> {
+        let mut endpoints = Vec::new();
+        for topic in self.node.topics()? {
+            if let Some(name) = topic.strip_prefix("rt") {
+                endpoints.extend(describe(Kind::Publisher, name, "", self.remote(self.node.writers(&topic)?)));
+                endpoints.extend(describe(Kind::Subscription, name, "", self.remote(self.node.readers(&topic)?)));
+            } else if let Some(name) = topic.strip_prefix("rq").and_then(|name| name.strip_suffix("Request")) {
+                let replies = format!("rr{name}Reply");
+                let services = paired(self.remote(self.node.readers(&topic)?), || self.node.writers(&replies))?;
+                let clients = paired(self.remote(self.node.writers(&topic)?), || self.node.readers(&replies))?;
+                endpoints.extend(describe(Kind::Service, name, "_Request", services));
+                endpoints.extend(describe(Kind::Client, name, "_Request", clients));
+            }
+        }
+        // A ROS participant creates these two endpoints before all others. They are read last, so that the participant
+        // of each endpoint above is recognized as one that will announce its nodes.
+        let announcers = [self.node.writers(ANNOUNCEMENTS)?, self.node.readers(ANNOUNCEMENTS)?];
+        let announcers: HashSet<_> = announcers.iter().flatten().map(|found| found.guid.participant()).collect();
+        let received = &mut *self.announcements.lock();
+        // DDS does not repeat an announcement for a participant that returns after an outage. So the announcements of
+        // absent participants are kept, until there are too many of them.
+        if received.len() > announcers.len() + MOST_ABSENT {
+            received.retain(|id, (arrived, _)| announcers.contains(id) || *arrived >= read_at);
+        }
+        let announcers = announcers.into_iter().filter(|id| *id != self.own);
+        let announcements = announcers.map(|id| (id, received.get(&id).map(|(_, latest)| latest.clone()))).collect();
+        endpoints.retain(|(guid, _)| !is_deleted(guid, &announcements));
+        Ok(Graph { read_at, announcements, endpoints })
+    }
+
+    fn remote(&self, mut found: Vec<Discovered>) -> Vec<Discovered> {
+        found.retain(|endpoint| endpoint.guid.participant() != self.own);
+        found
+    }
+}
+
+/// Fast DDS 2 ignores the message with which Cyclone DDS deletes an endpoint. But a ROS process lists its endpoints in its
+/// announcement. That does not help for subscriptions, which Jazzy's `rmw_cyclonedds_cpp` lists until their node ends.
+fn is_deleted(endpoint: &Guid, announcements: &HashMap<ParticipantId, Option<Announcement>>) -> bool {
+    let participant = endpoint.participant();
+    let latest = announcements.get(&participant).and_then(Option::as_ref).filter(|_| participant.is_cyclone());
+    latest.is_some_and(|latest| latest.nodes.iter().all(|node| !node.endpoints.contains(endpoint)))
+}
+
+/// Keeps the endpoints for requests whose participant also has an endpoint for replies.
+fn paired(mut requests: Vec<Discovered>, replies: impl FnOnce() -> Result<Vec<Discovered>>) -> Result<Vec<Discovered>> {
+    if !requests.is_empty() {
+        let complete: HashSet<_> = replies()?.iter().map(|reply| reply.guid.participant()).collect();
+        requests.retain(|request| complete.contains(&request.guid.participant()));
+    }
+    Ok(requests)
+}
+
+/// Whether a text is valid as the full name of a topic, service or node.
+pub(crate) fn is_ros_name(name: &str) -> bool {
+    let is_token = |token: &str| {
+        token.starts_with(|first: char| !first.is_ascii_digit())
+            && token.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+    };
+    name.strip_prefix('/').is_some_and(|name| name.split('/').all(is_token))
+}
+
+/// Describes DDS endpoints as ROS endpoints. Skips those whose topic or type has no ROS name.
+fn describe<'a>(
+    kind: Kind,
+    name: &'a str,
+    type_suffix: &'a str,
+    found: Vec<Discovered>,
+) -> impl Iterator<Item = (Guid, Endpoint)> + 'a {
+    found.into_iter().filter(|_| is_ros_name(name)).filter_map(move |Discovered { guid, type_name, type_hash, qos }| {
+        let type_name = from_dds(&type_name)?.strip_suffix(type_suffix)?.to_owned();
+        // DDS has the hash of a service's request, but the domain compares the hash of the whole service.
+        let type_hash = if type_suffix.is_empty() { type_hash } else { TypeHash::default() };
+        Some((guid, Endpoint { kind, name: name.to_owned(), type_name, type_hash, qos }))
+    })
+}

@@ -1,0 +1,77 @@
+//! Decides which entries of the domain get a mirror on DDS.
+
+use crate::entity::{Endpoint, Gid, TypeHash};
+use shoal_bridge_core::member::{Site, ZENOH_NODE};
+use shoal_bridge_core::options::Options;
+use shoal_bridge_core::rules::Refusal;
+use shoal_rmw::{remote_identity, Detail, Kind};
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+/// The registry stores only these bits of a site.
+pub(crate) const SITE_BITS: Site = Site::MAX >> 2;
+
+/// The history depth of the mirrors of services and clients, which has to hold a burst of calls on a link that loses
+/// packets. DDS does not announce a depth, and frees a request or response when it is acknowledged.
+const CALL_DEPTH: u32 = 1000;
+
+/// A local node or endpoint that crosses.
+#[derive(Clone)]
+pub(crate) enum Export {
+    /// With its namespace on DDS.
+    Node { namespace: String, name: String },
+    /// `name` is the name in the domain, and `endpoint` has the name on DDS.
+    Endpoint { node: Gid, name: String, endpoint: Endpoint },
+}
+
+/// What the bridge needs to know about the domain.
+#[derive(Default)]
+pub(crate) struct Exports {
+    /// Nodes come before their endpoints.
+    pub(crate) wanted: Vec<(Gid, Export)>,
+    pub(crate) refused: Vec<Refusal>,
+    /// The publishers that do not cross.
+    pub(crate) hidden: HashSet<Gid>,
+    /// The hash that the crossing endpoints use, by the name of the topic or service and the name of the type.
+    pub(crate) hashes: HashMap<(String, String), TypeHash>,
+    /// The sites whose nodes another bridge shows in the domain.
+    pub(crate) shown_sites: HashSet<Site>,
+    /// The topics and services that keep their names in spite of a namespace.
+    pub(crate) not_namespaced: BTreeSet<String>,
+}
+
+impl Exports {
+    /// `dds_sites` are the sites that have a DDS bridge of their own. `own_context` is the context of this bridge.
+    pub(crate) fn of(entries: &[Detail], options: &Options, own_context: u64, dds_sites: &HashSet<Site>) -> Self {
+        let (view, mut exports) = (&options.view, Self::default());
+        let others = entries.iter().filter(|entry| entry.ctx_id != own_context);
+        exports.shown_sites = others.clone().filter_map(remote_identity).collect();
+        // The nodes of all bridges have names that begin with that of the Zenoh bridge's node.
+        let is_bridge = |entry: &Detail| entry.kind == Kind::Node && entry.name.starts_with(ZENOH_NODE);
+        let is_forwarded = |identity| options.dds.forward && !dds_sites.contains(&identity);
+        let candidates = others.filter(|entry| !is_bridge(entry) && remote_identity(entry).is_none_or(is_forwarded));
+        exports.hidden = entries.iter().filter(|entry| entry.kind == Kind::Publisher).map(|entry| entry.gid).collect();
+        for (entry, node) in view.outwards(candidates, &mut exports.refused) {
+            let Detail { kind, name, type_name, type_hash, mut qos, gid, .. } = entry.clone();
+            if kind == Kind::Node {
+                exports.wanted.push((gid, Export::Node { namespace: view.namespace.to_network(&type_name), name }));
+                continue;
+            }
+            if matches!(kind, Kind::Service | Kind::Client) {
+                qos.depth = qos.depth.max(CALL_DEPTH);
+            } else if kind == Kind::Publisher {
+                // The stand-in of another DDS bridge keeps no history, but a DDS writer needs a depth.
+                qos.depth = qos.depth.max(1);
+            }
+            let endpoint = Endpoint { kind, name: view.to_network(kind, &name), type_name, type_hash, qos };
+            if view.namespace.as_str().is_some() && endpoint.name == name {
+                exports.not_namespaced.insert(name.clone());
+            }
+            if type_hash.0 != 0 {
+                exports.hashes.entry((name.clone(), endpoint.type_name.clone())).or_insert(type_hash);
+            }
+            exports.hidden.remove(&gid);
+            exports.wanted.push((gid, Export::Endpoint { node: node.gid, name, endpoint }));
+        }
+        exports
+    }
+}

@@ -1,0 +1,221 @@
+//! Topics from DDS to the domain.
+//!
+//! Each local subscription has a DDS reader as its mirror, and each DDS writer has a publisher as its stand-in. The threads
+//! of Fast DDS publish into the domain themselves. They hold the lock of a reader while they lock a topic, so the main
+//! loop never calls into DDS while it has locked a topic.
+//!
+//! DDS sends a latched history to each latched reader. So that a large history crosses only once, a subscription that
+//! joins later is a *follower*: its mirror asks for no history, and it gets its messages through an earlier mirror.
+//!
+//! - `carriers`: decides which copy of a message is published
+//! - `stand_in`: publishes the messages of one writer
+//! - `topic`: the stand-ins of one topic, and the messages that wait for a stand-in
+
+mod carriers;
+mod stand_in;
+mod topic;
+
+use crate::entity::{Endpoint, Gid, Guid, ParticipantId};
+use crate::error::Result;
+use crate::fast_dds::{DdsNode, DdsReader};
+use carriers::is_latched;
+use parking_lot::Mutex;
+use shoal_bridge_core::memory::{Account, Memory};
+use shoal_bridge_core::options::Options;
+use shoal_bridge_core::policy::{Policy, TopicSetting};
+use shoal_bridge_core::time::span;
+use shoal_bridge_core::traffic::Counters;
+use shoal_rmw::{qos_compatible, Durability, History, Kind, Liveliness, Node, Publisher, Qos, Reliability};
+use stand_in::{Admission, StandIn};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use topic::Topic;
+
+/// The shortest and the longest interval at which the lease of a stand-in is renewed.
+const RENEWAL_PERIOD: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
+
+struct Mirror {
+    reader: DdsReader,
+    /// With the name in the domain.
+    endpoint: Endpoint,
+}
+
+struct Follower {
+    /// Only shows the subscription on DDS.
+    _reader: DdsReader,
+    node: Arc<DdsNode>,
+    /// The name in the domain.
+    topic: String,
+    /// With the name on DDS.
+    endpoint: Endpoint,
+}
+
+/// The liveliness lease of a stand-in.
+struct Lease {
+    publisher: Arc<Publisher>,
+    topic: String,
+    duration: Duration,
+    due: Instant,
+}
+
+pub(crate) struct Inward {
+    /// By the GIDs of the local subscriptions.
+    mirrors: HashMap<Gid, Mirror>,
+    followers: HashMap<Gid, Follower>,
+    /// By their names in the domain.
+    topics: HashMap<String, Arc<Mutex<Topic>>>,
+    leases: HashMap<Guid, Lease>,
+    memory: Arc<Memory>,
+    settings: Vec<TopicSetting>,
+    pub(crate) counters: Counters,
+}
+
+impl Inward {
+    pub(crate) fn new(options: &Options, memory: Arc<Memory>) -> Self {
+        let (mirrors, followers, topics, leases, counters) = Default::default();
+        Self { mirrors, followers, topics, leases, memory, settings: options.topics.clone(), counters }
+    }
+
+    /// `topic` is the name in the domain, and `endpoint` has the name on DDS.
+    pub(crate) fn add_reader(&mut self, gid: Gid, topic: &str, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<()> {
+        let shared = self.topics.get(topic).filter(|_| is_latched(&endpoint.qos) && self.can_follow(topic, endpoint));
+        if !shared.is_some_and(|shared| shared.lock().repeat_large_history(&endpoint.qos)) {
+            return self.add_mirror(gid, topic, node, endpoint);
+        }
+        // Cyclone DDS sends its history to each reliable reader of Fast DDS, even to a volatile one.
+        let qos = Qos { durability: Durability::Volatile, reliability: Reliability::BestEffort, ..endpoint.qos };
+        let _reader = DdsReader::new(node, &Endpoint { qos, ..endpoint.clone() }, |_, _| {})?;
+        let follower = Follower { _reader, node: node.clone(), topic: topic.to_owned(), endpoint: endpoint.clone() };
+        self.followers.insert(gid, follower);
+        Ok(())
+    }
+
+    /// Whether a mirror exists that receives all that a mirror of this subscription would.
+    fn can_follow(&self, topic: &str, subscription: &Endpoint) -> bool {
+        let wanted = Endpoint { name: topic.to_owned(), qos: reader_qos(subscription.qos), ..subscription.clone() };
+        self.mirrors.values().any(|mirror| mirror.endpoint == wanted)
+    }
+
+    fn add_mirror(&mut self, gid: Gid, topic: &str, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<()> {
+        let endpoint = Endpoint { qos: reader_qos(endpoint.qos), ..endpoint.clone() };
+        let shared = self.topics.entry(topic.to_owned()).or_default().clone();
+        shared.lock().add_reader(gid, endpoint.qos);
+        let reader = DdsReader::new(node, &endpoint, move |info, message| shared.lock().receive(gid, info, message));
+        let reader = reader.inspect_err(|_| self.change(topic, |topic| topic.remove_reader(&gid)))?;
+        self.mirrors.insert(gid, Mirror { reader, endpoint: Endpoint { name: topic.to_owned(), ..endpoint } });
+        Ok(())
+    }
+
+    pub(crate) fn remove_reader(&mut self, gid: &Gid, topic: &str) {
+        self.followers.remove(gid);
+        // Other readers take over first, so that no message is lost while this reader is destroyed.
+        let _removed = self.mirrors.remove(gid);
+        let is_orphan = |it: &Follower| it.topic == topic && !self.can_follow(topic, &it.endpoint);
+        let orphan = self.followers.iter().find(|(_, follower)| is_orphan(follower)).map(|(gid, _)| *gid);
+        if let Some((heir, Follower { node, endpoint, .. })) = orphan.and_then(|gid| self.followers.remove_entry(&gid))
+        {
+            if let Err(reason) = self.add_mirror(heir, topic, &node, &endpoint) {
+                log::warn!("a subscription of {topic:?} gets no more messages from DDS: {reason}");
+            }
+        }
+        self.change(topic, |topic| topic.remove_reader(gid));
+    }
+
+    /// `endpoint` has the name in the domain. `is_forwarded`: `node` counts as a local node.
+    pub(crate) fn add_writer(
+        &mut self,
+        guid: Guid,
+        node: &Arc<Node>,
+        endpoint: &Endpoint,
+        is_forwarded: bool,
+    ) -> Result<()> {
+        let Endpoint { name, qos, .. } = endpoint;
+        let admission = Admission {
+            account: Account::new(&self.memory, &peer_name(guid.participant()), &Qos { depth: 1, ..*qos }),
+            counter: self.counters.of(name),
+            max_age: Policy::of(&self.settings, name, None).max_age,
+            is_forwarded,
+        };
+        let stand_in = StandIn::new(guid, node, endpoint, admission)?;
+        if let Some(duration) = span(qos.lease) {
+            let publisher = stand_in.publisher.clone();
+            self.leases.insert(guid, Lease { publisher, topic: name.clone(), duration, due: Instant::now() });
+        }
+        self.topics.entry(name.clone()).or_default().lock().add_stand_in(guid, stand_in);
+        Ok(())
+    }
+
+    pub(crate) fn remove_writer(&mut self, guid: Guid, topic: &str) {
+        self.leases.remove(&guid);
+        self.change(topic, |topic| topic.remove_stand_in(&guid));
+    }
+
+    fn change(&mut self, name: &str, change: impl FnOnce(&mut Topic)) {
+        let Some(mut topic) = self.topics.get(name).map(|topic| topic.lock()) else { return };
+        change(&mut topic);
+        let is_unused = topic.is_unused();
+        drop(topic);
+        if is_unused {
+            self.topics.remove(name);
+        }
+    }
+
+    /// Sets the writers that get no stand-in, by the names of their topics in the domain. Their messages are dropped.
+    pub(crate) fn ignore(&mut self, mut writers: HashMap<String, HashSet<Guid>>) {
+        for (name, topic) in &self.topics {
+            let mut topic = topic.lock();
+            topic.ignored = writers.remove(name).unwrap_or_default();
+            topic.expire();
+        }
+    }
+
+    /// The writers whose messages have been waiting for a stand-in since before `time`. Each is described with the type
+    /// and the QoS of a subscription that it has matched.
+    pub(crate) fn waiting_writers(&self, time: Instant) -> Vec<(Guid, Endpoint)> {
+        let waiting = self.topics.values().flat_map(|topic| topic.lock().waiting_writers(time));
+        let describe = |reader: &Mirror| Endpoint { kind: Kind::Publisher, ..reader.endpoint.clone() };
+        waiting.filter_map(|(writer, reader)| Some((writer, describe(self.mirrors.get(&reader)?)))).collect()
+    }
+
+    /// The writers whose stand-ins have to be replaced, because they keep a latched message that may be outdated.
+    pub(crate) fn outdated_writers(&self) -> Vec<Guid> {
+        self.topics.values().flat_map(|topic| topic.lock().outdated_writers()).collect()
+    }
+
+    /// Renews the leases of the stand-ins whose writers are alive, and returns when the next renewal is due.
+    pub(crate) fn renew_leases(&mut self) -> Option<Instant> {
+        for lease in self.leases.values_mut().filter(|lease| lease.due <= Instant::now()) {
+            let (qos, period) =
+                (lease.publisher.qos(), (lease.duration / 4).clamp(RENEWAL_PERIOD[0], RENEWAL_PERIOD[1]));
+            let watches = |Mirror { endpoint, .. }: &&Mirror| {
+                endpoint.name == lease.topic
+                    && span(endpoint.qos.lease).is_some()
+                    && qos_compatible(qos, &endpoint.qos).is_ok()
+            };
+            // Without a reader that has a lease, Fast DDS reports only whether the writer exists.
+            let watcher = self.mirrors.values().filter(watches).min_by_key(|mirror| mirror.endpoint.qos.lease);
+            if watcher.map_or(qos.liveliness == Liveliness::Automatic, |mirror| mirror.reader.are_writers_alive()) {
+                // DDS has already waited for one lease when it reports a loss, so the stand-in gets only half a lease
+                // more. This fails only after the bridge has left the domain.
+                let _ = lease.publisher.stand_in().was_alive(lease.duration / 2);
+            }
+            lease.due = Instant::now() + period;
+        }
+        self.leases.values().map(|lease| lease.due).min()
+    }
+}
+
+/// The QoS of a subscription's mirror. The bridge takes each message at once, so the history holds only the messages that
+/// wait for a retransmission of an earlier one. The mirror keeps them all, because it may carry for deeper subscriptions.
+fn reader_qos(subscription: Qos) -> Qos {
+    match subscription.reliability {
+        Reliability::Reliable => Qos { history: History::KeepAll, depth: 0, ..subscription },
+        _ => subscription,
+    }
+}
+
+/// The name of a participant in the log and the status.
+pub(crate) fn peer_name(participant: ParticipantId) -> String {
+    format!("the DDS participant {participant}")
+}

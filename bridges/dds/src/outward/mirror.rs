@@ -1,0 +1,87 @@
+//! The DDS writers of local publishers. The main loop creates them, and the threads of the topics write to them.
+
+use crate::entity::{Endpoint, Gid};
+use crate::error::Result;
+use crate::fast_dds::{DdsNode, DdsWriter};
+use parking_lot::Mutex;
+use shoal_bridge_core::policy::{Congestion, Policy};
+use shoal_rmw::History;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+pub(super) struct Mirror {
+    node: Arc<DdsNode>,
+    pub(super) endpoint: Endpoint,
+    pub(super) writer: Mutex<DdsWriter>,
+}
+
+impl Mirror {
+    /// The user's settings for the topic become QoS policies of the writer, so that they also hold for retransmissions.
+    pub(super) fn new(node: &Arc<DdsNode>, mut endpoint: Endpoint, policy: &Policy) -> Result<Arc<Self>> {
+        let qos = &mut endpoint.qos;
+        let max_age = policy.max_age.and_then(|age| i64::try_from(age.as_nanos()).ok());
+        qos.lifespan = qos.lifespan.min(max_age.unwrap_or(i64::MAX));
+        if policy.congestion == Some(Congestion::Block) {
+            qos.history = History::KeepAll;
+        }
+        let writer = Mutex::new(DdsWriter::new(node, &endpoint)?);
+        Ok(Arc::new(Self { node: node.clone(), endpoint, writer }))
+    }
+
+    /// Replaces the writer with an empty one. The bridge does not follow a publisher without DDS readers, so the old
+    /// writer's history would be outdated for the next reader.
+    pub(super) fn clear_history(&self) {
+        match DdsWriter::new(&self.node, &self.endpoint) {
+            Ok(empty) => *self.writer.lock() = empty,
+            Err(reason) => log::warn!("{:?}: old latched messages stay on DDS: {reason}", self.endpoint.name),
+        }
+    }
+}
+
+/// What the bridge knows about a local publisher.
+pub(super) enum Lookup {
+    Mirrored(Arc<Mirror>),
+    /// The publisher must not cross.
+    Hidden,
+    /// The writer could not be created. The main loop will try again.
+    Failed,
+    /// The main loop has not handled the publisher yet, or the publisher has left.
+    Unknown,
+}
+
+pub(super) struct Mirrors {
+    /// `None`: the writer could not be created.
+    writers: Mutex<HashMap<Gid, Option<Arc<Mirror>>>>,
+    hidden: Mutex<HashSet<Gid>>,
+    /// The context of this bridge, whose ID is the first half of each stand-in's GID.
+    own_context: u64,
+}
+
+impl Mirrors {
+    pub(super) fn new(own_context: u64) -> Self {
+        Self { writers: Mutex::default(), hidden: Mutex::default(), own_context }
+    }
+
+    pub(super) fn insert(&self, gid: Gid, mirror: Option<Arc<Mirror>>) {
+        self.writers.lock().insert(gid, mirror);
+    }
+
+    pub(super) fn remove(&self, gid: &Gid) {
+        // Destroying the writer takes a while, so that happens after the lock is released.
+        let _removed = self.writers.lock().remove(gid);
+    }
+
+    pub(super) fn hide(&self, publishers: HashSet<Gid>) {
+        *self.hidden.lock() = publishers;
+    }
+
+    pub(super) fn find(&self, gid: &Gid) -> Lookup {
+        match self.writers.lock().get(gid) {
+            Some(mirror) => mirror.clone().map_or(Lookup::Failed, Lookup::Mirrored),
+            // With `--forward`, relays match the stand-ins of DDS writers, whose messages are on DDS already.
+            None if gid.starts_with(&self.own_context.to_le_bytes()) => Lookup::Hidden,
+            None if self.hidden.lock().contains(gid) => Lookup::Hidden,
+            None => Lookup::Unknown,
+        }
+    }
+}

@@ -1,0 +1,280 @@
+//! The main loop of the bridge. It keeps the graphs of both sides up to date, and sends the domain's messages. A
+//! *token* is a Zenoh liveliness token, which announces a node or endpoint on the network. A *stand-in* is the local
+//! entity that represents a remote one. A *site* is a domain on one computer.
+
+mod entities;
+mod events;
+mod leases;
+
+use crate::error::{link, Error, Result};
+use crate::format::{frame, token};
+use crate::gateway::links::Links;
+use crate::gateway::sockets::Gateway;
+use crate::inward::feed_receivers::FeedReceivers;
+use crate::inward::requests::Requests;
+use crate::inward::sample_receivers::SampleReceivers;
+use crate::link::callers::Callers;
+use crate::link::clocks::Clocks;
+use crate::link::outbox::Outbox;
+use crate::link::session::Router;
+use crate::outward::calls::Calls;
+use crate::outward::senders::Senders;
+use crate::routes::entity::Entity;
+use crate::routes::exports::Exports;
+use crate::routes::inbox::{Event, Inbox};
+use crate::routes::nodes::Nodes;
+use crate::routes::peer_rules::filters;
+use crate::routes::sites::Sites;
+use crate::routes::tokens;
+use leases::Leases;
+use shoal_bridge_core::member::{Member, Stop, ZENOH_NODE};
+use shoal_bridge_core::memory::Memory;
+use shoal_bridge_core::options::{LinkOptions, Options};
+use shoal_bridge_core::rules::Refusal;
+use shoal_bridge_core::status::{Status, StatusWriter};
+use shoal_bridge_core::time::now;
+use shoal_bridge_core::traffic::Counters;
+use shoal_rmw::{wait, Waitable};
+use std::collections::HashMap;
+use std::sync::mpsc::Receiver;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use zenoh::sample::{Sample, SampleKind};
+use zenoh::{Session, Wait};
+
+/// While a large system starts, the graph changes constantly. Reading the graph may take at most one part in this many
+/// of the bridge's time, but is never postponed for longer than [`TICK`].
+const SHARE: u32 = 10;
+
+/// How often the bridge writes its status, and removes the stand-ins of entities that have left the network.
+const TICK: Duration = Duration::from_secs(1);
+
+/// How long a bridge that is stopping waits for a busy link to send its last messages.
+const FLUSH_TIME: Duration = Duration::from_secs(2);
+
+/// What the bridge knows of the network's graph.
+#[derive(Default)]
+struct Network {
+    sites: Sites,
+    nodes: Nodes,
+    /// The remote entities. This map and the next two are keyed by liveliness token.
+    entities: HashMap<String, Entity>,
+    refused: HashMap<String, Refusal>,
+    /// The entities whose tokens have been withdrawn, and when that happened.
+    absent: HashMap<String, Instant>,
+    /// How many of the entities belong to each site.
+    of_site: HashMap<frame::Site, usize>,
+    /// Events that wait until Zenoh has computed its routes. `since` is the time at which the wait began.
+    postponed: Vec<Event>,
+    since: Option<Instant>,
+    /// When to check the stand-ins again. Some wait for another bridge of this domain to create them, or for their
+    /// messages to be sent before they are replaced.
+    deferred: Option<Instant>,
+}
+
+/// Connects a domain with the network, until it is closed.
+pub struct Bridge {
+    options: Options,
+    network: Network,
+    exports: Exports,
+    /// The local entities that the rules hide from the network.
+    hidden: Vec<Refusal>,
+    senders: Senders,
+    calls: Calls,
+    samples: SampleReceivers,
+    feeds: FeedReceivers,
+    /// The traffic that `samples` and `feeds` have received.
+    arrived: Counters,
+    requests: Requests,
+    events: Receiver<Event>,
+    inbox: Inbox,
+    member: Member,
+    outbox: Outbox,
+    callers: Callers,
+    memory: Arc<Memory>,
+    leases: Leases,
+    clocks: Clocks,
+    status: StatusWriter,
+    /// The graph of the domain has changed since the bridge last read it.
+    is_due: bool,
+    /// The earliest time at which the bridge reads the graph again.
+    next_sync: Instant,
+    next_tick: Instant,
+    _token: zenoh::liveliness::LivelinessToken,
+    router: Router,
+    gateway: Gateway,
+}
+
+impl Bridge {
+    /// Joins the domain and the network. The bridge connects in the background, so the order in which peers start does
+    /// not matter.
+    ///
+    /// # Errors
+    /// The domain cannot be joined, an endpoint cannot be used, or an address is in use.
+    pub fn start(options: Options) -> Result<Self> {
+        let member = Member::join(options.domain_id, ZENOH_NODE)?;
+        let (domain, site, wake_up) = (options.view.domain_id, member.site, member.wake_up.clone());
+        let (inbox, events) = Inbox::new(wake_up.clone());
+        let links = Links::new(move || wake_up.trigger());
+        let open = |endpoints| Router::open(&options.link, endpoints);
+        let (gateway, router) = Gateway::start(&options.link, links.clone(), filters(&options.view, &links), open)?;
+        let (session, quotas) = (router.session.clone(), options.link.quotas);
+        let space = member.context.dir().space().map_or(u64::MAX, |space| space.total);
+        let feeds = FeedReceivers::new(&session, frame::address(domain, site), &inbox)?;
+        let own = frame::bridge_token(domain, site, member.context.id(), options.name.as_str());
+        watch(&session, frame::bridge_tokens(), &inbox, |key, is_alive| Event::Bridge { key, is_alive })?;
+        watch(&session, token::all(domain), &inbox, |key, is_alive| Event::Token { key, is_alive })?;
+        let mut bridge = Self {
+            network: Network::default(),
+            exports: Exports::new(site, &options.view),
+            hidden: Vec::new(),
+            senders: Senders::new(member.context.clone(), options.topics.clone()),
+            calls: Calls::default(),
+            samples: SampleReceivers::default(),
+            feeds,
+            arrived: Counters::default(),
+            requests: Requests::default(),
+            events,
+            inbox,
+            member,
+            memory: Memory::new(space, quotas.memory, quotas.message, links.rejections.clone()),
+            outbox: Outbox { session: session.clone(), links, domain, site },
+            callers: Callers::new(router.runtime.clone()),
+            leases: Leases::default(),
+            clocks: Clocks::new(&session)?,
+            status: StatusWriter::default(),
+            is_due: true,
+            next_sync: Instant::now(),
+            next_tick: Instant::now(),
+            _token: session.liveliness().declare_token(own).wait().map_err(link("cannot show the bridge to others"))?,
+            options,
+            router,
+            gateway,
+        };
+        bridge.sync_graph()?;
+        let Options { domain_id, link: LinkOptions { listen, connect, .. }, .. } = &bridge.options;
+        let listens = listen.iter().map(|endpoint| format!("listens on {endpoint}"));
+        let connects = connect.iter().map(|endpoint| format!("connects to {endpoint}"));
+        log::info!("domain {domain_id} {}", listens.chain(connects).collect::<Vec<_>>().join(", "));
+        Ok(bridge)
+    }
+
+    /// Leaves the domain and the network without withdrawing the tokens one by one. As after a killed bridge, both
+    /// sides then wait for the next bridge.
+    pub fn close(mut self) {
+        self.gateway.close(FLUSH_TIME, || {
+            self.callers.close();
+            self.router.close();
+        });
+        self.cut_off_publishers();
+        // This fails only in a forked child.
+        let _ = self.member.context.shutdown();
+    }
+
+    /// Returns the handle that makes [`run`](Self::run) return.
+    pub fn stopper(&self) -> Stop {
+        self.member.stop.clone()
+    }
+
+    /// Runs until the bridge is [stopped](Stop::stop). Calls `is_alive` each second while it makes progress.
+    ///
+    /// # Errors
+    /// The registry of the domain is damaged, or [`Error::Outlived`].
+    pub fn run(&mut self, mut is_alive: impl FnMut()) -> Result<()> {
+        while !self.member.stop.is_requested() {
+            if self.is_due && self.next_sync <= Instant::now() {
+                self.sync_graph()?;
+            }
+            let routes = self.handle_events();
+            if self.network.deferred.take_if(|at| *at <= Instant::now()).is_some() {
+                self.settle();
+            }
+            let sending = self.senders.forward(&self.outbox, &self.exports)?;
+            if self.next_tick <= Instant::now() {
+                self.tick()?;
+                is_alive();
+            }
+            let calling = self.calls.forward((&self.outbox, &mut self.callers), &self.exports, &self.inbox);
+            self.is_due |= self.calls.are_early() && self.outbox.has_room_for_calls();
+            self.requests.answer();
+            let receiving = self.feeds.poll(&self.outbox, &self.network.sites);
+            let feeds = sending.into_iter().chain(receiving).min().map(|due| Instant::now() + TICK.min(due - now()));
+            let leases = self.renew_leases();
+            let moments =
+                [routes, feeds, calling, leases, self.network.deferred, self.is_due.then_some(self.next_sync)];
+            self.sleep(moments.into_iter().flatten().fold(self.next_tick, Instant::min))?;
+        }
+        Ok(())
+    }
+
+    fn tick(&mut self) -> Result<()> {
+        self.next_tick = Instant::now() + TICK;
+        if self.member.context.dir().is_removed() {
+            return Err(Error::Outlived("the files of the domain were removed"));
+        }
+        if self.outbox.links.is_abandoned() {
+            return Err(Error::Outlived("Zenoh no longer tries to connect"));
+        }
+        self.expire();
+        self.senders.write_ledgers();
+        self.senders.tidy();
+        self.write_status();
+        Ok(())
+    }
+
+    /// Waits until there is something to do.
+    fn sleep(&mut self, until: Instant) -> Result<()> {
+        let guards = [Waitable::Guard(self.member.node.graph_guard()), Waitable::Guard(&self.member.wake_up)];
+        let items = guards.into_iter().chain(self.senders.waitables()).chain(self.requests.waitables());
+        let items: Vec<_> = items.collect();
+        let mut ready = vec![false; items.len()];
+        wait(&self.member.context, &items, &mut ready, Some(until.saturating_duration_since(Instant::now())))?;
+        self.is_due |= ready[0];
+        Ok(())
+    }
+
+    /// Reads the graph of the domain, and updates the tokens and the stand-ins.
+    fn sync_graph(&mut self) -> Result<()> {
+        let begun = Instant::now();
+        self.is_due = false;
+        let (entries, session) = (self.member.entries()?, &self.outbox.session);
+        self.hidden.clear();
+        let own = tokens::outwards(&self.options.view, self.member.site, &entries, &mut self.hidden);
+        self.exports.survey(&self.options.view, &entries, &own, &self.member.context.demands());
+        // Listen before the tokens are declared: a remote client or publisher may send as soon as it sees a token.
+        self.requests.follow(session, &self.exports.served, &self.inbox);
+        let fed = self.feeds.follow(&self.exports);
+        self.samples.follow(session, &self.exports, &fed, &self.inbox);
+        self.exports.show(session, &own);
+        self.network.nodes.refresh(self.member.context.id(), &entries);
+        self.settle();
+        self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SHARE);
+        Ok(())
+    }
+
+    /// Writes the small files in the domain's directory that `--status` and `shoal top` read.
+    fn write_status(&mut self) {
+        let status = Status {
+            listen: self.options.link.listen.iter().map(ToString::to_string).collect(),
+            connect: self.options.link.connect.iter().map(ToString::to_string).collect(),
+            not_namespaced: self.exports.not_namespaced.clone(),
+            rejections: self.outbox.links.rejections.all(),
+            links: self.clocks.measure(&self.outbox.session, &self.outbox.links),
+            remotes: self.network.sites.names(),
+            remote_nodes: self.network.nodes.count(),
+            ..Status::new(&self.options, &mut self.arrived, &mut self.senders.counters)
+        };
+        let of_peers = self.outbox.links.refusals();
+        let refused = self.hidden.iter().chain(self.network.refused.values()).chain(&of_peers);
+        self.status.write_refused(&self.member.context, refused);
+        self.status.write(&self.member.context, status);
+    }
+}
+
+/// Sends the loop an event for each token under `key` that exists, appears or disappears.
+fn watch(session: &Session, key: String, inbox: &Inbox, event: fn(String, bool) -> Event) -> Result<()> {
+    let inbox = inbox.clone();
+    let tell = move |token: Sample| inbox.send(event(token.key_expr().to_string(), token.kind() == SampleKind::Put));
+    let tokens = session.liveliness().declare_subscriber(key).history(true).callback(tell);
+    tokens.background().wait().map_err(link("cannot listen for nodes on the network"))
+}

@@ -1,0 +1,263 @@
+//! Creates and removes *stand-ins*: the local entities that represent (*show*) remote nodes and endpoints. Each remote
+//! entity announces itself with a Zenoh liveliness *token*.
+
+use super::{Bridge, TICK};
+use crate::domain::stand_in::{RemovalCause, StandIn};
+use crate::error::Result;
+use crate::feed::receiver::{FeedReceiver, ReceiveLimits};
+use crate::format::frame::{FrameBody, Id, Site};
+use crate::format::token::{self, EndpointToken, Token};
+use crate::inward::sample_receiver::Target;
+use crate::routes::entity::Entity;
+use crate::routes::tokens;
+use shoal_bridge_core::memory::Account;
+use shoal_bridge_core::policy::Policy;
+use shoal_bridge_core::time::{least, span};
+use shoal_rmw::{Kind, Node, Relay};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The withdrawal of a token can overtake the publisher's last messages, or the news that the link is lost. So the
+/// stand-in of a publisher or subscription stays for this long after its token is withdrawn.
+const LINGER: Duration = Duration::from_secs(1);
+
+/// After a remote bridge has appeared, the next of its tokens may take this long to arrive, or as long as the link
+/// timeout if that is longer.
+const RETURN: Duration = Duration::from_secs(6);
+
+/// If the domain has another bridge with a lower context ID, this bridge waits this long for it to show a new node.
+const DEFER: Duration = Duration::from_secs(3);
+
+/// All peers together may use at most this many of the domain's 65,536 slots for nodes and endpoints.
+const MOST: usize = 49_152;
+
+impl Bridge {
+    /// Handles a token that has appeared. Tokens of this domain's own entities are ignored.
+    pub(super) fn on_token_added(&mut self, key: &str) {
+        if let Some(entity) = self.network.entities.get(key) {
+            self.network.absent.remove(key);
+            entity.site().inspect(|site| self.network.sites.note_declaration(*site, Instant::now()));
+            return self.senders.note(entity, false);
+        }
+        let is_foreign = |token: &Token| token.node.site != Some(self.member.site);
+        let (Some(original), view) = (Token::parse(key).filter(is_foreign), &self.options.view) else { return };
+        let token = match tokens::inwards(view, &original) {
+            Ok(Some(token)) => token,
+            Ok(None) => return,
+            Err(refusal) => return drop(self.network.refused.insert(key.to_owned(), refusal)),
+        };
+        if self.network.entities.len() >= MOST {
+            return self.outbox.links.rejections.refuse_entity(MOST);
+        }
+        let topic = original.endpoint.as_ref().map(|endpoint| tokens::key(view, endpoint)).unwrap_or_default();
+        let entity = Entity { gid: token::gid(key), topic, original, token, node: None, came: Instant::now() };
+        self.exports.meets_humble |= entity.has_no_hash();
+        self.is_due = true;
+        if let Some(site) = entity.site() {
+            self.network.sites.note_declaration(site, entity.came);
+            *self.network.of_site.entry(site).or_default() += 1;
+        }
+        self.network.entities.insert(key.to_owned(), entity);
+        self.show(key);
+    }
+
+    pub(super) fn on_token_removed(&mut self, key: &str) {
+        self.network.refused.remove(key);
+        match self.network.entities.get(key).filter(|entity| entity.lingers()) {
+            Some(entity) => {
+                self.network.absent.insert(key.to_owned(), Instant::now());
+                self.senders.note(entity, true);
+                let site = entity.site().filter(|site| self.network.sites.name(*site).is_some());
+                if let (Some(site), Kind::Subscription) = (site, entity.kind()) {
+                    // Probe the link: no feed (a publisher's stream to another bridge) has this ID, so the remote
+                    // bridge answers `Closed` if the link works.
+                    self.outbox.answer(site, entity.id(), 0, FrameBody::Ask);
+                }
+            }
+            None => self.remove(key, RemovalCause::Left),
+        }
+    }
+
+    /// Handles the answer to the probe that follows the withdrawal of a subscription's token. The link works, so the
+    /// subscription was deleted. Its stand-in is removed at once: otherwise a publisher would mistake the stand-in for
+    /// a new subscription, and publish too early.
+    pub(super) fn confirm_gone(&mut self, site: Site, id: Id) {
+        let is_meant = |entity: &Entity| entity.id() == id && entity.kind() == Kind::Subscription;
+        let found = self.network.absent.iter().find(|(key, _)| self.network.entities.get(*key).is_some_and(is_meant));
+        if let Some((key, _)) = found.filter(|(_, since)| !self.may_return(site, **since)) {
+            self.remove(&key.clone(), RemovalCause::Left);
+        }
+    }
+
+    /// Whether a token that is absent since `since` may return, because its bridge has restarted or reconnected and is
+    /// still declaring its tokens.
+    fn may_return(&self, site: Site, since: Instant) -> bool {
+        let limits = [self.options.link.timeout, self.options.patience].map(|limit| limit.max(RETURN));
+        self.network.sites.may_return(site, since, Instant::now(), limits)
+    }
+
+    fn remove(&mut self, key: &str, cause: RemovalCause) {
+        self.hide(key, cause);
+        self.requests.remove(&token::gid(key));
+        if let Some(site) = self.network.entities.remove(key).and_then(|entity| entity.site()) {
+            self.network.of_site.entry(site).and_modify(|count| *count -= 1);
+        }
+        self.network.absent.remove(key);
+    }
+
+    /// Removes the stand-ins whose tokens have been absent for long enough.
+    pub(super) fn expire(&mut self) {
+        for (key, since) in self.network.absent.clone() {
+            self.removal_cause(&key, since).into_iter().for_each(|cause| self.remove(&key, cause));
+        }
+        self.network.sites.forget(self.options.patience);
+        self.network.of_site.retain(|_, count| *count > 0);
+    }
+
+    /// Decides how to remove an entity whose token is absent. `None`: keep it for now, so that it can continue if the
+    /// token returns.
+    fn removal_cause(&mut self, key: &str, since: Instant) -> Option<RemovalCause> {
+        let entity = self.network.entities.get(key).filter(|_| since.elapsed() >= LINGER)?;
+        let cut_off = |since: Instant| (since.elapsed() >= self.options.patience).then_some(RemovalCause::CutOff);
+        let Some(site) = entity.site() else {
+            let lost = self.outbox.links.lost();
+            let is_cut_off = lost.is_some_and(|lost| lost + LINGER > since);
+            return if is_cut_off { cut_off(since) } else { Some(RemovalCause::Left) };
+        };
+        if self.network.sites.name(site).is_none() {
+            return cut_off(self.network.sites.changed(site).unwrap_or(since));
+        }
+        (!self.may_return(site, since) && !self.feeds.expects_more(entity.id())).then_some(RemovalCause::Left)
+    }
+
+    /// Ends the streams of all remote publishers as broken, because this bridge is stopping.
+    pub(super) fn cut_off_publishers(&mut self) {
+        let publishers = self.network.entities.iter().filter(|(_, entity)| entity.kind() == Kind::Publisher);
+        let publishers: Vec<_> = publishers.map(|(key, _)| key.clone()).collect();
+        publishers.iter().for_each(|key| self.hide(key, RemovalCause::CutOff));
+    }
+
+    /// Shows the entities that another bridge no longer shows, and hides the entities that another bridge shows. Also
+    /// recreates the stand-in of a ROS 2 Humble endpoint, which has no type hash, when the domain knows its type hash,
+    /// and an `rmw_zenoh_cpp` subscription when a local publisher that does not offer its QoS appears or leaves.
+    pub(super) fn settle(&mut self) {
+        let mut changed = Vec::new();
+        for (key, entity) in &self.network.entities {
+            let is_elsewhere = self.network.nodes.is_elsewhere(self.member.context.id(), &entity.token.node);
+            let humble = entity.token.endpoint.as_ref().filter(|_| entity.has_no_hash());
+            let gets_hash =
+                humble.is_some_and(|old| self.exports.hash_for(old).is_some_and(|new| new != old.type_hash));
+            let differs = |old: &EndpointToken, qos| self.exports.fitting_qos(&old.name, qos) != old.qos;
+            let must_weaken = entity.matches_any_qos().is_some_and(|(old, _)| differs(old, old.qos));
+            let may_recover = entity.matches_any_qos().is_some_and(|(old, requested)| differs(old, requested));
+            // A new relay would lose the unsent messages, such as the last ones of the publisher that has just left.
+            let gets_qos = must_weaken || may_recover && self.senders.is_drained(entity);
+            if may_recover && !gets_qos {
+                self.network.deferred = least([self.network.deferred, Some(Instant::now() + TICK)]);
+            }
+            if is_elsewhere == entity.node.is_some() || (gets_hash || gets_qos) && !is_elsewhere {
+                changed.push(key.clone());
+            }
+        }
+        changed.iter().for_each(|key| self.hide(key, RemovalCause::Replaced));
+        changed.iter().for_each(|key| self.show(key));
+        // Only the bridge that shows a remote client answers the client's requests.
+        for client in self.network.entities.values().filter(|entity| entity.kind() == Kind::Client) {
+            if self.network.nodes.is_elsewhere(self.member.context.id(), &client.token.node) {
+                self.requests.leave(client.gid);
+            }
+        }
+    }
+
+    /// Shows an entity in the domain, unless another bridge does so.
+    fn show(&mut self, key: &str) {
+        let (Some(entity), own) = (self.network.entities.get(key), self.member.context.id()) else { return };
+        // A publisher's limits depend on the name of its bridge, and the token with that name may arrive later.
+        let lacks_name = entity.site().is_some_and(|site| self.network.sites.name(site).is_none());
+        if self.network.nodes.is_elsewhere(own, &entity.token.node) || lacks_name && entity.kind() == Kind::Publisher {
+            return;
+        }
+        let later = entity.came + DEFER;
+        if self.network.nodes.defers(own, &entity.token.node) && later > Instant::now() {
+            self.network.deferred = self.network.deferred.into_iter().chain([later]).min();
+        } else if let Err(reason) = self.stand_for(key) {
+            // Forget the entity, or the bridge would retry forever: each attempt to show it changes the graph, and each
+            // change of the graph would cause another attempt.
+            log::warn!("cannot show {key:?} in the domain: {}", reason.to_string().escape_debug());
+            self.remove(key, RemovalCause::Left);
+        }
+    }
+
+    fn stand_for(&mut self, key: &str) -> Result<()> {
+        let Some(entity) = self.network.entities.get_mut(key) else { return Ok(()) };
+        let node = self.network.nodes.get(&self.member.context, &entity.token.node)?;
+        entity.node = Some(node.clone());
+        if let (true, Some(endpoint)) = (entity.has_no_hash(), &mut entity.token.endpoint) {
+            endpoint.type_hash = self.exports.hash_for(endpoint).unwrap_or(endpoint.type_hash);
+        }
+        let qos = entity.matches_any_qos().map(|(endpoint, qos)| self.exports.fitting_qos(&endpoint.name, qos));
+        qos.zip(entity.token.endpoint.as_mut()).into_iter().for_each(|(qos, endpoint)| endpoint.qos = qos);
+        let Some(endpoint) = &entity.token.endpoint else { return Ok(()) };
+        match endpoint.kind {
+            Kind::Publisher => self.stand_for_publisher(key, &node)?,
+            Kind::Subscription => {
+                let relay = Relay::new(&node, &endpoint.name, &endpoint.type_info(), endpoint.qos)?;
+                self.senders.add(entity, &endpoint.name, relay, &self.network.sites);
+            }
+            Kind::Service => self.calls.add(&entity.topic, entity.gid, &node, endpoint, &self.inbox)?,
+            Kind::Client => self.requests.add(&entity.topic, entity.gid, &node, endpoint)?,
+            Kind::Node => {}
+        }
+        Ok(())
+    }
+
+    fn stand_for_publisher(&mut self, key: &str, node: &Arc<Node>) -> Result<()> {
+        let Some(entity) = self.network.entities.get(key) else { return Ok(()) };
+        let Some(endpoint) = &entity.token.endpoint else { return Ok(()) };
+        let (site, session) = (entity.site(), &entity.token.node.session);
+        let bridge = site.and_then(|site| self.network.sites.name(site));
+        let peer = site.map_or_else(
+            || format!("the process {session:.32}"),
+            |site| format!("{} ({site:x})", bridge.unwrap_or("?")),
+        );
+        let (counter, max_age) =
+            (self.arrived.of(&endpoint.name), Policy::of(&self.options.topics, &endpoint.name, bridge).max_age);
+        let stand_in = StandIn::new(node, endpoint, Account::new(&self.memory, &peer, &endpoint.qos), max_age)?;
+        self.leases.add(key, &endpoint.qos);
+        if let Some(site) = site {
+            let limits = ReceiveLimits { longest: self.options.link.quotas.message as u64, max_age };
+            self.feeds.add((site, entity), FeedReceiver::new(stand_in, endpoint.qos, limits), counter, &self.exports);
+        } else {
+            let (stand_in, is_strict) = (Arc::new(stand_in.into()), max_age.is_some());
+            let target =
+                Target { stand_in, counter, max_age: least([max_age, span(endpoint.qos.lifespan)]), is_strict };
+            self.samples.add(&self.outbox.session, &entity.topic, entity.gid, target);
+        }
+        Ok(())
+    }
+
+    /// Renews the liveliness leases that are due, and returns when the next one is due.
+    pub(super) fn renew_leases(&mut self) -> Option<Instant> {
+        self.leases.poll(|key| {
+            match self.network.entities.get(key).filter(|_| !self.network.absent.contains_key(key)) {
+                Some(entity) if entity.site().is_some() => self.feeds.is_present(entity.id()),
+                Some(entity) => self.samples.is_present(&entity.topic, &entity.gid),
+                None => {}
+            }
+        })
+    }
+
+    fn hide(&mut self, key: &str, cause: RemovalCause) {
+        let Some(entity) = self.network.entities.get_mut(key) else { return };
+        let Some(_node) = entity.node.take() else { return };
+        self.leases.remove(key);
+        match (entity.kind(), entity.site()) {
+            (Kind::Publisher, Some(_)) => self.feeds.remove(entity.id(), cause),
+            (Kind::Publisher, None) => self.samples.remove(&entity.topic, &entity.gid, cause),
+            (Kind::Subscription, _) => self.senders.remove(entity),
+            (Kind::Service, _) => self.calls.remove(&entity.topic, &entity.gid),
+            (Kind::Client, _) => self.requests.remove(&entity.gid),
+            (Kind::Node, _) => {}
+        }
+    }
+}

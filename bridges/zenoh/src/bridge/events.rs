@@ -1,0 +1,126 @@
+//! Handles the events that other threads send to the main loop. A *token* announces a remote bridge, node or endpoint.
+//! A *feed* brings one publisher's messages to another bridge, in *frames*. To *show* a remote entity is to create a
+//! local one that represents it.
+
+use super::Bridge;
+use crate::format::frame::{parse_bridge_token, Frame, FrameBody, Site};
+use crate::format::token::Token;
+use crate::routes::inbox::Event;
+use shoal_bridge_core::rejections::Excess;
+use shoal_bridge_core::time::now;
+use std::time::{Duration, Instant};
+
+/// Zenoh computes its routes shortly after a router has connected, and drops messages until then. So new tokens wait
+/// for the routes. Routers may keep connecting one after another, so the wait is limited to this time.
+const LONGEST_WAIT: Duration = Duration::from_secs(5);
+
+/// The loop handles at most this many events before it sends messages again.
+const AT_ONCE: usize = 1024;
+
+impl Bridge {
+    /// Handles the pending events, and returns the time at which to call again.
+    pub(super) fn handle_events(&mut self) -> Option<Instant> {
+        let events: Vec<_> = self.events.try_iter().take(AT_ONCE).collect();
+        let (more, routes) = ((events.len() == AT_ONCE).then(Instant::now), self.routes_come());
+        if routes.is_none() {
+            self.network.since = None;
+            std::mem::take(&mut self.network.postponed).into_iter().for_each(|event| self.handle(event));
+        }
+        for event in events {
+            match event {
+                Event::Token { .. } | Event::History { .. } if routes.is_some() => self.network.postponed.push(event),
+                event => self.handle(event),
+            }
+        }
+        more.or(routes)
+    }
+
+    /// The time until which new tokens wait for Zenoh's routes at most. `None`: they need not wait.
+    fn routes_come(&mut self) -> Option<Instant> {
+        let since = *self.network.since.get_or_insert_with(Instant::now);
+        Some(since + LONGEST_WAIT).filter(|last| *last > Instant::now() && !self.outbox.links.are_routed())
+    }
+
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Bridge { key, is_alive } => self.on_bridge_token(&key, is_alive),
+            Event::Token { key, is_alive: true } => self.on_token_added(&key),
+            Event::Token { key, is_alive: false } => self.on_token_removed(&key),
+            Event::Frame(frame) => self.hear(frame),
+            Event::Received(feed) => self.feeds.note(feed),
+            Event::History { topic, place } => self.samples.fetch(&self.outbox.session, &topic, &place),
+            Event::Request(query) => self.requests.ask(query),
+            Event::Asked(key) => self.calls.note(key),
+            Event::Unanswered(request) => self.calls.repeat(request),
+        }
+    }
+
+    /// Handles the token of a remote bridge that has appeared or disappeared.
+    fn on_bridge_token(&mut self, key: &str, is_alive: bool) {
+        let other = parse_bridge_token(key).filter(|(_, site, _)| *site != self.member.site);
+        let (Some((domain, site, name)), own) = (other, self.options.view.domain_id) else { return };
+        match (is_alive, domain == own) {
+            (true, true) => log::info!("reaches the bridge {name:?}"),
+            (true, false) => {
+                return log::info!(
+                    "the bridge {name:?} is in domain {domain} and this one in {own}, so nothing crosses between them; \
+                     to join it, give --network-domain {domain}"
+                )
+            }
+            (false, true) => {}
+            (false, false) => return,
+        }
+        let sites = &mut self.network.sites;
+        sites.note(site, key, is_alive.then_some(name));
+        self.senders.update_site(site, sites);
+        // Remote publishers are shown only once the name of their bridge is known, so have the main loop check them
+        // again.
+        self.is_due = true;
+    }
+
+    /// Handles a frame. All bridges of this domain receive it, and only the bridge that shows the sender's nodes
+    /// answers.
+    fn hear(&mut self, frame: Frame) {
+        let is_elsewhere = self.network.nodes.is_site_elsewhere(self.member.context.id(), frame.from);
+        if is_elsewhere || self.network.sites.name(frame.from).is_none() {
+            return;
+        }
+        if frame.says == FrameBody::Closed {
+            self.confirm_gone(frame.from, frame.feed);
+        }
+        match &frame.says {
+            FrameBody::Offer(offer) if !self.admit(frame.from, &offer.token) => {
+                self.outbox.answer(frame.from, frame.feed, frame.round, FrameBody::Refuse);
+            }
+            FrameBody::Offer(_) | FrameBody::Entries(_) | FrameBody::Alive(_) | FrameBody::Closed => {
+                self.feeds.hear(frame, &self.outbox)
+            }
+            FrameBody::Ask | FrameBody::Accept(_) | FrameBody::Refuse | FrameBody::Receipt(_) => {
+                self.senders.hear(now(), frame, &self.outbox)
+            }
+        }
+    }
+
+    /// Shows a publisher that offers a feed, even if its token has not arrived. Returns false if the rules or the
+    /// quota refuse the publisher.
+    fn admit(&mut self, site: Site, key: &str) -> bool {
+        if self.network.entities.contains_key(key) || self.network.refused.contains_key(key) {
+            return self.network.entities.contains_key(key);
+        }
+        // Check the quota here too: the gateway, which checks each link's traffic, counts only tokens, and may have
+        // refused this publisher's token. The publisher has to be of the sender's site, or it would not be counted.
+        if Token::parse(key).is_none_or(|token| token.node.site != Some(site)) {
+            return false;
+        }
+        if self.outbox.links.sum_behind(site, &self.network.of_site) >= self.options.link.quotas.entities {
+            let name = self.network.sites.name(site).unwrap_or_default();
+            self.outbox.links.rejections.exceed(&format!("{name} ({site:x})"), Excess::Entities);
+            return false;
+        }
+        self.on_token_added(key);
+        // If the publisher cannot be shown now, its next offer causes another attempt.
+        let is_admitted = !self.network.refused.contains_key(key);
+        self.on_token_removed(key);
+        is_admitted
+    }
+}

@@ -1,0 +1,135 @@
+//! Publishes the entries of a feed in the domain, and finds out how far the subscriptions have taken them. A *feed*
+//! brings one remote publisher's stream here, as numbered *entries*. The *stand-in* is the local publisher that
+//! represents the remote one.
+
+use super::ends::{Sink, Unpublished};
+use crate::format::frame::{Entry, Id, Item, Position, Receipt};
+use crate::routes::exports::LocalSubscription;
+use shoal_bridge_core::traffic::Traffic;
+use shoal_rmw::{Demand, Relayed};
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::time::Duration;
+
+/// At most this many gaps in the sequence numbers are remembered, to translate the progress of slow subscriptions.
+const JUMPS: usize = 4096;
+
+/// The stream that a stand-in publishes. A different stream needs a new stand-in.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Purpose {
+    /// Identifies the original stream, so that subscriptions recognize duplicates. See [`Relayed::origin`].
+    pub(super) origin: u32,
+    /// How long a consumer's claim of an item lasts, if the stream is a work queue.
+    pub(super) lease: Option<Duration>,
+}
+
+/// An entry, and what the receiver knows of it.
+pub(super) struct Arrival<'a, P: ?Sized> {
+    pub(super) entry: &'a Entry,
+    pub(super) payload: &'a P,
+    /// The position of the entry's message in the payload. `None`: the entry has no message, or the message is too old.
+    pub(super) at: Option<Range<usize>>,
+    /// How many messages directly before this entry were lost.
+    pub(super) dropped: u64,
+    /// Some subscription must get every message of this publisher.
+    pub(super) is_lossless: bool,
+    /// The messages have an age limit, so a missing message does not break a lossless stream.
+    pub(super) expires: bool,
+}
+
+/// What one stand-in has published.
+#[derive(Default)]
+pub(super) struct Delivery {
+    pub(super) purpose: Purpose,
+    /// The position of the last entry. `None`: no entry has arrived yet.
+    pub(super) position: Option<Position>,
+    /// Translates sequence numbers. Each pair has a number of the stand-in, and the offset to the remote publisher's
+    /// numbers from there on.
+    jumps: VecDeque<(u64, u64)>,
+    /// The items of a work queue that are not acknowledged: the stand-in's number, and the publisher's.
+    open: Vec<(u64, u64)>,
+    /// A lossless subscription has lost a message, so the stream has to end as broken.
+    has_hole: bool,
+}
+
+impl Delivery {
+    pub(super) fn new(purpose: Purpose) -> Self {
+        Self { purpose, ..Self::default() }
+    }
+
+    /// Publishes an entry. `None`: a lossless message found no room, or a work queue item could not be published. The
+    /// caller has to retry.
+    pub(super) fn deliver<S: Sink>(&mut self, sink: &mut S, arrival: Arrival<'_, S::Payload>) -> Option<Traffic> {
+        let Arrival { entry, payload, at, dropped, is_lossless, expires } = arrival;
+        let mut traffic = Traffic::dropped(dropped);
+        match entry.item {
+            // Skip a work queue item that is here already: after the sending bridge was killed, its successor sends the
+            // unacknowledged items again.
+            Item::Message { .. } if self.open.iter().any(|(_, item)| *item == entry.position.sequence) => {}
+            Item::Message { length, source_timestamp, is_history } => {
+                let (origin, sequence) = self.identity(sink, entry.position);
+                let relayed = Relayed { origin, sequence, is_history, source_timestamp };
+                traffic += match at.map(|at| sink.publish(payload, at, relayed)) {
+                    Some(Ok(own)) => {
+                        self.note_numbers(own, entry.position.sequence);
+                        Traffic::message(length)
+                    }
+                    Some(Err(Unpublished::NoRoom)) if is_lossless => return None,
+                    Some(Err(_)) if self.purpose.lease.is_some() => return None,
+                    Some(Err(_)) | None => Traffic::dropped(1),
+                };
+            }
+            _ => {}
+        }
+        self.has_hole |= traffic.dropped > 0 && is_lossless && !expires;
+        // The sender repeats the end of a stream when it starts the feed again. Ending a stream twice has no effect.
+        match entry.item {
+            Item::EndOfDay => sink.end_day(),
+            Item::Finished if !self.has_hole => sink.finish(),
+            Item::Finished | Item::Broken => sink.break_off(),
+            Item::Nothing | Item::Message { .. } | Item::Left => {}
+        }
+        self.position = Some(entry.position);
+        Some(traffic)
+    }
+
+    /// The origin and number by which subscriptions recognize a duplicate. Items of a work queue get fresh numbers,
+    /// because they arrive in any order and must never be skipped.
+    fn identity(&self, sink: &impl Sink, position: Position) -> (u32, u32) {
+        match self.purpose.lease {
+            Some(_) => (sink.identity(), position.number as u32),
+            None => (self.purpose.origin, position.sequence as u32),
+        }
+    }
+
+    fn note_numbers(&mut self, own: u64, original: u64) {
+        let larger = original.wrapping_sub(own);
+        if own == 1 {
+            // The stand-in may have replaced its publisher, whose numbers start at 1 again, so the old offsets are
+            // invalid.
+            self.jumps.clear();
+        }
+        if self.purpose.lease.is_some() {
+            self.open.push((own, original));
+        } else if self.jumps.back().is_none_or(|(_, before)| *before != larger) {
+            self.jumps.drain(..(self.jumps.len() + 1).saturating_sub(JUMPS));
+            self.jumps.push_back((own, larger));
+        }
+    }
+
+    /// The receipt, which reports to the sender what has arrived and what was taken. `None`: no entry has arrived yet.
+    /// `sink` is `None` after the publisher has left, and then no subscription is reported as behind.
+    pub(super) fn receipt(&mut self, sink: Option<&impl Sink>, readers: &[LocalSubscription]) -> Option<Receipt> {
+        let position = self.position?;
+        self.open.retain(|(own, _)| sink.is_some_and(|sink| !sink.is_acknowledged(*own)));
+        let behind = sink.filter(|_| !self.jumps.is_empty()).map(Sink::behind);
+        let behind = behind.into_iter().flatten().filter_map(|(gid, own)| -> Option<(Id, u64)> {
+            let reader = readers.iter().find(|reader| reader.gid == gid && reader.wish != Some(Demand::Work))?;
+            // Use the offset of the next message (`own + 1`). So messages that the remote publisher sent in between,
+            // and that never arrived, count as taken.
+            let jump = self.jumps.partition_point(|(from, _)| *from <= own + 1).saturating_sub(1);
+            Some((reader.id, own.wrapping_add(self.jumps[jump].1)))
+        });
+        Some(Receipt { position, behind: behind.collect(), open: self.open.iter().map(|(_, item)| *item).collect() })
+    }
+}

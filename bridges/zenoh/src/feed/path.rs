@@ -1,0 +1,76 @@
+//! What a sending bridge has measured for one remote computer: the remote clock, and the round-trip latency of the idle
+//! link.
+//!
+//! Each frame (protocol message) of the receiving bridge has the time at which it was sent. When the frame arrives, the
+//! receiver's clock shows at least that time. The estimate of the remote clock is the best of these lower bounds, plus
+//! half a round trip. Messages are stamped with the estimate. So an error can make a message seem older than it is, but
+//! younger only by that half round trip. No wall clock is involved.
+
+use shoal_bridge_core::time::{least, Time};
+use std::time::Duration;
+
+/// Two clocks are assumed to drift apart by at most one part in this many.
+const DRIFT: u32 = 10_000;
+
+/// The minimum round trip is taken over the last one or two periods of this length, so that a change to a slower route
+/// is noticed.
+const PERIOD: Duration = Duration::from_secs(30);
+
+/// A round trip is capped at this time, because a longer one is the result of an outage.
+const LONGEST_ROUND_TRIP: Duration = Duration::from_secs(1);
+
+/// The estimate of the remote clock is at most this far ahead of its lower bound.
+const LONGEST_WAY_BACK: Duration = Duration::from_millis(50);
+
+/// After this time without a report of the remote clock, the drift may have become significant.
+const FRESH: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+pub(crate) struct Path {
+    /// A local time, and a lower bound for the remote clock at that time.
+    bound: Option<(Time, Time)>,
+    /// When the receiver last reported its clock.
+    heard: Time,
+    /// The least round trip of this period and of the one before, and when this period began.
+    round_trips: [Option<Duration>; 2],
+    period: Time,
+}
+
+impl Path {
+    fn at_least(&self, now: Time) -> Option<Time> {
+        self.bound.map(|(here, there)| there + (now - here) - (now - here) / DRIFT)
+    }
+
+    /// Records a frame that the receiver sent at the remote time `there`. If it answers a frame of this bridge, `asked`
+    /// is the local time at which that frame was sent.
+    pub(super) fn note_clock(&mut self, now: Time, there: Time, asked: Option<Time>) {
+        let at_most = asked.map_or(Time(u64::MAX), |asked| there + (now - asked));
+        if self.at_least(now).is_none_or(|known| known < there || known > at_most) {
+            self.bound = Some((now, there));
+        }
+        self.heard = now;
+    }
+
+    /// Records the round trip of a short frame that was not queued after other frames of the same publisher.
+    pub(super) fn note_round_trip(&mut self, now: Time, round_trip: Duration) {
+        if now - self.period > PERIOD {
+            (self.round_trips, self.period) = ([None, self.round_trips[0]], now);
+        }
+        self.round_trips[0] = least([self.round_trips[0], Some(round_trip), Some(LONGEST_ROUND_TRIP)]);
+    }
+
+    /// The round trip of the idle link.
+    pub(super) fn round_trip(&self) -> Duration {
+        least(self.round_trips).unwrap_or_default()
+    }
+
+    /// The estimate of the receiver's clock. `None`: the receiver has not reported its clock.
+    pub(super) fn clock(&self, now: Time) -> Option<Time> {
+        self.at_least(now).map(|there| there + (self.round_trip() / 2).min(LONGEST_WAY_BACK))
+    }
+
+    /// When the receiver should report its clock again.
+    pub(super) fn stale_at(&self) -> Option<Time> {
+        self.bound.map(|_| self.heard + FRESH)
+    }
+}

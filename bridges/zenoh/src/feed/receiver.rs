@@ -1,0 +1,315 @@
+//! The receiving end of a feed. A *feed* brings one remote publisher's stream here as numbered *entries*, which a local
+//! *stand-in* publisher publishes. Each *offer* of the sender begins a *round*: one attempt to run the feed. The
+//! receiver reports its progress in *receipts*.
+
+use super::delivery::{Arrival, Delivery, Purpose};
+use super::ends::{Lane, Sink, Transmit};
+use crate::format::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Receipt, Terms, Timing, READERS};
+use crate::routes::exports::LocalSubscription;
+use shoal_bridge_core::time::{least, span, Time};
+use shoal_bridge_core::traffic::Traffic;
+use shoal_bridge_core::transit::Transit;
+use shoal_rmw::{is_lossless, qos_compatible, Demand, Qos};
+use std::time::Duration;
+
+/// A receipt is delayed by this time, so that it can cover more entries. A lossless stream gets its receipt sooner,
+/// because its publisher may be blocked.
+const GATHER: Duration = Duration::from_millis(20);
+const GATHER_LOSSLESS: Duration = Duration::from_micros(250);
+
+/// After this many unconfirmed bytes the receipt is sent at once, because the sender may have reached its limit of
+/// bytes in flight.
+const UNCONFIRMED: u64 = 8 << 10;
+
+/// Subscriptions do not wake the bridge, so the bridge polls a slow subscription. The interval grows up to this limit.
+const LONGEST_PAUSE: Duration = Duration::from_millis(500);
+
+/// The interval at which the receiver repeats its request for an offer.
+const ASK: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    /// No subscription matches, or the sender has no feed.
+    Idle,
+    Asking,
+    Open,
+}
+
+/// The limits for the messages that this bridge accepts from a publisher.
+#[derive(Clone, Copy)]
+pub(crate) struct ReceiveLimits {
+    /// The largest size in bytes.
+    pub(crate) longest: u64,
+    /// The greatest age.
+    pub(crate) max_age: Option<Duration>,
+}
+
+pub(crate) struct FeedReceiver<S> {
+    round: u32,
+    due: Option<Time>,
+    /// The stand-in. `None`: the remote publisher has left.
+    sink: Option<S>,
+    qos: Qos,
+    limits: ReceiveLimits,
+    /// The subscriptions of the domain that match.
+    readers: Vec<LocalSubscription>,
+    state: State,
+    delivery: Delivery,
+    /// Estimates the age of messages if the sender does not know this computer's clock.
+    transit: Transit,
+    /// The sender reports the liveliness of the publisher.
+    gets_heartbeats: bool,
+    was_late: bool,
+    receipt_lane: Lane,
+    confirmed: Option<Receipt>,
+    unconfirmed: u64,
+    pause: Duration,
+}
+
+fn wishes(readers: &[LocalSubscription]) -> impl Iterator<Item = (Id, &Demand)> {
+    readers.iter().filter_map(|reader| Some((reader.id, reader.wish.as_ref()?)))
+}
+
+impl<S: Sink> FeedReceiver<S> {
+    /// `qos` is the QoS profile of the remote publisher.
+    pub(crate) fn new(sink: S, qos: Qos, limits: ReceiveLimits) -> Self {
+        Self {
+            round: 0,
+            due: None,
+            sink: Some(sink),
+            qos,
+            limits,
+            readers: Vec::new(),
+            state: State::Idle,
+            delivery: Delivery::default(),
+            transit: Transit::default(),
+            gets_heartbeats: false,
+            was_late: false,
+            receipt_lane: Lane::Urgent,
+            confirmed: None,
+            unconfirmed: 0,
+            pause: GATHER,
+        }
+    }
+
+    /// When [`poll`](Self::poll) has something to do.
+    pub(crate) fn due(&self) -> Option<Time> {
+        self.due
+    }
+
+    /// Updates the list of the topic's local subscriptions.
+    pub(crate) fn follow(&mut self, all: &[LocalSubscription]) {
+        let matching = all.iter().filter(|reader| qos_compatible(&self.qos, &reader.qos).is_ok());
+        if self.sink.is_none() || matching.clone().eq(&self.readers) {
+            return;
+        }
+        let readers = matching.cloned().collect();
+        let before = std::mem::replace(&mut self.readers, readers);
+        let goes_on = self.readers.iter().any(|reader| before.iter().any(|known| known.id == reader.id));
+        if !goes_on {
+            // None of the earlier subscriptions is left. Drop the stand-in's latched messages, which become outdated:
+            // the bridge gets no newer ones while the topic has no local subscription.
+            self.renew(Purpose::default());
+        }
+        if !goes_on || wishes(&before).ne(wishes(&self.readers)) {
+            self.ask();
+        }
+    }
+
+    fn renew(&mut self, purpose: Purpose) {
+        let before = std::mem::replace(&mut self.delivery, Delivery::new(purpose));
+        let Some(sink) = &mut self.sink else { return };
+        if before.position.is_some() || before.purpose.lease.is_some() {
+            sink.renew();
+        }
+        if !sink.prepare(purpose.lease) {
+            self.delivery.purpose.lease = None;
+        }
+    }
+
+    fn ask(&mut self) {
+        if self.readers.is_empty() {
+            self.state = State::Idle;
+        } else if std::mem::replace(&mut self.state, State::Asking) != State::Asking {
+            self.due = Some(Time::default());
+        }
+    }
+
+    /// Returns the answer to an offer. `None`: no subscription matches, or the stand-in could not become a work queue.
+    pub(crate) fn accept(&mut self, now: Time, round: u32, offer: &Offer, is_extended: bool) -> Option<Transmit> {
+        let is_repeated = std::mem::replace(&mut self.round, round) == round;
+        if self.readers.is_empty() {
+            return None;
+        }
+        if is_repeated && self.state != State::Open {
+            // The sender may have got an earlier answer, which is outdated, so ask for a new round.
+            return Some(self.transmit(now, FrameBody::Ask, Lane::Urgent));
+        }
+        let lease = offer.lease.filter(|_| wishes(&self.readers).any(|(_, wish)| *wish == Demand::Work));
+        let purpose = Purpose { origin: offer.origin, lease };
+        if purpose != self.delivery.purpose {
+            self.renew(purpose);
+        }
+        if purpose != self.delivery.purpose {
+            return None;
+        }
+        (self.state, self.confirmed) = (State::Open, self.receipt());
+        self.gets_heartbeats = is_extended;
+        self.confirm_soon(now);
+        let readers = self.readers.iter().map(|reader| reader.id).take(READERS).collect();
+        let wishes = wishes(&self.readers).map(|(reader, wish)| (reader, wish.clone())).collect();
+        let accept = Accept { receipt: self.confirmed.clone(), readers, wishes };
+        Some(self.transmit(now, FrameBody::Accept(accept), Lane::Urgent))
+    }
+
+    /// Publishes the entries if they are next in order and were not delayed by an outage. Returns the counts of
+    /// published and dropped messages.
+    pub(crate) fn take(
+        &mut self,
+        now: Time,
+        round: u32,
+        (entries, timing): (&[Entry], Option<&Timing>),
+        payload: &S::Payload,
+    ) -> Traffic {
+        let (mut traffic, mut end, mut ages) = (Traffic::default(), 0usize, timing.into_iter().flat_map(|it| &it.ages));
+        let is_current = self.state == State::Open && round == self.round;
+        let is_late = timing.is_some_and(|it| it.longest_delay.is_some_and(|longest| now - it.sent > longest));
+        if !is_current || is_late {
+            // Ask for a new round: only the sender knows whether newer messages have replaced the late ones. If not, it
+            // sends the late ones again.
+            self.was_late |= is_current;
+            self.ask();
+            return traffic;
+        }
+        let may_skip = timing.is_some_and(|timing| timing.may_skip);
+        self.was_late = false;
+        self.receipt_lane = if may_skip { Lane::Datagram } else { Lane::Urgent };
+        let max_age = least([span(self.qos.lifespan), self.limits.max_age, timing.and_then(|timing| timing.max_age)]);
+        let is_lossless = is_lossless(&self.qos) && self.readers.iter().any(|reader| is_lossless(&reader.qos));
+        for entry in entries {
+            let Some(dropped) = self.missing_before(entry, may_skip) else { break };
+            let mut at = None;
+            if let Item::Message { length, source_timestamp, is_history } = entry.item {
+                let age = timing.zip(ages.next()).map(|(timing, age)| (now - timing.sent).saturating_add(*age));
+                let is_old = max_age.is_some_and(|max_age| match age {
+                    Some(age) => age > max_age,
+                    None => !is_history && self.transit.is_too_late(now, source_timestamp, max_age),
+                });
+                let start = end;
+                end = start.saturating_add(length);
+                at = (!is_old).then_some(start..end);
+            }
+            let arrival = Arrival { entry, payload, at, dropped, is_lossless, expires: max_age.is_some() };
+            let Some(more) = self.deliver(now, arrival) else { return traffic };
+            traffic += more;
+        }
+        self.unconfirmed = self.unconfirmed.saturating_add(traffic.bytes);
+        self.confirm_soon(now);
+        traffic
+    }
+
+    /// How many messages before an entry will never come. `None`: the entry is out of order, and must not be published.
+    fn missing_before(&mut self, entry: &Entry, may_skip: bool) -> Option<u64> {
+        let (last, next) = (self.delivery.position, entry.position);
+        // Only the items of a work queue come in any order. In any other stream, a step back shows that this entry or
+        // the last one has wrong numbers. The last one may then have taken the place of a message, and the sender can
+        // notice that only while this receiver still reports the wrong position.
+        let goes_back = self.delivery.purpose.lease.is_none() && last.is_some_and(|last| next.sequence < last.sequence);
+        if next.number == last.map_or(0, |last| last.number).wrapping_add(1) && !goes_back {
+            return Some(entry.dropped);
+        }
+        let Some(last) = last.filter(|last| may_skip && (next.number <= last.number || !goes_back)) else {
+            self.ask();
+            return None;
+        };
+        let own = u64::from(matches!(entry.item, Item::Message { .. }));
+        (next.number > last.number).then(|| next.sequence.saturating_sub(last.sequence).saturating_sub(own))
+    }
+
+    /// Publishes one entry. `None`: the entry was not published, and the next round has to bring it again.
+    fn deliver(&mut self, now: Time, arrival: Arrival<'_, S::Payload>) -> Option<Traffic> {
+        let Entry { position, item, .. } = *arrival.entry;
+        let Some(sink) = &mut self.sink else {
+            self.delivery.position = Some(position);
+            return Some(Traffic::default());
+        };
+        let traffic = self.delivery.deliver(sink, arrival);
+        if traffic.is_none() {
+            (self.state, self.due) = (State::Asking, Some(now + ASK));
+        }
+        self.sink.take_if(|_| item == Item::Left);
+        traffic
+    }
+
+    fn confirm_soon(&mut self, now: Time) {
+        self.pause = if is_lossless(&self.qos) { GATHER_LOSSLESS } else { GATHER };
+        let pause = if self.unconfirmed >= UNCONFIRMED { GATHER_LOSSLESS } else { self.pause };
+        self.due = least([self.due, Some(now + pause)]);
+    }
+
+    /// The sender reports that the publisher was alive at this time.
+    pub(crate) fn was_alive(&mut self, now: Time, at: Time) {
+        self.sink.iter_mut().for_each(|sink| sink.was_alive(now - at));
+    }
+
+    /// Records that the publisher's Zenoh liveliness token is present. That renews its liveliness, unless the sender
+    /// sends heartbeats.
+    pub(crate) fn is_present(&mut self) {
+        self.sink.iter_mut().filter(|_| !self.gets_heartbeats).for_each(|sink| sink.was_alive(Duration::ZERO));
+    }
+
+    /// Handles the sender's answer that it has no such feed.
+    pub(crate) fn close(&mut self, round: u32) {
+        if round == self.round {
+            self.state = State::Idle;
+        }
+    }
+
+    /// Whether the sender may still have entries, or may still wait for a receipt. A sender that is done answers the
+    /// next frame with `Closed`.
+    pub(crate) fn expects_more(&mut self) -> bool {
+        (self.confirmed, self.due) = (None, Some(Time::default()));
+        if self.state == State::Open && self.delivery.position.is_none() {
+            self.ask();
+        }
+        self.state != State::Idle
+    }
+
+    /// Whether any entry has arrived. If so, a feed that stops without an end-of-stream entry counts as broken.
+    pub(crate) fn has_begun(&self) -> bool {
+        self.delivery.position.is_some()
+    }
+
+    /// Stops accepting entries. Returns the stand-in, unless the publisher has left.
+    pub(crate) fn end(&mut self) -> Option<S> {
+        self.state = State::Idle;
+        self.sink.take()
+    }
+
+    fn receipt(&mut self) -> Option<Receipt> {
+        self.delivery.receipt(self.sink.as_ref(), &self.readers)
+    }
+
+    fn transmit(&self, now: Time, says: FrameBody, lane: Lane) -> Transmit {
+        let ReceiveLimits { longest, max_age } = self.limits;
+        let extension = Some(Extension::Receiver(Terms { now, longest, max_age, was_late: self.was_late }));
+        Transmit { extension, lane, ..Transmit::urgent(self.round, says) }
+    }
+
+    /// Returns the frame that has to be sent now, if there is one.
+    pub(crate) fn poll(&mut self, now: Time) -> Option<Transmit> {
+        self.due.take_if(|due| *due <= now)?;
+        if self.state == State::Asking {
+            self.due = Some(now + ASK);
+            return Some(self.transmit(now, FrameBody::Ask, Lane::Urgent));
+        }
+        let receipt = self.receipt().filter(|_| self.state == State::Open)?;
+        let is_new = self.confirmed.as_ref() != Some(&receipt);
+        if !receipt.behind.is_empty() || !receipt.open.is_empty() {
+            self.pause = if is_new { self.pause } else { LONGEST_PAUSE.min(self.pause * 5 / 4) };
+            self.due = Some(now + self.pause);
+        }
+        (self.confirmed, self.unconfirmed) = (Some(receipt.clone()), 0);
+        is_new.then(|| self.transmit(now, FrameBody::Receipt(receipt), self.receipt_lane))
+    }
+}

@@ -1,0 +1,404 @@
+//! The sending end of a feed. A *feed* brings one publisher's stream to one *site* (a remote domain), as numbered
+//! *entries*. Each *offer* of the sender begins a *round*: one attempt to run the feed. The receiver answers with
+//! *receipts*.
+
+use super::cursor::{history, Cursor, Limits, AT_ONCE, SHORT};
+use super::ends::{Lane, Stream, Transmit};
+use super::heartbeat::Heartbeat;
+use super::path::Path;
+use super::window::{Sent, Window};
+use super::work::{Work, POLL};
+use crate::format::frame::{
+    Accept, Entry, Extension, FrameBody, Id, Item, Offer, Position, Receipt, Terms, Timing, READERS,
+};
+use shoal_bridge_core::policy::Budget;
+use shoal_bridge_core::time::{least, span, Time};
+use shoal_bridge_core::traffic::Traffic;
+use shoal_rmw::filter::SerializedFilter;
+use shoal_rmw::{is_lossless, Demand, Peeked, Qos, Result};
+use std::collections::HashMap;
+use std::time::Duration;
+
+/// How long the sender waits for an answer before it asks again. That doubles each time, up to [`LONGEST_PAUSE`].
+const PAUSE: Duration = Duration::from_millis(250);
+const LONGEST_PAUSE: Duration = Duration::from_secs(4);
+
+/// A frame with at most so many bytes of messages may be a datagram.
+const DATAGRAM: usize = 8000;
+
+/// The subscriptions of a site that match a publisher, each with the last message before it joined.
+pub(crate) type JoinPoints = HashMap<Id, u64>;
+
+/// What the sender works with in one step.
+pub(crate) struct Step<'a, S> {
+    pub(crate) now: Time,
+    pub(crate) stream: &'a S,
+    pub(crate) bounds: &'a mut JoinPoints,
+    pub(crate) path: &'a mut Path,
+    pub(crate) limits: Limits,
+}
+
+/// Entries that go in one frame.
+#[derive(Default)]
+struct Batch {
+    entries: Vec<Entry>,
+    payload: Vec<u8>,
+    ages: Vec<Duration>,
+    traffic: Traffic,
+    /// The batch must not be lost, because it contains the first entry, the end of a day or stream, or history.
+    is_firm: bool,
+}
+
+pub(crate) struct FeedSender {
+    offer: Offer,
+    qos: Qos,
+    cursor: Cursor,
+    round: u32,
+    /// The receiver has accepted this round.
+    is_open: bool,
+    /// When the first offer of this round was sent.
+    offered: Option<Time>,
+    /// The receiver's last answer to an offer had an impossible position. See `is_possible`.
+    has_doubt: bool,
+    /// The number of the last entry.
+    number: u64,
+    window: Window,
+    lane: Lane,
+    /// The position that the receiver has confirmed. `None` before the first round.
+    arrived: Option<Position>,
+    /// The last message that each lagging subscription has taken. See [`Receipt::behind`].
+    behind: HashMap<Id, u64>,
+    filters: HashMap<Id, SerializedFilter>,
+    /// The receiver's limits and clock. `None`: the receiver runs a release that does not report them.
+    terms: Option<Terms>,
+    heartbeat: Option<Heartbeat>,
+    work: Option<Work>,
+    /// The publisher has sent nothing yet, so it may still become a work queue.
+    is_unused: bool,
+    /// When to repeat the offer, or to send an empty entry that makes the receiver send a receipt.
+    reminder: Option<Time>,
+    pause: Duration,
+}
+
+impl FeedSender {
+    /// `days` is the number of days (sessions within the stream) that the publisher had ended. `round` has to be
+    /// random, so that it differs from the rounds of other bridges.
+    pub(crate) fn new(offer: Offer, qos: Qos, days: u64, round: u32) -> Self {
+        Self {
+            offer,
+            qos,
+            cursor: Cursor::new(0, days),
+            round,
+            is_open: false,
+            offered: None,
+            has_doubt: false,
+            number: 0,
+            window: Window::new(),
+            lane: Lane::Short,
+            arrived: None,
+            behind: HashMap::new(),
+            filters: HashMap::new(),
+            terms: None,
+            heartbeat: Heartbeat::new(&qos),
+            work: None,
+            is_unused: true,
+            reminder: Some(Time::default()),
+            pause: PAUSE,
+        }
+    }
+
+    /// Begins a new round.
+    pub(crate) fn offer_again(&mut self) {
+        (self.round, self.is_open, self.offered) = (self.round.wrapping_add(1), false, None);
+        (self.reminder, self.pause) = (Some(Time::default()), PAUSE);
+    }
+
+    /// What the receiver has confirmed. `None` before the first round.
+    pub(crate) fn arrived(&self) -> Option<Position> {
+        self.arrived
+    }
+
+    /// How far a subscription has taken the messages, and how far they have arrived. `None`: that is not known yet.
+    pub(crate) fn progress(&self, reader: Id) -> Option<(u64, u64)> {
+        let arrived = self.arrived?.sequence;
+        Some(match self.shares_work() {
+            true => (self.cursor.sequence, self.cursor.sequence),
+            false => (self.behind.get(&reader).map_or(arrived, |taken| arrived.min(*taken)), arrived),
+        })
+    }
+
+    /// Whether the publisher has left, and the receiver has everything.
+    pub(crate) fn is_over(&self) -> bool {
+        self.cursor.is_over() && self.is_open && self.window.is_empty()
+    }
+
+    /// Whether the publisher is a work queue (each message, or *item*, goes to one consumer) with consumers at the
+    /// site. If so, the cursor is after the last item up to which all items are acknowledged.
+    pub(crate) fn shares_work(&self) -> bool {
+        self.work.as_ref().is_some_and(|work| work.consumers > 0)
+    }
+
+    /// Handles a frame from the receiver. Returns the counts of the messages and bytes that the frame confirms.
+    pub(crate) fn hear(
+        &mut self,
+        step: Step<'_, impl Stream>,
+        round: u32,
+        says: FrameBody,
+        terms: Option<Terms>,
+    ) -> Traffic {
+        match (says, self.is_open, round == self.round) {
+            (FrameBody::Ask, true, _) | (FrameBody::Ask, false, true) => self.offer_again(),
+            // The offer is on its way, or was lost: repeat it soon.
+            (FrameBody::Ask, false, false) => self.reminder = least([self.reminder, Some(step.now + PAUSE)]),
+            (FrameBody::Accept(accept), false, true) => {
+                self.terms = terms;
+                self.offered.inspect(|offered| step.path.note_round_trip(step.now, step.now - *offered));
+                terms.inspect(|terms| step.path.note_clock(step.now, terms.now, self.offered));
+                return self.open(step, accept);
+            }
+            (FrameBody::Receipt(receipt), true, true) => {
+                let Position { number, sequence, .. } = receipt.position;
+                self.terms = terms.or(self.terms);
+                terms.inspect(|terms| step.path.note_clock(step.now, terms.now, self.window.sent_at(number)));
+                if number > self.number || sequence > step.stream.head() {
+                    self.offer_again();
+                } else if self.arrived.is_none_or(|arrived| arrived.number <= number) {
+                    return self.confirm(step.now, receipt, step.path);
+                }
+            }
+            _ => {}
+        }
+        Traffic::default()
+    }
+
+    fn open(&mut self, step: Step<'_, impl Stream>, Accept { receipt, readers, wishes }: Accept) -> Traffic {
+        let mut traffic = Traffic::default();
+        if let Some(receipt) = receipt {
+            let Position { number, sequence, days } = receipt.position;
+            if !self.is_possible(receipt.position, step.stream) {
+                return traffic;
+            }
+            // This receipt confirms frames of an earlier round, so it may be very late. Pass a dummy `Path`, so that
+            // the delay is not recorded as the link's round-trip latency.
+            traffic = self.confirm(step.now, receipt, &mut Path::default());
+            self.number = number;
+            self.cursor.go_to(sequence, days);
+            // The subscriptions may have joined under an earlier bridge, and then need all messages after `sequence`.
+            // So lower their join points to `sequence`.
+            step.bounds.values_mut().for_each(|bound| *bound = sequence.min(*bound));
+        } else {
+            // Messages that were kept for a subscription which has left since must not go to a newer subscription.
+            let present = step.bounds.iter().filter(|(reader, _)| readers.len() >= READERS || readers.contains(reader));
+            let Some(bound) = present.map(|(_, bound)| *bound).min() else { return traffic };
+            self.begin_at(bound, step.stream);
+            self.behind = step.bounds.keys().map(|reader| (*reader, self.cursor.sequence)).collect();
+        }
+        self.window.begin_round(step.now, self.terms.is_some_and(|terms| terms.was_late));
+        self.heartbeat.iter_mut().for_each(Heartbeat::restart);
+        (self.is_open, self.has_doubt, self.reminder, self.pause) = (true, false, Some(step.now), PAUSE);
+        self.follow(wishes);
+        traffic
+    }
+
+    /// Whether the receiver's position is plausible. Another bridge of this domain may have sent messages that this
+    /// bridge has not read yet, so the receiver is asked a second time. If it repeats the position, the feed gets a new
+    /// origin (the ID of its stream), which makes the receiver start over.
+    fn is_possible(&mut self, position: Position, stream: &impl Stream) -> bool {
+        let has_day = position.days <= self.cursor.days || stream.end_of_day(position.days).is_some();
+        if position.sequence <= stream.head() && has_day && position.number < u64::MAX / 2 {
+            return true;
+        }
+        self.offer.origin = self.offer.origin.wrapping_add(self.has_doubt.into());
+        self.has_doubt = !self.has_doubt;
+        self.offer_again();
+        false
+    }
+
+    /// Starts the feed for a receiver that has no entries. `bound` is the last message before its first subscription
+    /// joined.
+    fn begin_at(&mut self, bound: u64, stream: &impl Stream) {
+        // An earlier bridge may have delivered more messages than it recorded. So skipping a message up to
+        // `stream.start()` does not count as a loss. For a lossless stream it does count: to report a loss that did not
+        // happen is safer than to tell the subscriptions that a stream with a gap is complete.
+        if self.arrived.is_none() && !is_lossless(&self.qos) {
+            self.cursor.unsure = stream.start();
+        }
+        let arrived = self.arrived.get_or_insert(Position { days: self.cursor.days, ..Position::default() });
+        (arrived.sequence, arrived.number, self.number) = (arrived.sequence.max(bound), 0, 0);
+        self.cursor.go_to(arrived.sequence, arrived.days);
+        self.cursor.add_history(stream.head(), history(&self.qos));
+    }
+
+    fn follow(&mut self, wishes: Vec<(Id, Demand)>) {
+        if let Some(work) = &mut self.work {
+            work.go_back(self.number);
+            work.consumers = wishes.iter().filter(|(_, wish)| *wish == Demand::Work).count();
+        }
+        // Do not filter a latched topic: a late joiner with another filter needs the whole history.
+        let filters = wishes.into_iter().filter(|_| history(&self.qos) == 0).filter_map(|(reader, wish)| match wish {
+            Demand::Filter(filter) => Some((reader, filter.compile()?)),
+            Demand::Work => None,
+        });
+        self.filters = filters.collect();
+    }
+
+    fn confirm(&mut self, now: Time, receipt: Receipt, path: &mut Path) -> Traffic {
+        let traffic = self.window.confirm(now, receipt.position.number, path);
+        self.work.iter_mut().for_each(|work| work.confirm(&receipt));
+        if self.arrived.is_none_or(|before| before.sequence != receipt.position.sequence) {
+            (self.reminder, self.pause) = (None, PAUSE);
+        }
+        (self.arrived, self.behind) = (Some(receipt.position), receipt.behind.into_iter().collect());
+        traffic
+    }
+
+    /// Adds the frames that are due to `out`, and returns the time of the next call. The caller also calls this after a
+    /// frame from the receiver, and after a new message.
+    pub(crate) fn poll(
+        &mut self,
+        mut step: Step<'_, impl Stream>,
+        budget: &mut Budget,
+        out: &mut Vec<Transmit>,
+    ) -> Result<Option<Time>> {
+        self.check_for_a_queue(step.stream)?;
+        if self.is_open && self.window.is_overdue(step.now, LONGEST_PAUSE) {
+            // No receipt has come for long, so offer again. A bridge on the way that enforces access rules drops the
+            // entries of a feed whose offer it has not seen.
+            self.offer_again();
+        }
+        let reminds = self.reminder.take_if(|at| *at <= step.now).is_some();
+        self.pause = if reminds { LONGEST_PAUSE.min(2 * self.pause) } else { self.pause };
+        if !self.is_open {
+            out.extend(reminds.then(|| self.offer(step.now)));
+            return Ok(least([self.beat(&step, out), Some(*self.reminder.get_or_insert(step.now + self.pause))]));
+        }
+        step.limits = step.limits.with(self.terms, self.work.is_some());
+        self.window.age(step.now);
+        let mut batch = Batch::default();
+        let filled = self.fill(&mut batch, &step, budget);
+        // Age limits and heartbeats need the receiver's clock, which each receipt reports.
+        let expires = step.limits.max_age.or(span(self.qos.lifespan)).is_some() || self.heartbeat.is_some();
+        let clock_due = step.path.stale_at().filter(|_| expires && self.terms.is_some() && self.window.is_empty());
+        let asks = reminds && self.awaits_a_receipt() || clock_due.is_some_and(|due| due <= step.now);
+        if batch.entries.is_empty() && asks {
+            self.add(&mut batch, self.cursor.sequence, Item::Nothing);
+        }
+        out.extend((!batch.entries.is_empty()).then(|| self.transmit(batch, &step)));
+        let beat = self.beat(&step, out);
+        self.reminder = self.awaits_a_receipt().then(|| self.reminder.unwrap_or(step.now + self.pause));
+        Ok(least([filled?, self.reminder, beat, clock_due.filter(|_| self.window.is_empty())]))
+    }
+
+    fn beat(&mut self, step: &Step<'_, impl Stream>, out: &mut Vec<Transmit>) -> Option<Time> {
+        let (heartbeat, clock) = (self.heartbeat.as_mut()?, self.terms.and(step.path.clock(step.now))?);
+        let alive =
+            |age| Transmit { lane: Lane::Datagram, ..Transmit::urgent(self.round, FrameBody::Alive(clock - age)) };
+        out.extend(heartbeat.poll(step.now, step.stream).map(alive));
+        Some(heartbeat.due)
+    }
+
+    fn check_for_a_queue(&mut self, stream: &impl Stream) -> Result<()> {
+        let is_due = self.is_unused && self.work.is_none() && (!self.is_open || stream.head() > 0);
+        if let Some(queue) = is_due.then(|| stream.queue()).transpose()?.flatten() {
+            self.offer.lease = Some(queue.lease());
+            self.work = Some(Work::new(queue));
+            self.offer_again();
+        }
+        self.is_unused = stream.head() == 0;
+        Ok(())
+    }
+
+    fn offer(&mut self, now: Time) -> Transmit {
+        self.offered.get_or_insert(now);
+        let offer = Transmit::urgent(self.round, FrameBody::Offer(self.offer.clone()));
+        Transmit { extension: Some(Extension::Offer), lane: self.lane, ..offer }
+    }
+
+    fn awaits_a_receipt(&self) -> bool {
+        let has_skipped = self.arrived.is_none_or(|arrived| arrived.sequence != self.cursor.sequence);
+        let is_open = !self.window.is_empty() || !self.behind.is_empty() || self.work.iter().any(Work::is_open);
+        self.number == 0 || has_skipped && !self.shares_work() || is_open
+    }
+
+    /// Adds the next entries to the batch, and returns the time at which to add more. `None`: more can follow only
+    /// after a receipt or a new message.
+    fn fill(&mut self, batch: &mut Batch, step: &Step<'_, impl Stream>, budget: &mut Budget) -> Result<Option<Time>> {
+        let Step { now, stream, .. } = *step;
+        if let Some(work) = self.work.as_mut().filter(|work| work.consumers > 0) {
+            self.cursor.sequence = work.queue.floor(stream.head());
+        }
+        for _ in 0..AT_ONCE {
+            if let Some(end) = self.cursor.end(stream) {
+                batch.is_firm = true;
+                self.add(batch, self.cursor.sequence, end);
+                continue;
+            }
+            if self.cursor.sequence >= stream.head() || !self.window.has_room(now) {
+                return Ok(None);
+            }
+            if budget.spent_until(now).is_some() || batch.payload.len() >= SHORT / 2 {
+                return Ok(budget.spent_until(now).or(Some(now)));
+            }
+            let before = batch.payload.len();
+            let message = match self.work.as_mut().filter(|work| work.consumers > 0) {
+                Some(work) => match work.next(&mut self.cursor, stream, self.number + 1, &mut batch.payload)? {
+                    None => return Ok(Some(now + POLL)),
+                    item => item,
+                },
+                None => self.wanted(step, &mut batch.payload)?,
+            };
+            if let Some(message) = message {
+                budget.spend(now, batch.payload.len() - before);
+                self.add_message(batch, message, batch.payload.len() - before);
+            }
+        }
+        Ok(Some(now))
+    }
+
+    /// Appends the next message, unless the filters of all subscriptions refuse it.
+    fn wanted(&mut self, step: &Step<'_, impl Stream>, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
+        let before = out.len();
+        let message = self.cursor.message(step.stream, &step.limits, out)?;
+        let accepts = |reader| self.filters.get(reader).is_none_or(|filter| filter.accepts(&out[before..]));
+        let wanted = message.filter(|_| step.bounds.keys().any(accepts));
+        out.truncate(if wanted.is_some() { out.len() } else { before });
+        Ok(wanted)
+    }
+
+    fn add_message(&mut self, batch: &mut Batch, Peeked { sequence, source_timestamp, age }: Peeked, length: usize) {
+        let is_history = sequence <= self.cursor.bound && !self.shares_work();
+        // After one long message the feed keeps the priority for long messages, so no frame overtakes an earlier one.
+        self.lane = if length > SHORT { Lane::Long } else { self.lane };
+        batch.traffic += Traffic::message(length);
+        batch.ages.push(age);
+        batch.is_firm |= is_history;
+        self.add(batch, sequence, Item::Message { length, source_timestamp, is_history });
+    }
+
+    fn add(&mut self, batch: &mut Batch, sequence: u64, item: Item) {
+        self.number += 1;
+        let dropped = std::mem::take(&mut self.cursor.dropped);
+        let position = Position { number: self.number, sequence, days: self.cursor.days };
+        batch.traffic += Traffic::dropped(dropped);
+        batch.is_firm |= self.number == 1;
+        batch.entries.push(Entry { position, dropped, item });
+    }
+
+    fn transmit(&mut self, batch: Batch, step: &Step<'_, impl Stream>) -> Transmit {
+        let Batch { entries, payload, ages, traffic, is_firm } = batch;
+        let (clock, limits) = (self.terms.and(step.path.clock(step.now)), step.limits);
+        // Frames may be lost only if the feed is neither filtered nor latched. A remote late joiner gets the history
+        // from its own bridge, so the newest latched message has to arrive there.
+        let is_plain = self.filters.is_empty() && history(&self.qos) == 0;
+        let is_lossy = clock.is_some() && limits.is_best_effort && limits.newest.is_some() && is_plain;
+        let (may_skip, may_be_lost) = (is_lossy && self.window.may_skip(), is_lossy && !is_firm);
+        let is_long = self.lane == Lane::Long || payload.len() > DATAGRAM;
+        let is_datagram = may_skip && may_be_lost && !is_long && !self.window.has_long_frames();
+        let longest_delay =
+            limits.newest.filter(|_| !ages.is_empty()).map(|_| self.window.longest_delay(payload.len()));
+        let timing = clock.map(|sent| Timing { sent, longest_delay, max_age: limits.max_age, ages, may_skip });
+        self.window.add(step.now, Sent { number: self.number, traffic, may_be_lost, is_long });
+        let (says, lane) = (FrameBody::Entries(entries), if is_datagram { Lane::Datagram } else { self.lane });
+        Transmit { round: self.round, says, extension: timing.map(Extension::Entries), payload, lane }
+    }
+}

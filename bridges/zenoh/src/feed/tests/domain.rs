@@ -1,0 +1,162 @@
+//! A simulated publisher and subscription, with only what a feed (a publisher's stream to another bridge) uses of them.
+
+use crate::feed::ends::{Queue, Sink, Stream, Unpublished};
+use crate::format::attachment::Gid;
+use shoal_bridge_core::time::{span, Time};
+use shoal_rmw::{Ending, Peeked, Qos, Relayed, Result};
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::ops::{Range, RangeInclusive};
+use std::rc::Rc;
+use std::time::Duration;
+
+/// A simulated publisher. It keeps every message, so any missing message was skipped by the feed.
+pub(super) struct Publisher {
+    /// The true time. Each simulated computer (*site*) has a clock of its own.
+    pub(super) now: Time,
+    pub(super) is_finished: bool,
+    /// The last message of each day (a session within the stream).
+    pub(super) days: Vec<u64>,
+    lifespan: Option<Duration>,
+    /// When each message was published, and its length.
+    messages: Vec<(Time, usize)>,
+}
+
+impl Publisher {
+    pub(super) fn new(qos: Qos, now: Time) -> Self {
+        Self { now, is_finished: false, days: Vec::new(), lifespan: span(qos.lifespan), messages: Vec::new() }
+    }
+
+    pub(super) fn publish(&mut self, length: usize) {
+        self.messages.push((self.now, length));
+    }
+
+    pub(super) fn end_day(&mut self) {
+        self.days.push(self.sent());
+    }
+
+    pub(super) fn sent(&self) -> u64 {
+        self.messages.len() as u64
+    }
+
+    /// How long ago a message was published. `None`: it has not been.
+    pub(super) fn age(&self, sequence: u64) -> Option<Duration> {
+        self.messages.get(sequence as usize - 1).map(|(at, _)| self.now - *at)
+    }
+}
+
+impl Stream for Publisher {
+    fn head(&self) -> u64 {
+        self.sent()
+    }
+
+    fn start(&self) -> u64 {
+        0
+    }
+
+    fn end_of_day(&self, day: u64) -> Option<u64> {
+        self.days.get(day as usize - 1).copied()
+    }
+
+    fn ending(&self) -> Option<Ending> {
+        self.is_finished.then(|| Ending::Finished(self.sent()))
+    }
+
+    fn has_left(&self) -> bool {
+        false
+    }
+
+    fn asserted_ago(&self) -> Option<Duration> {
+        None
+    }
+
+    fn peek(&self, mut messages: RangeInclusive<u64>, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
+        let age = |sequence| self.age(sequence).expect("the feed reads only what was published");
+        let found = messages.find(|sequence| self.lifespan.is_none_or(|lifespan| age(*sequence) < lifespan));
+        Ok(found.map(|sequence| {
+            let end = out.len() + self.messages[sequence as usize - 1].1;
+            out.extend(sequence.to_le_bytes());
+            out.resize(end, 0);
+            Peeked { sequence, source_timestamp: 0, age: age(sequence) }
+        }))
+    }
+
+    fn queue(&self) -> Result<Option<Box<dyn Queue>>> {
+        Ok(None)
+    }
+}
+
+/// A simulated subscription, which outlives restarts of the bridges.
+#[derive(Default)]
+pub(super) struct Subscription {
+    /// The messages that it has taken since the site last checked.
+    pub(super) fresh: Vec<u64>,
+    /// The last sequence number of each origin (the ID of a publisher's stream). The subscription skips duplicates, as
+    /// a real one does.
+    known: HashMap<u32, u32>,
+    /// The last message before each end of a day.
+    pub(super) days: Vec<u64>,
+    last: u64,
+    /// True: finished. False: broken.
+    pub(super) end: Option<bool>,
+}
+
+pub(super) struct StandIn {
+    pub(super) subscription: Rc<RefCell<Subscription>>,
+    pub(super) published: u64,
+    /// The last message that this stand-in (the receiving bridge's local publisher) has published.
+    pub(super) last: u64,
+}
+
+impl Sink for StandIn {
+    type Payload = [u8];
+
+    fn renew(&mut self) {
+        (self.published, self.last) = (0, 0);
+    }
+
+    fn prepare(&mut self, _: Option<Duration>) -> bool {
+        true
+    }
+
+    fn identity(&self) -> u32 {
+        0
+    }
+
+    fn publish(&mut self, payload: &[u8], at: Range<usize>, relayed: Relayed) -> std::result::Result<u64, Unpublished> {
+        let sequence = u64::from_le_bytes(*payload[at].first_chunk().expect("a number"));
+        assert_eq!(u64::from(relayed.sequence), sequence, "the entry is not that of its bytes");
+        assert!(std::mem::replace(&mut self.last, sequence) < sequence, "one stand-in has published {sequence} twice");
+        let subscription = &mut *self.subscription.borrow_mut();
+        let known = subscription.known.entry(relayed.origin).or_default();
+        if relayed.sequence > *known {
+            (*known, subscription.last) = (relayed.sequence, sequence);
+            subscription.fresh.push(sequence);
+        }
+        self.published += 1;
+        Ok(self.published)
+    }
+
+    fn end_day(&mut self) {
+        let subscription = &mut *self.subscription.borrow_mut();
+        subscription.days.push(subscription.last);
+    }
+
+    fn finish(&mut self) {
+        self.subscription.borrow_mut().end.get_or_insert(true);
+    }
+
+    fn break_off(&mut self) {
+        self.subscription.borrow_mut().end.get_or_insert(false);
+    }
+
+    fn was_alive(&mut self, _: Duration) {}
+
+    fn behind(&self) -> Vec<(Gid, u64)> {
+        Vec::new()
+    }
+
+    fn is_acknowledged(&self, _: u64) -> bool {
+        false
+    }
+}

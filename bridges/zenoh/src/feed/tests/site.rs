@@ -1,0 +1,270 @@
+//! The two ends of the feed to one site, and what has to hold for the subscription there. A *feed* is a publisher's
+//! stream to one *site*, which is a domain on another computer.
+
+use super::allowance::Allowance;
+use super::domain::{Publisher, StandIn, Subscription};
+use super::millis;
+use super::network::{LinkFaults, Wire};
+use crate::feed::cursor::Limits;
+use crate::feed::ends::Transmit;
+use crate::feed::path::Path;
+use crate::feed::receiver::{FeedReceiver, ReceiveLimits};
+use crate::feed::sender::{FeedSender, JoinPoints, Step};
+use crate::format::frame::{Accept, Entry, Extension, FrameBody, Item, Offer, Position, Receipt};
+use crate::routes::exports::LocalSubscription;
+use shoal_bridge_core::policy::{Budget, Policy};
+use shoal_bridge_core::time::{least, span, Time};
+use shoal_rmw::{is_lossless, Qos, Reliability};
+use shoal_test_support::Rng;
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+const READER: u64 = 7;
+
+/// A message may arrive at most this long after newer messages have replaced it, plus its [`Allowance`]. Outages
+/// last up to 12 s.
+const REPLACED: Duration = Duration::from_secs(3);
+
+/// The error in the age of a message: half a round trip, and the drift of a clock.
+const AGE_ERROR: Duration = Duration::from_millis(55);
+
+/// The limits for the queue of a link: the frames without a message, which flow control does not hold back, and the
+/// bytes beyond what the link carries in a second.
+const FRAMES: usize = 100;
+const BYTES: f64 = 1e6;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Fault {
+    SenderRestarts,
+    ReceiverRestarts,
+    /// Either end gets a frame of the current round (attempt to run the feed) with numbers that cannot be right.
+    WrongNumbers,
+}
+
+pub(super) struct Site {
+    qos: Qos,
+    rng: Rng,
+    /// How far the site's clock is ahead of the true time.
+    ahead: Duration,
+    sender: FeedSender,
+    bounds: JoinPoints,
+    path: Path,
+    receiver: FeedReceiver<StandIn>,
+    subscription: Rc<RefCell<Subscription>>,
+    there: Wire,
+    back: Wire,
+    allowance: Allowance,
+    /// The round of the sender's last frame.
+    round: u32,
+    faults: Vec<(Time, Fault)>,
+    happened: Vec<Fault>,
+    /// Each message that the subscription has taken, and how old it was.
+    taken: Vec<(u64, Duration)>,
+}
+
+fn sender(qos: Qos, days: u64, rng: &mut Rng) -> FeedSender {
+    FeedSender::new(Offer { token: String::new(), origin: 1, lease: None }, qos, days, rng.u32(..))
+}
+
+fn receiver(qos: Qos, subscription: &Rc<RefCell<Subscription>>) -> FeedReceiver<StandIn> {
+    let stand_in = StandIn { subscription: subscription.clone(), published: 0, last: 0 };
+    let mut receiver = FeedReceiver::new(stand_in, qos, ReceiveLimits { longest: 1 << 20, max_age: None });
+    receiver.follow(&[LocalSubscription { gid: [0; 16], id: READER, qos, wish: None }]);
+    receiver
+}
+
+impl Site {
+    pub(super) fn new(qos: Qos, link_faults: LinkFaults, mut rng: Rng) -> Self {
+        let subscription = Rc::default();
+        Self {
+            qos,
+            ahead: millis(&mut rng, 1 << 32),
+            sender: sender(qos, 0, &mut rng),
+            bounds: JoinPoints::from([(READER, 0)]),
+            path: Path::default(),
+            receiver: receiver(qos, &subscription),
+            subscription,
+            there: Wire::new(link_faults.clone(), rng.fork()),
+            back: Wire::new(link_faults, rng.fork()),
+            allowance: Allowance::default(),
+            round: 0,
+            faults: Vec::new(),
+            happened: Vec::new(),
+            taken: Vec::new(),
+            rng,
+        }
+    }
+
+    pub(super) fn with_faults(mut self, begun: Time, calm: Time) -> Self {
+        let kinds = [
+            Fault::SenderRestarts,
+            Fault::ReceiverRestarts,
+            Fault::SenderRestarts,
+            Fault::ReceiverRestarts,
+            Fault::WrongNumbers,
+        ];
+        for _ in 0..self.rng.u8(..4) {
+            let at = begun + millis(&mut self.rng, (calm - begun).as_millis() as u64 - 1);
+            self.faults.push((at, kinds[self.rng.usize(..kinds.len())]));
+        }
+        self.faults.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
+        self
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.subscription.borrow().end.is_some()
+    }
+
+    pub(super) fn datagrams(&self) -> u64 {
+        self.there.datagrams
+    }
+
+    pub(super) fn taken(&self) -> &[(u64, Duration)] {
+        &self.taken
+    }
+
+    /// Does what is due, and returns when there is more to do.
+    pub(super) fn step(&mut self, publisher: &Publisher) -> Option<Time> {
+        let now = publisher.now;
+        while let Some((_, fault)) = self.faults.pop_if(|(at, _)| *at <= now) {
+            self.suffer(now, fault);
+        }
+        let receiving = self.receive(now).map(|due| due - self.ahead);
+        self.check_fresh(publisher);
+        let sending = self.send(publisher);
+        let (frames, bytes) = self.there.load();
+        assert!(
+            frames <= FRAMES && bytes as f64 <= BYTES + self.there.bytes_per_second(),
+            "{bytes} bytes and {frames} frames without a message wait on the link"
+        );
+        least([
+            receiving,
+            sending,
+            self.there.next_arrival(),
+            self.back.next_arrival(),
+            self.faults.last().map(|(at, _)| *at),
+        ])
+    }
+
+    fn suffer(&mut self, now: Time, fault: Fault) {
+        self.happened.push(fault);
+        match fault {
+            Fault::SenderRestarts => {
+                // Start from the position that a real bridge would have saved in its ledger file.
+                let arrived =
+                    self.sender.arrived().unwrap_or(Position { sequence: self.bounds[&READER], ..Position::default() });
+                self.bounds = JoinPoints::from([(READER, arrived.sequence)]);
+                (self.sender, self.path) = (sender(self.qos, arrived.days, &mut self.rng), Path::default());
+            }
+            Fault::ReceiverRestarts => self.receiver = receiver(self.qos, &self.subscription),
+            Fault::WrongNumbers => {
+                let next = self.sender.arrived().map_or(1, |arrived| arrived.number + 1);
+                let mut wrong = || [next, u64::MAX, u64::MAX / 3][self.rng.usize(..3)];
+                let position = Position { number: wrong(), sequence: wrong().max(1 << 40), days: wrong() };
+                let receipt = Receipt { position, behind: vec![(READER, wrong())], open: Vec::new() };
+                let entry = Entry { position, dropped: 0, item: Item::Nothing };
+                let accept = Accept { receipt: Some(receipt.clone()), readers: vec![READER], wishes: Vec::new() };
+                self.there.send(now, Transmit::urgent(self.round, FrameBody::Entries(vec![entry])));
+                self.back.send(
+                    now,
+                    Transmit::urgent(
+                        self.round,
+                        if self.rng.bool() { FrameBody::Receipt(receipt) } else { FrameBody::Accept(accept) },
+                    ),
+                );
+            }
+        }
+    }
+
+    /// Returns when the receiver has more to do, by its own clock.
+    fn receive(&mut self, now: Time) -> Option<Time> {
+        let clock = now + self.ahead;
+        while let Some(Transmit { round, says, extension, payload, .. }) = self.there.receive(now) {
+            match (says, extension) {
+                (FrameBody::Offer(offer), _) => {
+                    self.receiver.accept(clock, round, &offer, true).into_iter().for_each(|it| self.back.send(now, it));
+                }
+                (FrameBody::Entries(entries), Some(Extension::Entries(timing))) => {
+                    self.receiver.take(clock, round, (&entries, Some(&timing)), &payload);
+                }
+                (FrameBody::Entries(entries), _) => _ = self.receiver.take(clock, round, (&entries, None), &payload),
+                (other, _) => panic!("a sender has sent {other:?}"),
+            }
+        }
+        self.receiver.poll(clock).into_iter().for_each(|frame| self.back.send(now, frame));
+        self.receiver.due()
+    }
+
+    fn send(&mut self, stream: &Publisher) -> Option<Time> {
+        let (now, newest) = (stream.now, (!is_lossless(&self.qos)).then_some(self.qos.depth.into()));
+        let limits =
+            Limits { newest, is_best_effort: self.qos.reliability == Reliability::BestEffort, ..Limits::default() };
+        while let Some(frame) = self.back.receive(now) {
+            self.allowance.note_heard(&frame);
+            let Transmit { round, says, extension, .. } = frame;
+            let terms = extension.map(|extension| match extension {
+                Extension::Receiver(terms) => terms,
+                other => panic!("a receiver has sent {other:?}"),
+            });
+            self.sender.hear(
+                Step { now, stream, bounds: &mut self.bounds, path: &mut self.path, limits },
+                round,
+                says,
+                terms,
+            );
+        }
+        let (step, mut frames) =
+            (Step { now, stream, bounds: &mut self.bounds, path: &mut self.path, limits }, Vec::new());
+        let next = self.sender.poll(step, &mut Budget::new(Policy::default()), &mut frames).expect("it can be read");
+        for frame in frames {
+            self.round = frame.round;
+            self.allowance.note_sent(&frame);
+            self.there.send(now, frame);
+        }
+        next
+    }
+
+    /// No message is older than the QoS allows. The simulated local publisher checks that each comes once and in order.
+    fn check_fresh(&mut self, publisher: &Publisher) {
+        for sequence in self.subscription.borrow_mut().fresh.drain(..) {
+            let age = publisher.age(sequence).expect("it was published");
+            let lifespan = span(self.qos.lifespan);
+            assert!(lifespan.is_none_or(|lifespan| age <= lifespan + AGE_ERROR), "{sequence} has expired: {age:?}");
+            let replaced = publisher.age(sequence + u64::from(self.qos.depth)).filter(|_| !is_lossless(&self.qos));
+            let limit = REPLACED + self.allowance.of(sequence);
+            assert!(
+                replaced.is_none_or(|since| since < limit),
+                "{sequence} was replaced {replaced:?} ago, not {limit:?}"
+            );
+            self.taken.push((sequence, age));
+        }
+    }
+
+    /// The stream is as complete as the QoS promises.
+    pub(super) fn check_end(&self, publisher: &Publisher) {
+        let subscription = self.subscription.borrow();
+        assert_eq!(subscription.end, Some(true), "the stream is broken");
+        // Only after wrong numbers may the sender start over under a new origin, which repeats messages.
+        let is_once = self.taken.is_sorted_by(|earlier, later| earlier.0 < later.0);
+        assert!(is_once || self.happened.contains(&Fault::WrongNumbers), "a message came twice or out of order");
+        let is_reliable = self.qos.reliability == Reliability::Reliable;
+        if self.qos.lifespan == Qos::INFINITE {
+            // The last message was published after the last fault.
+            let kept = if is_reliable { self.qos.depth.into() } else { 1 };
+            let owed = if is_lossless(&self.qos) { u64::MAX } else { kept };
+            let mut newest = publisher.sent().saturating_sub(owed) + 1..=publisher.sent();
+            assert_eq!(
+                newest.find(|sequence| !self.taken.iter().any(|(taken, _)| taken == sequence)),
+                None,
+                "it is missing"
+            );
+        }
+        // After a restart of the receiver, the last end of a day (a session within the stream) may come again.
+        if self.happened.iter().all(|fault| *fault == Fault::SenderRestarts) {
+            let last_taken = |end: &u64| self.taken.iter().map(|(taken, _)| *taken).filter(|taken| taken <= end).max();
+            let expected: Vec<_> = publisher.days.iter().map(|end| last_taken(end).unwrap_or(0)).collect();
+            assert_eq!(subscription.days, expected, "an end of a day is not between its messages");
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Flow control of one feed (a publisher's stream to another bridge): the frames that have not arrived, and how many
+//! more may follow. The *window* is how many bytes may be in flight. The receiver confirms frames with *receipts*.
+//!
+//! The window grows while receipts come as fast as on an idle link, and shrinks when they take longer. So a fast link
+//! is filled whatever its round trip is. On a slow link, even one beyond a bridge that forwards the frames, messages
+//! wait in the publisher's ring, where newer ones replace them, and not in a queue on the way.
+
+use super::cursor::SHORT;
+use super::path::Path;
+use shoal_bridge_core::time::Time;
+use shoal_bridge_core::traffic::Traffic;
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// The minimum, initial and maximum window, in bytes. One frame may always be sent.
+const LEAST: usize = 16 << 10;
+const FIRST: usize = 256 << 10;
+pub(super) const LARGEST: usize = 32 << 20;
+
+/// What a frame costs besides its messages, in bytes.
+const OVERHEAD: usize = 100;
+
+/// A frame may wait in queues for three idle round trips, within these bounds, before the link counts as congested.
+const QUEUEING: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(300)];
+
+/// A frame counts as delayed by an outage if it takes longer than this time, plus two recent round trips, plus the time
+/// to transfer all bytes in flight at `BYTES_PER_SECOND`.
+const OUTAGE: Duration = Duration::from_millis(500);
+const BYTES_PER_SECOND: f64 = 50_000.0;
+const LONGEST_USUAL: Duration = Duration::from_secs(1);
+
+/// After so long without a frame, the link may no longer be as slow as it was.
+const QUIET: Duration = Duration::from_secs(10);
+
+/// A frame that has not arrived.
+pub(super) struct Sent {
+    /// The number of the frame's last entry. A feed numbers its messages and events as *entries*.
+    pub(super) number: u64,
+    pub(super) traffic: Traffic,
+    /// The receiver may accept later frames even if this one is lost.
+    pub(super) may_be_lost: bool,
+    /// The frame is too long for a UDP datagram, or has the priority of long messages.
+    pub(super) is_long: bool,
+}
+
+struct InFlight {
+    sent: Sent,
+    at: Time,
+    overdue_at: Time,
+    /// The bytes that were in flight when the frame was sent, including the frame itself.
+    ahead: usize,
+}
+
+pub(super) struct Window {
+    frames: VecDeque<InFlight>,
+    bytes: usize,
+    size: usize,
+    /// When the window last shrank. Frames that were sent earlier are no evidence for the new size.
+    shrunk: Option<Time>,
+    /// How many of the frames must not be lost, and how many are long.
+    firm: usize,
+    long: usize,
+    /// The last round trips.
+    round_trips: [Duration; 3],
+    /// Multiplies the time that a frame may take. It doubles when the receiver finds a frame late.
+    leniency: u32,
+    /// When the last frame arrived, or the sender last started the feed again.
+    active: Time,
+}
+
+impl Sent {
+    fn cost(&self) -> usize {
+        self.traffic.bytes as usize + OVERHEAD
+    }
+}
+
+impl Window {
+    pub(super) fn new() -> Self {
+        let (frames, bytes, shrunk, firm, long, round_trips) = Default::default();
+        Self { frames, bytes, size: FIRST, shrunk, firm, long, round_trips, leniency: 1, active: Time::default() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.frames.is_empty()
+    }
+
+    pub(super) fn has_room(&self, now: Time) -> bool {
+        self.bytes < self.size && !self.is_overdue(now, Duration::ZERO)
+    }
+
+    /// Whether a receipt has been missing for longer than a working link needs, plus the time `more`.
+    pub(super) fn is_overdue(&self, now: Time, more: Duration) -> bool {
+        self.frames.front().is_some_and(|oldest| now > oldest.overdue_at + more)
+    }
+
+    /// Whether the receiver may accept the next frame even if all frames in flight are lost.
+    pub(super) fn may_skip(&self) -> bool {
+        self.firm == 0
+    }
+
+    /// Whether long frames are in flight. A datagram would overtake them, and the receiver would then discard them.
+    pub(super) fn has_long_frames(&self) -> bool {
+        self.long > 0
+    }
+
+    /// How long a frame of so many bytes may take on a link that works.
+    pub(super) fn longest_delay(&self, bytes: usize) -> Duration {
+        let usual = self.round_trips.into_iter().fold(LONGEST_USUAL, Duration::min);
+        (OUTAGE + 2 * usual + Duration::from_secs_f64((self.bytes + bytes) as f64 / BYTES_PER_SECOND)) * self.leniency
+    }
+
+    /// Discards the measurements of a slow link after a long pause.
+    pub(super) fn age(&mut self, now: Time) {
+        if self.frames.is_empty() && now - self.active > QUIET {
+            (self.leniency, self.round_trips) = (1, Default::default());
+        }
+    }
+
+    pub(super) fn add(&mut self, now: Time, sent: Sent) {
+        let overdue_at = now + self.longest_delay(sent.cost());
+        self.bytes += sent.cost();
+        self.firm += usize::from(!sent.may_be_lost);
+        self.long += usize::from(sent.is_long);
+        self.frames.push_back(InFlight { sent, at: now, overdue_at, ahead: self.bytes });
+    }
+
+    /// The send time of the frame in flight whose last entry is `number`.
+    pub(super) fn sent_at(&self, number: u64) -> Option<Time> {
+        let at = self.frames.binary_search_by_key(&number, |frame| frame.sent.number).ok()?;
+        Some(self.frames[at].at)
+    }
+
+    /// Records that the entries up to `number` have arrived. Returns their counts of messages and bytes.
+    pub(super) fn confirm(&mut self, now: Time, number: u64, path: &mut Path) -> Traffic {
+        let (before, mut traffic, mut last) = (self.bytes, Traffic::default(), None);
+        let arrived = self.frames.partition_point(|frame| frame.sent.number <= number);
+        for frame in self.frames.drain(..arrived) {
+            self.bytes -= frame.sent.cost();
+            self.firm -= usize::from(!frame.sent.may_be_lost);
+            self.long -= usize::from(frame.sent.is_long);
+            traffic += frame.sent.traffic;
+            last = Some(frame);
+        }
+        let Some(last) = last else { return traffic };
+        let round_trip = now - last.at;
+        self.active = now;
+        if last.ahead == last.sent.cost() && last.ahead < SHORT {
+            path.note_round_trip(now, round_trip);
+        }
+        self.round_trips = [round_trip, self.round_trips[0], self.round_trips[1]];
+        if traffic.messages > 0 && 2 * round_trip < last.overdue_at - last.at {
+            self.leniency = self.leniency.div_ceil(2);
+        }
+        self.resize(now, &last, before - self.bytes, path.round_trip());
+        traffic
+    }
+
+    fn resize(&mut self, now: Time, last: &InFlight, arrived: usize, idle: Duration) {
+        if now - last.at <= idle + (3 * idle).clamp(QUEUEING[0], QUEUEING[1]) {
+            let is_used = 2 * last.ahead.max(self.bytes + arrived) >= self.size;
+            let more = if self.shrunk.is_none() { arrived } else { arrived / 4 };
+            self.size = LARGEST.min(self.size + if is_used { more } else { 0 });
+        } else if self.shrunk.is_none_or(|shrunk| last.at > shrunk) && last.ahead > LEAST {
+            (self.size, self.shrunk) = (LEAST.max(self.size.min(last.ahead) / 2), Some(now));
+        }
+    }
+
+    /// Forgets the frames in flight. `was_late` says that the receiver has refused a frame as late. Then frames get
+    /// more time, so that a retry succeeds on a link that is merely slow.
+    pub(super) fn begin_round(&mut self, now: Time, was_late: bool) {
+        self.active = now;
+        self.leniency = (self.leniency << u32::from(was_late)).min(1 << 10);
+        self.frames.clear();
+        (self.bytes, self.firm, self.long) = (0, 0, 0);
+    }
+}

@@ -1,0 +1,259 @@
+//! The protocol between two bridges, which extends the format of `rmw_zenoh_cpp`.
+//!
+//! A *site* is a domain on one computer. A *feed* brings the stream of one publisher to one site, as numbered entries.
+//!
+//! 1. The sender offers the feed. That begins a *round*.
+//! 2. The receiver accepts, and reports its last entry. The sender continues after that entry.
+//! 3. The receiver takes only the entry that is next, and answers with receipts. For any other entry it asks for a new
+//!    round.
+//! 4. Offers and asks are repeated until they are answered. A sender that misses a receipt adds an empty entry.
+//!
+//! So any frame may be lost, and either bridge may be killed: the other one knows where the stream was.
+//!
+//! A frame is the attachment of a Zenoh sample, in the encoding of `postcard`. The payload has its messages.
+//! An [`Extension`] may follow the frame. Bridges that know no extensions ignore it, and send none.
+
+use super::attachment::Gid;
+use serde::{Deserialize, Serialize};
+pub use shoal_bridge_core::member::Site;
+use shoal_bridge_core::time::Time;
+use shoal_rmw::Demand;
+use std::time::Duration;
+
+/// The version of this protocol in Zenoh keys and liveliness tokens. Bridges with different versions fall back to the
+/// format of `rmw_zenoh_cpp`.
+pub const VERSION: &str = "shoal1";
+
+/// An [`Accept`] names at most so many readers.
+pub const READERS: usize = 16;
+
+/// Identifies an endpoint on the network.
+pub type Id = u64;
+
+/// The ID of an endpoint: the first half of its GID on the network, which is a hash.
+pub fn id(gid: &Gid) -> Id {
+    u128::from_le_bytes(*gid) as u64
+}
+
+/// The Zenoh key on which the bridges of a site receive frames.
+pub fn address(domain: usize, site: Site) -> String {
+    format!("@{VERSION}/{domain}/{site:x}")
+}
+
+/// Whether a key is an [`address`].
+pub fn is_address(key: &str) -> bool {
+    key.strip_prefix('@').and_then(|key| key.strip_prefix(VERSION)).is_some_and(|rest| rest.starts_with('/'))
+}
+
+/// The liveliness token of a bridge.
+pub fn bridge_token(domain: usize, site: Site, bridge: u64, name: &str) -> String {
+    format!("{}/{bridge:x}/{name}", address(domain, site))
+}
+
+/// The tokens of the bridges of all domains.
+pub fn bridge_tokens() -> String {
+    format!("@{VERSION}/*/*/*/*")
+}
+
+/// The domain, the site and the name in the token of a bridge.
+pub fn parse_bridge_token(key: &str) -> Option<(usize, Site, &str)> {
+    let mut parts = key.split('/');
+    Some((parts.nth(1)?.parse().ok()?, Site::from_str_radix(parts.next()?, 16).ok()?, parts.nth(1)?))
+}
+
+/// One protocol message about a feed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Frame {
+    /// The site of the bridge that sends the frame.
+    pub from: Site,
+    /// The ID of the feed's publisher.
+    pub feed: Id,
+    /// The latest round that the sending bridge knows.
+    pub round: u32,
+    /// The content of the frame.
+    pub says: FrameBody,
+    /// `None`: the sending bridge is too old to send extensions, or has nothing to add.
+    #[serde(skip)]
+    pub extension: Option<Extension>,
+}
+
+/// What follows a frame.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Extension {
+    /// After an offer: the sender reports the liveliness of the publisher.
+    Offer,
+    /// After entries, if the sender knows the receiver's clock.
+    Entries(Timing),
+    /// After each frame of a receiver.
+    Receiver(Terms),
+}
+
+/// The ages of the entries in a frame, and the limits for these ages.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Timing {
+    /// When the frame was sent, by the receiver's clock.
+    pub sent: Time,
+    /// If the frame takes longer than this to arrive, newer messages may have replaced its messages, and the receiver
+    /// asks for a new round. `None`: every message has to arrive.
+    pub longest_delay: Option<Duration>,
+    /// The sender's limit for the age of a message when it arrives.
+    pub max_age: Option<Duration>,
+    /// How old each message was at `sent`.
+    pub ages: Vec<Duration>,
+    /// The receiver may take these entries although earlier ones are missing.
+    pub may_skip: bool,
+}
+
+/// The clock and the limits of a receiver.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Terms {
+    /// The receiver's clock.
+    pub now: Time,
+    /// The receiver refuses messages with more bytes.
+    pub longest: u64,
+    /// The receiver refuses older messages.
+    pub max_age: Option<Duration>,
+    /// The receiver has refused the last entries because they arrived too late.
+    pub was_late: bool,
+}
+
+/// The content of a frame.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum FrameBody {
+    /// The sender begins a round.
+    Offer(Offer),
+    /// The sender transmits the next entries.
+    Entries(Vec<Entry>),
+    /// The sender has no such feed.
+    Closed,
+    /// The receiver wants an offer.
+    Ask,
+    /// The receiver accepts an offer.
+    Accept(Accept),
+    /// The receiver's rules keep this publisher out.
+    Refuse,
+    /// The receiver reports its progress.
+    Receipt(Receipt),
+    /// The sender reports when the publisher was last alive, by the receiver's clock.
+    Alive(Time),
+}
+
+/// Describes a publisher.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Offer {
+    /// The publisher's liveliness token. The token itself may not have arrived yet, or may already be withdrawn.
+    pub token: String,
+    /// Subscriptions recognize duplicates by this number. Successive publishers of one journal (a history of messages
+    /// on disk) have the same origin.
+    pub origin: u32,
+    /// How long a consumer's claim of an item lasts, if the publisher is a work queue.
+    pub lease: Option<Duration>,
+}
+
+/// Describes the readers of a site.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Accept {
+    /// `None`: the receiver has nothing, and expects entry 1.
+    pub receipt: Option<Receipt>,
+    /// The subscriptions that match, but at most [`READERS`] of them.
+    pub readers: Vec<Id>,
+    /// The subscriptions that do not want every message.
+    pub wishes: Vec<(Id, Demand)>,
+}
+
+/// A place in a feed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position {
+    /// The number of the last entry. Entries are numbered from 1.
+    pub number: u64,
+    /// The publisher's last message that has crossed or was left out.
+    pub sequence: u64,
+    /// How many days (sessions within its stream) the publisher has ended.
+    pub days: u64,
+}
+
+/// One step of a feed.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Entry {
+    /// The position of the feed after this entry.
+    pub position: Position,
+    /// How many messages the sender has dropped since the entry before.
+    pub dropped: u64,
+    /// What has happened.
+    pub item: Item,
+}
+
+/// What happens in a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Item {
+    /// Nothing that readers see.
+    Nothing,
+    /// The publisher has sent a message.
+    Message {
+        /// The size of the message in the payload, in bytes.
+        length: usize,
+        /// Nanoseconds since 1970.
+        source_timestamp: i64,
+        /// Only subscriptions that ask for history get it.
+        is_history: bool,
+    },
+    /// The publisher has ended a day.
+    EndOfDay,
+    /// The publisher has finished its stream.
+    Finished,
+    /// The publisher's process has died.
+    Broken,
+    /// The publisher has left the graph.
+    Left,
+}
+
+/// The progress of a site.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Receipt {
+    /// The position of the last entry that has arrived.
+    pub position: Position,
+    /// The reliable subscriptions that have not taken all arrived messages, each with the last message that it has
+    /// taken.
+    pub behind: Vec<(Id, u64)>,
+    /// The items of a work queue that have arrived, and are not acknowledged.
+    pub open: Vec<u64>,
+}
+
+impl Frame {
+    /// Encodes the frame as the attachment of a Zenoh sample.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        // Nothing in a frame can fail to be written to a vector.
+        let bytes = postcard::to_extend(self, Vec::new()).unwrap_or_default();
+        self.extension.iter().try_fold(bytes, |bytes, more| postcard::to_extend(more, bytes)).unwrap_or_default()
+    }
+
+    /// The opposite of [`to_bytes`](Self::to_bytes). `None`: it is no frame.
+    pub fn parse(bytes: &[u8]) -> Option<Self> {
+        let (frame, rest) = postcard::take_from_bytes(bytes).ok()?;
+        Some(Self { extension: postcard::from_bytes(rest).ok(), ..frame })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Bridges of different releases talk to each other, so any change of these bytes needs a new [`VERSION`].
+    #[test]
+    fn a_frame_has_these_bytes() {
+        let item = Item::Message { length: 300, source_timestamp: 4, is_history: true };
+        let entry = Entry { position: Position { number: 4, sequence: 5, days: 6 }, dropped: 7, item };
+        let frame = Frame { from: 1, feed: 2, round: 3, says: FrameBody::Entries(vec![entry]), extension: None };
+        let bytes = frame.to_bytes();
+        assert_eq!(bytes, [1, 2, 3, 1, 1, 4, 5, 6, 7, 1, 0xac, 2, 8, 1]);
+        assert!((0..bytes.len()).all(|length| Frame::parse(&bytes[..length]).is_none()));
+        assert_eq!(Frame::parse(&bytes), Some(frame.clone()));
+
+        let terms = Terms { now: Time(8), longest: 9, max_age: None, was_late: true };
+        let extended = Frame { extension: Some(Extension::Receiver(terms)), ..frame.clone() };
+        assert_eq!(extended.to_bytes(), [&bytes[..], &[2, 8, 9, 0, 1]].concat());
+        assert_eq!(Frame::parse(&extended.to_bytes()), Some(extended));
+        assert_eq!(Frame::parse(&[&bytes[..], &[99]].concat()), Some(frame), "an extension of a later release");
+        assert_eq!(parse_bridge_token(&bridge_token(3, 0xab, 9, "laptop")), Some((3, 0xab, "laptop")));
+    }
+}

@@ -1,0 +1,89 @@
+//! Names of types and their hashes, and the keys under which messages travel.
+
+use shoal_bridge_core::names::to_dds;
+use shoal_rmw::type_hash_text;
+
+/// Version and value of a type hash; version 0: there is none.
+pub type TypeHash = (u8, [u8; 32]);
+
+/// What ROS 2 Humble writes, which has no type hashes.
+const NO_HASH: &str = "TypeHashNotSupported";
+
+/// A type hash as it is written in keys.
+pub fn hash_text(hash: &TypeHash) -> String {
+    match hash.0 {
+        0 => NO_HASH.to_owned(),
+        _ => type_hash_text(hash),
+    }
+}
+
+/// The inverse of [`hash_text`]. Invalid text gives version 0, which means that there is no hash.
+pub fn parse_hash(text: &str) -> TypeHash {
+    let parse = || {
+        let (version, digits) = text.strip_prefix("RIHS")?.split_once('_')?;
+        let mut value = [0; 32];
+        if digits.len() != 2 * value.len() || !digits.is_ascii() {
+            return None;
+        }
+        for (index, byte) in value.iter_mut().enumerate() {
+            *byte = u8::from_str_radix(&digits[2 * index..2 * index + 2], 16).ok()?;
+        }
+        Some((version.parse().ok()?, value))
+    };
+    parse().unwrap_or_default()
+}
+
+/// The key of a topic or service. `name` begins with a slash.
+pub fn data_key(domain: usize, name: &str, type_name: &str, hash: &TypeHash) -> String {
+    format!("{domain}/{}/{}/{}", name.trim_matches('/'), to_dds(type_name), hash_text(hash))
+}
+
+/// The name in a key that begins with a [`data_key`], and whether it is a service's. `None`: it is no such key, or it has
+/// a wildcard where it names the topic or service.
+pub fn parse_data_key(key: &str) -> Option<(String, bool)> {
+    let (before, after) = key.split_once("::dds_::")?;
+    let ((_, name), type_name) = (before.rsplit_once('/')?.0.split_once('/')?, after.split('/').next()?);
+    let is_topic =
+        before.ends_with("::msg") || type_name.ends_with("_Event_") || type_name.ends_with("_FeedbackMessage_");
+    let rest = after.split_once("/@").map_or(after, |(own, _)| own);
+    (!before.contains('*') && !rest.contains('*') && !rest.contains("::")).then(|| (format!("/{name}"), !is_topic))
+}
+
+/// The second key of a topic. ROS 2 Lyrical sends volatile messages with a `uint8[]` there.
+pub fn buffer_key(data_key: &str) -> String {
+    format!("{data_key}/_buf_cpu")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DIGITS: &str = "df668c740482bbd48fb39d76a70dfd4bd59db1288021743503259e948f6b1a18";
+
+    #[test]
+    fn a_topic_has_the_key_of_rmw_zenoh() {
+        let hash = parse_hash(&format!("RIHS01_{DIGITS}"));
+        assert_eq!((hash.0, hash.1[0], hash.1[31]), (1, 0xdf, 0x18));
+        let key = data_key(0, "/robot1/chatter", "std_msgs/msg/String", &hash);
+        assert_eq!(key, format!("0/robot1/chatter/std_msgs::msg::dds_::String_/RIHS01_{DIGITS}"));
+    }
+
+    #[test]
+    fn the_name_is_read_from_a_key_without_wildcards() {
+        assert_eq!(parse_data_key("0/a/b/p::msg::dds_::T_/H/@adv/pub/**"), Some(("/a/b".into(), false)));
+        assert_eq!(parse_data_key("0/a/p::srv::dds_::T_/H"), Some(("/a".into(), true)));
+        for key in
+            ["**", "0/**/p::msg::dds_::T_/H", "0/a/p::msg::dds_::T_/**", "0/a/p::msg::dds_::T_/b/p::msg::dds_::U_/H"]
+        {
+            assert_eq!(parse_data_key(key), None, "{key}");
+        }
+    }
+
+    #[test]
+    fn humble_has_no_hashes() {
+        assert_eq!(hash_text(&(0, [0; 32])), "TypeHashNotSupported");
+        for text in ["TypeHashNotSupported", "RIHS01_", "RIHS01_zz", "", &format!("RIHSxx_{DIGITS}")] {
+            assert_eq!(parse_hash(text), (0, [0; 32]), "{text}");
+        }
+    }
+}

@@ -1,0 +1,389 @@
+//! One link (a connection to a peer), from its handshake to its end: it carries batches of Zenoh messages between
+//! Zenoh's local socket and the network.
+
+#[cfg(test)]
+mod tests;
+
+use super::batch::Batch;
+use super::datagrams::{Datagrams, Port, Received};
+use super::failure::{because, closed, explain};
+use super::handshake::Handshake;
+use super::links::{Link, Links};
+use super::queue::{Packet, Queue};
+use super::screen::{Filter, Screen};
+use parking_lot::Mutex;
+use shoal_bridge_core::options::{LinkOptions, Quotas};
+use shoal_bridge_core::rejections::Excess;
+use shoal_bridge_core::rule::Direction;
+use std::convert::Infallible;
+use std::io::{self, ErrorKind, IoSlice};
+use std::net::SocketAddr;
+use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::net::UnixStream;
+use tokio::sync::{mpsc, Notify};
+use tokio::time::timeout;
+use zenoh_protocol::core::Priority;
+
+/// One write has about this many bytes at most, which bounds the wait of a packet with a higher priority.
+const WRITE: usize = 60 << 10;
+
+/// How often a link checks its time limits.
+const TICK: Duration = Duration::from_millis(250);
+
+/// Zenoh sends its declarations only to routers that are new since it last computed its routes. A router that
+/// disconnects and reconnects between two computations gets none. The gateway assumes this case, and connects again, if
+/// one side has declared nothing and the peer has sent no declaration for this long.
+const UNROUTED: Duration = Duration::from_secs(3);
+
+/// When the peer's initial declarations count as complete: once the link is older than the first time and the peer
+/// pauses, or at the latest when the link is older than the second time.
+const SETTLED: [Duration; 2] = [Duration::from_secs(30), Duration::from_secs(600)];
+
+/// The queue of a link may hold two messages of the maximum size, plus this many bytes.
+const SPARE: usize = 64 << 20;
+
+/// How long the last messages may take when Zenoh closes the link.
+const FLUSH_TIME: Duration = Duration::from_secs(2);
+
+/// The other end of a stream.
+pub(super) struct Peer {
+    pub(super) address: SocketAddr,
+    /// The peer's address as it appears in the log.
+    pub(super) endpoint: String,
+    /// This side has opened the stream.
+    pub(super) was_dialed: bool,
+    pub(super) proof: Option<Proof>,
+}
+
+/// What TLS has established.
+pub(super) struct Proof {
+    /// The common name in the peer's certificate.
+    pub(super) name: Option<String>,
+    /// The earliest expiry time of the two sides' certificates.
+    pub(super) expiry: SystemTime,
+    pub(super) secret: [u8; 32],
+}
+
+/// The peer, settings and shared state that a connection needs.
+pub(super) struct Setup<'a> {
+    pub(super) peer: Peer,
+    pub(super) options: &'a LinkOptions,
+    pub(super) links: &'a Links,
+    pub(super) filter: Option<Filter>,
+    pub(super) port: Option<Arc<Port>>,
+}
+
+struct State<'a> {
+    screen: Screen,
+    handshake: Handshake<'a>,
+    /// The link. `None` during the handshake.
+    link: Option<Arc<Link>>,
+    datagrams: Option<Datagrams>,
+    /// When the peer last declared something, or the handshake was done.
+    last_declared: Instant,
+    /// When a packet was last queued for the network stream.
+    last_queued: Instant,
+    /// Whether the peer has declared anything. `None`: it is too early to tell.
+    has_declared: Option<bool>,
+    /// The peer has exceeded its quota of nodes and endpoints: when to connect again and count them from zero.
+    recount_at: Option<Instant>,
+}
+
+struct Connection<'a> {
+    setup: Setup<'a>,
+    begun: Instant,
+    state: Mutex<State<'a>>,
+    queue: Arc<Mutex<Queue>>,
+    queued: Notify,
+    received: mpsc::Sender<Received>,
+}
+
+/// Carries batches until the link ends.
+///
+/// # Errors
+/// Why the handshake has failed.
+pub(super) async fn run(
+    network: impl AsyncRead + AsyncWrite,
+    mut local: UnixStream,
+    mut setup: Setup<'_>,
+) -> io::Result<()> {
+    let (received, datagrams) = Datagrams::channel();
+    let connection = Connection::new(Screen::new(setup.options.quotas, setup.filter.take()), setup, received);
+    let (from_network, to_network) = tokio::io::split(network);
+    let (from_zenoh, to_zenoh) = local.split();
+    let to_zenoh = tokio::sync::Mutex::new(to_zenoh);
+    let Err(end) = tokio::select! {
+        end = connection.outward(from_zenoh, to_network) => end,
+        end = connection.inward(from_network, &to_zenoh) => end,
+        end = connection.datagrams(datagrams, &to_zenoh) => end,
+        end = connection.watch() => end,
+    };
+    let outcome = connection.end(end);
+    // Keep reading and discarding what Zenoh writes, so that it does not block on a full socket while it closes the
+    // link.
+    tokio::spawn(async move {
+        let _ = local.shutdown().await;
+        let _ = timeout(Duration::from_secs(60), tokio::io::copy(&mut local, &mut tokio::io::sink())).await;
+    });
+    outcome
+}
+
+type End = io::Result<Infallible>;
+
+impl<'a> Connection<'a> {
+    fn new(screen: Screen, setup: Setup<'a>, received: mpsc::Sender<Received>) -> Self {
+        let (handshake, link, datagrams, has_declared, recount_at) = Default::default();
+        let begun = Instant::now();
+        let state = State {
+            screen,
+            handshake,
+            link,
+            datagrams,
+            last_declared: begun,
+            last_queued: begun,
+            has_declared,
+            recount_at,
+        };
+        Self { setup, begun, state: Mutex::new(state), queue: Arc::default(), queued: Notify::new(), received }
+    }
+
+    fn end(&self, reason: io::Error) -> io::Result<()> {
+        let state = self.state.lock();
+        let Some(link) = &state.link else { return Err(state.handshake.closed.map_or(reason, closed)) };
+        log::info!("lost the connection with {}: {}", link.address, explain(&reason));
+        self.setup.links.remove(link);
+        Ok(())
+    }
+
+    async fn outward(&self, zenoh: impl AsyncRead + Unpin, mut network: impl AsyncWrite + Unpin) -> End {
+        let has_closed = std::sync::atomic::AtomicBool::new(false);
+        let take = async {
+            let mut zenoh = BufReader::new(zenoh);
+            while let Ok(batch) = Batch::read(&mut zenoh).await {
+                self.enqueue(&batch)?;
+            }
+            has_closed.store(true, Ordering::Relaxed);
+            self.queued.notify_one();
+            tokio::time::sleep(FLUSH_TIME).await;
+            Err(ErrorKind::TimedOut.into())
+        };
+        let send = async {
+            loop {
+                match &self.dequeue()[..] {
+                    [] if has_closed.load(Ordering::Relaxed) => return Err(because("Zenoh has closed it")),
+                    [] => self.queued.notified().await,
+                    batches => write_all(&mut network, batches).await?,
+                }
+            }
+        };
+        tokio::select! { biased; end = send => end, end = take => end }
+    }
+
+    fn enqueue(&self, batch: &Batch) -> io::Result<()> {
+        let state = &mut *self.state.lock();
+        let packets = self.screen(state, Direction::Out, batch)?;
+        // A stopping bridge drops its control messages, so it withdraws no liveliness tokens, which announce its nodes
+        // and endpoints. Its peers then see all tokens disappear with the link, and wait for the bridge to restart.
+        let is_closing = *self.setup.links.is_closing.borrow();
+        for packet in packets.into_iter().filter(|packet| !is_closing || packet.priority != Priority::Control) {
+            if !(packet.is_datagram && state.datagrams.as_mut().is_some_and(|udp| udp.send(&packet.batch))) {
+                self.push(state, packet);
+            }
+        }
+        // A lower quota limits only what this bridge receives. The peer may accept larger messages.
+        let (queue, longest) = (self.queue.lock(), self.setup.options.quotas.message.max(Quotas::default().message));
+        match queue.bytes > longest.saturating_mul(2).saturating_add(SPARE) {
+            true => Err(because(format!("it is too slow: {} MiB wait that may not be dropped", queue.bytes >> 20))),
+            false => Ok(()),
+        }
+    }
+
+    fn push(&self, state: &mut State<'a>, packet: Packet) {
+        state.last_queued = Instant::now();
+        self.queue.lock().push(state.last_queued, packet);
+        self.queued.notify_one();
+    }
+
+    fn dequeue(&self) -> Vec<Batch> {
+        let full = |queue: &Queue| {
+            let priorities = (0..Priority::NUM as u8).filter_map(|priority| Priority::try_from(priority).ok());
+            priorities.filter(|priority| Links::is_full(queue.backlog(*priority))).count()
+        };
+        let (mut queue, mut batches, mut bytes) = (self.queue.lock(), Vec::new(), 0);
+        let before = full(&queue);
+        while let Some(batch) = (bytes < WRITE && batches.len() < 64).then(|| queue.pop()).flatten() {
+            bytes += batch.bytes().len();
+            batches.push(batch);
+        }
+        if full(&queue) < before {
+            (self.setup.links.wake)();
+        }
+        batches
+    }
+
+    async fn inward(
+        &self,
+        network: impl AsyncRead + Unpin,
+        zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>,
+    ) -> End {
+        let mut network = BufReader::new(network);
+        loop {
+            self.deliver(&Batch::read(&mut network).await?, zenoh).await?;
+        }
+    }
+
+    async fn datagrams(
+        &self,
+        mut all: mpsc::Receiver<Received>,
+        zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>,
+    ) -> End {
+        while let Some(datagram) = all.recv().await {
+            let batch = self.state.lock().datagrams.as_mut().and_then(|datagrams| datagrams.open(datagram));
+            if let Some(batch) = batch {
+                self.deliver(&batch, zenoh).await?;
+            }
+        }
+        std::future::pending().await
+    }
+
+    async fn deliver(&self, batch: &Batch, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> io::Result<()> {
+        let batches = {
+            let state = &mut *self.state.lock();
+            let mut batches = Vec::from_iter(self.screen(state, Direction::In, batch)?.into_iter().map(|it| it.batch));
+            // If `screen` has passed nothing on (it waits for more fragments, or has refused the messages), send Zenoh
+            // a keep-alive instead, so that Zenoh does not time out on a working link.
+            batches.extend((batches.is_empty() && state.link.is_some()).then(Batch::keep_alive));
+            batches
+        };
+        write_all(&mut *zenoh.lock().await, &batches).await.map_err(|_| because("Zenoh has closed it"))
+    }
+
+    fn screen(&self, state: &mut State<'a>, direction: Direction, batch: &Batch) -> io::Result<Vec<Packet>> {
+        let not_zenoh = || because("it does not speak Zenoh; if it uses TLS, write tls/ before the address");
+        let screened = state.screen.screen(direction, batch).ok_or_else(not_zenoh)?;
+        let (was_refused, has_rules) = (state.handshake.is_refused, state.screen.has_rules());
+        screened
+            .steps
+            .into_iter()
+            .for_each(|step| state.handshake.follow(direction, step, self.setup.links, has_rules));
+        if let Some(reason) = state.handshake.closed.filter(|_| state.handshake.is_refused) {
+            if !was_refused {
+                self.push(state, Packet::plain(Batch::close(reason), Priority::Control));
+            }
+            return Ok(Vec::new());
+        } else if state.handshake.is_done && state.link.is_none() {
+            self.open(state);
+        }
+        match (direction, &state.link) {
+            (Direction::In, Some(link)) if screened.has_declaration => {
+                state.last_declared = Instant::now();
+                if state.has_declared.replace(true) != Some(true) {
+                    self.setup.links.note_silence(link.session, false);
+                }
+            }
+            (Direction::Out, Some(link)) if screened.has_token && !link.is_routed.swap(true, Ordering::Relaxed) => {
+                (self.setup.links.wake)();
+            }
+            _ => {}
+        }
+        if let Some(datagrams) = state.datagrams.as_mut().filter(|_| screened.packets.iter().any(|it| it.is_datagram)) {
+            datagrams.want();
+        }
+        for excess in screened.excesses {
+            // When a router beyond the peer disconnects, its nodes and endpoints (*entities*) are not withdrawn. So
+            // this link's count of entities may be too high by now: connect again to count from zero.
+            if excess == Excess::Entities && state.handshake.is_router() {
+                let wait = if state.screen.keys.is_settled() { Duration::ZERO } else { SETTLED[1] };
+                state.recount_at.get_or_insert(Instant::now() + wait);
+            }
+            self.setup.links.rejections.exceed(&self.setup.peer.name(), excess);
+        }
+        Ok(screened.packets)
+    }
+
+    fn open(&self, state: &mut State<'a>) {
+        let (Some((session, _)), Setup { peer, links, port, .. }) = (state.handshake.remote, &self.setup) else {
+            return;
+        };
+        let link = Arc::new(Link {
+            address: peer.endpoint.clone(),
+            certificate: peer.proof.as_ref().and_then(|proof| proof.name.clone()),
+            session: session.into(),
+            is_routed: (!state.handshake.is_router()).into(),
+            has_datagrams: false.into(),
+            queue: self.queue.clone(),
+            sites: state.screen.keys.sites.clone(),
+        });
+        let secret = peer.proof.as_ref().map_or(&state.handshake.cookie[..], |proof| &proof.secret);
+        let datagrams = |port| Datagrams::new(port, secret, (peer.address, peer.was_dialed), self.received.clone());
+        (state.datagrams, state.last_declared) = (port.clone().and_then(datagrams), Instant::now());
+        links.add(state.link.insert(link).clone());
+    }
+
+    async fn watch(&self) -> End {
+        loop {
+            tokio::time::sleep(TICK).await;
+            self.check(&mut self.state.lock(), Instant::now())?;
+        }
+    }
+
+    fn check(&self, state: &mut State<'a>, now: Instant) -> io::Result<()> {
+        let Some(link) = state.link.clone() else {
+            let is_late = now - self.begun > self.setup.options.timeout;
+            return if is_late { Err(ErrorKind::TimedOut.into()) } else { Ok(()) };
+        };
+        if let Some(datagrams) = &mut state.datagrams {
+            datagrams.probe();
+            link.has_datagrams.store(datagrams.are_used(), Ordering::Relaxed);
+        }
+        // Send a keep-alive. Zenoh sends none while it has other traffic, but that traffic may not reach this stream:
+        // the gateway may send it as UDP datagrams, hold it until it can be checked, or drop it as not allowed.
+        if now - state.last_queued > self.setup.options.timeout / 3 {
+            self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
+        }
+        let has_paused = now - state.last_declared > UNROUTED;
+        if now - self.begun > SETTLED[usize::from(!has_paused)] {
+            state.screen.keys.settle();
+        }
+        let is_silent = state.has_declared.is_none() && state.handshake.is_router() && has_paused;
+        state.has_declared = state.has_declared.or(is_silent.then_some(false));
+        if self.setup.peer.proof.as_ref().is_some_and(|proof| proof.expiry < SystemTime::now()) {
+            Err(because("a certificate has expired"))
+        } else if !link.is_routed.load(Ordering::Relaxed) && has_paused {
+            Err(because("Zenoh has found no route through it, so the bridge connects again"))
+        } else if is_silent && self.setup.links.note_silence(link.session, true) {
+            Err(because("it has declared nothing, so the bridge connects once more"))
+        } else if state.recount_at.is_some_and(|at| at <= now) {
+            Err(because("its entities have to be counted again, so the bridge connects again"))
+        } else if state.screen.keys.has_room_again() {
+            Err(because("there is room for the entities that were refused, so the bridge connects again"))
+        } else if state.screen.keys.is_worn() {
+            Err(because("many endpoints have come and gone, so the bridge connects again to free their memory"))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl Peer {
+    /// The peer's name for quotas and logs. It is the same for all connections of one peer.
+    fn name(&self) -> String {
+        let certified = self.proof.as_ref().and_then(|proof| proof.name.clone());
+        certified.unwrap_or_else(|| self.address.ip().to_canonical().to_string())
+    }
+}
+
+async fn write_all(stream: &mut (impl AsyncWrite + Unpin), batches: &[Batch]) -> io::Result<()> {
+    let mut slices: Vec<_> = batches.iter().map(|batch| IoSlice::new(batch.bytes())).collect();
+    let mut rest = &mut slices[..];
+    while !rest.is_empty() {
+        match stream.write_vectored(rest).await? {
+            0 => return Err(ErrorKind::WriteZero.into()),
+            written => IoSlice::advance_slices(&mut rest, written),
+        }
+    }
+    stream.flush().await
+}

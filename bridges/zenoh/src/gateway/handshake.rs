@@ -1,0 +1,56 @@
+//! Follows Zenoh's handshake on one link.
+//!
+//! Zenoh abbreviates keys by numbers. With two links to the same remote session, a number declared on one link would be
+//! used on both. The gateway (this bridge's layer between Zenoh and the network) tracks the keys of each link
+//! separately. So the gateway lets only one link to a session through.
+
+use super::links::{Links, Reservation};
+use shoal_bridge_core::rule::Direction;
+use zenoh_protocol::core::{WhatAmI, ZenohIdProto};
+use zenoh_protocol::transport::close::reason;
+use zenoh_protocol::transport::{InitAck, InitSyn, TransportBody};
+
+#[derive(Default)]
+pub(super) struct Handshake<'a> {
+    /// The Zenoh session at the other end.
+    pub(super) remote: Option<(ZenohIdProto, WhatAmI)>,
+    /// Zenoh's random token for this handshake.
+    pub(super) cookie: Vec<u8>,
+    /// The reason, if one side has closed the connection.
+    pub(super) closed: Option<u8>,
+    /// The gateway itself has refused the connection.
+    pub(super) is_refused: bool,
+    pub(super) is_done: bool,
+    reservation: Option<Reservation<'a>>,
+}
+
+impl<'a> Handshake<'a> {
+    pub(super) fn is_router(&self) -> bool {
+        self.remote.is_some_and(|(_, kind)| kind == WhatAmI::Router)
+    }
+
+    /// Tracks one step of the handshake. If access rules apply (`has_rules`), refuses a peer whose Zenoh is too old to
+    /// mark the first fragment of a long message. Rules can be enforced only if Zenoh and the gateway agree where a
+    /// message begins.
+    pub(super) fn follow(&mut self, direction: Direction, step: TransportBody, links: &'a Links, has_rules: bool) {
+        match step {
+            TransportBody::InitSyn(InitSyn { zid, whatami, ext_patch, .. })
+            | TransportBody::InitAck(InitAck { zid, whatami, ext_patch, .. })
+                if direction == Direction::In && self.remote.is_none() =>
+            {
+                (self.remote, self.reservation) = (Some((zid, whatami)), links.reserve(zid.into()));
+                let is_too_old = has_rules && !ext_patch.has_fragmentation_markers();
+                self.closed = self
+                    .reservation
+                    .is_none()
+                    .then_some(reason::MAX_LINKS)
+                    .or(is_too_old.then_some(reason::UNSUPPORTED));
+                self.is_refused = self.closed.is_some();
+            }
+            TransportBody::OpenSyn(open) => self.cookie = open.cookie.to_vec(),
+            TransportBody::OpenAck(_) => self.is_done = !self.is_refused,
+            TransportBody::Close(close) => _ = self.closed.get_or_insert(close.reason),
+            _ => {}
+        }
+    }
+}

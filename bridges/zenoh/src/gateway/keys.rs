@@ -1,0 +1,238 @@
+//! What the two sides of one link have declared, and whether the peer stays within its quotas. A *token* is the
+//! declaration that announces one *entity*: a node or endpoint.
+//!
+//! Zenoh gives each key a number of 16 bits on each link, and frees neither the number nor the key before the link ends.
+//! So a link that has far more keys than it began with is *worn*, and the gateway connects again.
+
+use crate::format::frame::{is_address, parse_bridge_token, Site};
+use crate::format::token::is_token;
+use parking_lot::Mutex;
+use shoal_bridge_core::options::Quotas;
+use shoal_bridge_core::rejections::Excess;
+use shoal_bridge_core::rule::Direction;
+use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use zenoh_protocol::core::WireExpr;
+use zenoh_protocol::network::{DeclareBody, Mapping};
+
+/// The limits for a key's parts (separated by `/`) and wildcards. Zenoh walks the parts recursively, and tries every
+/// way to match the wildcards.
+const PARTS: usize = 256;
+const WILDCARDS: usize = 16;
+
+/// How many declarations a peer may make for each entity of its quota, besides the entity's token. An endpoint may
+/// declare the key of its token, the key of its topic or service, and a subscriber or a queryable.
+const DECLARATIONS_OF_AN_ENTITY: usize = 4;
+
+/// How many different sites a peer may announce on one link.
+const SITES: usize = 1 << 16;
+
+/// A link is worn when it has twice its initial number of keys, plus this many.
+const WEAR: usize = 20_000;
+
+/// Three limits for the keys of a link, because Zenoh hangs when it runs out of key numbers. At the first, the link is
+/// worn, unless it started with more keys. At the second, the peer's new keys are refused. At the third, the link is
+/// closed.
+const NUMBERS: [usize; 3] = [60_000, 63_000, 65_000];
+
+/// The declarations of one link.
+pub(super) struct Keys {
+    quotas: Quotas,
+    /// The declared keys, by the direction of their declaration and their number.
+    declared: HashMap<(Direction, u16), Box<str>>,
+    /// The tokens of the peer's nodes and endpoints, by their [`identity`].
+    entities: HashSet<u64>,
+    /// The sites (domains on other computers) whose bridges the peer has announced. A site stays after its bridge has
+    /// gone, because its entities stay for a while, too.
+    pub(super) sites: Arc<Mutex<HashSet<Site>>>,
+    /// The number of the peer's other declarations that it has not withdrawn.
+    others: usize,
+    /// How many keys were declared when both sides had made their initial declarations. `None` until then.
+    settled: Option<usize>,
+    /// An entity was refused.
+    was_full: bool,
+}
+
+/// Identifies a token. A router identifies a token by its key, and declares it again when the token's computer returns.
+/// Other peers identify it by a number.
+fn identity(number: u32, key: &str) -> u64 {
+    match number {
+        0 => xxhash_rust::xxh3::xxh3_64(key.as_bytes()),
+        number => number.into(),
+    }
+}
+
+impl Keys {
+    pub(super) fn new(quotas: Quotas) -> Self {
+        let (declared, entities, sites) = Default::default();
+        Self { quotas, declared, entities, sites, others: 0, settled: None, was_full: false }
+    }
+
+    /// The whole key of a message that goes this way. `None`: it refers to a key that was refused, or never declared.
+    pub(super) fn resolve<'a>(&'a self, direction: Direction, key: &'a WireExpr<'_>) -> Option<Cow<'a, str>> {
+        if key.scope == 0 {
+            return Some(Cow::Borrowed(&key.suffix));
+        }
+        let side = if key.mapping == Mapping::Sender { direction } else { direction.reversed() };
+        let prefix = self.declared.get(&(side, key.scope))?;
+        Some(if key.suffix.is_empty() { Cow::Borrowed(prefix) } else { format!("{prefix}{}", key.suffix).into() })
+    }
+
+    /// Checks a key that comes from the peer.
+    pub(super) fn check(&self, key: &str) -> Result<(), Excess> {
+        let count = |wanted| key.bytes().filter(|byte| *byte == wanted).count();
+        (key.len() <= self.quotas.name && count(b'/') < PARTS && count(b'*') <= WILDCARDS)
+            .then_some(())
+            .ok_or(Excess::Name)
+    }
+
+    /// Counts a declaration that is about to pass. `key`: its whole key.
+    pub(super) fn note(&mut self, direction: Direction, declaration: &DeclareBody, key: &str) -> Result<(), Excess> {
+        if direction == Direction::In {
+            self.count(declaration, key)?;
+        }
+        match declaration {
+            DeclareBody::DeclareKeyExpr(new) => drop(self.declared.insert((direction, new.id), key.into())),
+            DeclareBody::UndeclareKeyExpr(old) => drop(self.declared.remove(&(direction, old.id))),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Counts an *interest* (the peer's request to be sent declarations) as one declaration, because Zenoh stores it.
+    /// With `is_kept` false, counts the end of an interest.
+    pub(super) fn note_interest(&mut self, is_kept: bool) -> Result<(), Excess> {
+        let most = self.most_others();
+        step(&mut self.others, is_kept, most)
+    }
+
+    fn most_others(&self) -> usize {
+        self.quotas.entities.saturating_mul(DECLARATIONS_OF_AN_ENTITY).saturating_add(NUMBERS[0])
+    }
+
+    fn count(&mut self, declaration: &DeclareBody, key: &str) -> Result<(), Excess> {
+        use DeclareBody::*;
+        let (is_full, others) = (self.entities.len() >= self.quotas.entities, self.most_others());
+        match declaration {
+            DeclareToken(token) if is_token(key) => {
+                let fits = !is_full || self.entities.contains(&identity(token.id, key));
+                self.was_full |= !fits;
+                fits.then(|| _ = self.entities.insert(identity(token.id, key))).ok_or(Excess::Entities)
+            }
+            UndeclareToken(token) if self.entities.remove(&identity(token.id, key)) || is_token(key) => Ok(()),
+            // Refuse the key of a token that will be refused itself, and any key once key numbers are running out.
+            DeclareKeyExpr(_) if is_full && is_token(key) || self.declared.len() >= NUMBERS[1] => {
+                self.was_full |= is_full;
+                Err(Excess::Entities)
+            }
+            DeclareToken(_) => self.note_site(key).and_then(|()| step(&mut self.others, true, others)),
+            DeclareKeyExpr(_) | DeclareSubscriber(_) | DeclareQueryable(_) => step(&mut self.others, true, others),
+            UndeclareKeyExpr(_) | UndeclareSubscriber(_) | UndeclareQueryable(_) | UndeclareToken(_) => {
+                step(&mut self.others, false, others)
+            }
+            DeclareFinal(_) => Ok(()),
+        }
+    }
+
+    /// Remembers the site, if the token is that of a bridge.
+    fn note_site(&self, key: &str) -> Result<(), Excess> {
+        let Some((_, site, _)) = parse_bridge_token(key).filter(|_| is_address(key)) else { return Ok(()) };
+        let sites = &mut *self.sites.lock();
+        (sites.len() < SITES || sites.contains(&site)).then(|| _ = sites.insert(site)).ok_or(Excess::Entities)
+    }
+
+    /// Records that the initial declarations of both sides are complete. Only the first call has an effect.
+    pub(super) fn settle(&mut self) {
+        self.settled.get_or_insert(self.declared.len());
+    }
+
+    pub(super) fn is_settled(&self) -> bool {
+        self.settled.is_some()
+    }
+
+    /// Whether Zenoh probably keeps many keys for this link that are no longer used.
+    pub(super) fn is_worn(&self) -> bool {
+        let most = |first: usize| (2 * first + WEAR).min(NUMBERS[0].max(first + WEAR / 20));
+        self.declared.len() > self.settled.map_or(usize::MAX, most).min(NUMBERS[2])
+    }
+
+    /// Whether entities were refused, and at most half of the quota is in use now.
+    pub(super) fn has_room_again(&self) -> bool {
+        self.was_full && self.entities.len() <= self.quotas.entities / 2
+    }
+}
+
+fn step(count: &mut usize, is_up: bool, most: usize) -> Result<(), Excess> {
+    match is_up {
+        true if *count >= most => return Err(Excess::Entities),
+        true => *count += 1,
+        false => *count = count.saturating_sub(1),
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zenoh_protocol::network::declare::common::ext::WireExprType;
+    use zenoh_protocol::network::{DeclareKeyExpr, DeclareToken, UndeclareToken};
+
+    fn key(id: u16) -> DeclareBody {
+        DeclareBody::DeclareKeyExpr(DeclareKeyExpr { id, wire_expr: WireExpr::empty() })
+    }
+
+    fn token() -> DeclareBody {
+        DeclareBody::DeclareToken(DeclareToken { id: 0, wire_expr: WireExpr::empty() })
+    }
+
+    fn withdrawn() -> DeclareBody {
+        DeclareBody::UndeclareToken(UndeclareToken { id: 0, ext_wire_expr: WireExprType::null() })
+    }
+
+    #[test]
+    fn each_side_has_its_own_numbers_for_keys() {
+        let mut keys = Keys::new(Quotas::default());
+        keys.note(Direction::In, &key(1), "theirs").expect("there is room");
+        keys.note(Direction::Out, &key(1), "ours").expect("there is room");
+        let resolve = |scope, mapping| {
+            keys.resolve(Direction::In, &WireExpr { scope, suffix: "/x".into(), mapping }).map(Cow::into_owned)
+        };
+        assert_eq!(resolve(1, Mapping::Sender).as_deref(), Some("theirs/x"));
+        assert_eq!(resolve(1, Mapping::Receiver).as_deref(), Some("ours/x"));
+        assert_eq!(resolve(2, Mapping::Sender), None);
+    }
+
+    #[test]
+    fn an_entity_counts_once_and_makes_room_when_it_goes() {
+        let mut keys = Keys::new(Quotas { entities: 1, ..Quotas::default() });
+        let steps = [
+            (token(), "a"),
+            (token(), "a"),
+            (token(), "b"),
+            (withdrawn(), "b"),
+            (token(), "c"),
+            (withdrawn(), "a"),
+            (token(), "c"),
+        ];
+        let passes = steps.map(|(body, name)| keys.note(Direction::In, &body, &format!("@ros2_lv/{name}")).is_ok());
+        assert_eq!(passes, [true, true, false, true, false, true, true]);
+        assert_eq!(keys.note(Direction::Out, &token(), "@ros2_lv/d"), Ok(()), "the own side has no quota");
+        assert_eq!(keys.note(Direction::In, &token(), "@shoal1/0/1/2/robot"), Ok(()), "a bridge is no entity");
+    }
+
+    #[test]
+    fn a_link_is_worn_by_later_keys_before_zenoh_has_no_number_left() {
+        for (first, worn) in [(1000, 22_001), (40_000, 60_001), (u16::MAX, 65_001)] {
+            let mut keys = Keys::new(Quotas::default());
+            let wears = |id: &u16| {
+                keys.note(Direction::Out, &key(*id), "k").expect("the own side has no quota");
+                if *id == first {
+                    keys.settle();
+                }
+                keys.is_worn()
+            };
+            assert_eq!((1..=u16::MAX).find(wears), Some(worn));
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! What the rest of the bridge knows of its *links* (connections to peers). A link's *backlog* is the bytes in its send
+//! queue.
+
+use super::queue::Queue;
+use crate::format::frame::Site;
+use parking_lot::Mutex;
+use shoal_bridge_core::rejections::Rejections;
+use shoal_bridge_core::rules::Refusal;
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Instant;
+use tokio::sync::watch;
+use zenoh::qos::Priority;
+use zenoh::session::ZenohId;
+
+/// A link is full for a priority while this many bytes are queued that belong to no feed. Feeds (the streams between
+/// two bridges) have their own flow control.
+pub(super) const FULL: usize = 128 << 10;
+
+/// At most this many different warnings are logged, and at most this many silent routers are remembered. A Zenoh router
+/// is *silent* if it sent no declaration (of a key, subscriber, queryable or token) on its last link.
+const MOST: usize = 256;
+
+/// A connection whose handshake is done.
+pub(crate) struct Link {
+    /// The other end, such as `tcp/192.168.1.5:7447`.
+    pub(crate) address: String,
+    /// The common name (CN) in the peer's TLS certificate. `None`: the link has no TLS, or the certificate has no
+    /// readable common name.
+    pub(crate) certificate: Option<String>,
+    pub(crate) session: ZenohId,
+    /// Zenoh has a route through this link. It computes the routes to a router a moment after the handshake.
+    pub(super) is_routed: AtomicBool,
+    pub(super) has_datagrams: AtomicBool,
+    pub(super) queue: Arc<Mutex<Queue>>,
+    /// The sites (domains on other computers) that the peer has announced.
+    pub(super) sites: Arc<Mutex<HashSet<Site>>>,
+}
+
+impl Link {
+    /// The bytes that wait, and how many packets were dropped because the link was congested.
+    pub(crate) fn congestion(&self) -> (usize, u64) {
+        let queue = self.queue.lock();
+        (queue.bytes, queue.dropped)
+    }
+
+    pub(crate) fn has_datagrams(&self) -> bool {
+        self.has_datagrams.load(Ordering::Relaxed)
+    }
+}
+
+/// What the rules have kept from crossing one link.
+pub(crate) type Refusals = Mutex<BTreeSet<Refusal>>;
+
+#[derive(Default)]
+struct State {
+    open: Vec<Arc<Link>>,
+    sessions: HashSet<ZenohId>,
+    /// The routers that declared nothing on their last link.
+    silent: HashSet<ZenohId>,
+    lost: Option<Instant>,
+    warnings: HashSet<String>,
+    refusals: Vec<Weak<Refusals>>,
+}
+
+/// The links of one gateway.
+pub(crate) struct Links {
+    state: Mutex<State>,
+    pub(crate) rejections: Arc<Rejections>,
+    /// Zenoh has stopped trying to connect to one of the configured addresses.
+    pub(super) is_abandoned: AtomicBool,
+    /// The bridge is ending.
+    pub(super) is_closing: watch::Sender<bool>,
+    /// Wakes the loop of the bridge.
+    pub(super) wake: Box<dyn Fn() + Send + Sync>,
+}
+
+/// Reserves a remote Zenoh session for one link, so that no second link connects to the same session.
+pub(super) struct Reservation<'a>(&'a Links, ZenohId);
+
+impl Drop for Reservation<'_> {
+    fn drop(&mut self) {
+        self.0.state.lock().sessions.remove(&self.1);
+    }
+}
+
+impl Links {
+    /// `wake` is called when a link comes or goes, gets a route, or is no longer full.
+    pub(crate) fn new(wake: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
+        let (state, rejections, is_abandoned, is_closing) = Default::default();
+        Arc::new(Self { state, rejections, is_abandoned, is_closing, wake: Box::new(wake) })
+    }
+
+    pub(crate) fn all(&self) -> Vec<Arc<Link>> {
+        self.state.lock().open.clone()
+    }
+
+    /// The sum of `counts` over all sites behind the link to `site`. If several links lead there, the least sum. If
+    /// none does, the count of that site.
+    pub(crate) fn sum_behind(&self, site: Site, counts: &HashMap<Site, usize>) -> usize {
+        let sum = |link: &Arc<Link>| {
+            let sites = link.sites.lock();
+            let behind = counts.iter().filter(|(other, _)| sites.contains(other));
+            sites.contains(&site).then(|| behind.map(|(_, count)| count).sum())
+        };
+        self.all().iter().filter_map(sum).min().or(counts.get(&site).copied()).unwrap_or(0)
+    }
+
+    /// An empty set for a new link. [`refusals`](Self::refusals) includes the set until it is dropped.
+    pub(crate) fn new_refusals(&self) -> Arc<Refusals> {
+        let (new, all) = (Arc::default(), &mut self.state.lock().refusals);
+        all.retain(|set| set.strong_count() > 0);
+        all.push(Arc::downgrade(&new));
+        new
+    }
+
+    /// What the rules have kept from crossing the open links.
+    pub(crate) fn refusals(&self) -> Vec<Refusal> {
+        let sets = self.state.lock().refusals.clone();
+        sets.iter().filter_map(Weak::upgrade).flat_map(|set| set.lock().clone()).collect()
+    }
+
+    /// When a link was last lost.
+    pub(crate) fn lost(&self) -> Option<Instant> {
+        self.state.lock().lost
+    }
+
+    /// Whether Zenoh has routes through all links. Until then, it drops what it should send there.
+    pub(crate) fn are_routed(&self) -> bool {
+        self.state.lock().open.iter().all(|link| link.is_routed.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.is_abandoned.load(Ordering::Relaxed)
+    }
+
+    /// The shortest and the longest backlog of a priority among the links, without what belongs to feeds.
+    pub(crate) fn backlogs(&self, priority: Priority) -> (usize, usize) {
+        let state = self.state.lock();
+        let backlogs = state.open.iter().map(|link| link.queue.lock().backlog(priority.into()));
+        backlogs.map(|bytes| (bytes, bytes)).reduce(|all, one| (all.0.min(one.0), all.1.max(one.1))).unwrap_or_default()
+    }
+
+    /// Whether a backlog makes a link full. The bridge's main loop is woken when the link has room again.
+    pub(crate) fn is_full(backlog: usize) -> bool {
+        backlog >= FULL
+    }
+
+    pub(super) fn add(&self, link: Arc<Link>) {
+        log::info!("is connected with {}", link.address);
+        self.state.lock().open.push(link);
+        (self.wake)();
+    }
+
+    pub(super) fn remove(&self, link: &Arc<Link>) {
+        let state = &mut *self.state.lock();
+        state.open.retain(|open| !Arc::ptr_eq(open, link));
+        state.lost = Some(Instant::now());
+        (self.wake)();
+    }
+
+    /// Reserves a remote Zenoh session. `None`: another link is connected or connecting to it.
+    pub(super) fn reserve(&self, session: ZenohId) -> Option<Reservation<'_>> {
+        let is_new = self.state.lock().sessions.insert(session);
+        is_new.then(|| Reservation(self, session))
+    }
+
+    /// Records whether a router is silent on its link. With `is_silent`, returns true if the router is newly recorded:
+    /// it was not silent on its previous link, and fewer than `MOST` routers were recorded.
+    pub(super) fn note_silence(&self, session: ZenohId, is_silent: bool) -> bool {
+        let silent = &mut self.state.lock().silent;
+        match is_silent {
+            true => silent.len() < MOST && silent.insert(session),
+            false => !silent.remove(&session),
+        }
+    }
+
+    /// Logs a warning, unless the same one, or `MOST` different ones, were logged before.
+    pub(super) fn warn_once(&self, warning: String) {
+        let is_new = {
+            let warnings = &mut self.state.lock().warnings;
+            warnings.len() < MOST && warnings.insert(warning.clone())
+        };
+        if is_new {
+            log::warn!("{warning}");
+        }
+    }
+}

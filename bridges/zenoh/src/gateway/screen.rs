@@ -1,0 +1,277 @@
+//! Decides for each Zenoh message of one link whether it passes, and how it may be queued. Messages come in *batches*,
+//! and a long message in *fragments*. The *rules* are the user's allow and deny rules.
+
+use super::batch::{assemble, unanswerable, without_payload, Batch, Head, Part};
+use super::keys::Keys;
+use super::queue::{Loss, Packet};
+use crate::format::frame::{is_address, Frame};
+use shoal_bridge_core::options::Quotas;
+use shoal_bridge_core::rejections::Excess;
+use shoal_bridge_core::rule::Direction;
+use std::collections::HashMap;
+use zenoh_buffers::buffer::SplitBuffer;
+use zenoh_buffers::{ZBuf, ZSlice};
+use zenoh_protocol::core::{Priority, Reliability, WireExpr};
+use zenoh_protocol::network::interest::InterestMode;
+use zenoh_protocol::network::{DeclareBody, NetworkBody, NetworkMessage, NetworkMessageExt};
+use zenoh_protocol::transport::frame::FrameHeader;
+use zenoh_protocol::transport::{Fragment, TransportBody};
+use zenoh_protocol::zenoh::PushBody;
+
+/// A long message may exceed the size quota by this many bytes, which allow for its key and attachment.
+const ENVELOPE: usize = 64 << 10;
+
+/// A message to which the rules apply.
+pub(crate) enum Passing<'a> {
+    Token(&'a str),
+    Sample(&'a str),
+    Frame(Frame),
+    Query(&'a str),
+    Reply(&'a str),
+}
+
+/// Applies the rules for one link, and returns whether a message may pass.
+pub(crate) type Filter = Box<dyn FnMut(Direction, Passing<'_>) -> bool + Send + Sync>;
+
+/// The result of checking one batch.
+#[derive(Default)]
+pub(super) struct Screened {
+    pub(super) packets: Vec<Packet>,
+    /// Zenoh's own messages that manage the link: the handshake, keep-alives and the close.
+    pub(super) steps: Vec<TransportBody>,
+    pub(super) excesses: Vec<Excess>,
+    pub(super) has_declaration: bool,
+    pub(super) has_token: bool,
+}
+
+/// What happens to the fragments of a message.
+enum Fate {
+    /// Each fragment passes as it arrives.
+    Passes {
+        is_feed: bool,
+    },
+    /// The fragments are held until the whole message can be checked.
+    Waits(Vec<Batch>, ZBuf),
+    Dropped,
+}
+
+/// A message of which some fragments have come.
+struct Unfinished {
+    fate: Fate,
+    head: Option<Head>,
+    first: ZSlice,
+    bytes: usize,
+    /// The number of the last fragment.
+    last: u32,
+}
+
+pub(super) struct Screen {
+    pub(super) keys: Keys,
+    longest: usize,
+    filter: Option<Filter>,
+    unfinished: HashMap<(Direction, Priority, bool), Unfinished>,
+}
+
+impl Screen {
+    pub(super) fn new(quotas: Quotas, filter: Option<Filter>) -> Self {
+        let longest = quotas.message.saturating_add(quotas.message / 1024 + ENVELOPE);
+        Self { keys: Keys::new(quotas), longest, filter, unfinished: HashMap::new() }
+    }
+
+    /// Checks a batch. `None`: the bytes are not valid Zenoh.
+    pub(super) fn screen(&mut self, direction: Direction, batch: &Batch) -> Option<Screened> {
+        let mut out = Screened::default();
+        for part in batch.parts()? {
+            match part {
+                Part::Frame { header, at, messages } => {
+                    let (mut kept, mut is_feed, mut is_droppable) = (vec![batch.piece(at)], true, true);
+                    for (message, at) in messages {
+                        let admitted = self.admit(direction, &message, &mut out);
+                        kept.push(match (admitted, &message.body) {
+                            (Some(_), _) => batch.piece(at),
+                            (None, NetworkBody::Request(request)) => unanswerable(request.id).into(),
+                            (None, _) => continue,
+                        });
+                        is_droppable &= matches!(message.body, NetworkBody::Push(_)) && message.is_droppable();
+                        is_feed &= admitted == Some(true);
+                    }
+                    let (priority, loss) = (header.ext_qos.priority(), Loss::of_whole(is_droppable));
+                    let is_datagram = is_feed && header.reliability == Reliability::BestEffort;
+                    let packet = || Packet { batch: batch.select(&kept), priority, loss, is_feed, is_datagram };
+                    out.packets.extend((kept.len() > 1).then(packet));
+                }
+                Part::Other(TransportBody::Fragment(fragment), at) => {
+                    self.fragment(direction, fragment, batch.select(&[batch.piece(at)]), &mut out);
+                }
+                Part::Other(step, at) => {
+                    // The close message gets the lowest priority, so that it cannot overtake the session's last
+                    // messages.
+                    let is_end = matches!(step, TransportBody::Close(_));
+                    let priority = if is_end { Priority::Background } else { Priority::Control };
+                    out.packets.push(Packet::plain(batch.select(&[batch.piece(at)]), priority));
+                    out.steps.push(step);
+                }
+            }
+        }
+        Some(out)
+    }
+
+    fn fragment(&mut self, direction: Direction, fragment: Fragment, batch: Batch, out: &mut Screened) {
+        let priority = fragment.ext_qos.priority();
+        let channel = (direction, priority, fragment.reliability == Reliability::Reliable);
+        let follows = |known: &Unfinished| fragment.sn == known.last.wrapping_add(1) || fragment.sn == 0;
+        let known = self.unfinished.remove(&channel).filter(|known| fragment.ext_first.is_none() && follows(known));
+        let is_first = known.is_none();
+        let mut message = known.unwrap_or_else(|| self.begin(direction, &fragment, out));
+        (message.bytes, message.last) = (message.bytes + batch.bytes().len(), fragment.sn);
+        if direction == Direction::In && message.bytes > self.longest && !matches!(message.fate, Fate::Dropped) {
+            out.excesses.push(Excess::Message);
+            message.fate = Fate::Dropped;
+        }
+        let first_loss = Loss::of_whole(message.head.as_ref().is_some_and(|head| head.is_droppable));
+        let packet = |batch, is_first, is_feed| {
+            let loss = if is_first { first_loss } else { Loss::WithFirstFragment };
+            Packet { loss, is_feed, ..Packet::plain(batch, priority) }
+        };
+        let before = out.packets.len();
+        match &mut message.fate {
+            Fate::Passes { is_feed } => out.packets.push(packet(batch, is_first, *is_feed)),
+            Fate::Waits(batches, bytes) => {
+                batches.push(batch);
+                bytes.push_zslice(fragment.payload);
+                let whole = (!fragment.more).then(|| assemble(bytes, fragment.reliability)).flatten();
+                if let Some(is_feed) = whole.and_then(|whole| self.admit(direction, &whole, out)) {
+                    out.packets
+                        .extend(batches.drain(..).enumerate().map(|(at, batch)| packet(batch, at == 0, is_feed)));
+                }
+            }
+            Fate::Dropped => {}
+        }
+        if fragment.more && fragment.ext_drop.is_none() {
+            self.unfinished.insert(channel, message);
+        } else if out.packets.len() == before {
+            let header = FrameHeader { reliability: fragment.reliability, sn: fragment.sn, ext_qos: fragment.ext_qos };
+            let substitute = self.substitute(direction, &message, fragment.reliability, out);
+            out.packets.extend(substitute.map(|bytes| Packet::plain(Batch::of_message(&header, &bytes), priority)));
+        }
+    }
+
+    /// What takes the place of a long message that has not passed. A frame of a feed that is too long passes without its
+    /// payload. Its receiver then counts the messages as dropped, and does not ask for them again and again.
+    fn substitute(
+        &mut self,
+        direction: Direction,
+        message: &Unfinished,
+        reliability: Reliability,
+        out: &mut Screened,
+    ) -> Option<Vec<u8>> {
+        if let Some(request) = message.head.as_ref()?.request {
+            return Some(unanswerable(request));
+        }
+        let is_too_long = direction == Direction::In && message.bytes > self.longest;
+        let bytes = without_payload(&message.first).filter(|_| is_too_long)?;
+        let is_feed = self.admit(direction, &assemble(&bytes.clone().into(), reliability)?, out)?;
+        is_feed.then_some(bytes)
+    }
+
+    /// Decides at the first fragment what happens to a long message. Without rules, only the key of a sample, query or
+    /// reply has to be checked, so its fragments need not be held.
+    fn begin(&self, direction: Direction, first: &Fragment, out: &mut Screened) -> Unfinished {
+        let head = Head::of(&first.payload);
+        let fate = match head.as_ref().filter(|_| !self.has_rules()) {
+            Some(head) => checked(&self.keys, direction, &head.key, out)
+                .map_or(Fate::Dropped, |key| Fate::Passes { is_feed: is_address(&key) }),
+            None => Fate::Waits(Vec::new(), ZBuf::empty()),
+        };
+        Unfinished { fate, head, first: first.payload.clone(), bytes: 0, last: 0 }
+    }
+
+    pub(super) fn has_rules(&self) -> bool {
+        self.filter.is_some()
+    }
+
+    /// Checks a message, and returns whether it is a frame of a feed (a publisher's stream between two bridges).
+    /// `None`: the message does not pass.
+    fn admit(&mut self, direction: Direction, message: &NetworkMessage, out: &mut Screened) -> Option<bool> {
+        let Some(key) = key_of(&message.body) else { return self.count(direction, &message.body, "", out) };
+        let key = checked(&self.keys, direction, key, out)?;
+        if let Some(filter) = &mut self.filter {
+            let passing = passing(&message.body, &key);
+            passing.is_none_or(|passing| filter(direction, passing)).then_some(())?;
+        }
+        match message.body {
+            NetworkBody::Declare(_) | NetworkBody::Interest(_) => {
+                let key = key.into_owned();
+                self.count(direction, &message.body, &key, out)
+            }
+            _ => Some(is_address(&key)),
+        }
+    }
+
+    fn count(&mut self, direction: Direction, body: &NetworkBody, key: &str, out: &mut Screened) -> Option<bool> {
+        let verdict = match (body, direction) {
+            (NetworkBody::Declare(declare), _) => {
+                out.has_declaration = true;
+                out.has_token |= matches!(declare.body, DeclareBody::DeclareToken(_));
+                self.keys.note(direction, &declare.body, key)
+            }
+            (NetworkBody::Interest(interest), Direction::In) if interest.mode != InterestMode::Current => {
+                self.keys.note_interest(interest.mode != InterestMode::Final)
+            }
+            _ => Ok(()),
+        };
+        verdict.map_err(|excess| out.excesses.push(excess)).ok().map(|()| false)
+    }
+}
+
+/// Expands a key that is abbreviated by a number. `None`: the number is unknown, or the peer's key exceeds the limits.
+fn checked<'a>(
+    keys: &'a Keys,
+    direction: Direction,
+    key: &'a WireExpr<'_>,
+    out: &mut Screened,
+) -> Option<std::borrow::Cow<'a, str>> {
+    let key = keys.resolve(direction, key)?;
+    let verdict = if direction == Direction::In { keys.check(&key) } else { Ok(()) };
+    verdict.map_err(|excess| out.excesses.push(excess)).ok().map(|()| key)
+}
+
+fn key_of(body: &NetworkBody) -> Option<&WireExpr<'static>> {
+    match body {
+        NetworkBody::Push(push) => Some(&push.wire_expr),
+        NetworkBody::Request(request) => Some(&request.wire_expr),
+        NetworkBody::Response(response) => Some(&response.wire_expr),
+        NetworkBody::Interest(interest) => interest.wire_expr.as_ref(),
+        NetworkBody::Declare(declare) => match &declare.body {
+            DeclareBody::DeclareKeyExpr(new) => Some(&new.wire_expr),
+            DeclareBody::DeclareSubscriber(new) => Some(&new.wire_expr),
+            DeclareBody::DeclareQueryable(new) => Some(&new.wire_expr),
+            DeclareBody::DeclareToken(new) => Some(&new.wire_expr),
+            DeclareBody::UndeclareSubscriber(old) => Some(&old.ext_wire_expr.wire_expr),
+            DeclareBody::UndeclareQueryable(old) => Some(&old.ext_wire_expr.wire_expr),
+            DeclareBody::UndeclareToken(old) => Some(&old.ext_wire_expr.wire_expr),
+            DeclareBody::UndeclareKeyExpr(_) | DeclareBody::DeclareFinal(_) => None,
+        },
+        NetworkBody::ResponseFinal(_) | NetworkBody::OAM(_) => None,
+    }
+}
+
+/// Converts a message for the rules. `None`: no rule applies to this kind of message.
+fn passing<'a>(body: &NetworkBody, key: &'a str) -> Option<Passing<'a>> {
+    match body {
+        NetworkBody::Push(push) => {
+            let attachment = match &push.payload {
+                PushBody::Put(put) if is_address(key) => put.ext_attachment.as_ref(),
+                _ => None,
+            };
+            let frame = attachment.and_then(|attachment| Frame::parse(&attachment.buffer.contiguous()));
+            Some(frame.map_or(Passing::Sample(key), Passing::Frame))
+        }
+        NetworkBody::Request(_) => Some(Passing::Query(key)),
+        NetworkBody::Response(_) => Some(Passing::Reply(key)),
+        NetworkBody::Declare(declare) => {
+            matches!(declare.body, DeclareBody::DeclareToken(_)).then_some(Passing::Token(key))
+        }
+        _ => None,
+    }
+}

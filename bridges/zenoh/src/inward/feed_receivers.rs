@@ -1,0 +1,159 @@
+//! Receives the feeds of the publishers on other computers. A *feed* is one publisher's stream, as numbered *entries*.
+//! A *frame* is one protocol message of a feed.
+//!
+//! Zenoh's threads handle the `Entries` and `Alive` frames of known feeds themselves, so no message waits for the
+//! bridge's main loop. That loop gets all other frames, and sends all answers to the sending bridges.
+
+use crate::domain::stand_in::{RemovalCause, StandIn};
+use crate::error::{link, Result};
+use crate::feed::ends::{Sink, Transmit};
+use crate::feed::receiver::FeedReceiver;
+use crate::format::frame::{Extension, Frame, FrameBody, Id, Site};
+use crate::link::outbox::Outbox;
+use crate::routes::entity::Entity;
+use crate::routes::exports::Exports;
+use crate::routes::inbox::{Event, Inbox};
+use crate::routes::sites::Sites;
+use parking_lot::Mutex;
+use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::traffic::Counter;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use zenoh::pubsub::Subscriber;
+use zenoh::qos::Priority;
+use zenoh::sample::{Locality, Sample};
+use zenoh::{Session, Wait};
+
+struct Feed {
+    site: Site,
+    /// The Zenoh key of the topic.
+    key: String,
+    counter: Counter,
+    receiver: FeedReceiver<StandIn>,
+}
+
+/// The feeds, by the IDs of their publishers.
+type All = Mutex<HashMap<Id, Arc<Mutex<Feed>>>>;
+
+pub(crate) struct FeedReceivers {
+    all: Arc<All>,
+    /// When each feed has to be polled next.
+    due: HashMap<Id, Time>,
+    _frames: Subscriber<()>,
+}
+
+fn receive(all: &All, inbox: &Inbox, sample: &Sample) {
+    let Some(frame) = sample.attachment().and_then(|attached| Frame::parse(&attached.to_bytes())) else { return };
+    let known = all.lock().get(&frame.feed).cloned();
+    match (&frame.says, known) {
+        (FrameBody::Entries(entries), Some(feed)) => {
+            let timing = match &frame.extension {
+                Some(Extension::Entries(timing)) => Some(timing),
+                _ => None,
+            };
+            let Feed { receiver, counter, .. } = &mut *feed.lock();
+            let before = receiver.due();
+            counter.add(receiver.take(now(), frame.round, (entries, timing), sample.payload()));
+            if receiver.due() != before {
+                inbox.send(Event::Received(frame.feed));
+            }
+        }
+        (FrameBody::Alive(at), Some(feed)) => feed.lock().receiver.was_alive(now(), *at),
+        _ => inbox.send(Event::Frame(frame)),
+    }
+}
+
+fn answer(outbox: &Outbox, to: Site, feed: Id, transmit: Transmit) {
+    outbox.send(to, feed, transmit, [Priority::InteractiveHigh; 2]);
+}
+
+impl FeedReceivers {
+    /// Starts receiving the frames that are sent to this address.
+    pub(crate) fn new(session: &Session, address: String, inbox: &Inbox) -> Result<Self> {
+        let all = Arc::<All>::default();
+        let (shared, inbox) = (all.clone(), inbox.clone());
+        let frames = session.declare_subscriber(address).allowed_origin(Locality::Remote);
+        let frames = frames.callback(move |sample| receive(&shared, &inbox, &sample)).wait();
+        Ok(Self { all, due: HashMap::new(), _frames: frames.map_err(link("cannot listen to other bridges"))? })
+    }
+
+    /// Calls `change` on a feed, and updates the time at which the feed is due. `None`: there is no feed with this ID.
+    fn with<R>(&mut self, id: Id, change: impl FnOnce(&mut Feed) -> R) -> Option<R> {
+        self.due.remove(&id);
+        let feed = self.all.lock().get(&id)?.clone();
+        let mut feed = feed.lock();
+        let result = change(&mut feed);
+        self.due.extend(feed.receiver.due().map(|due| (id, due)));
+        Some(result)
+    }
+
+    pub(crate) fn add(
+        &mut self,
+        (site, publisher): (Site, &Entity),
+        receiver: FeedReceiver<StandIn>,
+        counter: Counter,
+        exports: &Exports,
+    ) {
+        let feed = Feed { site, key: publisher.topic.clone(), counter, receiver };
+        self.all.lock().insert(publisher.id(), Arc::new(Mutex::new(feed)));
+        self.with(publisher.id(), |feed| feed.receiver.follow(exports.readers(&publisher.topic)));
+    }
+
+    pub(crate) fn remove(&mut self, id: Id, cause: RemovalCause) {
+        self.with(id, |Feed { receiver, .. }| {
+            let is_broken = cause == RemovalCause::CutOff || cause == RemovalCause::Left && receiver.has_begun();
+            receiver.end().iter_mut().filter(|_| is_broken).for_each(Sink::break_off);
+        });
+        self.all.lock().remove(&id);
+    }
+
+    /// Passes the local subscriptions to each feed. Returns the keys of the topics that have feeds.
+    pub(crate) fn follow(&mut self, exports: &Exports) -> HashSet<String> {
+        let feeds: Vec<_> = self.all.lock().keys().copied().collect();
+        let follow = |feed: &mut Feed| {
+            feed.receiver.follow(exports.readers(&feed.key));
+            feed.key.clone()
+        };
+        feeds.into_iter().filter_map(|feed| self.with(feed, follow)).collect()
+    }
+
+    /// Handles a sender's frame that Zenoh's threads have passed on to the main loop.
+    pub(crate) fn hear(&mut self, Frame { from, feed: id, round, says, extension }: Frame, outbox: &Outbox) {
+        let transmit = match says {
+            FrameBody::Offer(offer) => {
+                self.with(id, |feed| feed.receiver.accept(now(), round, &offer, extension.is_some()))
+            }
+            FrameBody::Closed => self.with(id, |feed| feed.receiver.close(round)).and(None),
+            _ => Some(Some(Transmit::urgent(round, FrameBody::Ask))),
+        };
+        transmit.flatten().into_iter().for_each(|transmit| answer(outbox, from, id, transmit));
+    }
+
+    /// Updates the time at which a feed is due, after entries have arrived.
+    pub(crate) fn note(&mut self, id: Id) {
+        self.with(id, |_| ());
+    }
+
+    /// Reports to a feed that the Zenoh liveliness token of its publisher is still present.
+    pub(crate) fn is_present(&mut self, id: Id) {
+        self.with(id, |feed| feed.receiver.is_present());
+    }
+
+    /// Whether more entries may arrive from a publisher whose token has been withdrawn.
+    pub(crate) fn expects_more(&mut self, id: Id) -> bool {
+        self.with(id, |feed| feed.receiver.expects_more()).unwrap_or(false)
+    }
+
+    /// Sends the answers that are due, and returns the time at which to call again.
+    pub(crate) fn poll(&mut self, outbox: &Outbox, sites: &Sites) -> Option<Time> {
+        let begun = now();
+        let due: Vec<_> = self.due.iter().filter(|(_, due)| **due <= begun).map(|(feed, _)| *feed).collect();
+        for id in due {
+            let polled = self.with(id, |feed| Some((feed.site, feed.receiver.poll(now())?)));
+            if let Some((site, transmit)) = polled.flatten().filter(|(site, _)| sites.name(*site).is_some()) {
+                answer(outbox, site, id, transmit);
+            }
+        }
+        self.due.values().copied().min()
+    }
+}

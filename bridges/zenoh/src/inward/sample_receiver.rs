@@ -1,0 +1,275 @@
+//! Receives one topic from publishers that run on `rmw_zenoh_cpp`. Each of them announces itself with a liveliness
+//! *token*, and gets a *stand-in*: a local publisher that represents it.
+//!
+//! Zenoh's threads publish into the domain themselves, so no message waits for the loop of the bridge.
+
+use super::order::{Next, Order};
+use crate::domain::stand_in::StandIn;
+use crate::feed::cursor;
+use crate::feed::ends::Sink;
+use crate::format::attachment::{Attachment, Gid};
+use crate::format::history;
+use crate::format::names::buffer_key;
+use crate::link::ask::ask;
+use crate::link::clocks::warn_of_skew;
+use crate::routes::inbox::{Event, Inbox};
+use parking_lot::{Mutex, MutexGuard};
+use shoal_bridge_core::time::{now, wall};
+use shoal_bridge_core::traffic::{Counter, Traffic};
+use shoal_bridge_core::transit::Transit;
+use shoal_rmw::Relayed;
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Once};
+use std::time::{Duration, Instant};
+use zenoh::bytes::ZBytes;
+use zenoh::pubsub::Subscriber;
+use zenoh::sample::{Locality, Sample, SampleKind};
+use zenoh::{Session, Wait};
+
+/// Limits for the messages that arrive before the token of their publisher: their number, their bytes and their age.
+const EARLY: usize = 2048;
+const EARLY_BYTES: usize = 16 << 20;
+const LONGEST_EARLY: Duration = Duration::from_secs(5);
+
+/// The most entries of `State::missed`. A full map is cleared.
+const MISSED: usize = 4096;
+
+/// If the timestamp of a live message is off by more than this many seconds, the bridge warns that the clocks differ.
+const SKEW: f64 = 10.0;
+
+struct Message {
+    source_timestamp: i64,
+    payload: ZBytes,
+}
+
+/// Where the messages of a publisher on the network go.
+#[derive(Clone)]
+pub(crate) struct Target {
+    pub(crate) stand_in: Arc<Mutex<StandIn>>,
+    pub(crate) counter: Counter,
+    /// Messages that are older than this are dropped.
+    pub(crate) max_age: Option<Duration>,
+    /// The user has set `max-age`. So a message is also dropped if it may be too old, and only the clocks could show
+    /// that. A mere lifespan lets it pass, because nodes must keep working on computers whose clocks differ.
+    pub(crate) is_strict: bool,
+}
+
+/// The state of one remote publisher.
+struct RemotePublisher {
+    target: Target,
+    transit: Transit,
+    origin: u32,
+    order: Order<Message>,
+    /// The key under which the publisher answers queries for its history, once a message has revealed that key.
+    place: Option<String>,
+}
+
+/// The key under which the publisher of `message` answers queries for its history.
+fn place_of(key: &str, message: &Sample) -> Option<String> {
+    let source = message.source_info()?.source_id();
+    Some(history::of_source(key, &source.zid().to_string(), source.eid()))
+}
+
+impl RemotePublisher {
+    fn note_place(&mut self, key: &str, message: &Sample) {
+        self.place = self.place.take().or_else(|| place_of(key, message));
+    }
+
+    fn publish(&mut self, next: Vec<Next<Message>>) {
+        let Target { stand_in, counter, max_age, is_strict } = &mut self.target;
+        counter.add(Traffic::dropped(self.order.take_missing()));
+        for Next { sequence, is_history, message: Message { source_timestamp, payload } } in next {
+            let relayed = Relayed { origin: self.origin, sequence: sequence as u32, is_history, source_timestamp };
+            let is_late = |max_age| match (is_history, *is_strict) {
+                (true, is_strict) => is_strict && self.transit.is_old(now(), wall(), source_timestamp, max_age),
+                (false, true) => self.transit.may_be_too_late(now(), wall(), source_timestamp, max_age),
+                (false, false) => self.transit.is_too_late(now(), source_timestamp, max_age),
+            };
+            let has_crossed =
+                !max_age.is_some_and(is_late) && stand_in.lock().publish(&payload, 0..payload.len(), relayed).is_ok();
+            counter.add(if has_crossed { Traffic::message(payload.len()) } else { Traffic::dropped(1) });
+        }
+    }
+}
+
+#[derive(Default)]
+struct State {
+    streams: HashMap<Gid, RemotePublisher>,
+    /// Messages that came before the token of their publisher.
+    early: VecDeque<(Instant, Sample)>,
+    early_bytes: usize,
+    /// How many queries for latched messages are under way.
+    asking: usize,
+    /// For publishers that have no stand-in now: the Zenoh key under which each answers queries for its history.
+    missed: HashMap<Gid, String>,
+}
+
+impl State {
+    fn miss(&mut self, gid: Gid, place: String) {
+        if self.missed.len() >= MISSED {
+            self.missed.clear();
+        }
+        self.missed.insert(gid, place);
+    }
+
+    fn keep_early(&mut self, came: Instant, message: Sample) {
+        let is_old = |(came, _): &(Instant, Sample)| came.elapsed() > LONGEST_EARLY;
+        while self.early.len() >= EARLY || self.early_bytes > EARLY_BYTES || self.early.front().is_some_and(is_old) {
+            self.early_bytes -= self.early.pop_front().map_or(self.early_bytes, |(_, early)| early.payload().len());
+        }
+        self.early_bytes += message.payload().len();
+        self.early.push_back((came, message));
+    }
+}
+
+/// The state that the main loop shares with Zenoh's threads.
+struct Shared {
+    key: String,
+    inbox: Inbox,
+    state: Mutex<State>,
+}
+
+/// Receives a topic until it is dropped.
+pub(super) struct SampleReceiver {
+    shared: Arc<Shared>,
+    _messages: [Subscriber<()>; 2],
+    /// The subscribers that learn of available history. They are created when the first latched publisher appears.
+    sources: Option<[Subscriber<()>; 2]>,
+}
+
+impl SampleReceiver {
+    pub(super) fn open(session: &Session, key: &str, inbox: &Inbox) -> zenoh::Result<Self> {
+        let shared = Arc::new(Shared { key: key.to_owned(), inbox: inbox.clone(), state: Mutex::default() });
+        let subscribe = |key: String| {
+            let (shared, messages) = (shared.clone(), session.declare_subscriber(key).allowed_origin(Locality::Remote));
+            messages.callback(move |message| shared.live(&mut shared.lock(), Instant::now(), message)).wait()
+        };
+        Ok(Self { _messages: [subscribe(key.to_owned())?, subscribe(buffer_key(key))?], shared, sources: None })
+    }
+
+    fn watch_sources(&self, session: &Session) -> zenoh::Result<[Subscriber<()>; 2]> {
+        let (sources, found, reminded) = (history::all(&self.shared.key), self.shared.clone(), self.shared.clone());
+        let source = session.liveliness().declare_subscriber(sources.clone()).history(true);
+        let source = source.callback(move |token| found.found(&token)).wait()?;
+        let reminder = session.declare_subscriber(sources).allowed_origin(Locality::Remote);
+        Ok([source, reminder.callback(move |reminder| reminded.reminded(&reminder)).wait()?])
+    }
+
+    /// From now on the messages of this publisher go to the domain.
+    pub(super) fn add(&mut self, session: &Session, gid: Gid, target: &Target) {
+        let (latched, key) = (cursor::history(&target.stand_in.lock().endpoint.qos) as usize, &self.shared.key);
+        if latched > 0 && self.sources.is_none() {
+            let sources = self.watch_sources(session);
+            self.sources =
+                sources.inspect_err(|reason| log::warn!("cannot look for the history of {key:?}: {reason}")).ok();
+        }
+        let origin = u32::from_le_bytes([gid[0], gid[1], gid[2], gid[3]]);
+        let state = &mut *self.shared.lock();
+        let mut order = Order::new(latched);
+        if state.asking > 0 {
+            order.wait();
+        }
+        let stream =
+            RemotePublisher { target: target.clone(), transit: Transit::default(), origin, order, place: None };
+        state.streams.insert(gid, stream);
+        if let Some(place) = state.missed.remove(&gid) {
+            self.shared.wait_for(state, place);
+        }
+        state.early_bytes = 0;
+        let early = std::mem::take(&mut state.early).into_iter().filter(|(came, _)| came.elapsed() < LONGEST_EARLY);
+        early.for_each(|(came, message)| self.shared.live(state, came, message));
+    }
+
+    pub(super) fn remove(&self, gid: &Gid) {
+        let state = &mut *self.shared.lock();
+        // Remember the key of the history, because the publisher may get a new stand-in.
+        let place = state.streams.remove(gid).and_then(|stream| stream.place);
+        place.into_iter().for_each(|place| state.miss(*gid, place));
+    }
+
+    /// Requests the history of one publisher.
+    pub(super) fn fetch(&self, session: &Session, place: &str) {
+        let shared = self.shared.clone();
+        if let Err(reason) = ask(session, place, move |messages| shared.kept(messages)) {
+            log::warn!("cannot ask for the latched messages of {:?}: {reason}", self.shared.key);
+        }
+    }
+}
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock()
+    }
+
+    /// Asks the main loop to query the history under the key `place`, and holds back the live messages of latched
+    /// publishers until the answers have arrived.
+    fn wait_for(&self, state: &mut State, place: String) {
+        state.asking += 1;
+        state.streams.values_mut().for_each(|stream| stream.order.wait());
+        self.inbox.send(Event::History { topic: self.key.clone(), place });
+    }
+
+    /// Handles the token with which a latched publisher offers its history.
+    fn found(&self, token: &Sample) {
+        if token.kind() == SampleKind::Put {
+            self.wait_for(&mut self.lock(), token.key_expr().to_string());
+        }
+    }
+
+    /// Handles a reminder, in which a latched publisher reports the number of its last message, counted from 0.
+    fn reminded(&self, reminder: &Sample) {
+        let number: Option<[u8; 4]> = reminder.payload().to_bytes().as_ref().try_into().ok();
+        let Some(number) = number.map(u32::from_le_bytes) else { return };
+        let place = reminder.key_expr().to_string();
+        let mut state = self.lock();
+        let known = state.streams.values().find(|stream| stream.place.as_ref() == Some(&place));
+        // If the publisher is not known, none of its messages has arrived yet.
+        let is_behind = known.is_none_or(|stream| stream.order.needs_history(i64::from(number) + 2));
+        if state.asking == 0 && is_behind {
+            self.wait_for(&mut state, place);
+        }
+    }
+
+    fn live(&self, state: &mut State, came: Instant, message: Sample) {
+        let Some(Attachment { sequence, source_timestamp, gid }) = Attachment::of(message.attachment()) else {
+            log::debug!("a message of {} says nothing of its publisher", self.key);
+            return;
+        };
+        let Some(stream) = state.streams.get_mut(&gid) else { return state.keep_early(came, message) };
+        // Only the first message is checked for clock skew, because later messages may have waited for the link.
+        let ahead = stream.order.is_new().then(|| source_timestamp as f64 / 1e9 - wall());
+        if let Some(ahead) = ahead.filter(|ahead| ahead.abs() > SKEW) {
+            static SAID: Once = Once::new();
+            SAID.call_once(|| warn_of_skew(&format!("a publisher of {:?}", self.key), ahead));
+        }
+        if stream.order.needs_history(sequence) {
+            self.wait_for(state, history::all(&self.key));
+        }
+        let Some(stream) = state.streams.get_mut(&gid) else { return };
+        stream.note_place(&self.key, &message);
+        let next = stream.order.live(sequence, Message { source_timestamp, payload: message.payload().clone() });
+        stream.publish(next);
+    }
+
+    /// Handles the answers to a request for history. There may be none.
+    fn kept(&self, messages: Vec<Sample>) {
+        let mut state = self.lock();
+        for message in messages {
+            let Some(attachment) = Attachment::of(message.attachment()) else { continue };
+            let Some(stream) = state.streams.get_mut(&attachment.gid) else {
+                state.miss(attachment.gid, place_of(&self.key, &message).unwrap_or_else(|| history::all(&self.key)));
+                continue;
+            };
+            stream.note_place(&self.key, &message);
+            let Attachment { sequence, source_timestamp, .. } = attachment;
+            stream.order.kept(sequence, Message { source_timestamp, payload: message.payload().clone() });
+        }
+        state.asking = state.asking.saturating_sub(1);
+        if state.asking == 0 {
+            for stream in state.streams.values_mut() {
+                let next = stream.order.release();
+                stream.publish(next);
+            }
+        }
+    }
+}

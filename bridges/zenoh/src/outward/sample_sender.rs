@@ -1,0 +1,140 @@
+//! Sends the messages of one local publisher to `rmw_zenoh_cpp`, which has neither acknowledgements nor ends of
+//! streams.
+
+use crate::error::{link, Result};
+use crate::feed::cursor::{history, Cursor, Limits, AT_ONCE, SHORT};
+use crate::feed::ends::Stream;
+use crate::feed::path::Path;
+use crate::format::attachment::Attachment;
+use crate::link::latched::{Latched, Message};
+use crate::link::outbox::{priorities, Outbox};
+use crate::routes::exports::ExportedPublisher;
+use shoal_bridge_core::policy::Budget;
+use shoal_bridge_core::time::{least, now, span, Time};
+use shoal_bridge_core::traffic::{Counter, Traffic};
+use std::time::Duration;
+use zenoh::bytes::ZBytes;
+use zenoh::key_expr::KeyExpr;
+use zenoh::qos::{CongestionControl, Priority};
+use zenoh::sample::{Locality, SourceInfo};
+use zenoh::Wait;
+
+/// Live messages wait at most this long for the remote subscriptions to request the history.
+const LONGEST_WAIT: Duration = Duration::from_secs(2);
+
+/// A request for the history does not wake the loop, so the loop polls at this interval while it waits for one.
+const POLL: Duration = Duration::from_millis(10);
+
+/// What a sender may use during its turn.
+pub(super) struct Turn<'a> {
+    pub(super) now: Time,
+    pub(super) outbox: &'a Outbox,
+    pub(super) path: &'a mut Path,
+    /// The rate limits, which all publishers of the topic share.
+    pub(super) budget: &'a mut Budget,
+    pub(super) counter: &'a Counter,
+}
+
+pub(super) struct SampleSender {
+    pub(super) cursor: Cursor,
+    sender: ExportedPublisher,
+    key: KeyExpr<'static>,
+    /// The current priority, and the priority from the first long message on.
+    priorities: [Priority; 2],
+    latched: Option<Latched>,
+    /// Live messages are held back until a subscription has requested the history, but at most until this time.
+    until: Option<Time>,
+}
+
+impl SampleSender {
+    /// `bound` is the last message before the subscriptions joined: earlier ones are history. `is_awaited` says that a
+    /// subscription is going to request the history.
+    pub(super) fn new(
+        turn: &Turn<'_>,
+        (key, sender): (&str, ExportedPublisher),
+        stream: &impl Stream,
+        bound: u64,
+        is_awaited: bool,
+    ) -> Result<Self> {
+        let key = KeyExpr::try_from(key.to_owned()).map_err(link("its name is no key of Zenoh"))?;
+        // The format of `rmw_zenoh_cpp` has no ends of days (sessions within a stream), so the cursor starts after all
+        // of them.
+        let (cursor, priorities) = (Cursor::new(bound, u64::MAX), priorities(&turn.budget.policy, false));
+        let mut new = Self { cursor, sender, key, priorities, latched: None, until: None };
+        if let depth @ 1.. = history(&new.sender.qos) {
+            let kept = new.read_history(stream, depth, turn.budget.policy.max_age)?;
+            kept.iter().for_each(|message| turn.counter.add(Traffic::message(message.payload.len())));
+            new.until = (is_awaited && !kept.is_empty()).then(|| turn.now + LONGEST_WAIT);
+            let latched = Latched::new(&turn.outbox.session, &new.key, new.sender.source, depth as usize, kept);
+            new.latched = Some(latched.map_err(link("its history cannot be offered"))?);
+            // Use the priority of query replies, so that live messages cannot overtake the history.
+            new.priorities = [Priority::Data; 2];
+        }
+        Ok(new)
+    }
+
+    fn read_history(&mut self, stream: &impl Stream, depth: u64, max_age: Option<Duration>) -> Result<Vec<Message>> {
+        self.cursor.add_history(stream.head(), depth);
+        let (bound, mut kept) = (self.cursor.bound, Vec::new());
+        while self.cursor.sequence < bound.min(stream.head()) {
+            let message = self.read(stream, &Limits { max_age, ..Limits::default() })?;
+            kept.extend(message.filter(|_| self.cursor.sequence <= bound));
+        }
+        // If the history was overwritten, the last read has moved the cursor past a newer message. Go back, so that
+        // `send` reads that message.
+        self.cursor.go_to(bound, u64::MAX);
+        Ok(kept)
+    }
+
+    /// Sends the next messages, and returns the time at which to call again. A full link wakes the loop when it has
+    /// room again.
+    pub(super) fn send(&mut self, turn: &mut Turn<'_>, stream: &impl Stream, limits: &Limits) -> Result<Option<Time>> {
+        let now = turn.now;
+        self.until.take_if(|until| *until <= now || self.latched.iter().any(|latched| latched.answered() > 0));
+        if self.until.is_some() {
+            return Ok(Some(now + POLL));
+        }
+        let may_drop = limits.newest.is_some() && (limits.is_best_effort || turn.budget.policy.drops());
+        let has_room = self.cursor.sequence < stream.head() && turn.outbox.has_room(self.priorities[0], may_drop);
+        let mut bytes = 0;
+        for _ in (0..AT_ONCE).filter(|_| has_room) {
+            if self.cursor.sequence >= stream.head() || bytes >= SHORT || turn.budget.spent_until(now).is_some() {
+                break;
+            }
+            let Some(message) = self.read(stream, limits)? else { continue };
+            bytes += message.payload.len();
+            self.put(turn, message, may_drop)?;
+        }
+        turn.counter.add(Traffic::dropped(std::mem::take(&mut self.cursor.dropped)));
+        let more =
+            (has_room && self.cursor.sequence < stream.head()).then(|| turn.budget.spent_until(now).unwrap_or(now));
+        Ok(least([more, self.latched.as_mut().and_then(|latched| latched.remind(now, &turn.outbox.session))]))
+    }
+
+    /// Sends one message. With `may_drop`, congested routers may drop it.
+    fn put(&mut self, turn: &mut Turn<'_>, message: Message, may_drop: bool) -> Result<()> {
+        let length = message.payload.len();
+        turn.budget.spend(turn.now, length);
+        turn.counter.add(Traffic::message(length));
+        // After one long message all messages keep its priority, so no message overtakes an earlier one.
+        self.priorities[0] = self.priorities[usize::from(length > SHORT)];
+        self.latched.iter_mut().for_each(|latched| latched.keep(turn.now, message.clone()));
+        let Message { number, payload, attachment, .. } = message;
+        let put =
+            turn.outbox.session.put(&self.key, payload).attachment(attachment).allowed_destination(Locality::Remote);
+        let put = put.source_info(self.latched.is_some().then(|| SourceInfo::new(self.sender.source, number)));
+        let congestion = if may_drop { CongestionControl::Drop } else { CongestionControl::Block };
+        put.priority(self.priorities[0]).congestion_control(congestion).wait().map_err(link("a message is lost"))
+    }
+
+    /// Reads the next message. `Ok(None)`: the message was skipped.
+    fn read(&mut self, stream: &impl Stream, limits: &Limits) -> Result<Option<Message>> {
+        let mut payload = Vec::new();
+        let Some(found) = self.cursor.message(stream, limits, &mut payload)? else { return Ok(None) };
+        let (sequence, source_timestamp) = (found.sequence as i64, found.source_timestamp);
+        let attachment = ZBytes::from(Attachment { sequence, source_timestamp, gid: self.sender.gid }.to_bytes());
+        let expiry = least([limits.max_age, span(self.sender.qos.lifespan)]).map(|limit| now() + limit - found.age);
+        let number = found.sequence.wrapping_sub(1) as u32;
+        Ok(Some(Message { number, payload: ZBytes::from(payload), attachment, expiry }))
+    }
+}

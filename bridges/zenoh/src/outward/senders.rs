@@ -1,0 +1,133 @@
+//! All topics that have a subscription on the network. A *route* sends one topic to one *site* (a remote domain). A
+//! *feed* is the stream of one publisher on a route.
+
+use super::ledger::{self, Ledger};
+use super::publication::RemoteSubscriptions;
+use super::route::{Paths, Route};
+use crate::format::frame::{Frame, FrameBody, Id, Site};
+use crate::link::outbox::Outbox;
+use crate::routes::entity::Entity;
+use crate::routes::exports::Exports;
+use crate::routes::sites::Sites;
+use shoal_bridge_core::policy::{Policy, TopicSetting};
+use shoal_bridge_core::time::{least, Time};
+use shoal_bridge_core::traffic::Counters;
+use shoal_rmw::{Context, Relay, Result, Waitable};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Instant;
+
+pub(crate) struct Senders {
+    /// The routes, by site and Zenoh key.
+    routes: HashMap<(Option<Site>, String), Route>,
+    /// Maps a feed to the key of its route, because searching all routes for each frame from a receiver would be too
+    /// slow.
+    feeds: HashMap<Id, String>,
+    paths: Paths,
+    /// For each site with routes: the ledger entries that no route has used yet, and when the ledger was read. The
+    /// *ledger* is the file in which an earlier bridge has recorded the progress of its feeds.
+    inherited: HashMap<Site, (Ledger, Instant)>,
+    context: Arc<Context>,
+    settings: Vec<TopicSetting>,
+    pub(crate) counters: Counters,
+}
+
+fn place(subscription: &Entity) -> (Option<Site>, String) {
+    (subscription.site(), subscription.topic.clone())
+}
+
+/// Applies the user's topic settings for the name of the route's site, or pauses the route if the site is not
+/// reachable.
+fn update_policy(route: &mut Route, settings: &[TopicSetting], sites: &Sites) {
+    let to = route.subscriptions.site.map_or(Some(None), |site| sites.name(site).map(Some));
+    route.set_policy(to.map(|to| Policy::of(settings, &route.name, to)));
+}
+
+impl Senders {
+    pub(crate) fn new(context: Arc<Context>, settings: Vec<TopicSetting>) -> Self {
+        let (routes, feeds, paths, inherited, counters) = Default::default();
+        Self { routes, feeds, paths, inherited, context, settings, counters }
+    }
+
+    /// Starts sending to a remote subscription. `name` is the name of its topic in the domain.
+    pub(crate) fn add(&mut self, subscription: &Entity, name: &str, relay: Relay, sites: &Sites) {
+        let route = self.routes.entry(place(subscription)).or_insert_with(|| {
+            let (site, key) = place(subscription);
+            let read = |site: &Site| (ledger::read(&self.context, *site).unwrap_or_default(), Instant::now());
+            let page = site.and_then(|site| self.inherited.entry(site).or_insert_with_key(read).0.remove(&key));
+            let subscriptions =
+                RemoteSubscriptions { site, key, token: subscription.original.clone(), relays: HashMap::new() };
+            let mut route =
+                Route::new(name.to_owned(), subscriptions, page.unwrap_or_default(), self.counters.of(name));
+            update_policy(&mut route, &self.settings, sites);
+            route
+        });
+        route.add(subscription.id(), relay);
+    }
+
+    pub(crate) fn remove(&mut self, subscription: &Entity) {
+        let place = place(subscription);
+        if self.routes.get_mut(&place).is_some_and(|route| !route.remove(subscription.id())) {
+            self.routes.remove(&place);
+        }
+    }
+
+    /// Whether all messages for a subscription of `rmw_zenoh_cpp` have been sent.
+    pub(crate) fn is_drained(&self, subscription: &Entity) -> bool {
+        self.routes.get(&place(subscription)).is_none_or(Route::is_drained)
+    }
+
+    /// Records whether the Zenoh liveliness token of an entity is absent.
+    pub(crate) fn note(&mut self, entity: &Entity, is_absent: bool) {
+        self.routes.get_mut(&place(entity)).into_iter().for_each(|route| route.note(entity.id(), is_absent));
+    }
+
+    /// Updates the routes to a site after one of its bridges has appeared or disappeared.
+    pub(crate) fn update_site(&mut self, site: Site, sites: &Sites) {
+        self.paths.remove(&Some(site));
+        let routes = self.routes.values_mut().filter(|route| route.subscriptions.site == Some(site));
+        routes.for_each(|route| update_policy(route, &self.settings, sites));
+    }
+
+    /// Handles a frame from the receiver of a feed.
+    pub(crate) fn hear(&mut self, now: Time, frame: Frame, outbox: &Outbox) {
+        let (site, feed) = (Some(frame.from), frame.feed);
+        let mut places = self.routes.iter().filter(|((of, _), route)| *of == site && route.has_feed(feed));
+        let key = self.feeds.get(&feed).or_else(|| places.next().map(|((_, key), _)| key)).cloned();
+        let route = key.and_then(|key| self.routes.get_mut(&(site, key))).filter(|route| route.has_feed(feed));
+        let Some(route) = route else { return outbox.answer(frame.from, feed, frame.round, FrameBody::Closed) };
+        self.feeds.entry(feed).or_insert_with(|| route.subscriptions.key.clone());
+        route.hear(now, frame, self.paths.entry(site).or_default());
+    }
+
+    /// Sends the new messages of all topics, and returns the time at which to call again.
+    pub(crate) fn forward(&mut self, outbox: &Outbox, exports: &Exports) -> Result<Option<Time>> {
+        let mut routes = self.routes.values_mut();
+        routes.try_fold(None, |next, route| Ok(least([next, route.forward(outbox, exports, &mut self.paths)?])))
+    }
+
+    /// Forgets the feeds and the sites that have ended.
+    pub(crate) fn tidy(&mut self) {
+        let living: HashSet<_> = self.routes.values().flat_map(Route::feeds).collect();
+        self.feeds.retain(|feed, _| living.contains(feed));
+        self.paths.retain(|site, _| site.is_none_or(|site| self.inherited.contains_key(&site)));
+    }
+
+    /// Records the progress of the feeds in the ledgers, for a successor of this bridge.
+    pub(crate) fn write_ledgers(&mut self) {
+        self.inherited.retain(|site, (untaken, since)| {
+            untaken.retain(|_, _| since.elapsed() < ledger::OLDEST);
+            let routes = self.routes.iter().filter(|((of, _), _)| *of == Some(*site));
+            let ledger: Ledger =
+                routes.map(|((_, key), route)| (key.clone(), route.page())).chain(untaken.clone()).collect();
+            ledger::write(&self.context, *site, &ledger);
+            !ledger.is_empty()
+        });
+    }
+
+    /// The relays: the local readers that represent remote subscriptions. They wake the main loop when a local
+    /// publisher has sent a message.
+    pub(crate) fn waitables(&self) -> impl Iterator<Item = Waitable<'_>> {
+        self.routes.values().flat_map(|route| route.subscriptions.relays.values()).map(Waitable::Relay)
+    }
+}

@@ -1,0 +1,184 @@
+//! The domain's nodes and endpoints, as the network sees them.
+//!
+//! Each node and endpoint is announced with a Zenoh liveliness *token*. The tokens are derived from the identities in
+//! the domain, so two bridges of one domain declare the same tokens.
+
+use super::tokens::{self, session_name};
+use crate::format::attachment::Gid;
+use crate::format::frame::{self, Id, Site};
+use crate::format::names::TypeHash;
+use crate::format::token::{self, EndpointToken, NodeToken, Token};
+use shoal_bridge_core::view::View;
+use shoal_rmw::{qos_compatible, Demand, Detail, Kind, PolicyKind, Qos};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::time::Instant;
+use zenoh::liveliness::LivelinessToken;
+use zenoh::session::{EntityGlobalId, ZenohId};
+use zenoh::{Session, Wait};
+
+/// The node name that is used for a publisher which has left again before the bridge saw it in the graph.
+const UNKNOWN_NODE: &str = "_unknown";
+
+/// The identity that a local publisher's messages have on the network.
+pub(crate) struct ExportedPublisher {
+    pub(crate) token: String,
+    pub(crate) gid: Gid,
+    /// Zenoh's ID for the publisher. It consists of the publisher's context ID and its number in that context.
+    pub(crate) source: EntityGlobalId,
+    pub(crate) qos: Qos,
+}
+
+/// A subscription of the domain.
+#[derive(Clone, PartialEq)]
+pub(crate) struct LocalSubscription {
+    /// `gid` identifies the subscription in the domain, and `id` identifies it on the network.
+    pub(crate) gid: Gid,
+    pub(crate) id: Id,
+    pub(crate) qos: Qos,
+    pub(crate) wish: Option<Demand>,
+}
+
+/// The local entities that the bridge announces to the network.
+#[derive(Default)]
+pub(crate) struct Exports {
+    site: Site,
+    /// The declared tokens, keyed by the GIDs of their entities in the domain.
+    shown: HashMap<Gid, (String, Option<LivelinessToken>)>,
+    /// The GIDs of all entities in the domain, including those that the rules hide.
+    known: HashSet<Gid>,
+    /// When the graph was last read.
+    pub(crate) surveyed: Option<Instant>,
+    view: View,
+    /// The type hashes that local endpoints use, keyed by the name of the topic or service and the name of the type.
+    hashes: HashMap<(String, String), TypeHash>,
+    /// The network has endpoints without type hashes, so each topic and service also gets a key without a hash.
+    pub(crate) meets_humble: bool,
+    /// The subscriptions of the domain, by the keys of their topics.
+    pub(crate) read: HashMap<String, Vec<LocalSubscription>>,
+    /// The QoS of the domain's publishers, by the names of their topics.
+    offers: HashMap<String, Vec<Qos>>,
+    /// The topics and services whose names on the network do not get the namespace that the bridge adds to others.
+    pub(crate) not_namespaced: BTreeSet<String>,
+    /// The keys of the domain's services.
+    pub(crate) served: HashSet<String>,
+}
+
+impl Exports {
+    pub(crate) fn new(site: Site, view: &View) -> Self {
+        Self { site, view: view.clone(), ..Self::default() }
+    }
+
+    /// Records the current graph. `entries` is everything in the domain, and `own` is the part that the network may
+    /// see.
+    pub(crate) fn survey(
+        &mut self,
+        view: &View,
+        entries: &[Detail],
+        own: &[(&Detail, Token)],
+        wishes: &HashMap<Gid, Demand>,
+    ) {
+        self.surveyed = Some(Instant::now());
+        self.known = entries.iter().map(|entry| entry.gid).collect();
+        (self.read, self.served, self.hashes, self.offers, self.not_namespaced) = Default::default();
+        for (entity, token) in own {
+            let Some(endpoint) = &token.endpoint else { continue };
+            let humble =
+                self.meets_humble.then(|| EndpointToken { type_hash: TypeHash::default(), ..endpoint.clone() });
+            let keys = humble.iter().chain([endpoint]).map(|endpoint| tokens::key(view, endpoint));
+            match entity.kind {
+                Kind::Service => self.served.extend(keys),
+                Kind::Subscription => {
+                    let (id, wish) = (frame::id(&token::gid(&token.to_key())), wishes.get(&entity.gid).cloned());
+                    let reader = LocalSubscription { gid: entity.gid, id, qos: entity.qos, wish };
+                    keys.for_each(|key| self.read.entry(key).or_default().push(reader.clone()));
+                }
+                Kind::Publisher => self.offers.entry(entity.name.clone()).or_default().push(entity.qos),
+                Kind::Node | Kind::Client => {}
+            }
+            if view.namespace.as_str().is_some() && endpoint.name == entity.name {
+                self.not_namespaced.insert(entity.name.clone());
+            }
+            if self.meets_humble {
+                self.hashes.insert((entity.name.clone(), entity.type_name.clone()), entity.type_hash);
+            }
+        }
+    }
+
+    /// Declares a token for each entity in `own`, and withdraws all other tokens.
+    pub(crate) fn show(&mut self, session: &Session, own: &[(&Detail, Token)]) {
+        let living: HashSet<_> = own.iter().map(|(entity, _)| entity.gid).collect();
+        self.shown.retain(|gid, _| living.contains(gid));
+        for (entity, token) in own {
+            self.shown.entry(entity.gid).or_insert_with(|| {
+                let key = token.to_key();
+                let told = session.liveliness().declare_token(key.clone()).wait();
+                (
+                    key,
+                    told.inspect_err(|reason| log::warn!("cannot show {:?} to the network: {reason}", entity.name))
+                        .ok(),
+                )
+            });
+        }
+    }
+
+    pub(crate) fn readers(&self, key: &str) -> &[LocalSubscription] {
+        self.read.get(key).map_or(&[], Vec::as_slice)
+    }
+
+    /// The type hash that an endpoint of ROS 2 Humble, which has no type hashes, needs to match the local endpoints.
+    /// `endpoint` has its name in the domain.
+    pub(crate) fn hash_for(&self, endpoint: &EndpointToken) -> Option<TypeHash> {
+        self.hashes.get(&(endpoint.name.clone(), endpoint.type_name.clone())).copied()
+    }
+
+    /// A remote subscription's QoS, weakened until it matches every exported publisher of its topic. In
+    /// `rmw_zenoh_cpp`, a subscription matches publishers of any QoS.
+    pub(crate) fn fitting_qos(&self, topic: &str, mut qos: Qos) -> Qos {
+        for offer in self.offers.get(topic).into_iter().flatten() {
+            while let Err(policy) = qos_compatible(offer, &qos) {
+                match policy {
+                    PolicyKind::Reliability => qos.reliability = offer.reliability,
+                    PolicyKind::Durability => qos.durability = offer.durability,
+                    PolicyKind::Deadline => qos.deadline = offer.deadline,
+                    _ => (qos.liveliness, qos.lease) = (offer.liveliness, offer.lease),
+                }
+            }
+        }
+        qos
+    }
+
+    /// Whether the last call of `survey` has found an entity, by its GID in the domain.
+    pub(crate) fn knows(&self, gid: &Gid) -> bool {
+        self.known.contains(gid)
+    }
+
+    /// Whether the endpoint left before the bridge saw it in the graph, and its messages may be forwarded all the same.
+    /// They may not if the rules depend on the endpoint's node, which is unknown. `topic` is a publisher's topic, with its
+    /// name on the network.
+    fn is_stranger(&self, gid: &Gid, topic: Option<&str>) -> bool {
+        let (rules, topic) = (&self.view.rules, topic.and_then(|topic| self.view.to_domain(Kind::Publisher, topic)));
+        !topic.map_or(rules.are_about_nodes(), |topic| rules.depend_on_node(&topic)) && !self.knows(gid)
+    }
+
+    /// Converts a local client's GID to its GID on the network. `None`: the rules hide the client.
+    pub(crate) fn client(&self, gid: &Gid) -> Option<Gid> {
+        self.shown.get(gid).map(|(key, _)| token::gid(key)).or(self.is_stranger(gid, None).then_some(*gid))
+    }
+
+    /// Finds a local publisher by its GID. `reader` is the token of a matching remote subscription. `None`: the rules
+    /// hide the publisher.
+    pub(crate) fn sender(&self, gid: &Gid, reader: &Token, qos: Qos) -> Option<ExportedPublisher> {
+        let (context, number) = (u128::from_le_bytes(*gid) as u64, (u128::from_le_bytes(*gid) >> 64) as u32);
+        let stranger = || {
+            let (session, id, site) = (session_name(context), number.to_string(), Some(self.site));
+            let endpoint = reader.endpoint.clone().map(|of| EndpointToken { id, kind: Kind::Publisher, qos, ..of });
+            let (id, namespace, name) = ("0".into(), "/".into(), UNKNOWN_NODE.into());
+            Token { node: NodeToken { session, id, namespace, name, site, ..reader.node.clone() }, endpoint }.to_key()
+        };
+        let topic = reader.endpoint.as_ref().map(|endpoint| endpoint.name.as_str());
+        let shown = self.shown.get(gid).map(|(key, _)| key.clone());
+        let token = shown.or_else(|| self.is_stranger(gid, topic).then(stranger))?;
+        let source = EntityGlobalId::new(ZenohId::try_from(&gid[..8]).unwrap_or_default(), number);
+        Some(ExportedPublisher { gid: token::gid(&token), token, source, qos })
+    }
+}
