@@ -18,7 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # Some tests build an older commit.
+          # The stage `mixed` builds older commits.
           fetch-depth: 0
           persist-credentials: false
       # The tests of containers, hosts and Debian packages need root.
@@ -26,9 +26,37 @@ jobs:
           sudo git config --system --add safe.directory "$PWD"
           sudo --preserve-env=CI env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" "CARGO_HOME=$HOME/.cargo" .ci/run
 
+  # No wheel has rclcpp, message_filters or the transport packages, so .ci/run has to skip their cases.
+  rclcpp:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      matrix:
+        distro: [jazzy, kilted]
+    container:
+      image: ros:${{ matrix.distro }}-ros-base
+      options: --shm-size=4g
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: |
+          # shellcheck source=/dev/null
+          source "/opt/ros/$ROS_DISTRO/setup.bash"
+          apt-get -q update
+          apt-get -q install -y --no-install-recommends \
+            "ros-$ROS_DISTRO-"{image-transport,point-cloud-transport,message-filters,test-msgs}
+          packaging/check --install deb
+          packaging/check --install colcon
+          # The cases load the transport plugins from the installed workspace.
+          CARGO_TARGET_DIR="$PWD/target" SHOAL_WITH_BRIDGE=OFF colcon build --packages-up-to rmw_shoal
+          # shellcheck source=/dev/null
+          source install/setup.bash
+          cargo xtask test rclcpp --strict
+
   debian-packages:
     if: github.ref_type == 'tag'
-    needs: checks
+    needs: [checks, rclcpp]
     runs-on: ubuntu-24.04
     strategy:
       matrix:
@@ -50,7 +78,7 @@ jobs:
 
   wheels-and-source:
     if: github.ref_type == 'tag'
-    needs: checks
+    needs: [checks, rclcpp]
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4

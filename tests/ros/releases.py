@@ -1,6 +1,7 @@
 """The cases of `cargo xtask mixed` in which it matters which node runs on which release.
 
-usage: releases.py --list | NAME. tests/c/two_plugins.c has to be preloaded, with the oldest release as plugin 0."""
+usage: releases.py --list | NAME. tests/c/two_plugins.c has to be preloaded, with the old release as plugin 0.
+SHOAL_TEST_RELEASE names the commit of that release."""
 import ctypes
 import itertools
 import json
@@ -148,7 +149,6 @@ def listener(me: Me, release: int) -> None:
         me.hear()
 
 
-@case()
 def what_the_old_release_lacks_is_named_or_refused(t: Trial) -> None:
     new = t.fork(listener, NEW)
     new.expect()
@@ -175,6 +175,9 @@ def what_the_old_release_lacks_is_named_or_refused(t: Trial) -> None:
     line, variables = shoal.command(*play, "--leave-out", "old")
     t.equal(subprocess.run(line, env=variables, timeout=50).returncode, 0, "a run without the old node")
 
+
+if os.environ["SHOAL_TEST_RELEASE"] == "42232c2":
+    case()(what_the_old_release_lacks_is_named_or_refused)
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["--list"]:

@@ -8,6 +8,7 @@ use crate::run::{self, Failure};
 use crate::{env, paths, plugin, python as tools};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// Which cases to run, and on what.
@@ -42,6 +43,9 @@ const READERS: &str = include_str!("../pins/readers.txt");
 
 /// Installs the third-party bag readers, and returns the Python interpreter that has them.
 pub fn readers() -> Result<PathBuf, Failure> {
+    // Several stages ask at the same time.
+    static INSTALLING: Mutex<()> = Mutex::new(());
+    let _installing = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
     let home = paths::target().join("readers");
     tools::ensure_tools(&home, READERS)?;
     Ok(home.join("bin/python"))

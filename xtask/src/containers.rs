@@ -6,11 +6,11 @@ mod plan;
 
 use crate::counts::Counts;
 use crate::jobs::{self, Job};
-use crate::prefix::{self, Prefix};
+use crate::prefix;
 use crate::run::{self, Failure};
 use crate::{machine, paths, plugin};
 use plan::Built;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 pub use plan::Choice;
 
@@ -33,23 +33,24 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     counts.close()
 }
 
-/// Installs what the containers of the tests need.
-pub fn install_programs(prefix: &Prefix) {
+/// A short run with each engine, as a stage of `cargo xtask test`.
+pub fn jobs(all: &crate::built::Built) -> Result<Vec<Job<'_>>, Failure> {
     if docker::is_there() {
         // If this fails, the job tries again and counts the failure.
-        let _ = docker::prepare_base(prefix);
+        let _ = docker::prepare_base(&all.prefix);
     }
-}
-
-/// A short run with each engine, as part of `cargo xtask test`. `programs`: `containers` and `shoal`.
-pub fn jobs(prefix: &Prefix, lib: &Path, programs: [PathBuf; 2]) -> [Job<'static>; 2] {
-    let bridge = with_networks(plugin::bridge_of_tests());
-    let built = Built { prefix: prefix.clone(), plugin: lib.to_owned(), bridge, programs };
-    ENGINES.map(|engine| {
+    let bridge = with_networks(all.zenoh_bridge()?);
+    let programs = [paths::target().join("debug/containers"), all.shoal()?.to_owned()];
+    let built = Built { prefix: all.prefix.clone(), plugin: all.plugin()?.to_owned(), bridge, programs };
+    let mut jobs = Vec::from(ENGINES.map(|engine| {
         let built = built.clone();
         let choice = Choice { seconds: 8, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: false };
         Job::new("containers", move || engine(&built, &choice))
-    })
+    }));
+    if built.bridge.is_none() {
+        jobs.push(Job::skip("containers on a second host", "the program ip is missing"));
+    }
+    Ok(jobs)
 }
 
 /// Returns `bridge` if this machine can create the network of a second host, and `None` otherwise.

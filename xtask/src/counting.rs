@@ -6,22 +6,29 @@ use crate::counts::Counts;
 /// that run prints another number.
 const UNFILTERED: &str = "; 0 filtered out";
 
-/// The end of the harness's line for a role. A role is the main function of a child process, not a test.
-const ROLE: &str = " ... ignored, role";
+/// The reason for which the harness ignores a role. A role is the main function of a child process, not a test.
+const ROLE: &str = "role";
 
 /// Adds up the result lines of a run with `--show-output`. Also returns the skipped tests, each with its reason.
 ///
 /// A test in Rust cannot skip itself. One that may not run here prints `skipped: ` and the reason, and returns. It
-/// counts as skipped.
+/// counts as skipped, and so does an ignored test.
 pub fn count(output: &str) -> (Counts, Vec<(String, String)>) {
     let (mut counts, mut successes) = (Counts::default(), Successes::default());
     let lines: Vec<String> = output.lines().filter(|line| !successes.take(line)).map(String::from).collect();
     lines.iter().for_each(|line| counts += result_line(line));
-    let roles = lines.iter().filter(|line| line.ends_with(ROLE)).count() as u32;
-    let skipped = counts.passed.min(successes.skipped.len() as u32);
-    (counts.passed, counts.skipped) = (counts.passed - skipped, counts.skipped.saturating_sub(roles) + skipped);
+    counts.passed = counts.passed.saturating_sub(successes.skipped.len() as u32);
+    successes.skipped.extend(lines.iter().filter_map(|line| ignored(line)));
     counts.reasons = reports(&lines);
     (counts, successes.skipped)
+}
+
+/// The test and the reason of a line like `test slow ... ignored, takes an hour`, unless it is that of a role.
+fn ignored(line: &str) -> Option<(String, String)> {
+    let (test, rest) = line.strip_prefix("test ")?.split_once(" ... ignored")?;
+    let why = rest.strip_prefix(", ").unwrap_or("ignored");
+    // The output of a child process can follow on the same line.
+    (!why.starts_with(ROLE)).then(|| (test.into(), why.into()))
 }
 
 /// Whether the harness ran to its end. A test that calls `exit(0)` ends the harness early, and hides the remaining
@@ -79,7 +86,6 @@ fn result_line(line: &str) -> Counts {
         match pair[1] {
             "passed" => counts.passed = n,
             "failed" => counts.failed = n,
-            "ignored" => counts.skipped = n,
             _ => {}
         }
     }
@@ -111,7 +117,8 @@ mod tests {
     fn roles_count_neither_as_passed_nor_as_skipped() {
         let output = "test a ... ok\ntest child ... ignored, role\ntest b ... ignored, takes an hour\n\
             test result: ok. 1 passed; 0 failed; 2 ignored; 0 measured; 0 filtered out; finished in 0.10s";
-        assert_eq!(count(output).0, Counts { passed: 1, skipped: 1, ..Counts::default() });
+        let skipped = vec![("b".into(), "takes an hour".into())];
+        assert_eq!(count(output), (Counts { passed: 1, ..Counts::default() }, skipped));
     }
 
     #[test]
@@ -125,7 +132,7 @@ mod tests {
         let line = "test result: FAILED. 12 passed; 2 failed; 1 ignored; 0 measured; 4 filtered out; finished in 0.10s";
         assert_eq!(result_line(line), Counts::default());
         let whole = line.replace("4 filtered", "0 filtered");
-        assert_eq!(result_line(&whole), Counts { passed: 12, failed: 2, skipped: 1, ..Counts::default() });
+        assert_eq!(result_line(&whole), Counts { passed: 12, failed: 2, ..Counts::default() });
         assert_eq!(result_line("test crash::a_passed ... ok"), Counts::default());
     }
 }

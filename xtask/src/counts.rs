@@ -7,16 +7,25 @@ use crate::run::Failure;
 pub struct Counts {
     pub passed: u32,
     pub failed: u32,
-    pub skipped: u32,
+    pub skipped: Vec<Skip>,
     /// What has failed, and why.
     pub reasons: Vec<String>,
+}
+
+/// A test that cannot run here.
+#[derive(Eq, PartialEq, Debug)]
+pub struct Skip {
+    /// Empty until the job of the test has ended.
+    pub stage: String,
+    pub test: String,
+    pub why: String,
 }
 
 impl std::ops::AddAssign for Counts {
     fn add_assign(&mut self, o: Counts) {
         self.passed += o.passed;
         self.failed += o.failed;
-        self.skipped += o.skipped;
+        self.skipped.extend(o.skipped);
         self.reasons.extend(o.reasons);
     }
 }
@@ -31,7 +40,8 @@ impl Counts {
     /// Prints and counts one test that cannot run here.
     pub fn skip(name: &str, why: &str) -> Counts {
         println!("skip {name}: {why}");
-        Counts { skipped: 1, ..Counts::default() }
+        let skip = Skip { stage: String::new(), test: name.into(), why: why.into() };
+        Counts { skipped: vec![skip], ..Counts::default() }
     }
 
     /// Prints and counts one failure.
@@ -43,7 +53,7 @@ impl Counts {
     /// Prints the failures again, and the totals. Returns an error if a test failed or none ran.
     pub fn close(self) -> Result<(), Failure> {
         self.reasons.iter().for_each(|reason| println!("failed: {reason}"));
-        println!("{} passed, {} failed, {} skipped", self.passed, self.failed, self.skipped);
+        println!("{} passed, {} failed, {} skipped", self.passed, self.failed, self.skipped.len());
         if self.failed > 0 {
             return Err(Failure::Advice(format!("{} failed", self.failed)));
         }
@@ -61,7 +71,8 @@ mod tests {
     #[test]
     fn a_run_of_nothing_is_not_a_pass() {
         assert!(Counts::default().close().is_err());
+        assert!(Counts::skip("a test", "no root").close().is_err());
         assert!(Counts { passed: 3, failed: 1, ..Counts::default() }.close().is_err());
-        assert!(Counts { passed: 3, skipped: 1, ..Counts::default() }.close().is_ok());
+        assert!(Counts { passed: 3, ..Counts::skip("a test", "no root") }.close().is_ok());
     }
 }

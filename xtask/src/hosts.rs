@@ -1,7 +1,7 @@
 //! `cargo xtask hosts`: scenes in which bridges connect several hosts (tests/ros/hosts.py).
 
+use crate::built::Built;
 use crate::cases;
-use crate::counts::Counts;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
@@ -51,26 +51,27 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     install_programs()?;
     // Run one scene at a time, because some scenes measure latency and throughput.
     let bridges = [plugin::build_bridge()?, plugin::build_dds_bridge(&prefix)?];
-    jobs::run_in_turn(scenes(&prefix, &plugin::build(&prefix)?, &bridges, choice)?)?.close()
+    let is_chosen = |scene: &str| cases::is_chosen(scene, &choice.only);
+    jobs::run_in_turn(scenes(&prefix, &plugin::build(&prefix)?, &bridges, choice, is_chosen)?)?.close()
 }
 
-/// A short run of the scenes that measure nothing, as part of `cargo xtask test`.
-pub fn jobs(prefix: &Prefix, lib: &Path) -> Result<Vec<Job<'static>>, Failure> {
-    let Some(bridge) = plugin::bridge_of_tests() else {
-        return Ok(vec![Job::new("hosts", || Ok(Counts::skip("hosts", "the program shoal-bridge was not built")))]);
-    };
-    let only = "answers,link-down,killed,two-bridges,ring,slow-history,robots,dds-answers,dds-faults,dds-qos,dds-changes,dds-bridges,dds-forward".into();
+/// `cargo xtask test` leaves out the scenes with these words, because they measure something or need the whole machine.
+const NOT_IN_TESTS: &str = "crowded,discovery,speed,dds-nodes";
+
+/// A short run of the scenes, as a stage of `cargo xtask test`.
+pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    install_programs()?;
     // The wheel that the tests build contains this release build, too, so it is compiled only once.
-    scenes(
-        prefix,
-        lib,
-        &[bridge, plugin::build_dds_bridge(prefix)?],
-        &Choice { only, short: true, ..Choice::default() },
-    )
+    let (lib, dds_bridge) = (built.plugin()?, built.dds_bridge()?.to_owned());
+    let Some(bridge) = built.zenoh_bridge()? else {
+        return Ok(vec![Job::skip("hosts", "the program shoal-bridge was not built")]);
+    };
+    let choice = Choice { short: true, ..Choice::default() };
+    scenes(&built.prefix, lib, &[bridge, dds_bridge], &choice, |scene| !cases::is_chosen(scene, NOT_IN_TESTS))
 }
 
 /// Installs the programs that create networks. For users other than root, each scene reports why it is skipped.
-pub fn install_programs() -> Result<(), Failure> {
+fn install_programs() -> Result<(), Failure> {
     if machine::can_install() {
         machine::ensure("ip", &["iproute2"])?;
         machine::ensure("nft", &["nftables"])?;
@@ -80,7 +81,13 @@ pub fn install_programs() -> Result<(), Failure> {
 }
 
 /// `bridges` are the programs for Zenoh and for DDS.
-fn scenes(prefix: &Prefix, lib: &Path, bridges: &[PathBuf; 2], choice: &Choice) -> Result<Vec<Job<'static>>, Failure> {
+fn scenes(
+    prefix: &Prefix,
+    lib: &Path,
+    bridges: &[PathBuf; 2],
+    choice: &Choice,
+    is_chosen: impl Fn(&str) -> bool,
+) -> Result<Vec<Job<'static>>, Failure> {
     let logs = paths::target().join("hosts");
     at(&logs, std::fs::create_dir_all(&logs))?;
     let script = || cases::python(prefix, Some(lib), "hosts.py");
@@ -88,7 +95,7 @@ fn scenes(prefix: &Prefix, lib: &Path, bridges: &[PathBuf; 2], choice: &Choice) 
         .ok_or_else(|| Failure::Advice("cannot list the scenes: `cargo xtask hosts -- --list` says why".into()))?;
     let limit = if choice.short { SHORT_LIMIT } else { FULL_LIMIT };
     let mut jobs = Vec::new();
-    for scene in scenes.lines().filter(|scene| cases::is_chosen(scene, &choice.only)) {
+    for scene in scenes.lines().filter(|scene| is_chosen(scene)) {
         let mut command = script();
         command.args(["--scene", scene, "--bridge"]).arg(&bridges[0]).arg("--logs").arg(logs.join(scene));
         let dds_rmw = choice.dds_rmw.clone().unwrap_or_else(|| prefix.root.join("lib/librmw_fastrtps_cpp.so"));

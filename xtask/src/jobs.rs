@@ -34,13 +34,27 @@ impl<'a> Job<'a> {
         Job { stage: stage.into(), work: Box::new(work) }
     }
 
+    /// A job for a test that cannot run here.
+    pub fn skip(name: &str, why: &str) -> Job<'a> {
+        let (name, why) = (name.to_owned(), why.to_owned());
+        Job::new(name.clone(), move || Ok(Counts::skip(&name, &why)))
+    }
+
+    /// The same job, in another row of the table of times.
+    pub fn in_stage(self, stage: &str) -> Job<'a> {
+        Job { stage: stage.into(), ..self }
+    }
+
     fn run(self, zero: Instant) -> Done {
         let start = zero.elapsed();
-        let counts = match (self.work)() {
+        let mut counts = match (self.work)() {
             Ok(counts) => counts,
             Err(Failure::Interrupted) => Counts::default(),
             Err(error) => Counts::failure(format!("{}: {error}", self.stage)),
         };
+        for skip in &mut counts.skipped {
+            skip.stage.clone_from(&self.stage);
+        }
         Done { stage: self.stage, start, end: zero.elapsed(), counts }
     }
 }
@@ -67,6 +81,11 @@ pub fn run(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
 /// As [`run`], one job after the other.
 pub fn run_in_turn(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
     run_while(jobs, |running| running == 0)
+}
+
+/// As [`run`], all jobs at the same time.
+pub fn run_at_once(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
+    run_while(jobs, |_| true)
 }
 
 /// Runs the jobs. `has_room` gets the number of running jobs, and returns whether another job may start.
@@ -112,7 +131,8 @@ fn times(done: &[Done]) -> Vec<String> {
     }
     let row = |stage: &str| {
         let jobs = || done.iter().filter(|job| job.stage == stage);
-        let tests: u32 = jobs().map(|job| job.counts.passed + job.counts.failed + job.counts.skipped).sum();
+        let tests: u32 =
+            jobs().map(|job| job.counts.passed + job.counts.failed + job.counts.skipped.len() as u32).sum();
         let (start, end) = (jobs().map(|job| job.start).min(), jobs().map(|job| job.end).max());
         let all = jobs().map(|job| job.end - job.start).sum();
         let [start, end, all] = [start, end, Some(all)].map(|time| time.unwrap_or_default().as_secs_f64());
@@ -141,7 +161,7 @@ mod tests {
         let jobs = vec![meets(Ok(Counts::pass("one"))), meets(Err(Failure::Advice("no such program".into())))];
         let counts = run_while(jobs, |running| running < 2);
         let reasons = vec!["a stage: no such program".into()];
-        assert_eq!(counts.expect("no signal"), Counts { passed: 1, failed: 1, skipped: 0, reasons });
+        assert_eq!(counts.expect("no signal"), Counts { passed: 1, failed: 1, skipped: Vec::new(), reasons });
     }
 
     #[test]

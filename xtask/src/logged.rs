@@ -50,15 +50,21 @@ pub fn run(mut command: Command, limit: Duration, log: &Path) -> Result<Ended, F
 }
 
 /// Runs a program that is one test, and prints a line for it. The last line of its output is its own summary. It exits
-/// with 77 if it cannot run here.
+/// with 77 if it cannot run here. If only a part of it cannot, it prints a line with `skipped: ` and the reason.
 pub fn run_one(name: &str, command: Command, limit: Duration, log: &Path) -> Result<Counts, Failure> {
     let ended = run(command, limit, log)?;
     let Ended { code, seconds, output } = &ended;
     let last = output.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output");
     let (timed, log) = (format!("{seconds:5.1} s  {name}"), log.display());
     Ok(match code {
-        Some(0) => Counts::pass(&format!("{timed}: {last}")),
-        Some(77) => Counts::skip(&timed, last),
+        Some(0) => {
+            let mut counts = Counts::pass(&format!("{timed}: {last}"));
+            for why in output.lines().filter_map(|line| line.strip_prefix("skipped: ")) {
+                counts += Counts::skip(name, why);
+            }
+            counts
+        }
+        Some(77) => Counts::skip(name, last),
         Some(_) => ended.failure(format!("{timed}: {last} (log: {log})")),
         None => ended.failure(format!("{timed}: ended by a signal or by its limit of {limit:?} (log: {log})")),
     })
@@ -87,6 +93,15 @@ mod tests {
 
     fn sh(script: &str) -> Child {
         Command::new("sh").args(["-c", script]).process_group(0).spawn().expect("sh")
+    }
+
+    #[test]
+    fn a_part_that_a_passing_program_leaves_out_counts_as_skipped() {
+        let folder = shoal_test_support::TempDir::on_disk();
+        let mut command = Command::new("sh");
+        command.args(["-c", "echo skipped: no root; echo done"]);
+        let counts = run_one("a test", command, Duration::from_secs(60), &folder.join("log")).expect("it runs");
+        assert_eq!(counts, Counts { passed: 1, ..Counts::skip("a test", "no root") });
     }
 
     #[test]

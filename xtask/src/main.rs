@@ -1,8 +1,10 @@
 //! The tasks of `cargo xtask`: set-up, build, demo and tests. `cargo xtask --help` lists them.
 #![forbid(unsafe_code)]
 
+mod allowed_skips;
 mod arm64;
 mod bench;
+mod built;
 mod bundled;
 mod capi;
 mod cases;
@@ -23,6 +25,7 @@ mod logged;
 mod loom;
 mod machine;
 mod mixed;
+mod oldest_rust;
 mod package;
 mod paths;
 mod plugin;
@@ -35,8 +38,10 @@ mod run;
 mod rust_tests;
 mod scale;
 mod soak;
+mod stages;
 mod stops;
 mod storm;
+mod test;
 mod wheels;
 
 use clap::{Parser, Subcommand};
@@ -67,8 +72,8 @@ enum Task {
     Package(package::Choice),
     /// Show with rclpy processes what a late listener gets from a talker that is stopped or killed
     Demo { distro: Option<Distro> },
-    /// Run all tests: Rust, C and C++ programs, ROS 2 clients. With --quick it takes a few minutes
-    Test(checks::Choice),
+    /// Run all tests, or some stages: Rust, C and C++ programs, ROS 2 clients. With --quick it takes a few minutes
+    Test(test::Choice),
     /// Run only the ROS 2 client tests (tests/ros)
     Cases(cases::Choice),
     /// Run only the C and C++ programs (tests/c/rmw), which check every rmw function and its documented errors
@@ -140,7 +145,7 @@ enum Task {
     Containers(containers::Choice),
     /// Connect hosts in network namespaces with bridges, cut their links, kill the bridges, and measure. Needs root
     Hosts(hosts::Choice),
-    /// Run the rclpy cases and a storm with nodes of this work tree and of the oldest compatible release in one domain
+    /// Run the rclpy cases and a storm with nodes of this work tree and of each compatible release in one domain
     Mixed(mixed::Choice),
     /// Run the loom models, which check the memory orderings, and print a table of the results
     Loom,
@@ -170,7 +175,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Build { distro, bridge } => build(distro, bridge),
         Task::Package(choice) => package::run(&choice),
         Task::Demo { distro } => demo::run(distro),
-        Task::Test(choice) => checks::test(&choice),
+        Task::Test(choice) => test::run(&choice),
         Task::Cases(choice) => cases::run_chosen(&choice),
         Task::Capi(choice) => capi::run_chosen(&choice),
         Task::Asan => capi::sanitize::addresses(),
@@ -178,7 +183,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Scale { options } => scale::run(&options),
         Task::Bench(choice) => bench::run(&choice),
         Task::Realtime { options } => realtime::run(&options),
-        Task::Clippy => checks::clippy(),
+        Task::Clippy => run::run_as_is(&mut checks::clippy(&prefix::find_or_make(None)?)?),
         Task::Lint => lint::run(),
         Task::Storm(choice) => storm::run(&choice),
         Task::Stream { options } => programs::run("stream", &options),
@@ -231,7 +236,8 @@ mod tests {
         scale --rmw a,bench --rmw a --only a --rounds 1 --quick,clippy,\
         storm --kills 1 --seed 1,stream --kills 1,stops --runs 1 --within 1 --distro jazzy,waits --seconds 1,work 1,\
         containers --seconds 1 --runs 1 --nodes 1 --seed 1 --base a --image a,loom,\
-        fuzz --minutes 1 --target a --seed 1 --seeded,probes --only a --distro jazzy --scale 1 --dir a";
+        fuzz --minutes 1 --target a --seed 1 --seeded,probes --only a --distro jazzy --scale 1 --dir a,\
+        test --quick --ros-only,mixed --only a,lint,hosts --short --only a,soak --minutes 1,package --test";
 
     #[test]
     fn released_command_lines_still_work() {

@@ -1,23 +1,30 @@
-//! `cargo xtask mixed`: runs nodes of this work tree and of the oldest compatible release in one domain.
+//! `cargo xtask mixed`: runs nodes of this work tree and of each compatible release in one domain.
 //!
 //! The rclpy cases are those of the old release, because both plugins have to keep its promises. Their processes use
-//! the two plugins in turn (tests/c/two_plugins.c). Each case runs twice, so each process runs once on each plugin.
+//! the two plugins in turn (tests/c/two_plugins.c).
+
+mod release;
 
 use crate::counts::Counts;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
-use crate::{cases, paths, plugin};
+use crate::{cases, paths};
+use release::{home, Release};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
-/// The oldest commit whose nodes can share a domain with those of this work tree.
-const OLDEST: &str = "42232c2";
+/// The released commits whose nodes can share a domain with those of this work tree.
+const RELEASES: [&str; 2] = ["42232c2", "8db5e678"];
 
-/// The cases of the old release that cannot pass with both plugins, each with the reason.
-const LEFT_OUT: [(&str, &str); 1] =
-    [("completion_of_joining_is_a_bound_between_history_and_live", "it expects the old wording of an error")];
+/// The cases of old releases that do not run: the release, the start of the case's name, and the reason.
+const LEFT_OUT: &[(&str, &str, &str)] = &[(
+    "42232c2",
+    "completion_of_joining_is_a_bound_between_history_and_live",
+    "it expects the old wording of an error",
+)];
 
 /// Which cases to run.
 #[derive(clap::Args)]
@@ -27,130 +34,151 @@ pub struct Choice {
     only: String,
 }
 
-/// One of the two releases, built.
-struct Release {
-    name: &'static str,
-    source: PathBuf,
-    /// The plugin, under a name that the Python package `shoal` does not take for the loaded plugin.
-    plugin: PathBuf,
-    programs: PathBuf,
+/// How often each case of an old release runs.
+#[derive(Copy, Clone, PartialEq)]
+enum Runs {
+    /// Every other case starts with the old plugin.
+    Once,
+    /// Each process of a case runs once on each plugin.
+    Twice,
 }
 
-/// Builds both releases and runs the cases. Their logs are in target/mixed/logs.
+/// Builds all releases, and runs each case twice. The logs are in target/mixed.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(None)?;
+    if let Some(why) = obstacle(&prefix) {
+        return Err(Failure::Advice(why));
+    }
+    jobs::run(chosen(&prefix, &choice.only, Runs::Twice)?)?.close()
+}
+
+/// Builds all releases, and returns one run of each case, as a stage of `cargo xtask test`.
+pub fn jobs(prefix: &Prefix) -> Result<Vec<Job<'static>>, Failure> {
+    match obstacle(prefix) {
+        Some(why) => Ok(vec![Job::skip("mixed", &why)]),
+        None => chosen(prefix, "", Runs::Once),
+    }
+}
+
+/// Why the releases cannot be mixed on this machine.
+fn obstacle(prefix: &Prefix) -> Option<String> {
     if !prefix.wheels || std::env::consts::ARCH != "x86_64" {
-        return Err(Failure::Advice("this task needs ROS 2 from PyPI, on x86-64: use a shell without ROS 2".into()));
+        return Some("mixing releases needs ROS 2 from PyPI, on x86-64: use a shell without ROS 2".into());
     }
-    let old = Release::build("old", check_out()?, "shoal-rmw/crash-steps", &prefix)?;
-    let features = "shoal-rmw/crash-steps,shoal-registry/test-capability";
-    let new = Release::build("new", paths::workspace().into(), features, &prefix)?;
-    let mix = Mix { prefix: &prefix, switch: build_switch(&old)?, only: &choice.only };
-    at(used(), std::fs::write(used(), ""))?;
-    let mut jobs = mix.jobs(&new, "releases.py", [&old, &new])?;
-    jobs.extend(mix.jobs(&old, "run.py", [&old, &new])?);
-    jobs.extend(mix.jobs(&old, "run.py", [&new, &old])?);
-    let mut counts = jobs::run(jobs)?;
-    counts += both_were_used([&old, &new])?;
-    counts.close()
+    let missing = RELEASES.into_iter().find(|commit| !release::is_in_history(commit))?;
+    Some(format!("mixing releases needs a clone with commit {missing}: `git fetch --unshallow`"))
 }
 
-fn home() -> PathBuf {
-    paths::target().join("mixed")
-}
-
-/// The file that has a line for each context: the path of its plugin.
-fn used() -> PathBuf {
-    home().join("used.txt")
-}
-
-/// Unpacks the source of [`OLDEST`], and returns its folder.
-fn check_out() -> Result<PathBuf, Failure> {
-    let (source, archive) = (home().join(OLDEST), home().join("old.tar"));
-    at(&source, std::fs::create_dir_all(&source))?;
-    let mut git = Command::new("git");
-    git.current_dir(paths::workspace()).arg("archive").arg("--output").arg(&archive).arg(OLDEST);
-    run::run(&mut git).map_err(|failure| {
-        Failure::Advice(format!("{failure}. This task needs a clone with commit {OLDEST}: `git fetch --unshallow`"))
-    })?;
-    // The files get the time of the commit, so cargo does not compile them again.
-    run::run(Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(&source))?;
-    Ok(source)
-}
-
-impl Release {
-    fn build(name: &'static str, source: PathBuf, features: &str, prefix: &Prefix) -> Result<Release, Failure> {
-        let target = home().join(name);
-        let mut cargo = run::cargo();
-        cargo.current_dir(&source).args(["build", "--locked", "--features", features, "--target-dir"]).arg(&target);
-        cargo.args(["rmw_shoal", "shoal-cli", "shoal-rmw", "shoal-registry"].map(|name| format!("--package={name}")));
-        plugin::with_prefix(&mut cargo, prefix)?;
-        run::run(&mut cargo)?;
-        let (programs, plugin) = (target.join("debug"), home().join(format!("{name}.so")));
-        at(&plugin, std::fs::copy(programs.join("librmw_shoal.so"), &plugin))?;
-        Ok(Release { name, source, plugin, programs })
+fn chosen(prefix: &Prefix, only: &str, runs: Runs) -> Result<Vec<Job<'static>>, Failure> {
+    let (new, old) = release::build_all(&RELEASES, prefix)?;
+    let mut jobs = Vec::new();
+    for old in &old {
+        let mix = Mix::new(prefix, old, &new)?;
+        for case in mix.cases(&new, "releases.py", only)? {
+            jobs.push(mix.job(&new, "releases.py", &case, [old, &new]));
+        }
+        for (index, case) in mix.cases(old, "run.py", only)?.iter().enumerate() {
+            if runs == Runs::Twice || index % 2 == 0 {
+                jobs.push(mix.job(old, "run.py", case, [old, &new]));
+            }
+            if runs == Runs::Twice || index % 2 == 1 {
+                jobs.push(mix.job(old, "run.py", case, [&new, old]));
+            }
+        }
     }
+    Ok(jobs)
 }
 
-/// Builds the library that passes each function of the old release on to one of the plugins.
-fn build_switch(old: &Release) -> Result<PathBuf, Failure> {
-    let mut nm = Command::new("nm");
-    let symbols = run::output(nm.args(["--dynamic", "--defined-only"]).arg(&old.plugin))
-        .ok_or_else(|| Failure::Advice(format!("`{}` has failed: install binutils", run::shown(&nm))))?;
-    let names = symbols.lines().filter_map(|line| Some(line.split_once(" T ")?.1)).filter(|name| *name != "rmw_init");
-    let lines: Vec<_> = names.map(|name| format!("FUNCTION({name})\n")).collect();
-    let (list, switch) = (home().join("functions.inc"), home().join("librmw_shoal.so"));
-    at(&list, std::fs::write(&list, lines.concat()))?;
-    let mut gcc = Command::new("gcc");
-    gcc.env_remove("LD_PRELOAD").args(["-shared", "-fPIC", "-Wall", "-Werror", "-I"]).arg(home());
-    run::run(gcc.arg(paths::workspace().join("tests/c/two_plugins.c")).arg("-o").arg(&switch))?;
-    Ok(switch)
-}
-
-/// What all cases of a run share.
+/// What the cases of one old release and this work tree share.
 struct Mix<'a> {
     prefix: &'a Prefix,
+    old: &'a Release,
+    folder: PathBuf,
     switch: PathBuf,
-    only: &'a str,
+    readers: PathBuf,
+    /// Each job holds a reference, so that the last job to end can judge the usage.
+    usage: Arc<Usage>,
 }
 
-impl Mix<'_> {
-    /// A job for each case of a script of the release `of`, which also provides the program `shoal`.
-    fn jobs(&self, of: &Release, script: &str, plugins: [&Release; 2]) -> Result<Vec<Job<'static>>, Failure> {
-        let (script, readers) = (of.source.join("tests/ros").join(script), cases::readers()?);
-        let command = || {
-            let mut command = self.python(of, &script, plugins);
-            command.env("SHOAL_READERS", &readers);
-            command
-        };
-        let mut table = cases::table(command())?;
-        table.retain(|case| cases::is_chosen(&case.name, self.only));
-        let job = |case: cases::Case| {
-            let name = format!("{}, {} first", case.name, plugins[0].name);
-            if let Some((_, why)) = LEFT_OUT.iter().find(|(left_out, _)| *left_out == case.name) {
-                return Job::new("mixed releases", move || Ok(Counts::skip(&name, why)));
-            }
-            let log = home().join("logs").join(format!("{}-{}.log", case.name, plugins[0].name));
-            let mut command = command();
-            command.arg(&case.name);
-            Job::new("mixed releases", move || run_one(&name, command, case.limit, &log))
-        };
-        Ok(table.into_iter().map(job).collect())
+impl<'a> Mix<'a> {
+    fn new(prefix: &'a Prefix, old: &'a Release, new: &Release) -> Result<Mix<'a>, Failure> {
+        let folder = home().join(old.name);
+        let usage = Usage { file: folder.join("used.txt"), old: old.clone(), new: new.clone() };
+        at(&usage.file, std::fs::write(&usage.file, ""))?;
+        let switch = build_switch(old, &folder)?;
+        Ok(Mix { prefix, old, folder, switch, readers: cases::readers()?, usage: Arc::new(usage) })
     }
 
-    fn python(&self, of: &Release, script: &Path, plugins: [&Release; 2]) -> Command {
+    /// The cases of a script of the release `of`, those with the longest time limit first.
+    fn cases(&self, of: &Release, script: &str, only: &str) -> Result<Vec<cases::Case>, Failure> {
+        let mut table = cases::table(self.python(of, script, [self.old, self.old]))?;
+        table.retain(|case| cases::is_chosen(&case.name, only));
+        table.sort_by_key(|case| std::cmp::Reverse(case.limit));
+        Ok(table)
+    }
+
+    /// The job for a case of the release `of`, which also provides the program `shoal`.
+    fn job(&self, of: &Release, script: &str, case: &cases::Case, plugins: [&Release; 2]) -> Job<'static> {
+        let name = format!("{}, {} then {}", case.name, plugins[0].name, plugins[1].name);
+        if let Some((.., why)) =
+            LEFT_OUT.iter().find(|(release, start, _)| *release == of.name && name.starts_with(start))
+        {
+            return Job::skip(&name, why).in_stage("mixed");
+        }
+        let log = self.folder.join("logs").join(format!("{}-{}.log", case.name, plugins[0].name));
+        let mut command = self.python(of, script, plugins);
+        command.arg(&case.name);
+        let (limit, usage) = (case.limit, Arc::clone(&self.usage));
+        Job::new("mixed", move || {
+            let mut counts = run_one(&name, command, limit, &log)?;
+            if let Some(usage) = Arc::into_inner(usage) {
+                counts += usage.judge()?;
+            }
+            Ok(counts)
+        })
+    }
+
+    fn python(&self, of: &Release, script: &str, plugins: [&Release; 2]) -> Command {
+        let script = of.source.join("tests/ros").join(script);
         let mut python = cases::python(self.prefix, Some(&of.programs.join("librmw_shoal.so")), script);
         python.env("LD_PRELOAD", &self.switch).env("SHOAL_PROGRAM", of.programs.join("shoal"));
-        python.env("SHOAL_TEST_PLUGIN_0", &plugins[0].plugin).env("SHOAL_TEST_PLUGIN_1", &plugins[1].plugin);
-        python.env("SHOAL_TEST_PLUGINS_USED", used()).env_remove("SHOAL_BRIDGE");
+        python.env("SHOAL_TEST_PLUGIN_0", plugins[0].plugin()).env("SHOAL_TEST_PLUGIN_1", plugins[1].plugin());
+        python.env("SHOAL_TEST_PLUGINS_USED", &self.usage.file).env("SHOAL_TEST_RELEASE", self.old.name);
+        python.env("SHOAL_READERS", &self.readers).env_remove("SHOAL_BRIDGE");
         python
     }
 }
 
-/// Fails unless contexts ran on each plugin.
-fn both_were_used(releases: [&Release; 2]) -> Result<Counts, Failure> {
-    let used = at(used(), std::fs::read_to_string(used()))?;
-    let [old, new] = releases.map(|release| used.lines().filter(|line| Path::new(line) == release.plugin).count());
-    let text = format!("{old} contexts ran on {OLDEST}, and {new} on this work tree");
-    Ok(if old.min(new) > 0 { Counts::pass(&text) } else { Counts::failure(text) })
+/// Builds the library that passes each function of the old release on to one of the plugins.
+fn build_switch(old: &Release, folder: &Path) -> Result<PathBuf, Failure> {
+    let mut nm = Command::new("nm");
+    let symbols = run::output(nm.args(["--dynamic", "--defined-only"]).arg(old.plugin()))
+        .ok_or_else(|| Failure::Advice(format!("`{}` has failed: install binutils", run::shown(&nm))))?;
+    let names = symbols.lines().filter_map(|line| Some(line.split_once(" T ")?.1)).filter(|name| *name != "rmw_init");
+    let lines: Vec<_> = names.map(|name| format!("FUNCTION({name})\n")).collect();
+    let (list, switch) = (folder.join("functions.inc"), folder.join("librmw_shoal.so"));
+    at(&list, std::fs::write(&list, lines.concat()))?;
+    let mut gcc = Command::new("gcc");
+    gcc.env_remove("LD_PRELOAD").args(["-shared", "-fPIC", "-Wall", "-Werror", "-I"]).arg(folder);
+    run::run(gcc.arg(paths::workspace().join("tests/c/two_plugins.c")).arg("-o").arg(&switch))?;
+    Ok(switch)
+}
+
+/// Which plugins the cases have used.
+struct Usage {
+    /// Has a line for each context: the path of its plugin.
+    file: PathBuf,
+    old: Release,
+    new: Release,
+}
+
+impl Usage {
+    /// Fails unless contexts ran on each plugin.
+    fn judge(&self) -> Result<Counts, Failure> {
+        let used = at(&self.file, std::fs::read_to_string(&self.file))?;
+        let contexts = |release: &Release| used.lines().filter(|line| Path::new(line) == release.plugin()).count();
+        let (old, new) = (contexts(&self.old), contexts(&self.new));
+        let text = format!("{old} contexts ran on {}, and {new} on this work tree", self.old.name);
+        Ok(if old.min(new) > 0 { Counts::pass(&text) } else { Counts::failure(text) })
+    }
 }

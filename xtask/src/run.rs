@@ -57,7 +57,15 @@ pub fn output(c: &mut Command) -> Option<String> {
 
 /// A command for cargo from the same toolchain. It does not preload the plugin, even if the shell does.
 pub fn cargo() -> Command {
-    let mut c = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo_at(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+}
+
+/// The variables for the fastest build of the profile `dev`.
+pub const UNOPTIMIZED: [(&str, &str); 2] = [("CARGO_PROFILE_DEV_OPT_LEVEL", "0"), ("CARGO_PROFILE_DEV_DEBUG", "0")];
+
+/// Like [`cargo`], with this program.
+pub fn cargo_at(program: impl AsRef<std::ffi::OsStr>) -> Command {
+    let mut c = Command::new(program);
     c.current_dir(crate::paths::workspace()).env_remove("LD_PRELOAD");
     // Remove the variables that cargo has set for the xtask package. The build script of the crate `ring` watches them,
     // so cargo would recompile Zenoh after each plain `cargo test`.

@@ -49,13 +49,13 @@ pub fn built_by(mut cargo: Command) -> Result<Vec<TestProgram>, Failure> {
 }
 
 /// A job for each program, and one for the examples in the documentation.
-pub fn jobs(prefix: &Prefix, programs: Vec<TestProgram>) -> Result<Vec<Job<'static>>, Failure> {
+pub fn jobs(prefix: &Prefix, programs: &[TestProgram]) -> Result<Vec<Job<'static>>, Failure> {
     let mut commands = Vec::new();
     for TestProgram { name, path, package } in programs {
         let mut command = Command::new(path);
         command.current_dir(package).env_remove("LD_PRELOAD").args([THREADS, "--show-output"]);
         plugin::with_prefix(&mut command, prefix)?;
-        commands.push((name, command));
+        commands.push((name.clone(), command));
     }
     let mut examples = cargo("test", prefix)?;
     examples.args(["--doc", "--no-fail-fast", "--", "--show-output"]);
@@ -79,7 +79,9 @@ fn run(name: &str, command: Command) -> Result<Counts, Failure> {
 pub fn report(name: &str, ended: &Ended, log: &Path) -> Counts {
     let Ended { code, seconds, output } = ended;
     let (mut counts, skipped) = counting::count(output);
-    skipped.iter().for_each(|(test, why)| println!("skip {name} {test}: {why}"));
+    for (test, why) in skipped {
+        counts += Counts::skip(&format!("{name} {test}"), &why);
+    }
     let (timed, log) = (format!("{seconds:5.1} s  {name}"), log.display());
     match (code, counts.failed) {
         (Some(0), 0) if counting::is_complete(output) => println!("ok   {timed}: {} tests", counts.passed),

@@ -111,7 +111,7 @@ mod tests {
         assert!(selection.arguments().ends_with(&["--exact", ""]));
         let output = "test result: ok. 0 passed; 0 failed; 0 ignored; 0 measured; 1 filtered out".into();
         let counts = selection.report(Ended { code: Some(0), seconds: 0.1, output });
-        assert_eq!(counts, Counts { skipped: 1, ..Counts::default() });
+        assert_eq!((counts.passed, counts.failed, counts.skipped.len()), (0, 0, 1));
     }
 
     #[test]

@@ -8,6 +8,7 @@ use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 /// The message packages that the programs use.
@@ -31,6 +32,9 @@ pub struct Program {
 
 /// Compiles the C and the C++ program for a prefix and its plugin.
 pub fn both(prefix: &Prefix, lib: &Path) -> Result<[Program; 2], Failure> {
+    // Several stages ask at the same time.
+    static COMPILING: Mutex<()> = Mutex::new(());
+    let _compiling = COMPILING.lock().unwrap_or_else(PoisonError::into_inner);
     let folder = paths::target().join("capi").join(prefix.distro.name());
     at(&folder, std::fs::create_dir_all(&folder))?;
     let counted = folder.join("counted.h");

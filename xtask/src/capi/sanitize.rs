@@ -32,17 +32,21 @@ const SUPPORT: &str = "dispatch";
 
 /// `cargo xtask sanitize`.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
-    ensure_valgrind()?;
     let prefix = prefix::find_or_make(choice.distro)?;
-    let lib = plugin::build(&prefix)?;
+    jobs::run(jobs(&prefix, &plugin::build(&prefix)?, &choice.only)?)?.close()
+}
+
+/// A job for each group whose name contains one of the comma-separated words of `only`.
+pub fn jobs(prefix: &Prefix, lib: &Path, only: &str) -> Result<Vec<Job<'static>>, Failure> {
+    machine::ensure("valgrind", &["valgrind"])?;
     let mut jobs = Vec::new();
-    for program in compile::both(&prefix, &lib)? {
-        check_the_checker(&program, &prefix, &lib)?;
-        for group in program.groups(&prefix, &lib)?.iter().filter(|group| cases::is_chosen(group, &choice.only)) {
+    for program in compile::both(prefix, lib)? {
+        check_the_checker(&program, prefix, lib)?;
+        for group in program.groups(prefix, lib)?.iter().filter(|group| cases::is_chosen(group, only)) {
             let name = format!("{}.{group} (memcheck)", program.language);
             let log = program.folder.join(format!("{}-{group}-memcheck.log", program.language));
             let domain = Domain::new();
-            let command = under_memcheck(&program.command(&prefix, &lib, group, SUPPORT, &domain));
+            let command = under_memcheck(&program.command(prefix, lib, group, SUPPORT, &domain));
             jobs.push(Job::new("valgrind", move || {
                 let mut counts = run_one(&name, command, LIMIT, &log)?;
                 counts += domain.judge(&name);
@@ -50,7 +54,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
             }));
         }
     }
-    jobs::run(jobs)?.close()
+    Ok(jobs)
 }
 
 /// `cargo xtask asan`. Unlike valgrind, the address sanitizer also watches the stack and the statics of the plugin.
@@ -60,18 +64,6 @@ pub fn addresses() -> Result<(), Failure> {
     cargo.arg("--target-dir").arg(paths::target().join("asan")).env("CARGO_PROFILE_DEV_OPT_LEVEL", "0");
     plugin::with_prefix(&mut cargo, &prefix::find_or_make(None)?)?;
     run::run_as_is(cargo.args(["--", "in_place::", "--skip", "shoal::"]))
-}
-
-fn ensure_valgrind() -> Result<(), Failure> {
-    if !machine::has("valgrind") && machine::can_install() {
-        machine::install(&["valgrind"])?;
-    }
-    match machine::has("valgrind") {
-        true => Ok(()),
-        false => {
-            Err(Failure::Advice("valgrind is needed: install it (Debian, Ubuntu: apt-get install valgrind)".into()))
-        }
-    }
 }
 
 /// Checks that valgrind reports a program that loses memory. Otherwise the runs would prove nothing.

@@ -68,6 +68,7 @@ pub fn prepare_base(prefix: &Prefix) -> Result<(), Failure> {
     if base_archive().exists() || official_base(prefix).is_some() {
         return Ok(());
     }
+    crate::machine::ensure("debootstrap", &["debootstrap"])?;
     quietly(Command::new(base_script()).arg("--archive-only").arg(base_archive()))
 }
 

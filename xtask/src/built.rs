@@ -1,0 +1,118 @@
+//! The programs that several stages need. Each is built once, when the first stage asks for it.
+
+use crate::prefix::{self, Distro, Prefix};
+use crate::run::Failure;
+use crate::rust_tests::{self, TestProgram};
+use crate::{libclang, paths, plugin, scale};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, OnceLock, PoisonError};
+
+/// The ROS 2 of a run of `cargo xtask test`, and the programs that are built for it.
+pub struct Built {
+    pub prefix: Prefix,
+    /// Whether the run does without the Rust tests and their programs.
+    ros_only: bool,
+    /// Held during each build that uses target/release, because the build for Kilted copies that folder.
+    release_folder: Mutex<()>,
+    test_programs: Once<Vec<TestProgram>>,
+    plugin: Once<PathBuf>,
+    shoal: Once<PathBuf>,
+    dds_bridge: Once<PathBuf>,
+    kilted: Once<Prefix>,
+    kilted_plugin: Once<PathBuf>,
+}
+
+impl Built {
+    /// Installs what every build needs.
+    pub fn set_up(ros_only: bool) -> Result<Built, Failure> {
+        let prefix = prefix::find_or_make(None)?;
+        libclang::find_or_fetch()?;
+        Ok(Built {
+            prefix,
+            ros_only,
+            release_folder: Mutex::new(()),
+            test_programs: Once::new(),
+            plugin: Once::new(),
+            shoal: Once::new(),
+            dds_bridge: Once::new(),
+            kilted: Once::new(),
+            kilted_plugin: Once::new(),
+        })
+    }
+
+    /// The plugin (release).
+    pub fn plugin(&self) -> Result<&Path, Failure> {
+        self.release(&self.plugin, || plugin::build(&self.prefix))
+    }
+
+    /// The program `shoal` (release).
+    pub fn shoal(&self) -> Result<&Path, Failure> {
+        self.release(&self.shoal, plugin::build_cli)
+    }
+
+    /// The program `shoal-bridge-dds` (release).
+    pub fn dds_bridge(&self) -> Result<&Path, Failure> {
+        self.release(&self.dds_bridge, || plugin::build_dds_bridge(&self.prefix))
+    }
+
+    /// The programs with Rust tests. Their build also puts `storm`, `containers` and `shoal-bridge` into target/debug.
+    pub fn test_programs(&self) -> Result<&[TestProgram], Failure> {
+        Ok(self.test_programs.get(|| rust_tests::build(&self.prefix))?)
+    }
+
+    /// The program `shoal-bridge` (debug). With `--ros-only`, it is there only if an earlier run has built it.
+    pub fn zenoh_bridge(&self) -> Result<Option<PathBuf>, Failure> {
+        if !self.ros_only {
+            self.test_programs()?;
+        }
+        Ok(plugin::bridge_of_tests())
+    }
+
+    /// The folder with the programs of the bench crate.
+    pub fn bench(&self) -> Result<PathBuf, Failure> {
+        if self.ros_only {
+            return self.release(&Once::new(), || scale::build(&self.prefix)).map(Path::to_owned);
+        }
+        self.test_programs()?;
+        Ok(paths::target().join("debug"))
+    }
+
+    /// ROS 2 Kilted, from PyPI.
+    pub fn kilted(&self) -> Result<&Prefix, Failure> {
+        self.kilted.get(|| prefix::find_or_make(Some(Distro::Kilted)))
+    }
+
+    /// The plugin for Kilted (release).
+    pub fn kilted_plugin(&self) -> Result<&Path, Failure> {
+        let kilted = self.kilted()?;
+        // The two plugins share all other crates.
+        self.plugin()?;
+        self.release(&self.kilted_plugin, || plugin::build_apart(kilted))
+    }
+
+    fn release<'a>(
+        &self,
+        program: &'a Once<PathBuf>,
+        build: impl FnOnce() -> Result<PathBuf, Failure>,
+    ) -> Result<&'a Path, Failure> {
+        let path = program.get(|| {
+            let _folder = self.release_folder.lock().unwrap_or_else(PoisonError::into_inner);
+            build()
+        })?;
+        Ok(path)
+    }
+}
+
+/// The result of work that is done once. Every caller gets its error.
+struct Once<T>(OnceLock<Result<T, String>>);
+
+impl<T> Once<T> {
+    fn new() -> Once<T> {
+        Once(OnceLock::new())
+    }
+
+    fn get(&self, work: impl FnOnce() -> Result<T, Failure>) -> Result<&T, Failure> {
+        let result = self.0.get_or_init(|| work().map_err(|failure| failure.to_string()));
+        result.as_ref().map_err(|text| Failure::Advice(text.clone()))
+    }
+}
