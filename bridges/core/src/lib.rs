@@ -1,18 +1,22 @@
 //! The parts of a bridge that do not depend on its network protocol.
 //!
 //! A bridge connects a *domain* in shared memory with a *network*. It shows the nodes and endpoints of each side on the
-//! other side. The object that represents a remote node or endpoint in the domain is called a *stand-in*.
+//! other side. The object that represents a remote node or endpoint in the domain is called a *proxy*, or a
+//! *stand-in*.
 //!
 //! - `names`, `rule`, `rules`, `view`: which nodes and endpoints cross, and under which names
 //! - `time`, `transit`, `policy`: rate limits, and the age of messages
 //! - `rejections`, `memory`: the quotas of peers
 //! - `member`, `inbox`: the bridge's own context and node in the domain, and the events for its loop
+//! - `endpoint`, `local`: the proxies of remote endpoints, and reading the messages of local publishers
 //! - `traffic`, `status`: what a bridge reports about itself
 //! - `options`, `settings`: the command line and the configuration file
 //! - `supervisor`, `program`: the two processes of a bridge
 #![forbid(unsafe_code)]
 
+pub mod endpoint;
 pub mod inbox;
+pub mod local;
 pub mod member;
 pub mod memory;
 pub mod names;

@@ -25,7 +25,7 @@ impl Stop {
         self.wake_up.trigger();
     }
 
-    /// Whether [`stop`](Self::stop) was wake_up.
+    /// Whether [`stop`](Self::stop) was called.
     pub fn is_requested(&self) -> bool {
         self.is_requested.load(Ordering::Relaxed)
     }

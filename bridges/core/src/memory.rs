@@ -89,9 +89,34 @@ impl Account {
         length <= memory.longest && memory.after(&memory.held.lock(), peer, kept.iter().sum(), length as u64).is_some()
     }
 
+    /// The length of the message that the next one replaces.
+    fn replaced(&self) -> Option<u64> {
+        self.kept.front().copied().filter(|_| self.kept.len() == self.depth)
+    }
+
+    /// Checks the publisher's next message against the quotas.
+    ///
+    /// # Errors
+    /// The quota that the message would exceed.
+    pub fn check(&self, length: usize) -> Result<(), Excess> {
+        if length > self.memory.longest {
+            return Err(Excess::Message);
+        }
+        let held = self.memory.held.lock();
+        self.memory
+            .after(&held, &self.peer, self.replaced().unwrap_or(0), length as u64)
+            .map(drop)
+            .ok_or(Excess::Memory)
+    }
+
+    /// Reports that a message of `topic` with `length` bytes exceeds a quota.
+    pub fn report(&self, excess: Excess, topic: &str, length: usize) {
+        self.memory.rejections.exceed_with_message(&self.peer, excess, topic, length);
+    }
+
     /// Counts the publisher's next message. If the message exceeds a quota, reports that and returns false.
     pub fn add(&mut self, length: usize) -> bool {
-        let replaced = self.kept.front().copied().filter(|_| self.kept.len() == self.depth);
+        let replaced = self.replaced();
         let is_long = length > self.memory.longest;
         if is_long || !self.memory.exchange(&self.peer, replaced.unwrap_or(0), length as u64) {
             self.memory.rejections.exceed(&self.peer, if is_long { Excess::Message } else { Excess::Memory });

@@ -41,9 +41,9 @@ pub struct DdsOptions {
 #[derive(Clone, Debug)]
 pub struct LinkOptions {
     /// The addresses on which the bridge accepts connections.
-    pub listen: Vec<Endpoint>,
+    pub listen: Vec<Address>,
     /// The addresses to which the bridge connects. It retries until it succeeds, and reconnects after a link is lost.
-    pub connect: Vec<Endpoint>,
+    pub connect: Vec<Address>,
     /// Certificates, for endpoints that begin with `tls/`.
     pub tls: Option<TlsOptions>,
     /// A link that is silent for this long counts as lost.
@@ -91,7 +91,7 @@ impl Default for Quotas {
 
 /// A host and a port, for TCP or for TLS.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Endpoint {
+pub struct Address {
     /// Whether connections use TLS.
     pub is_tls: bool,
     /// A host name or an IP address. An IPv6 address is stored without brackets.
@@ -105,7 +105,7 @@ pub struct Endpoint {
 #[error("'{0}' is no address: write HOST:PORT, such as 192.168.1.5:7447 or [fd00::5]:7447, or tls/HOST:PORT")]
 pub struct EndpointError(String);
 
-impl FromStr for Endpoint {
+impl FromStr for Address {
     type Err = EndpointError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -120,7 +120,7 @@ impl FromStr for Endpoint {
     }
 }
 
-impl Endpoint {
+impl Address {
     /// The prefix that Zenoh uses for this kind of address.
     pub fn protocol(&self) -> &'static str {
         if self.is_tls {
@@ -131,7 +131,7 @@ impl Endpoint {
     }
 }
 
-impl std::fmt::Display for Endpoint {
+impl std::fmt::Display for Address {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (open, close) = if self.host.contains(':') { ("[", "]") } else { ("", "") };
         write!(f, "{}/{open}{}{close}:{}", self.protocol(), self.host, self.port)
@@ -145,9 +145,9 @@ mod tests {
     #[test]
     fn what_is_no_endpoint_is_refused() {
         for text in ["", "7447", ":7447", "host", "host:x", "udp/host:1", "tcp/host:1?x", "host:70000", "[::1:7447"] {
-            assert!(text.parse::<Endpoint>().is_err(), "{text}");
+            assert!(text.parse::<Address>().is_err(), "{text}");
         }
-        let endpoint: Endpoint = "tls/[::1]:7447".parse().expect("an endpoint");
+        let endpoint: Address = "tls/[::1]:7447".parse().expect("an endpoint");
         assert_eq!((endpoint.host.as_str(), endpoint.to_string().as_str()), ("::1", "tls/[::1]:7447"));
     }
 }

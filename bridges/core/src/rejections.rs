@@ -1,9 +1,13 @@
 //! Counts and logs what a bridge refuses because of a quota, a rule or a failed connection.
 
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 
 /// The status lists at most this many rejections. The oldest one is dropped first.
 const MOST: usize = 256;
+
+/// A rejection names at most this many topics.
+const MAX_TOPICS: usize = 64;
 
 /// A quota that a peer has exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -39,6 +43,9 @@ pub struct Rejection {
     pub reason: String,
     /// The number of refusals.
     pub count: u64,
+    /// The topics whose messages have exceeded the quota, each with the bytes of its largest such message.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub topics: BTreeMap<String, usize>,
 }
 
 /// The latest rejections of one bridge. Any thread may add to them.
@@ -53,6 +60,26 @@ impl Rejections {
             log::warn!(
                 "{peer} exceeds its quota '{quota}', and the bridge refuses the excess. If the peer needs that much, \
                  raise the quota with --quota {quota}=..."
+            );
+        }
+    }
+
+    /// Counts a message that exceeds a quota on its way from or to a peer, and logs the first one of each topic.
+    pub fn exceed_with_message(&self, peer: &str, excess: Excess, topic: &str, length: usize) {
+        let quota = excess.word();
+        self.count(peer, quota);
+        let mut rejections = self.0.lock();
+        let Some(known) = rejections.iter_mut().find(|known| known.peer == peer && known.reason == quota) else {
+            return;
+        };
+        if let Some(largest) = known.topics.get_mut(topic) {
+            *largest = length.max(*largest);
+        } else if known.topics.len() < MAX_TOPICS {
+            known.topics.insert(topic.to_owned(), length);
+            log::warn!(
+                "a message of {topic:?} with {length} bytes exceeds the quota '{quota}' on the link with {}. To get every \
+                 message, start the receiving bridge with a larger --quota {quota}=...",
+                peer.escape_debug()
             );
         }
     }
@@ -88,7 +115,7 @@ impl Rejections {
             return false;
         }
         rejections.drain(..usize::from(rejections.len() >= MOST));
-        rejections.push(Rejection { peer: peer.into(), reason: reason.into(), count: 1 });
+        rejections.push(Rejection { peer: peer.into(), reason: reason.into(), count: 1, topics: BTreeMap::new() });
         true
     }
 

@@ -3,7 +3,7 @@
 pub mod values;
 
 use crate::names::{BridgeName, Namespace};
-use crate::options::{DdsOptions, Endpoint, LinkOptions, Options, Quotas, TlsOptions};
+use crate::options::{Address, DdsOptions, LinkOptions, Options, Quotas, TlsOptions};
 use crate::policy::TopicSetting;
 use crate::rule::Rule;
 use crate::rules::Rules;
@@ -55,10 +55,10 @@ pub struct Settings {
     /// Where others may connect, such as 0.0.0.0:7447 for all networks of this computer (default: 127.0.0.1:7447,
     /// unless --connect is given)
     #[arg(long, value_name = "HOST:PORT")]
-    pub listen: Vec<Text<Endpoint>>,
+    pub listen: Vec<Text<Address>>,
     /// Connect to a bridge, or to a Zenoh router such as rmw_zenohd
     #[arg(long, value_name = "HOST:PORT")]
-    pub connect: Vec<Text<Endpoint>>,
+    pub connect: Vec<Text<Address>>,
     /// Let only these cross: /scan, /camera/**, service:/reset, action:/dock. With node:/talker, only the
     /// nodes named so cross, local and remote. For one direction add ,direction=in or ,direction=out. For the
     /// name in a certificate add ,peer=NAME
@@ -308,10 +308,10 @@ impl Settings {
             (Some(authority), Some(certificate), Some(key)) => Some(TlsOptions { authority, certificate, key }),
             _ => return Err(SettingsError::Tls),
         };
-        let distinct = |endpoints: &Vec<Text<Endpoint>>| Vec::from_iter(BTreeSet::from_iter(plain(endpoints.clone())));
+        let distinct = |endpoints: &Vec<Text<Address>>| Vec::from_iter(BTreeSet::from_iter(plain(endpoints.clone())));
         let (mut listen, connect) = (distinct(&self.listen), distinct(&self.connect));
         if listen.is_empty() && connect.is_empty() {
-            listen.extend(LOOPBACK.parse::<Endpoint>());
+            listen.extend(LOOPBACK.parse::<Address>());
         }
         match (listen.iter().chain(&connect).find(|endpoint| endpoint.is_tls), &tls) {
             (Some(endpoint), None) => return Err(SettingsError::NoCertificates(endpoint.to_string())),
@@ -363,14 +363,14 @@ fn check_rules(View { namespace, exempt, rules, .. }: &View, link: &LinkOptions)
 mod tests {
     use super::*;
 
-    fn endpoints(texts: &[&str]) -> Vec<Text<Endpoint>> {
+    fn endpoints(texts: &[&str]) -> Vec<Text<Address>> {
         texts.iter().map(|text| text.parse().expect("an endpoint")).collect()
     }
 
     #[test]
     fn it_listens_on_loopback_only_unless_told_otherwise() {
         let listen = |settings: Settings| {
-            Vec::from_iter(settings.options(3).expect("they are right").link.listen.iter().map(Endpoint::to_string))
+            Vec::from_iter(settings.options(3).expect("they are right").link.listen.iter().map(Address::to_string))
         };
         assert_eq!(listen(Settings::default()), ["tcp/127.0.0.1:7447"]);
         assert_eq!(

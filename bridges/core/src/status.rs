@@ -256,8 +256,11 @@ impl std::fmt::Display for Status {
         for TopicStatus { name, direction, traffic, per_second } in &self.topics {
             writeln!(f, "  {direction:3} {}: {traffic}; a second: {per_second}", name.escape_debug())?;
         }
-        for Rejection { peer, reason, count } in &self.rejections {
+        for Rejection { peer, reason, count, topics } in &self.rejections {
             writeln!(f, "  refused {count} of {}: {}", peer.escape_debug(), reason.escape_debug())?;
+            for (topic, length) in topics {
+                writeln!(f, "    {}: up to {length} bytes", topic.escape_debug())?;
+            }
         }
         self.refused.iter().try_for_each(|refusal| writeln!(f, "  {refusal}"))
     }

@@ -8,6 +8,7 @@
 //!        89   how the tenant left the graph: ms of CLOCK_MONOTONIC:48 | spare:7 | died:1 | kind:8; 0 until then
 //!        90   of a data reader: when the newest sample that it took was sent, in ns of CLOCK_MONOTONIC
 //!        91   of a subscription: how many samples its content filter rejected
+//!             of a bridge's proxy publisher: how many messages were lost before they reached it
 //!        92   of a publisher or client: how many samples it dropped because shared memory was short
 //!        93   of a data reader: how old the newest sample that it took was at the take, in ns
 //!        94   of a data reader: the sum and count of such ages (`Ages`)
@@ -27,6 +28,7 @@ const SINCE: usize = 0;
 const GONE: usize = 1;
 const NEWEST: usize = 2;
 const REJECTED: usize = 3;
+const LOST_ON_THE_WAY: usize = REJECTED;
 const DROPPED: usize = 4;
 const LAST_AGE: usize = 5;
 const AGES: usize = 6;
@@ -80,6 +82,11 @@ impl Record<'_> {
     /// Counts a sample that the subscription's content filter rejected.
     pub fn rejected(self) {
         self.store(REJECTED, self.load(REJECTED).wrapping_add(1));
+    }
+
+    /// Counts messages of a remote publisher that its proxy will never publish.
+    pub fn count_lost_on_the_way(self, count: u64) {
+        self.store(LOST_ON_THE_WAY, self.lost_on_the_way().saturating_add(count));
     }
 
     /// Counts a sample that the data writer dropped because shared memory was short.
@@ -141,6 +148,11 @@ impl Record<'_> {
 
     pub(crate) fn rejections(self) -> u64 {
         self.load(REJECTED)
+    }
+
+    /// How many messages of a remote publisher its proxy will never publish. Subscriptions add them to their lost event.
+    pub fn lost_on_the_way(self) -> u64 {
+        self.load(LOST_ON_THE_WAY)
     }
 
     /// How many samples the data writer has dropped because shared memory was short.

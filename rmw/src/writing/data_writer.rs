@@ -253,6 +253,18 @@ impl DataWriter {
         Ok(())
     }
 
+    /// Counts messages that a bridge could not pass on, and marks the readers so that they read the count. If the process
+    /// dies in between, its reaper may leave them unmarked, and they do not learn of these messages.
+    pub(crate) fn count_lost_on_the_way(&self, count: u64) -> Result<()> {
+        let _using = self.context.using()?;
+        let (registry, state) = (self.context.registry(), &mut *self.state.lock());
+        if let Some(record) = registry.record(self.offer.slot) {
+            record.count_lost_on_the_way(count);
+        }
+        state.readers.notify(registry, &self.offer, state.writer.head());
+        Ok(())
+    }
+
     /// Ends a day after the samples that were sent so far. The stream continues.
     pub(crate) fn end_day(&self) -> Result<()> {
         let _using = self.context.using()?;

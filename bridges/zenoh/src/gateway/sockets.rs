@@ -9,7 +9,7 @@ use super::screen::Filter;
 use super::tls;
 use crate::error::{link, Error, Result};
 use parking_lot::Mutex;
-use shoal_bridge_core::options::{Endpoint, LinkOptions};
+use shoal_bridge_core::options::{Address, LinkOptions};
 use socket2::SockRef;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
@@ -120,7 +120,7 @@ impl Gateway {
 }
 
 /// Binds a listening socket. `Ok(None)`: the computer does not have the address yet.
-async fn bind(endpoint: &Endpoint) -> io::Result<Option<TcpListener>> {
+async fn bind(endpoint: &Address) -> io::Result<Option<TcpListener>> {
     let Ok(addresses) = lookup_host((endpoint.host.as_str(), endpoint.port)).await else { return Ok(None) };
     match TcpListener::bind(&addresses.collect::<Vec<_>>()[..]).await {
         Err(reason) if reason.kind() == ErrorKind::AddrNotAvailable => Ok(None),
@@ -128,7 +128,7 @@ async fn bind(endpoint: &Endpoint) -> io::Result<Option<TcpListener>> {
     }
 }
 
-async fn first_bind(endpoint: &Endpoint) -> io::Result<Option<TcpListener>> {
+async fn first_bind(endpoint: &Address) -> io::Result<Option<TcpListener>> {
     let begun = Instant::now();
     loop {
         match bind(endpoint).await {
@@ -140,7 +140,7 @@ async fn first_bind(endpoint: &Endpoint) -> io::Result<Option<TcpListener>> {
     }
 }
 
-async fn dial(endpoint: &Endpoint) -> io::Result<TcpStream> {
+async fn dial(endpoint: &Address) -> io::Result<TcpStream> {
     let mut last = because("the name has no address");
     for address in lookup_host((endpoint.host.as_str(), endpoint.port)).await? {
         match timeout(DIAL, TcpStream::connect(address)).await {
@@ -178,7 +178,7 @@ impl Shared {
         connection::run(network, local, Setup { peer, options: &self.options, links: &self.links, filter, port }).await
     }
 
-    async fn listen(self: Arc<Self>, endpoint: Endpoint, listener: Option<TcpListener>, zenoh: Arc<Anchor>) {
+    async fn listen(self: Arc<Self>, endpoint: Address, listener: Option<TcpListener>, zenoh: Arc<Anchor>) {
         let listener = match listener {
             Some(listener) => listener,
             None => self.wait_for_address(&endpoint).await,
@@ -202,7 +202,7 @@ impl Shared {
         tokio::select! { () = accept => {}, _ = Port::serve(port.as_deref()) => {}, () = self.closing() => {} }
     }
 
-    async fn wait_for_address(&self, endpoint: &Endpoint) -> TcpListener {
+    async fn wait_for_address(&self, endpoint: &Address) -> TcpListener {
         loop {
             let reason = match bind(endpoint).await {
                 Ok(Some(listener)) => {
@@ -219,7 +219,7 @@ impl Shared {
 
     async fn accept(
         &self,
-        endpoint: &Endpoint,
+        endpoint: &Address,
         (stream, address): (TcpStream, SocketAddr),
         zenoh: &Anchor,
         port: Option<Arc<Port>>,
@@ -242,7 +242,7 @@ impl Shared {
     }
 
     /// Zenoh connects to `local`, and its handshake waits until the gateway has reached the endpoint.
-    async fn connect(self: Arc<Self>, endpoint: Endpoint, local: UnixListener) {
+    async fn connect(self: Arc<Self>, endpoint: Address, local: UnixListener) {
         let mut pause = RETRY[0];
         loop {
             let dialed = async {
@@ -267,14 +267,14 @@ impl Shared {
         }
     }
 
-    fn cannot_connect(&self, endpoint: &Endpoint, reason: &io::Error) {
+    fn cannot_connect(&self, endpoint: &Address, reason: &io::Error) {
         let was_closed = matches!(reason.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset);
         let hint = if was_closed && !endpoint.is_tls { "; if it uses TLS, write tls/ before the address" } else { "" };
         self.links
             .warn_once(format!("cannot connect to {endpoint}: {}{hint}. The bridge keeps trying", explain(reason)));
     }
 
-    async fn reach(&self, endpoint: &Endpoint) -> TcpStream {
+    async fn reach(&self, endpoint: &Address) -> TcpStream {
         let mut pause = RETRY[0];
         loop {
             let next_try = tokio::time::Instant::now() + pause;
@@ -287,7 +287,7 @@ impl Shared {
         }
     }
 
-    async fn carry_dialed(&self, endpoint: &Endpoint, stream: TcpStream, zenoh: UnixStream) -> io::Result<()> {
+    async fn carry_dialed(&self, endpoint: &Address, stream: TcpStream, zenoh: UnixStream) -> io::Result<()> {
         self.tune(&stream)?;
         let address = stream.peer_addr()?;
         let mut own = stream.local_addr()?;

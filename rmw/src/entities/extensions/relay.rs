@@ -118,6 +118,14 @@ impl StandIn<'_> {
         self.0.data_writer().break_off()
     }
 
+    /// Tells subscriptions that `count` messages of the original publisher will never come. They count them as lost.
+    ///
+    /// # Errors
+    /// The context was shut down.
+    pub fn count_lost(&self, count: u64) -> Result<()> {
+        self.0.data_writer().count_lost_on_the_way(count)
+    }
+
     /// Asserts that the original publisher was alive `age` ago. The lease counts from then, even if its liveliness is
     /// AUTOMATIC.
     ///

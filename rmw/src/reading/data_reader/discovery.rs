@@ -91,6 +91,7 @@ impl Scan<'_> {
             samples.loan_views.retain(is_needed);
         };
         let result = sources.scan(classes, |setup, found| new_source(setup, found, history), on_gone);
+        sources.has_remote = sources.iter().any(|source| source.is_remote);
         streams.make_room(sources);
         if result.has_journal {
             samples.journals.read_notices(sources);
@@ -112,6 +113,9 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, bound);
     (source.context, source.endpoint) = found.hot.owner();
     source.is_remote = offered.is_remote();
+    if source.is_remote && history.is_some() {
+        source.lost_on_the_way = registry.record(found.slot).map_or(0, |record| record.lost_on_the_way());
+    }
     // History ends with its publisher, and the registry may still list a publisher that was killed a moment ago. So
     // check that the publisher is alive. The journal (the messages on disk) of a dead publisher becomes a source of its
     // own.

@@ -117,6 +117,8 @@ pub(super) struct Source {
     pub(super) endpoint: u32,
     /// The data writer passes on messages from another computer.
     pub(super) is_remote: bool,
+    /// How many of the messages that such a data writer has lost on the way are counted, or came before the reader.
+    pub(super) lost_on_the_way: u64,
     /// The age in ns at which a sample expires.
     pub(super) lifespan: Option<u64>,
     pub(super) status: SourceStatus,
@@ -153,6 +155,7 @@ impl Source {
             context_id,
             endpoint: 0,
             is_remote: false,
+            lost_on_the_way: 0,
             lifespan: None,
             status: SourceStatus::Reading,
             journal: JournalLink::Absent,
@@ -237,6 +240,8 @@ pub(super) struct Sources {
     pub(super) lost: u64,
     /// How many samples the reader has skipped, whether or not its QoS profile allows that.
     pub(super) missed: u64,
+    /// A scan has found a data writer that passes on messages from another computer.
+    pub(super) has_remote: bool,
     list: Vec<Source>,
     /// The *active* classes, one bit each: those that may have unread samples.
     active: u64,
@@ -273,6 +278,7 @@ impl Sources {
             generation: None,
             lost: 0,
             missed: 0,
+            has_remote: false,
             list: Vec::new(),
             active: 0,
             ready: Vec::new(),
@@ -555,6 +561,22 @@ impl Sources {
         match self.head(&self.list[index]) {
             Some(head) if head.saturating_sub(self.window) >= sequence => self.count_skipped(1),
             _ => self.count_missed(1, true),
+        }
+    }
+
+    /// Counts the messages that the bridges' data writers in these classes have lost since the last call.
+    pub(super) fn count_lost_on_the_way(&mut self, classes: u64) {
+        for bit in bits(classes) {
+            for index in self.class(bit) {
+                let source = &mut self.list[index];
+                let slot = source.id.slot().filter(|_| source.is_remote && source.is_reading());
+                let Some(record) = slot.and_then(|slot| self.registry.record(slot)) else { continue };
+                let new = record.lost_on_the_way().saturating_sub(source.lost_on_the_way);
+                if new > 0 {
+                    source.lost_on_the_way += new;
+                    self.count_missed(new, true);
+                }
+            }
         }
     }
 

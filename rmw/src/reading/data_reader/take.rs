@@ -104,7 +104,12 @@ impl SampleQueue {
     pub(super) fn poll(&mut self) -> bool {
         let must_retry = self.sources.setup.must_retry.load(Ordering::Relaxed);
         let classes = self.sources.take_marks_if(|own| must_retry || unread::is_marked(own.pending()));
-        classes.inspect(|classes| self.scan().after_marks(*classes)).is_some()
+        let Some(classes) = classes else { return false };
+        self.scan().after_marks(classes);
+        if self.sources.has_remote {
+            self.sources.count_lost_on_the_way(classes);
+        }
+        true
     }
 
     /// Polls, and counts the new samples for the user's callback.

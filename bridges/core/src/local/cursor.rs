@@ -1,0 +1,143 @@
+//! Reads the stream of a local publisher in order. The messages stay in the publisher's ring, so a cursor can go back.
+//! To *cross* is to go over the network. A *day* is a session within a stream, whose end the publisher marks.
+
+use super::stream::Stream;
+use shoal_rmw::{Ending, Peeked, Result};
+use std::time::Duration;
+
+/// Which messages have to cross.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Limits {
+    /// Only this many of the newest messages cross. `None`: all messages that the publisher still has cross.
+    pub newest: Option<u64>,
+    /// A message that is at most this old crosses even if it is not among the `newest`, so that a burst is complete.
+    pub burst: Option<Duration>,
+    /// Older messages do not cross.
+    pub max_age: Option<Duration>,
+    /// All subscriptions are best effort, so a short message that the network loses need not be sent again.
+    pub is_best_effort: bool,
+}
+
+/// An event in a stream that is no message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum End {
+    /// The publisher has ended a day.
+    Day,
+    /// The publisher has finished its stream.
+    Finished,
+    /// The publisher's process has died.
+    Broken,
+    /// The publisher has left the graph.
+    Left,
+}
+
+/// A place in the stream of a publisher.
+#[derive(Default)]
+pub struct Cursor {
+    /// The last message that was read or left out.
+    pub sequence: u64,
+    /// How many ends of days were read.
+    pub days: u64,
+    /// Messages up to this one are history: they were published before the subscription joined.
+    pub bound: u64,
+    /// Messages up to this one may already have arrived, so skipping them does not count as dropping them.
+    pub unsure: u64,
+    /// How many messages after `bound` and `unsure` were left out since the caller last took this count.
+    pub dropped: u64,
+    has_ended: bool,
+    has_left: bool,
+}
+
+impl Cursor {
+    /// A cursor that is positioned after message `sequence`, and after `days` ends of days.
+    pub fn new(sequence: u64, days: u64) -> Self {
+        Self { sequence, days, ..Self::default() }
+    }
+
+    /// A cursor after message `sequence`, for a network protocol that has no ends of days.
+    pub fn without_days(sequence: u64) -> Self {
+        Self::new(sequence, u64::MAX)
+    }
+
+    /// Moves the cursor to the position after message `sequence`, and after `days` ends of days.
+    pub fn go_to(&mut self, sequence: u64, days: u64) {
+        *self = Self { bound: self.bound, unsure: self.unsure, ..Self::new(sequence, days) };
+    }
+
+    /// Makes the current position the end of the history, and goes back far enough to read the `history` newest
+    /// messages up to `head`.
+    pub fn add_history(&mut self, head: u64, history: u64) {
+        self.bound = self.sequence;
+        self.sequence = self.sequence.min(head.saturating_sub(history));
+    }
+
+    /// Goes back before the message that was just read, because the network had no room for it.
+    pub fn put_back(&mut self) {
+        self.sequence = self.sequence.saturating_sub(1);
+    }
+
+    /// Leaves out the messages up to this one.
+    pub fn drop_to(&mut self, sequence: u64) {
+        self.dropped += sequence.saturating_sub(self.sequence.max(self.bound).max(self.unsure));
+        self.sequence = self.sequence.max(sequence);
+    }
+
+    /// Whether the cursor has reported that the publisher has left.
+    pub fn is_over(&self) -> bool {
+        self.has_left
+    }
+
+    /// Reads the end of a day or of the stream, if one comes before the next message.
+    pub fn end(&mut self, stream: &impl Stream) -> Option<End> {
+        if stream.end_of_day(self.days.saturating_add(1)).is_some_and(|last| last <= self.sequence) {
+            self.days += 1;
+            return Some(End::Day);
+        }
+        if self.sequence < stream.head() {
+            return None;
+        }
+        if let Some(ending) = stream.ending().filter(|_| !self.has_ended) {
+            self.has_ended = true;
+            return Some(match ending {
+                Ending::Finished(_) => End::Finished,
+                Ending::Broken(_) => End::Broken,
+            });
+        }
+        if stream.has_left() && !self.has_left {
+            self.has_left = true;
+            return Some(End::Left);
+        }
+        None
+    }
+
+    /// Appends the next message of the current day to `out`. `Ok(None)`: the cursor has only skipped messages.
+    ///
+    /// # Errors
+    /// The message cannot be mapped now, or the context was shut down.
+    pub fn message(&mut self, stream: &impl Stream, limits: &Limits, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
+        let head = stream.head();
+        let last = stream.end_of_day(self.days.saturating_add(1)).map_or(head, |last| last.min(head));
+        let replaced = limits.newest.map_or(0, |newest| head.saturating_sub(newest).min(last));
+        if limits.burst.is_none() {
+            self.drop_to(replaced);
+        }
+        let before = out.len();
+        let found = if self.sequence < last { stream.peek(self.sequence + 1..=last, out)? } else { None };
+        let Some(found) = found else {
+            self.drop_to(last);
+            return Ok(None);
+        };
+        self.drop_to(found.sequence - 1);
+        let is_older_than = |limit: Option<Duration>| limit.is_some_and(|limit| found.age > limit);
+        if found.sequence <= replaced && is_older_than(limits.burst) {
+            self.drop_to(replaced);
+        } else if is_older_than(limits.max_age) {
+            self.drop_to(found.sequence);
+        } else {
+            self.sequence = found.sequence;
+            return Ok(Some(found));
+        }
+        out.truncate(before);
+        Ok(None)
+    }
+}

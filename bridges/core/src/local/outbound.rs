@@ -1,0 +1,130 @@
+//! One topic on its way out of the domain: the relays of its remote subscriptions, and the local publishers that match
+//! them. Each message is sent once, however many relays read it.
+
+use super::stream::Ring;
+use crate::endpoint::Gid;
+use shoal_rmw::{PublisherProgress, Qos, Relay, Result};
+use std::collections::BTreeMap;
+
+/// The relays of a topic, by the IDs of the remote subscriptions.
+pub type Relays<Id> = BTreeMap<Id, Relay>;
+
+/// The remote subscriptions that match a publisher, each with the last message before it joined.
+pub type JoinPoints<Id> = BTreeMap<Id, u64>;
+
+/// A local publisher, as the relays of its topic see it.
+pub struct LocalPublisher<Id> {
+    /// How far the publisher has come.
+    pub progress: PublisherProgress,
+    /// The publisher's QoS profile.
+    pub qos: Qos,
+    /// The remote subscriptions that match the publisher.
+    pub join_points: JoinPoints<Id>,
+}
+
+impl<Id: Ord + Copy> LocalPublisher<Id> {
+    /// The relays that match this publisher.
+    pub fn relays<'a, 'b>(&'b self, all: &'a Relays<Id>) -> impl Iterator<Item = &'a Relay> + use<'a, 'b, Id> {
+        self.join_points.keys().filter_map(|reader| all.get(reader))
+    }
+
+    /// The publisher's stream. `None`: no relay matches.
+    pub fn ring<'a>(&'a self, all: &'a Relays<Id>) -> Option<Ring<'a>> {
+        Some(Ring { progress: &self.progress, relay: self.relays(all).next()? })
+    }
+
+    /// Reports to the publisher how far each subscription has taken the messages, and how far they have arrived on its
+    /// computer. `progress` returns these two numbers, or `None` if they are not known yet.
+    pub fn confirm(&self, all: &Relays<Id>, mut progress: impl FnMut(Id) -> Option<(u64, u64)>) {
+        for reader in self.join_points.keys() {
+            if let (Some(relay), Some((taken, arrived))) = (all.get(reader), progress(*reader)) {
+                relay.confirm(self.progress.slot, taken, arrived);
+            }
+        }
+    }
+
+    /// Stops reading the publisher, which then neither waits nor keeps messages for the relays.
+    pub fn forget(&self, all: &Relays<Id>) {
+        for relay in self.relays(all) {
+            relay.forget(self.progress.slot);
+        }
+    }
+}
+
+/// What a bridge keeps for sending the messages of one local publisher.
+pub trait Sending<Id> {
+    /// The state for a publisher of which nothing was sent.
+    fn new(publisher: LocalPublisher<Id>) -> Self;
+    /// The publisher that was passed to [`new`](Self::new).
+    fn publisher(&mut self) -> &mut LocalPublisher<Id>;
+}
+
+/// The relays of one topic, and a `T` for each local publisher that matches one of them.
+pub struct Outbound<Id, T> {
+    /// The caller adds relays here, and removes them with [`remove`](Self::remove).
+    pub relays: Relays<Id>,
+    /// By the publishers' GIDs. The caller removes a publisher after it has called [`LocalPublisher::forget`].
+    pub publications: BTreeMap<Gid, T>,
+}
+
+impl<Id, T> Default for Outbound<Id, T> {
+    fn default() -> Self {
+        Self { relays: Relays::new(), publications: BTreeMap::new() }
+    }
+}
+
+impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
+    /// Whether a [`poll`](Self::poll) would find something.
+    pub fn has_news(&self) -> bool {
+        self.relays.values().any(Relay::has_news)
+    }
+
+    /// Reads the progress of the local publishers. Calls `on_match` for each new pair of a subscription and a publisher,
+    /// after it has recorded the join point. Returns false if nothing has changed.
+    ///
+    /// # Errors
+    /// The context was shut down.
+    pub fn poll(&mut self, mut on_match: impl FnMut(Id, &Relay, &mut T)) -> Result<bool> {
+        let mut polled = Vec::new();
+        for (reader, relay) in self.relays.iter_mut().filter(|(_, relay)| relay.has_news()) {
+            polled.extend(relay.poll()?.into_iter().map(|progress| (*reader, progress)));
+        }
+        for &(reader, progress) in &polled {
+            let new = |qos| T::new(LocalPublisher { progress, qos, join_points: JoinPoints::new() });
+            let relay = &self.relays[&reader];
+            let offered = || relay.qos_of(progress.slot).unwrap_or(*relay.qos());
+            let publication = self.publications.entry(progress.gid).or_insert_with(|| new(offered()));
+            let publisher = publication.publisher();
+            let mut readers = Vec::new();
+            if progress.journal.is_some() && publisher.progress.journal.is_none() {
+                // The publisher has started a journal (its messages on disk) before its first message. That changes all
+                // sequence numbers, so its subscriptions join again.
+                readers.extend(publisher.join_points.keys());
+                *publication = new(publisher.qos);
+            }
+            publication.publisher().progress.update(progress);
+            for reader in readers.into_iter().chain([reader]) {
+                let join_points = &mut publication.publisher().join_points;
+                if let Some(relay) = self.relays.get(&reader).filter(|_| !join_points.contains_key(&reader)) {
+                    join_points.insert(reader, progress.bound);
+                    on_match(reader, relay, publication);
+                }
+            }
+        }
+        Ok(!polled.is_empty())
+    }
+
+    /// Removes a subscription. Returns the publishers that no subscription matches any more.
+    pub fn remove(&mut self, reader: Id) -> Vec<T> {
+        self.relays.remove(&reader);
+        let mut unmatched = Vec::new();
+        for (gid, publication) in &mut self.publications {
+            let join_points = &mut publication.publisher().join_points;
+            join_points.remove(&reader);
+            if join_points.is_empty() {
+                unmatched.push(*gid);
+            }
+        }
+        unmatched.iter().filter_map(|gid| self.publications.remove(gid)).collect()
+    }
+}

@@ -1,0 +1,261 @@
+//! The proxy of a remote publisher, which publishes its messages in the domain.
+
+use crate::endpoint::{Endpoint, Gid, Serialized, HEADER};
+use crate::memory::{history, Account};
+use crate::time::{span, Time};
+use crate::traffic::Traffic;
+use shoal_rmw::{kept, Error, History, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result};
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// After a publish has timed out, the proxy refuses messages without waiting until a subscription takes one, but at most
+/// for this time. The shorter time holds if no subscription reports its progress.
+const STALL: Duration = Duration::from_secs(30);
+const UNEXPLAINED_STALL: Duration = Duration::from_secs(1);
+
+/// The messages that wait for room may have this many bytes, not counting the newest one.
+const MAX_WAITING_BYTES: usize = 64 << 20;
+
+/// Why a message was not published.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unpublished {
+    /// Shared memory is full, or a KEEP_ALL subscription is too far behind. A later try may succeed.
+    NoRoom,
+    /// Another try would fail too, usually because the message exceeds a quota.
+    Refused,
+}
+
+/// A publish that has waited in vain for a KEEP_ALL subscription.
+struct Stall {
+    since: Time,
+    /// How far the subscriptions had read then.
+    behind: Vec<(Gid, u64)>,
+}
+
+/// A message that has found no room.
+struct Waiting {
+    since: Time,
+    bytes: Vec<u8>,
+    relayed: Option<Relayed>,
+}
+
+/// The local publisher that represents a remote one.
+pub struct ProxyPublisher {
+    node: Arc<Node>,
+    endpoint: Endpoint,
+    publisher: Arc<Publisher>,
+    account: Account,
+    max_age: Option<Duration>,
+    /// A failure to publish was logged, and no message has been published since.
+    has_warned: bool,
+    stall: Option<Stall>,
+    /// Oldest first.
+    waiting: VecDeque<Waiting>,
+    waiting_bytes: usize,
+}
+
+impl ProxyPublisher {
+    /// `endpoint` has its name in the domain. `max_age` is the user's age limit. The proxy has it as its lifespan, so
+    /// that it also holds for late joiners and for slow subscriptions.
+    ///
+    /// # Errors
+    /// A name is over-long, or the registry is full.
+    pub fn new(node: &Arc<Node>, endpoint: Endpoint, account: Account, max_age: Option<Duration>) -> Result<Self> {
+        let longest = max_age.and_then(|max_age| max_age.as_nanos().try_into().ok()).unwrap_or(Qos::INFINITE);
+        let qos = Qos { lifespan: endpoint.qos.lifespan.min(longest), ..endpoint.qos };
+        let publisher = Publisher::new(node, &endpoint.name, endpoint.type_info(), qos)?;
+        if qos.liveliness == Liveliness::Automatic {
+            publisher.assert_liveliness()?;
+        }
+        Ok(Self {
+            node: node.clone(),
+            endpoint,
+            publisher,
+            account,
+            max_age,
+            has_warned: false,
+            stall: None,
+            waiting: VecDeque::new(),
+            waiting_bytes: 0,
+        })
+    }
+
+    /// The remote publisher, with its name in the domain.
+    pub fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
+    }
+
+    /// The publisher in the domain. [`renew`](Self::renew) replaces it, and so may a publish.
+    pub fn publisher(&self) -> &Publisher {
+        &self.publisher
+    }
+
+    /// Replaces the publisher with one that has sent nothing, which drops its latched messages.
+    pub fn renew(&mut self) {
+        match Self::new(&self.node, self.endpoint.clone(), self.account.renewed(), self.max_age) {
+            Ok(renewed) => *self = renewed,
+            Err(reason) => log::warn!("{:?}: old latched messages stay: {reason}", self.endpoint.name),
+        }
+    }
+
+    /// Replaces the publisher with one that lacks the user's age limit, if it has one.
+    pub fn remove_max_age(&mut self) {
+        if self.max_age.take().is_some() {
+            self.renew();
+        }
+    }
+
+    /// Whether a message of `length` bytes is within the quotas. If not, logs that and records it for the status. With
+    /// KEEP_LAST, the history is dropped if that makes room for the message.
+    pub fn admit(&mut self, length: usize) -> bool {
+        let Err(excess) = self.account.check(length) else { return true };
+        self.account.report(excess, &self.endpoint.name, length);
+        if self.endpoint.qos.history == History::KeepAll || !self.account.fits_alone(length) {
+            return false;
+        }
+        let waiting = std::mem::take(&mut self.waiting);
+        let waiting_bytes = self.waiting_bytes;
+        self.renew();
+        self.waiting = waiting;
+        self.waiting_bytes = waiting_bytes;
+        // This call makes subscriptions report their progress from the first message on.
+        self.behind();
+        self.account.check(length).is_ok()
+    }
+
+    /// Publishes a message, and returns the proxy's sequence number for it. The caller [counts](Self::count_lost) a
+    /// message that it gives up.
+    ///
+    /// # Errors
+    /// Why the message was not published. The reason was logged.
+    pub fn publish(&mut self, now: Time, message: &dyn Outgoing) -> std::result::Result<u64, Unpublished> {
+        if self.is_stalled(now) {
+            return Err(Unpublished::NoRoom);
+        }
+        let length = length_of(message);
+        if !self.admit(length) {
+            return Err(Unpublished::Refused);
+        }
+        self.stall = None;
+        let reason = match self.publisher.publish(message) {
+            Ok(sequence) => {
+                self.account.add(length);
+                self.has_warned = false;
+                return Ok(sequence);
+            }
+            Err(reason) => reason,
+        };
+        if !self.has_warned {
+            self.has_warned = true;
+            log::warn!("cannot publish a message of {:?} from the network: {reason}", self.endpoint.name);
+        }
+        if matches!(reason, Error::Timeout(_)) {
+            self.stall = Some(Stall { since: now, behind: self.behind() });
+        }
+        Err(match reason {
+            Error::Timeout(_) | Error::Alloc { .. } => Unpublished::NoRoom,
+            _ => Unpublished::Refused,
+        })
+    }
+
+    /// Publishes a message that the network will not send again. A reliable or latched message that finds no room waits
+    /// for [`retry`](Self::retry), until newer ones replace it. Returns what was published and what was lost, which the
+    /// subscriptions have been told.
+    pub fn publish_or_keep(&mut self, now: Time, message: &dyn Outgoing) -> Traffic {
+        let mut traffic = self.retry(now);
+        let outcome = if self.waiting.is_empty() { self.publish(now, message) } else { Err(Unpublished::NoRoom) };
+        let may_wait = self.endpoint.qos.reliability == Reliability::Reliable || history(&self.endpoint.qos) > 0;
+        traffic += match outcome {
+            Ok(_) => Traffic::message(length_of(message)),
+            Err(Unpublished::NoRoom) if may_wait => self.keep(now, message),
+            Err(_) => self.count_lost(1),
+        };
+        traffic
+    }
+
+    fn keep(&mut self, now: Time, message: &dyn Outgoing) -> Traffic {
+        let mut bytes = vec![0; length_of(message)];
+        bytes[..HEADER].copy_from_slice(&message.encapsulation());
+        if message.write(&mut bytes[HEADER..]).is_err() {
+            return self.count_lost(1);
+        }
+        let depth = kept(self.endpoint.qos.history, self.endpoint.qos.depth).max(1) as usize;
+        let mut replaced = 0;
+        while self.waiting.len() >= depth || self.waiting_bytes > MAX_WAITING_BYTES {
+            self.waiting_bytes -= self.waiting.pop_front().map_or(self.waiting_bytes, |oldest| oldest.bytes.len());
+            replaced += 1;
+        }
+        self.waiting_bytes += bytes.len();
+        self.waiting.push_back(Waiting { since: now, bytes, relayed: message.relayed() });
+        self.count_lost(replaced)
+    }
+
+    /// Whether messages wait for [`retry`](Self::retry).
+    pub fn has_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    /// Publishes the messages that wait, as far as there is room now. Returns what was published and what was lost.
+    pub fn retry(&mut self, now: Time) -> Traffic {
+        let mut traffic = Traffic::default();
+        while let Some(oldest) = self.waiting.pop_front() {
+            let has_expired = span(self.publisher.qos().lifespan).is_some_and(|lifespan| now - oldest.since > lifespan);
+            let message = Serialized { bytes: &oldest.bytes, relayed: oldest.relayed };
+            let outcome = if has_expired { Err(Unpublished::Refused) } else { self.publish(now, &message) };
+            traffic += match outcome {
+                Ok(_) => Traffic::message(oldest.bytes.len()),
+                Err(Unpublished::Refused) => self.count_lost(1),
+                Err(Unpublished::NoRoom) => {
+                    self.waiting.push_front(oldest);
+                    break;
+                }
+            };
+            self.waiting_bytes -= oldest.bytes.len();
+        }
+        traffic
+    }
+
+    /// Adds messages that will never be published to the lost event of each subscription. Returns them as traffic.
+    pub fn count_lost(&self, count: u64) -> Traffic {
+        if count > 0 {
+            // This fails only after the bridge has left the domain.
+            let _ = self.publisher.stand_in().count_lost(count);
+        }
+        Traffic::dropped(count)
+    }
+
+    /// Records that the remote publisher was alive `age` ago.
+    pub fn was_alive(&self, age: Duration) {
+        // This fails only after the bridge has left the domain.
+        let _ = self.publisher.stand_in().was_alive(age);
+    }
+
+    /// The reliable subscriptions that have not taken everything, each with the last message that it has taken.
+    pub fn behind(&self) -> Vec<(Gid, u64)> {
+        if self.endpoint.qos.reliability != Reliability::Reliable {
+            return Vec::new();
+        }
+        self.publisher.stand_in().behind().unwrap_or_default()
+    }
+
+    /// Whether a publish has just timed out, and would probably block and time out again. Such waits are avoided,
+    /// because the waiting thread also receives other topics.
+    fn is_stalled(&self, now: Time) -> bool {
+        self.stall.as_ref().is_some_and(|Stall { since, behind }| {
+            let longest = if behind.is_empty() { UNEXPLAINED_STALL } else { STALL };
+            now - *since < longest && *behind == self.behind()
+        })
+    }
+}
+
+impl Drop for ProxyPublisher {
+    fn drop(&mut self) {
+        self.count_lost(self.waiting.len() as u64);
+    }
+}
+
+/// The bytes of a message with its header.
+fn length_of(message: &dyn Outgoing) -> usize {
+    message.size().unwrap_or(0).saturating_add(HEADER)
+}
