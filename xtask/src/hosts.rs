@@ -71,7 +71,7 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
 }
 
 /// Installs the programs that create networks. For users other than root, each scene reports why it is skipped.
-fn install_programs() -> Result<(), Failure> {
+pub fn install_programs() -> Result<(), Failure> {
     if machine::can_install() {
         machine::ensure("ip", &["iproute2"])?;
         machine::ensure("nft", &["nftables"])?;

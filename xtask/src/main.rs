@@ -9,6 +9,7 @@ mod bundled;
 mod capi;
 mod cases;
 mod checks;
+mod combinations;
 mod containers;
 mod counting;
 mod counts;
@@ -145,6 +146,8 @@ enum Task {
     Containers(containers::Choice),
     /// Connect hosts in network namespaces with bridges, cut their links, kill the bridges, and measure. Needs root
     Hosts(hosts::Choice),
+    /// Check that every message arrives or is counted, in generated combinations of features and trouble. Needs root
+    Combinations(combinations::Choice),
     /// Run the rclpy cases and a storm with nodes of this work tree and of each compatible release in one domain
     Mixed(mixed::Choice),
     /// Run the loom models, which check the memory orderings, and print a table of the results
@@ -193,6 +196,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Waits { options } => programs::run("waits", &options),
         Task::Work { options } => programs::run("work", &options),
         Task::Containers(choice) => containers::run(&choice),
+        Task::Combinations(choice) => combinations::run(&choice),
         Task::Hosts(choice) => hosts::run(&choice),
         Task::Mixed(choice) => mixed::run(&choice),
         Task::Loom => loom::run(),

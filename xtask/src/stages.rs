@@ -7,8 +7,8 @@ use crate::counts::Counts;
 use crate::jobs::Job;
 use crate::run::Failure;
 use crate::{
-    capi, cases, checks, containers, demo, hosts, lint, loom, mixed, oldest_rust, package, rust_tests, scale, soak,
-    stops, storm,
+    capi, cases, checks, combinations, containers, demo, hosts, lint, loom, mixed, oldest_rust, package, rust_tests,
+    scale, soak, stops, storm,
 };
 
 /// A part of the checks that can be run by its name.
@@ -56,6 +56,7 @@ pub const STAGES: &[Stage] = &[
     check("doc", |built| checks::documentation(&built.prefix)),
     check("oldest-rust", |built| oldest_rust::check(&built.prefix)),
     check("loom", |_| loom::run().map(|()| Counts::pass("loom"))),
+    tests("combinations", Set::Tests, combinations::jobs),
     tests("soak", Set::Tests, |built| Ok(vec![soak::job(&built.prefix, built.plugin()?)?])),
     tests("hosts", Set::Tests, hosts::jobs),
     tests("containers", Set::Tests, containers::jobs),

@@ -36,10 +36,10 @@ def received_bytes(device: str, process: str = "self") -> int:
 class Host:
     """`foreign` says that its nodes run on the other RMW."""
 
-    def __init__(self, name: str, foreign: bool) -> None:
+    def __init__(self, name: str, foreign: bool, shm_size: str = "4g") -> None:
         self.name, self.foreign = name, foreign
         # `cat` holds the namespaces until the scene closes its input or dies.
-        script = "mount -t tmpfs -o size=4g tmpfs /dev/shm && ip link set lo up && echo up && exec cat"
+        script = f"mount -t tmpfs -o size={shm_size} tmpfs /dev/shm && ip link set lo up && echo up && exec cat"
         self.holder = subprocess.Popen(["unshare", "--net", "--mount", "sh", "-c", script],
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert self.holder.stdout and self.holder.stdout.readline(), f"cannot set up the host {name}"

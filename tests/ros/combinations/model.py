@@ -1,0 +1,174 @@
+"""What QoS promises for each message, and the check of what a reader got. Nothing here knows how rmw_shoal works."""
+import dataclasses
+import enum
+import math
+from typing import Sequence
+
+from . import payload
+from .choices import LINK_TROUBLES, Combination
+
+
+class Duty(enum.Enum):
+    FORBIDDEN = "must not arrive"
+    OPTIONAL = "may arrive"
+    LOSSY = "arrives, or is counted once a later message has arrived"
+    COUNTED = "arrives, or is counted as lost"
+    REQUIRED = "must arrive"
+
+
+class Phase(enum.Enum):
+    #: The reader does not exist yet.
+    BEFORE = enum.auto()
+    #: The reader exists, and may not be matched yet.
+    CONNECTING = enum.auto()
+    CALM = enum.auto()
+    TROUBLE = enum.auto()
+
+
+def is_latched(combination: Combination) -> bool:
+    """Whether the publisher offers a history."""
+    return combination.durability != "volatile" or combination.source == "journal"
+
+
+def wants_history(combination: Combination) -> bool:
+    return combination.durability == "latched" or (combination.is_tool and is_latched(combination))
+
+
+def qos_depth(combination: Combination) -> float:
+    return math.inf if combination.depth == "all" else int(combination.depth)
+
+
+def is_lossless_run(combination: Combination) -> bool:
+    """Whether the reader takes part in a lock-step run, in which no depth replaces a message."""
+    return combination.source.startswith("lock-step") and not combination.bridges and combination.reader != "echo"
+
+
+def is_short_of_memory(combination: Combination, phase: Phase) -> bool:
+    if combination.trouble == "full-memory" and phase is Phase.TROUBLE:
+        return True
+    return combination.memory == "64MB" and combination.size == "8MB"
+
+
+def has_back_pressure(combination: Combination) -> bool:
+    return combination.depth == "all" and combination.reliability == "reliable"
+
+
+def promises_many(combination: Combination) -> bool:
+    """Whether the publisher's QoS promises to keep more than one message."""
+    return has_back_pressure(combination) or (combination.durability != "volatile" and combination.depth != "1")
+
+
+def may_refuse(combination: Combination, phase: Phase) -> bool:
+    """Whether the source may fail to send a message, which it reports to its own user."""
+    if phase is Phase.TROUBLE and combination.trouble == "full-memory":
+        return True
+    if is_short_of_memory(combination, phase) and promises_many(combination):
+        return True
+    holds_up = combination.trouble in ("stopped-reader", "killed-reader", *LINK_TROUBLES)
+    return phase is Phase.TROUBLE and holds_up and has_back_pressure(combination)
+
+
+def duty(combination: Combination, phase: Phase, number: int, later: int) -> Duty:
+    """The promise for a message after which the source has sent `later` more without waiting for the reader."""
+    if combination.reader == "filtered" and not payload.passes_filter(number):
+        return Duty.FORBIDDEN
+    if phase is Phase.CONNECTING:
+        return Duty.OPTIONAL
+    if phase is Phase.BEFORE:
+        return _duty_of_history(combination, later)
+    # A Fast DDS publisher takes what it has not delivered with it.
+    if phase is Phase.TROUBLE and combination.source == "dds" and combination.trouble == "killed-source":
+        return Duty.OPTIONAL
+    keeps_all = is_lossless_run(combination) or (combination.is_tool and not combination.bridges)
+    if later >= qos_depth(combination) and not keeps_all:
+        return Duty.OPTIONAL
+    return _duty_of_kept(combination, phase, later)
+
+
+def _duty_of_history(combination: Combination, later: int) -> Duty:
+    if not wants_history(combination):
+        return Duty.FORBIDDEN
+    if not combination.has_lasting_publisher:
+        return Duty.OPTIONAL
+    if later >= qos_depth(combination):
+        # The tools ask for all history, and a journal has more than the publisher's depth.
+        return Duty.OPTIONAL if combination.is_tool or combination.reader == "filtered" else Duty.FORBIDDEN
+    if not combination.bridges:
+        return Duty.REQUIRED
+    return _duty_of_kept(combination, Phase.BEFORE, later)
+
+
+def _duty_of_kept(combination: Combination, phase: Phase, later: int) -> Duty:
+    """The promise for a message that no depth replaces."""
+    if combination.bridges and combination.reliability == "best-effort":
+        return Duty.LOSSY
+    if combination.size == "over-quota":
+        return Duty.COUNTED
+    source_lives = combination.has_lasting_publisher and combination.trouble != "killed-source"
+    if wants_history(combination) and source_lives and later == 0:
+        return Duty.REQUIRED
+    is_held_back = has_back_pressure(combination) and not (combination.is_tool or combination.is_player)
+    if is_held_back and not combination.bridges:
+        return Duty.REQUIRED
+    if is_short_of_memory(combination, phase):
+        return Duty.COUNTED
+    if phase is Phase.TROUBLE and combination.trouble == "restarted-bridge":
+        return Duty.COUNTED
+    return Duty.REQUIRED
+
+
+@dataclasses.dataclass(frozen=True)
+class Promise:
+    duty: Duty
+    #: Messages of one publisher keep their order.
+    publisher: int
+
+
+@dataclasses.dataclass
+class Ledger:
+    """The promises to one reader, by the number of the message."""
+    promises: dict[int, Promise] = dataclasses.field(default_factory=dict)
+
+    def faults(self, arrivals: Sequence[tuple[int, bool]], lost: int) -> list[str]:
+        """What no later message can put right. An arrival is a number, and whether the message was intact."""
+        faults = []
+        newest: dict[int, int] = {}
+        seen = set()
+        for number, is_intact in arrivals:
+            promise = self.promises.get(number)
+            if not is_intact:
+                faults.append(f"message {number} is damaged")
+            elif promise is None:
+                faults.append(f"message {number} has arrived, but its source did not send it")
+            elif promise.duty is Duty.FORBIDDEN:
+                faults.append(f"message {number} has arrived, although the QoS forbids it")
+            elif number in seen:
+                faults.append(f"message {number} has arrived twice")
+            elif number < newest.get(promise.publisher, 0):
+                faults.append(f"message {number} has arrived after message {newest[promise.publisher]}")
+            else:
+                newest[promise.publisher] = number
+            seen.add(number)
+        absent = len(self.promises.keys() - seen)
+        if lost > absent:
+            faults.append(f"{lost} messages are counted as lost, but only {absent} have not arrived")
+        return faults
+
+    def absent(self, arrivals: Sequence[tuple[int, bool]], duty: Duty) -> list[int]:
+        seen = {number for number, _ in arrivals}
+        return [number for number, promise in self.promises.items() if promise.duty is duty and number not in seen]
+
+    def to_count(self, arrivals: Sequence[tuple[int, bool]]) -> list[int]:
+        """The absent messages that the reader's user has to be told about."""
+        newest = max((number for number, _ in arrivals), default=0)
+        gaps = [number for number in self.absent(arrivals, Duty.LOSSY) if number < newest]
+        return sorted(self.absent(arrivals, Duty.COUNTED) + gaps)
+
+    def owed(self, arrivals: Sequence[tuple[int, bool]], lost: int) -> str:
+        """What still has to arrive or to be counted, or an empty text."""
+        if required := self.absent(arrivals, Duty.REQUIRED):
+            return f"messages {required} have not arrived, and {lost} are counted as lost"
+        uncounted = self.to_count(arrivals)
+        if len(uncounted) > lost:
+            return f"messages {uncounted} have not arrived, but only {lost} are counted as lost"
+        return ""

@@ -1,0 +1,181 @@
+"""The course of a combination with a topic: history, a calm time, the trouble, a late joiner, and a calm end."""
+import dataclasses
+import itertools
+import json
+import time
+
+from . import model, payload, readers, troubles
+from .bystander import Bystander
+from .choices import BYTES
+from .model import Duty, Ledger, Phase, Promise
+from .processes import Fault
+from .readers import TOPIC, Reader, Subscription
+from .sources import Burst, Source
+from .world import World
+
+#: A lock-step run waits for a stopped reader, so the reader is resumed after this many seconds.
+STOPPED_RUN_SECONDS = 0.5
+
+
+class TopicRun:
+    def __init__(self, world: World) -> None:
+        self.world = world
+        self.combination = world.combination
+        self.size = BYTES[self.combination.size]
+        self.numbers = itertools.count(1)
+        self.ledger = Ledger()
+        self.bystander = Bystander(world)
+
+    def run(self) -> None:
+        combination = self.combination
+        self.bystander.talk()
+        if combination.joins == "early":
+            self.reader = readers.start(self.world)
+            self.source = Source(self.world)
+        else:
+            self.source = Source(self.world)
+            self._send(Phase.BEFORE, 3)
+            self.reader = readers.start(self.world)
+            self._settle(self.reader, self.ledger)
+            if combination.durability == "mixed":
+                self._visit()
+        if self.reader.name and combination.place == "robot":
+            self.source.members.append(self.reader.name)
+        self._connect()
+        self._send_and_settle()
+        self._trouble()
+        self._settle(self.reader, self.ledger)
+        if model.is_latched(combination) and not self.source.node.was_killed:
+            self._visit()
+        if self.source.node.was_killed:
+            self.source.restart()
+        self._connect()
+        self._send_and_settle()
+        self.bystander.talk()
+        self._check_why()
+        self.reader.close()
+        self._settle(self.reader, self.ledger)
+
+    def _send_and_settle(self) -> None:
+        self._send(Phase.CALM, 1)
+        self._settle(self.reader, self.ledger)
+
+    def _next_numbers(self, count: int) -> list[int]:
+        return list(itertools.islice(self.numbers, count))
+
+    def _send(self, phase: Phase, count: int) -> None:
+        numbers = self._next_numbers(count)
+        self._account(phase, numbers, self.source.begin(numbers, self.size)())
+
+    def _account(self, phase: Phase, numbers: list[int], burst: Burst) -> None:
+        """Enters the promises for a burst that has ended."""
+        combination = self.combination
+        may_refuse = model.may_refuse(combination, phase)
+        if burst.complaint and not may_refuse and not model.is_short_of_memory(combination, phase):
+            raise Fault(f"the player has failed with {burst.complaint}")
+        if burst.published != numbers and not may_refuse:
+            raise Fault(f"the source could not publish: {self.source.node.output().splitlines()[-1:]}")
+        for later, number in enumerate(reversed(burst.published)):
+            duty = model.duty(combination, phase, number, later)
+            if burst.complaint and combination.is_player and duty is not Duty.FORBIDDEN:
+                duty = Duty.OPTIONAL
+            elif model.is_lossless_run(combination) and not burst.complaint and duty is Duty.COUNTED:
+                # A lock-step run that has lost a message must not end well.
+                duty = Duty.REQUIRED
+            self.ledger.promises[number] = Promise(duty, self.source.publisher)
+
+    def _connect(self) -> None:
+        """Makes sure that the reader is matched. Across a bridge, only a message that has arrived shows that."""
+        if self.reader.join() and not self.combination.bridges:
+            return
+
+        def greet() -> None:
+            for number in self.source.node.call("send", self._next_numbers(1), payload.SMALLEST):
+                duty = model.duty(self.combination, Phase.CONNECTING, number, 0)
+                self.ledger.promises[number] = Promise(duty, self.source.publisher)
+                sent.append(number)
+
+        def has_arrived() -> bool:
+            return any(number in sent for number, _ in self.reader.arrivals())
+
+        sent: list[int] = []
+        with self.source.lasting_publisher():
+            self.world.repeat(greet, has_arrived, "no short message reaches the reader")
+
+    def _trouble(self) -> None:
+        combination = self.combination
+        trouble = combination.trouble
+        numbers = self._next_numbers(burst_length(self.world))
+        stopped = None
+        if trouble == "stopped-reader":
+            stopped = self.reader.process
+        elif trouble == "killed-reader":
+            stopped = Subscription(self.world, "victim", "plain", latched=False).process
+        if stopped:
+            stopped.stop()
+        with troubles.around_burst(self.world, self.bystander, len(numbers) * self.size):
+            end_of_burst = self.source.begin(numbers, self.size)
+            if trouble == "stopped-reader" and model.is_lossless_run(combination):
+                time.sleep(STOPPED_RUN_SECONDS)
+                self.reader.process.resume()
+            self._account(Phase.TROUBLE, numbers, end_of_burst())
+            if trouble == "killed-reader" and stopped:
+                stopped.kill()
+            elif trouble == "killed-source":
+                self.source.node.kill()
+            elif trouble == "stopped-source":
+                self.source.node.stop()
+        self.bystander.need_memory()
+        if trouble == "stopped-reader":
+            self.reader.process.resume()
+        elif trouble == "stopped-source":
+            # Only a Fast DDS publisher has to run for its messages to arrive.
+            if combination.source != "dds":
+                self._settle(self.reader, self.ledger)
+            self.source.node.resume()
+        elif trouble == "restarted-source":
+            self._settle(self.reader, self.ledger)
+            self.source.node.kill()
+
+    def _visit(self) -> None:
+        """A latched subscription joins next to the reader. It gets the history, and the reader gets nothing twice."""
+        if not self.combination.has_lasting_publisher:
+            return
+        visit = dataclasses.replace(self.combination, reader="plain", durability="latched")
+        ledger = Ledger()
+        for later, number in enumerate(sorted(self.ledger.promises, reverse=True)):
+            ledger.promises[number] = Promise(model.duty(visit, Phase.BEFORE, number, later), 0)
+        visitor = Subscription(self.world, "visitor", "plain", latched=True)
+        self._settle(visitor, ledger)
+        visitor.process.kill()
+
+    def _settle(self, reader: Reader, ledger: Ledger) -> None:
+        """Waits until every message so far has arrived or is accounted for."""
+        def missing() -> str:
+            lost = reader.lost()
+            arrivals = reader.arrivals()
+            for fault in ledger.faults(arrivals, lost):
+                raise Fault(f"at the {reader.name or 'reader'}, {fault}")
+            owed = ledger.owed(arrivals, lost)
+            if owed and ledger.to_count(arrivals) and self.combination.reader_is_on_dds:
+                # A bridge cannot reach the lost event of a Fast DDS node.
+                owed = ledger.owed(arrivals, lost + self.world.dropped_by_bridges(TOPIC))
+            return owed and f"at the {reader.name or 'reader'}, {owed}"
+
+        self.world.wait(missing)
+
+    def _check_why(self) -> None:
+        """`shoal why` has to know of a loss that the reader has counted."""
+        if self.combination.reader_is_on_dds or not self.reader.lost():
+            return
+        _, output = self.world.shoal(self.world.reader_host, "why", TOPIC, "--json").finish()
+        causes = [finding.get("cause") for finding in json.loads(output)["findings"]]
+        if "lost" not in causes:
+            raise Fault(f"the reader has lost {self.reader.lost()} messages, but `shoal why` finds only {causes}")
+
+
+def burst_length(world: World) -> int:
+    """More than a depth of 10. Of the largest messages: more than fit into 64 MB, or else a few."""
+    if world.combination.size != "8MB":
+        return 14
+    return 9 if world.combination.memory == "64MB" else 3

@@ -1,0 +1,64 @@
+"""The troubles that do not depend on the kind of source and reader."""
+import contextlib
+import os
+import shutil
+import time
+from typing import Iterator
+
+from .bystander import Bystander
+from .world import LINK_TIMEOUT, World
+
+#: An outage is long enough for a Zenoh bridge to give up its connection.
+OUTAGE_SECONDS = LINK_TIMEOUT + 1.5
+
+#: A bridge gets this long to run into a full file system.
+FULL_SECONDS = 1.0
+
+#: A slow link needs this long for a burst, but has at least 1 Mbit/s.
+SLOW_SECONDS = 2
+
+
+@contextlib.contextmanager
+def around_burst(world: World, bystander: Bystander, burst_bytes: int) -> Iterator[None]:
+    """Makes the trouble of the combination last while a burst is sent, and checks the unrelated topics."""
+    trouble = world.combination.trouble
+    if trouble == "outage":
+        world.links[-1].cut()
+        yield
+        bystander.talk()
+        time.sleep(OUTAGE_SECONDS)
+        world.links[-1].mend()
+    elif trouble == "restarted-bridge":
+        restart = world.kill_bridge()
+        yield
+        bystander.talk()
+        restart()
+    elif trouble == "full-memory":
+        with full_memory(world):
+            yield
+            time.sleep(FULL_SECONDS if world.links else 0)
+    else:
+        if trouble == "slow-link":
+            world.links[-1].limit(1 + burst_bytes * 8 // SLOW_SECONDS // 1_000_000)
+        if trouble == "clock-reset":
+            bystander.set_clock(1)
+        yield
+        bystander.talk()
+
+
+@contextlib.contextmanager
+def full_memory(world: World) -> Iterator[None]:
+    """Another program leaves only 64 kB of /dev/shm, on the last host with rmw_shoal."""
+    host = world.shoal_hosts()[-1]
+    usage = shutil.disk_usage(f"/proc/{host.pid}/root/dev/shm")
+    if world.combination.memory == "64MB":
+        path = f"/proc/{host.pid}/root/dev/shm/other-program"
+        with open(path, "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, max(1, usage.free - 65536))
+        yield
+        os.remove(path)
+    else:
+        # A smaller limit has the same effect as gigabytes of files.
+        host.configure(f"mount -o remount,size={usage.used + 65536} /dev/shm")
+        yield
+        host.configure(f"mount -o remount,size={usage.total} /dev/shm")

@@ -1,0 +1,182 @@
+"""The hosts, links and bridges of one combination: a robot, and perhaps a device with the source and a laptop with the
+reader."""
+import argparse
+import json
+import os
+import subprocess
+import time
+from pathlib import Path
+from typing import Any, Callable
+
+from scenes.network import Host, Link
+
+from .choices import Combination
+from .processes import Fault, Node, Process, Program, wait
+
+#: The quota that the size `over-quota` exceeds.
+QUOTA = "message=200K"
+
+#: During an outage, a Zenoh bridge counts its link as lost after this many seconds.
+LINK_TIMEOUT = 2
+
+ZENOH_PORT = 7447
+
+
+class World:
+    def __init__(self, combination: Combination, options: argparse.Namespace, folder: Path) -> None:
+        self.combination = combination
+        self.options = options
+        self.folder = folder
+        self.hosts: list[Host] = []
+        self.links: list[Link] = []
+        self.processes: list[Process] = []
+        #: The faults that do not end the combination.
+        self.faults: list[str] = []
+        self.bag_tool: Program | None = None
+        #: Each running bridge, with its host and its command line.
+        self.bridges: dict[Program, tuple[Host, list[str]]] = {}
+
+    def open(self) -> None:
+        combination = self.combination
+        self.robot = self._host("robot", on_dds=False)
+        self.source_host = self.robot
+        self.reader_host = self.robot
+        if combination.source in ("dds", "zenoh"):
+            self.source_host = self._host("device", on_dds=combination.source == "dds")
+            self._connect(self.source_host)
+        if combination.place != "robot":
+            self.reader_host = self._host("laptop", on_dds=combination.reader_is_on_dds)
+            self._connect(self.reader_host)
+        if "zenoh" in combination.bridges:
+            self._bridge(self.robot, [self.options.bridge, f"--listen=0.0.0.0:{ZENOH_PORT}", *self._link_timeout()])
+        for link in self.links:
+            self._start_bridges_of(link)
+
+    def close(self) -> None:
+        for process in self.processes:
+            process.kill()
+        for host in self.hosts:
+            host.holder.kill()
+            host.close()
+
+    def shoal_hosts(self) -> list[Host]:
+        return [host for host in self.hosts if not host.foreign]
+
+    def wait(self, missing: Callable[[], Any]) -> None:
+        def missing_with_bridges() -> Any:
+            for bridge in self.bridges:
+                bridge.check_runs()
+            return missing()
+
+        wait(missing_with_bridges, self.options.patience)
+
+    def repeat(self, attempt: Callable[[], None], has_worked: Callable[[], Any], failure: str) -> None:
+        """Makes attempts at growing intervals until one has worked."""
+        interval = 0.1
+        due = 0.0
+
+        def missing() -> str:
+            nonlocal interval, due
+            if has_worked():
+                return ""
+            if time.monotonic() > due:
+                attempt()
+                interval *= 1.3
+                due = time.monotonic() + interval
+            return failure
+
+        self.wait(missing)
+
+    def node(self, host: Host, role: str, name: str, variables: dict[str, str] | None = None, **settings: Any) -> Node:
+        order = {"host": host.pid, "role": role, "name": name, "settings": settings, "log": str(self._log(name)),
+                 "variables": self._variables(host) | (variables or {})}
+        zygote = self.options.zygotes / ("dds" if host.foreign else "shoal")
+        node = Node(zygote, order, self.options.patience)
+        self.processes.append(node)
+        return node
+
+    def start(self, host: Host, name: str, line: list[str]) -> Program:
+        variables = os.environ | self._variables(host)
+        program = Program(host.inside(*line), variables, self._log(name), self.options.patience)
+        self.processes.append(program)
+        return program
+
+    def shoal(self, host: Host, command: str, *arguments: str) -> Program:
+        return self.start(host, command, [self.options.shoal, command, *arguments])
+
+    def stock_library(self, function: str, *arguments: Any) -> Any:
+        """Calls a function of `bags.py`, which has the stock MCAP library."""
+        if not self.bag_tool:
+            line = ["env", "-C", str(Path(__file__).parents[1]), self.options.readers, "-m", "combinations.bags"]
+            self.bag_tool = self.start(self.robot, "mcap", line)
+        return self.bag_tool.ask(json.dumps([function, *arguments]))
+
+    def kill_bridge(self) -> Callable[[], None]:
+        """Kills the bridge that is next to the reader, and returns the function that starts it again."""
+        bridge = list(self.bridges)[-1]
+        host, line = self.bridges.pop(bridge)
+        bridge.kill()
+        return lambda: self._start_bridge(host, line)
+
+    def dropped_by_bridges(self, name: str) -> int:
+        """What the status of the bridges shows for a topic."""
+        dropped = 0
+        for host in {host for host, _ in self.bridges.values()}:
+            line = host.inside(self.options.dds_bridge, "--status", "--json")
+            done = subprocess.run(line, env=os.environ | self._variables(host), stdout=subprocess.PIPE, check=False)
+            for status in json.loads(done.stdout or "[]"):
+                dropped += sum(topic["dropped"] for topic in status["topics"] if topic["name"] == name)
+        return dropped
+
+    def check_bridges(self) -> None:
+        for bridge in self.bridges:
+            bridge.check_runs()
+            if "starts again" in bridge.output():
+                raise Fault(f"the worker of {bridge.log.name} was replaced")
+
+    def _log(self, name: str) -> Path:
+        return self.folder / f"{len(self.processes):02}-{name}.log"
+
+    def _variables(self, host: Host) -> dict[str, str]:
+        # Between hosts, Fast DDS must not try its own shared memory.
+        return {"SHOAL_DIR": "/dev/shm", "ROS_DOMAIN_ID": str(self.hosts.index(host) if host.foreign else 0),
+                "ROS_LOG_DIR": str(self.folder / "ros"), "FASTDDS_BUILTIN_TRANSPORTS": "UDPv4"}
+
+    def _host(self, name: str, on_dds: bool) -> Host:
+        size = "64m" if self.combination.memory == "64MB" else "2g"
+        self.hosts.append(Host(name, on_dds, size))
+        return self.hosts[-1]
+
+    def _connect(self, host: Host) -> None:
+        link = Link(self.hosts.index(host), self.robot, host)
+        self.links.append(link)
+        link.plug()
+        # Fast DDS uses only the devices that are up when it starts, and the kernel takes up to a second for that.
+        for end in link.ends:
+            show = end.inside("ip", "link", "show", link.device)
+            self.wait(lambda: b"state UP" not in subprocess.check_output(show) and f"{link.device} is not up")
+
+    def _link_timeout(self) -> list[str]:
+        return [f"--link-timeout={LINK_TIMEOUT}"] if self.combination.trouble == "outage" else []
+
+    def _start_bridges_of(self, link: Link) -> None:
+        remote = link.ends[1]
+        kind = self.combination.source if remote is self.source_host else self.combination.place
+        if kind == "zenoh":
+            address = f"{link.address(self.robot)}:{ZENOH_PORT}"
+            self._bridge(remote, [self.options.bridge, f"--connect={address}", *self._link_timeout()])
+            return
+        # Each link is a DDS domain of its own.
+        line = [self.options.dds_bridge, f"--network-domain={link.number}"]
+        self._bridge(self.robot, line + (["--forward"] if len(self.links) > 1 else []))
+        if not remote.foreign:
+            self._bridge(remote, line)
+
+    def _bridge(self, host: Host, line: list[str]) -> None:
+        quota = [f"--quota={QUOTA}"] if self.combination.size == "over-quota" else []
+        self._start_bridge(host, [*line, f"--name={host.name}{len(self.bridges)}", *quota])
+
+    def _start_bridge(self, host: Host, line: list[str]) -> None:
+        # The test does not read a bridge's output, so that goes to the log.
+        bridge = self.start(host, f"bridge-{host.name}", ["sh", "-c", 'exec "$@" >&2', "sh", *line])
+        self.bridges[bridge] = (host, line)

@@ -1,0 +1,176 @@
+#!/usr/bin/env python3
+"""Checks the law of DESIGN.md on combinations of a source, a reader, QoS and trouble, with real processes.
+
+Without --count and --seed, it runs combinations in which every pair of choices occurs. `cargo xtask combinations`
+builds the programs and starts this script. Exit status: 0 the law holds, 1 it does not, 77 this machine cannot show
+it."""
+import argparse
+import itertools
+import multiprocessing.connection
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import traceback
+from pathlib import Path
+from typing import Any
+
+from combinations import choices, planted
+from combinations.calls import CallRun
+from combinations.choices import Combination
+from combinations.processes import Fault
+from combinations.topics import TopicRun
+from combinations.world import World
+from scenes import network
+from support import janitor, system
+from support.case import Skip
+
+HERE = Path(__file__).resolve().parent
+
+#: The name of a combination, and the combination.
+Task = tuple[str, Combination]
+
+
+def parse_options() -> argparse.Namespace:
+    names = "; ".join(f"{name}: {', '.join(values)}" for name, values in choices.CHOICES.items())
+    parser = argparse.ArgumentParser(description=__doc__, epilog=f"The choices are {names}.")
+    parser.add_argument("--count", type=int, help="run this many random combinations")
+    parser.add_argument("--seed", type=int, help="the seed of the first random combination (default: 1)")
+    parser.add_argument("--only", default="", help="fix some choices: source=dds,size=8B|2kB")
+    parser.add_argument("--waiting", action="store_true", help="also run the combinations of waiting.txt")
+    parser.add_argument("--jobs", type=int, default=3 * len(os.sched_getaffinity(0)), help="how many run at a time")
+    parser.add_argument("--patience", type=float, default=60, help="the seconds after which a message is missing")
+    parser.add_argument("--verbose", action="store_true", help="print a line for each combination")
+    parser.add_argument("--logs", type=Path, required=True, help="where the logs of failed combinations are kept")
+    for program in ("shoal", "bridge", "dds-bridge", "readers"):
+        parser.add_argument(f"--{program}", required=True, help=argparse.SUPPRESS)
+    return parser.parse_args()
+
+
+def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
+    """The combinations to run, and a remark on those that are left out."""
+    waiting = choices.WaitingList()
+    only = choices.parse(options.only)
+    if options.count is None and options.seed is None and not only:
+        if options.waiting:
+            waiting.patterns.clear()
+        chosen, left = choices.cover_pairs(waiting)
+        tasks = [(f"pairs-{index}", combination) for index, combination in enumerate(chosen, 1)]
+        return tasks, f"they cover every pair of choices but {len(left)} that wait"
+    tasks = []
+    first = 1 if options.seed is None else options.seed
+    for seed in itertools.count(first):
+        combination = choices.draw(seed, only)
+        # A single combination is run even if it waits: the user has asked for it.
+        if options.waiting or options.count is None or combination not in waiting:
+            tasks.append((f"seed-{seed}", combination))
+        drawn = seed - first + 1
+        if len(tasks) == (options.count or 1):
+            break
+        if drawn > choices.ATTEMPTS and not tasks:
+            raise ValueError("all these combinations are in waiting.txt: add --waiting")
+    return tasks, f"seeds {first} to {seed}, of which {drawn - len(tasks)} wait"
+
+
+def start_zygotes(folder: Path) -> list[subprocess.Popen[bytes]]:
+    preload = os.environ.pop("LD_PRELOAD", "")
+    shared = os.environ | {"PYTHONPATH": f"{HERE.parents[1]}/python:{os.environ.get('PYTHONPATH', '')}",
+                           "OPENBLAS_NUM_THREADS": "1", "PYTHONUNBUFFERED": "1"}
+    zygotes = []
+    for name, variables in [("shoal", {"LD_PRELOAD": preload}), ("dds", {"RMW_IMPLEMENTATION": "rmw_fastrtps_cpp"})]:
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(str(folder / name))
+            listener.listen(1024)
+            zygotes.append(subprocess.Popen([sys.executable, "-m", "combinations.zygote"], env=shared | variables,
+                                            cwd=HERE, stdin=listener.fileno(), preexec_fn=system.die_with_parent))
+    return zygotes
+
+
+def run(task: Task, options: argparse.Namespace) -> str:
+    """Runs one combination in a folder in memory, which disappears with this process. Returns the fault."""
+    name, combination = task
+    network.isolate()
+    folder = Path(tempfile.mkdtemp(dir=options.zygotes))
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=700", "tmpfs", folder], check=True)
+    world = World(combination, options, folder)
+    try:
+        world.open()
+        if combination.is_call:
+            CallRun(world).run()
+        else:
+            TopicRun(world).run()
+        world.check_bridges()
+    except Fault as error:
+        world.faults.append(str(error))
+        (folder / "fault.log").write_text(f"{combination}\n{traceback.format_exc()}")
+    finally:
+        world.close()
+    if world.faults:
+        (options.logs / name).mkdir(parents=True, exist_ok=True)
+        for log in folder.glob("*.log"):
+            shutil.copy(log, options.logs / name)
+    return "; ".join(world.faults)
+
+
+def run_and_report(task: Task, options: argparse.Namespace) -> None:
+    system.die_with_parent()
+    name, combination = task
+    start = time.monotonic()
+    try:
+        fault = run(task, options)
+    except Exception:
+        fault = traceback.format_exc()
+    if fault:
+        print(f"FAIL {name}: {fault}\n  cargo xtask combinations --only {combination}\n  logs: {options.logs / name}")
+    elif options.verbose:
+        print(f"ok   {name} {time.monotonic() - start:.1f} s {combination}")
+    sys.exit(1 if fault else 0)
+
+
+def run_all(tasks: list[Task], options: argparse.Namespace) -> int:
+    """Runs each task in a process of its own, and returns how many have failed."""
+    context = multiprocessing.get_context("fork")
+    waiting = list(reversed(tasks))
+    running: dict[Any, Any] = {}
+    failed = 0
+    while waiting or running:
+        while waiting and len(running) < options.jobs:
+            process = context.Process(target=run_and_report, args=(waiting.pop(), options))
+            process.start()
+            running[process.sentinel] = process
+        for sentinel in multiprocessing.connection.wait(list(running)):
+            process = running.pop(sentinel)
+            process.join()
+            failed += process.exitcode != 0
+    return failed
+
+
+def main() -> int:
+    options = parse_options()
+    planted.check_the_checker()
+    try:
+        tasks, remark = choose(options)
+        network.isolate()
+    except ValueError as error:
+        print(error)
+        return 2
+    except Skip as reason:
+        print(reason)
+        return 77
+    shutil.rmtree(options.logs, ignore_errors=True)
+    with janitor.temporary_folder("shoal-combinations-") as folder:
+        options.zygotes = Path(folder)
+        zygotes = start_zygotes(options.zygotes)
+        failed = run_all(tasks, options)
+        for zygote in zygotes:
+            zygote.kill()
+            zygote.wait()
+    print(f"the law holds in {len(tasks) - failed} of {len(tasks)} combinations; {remark}")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
