@@ -2,6 +2,8 @@
 
 use crate::format::{fit, width};
 use crate::frames;
+use nix::sys::signal::Signal;
+use nix::unistd::{getpgrp, tcgetpgrp};
 use std::io::{stderr, IsTerminal, Write};
 
 /// The status line. Write errors are ignored, so the program continues if the terminal is gone.
@@ -11,7 +13,7 @@ pub struct StatusLine {
 
 impl StatusLine {
     pub fn new() -> StatusLine {
-        StatusLine { in_terminal: stderr().is_terminal() && !frames::has_client() }
+        StatusLine { in_terminal: stderr().is_terminal() && !frames::has_client() && !is_background_job_of_a_script() }
     }
 
     /// Prints a permanent line above the status line.
@@ -20,10 +22,18 @@ impl StatusLine {
         frames::warn(text);
     }
 
-    /// Overwrites the status line.
+    /// Overwrites the status line, unless another job is in the foreground of the terminal.
     pub fn show(&self, text: &str) {
-        if self.in_terminal {
+        if self.in_terminal && tcgetpgrp(stderr()) == Ok(getpgrp()) {
             let _ = write!(stderr(), "\r\x1b[K{}", fit(text, width() - 1));
         }
     }
+}
+
+/// A shell without job control keeps `command &` in its own process group, but starts the command with SIGQUIT ignored.
+fn is_background_job_of_a_script() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    let ignores_quit = ignored.is_some_and(|mask| mask & (1 << (Signal::SIGQUIT as u32 - 1)) != 0);
+    ignores_quit && !std::io::stdin().is_terminal()
 }

@@ -35,6 +35,10 @@ impl Terminal {
     }
 
     fn run(root: &Root, columns: u16, rows: u16, arguments: &[&str]) -> Terminal {
+        Terminal::run_program(root, columns, rows, &[&[env!("CARGO_BIN_EXE_shoal")], arguments].concat())
+    }
+
+    fn run_program(root: &Root, columns: u16, rows: u16, command_line: &[&str]) -> Terminal {
         // The processes of other tests must not inherit either side. They would keep the terminal open.
         let flags = OFlag::O_RDWR | OFlag::O_NOCTTY | OFlag::O_CLOEXEC;
         let outside = posix_openpt(flags).expect("a pseudo-terminal");
@@ -49,7 +53,7 @@ impl Terminal {
         let side = || Stdio::from(inside.try_clone().expect("a descriptor"));
         // Give the program a session of its own. Otherwise it would use the terminal of the person who runs the tests.
         let mut command = Command::new("setsid");
-        command.args(["--ctty", env!("CARGO_BIN_EXE_shoal")]).args(arguments);
+        command.arg("--ctty").args(command_line);
         command.env("SHOAL_DIR", root.path()).env("ROS_DOMAIN_ID", "0").env_remove("SHOAL_GROUP");
         command.env("TERM", "xterm").env_remove("NO_COLOR");
         let shoal = Process::start(command.stdin(side()).stdout(side()).stderr(side()));
@@ -191,6 +195,24 @@ fn keys_pause_a_bag_play_its_next_message_and_change_its_rate() {
     terminal.press("\x03");
     assert!(terminal.wait().success());
     terminal.wait_for("stopped after 3 messages");
+}
+
+/// The recorder clears its status line before each ordinary line, so its first line shows whether it has one.
+#[test]
+fn a_background_job_draws_no_status_line() {
+    for (shell_options, ending, has_status_line) in
+        [("-mc", "; true", true), ("-mc", "& wait", false), ("-c", "& wait", false)]
+    {
+        let (root, folder) = (Root::new(), TempDir::on_disk());
+        // The recorder ends by itself, because no disk has that much room.
+        let script = format!("\"$0\" record /t -o \"$1/bag\" --min-free 1000000G {ending}; echo over");
+        let line = ["bash", shell_options, &script, env!("CARGO_BIN_EXE_shoal"), folder.to_str().expect("UTF-8")];
+        let terminal = Terminal::run_program(&root, 80, 24, &line);
+        terminal.wait_for("over\r\n");
+        let shown = terminal.shown();
+        assert!(shown.contains("writes to"), "{shown:?}");
+        assert_eq!(shown.contains("\x1b[K"), has_status_line, "{shell_options} {ending}: {shown:?}");
+    }
 }
 
 #[test]
