@@ -49,6 +49,11 @@ impl<'a> Array<'a> {
         matches!(self.0, Elements::Numbers(..))
     }
 
+    /// Whether the elements are floats.
+    pub fn has_floats(&self) -> bool {
+        matches!(self.0, Elements::Numbers(NumberFormat { kind: NumberKind::Float, .. }, _))
+    }
+
     /// The element at `index`.
     pub fn get(&self, index: usize) -> Option<Cow<'_, Value<'a>>> {
         match &self.0 {
@@ -122,6 +127,11 @@ pub enum DecodeError {
     NotRos(String),
     #[error("the message is not a valid {type_name}: {reason}")]
     Malformed { type_name: String, reason: String },
+    #[error(
+        "this {type_name} has so many nested fields that decoding it would take more than {megabytes} MB; \
+         `shoal tail --json --data` prints the bytes of a recorded message"
+    )]
+    TooLarge { type_name: String, megabytes: usize },
     #[error("{type_name} has no field {path}; {hint}")]
     NoField { type_name: String, path: String, hint: String },
 }

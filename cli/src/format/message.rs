@@ -51,7 +51,12 @@ impl Shortening {
             Value::Array(array) if !self.hides_arrays => {
                 let numbers = array.iter().take(self.max_length).map(|number| self.inline(&number));
                 let cut = (array.len() > self.max_length).then(|| "'...'".to_owned());
-                let _ = writeln!(out, "[{}]", numbers.chain(cut).collect::<Vec<_>>().join(", "));
+                out.push('[');
+                for (position, text) in numbers.chain(cut).enumerate() {
+                    out.push_str(if position > 0 { ", " } else { "" });
+                    out.push_str(&text);
+                }
+                out.push_str("]\n");
             }
             _ => drop(writeln!(out, "{}", self.inline(value))),
         }
