@@ -55,7 +55,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     if options.json {
         let mut all = json::snapshot(&snapshot);
         all["copied"] = copied.iter().map(Copied::json).collect();
-        writeln!(out, "{all:#}")?;
+        writeln!(out, "{}", format::indented_json(&all))?;
         return Ok(());
     }
     for line in (Listing { s: &snapshot, copied: &copied, all: options.all, width: format::width() }).lines() {

@@ -41,7 +41,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     findings.sort_by_key(|finding| finding.level);
     let mut out = std::io::stdout().lock();
     if options.json {
-        writeln!(out, "{:#}", serde_json::Value::Array(findings.iter().map(Finding::json).collect()))?;
+        writeln!(out, "{}", crate::format::indented_json(&findings.iter().map(Finding::json).collect()))?;
     } else {
         for line in report(&findings, width()) {
             writeln!(out, "{line}")?;

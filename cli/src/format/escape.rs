@@ -25,18 +25,29 @@ pub fn plain_lines(text: &str) -> String {
 
 /// One line of JSON that is safe to print: some terminals act on characters that JSON does not have to escape.
 pub fn plain_json(value: &Value) -> String {
-    let line = value.to_string();
-    if !line.contains(is_control) {
-        return line;
+    escape_json(value.to_string())
+}
+
+/// Works like [`plain_json`], with one indented line for each value.
+pub fn indented_json(value: &Value) -> String {
+    escape_json(format!("{value:#}"))
+}
+
+fn escape_json(json: String) -> String {
+    // Line breaks occur only between values. Other control characters occur only in strings, where an escape is valid.
+    let needs_escape = |c| c != '\n' && is_control(c);
+    if !json.contains(needs_escape) {
+        return json;
     }
-    // Control characters occur only inside JSON strings, where an escape sequence is valid.
-    line.chars().fold(String::new(), |mut out, c| {
-        match is_control(c) {
-            true => out.push_str(&format!("\\u{:04x}", u32::from(c))),
-            false => out.push(c),
+    let mut out = String::new();
+    for c in json.chars() {
+        if needs_escape(c) {
+            out.push_str(&format!("\\u{:04x}", u32::from(c)));
+        } else {
+            out.push(c);
         }
-        out
-    })
+    }
+    out
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ mod numbers;
 mod qos;
 mod table;
 
-pub use escape::{plain, plain_json, plain_lines};
+pub use escape::{indented_json, plain, plain_json, plain_lines};
 pub use lines::{fit, folded, width, width_of};
 pub use message::Shortening;
 pub use names::{distinct, list, natural_order, things, whose};

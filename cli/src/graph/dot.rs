@@ -1,6 +1,7 @@
 //! Writes the graph as text for Graphviz.
 
 use super::picture::{Picture, Vertex};
+use crate::format::plain;
 use std::fmt::Write;
 
 pub fn write(picture: &Picture) -> String {
@@ -24,6 +25,7 @@ pub fn write(picture: &Picture) -> String {
     out
 }
 
+/// A label that shows the text as it is. Graphviz interprets backslashes and HTML entities in labels.
 fn quoted(text: &str) -> String {
-    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+    format!("\"{}\"", plain(text).replace('&', "&amp;").replace('\\', "\\\\").replace('"', "\\\""))
 }

@@ -44,7 +44,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
             (None, Some(topic)) => sides::json(topic.endpoints().map(|end| (&topic, end))),
             (None, None) => serde_json::json!([]),
         };
-        writeln!(out, "{:#}", answer.json(&question, endpoints))?;
+        writeln!(out, "{}", crate::format::indented_json(&answer.json(&question, endpoints)))?;
     } else {
         let paragraphs = node.as_ref().map_or_else(|| sides::paragraphs(&question), |node| vec![node.paragraph()]);
         for line in report(&answer, &paragraphs, width()) {
