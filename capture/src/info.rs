@@ -27,6 +27,8 @@ pub struct Info {
     pub topics: Vec<TopicContents>,
     /// Files that are missing, unreadable or damaged, each as a sentence. Their messages may not be counted.
     pub faults: Vec<String>,
+    /// Whether a file is still being written, or was not closed.
+    pub has_open_file: bool,
     /// Other remarks for the user, each as a sentence.
     pub notes: Vec<String>,
 }
@@ -39,6 +41,7 @@ impl Info {
 
     fn add(&mut self, file: Contents) {
         let path = file.path.display();
+        self.has_open_file |= file.ending != Ending::Closed;
         match file.ending {
             Ending::Closed => {}
             Ending::Growing => self.notes.push(format!("{path} is still being written")),

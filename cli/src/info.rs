@@ -44,6 +44,9 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     let (mut out, mut faults) = (std::io::stdout().lock(), 0);
     for path in &options.bag {
         let mut info = info(path)?;
+        if let Some(storage) = options.storage {
+            storage.compare_with(path);
+        }
         match options.sort {
             Order::Name => {}
             Order::Type => info.topics.sort_by(|one, other| one.type_name.cmp(&other.type_name)),

@@ -102,6 +102,20 @@ fn explain_topic_verbs(error: &clap::Error) {
     }
 }
 
+/// Warns if a command that only handles files has got an option that selects a domain.
+fn warn_of_domain_options(command: &Command) {
+    use Command::{Diff, Info, Repair, Tail, Validate};
+    if !matches!(command, Info(_) | Tail(_) | Diff(_) | Validate(_) | Repair(_)) {
+        return;
+    }
+    let matches = Cli::command().get_matches();
+    for option in ["domain", "dir"] {
+        if matches.value_source(option) == Some(clap::parser::ValueSource::CommandLine) {
+            ros2_bag::no_effect(&format!("--{option}"), "this command works on files, and not on a domain");
+        }
+    }
+}
+
 fn main() -> std::process::ExitCode {
     let cli = Cli::try_parse().unwrap_or_else(|error| {
         if frames::has_client() {
@@ -112,6 +126,7 @@ fn main() -> std::process::ExitCode {
         explain_topic_verbs(&error);
         error.exit()
     });
+    warn_of_domain_options(&cli.command);
     let result = match &cli.command {
         Command::Ls(options) => ls::run(&cli.place, options),
         Command::Top(options) => top::run(&cli.place, options),

@@ -4,8 +4,10 @@
 use crate::format::plain;
 use crate::problem::Problem;
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use shoal_capture::Storage;
 use std::marker::PhantomData;
 use std::ops::RangeInclusive;
+use std::path::Path;
 
 /// An option of `ros2` that `shoal` parses only to report that it has no effect or is refused.
 pub struct Other {
@@ -96,6 +98,21 @@ pub enum LogLevel {
 pub enum StorageId {
     Mcap,
     Sqlite3,
+}
+
+impl StorageId {
+    /// Warns if `bag` has files of another format. They are read all the same.
+    pub fn compare_with(self, bag: &Path) {
+        let named = match self {
+            StorageId::Mcap => Storage::Mcap,
+            StorageId::Sqlite3 => Storage::Sqlite,
+        };
+        let files = shoal_capture::files(bag).map(|files| files.present).unwrap_or_default();
+        if let Some(found) = files.iter().filter_map(|file| Storage::of(file)).find(|found| *found != named) {
+            let why = format!("{} has the format {}, and is read as that", bag.display(), found.name());
+            no_effect(&format!("the storage {}", named.name()), &why);
+        }
+    }
 }
 
 /// Explains `-d` if this process got it after `record` or `play`, where `ros2 bag` means something else by it.

@@ -2,6 +2,7 @@
 
 use crate::format::{bytes, count, plain, plain_json};
 use crate::problem::Problem;
+use crate::ros2_bag::no_effect;
 use crate::seconds::seconds;
 use crate::{contents, frames, parent};
 use base64::prelude::{Engine, BASE64_STANDARD};
@@ -15,7 +16,7 @@ use std::fs::File;
 use std::io::{stdin, stdout, BufWriter, Write};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -25,7 +26,7 @@ pub struct Options {
     /// Print only messages of this topic. May be given several times
     #[arg(long, short, value_name = "TOPIC")]
     topic: Vec<String>,
-    /// End when nothing has come for this many seconds
+    /// End when no message of the chosen topics has come for this many seconds
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     timeout: Option<Duration>,
     /// Print a line of JSON for each message, and a last line with the outcome
@@ -68,15 +69,21 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             std::process::exit(1)
         })?;
     }
+    if options.timeout.is_some() && !follower.follows() {
+        no_effect("--timeout", "only one MCAP file or bag is followed, and this input is read as it is now");
+    }
+    let mut last_printed = Instant::now();
     let mut unseen = options.topic.clone();
     let mut printer = MessagePrinter { options, decoders: Decoders::default(), errors: HashMap::new(), decoded: 0 };
     loop {
-        let outcome = match follower.next(options.timeout)? {
+        let budget = options.timeout.map(|timeout| timeout.saturating_sub(last_printed.elapsed()));
+        let outcome = match follower.next(budget)? {
             Next::Message(message) => {
                 let topic = &message.channel.topic;
                 if options.selects(topic) {
                     unseen.retain(|wanted| !is_named(topic, wanted));
                     writeln!(out, "{}", printer.text(&message))?;
+                    last_printed = Instant::now();
                 }
                 continue;
             }

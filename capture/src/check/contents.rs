@@ -23,6 +23,8 @@ pub struct Contents {
     pub times: Option<(u64, u64)>,
     /// The topics, sorted by name.
     pub topics: Vec<TopicContents>,
+    /// The topics as the file stores them. A topic may have several channels, each with other QoS profiles.
+    pub channels: Vec<TopicContents>,
     /// Whether the file was closed.
     pub ending: Ending,
     /// The faults, other than a missing end. At most 100 are listed.
@@ -104,7 +106,8 @@ impl Contents {
             storage: Storage::Mcap,
             packing: None,
             times: index.times,
-            topics: TopicContents::joined(topics),
+            topics: TopicContents::joined(topics.clone()),
+            channels: topics.collect(),
             ending: Ending::Closed,
             faults: Vec::new(),
             fault_count: 0,

@@ -19,6 +19,11 @@ pub enum Storage {
 }
 
 impl Storage {
+    /// The format of a file. `None`: the file cannot be read, or is not part of a bag.
+    pub fn of(path: &Path) -> Option<Storage> {
+        of(path, &File::open(path).ok()?).ok().map(|(storage, _)| storage)
+    }
+
     /// The name of the format. For MCAP and SQLite this is rosbag2's storage identifier.
     pub fn name(self) -> &'static str {
         match self {

@@ -8,8 +8,10 @@ use crate::file::packed;
 use crate::read::bag::{folder_of, numbered, Bag};
 use crate::read::merge::Merge;
 use crate::read::message::Trouble;
+use crate::read::repeats::{Fingerprint, Repeats};
 use crate::read::topics::Topics;
 use crate::topic::name::{full_topic, full_type};
+use crate::topic::offer;
 use crate::topic::selection::Selection;
 use mcap::{Channel, Message};
 use shoal_rmw::Outcome;
@@ -39,8 +41,7 @@ struct FileSequence {
     later: VecDeque<PathBuf>,
     /// The input is a bag folder, so its recorder may add more files.
     may_go_on: bool,
-    /// The previous file was read, so the latched messages that this file repeats are skipped.
-    skips_repeated: bool,
+    repeats: Repeats,
     is_broken: bool,
 }
 
@@ -62,13 +63,34 @@ impl Feed {
                     path,
                     later,
                     may_go_on,
-                    skips_repeated: false,
+                    repeats: Repeats::default(),
                     is_broken: false,
                 }))
             }
             _ => Input::Merged(Box::new(Merge::open(&bags, Topics::new(Selection::everything(), false))?)),
         };
         Ok(Feed { from, channels: BTreeMap::new(), messages: 0 })
+    }
+
+    /// Reads a bag as it is now, in the order of time, whatever its format and however it is split into files.
+    ///
+    /// # Errors
+    /// The path is not a bag, or cannot be read.
+    pub fn in_time_order(path: &Path) -> Result<Feed> {
+        let mut bag = Bag::find(path)?;
+        // The files of a split bag may overlap in time, so each is merged with the others.
+        bag.tracks = bag.files().map(|file| vec![file.clone()]).collect();
+        // With the times of `metadata.yaml`, all compressed files would be due, and be decompressed, at once.
+        if bag.files().any(|file| packed::is_packed(file)) {
+            bag.metadata = None;
+        }
+        let merge = Merge::open(&[bag], Topics::new(Selection::everything(), false))?;
+        Ok(Feed { from: Input::Merged(Box::new(merge)), channels: BTreeMap::new(), messages: 0 })
+    }
+
+    /// Whether messages that are written after [`open`](Self::open) are read, too.
+    pub fn follows(&self) -> bool {
+        matches!(self.from, Input::Files(_))
     }
 
     /// As [`Follower::next`].
@@ -114,7 +136,7 @@ impl FileSequence {
     fn next(&mut self, channels: &mut BTreeMap<usize, Arc<Channel<'static>>>) -> Result<Next> {
         loop {
             let outcome = match self.follower.try_next()? {
-                Next::Message(_) if self.skips_repeated && self.follower.has_repeated() => continue,
+                Next::Message(message) if self.is_repeated(&message) => continue,
                 Next::Message(message) => return self.for_nodes(message, channels).map(Next::Message),
                 Next::Nothing(outcome) => outcome,
             };
@@ -130,10 +152,17 @@ impl FileSequence {
             };
             self.follower = Follower::open(&path)?;
             self.later.pop_front();
-            (self.path, self.skips_repeated) = (path, true);
+            self.path = path;
             self.is_broken |= outcome != Outcome::EndOfStream;
             channels.clear();
         }
+    }
+
+    fn is_repeated(&mut self, message: &Message<'_>) -> bool {
+        let Channel { topic, metadata, .. } = &*message.channel;
+        let fingerprint = Fingerprint::of(message.sequence, message.publish_time, &message.data);
+        let profiles = || metadata.get("offered_qos_profiles").map(|text| offer::read(text)).unwrap_or_default();
+        self.repeats.is_repeated(topic, fingerprint, self.follower.may_have_repeated(), profiles)
     }
 
     fn is_recorded(&self) -> bool {

@@ -128,8 +128,8 @@ impl Follower {
         self.messages
     }
 
-    /// Whether the last message read is a latched message that is repeated from the previous file.
-    pub(super) fn has_repeated(&self) -> bool {
+    /// Whether the last message read is at the start of a file that repeats latched messages there.
+    pub(super) fn may_have_repeated(&self) -> bool {
         self.messages <= self.reader.repeated.into()
     }
 

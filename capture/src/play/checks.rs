@@ -1,11 +1,14 @@
 //! Whether the options of a player fit its bags.
 
+use super::clock;
 use super::error::{PlayError, Result};
 use super::options::{ClockOptions, PlayOptions};
 use crate::read::bag::{folder_of, Bag};
-use crate::read::topics::Topics;
+use crate::read::topics::{Topic, Topics};
 use crate::topic::name::full_topic;
-use crate::topic::overrides;
+use crate::topic::offer;
+use crate::topic::overrides::{self, Override};
+use shoal_rmw::{Durability, History};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -38,7 +41,8 @@ pub(super) fn has_topics(topics: &Topics, options: &PlayOptions) -> Result<()> {
 
 /// A warning for each name in the options that matches no topic. Call this only once all topics are known.
 pub(super) fn without_effect(topics: &Topics, options: &PlayOptions) -> Vec<String> {
-    let played: BTreeSet<_> = topics.list.iter().map(|topic| &topic.name).collect();
+    let is_replaced = |topic: &&Topic| options.clock.is_some() && options.name_of(&topic.name) == clock::TOPIC;
+    let played: BTreeSet<_> = topics.list.iter().filter(|topic| !is_replaced(topic)).map(|topic| &topic.name).collect();
     let clocked = match &options.clock {
         Some(ClockOptions::Before(topics)) => &topics[..],
         _ => &[],
@@ -47,10 +51,51 @@ pub(super) fn without_effect(topics: &Topics, options: &PlayOptions) -> Vec<Stri
         .chain(options.remaps.iter().map(|remap| ("remapping", &remap.from)))
         .chain(clocked.iter().map(|name| ("--clock-topics", name)));
     let unused = named.filter(|(_, name)| !played.contains(name));
-    let unused = unused.map(|(what, name)| format!("{what} {name} has no effect: no topic of that name is played"));
+    let unused =
+        unused.map(|(what, name)| format!("{what} {name} has no effect: no topic of that name is played from the bag"));
     let missing = topics.wanted.missing(&topics.seen).into_iter().map(|name| format!("the bag has no topic {name}"));
     let empty = overrides::without_effect(options.profiles.as_deref(), &topics.overrides);
-    missing.chain(unused).chain(empty).chain(topics.wanted.without_effect(&topics.seen)).collect()
+    let mut notes: Vec<_> = missing.chain(unused).chain(empty).collect();
+    notes.extend(topics.wanted.without_effect(&topics.seen));
+    notes.extend(topics.wanted.overruled(&topics.seen));
+    for (position, remap) in options.remaps.iter().enumerate() {
+        let (from, to) = (&remap.from, &remap.to);
+        if let Some(first) = options.remaps[..position].iter().find(|first| first.from == *from && first.to != *to) {
+            notes.push(format!("remapping {from} to {to} has no effect: it is remapped to {} already", first.to));
+        }
+    }
+    for topic in topics.list.iter().filter(|topic| played.contains(&topic.name)) {
+        notes.extend(topics.overrides.get(&topic.name).into_iter().flat_map(|wanted| surprises(topic, wanted)));
+    }
+    notes
+}
+
+/// A warning for each policy in which the player's publisher differs from what a user expects of the override.
+fn surprises(topic: &Topic, wanted: &Override) -> Vec<String> {
+    let name = &topic.name;
+    let depth = topic.offer().depth;
+    let mut notes = Vec::new();
+    if wanted.qos.history == History::KeepAll {
+        notes.push(format!(
+            "the QoS override of {name}: history keep_all is played as keep_last with depth {depth}, so that no \
+             subscription holds up the player; --lock-step waits for subscriptions"
+        ));
+    } else if wanted.has_depth && depth != wanted.qos.depth {
+        let why = if depth < wanted.qos.depth {
+            "which is the largest depth"
+        } else {
+            "so that late joiners get the static transforms of all nodes"
+        };
+        notes.push(format!("the QoS override of {name}: depth {} is played as depth {depth}, {why}", wanted.qos.depth));
+    }
+    let recorded = offer::offer(name, &topic.type_name, &topic.profiles);
+    if recorded.durability == Durability::TransientLocal && !wanted.has_durability {
+        notes.push(format!(
+            "the QoS override of {name} replaces the whole recorded profile, so the topic is no longer latched; add \
+             durability: transient_local"
+        ));
+    }
+    notes
 }
 
 /// The log times at which playback starts (`None`: at the first message of the bag) and ends.

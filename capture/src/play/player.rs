@@ -94,7 +94,8 @@ impl Player {
         let Some(reader) = self.reader.take() else { return Ok(self.report(PlayEnd::Stopped, 0)) };
         let thread = std::thread::Builder::new().name("reader".into()).spawn(move || reader.run());
         thread.map_err(|source| PlayError::Thread { source })?;
-        let remote = PlayerHandle { control: self.control(), times: self.times };
+        let start = self.times.0 + self.options.start_offset.map_or(0, |offset| offset.as_nanos() as u64);
+        let remote = PlayerHandle { control: self.control(), times: self.times, start };
         let server = Server::start(&self.node, services::OWNER, &services::CALLS, remote);
         if let Err(error) = &server {
             tell(PlayEvent::Note(format!("the player has no services: {error}")));

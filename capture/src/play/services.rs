@@ -12,6 +12,8 @@ pub(super) struct PlayerHandle {
     pub(super) control: Control,
     /// The times of the first and the last message.
     pub(super) times: (u64, u64),
+    /// The time at which the playback has started.
+    pub(super) start: u64,
 }
 
 pub(super) static CALLS: [Call<PlayerHandle>; 10] = [
@@ -64,10 +66,13 @@ impl PlayerHandle {
         Fields::of("actually_burst", Value::Bits(self.step(steps)))
     }
 
+    /// As in rosbag2, a time before the bag rewinds to the start of the playback.
     fn seek(&self, request: &Fields) -> Fields {
-        let time = request.bits("time.sec") * 1_000_000_000 + request.bits("time.nanosec");
+        let seconds = i64::from(request.bits("time.sec") as i32);
+        let time = u64::try_from(seconds * 1_000_000_000 + request.bits("time.nanosec") as i64).ok();
         let (first, last) = self.times;
-        if !(first..=last).contains(&time) {
+        let time = time.filter(|time| *time >= first).unwrap_or(self.start);
+        if time > last {
             return Fields::outcome(Err(format!("the bag has the times from {first} to {last} ns, and not {time}")));
         }
         self.control.seek(time);

@@ -15,20 +15,18 @@ pub(super) struct McapFile {
     known: Known,
     outline: Outline,
     order: Order,
+    /// How many messages were returned.
+    returned: u64,
 }
 
 impl McapFile {
-    /// Locates the selected messages. With `skips_repeated`, leaves out the latched messages that this file repeats
-    /// from the previous file of the bag.
-    pub(super) fn open(source: &Arc<OpenMcap>, topics: &mut Topics, skips_repeated: bool) -> Result<McapFile> {
+    /// Locates the selected messages.
+    pub(super) fn open(source: &Arc<OpenMcap>, topics: &mut Topics) -> Result<McapFile> {
         let mut known = Known::default();
         let outline = Outline::read(source, &mut Channels { known: &mut known, topics });
         let mut outline = outline.map_err(at("read", &source.path))?;
-        if !skips_repeated {
-            outline.repeated = (0, 0);
-        }
         let order = Order::new(source.clone(), std::mem::take(&mut outline.ranges));
-        Ok(McapFile { source: source.clone(), known, outline, order })
+        Ok(McapFile { source: source.clone(), known, outline, order, returned: 0 })
     }
 
     pub(super) fn survey(&self) -> Survey {
@@ -53,21 +51,24 @@ impl McapFile {
 
 impl Messages for McapFile {
     fn next(&mut self, topics: &mut Topics, troubles: &mut Vec<Trouble>) -> Option<Message> {
-        let (chunk, repeated) = self.outline.repeated;
-        loop {
-            let next = self.order.next(&mut Channels { known: &mut self.known, topics });
-            let path = &self.source.path;
-            let found = self.order.troubles.drain(..);
-            troubles.extend(found.map(|what| Trouble::Damage(format!("{}: {what}", path.display()))));
-            match next {
-                Ok(Some(Message { place: (at, number), .. })) if at == chunk && number < repeated => continue,
-                Ok(Some(message)) => return Some(message),
-                Ok(None) => {}
-                Err(error) => troubles.push(Trouble::Damage(at("read", path)(error).to_string())),
+        let next = self.order.next(&mut Channels { known: &mut self.known, topics });
+        let path = &self.source.path;
+        let found = self.order.troubles.drain(..);
+        troubles.extend(found.map(|what| Trouble::Damage(format!("{}: {what}", path.display()))));
+        match next {
+            Ok(Some(mut message)) => {
+                // The recorder writes the repeated messages to the first chunk. Other tools may spread them over several.
+                let (first_chunk, repeated) = self.outline.repeated;
+                let (chunk, number) = message.place;
+                message.may_be_repeated = chunk == first_chunk && number < repeated || self.returned < repeated.into();
+                self.returned += 1;
+                return Some(message);
             }
-            self.finish(troubles);
-            return None;
+            Ok(None) => {}
+            Err(error) => troubles.push(Trouble::Damage(at("read", path)(error).to_string())),
         }
+        self.finish(troubles);
+        None
     }
 }
 

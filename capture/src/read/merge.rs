@@ -3,9 +3,10 @@
 //! The files of a track are read one after the other. A track is opened when its first message is due, so only files
 //! that overlap in time are open together.
 
-use super::bag::{numbered, Bag};
+use super::bag::Bag;
 use super::message::{Message, Messages, Survey, Trouble};
 use super::metadata::{self, Metadata};
+use super::repeats::{Fingerprint, Repeats};
 use super::store::Store;
 use super::topics::Topics;
 use crate::error::{Error, Result};
@@ -32,6 +33,7 @@ pub(crate) struct Merge {
     /// The first file that is compressed as a whole, and its decompressed copy. Keeping the copy saves decompressing
     /// the file again when playback starts and at each loop.
     unpacked: Option<(PathBuf, Store)>,
+    repeats: Repeats,
 }
 
 /// Files that are read one after the other.
@@ -40,12 +42,8 @@ struct Track {
     files: Vec<PathBuf>,
     /// No message of the track has an earlier log time.
     first: u64,
-    /// Another track reads the file that precedes this track's first file, so repeated latched messages are skipped.
-    has_predecessor: bool,
     /// How many of the track's files have been opened.
     opened: usize,
-    /// Whether the previously opened file was readable.
-    was_readable: bool,
     open: Option<Box<dyn Messages>>,
     next: Option<Message>,
 }
@@ -56,16 +54,19 @@ impl Merge {
     /// # Errors
     /// One of the bags has no readable file. Other unreadable files are reported when reading reaches them.
     pub(crate) fn open(bags: &[Bag], topics: Topics) -> Result<Merge> {
-        let (troubles, tracks, due) = (Vec::new(), Vec::new(), BinaryHeap::new());
-        let mut merge =
-            Merge { topics, times: None, is_described: true, troubles, tracks, due, taken: None, unpacked: None };
+        let mut merge = Merge {
+            topics,
+            times: None,
+            is_described: true,
+            troubles: Vec::new(),
+            tracks: Vec::new(),
+            due: BinaryHeap::new(),
+            taken: None,
+            unpacked: None,
+            repeats: Repeats::default(),
+        };
         let mut known = BTreeSet::new();
         bags.iter().try_for_each(|bag| merge.add(bag, &mut known))?;
-        let all: BTreeSet<_> = bags.iter().flat_map(Bag::files).collect();
-        for track in &mut merge.tracks {
-            let before = track.files.first().and_then(|first| numbered(first, -1));
-            track.has_predecessor = before.is_some_and(|before| all.contains(&before) && before.exists());
-        }
         merge.rewind();
         Ok(merge)
     }
@@ -109,10 +110,13 @@ impl Merge {
     /// Restarts reading, at the current value of [`Topics::start`].
     pub(crate) fn rewind(&mut self) {
         for track in &mut self.tracks {
-            (track.opened, track.was_readable, track.open, track.next) = (0, track.has_predecessor, None, None);
+            track.opened = 0;
+            track.open = None;
+            track.next = None;
         }
         self.due = self.tracks.iter().enumerate().map(|(number, track)| Reverse((track.first, number))).collect();
         self.taken = None;
+        self.repeats = Repeats::default();
     }
 
     /// The next selected message, decompressed. `None`: all messages have been read.
@@ -125,10 +129,17 @@ impl Merge {
             }
             let Reverse((_, number)) = self.due.pop()?;
             self.taken = Some(number);
-            if let Some(message) = self.tracks[number].next.take().and_then(|message| self.as_sent(message)) {
+            let next = self.tracks[number].next.take().filter(|message| !self.is_repeated(message));
+            if let Some(message) = next.and_then(|message| self.as_sent(message)) {
                 return Some(message);
             }
         }
+    }
+
+    fn is_repeated(&mut self, message: &Message) -> bool {
+        let topic = &self.topics.list[message.topic];
+        let fingerprint = Fingerprint::of(message.sequence, message.published, &message.data);
+        self.repeats.is_repeated(&topic.name, fingerprint, message.may_be_repeated, || topic.profiles.clone())
     }
 
     /// The next message of a track.
@@ -144,11 +155,10 @@ impl Merge {
             track.opened += 1;
             let kept = self.unpacked.as_ref().filter(|(known, _)| known == path).map(|(_, store)| Ok(store.clone()));
             let store = kept.unwrap_or_else(|| Store::open(path));
-            match store.and_then(|store| store.messages(&mut self.topics, track.was_readable)) {
+            match store.and_then(|store| store.messages(&mut self.topics)) {
                 Ok(open) => track.open = Some(open),
                 Err(error) => self.troubles.push(Trouble::Damage(error.to_string())),
             }
-            track.was_readable = track.open.is_some();
         }
     }
 

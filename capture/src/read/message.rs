@@ -17,12 +17,14 @@ pub(crate) struct Message {
     pub(crate) published: u64,
     pub(crate) sequence: u32,
     pub(crate) data: Vec<u8>,
+    /// The message is at the start of a file that repeats latched messages there.
+    pub(crate) may_be_repeated: bool,
 }
 
 impl Message {
     pub(super) fn new(header: &MessageHeader, topic: usize, data: Vec<u8>) -> Message {
         let (time, published, sequence) = (header.log_time, header.publish_time, header.sequence);
-        Message { time, place: (0, 0), topic, published, sequence, data }
+        Message { time, place: (0, 0), topic, published, sequence, data, may_be_repeated: false }
     }
 }
 

@@ -6,6 +6,7 @@
 //! - `source`, `outline`, `batch`, `order`, `mcap_file`: the messages of an MCAP file, in the order of time
 //! - `sqlite`, `journal`: the other kinds of files
 //! - `store`: an open file of any format
+//! - `repeats`: the latched messages that a file repeats from an earlier file
 //! - `merge`: the messages of all files, in the order of time
 
 pub(crate) mod bag;
@@ -17,6 +18,7 @@ pub(crate) mod message;
 pub(crate) mod metadata;
 mod order;
 mod outline;
+pub(crate) mod repeats;
 mod source;
 pub(crate) mod sqlite;
 pub(crate) mod store;

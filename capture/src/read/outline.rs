@@ -30,7 +30,7 @@ pub(super) struct Outline {
     pub(super) ranges: Vec<Range>,
     /// The log times of the first and the last message.
     pub(super) times: Option<(u64, u64)>,
-    /// The offset of the first chunk, and how many messages at its start are repeated from the previous file.
+    /// The offset of the first chunk, and how many messages at its start are repeated from an earlier file.
     pub(super) repeated: (u64, u32),
     /// Whether the writer closed the file.
     pub(super) is_closed: bool,
@@ -123,7 +123,7 @@ impl Outline {
             self.note_times(first, last);
         }
         if is_wanted {
-            self.add(Range { first, last, from, to }, false);
+            self.add(Range { first, last, from, to });
         } else {
             (self.has_gap, self.has_left_out) = (true, true);
         }
@@ -135,10 +135,10 @@ impl Outline {
     }
 
     /// Extends the last range by `new` if `new` follows it in time. Otherwise begins another range.
-    fn add(&mut self, new: Range, is_single: bool) {
+    fn add(&mut self, new: Range) {
         let (has_room, has_gap) = (self.ranges.len() < MOST_RANGES, std::mem::take(&mut self.has_gap));
         match self.ranges.last_mut() {
-            Some(range) if !has_room || !has_gap && (is_single || new.first >= range.last) => {
+            Some(range) if !has_room || !has_gap && new.first >= range.last => {
                 // A chunk without messages may have any times.
                 (range.first, range.last) = (range.first.min(new.first), range.last.max(new.last));
                 range.to = new.to;
@@ -149,7 +149,7 @@ impl Outline {
 
     /// Scans the records between two offsets. Returns true if the data section ends there.
     fn scan(&mut self, source: &OpenMcap, from: u64, to: u64, channels: &mut Channels<'_>) -> Result<bool> {
-        let (mut at, mut is_single) = (from, false);
+        let mut at = from;
         while at < to {
             let Some(frame) = source.frame(at)? else { return Ok(false) };
             match frame.opcode {
@@ -161,14 +161,12 @@ impl Outline {
                 op::MESSAGE => {
                     let Some(time) = message_time(source, &frame)? else { return Ok(false) };
                     self.note_times(time, time);
-                    // Messages outside of chunks are not sorted: they are played in file order.
-                    self.add(Range { first: time, last: time, from: at, to: frame.end }, is_single);
+                    self.add(Range { first: time, last: time, from: at, to: frame.end });
                 }
                 op::SCHEMA | op::CHANNEL => channels.describe(frame.parse(&source.file)?),
                 op::METADATA => self.repeated.1 = repeated(frame.parse(&source.file)?).unwrap_or(self.repeated.1),
                 _ => {}
             }
-            is_single = frame.opcode == op::MESSAGE;
             at = frame.end;
         }
         Ok(false)

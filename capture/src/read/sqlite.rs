@@ -36,8 +36,8 @@ impl Database {
     pub(crate) fn open(path: &Path) -> Result<Database> {
         let file = std::fs::File::open(path).map_err(at("open", path))?;
         let packing = Packing::of(&file).map_err(at("read", path))?;
-        let unpacked = packing.map(|packing| Unpacked::of(path, &file, packing)).transpose()?;
-        let connection = match &unpacked {
+        let mut unpacked = packing.map(|packing| Unpacked::of(path, &file, packing)).transpose()?;
+        let connection = match &mut unpacked {
             Some(unpacked) => unpacked.with_name(connect).map_err(at("open the unpacked copy of", path))?,
             None => connect(&path.canonicalize().map_err(at("open", path))?),
         };

@@ -29,7 +29,7 @@ impl Store {
         let file = match format::of(path, &file)? {
             (Storage::Sqlite, _) => return Ok(Store::Sqlite(Box::new(Database::open(path)?))),
             (Storage::Journal, _) => return Ok(Store::Journal(path.to_owned())),
-            (Storage::Mcap, Some(packing)) => Unpacked::of(path, &file, packing)?.file,
+            (Storage::Mcap, Some(packing)) => Unpacked::file(path, &file, packing)?,
             (Storage::Mcap, None) => file,
         };
         Ok(Store::Mcap(Arc::new(OpenMcap::new(path, file)?)))
@@ -38,17 +38,16 @@ impl Store {
     /// Adds the topics that are known without reading the messages.
     pub(super) fn survey(&self, topics: &mut Topics) -> Result<Survey> {
         match self {
-            Store::Mcap(source) => Ok(McapFile::open(source, topics, false)?.survey()),
+            Store::Mcap(source) => Ok(McapFile::open(source, topics)?.survey()),
             Store::Sqlite(database) => Ok(database.survey(topics)),
             Store::Journal(path) => Journal::open(path)?.described(topics).survey(),
         }
     }
 
-    /// Starts reading at the first selected message. With `skips_repeated`, leaves out the latched messages that this
-    /// file repeats from the previous file of the bag.
-    pub(super) fn messages(&self, topics: &mut Topics, skips_repeated: bool) -> Result<Box<dyn Messages>> {
+    /// Starts reading at the first selected message.
+    pub(super) fn messages(&self, topics: &mut Topics) -> Result<Box<dyn Messages>> {
         Ok(match self {
-            Store::Mcap(source) => Box::new(McapFile::open(source, topics, skips_repeated)?),
+            Store::Mcap(source) => Box::new(McapFile::open(source, topics)?),
             Store::Sqlite(database) => Box::new(database.messages(topics)?),
             Store::Journal(path) => Box::new(Journal::open(path)?.described(topics)),
         })
@@ -67,6 +66,6 @@ pub(crate) fn embedded_metadata(path: &Path) -> Option<String> {
 /// Whether the ROS messages of a file are compressed individually. Only the first message is checked.
 pub(crate) fn has_compressed_messages(path: &Path) -> Result<bool> {
     let mut topics = Topics::new(Selection::everything(), true);
-    let first = Store::open(path)?.messages(&mut topics, false)?.next(&mut topics, &mut Vec::new());
+    let first = Store::open(path)?.messages(&mut topics)?.next(&mut topics, &mut Vec::new());
     Ok(first.is_some_and(|message| is_compressed(&message.data)))
 }

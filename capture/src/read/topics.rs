@@ -20,6 +20,8 @@ pub(crate) struct Topic {
     pub(crate) hash: Option<Hash>,
     /// The QoS profiles of the recorded publishers.
     pub(crate) profiles: Vec<Qos>,
+    /// The QoS profile that the user wants in their place.
+    pub(crate) overridden: Option<Qos>,
     /// For example `cdr`.
     pub(crate) encoding: String,
     pub(crate) schema: Option<Schema>,
@@ -28,13 +30,15 @@ pub(crate) struct Topic {
 impl Topic {
     /// The QoS profile with which the player publishes the topic.
     pub(crate) fn offer(&self) -> Qos {
-        offer::offer(&self.name, &self.type_name, &self.profiles)
+        let profiles = if self.overridden.is_some() { self.overridden.as_slice() } else { &self.profiles };
+        offer::offer(&self.name, &self.type_name, profiles)
     }
 
-    /// An MCAP channel record with the topic's name and encoding.
+    /// An MCAP channel record with the topic's name, encoding and type hash.
     pub(crate) fn channel(&self) -> Channel {
         let (topic, message_encoding) = (self.name.clone(), self.encoding.clone());
-        Channel { id: 0, schema_id: 0, topic, message_encoding, metadata: BTreeMap::new() }
+        let metadata = self.hash.iter().map(|hash| ("topic_type_hash".to_owned(), types::text(hash))).collect();
+        Channel { id: 0, schema_id: 0, topic, message_encoding, metadata }
     }
 }
 
@@ -63,7 +67,7 @@ impl Topics {
         Topics {
             wanted,
             is_for_nodes,
-            overrides: Overrides::new(),
+            overrides: Overrides::default(),
             start: 0,
             list: Vec::new(),
             places: HashMap::new(),
@@ -89,13 +93,11 @@ impl Topics {
         }
         let text = |name| channel.metadata.get(name).map_or("", String::as_str);
         let hash = types::recorded(text("topic_type_hash")).or(defined);
-        let profiles = match self.overrides.get(&name) {
-            Some(wanted) => vec![wanted.qos],
-            None => offer::read(text("offered_qos_profiles")),
-        };
+        let profiles = offer::read(text("offered_qos_profiles"));
+        let overridden = self.overrides.get(&name).map(|wanted| wanted.qos);
         let mut schema = schema.cloned();
         schema.iter_mut().for_each(|(header, _)| header.name.clone_from(&type_name));
-        Some(self.add(Topic { name, type_name, hash, profiles, encoding, schema }))
+        Some(self.add(Topic { name, type_name, hash, profiles, overridden, encoding, schema }))
     }
 
     fn add(&mut self, topic: Topic) -> usize {

@@ -156,5 +156,5 @@ fn follow_each_other(files: &mut [Contents]) -> bool {
 fn is_right(metadata: &Metadata, files: &[Contents], is_recorded: bool) -> bool {
     let is_current = metadata.messages() == Some(files.iter().map(Contents::messages).sum())
         && metadata.at("relative_file_paths").items().len() == files.len();
-    files.iter().all(Contents::is_whole) && !metadata.0.repeats_keys && (is_current || !is_recorded)
+    files.iter().all(Contents::is_whole) && metadata.0.repeated_keys.is_empty() && (is_current || !is_recorded)
 }

@@ -8,8 +8,8 @@ use crate::file::replace::{beside, replace};
 use crate::read::bag::folder_of;
 use crate::read::metadata::{self, Metadata, TOP};
 use crate::read::store::{embedded_metadata, has_compressed_messages};
+use crate::topic::profile;
 use crate::topic::yaml::{self, Node};
-use crate::topic::{offer, profile};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -91,27 +91,55 @@ fn set_totals(node: &mut Node, times: Option<(u64, u64)>, messages: u64) {
     node.set("message_count", Node::number(messages));
 }
 
+/// The channels of all files. Channels are joined only if they agree in everything, because `rosbags` reads only the
+/// channels for which `metadata.yaml` has an entry with the same QoS profiles and type hash.
+fn distinct_channels(files: &[Contents]) -> Vec<TopicContents> {
+    let mut distinct: BTreeMap<_, TopicContents> = BTreeMap::new();
+    for channel in files.iter().flat_map(|file| &file.channels) {
+        let key = (&channel.name, &channel.type_name, &channel.encoding, &channel.type_hash, &channel.profiles);
+        distinct.entry(key).and_modify(|known| known.messages += channel.messages).or_insert_with(|| channel.clone());
+    }
+    distinct.into_values().collect()
+}
+
+fn numbered_profiles(channel: &TopicContents) -> Vec<Node> {
+    profile::with_numbers(&Node::Text(channel.profiles.clone()))
+}
+
+/// Updates the counts of the listed topics, and adds an entry for each channel that has none.
 fn set_topics(top: &mut Node, files: &[Contents]) {
-    let all = TopicContents::joined(files.iter().flat_map(|file| file.topics.iter().cloned()));
-    let mut left: BTreeMap<_, _> = all.iter().map(|topic| ((&*topic.name, &*topic.type_name), topic)).collect();
-    let known = top.at("topics_with_message_count").items();
-    let mut entries = Vec::new();
-    for entry in known {
-        let described = entry.at("topic_metadata");
-        let found = left.remove(&(described.at("name").text(), described.at("type").text()));
-        let mut entry = entry.clone();
-        entry.set("message_count", Node::number(found.map_or(0, |topic| topic.messages)));
-        entries.push(entry);
+    let mut unlisted = distinct_channels(files);
+    let mut entries = top.at("topics_with_message_count").items().to_vec();
+    let mut counts = vec![None; entries.len()];
+    // An entry whose QoS profiles no channel has gets a remaining channel of its topic.
+    for compares_profiles in [true, false] {
+        for (entry, count) in entries.iter().zip(&mut counts).filter(|(_, count)| count.is_none()) {
+            let described = entry.at("topic_metadata");
+            let profiles = profile::with_numbers(described.at("offered_qos_profiles"));
+            let found = unlisted.iter().position(|channel| {
+                channel.name == described.at("name").text()
+                    && channel.type_name == described.at("type").text()
+                    && (!compares_profiles || numbered_profiles(channel) == profiles)
+            });
+            *count = found.map(|at| unlisted.remove(at).messages);
+        }
+    }
+    for (entry, count) in entries.iter_mut().zip(counts) {
+        entry.set("message_count", Node::number(count.unwrap_or(0)));
     }
     let version = top.at("version").text().parse().unwrap_or(0);
-    entries.extend(left.into_values().map(|topic| new_topic(topic, version)));
+    entries.extend(unlisted.iter().map(|channel| new_topic(channel, version)));
     top.set("topics_with_message_count", Node::List(entries));
 }
 
 fn new_topic(topic: &TopicContents, version: u32) -> Node {
-    let profiles = match version < PROFILES_AS_LIST {
-        true => Node::Text(profile::list(&offer::read(&topic.profiles))),
-        false => Node::List(yaml::parse(&topic.profiles).map(|found| found.root.items().to_vec()).unwrap_or_default()),
+    let numbered = numbered_profiles(topic);
+    let profiles = if version >= PROFILES_AS_LIST {
+        Node::List(yaml::parse(&topic.profiles).map(|found| found.root.items().to_vec()).unwrap_or_default())
+    } else if numbered.is_empty() {
+        Node::Text(String::new())
+    } else {
+        Node::Text(Node::List(numbered).document().trim_end().to_owned())
     };
     let described = Node::map([
         ("name", Node::Text(topic.name.clone())),

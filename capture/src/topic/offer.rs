@@ -50,6 +50,9 @@ pub(super) fn set(profile: &mut Qos, policy: &str, value: &Node) -> Option<()> {
 
 /// Parses a QoS duration into nanoseconds. Zero means infinite, and so do the huge values that rosbag2 versions write.
 fn duration(value: &Node) -> Option<i64> {
+    if value.is_nothing() || *value == Node::map([]) {
+        return Some(Qos::INFINITE);
+    }
     let mut total = if value.entries().is_empty() { value.text().parse::<u64>().ok()?.into() } else { 0u128 };
     for (unit, number) in value.entries() {
         let unit = [("sec", SECOND), ("nsec", 1)].into_iter().find(|(name, _)| name == unit)?.1;

@@ -4,9 +4,12 @@ use super::name::full_topic;
 use super::offer;
 use super::yaml::{self, Node};
 use crate::error::{at, Error, Result};
-use shoal_rmw::Qos;
+use shoal_rmw::{History, Qos};
 use std::collections::BTreeMap;
 use std::path::Path;
+
+/// The policies whose values are times.
+const DURATIONS: [&str; 3] = ["deadline", "lifespan", "liveliness_lease_duration"];
 
 /// What a user sets for one topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,38 +18,73 @@ pub(crate) struct Override {
     pub(crate) qos: Qos,
     /// Whether the file sets the durability to VOLATILE.
     pub(crate) is_volatile: bool,
+    /// Whether the file sets the durability at all.
+    pub(crate) has_durability: bool,
+    /// Whether the file sets a depth other than 0.
+    pub(crate) has_depth: bool,
 }
 
-/// The QoS overrides, by full topic name.
-pub(crate) type Overrides = BTreeMap<String, Override>;
+/// The contents of an overrides file.
+#[derive(Debug, Default)]
+pub(crate) struct Overrides {
+    topics: BTreeMap<String, Override>,
+    /// A sentence for each part of the file that has no effect, or another effect than it seems to have.
+    remarks: Vec<String>,
+}
+
+/// The overrides by full topic name.
+impl std::ops::Deref for Overrides {
+    type Target = BTreeMap<String, Override>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.topics
+    }
+}
 
 /// Reads the overrides file, if `path` names one.
 pub(crate) fn read(path: Option<&Path>) -> Result<Overrides> {
-    let Some(path) = path else { return Ok(Overrides::new()) };
-    let text = yaml::read_text(path).map_err(at("read", path))?;
+    let Some(path) = path else { return Ok(Overrides::default()) };
+    let text = yaml::read_edited_text(path).map_err(at("read", path))?;
     parse(&text).map_err(|reason| Error::Profiles { path: path.to_owned(), reason })
 }
 
-/// A warning if the overrides file sets no policy.
-pub(crate) fn without_effect(path: Option<&Path>, overrides: &Overrides) -> Option<String> {
-    path.filter(|_| overrides.is_empty()).map(|path| format!("{} has no effect: it sets no policy", path.display()))
+/// A warning for each part of the overrides file that has no effect, whatever the topics are.
+pub(crate) fn without_effect(path: Option<&Path>, overrides: &Overrides) -> Vec<String> {
+    let Some(path) = path.map(Path::display) else { return Vec::new() };
+    if overrides.is_empty() {
+        return vec![format!("{path} has no effect: it sets no policy")];
+    }
+    overrides.remarks.iter().map(|remark| format!("{path}: {remark}")).collect()
 }
 
 fn parse(text: &str) -> std::result::Result<Overrides, String> {
     const EXAMPLE: &str = "write /topic: {reliability: best_effort}";
-    let (documents, mut overrides) = (yaml::parse_all(text)?, Overrides::new());
+    let documents = yaml::parse_all(text)?;
     if documents.iter().any(|document| !matches!(document.root, Node::Map(_))) {
         return Err(format!("it names no topic; {EXAMPLE}"));
     }
-    let entries = documents.iter().flat_map(|document| document.root.entries());
-    for (topic, policies) in entries.filter(|(_, policies)| *policies != Node::map([])) {
+    let mut overrides = Overrides::default();
+    for key in documents.iter().flat_map(|document| &document.repeated_keys) {
+        overrides.remarks.push(format!("{key} is set twice, and the first value has no effect"));
+    }
+    for (topic, policies) in documents.iter().flat_map(|document| document.root.entries()) {
+        if *policies == Node::map([]) {
+            overrides.remarks.push(format!("the entry of {topic} has no effect: it sets no policy"));
+            continue;
+        }
         if policies.entries().is_empty() {
             return Err(format!("'{topic}' has no policies; {EXAMPLE}"));
         }
-        // If the file has both `a` and `/a`, the entry for `/a` wins.
-        if topic.starts_with('/') || !overrides.contains_key(&full_topic(topic)) {
-            overrides.insert(full_topic(topic), of(topic, policies)?);
+        let name = full_topic(topic);
+        if overrides.contains_key(&name) {
+            overrides.remarks.push(format!("{name} has two entries, and only the last one written as {name} counts"));
+            if !topic.starts_with('/') {
+                continue;
+            }
         }
+        let wanted = of(topic, policies)?;
+        overrides.remarks.extend(remarks(&name, policies, &wanted));
+        overrides.topics.insert(name, wanted);
     }
     Ok(overrides)
 }
@@ -54,11 +92,53 @@ fn parse(text: &str) -> std::result::Result<Overrides, String> {
 fn of(topic: &str, policies: &Node) -> std::result::Result<Override, String> {
     let mut qos = Qos::DEFAULT;
     for (policy, value) in policies.entries() {
-        let wrong = || format!("{topic} cannot have {policy}: {}", value.document().trim_end().replace('\n', ", "));
-        offer::set(&mut qos, policy, value).ok_or_else(wrong)?;
+        if offer::set(&mut qos, policy, value).is_none() {
+            let value = value.document().trim_end().replace('\n', ", ");
+            return Err(format!("{topic} cannot have {policy}: {value}; {}", advice(policy)));
+        }
     }
     let durability = policies.at("durability").text();
-    Ok(Override { qos, is_volatile: durability == "2" || durability.eq_ignore_ascii_case("volatile") })
+    Ok(Override {
+        qos,
+        is_volatile: durability == "2" || durability.eq_ignore_ascii_case("volatile"),
+        has_durability: !durability.is_empty(),
+        has_depth: !matches!(policies.at("depth").text(), "" | "0"),
+    })
+}
+
+/// What a user may write for a policy.
+fn advice(policy: &str) -> &'static str {
+    match policy {
+        "history" => "write keep_last or keep_all",
+        "depth" => "write a whole number, such as 10",
+        "reliability" => "write reliable or best_effort",
+        "durability" => "write volatile or transient_local",
+        "liveliness" => "write automatic or manual_by_topic",
+        _ if DURATIONS.contains(&policy) => "write whole numbers, as in {sec: 1, nsec: 500000000}",
+        _ => {
+            "the policies are history, depth, reliability, durability, deadline, lifespan, liveliness and \
+             liveliness_lease_duration"
+        }
+    }
+}
+
+/// A sentence for each policy that is valid, but does not do what it says.
+fn remarks(topic: &str, policies: &Node, wanted: &Override) -> Vec<String> {
+    let mut remarks = Vec::new();
+    let conventions = policies.at("avoid_ros_namespace_conventions").text();
+    if !["", "false", "no", "off", "0"].contains(&&*conventions.to_ascii_lowercase()) {
+        remarks.push(format!("avoid_ros_namespace_conventions of {topic} has no effect: all topics have ROS names"));
+    }
+    if policies.at("depth").text() == "0" && wanted.qos.history == History::KeepLast {
+        remarks.push(format!("depth 0 of {topic} has no effect: it stands for the default, {}", wanted.qos.depth));
+    }
+    for policy in DURATIONS {
+        if let Ok(number @ 1..) = policies.at(policy).text().parse::<u64>() {
+            remarks
+                .push(format!("the {policy} of {topic} is {number} nanoseconds; for seconds write {{sec: {number}}}"));
+        }
+    }
+    remarks
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! QoS profiles as rosbag2 writes them: a YAML list whose policies are the numbers of the RMW API. Every rosbag2 since
 //! Foxy reads this form.
 
+use super::yaml::{self, Node};
 use shoal_rmw::Qos;
 use std::fmt::Write;
 
@@ -15,6 +16,34 @@ pub(crate) fn list(profiles: &[Qos]) -> String {
         }
     }
     known.into_iter().map(item).collect::<Vec<_>>().join("\n")
+}
+
+/// The names of each policy's values, in the order of their numbers.
+const VALUE_NAMES: [(&str, &[&str]); 4] = [
+    ("history", &["system_default", "keep_last", "keep_all", "unknown"]),
+    ("reliability", &["system_default", "reliable", "best_effort", "unknown", "best_available"]),
+    ("durability", &["system_default", "transient_local", "volatile", "unknown", "best_available"]),
+    ("liveliness", &["system_default", "automatic", "manual_by_node", "manual_by_topic", "unknown", "best_available"]),
+];
+
+/// Another program's list of QoS profiles, with numbers in place of names, and defaults for missing policies. No value
+/// changes, not even `unknown`, because `rosbags` finds the messages of a topic by comparing QoS profiles.
+pub(crate) fn with_numbers(list: &Node) -> Vec<Node> {
+    if let Node::Text(text) = list {
+        return yaml::parse(text).map(|found| found.root.items().iter().map(numbered).collect()).unwrap_or_default();
+    }
+    list.items().iter().map(numbered).collect()
+}
+
+fn numbered(recorded: &Node) -> Node {
+    let defaults = yaml::parse(&item(&Qos::DEFAULT)).ok().and_then(|found| found.root.items().first().cloned());
+    let mut profile = defaults.unwrap_or(Node::map([]));
+    for (policy, value) in recorded.entries() {
+        let names = VALUE_NAMES.iter().find(|(known, _)| known == policy).map_or(&[][..], |(_, names)| names);
+        let number = names.iter().position(|name| name.eq_ignore_ascii_case(value.text()));
+        profile.set(policy, number.map_or_else(|| value.clone(), |number| Node::number(number as u64)));
+    }
+    profile
 }
 
 fn item(qos: &Qos) -> String {

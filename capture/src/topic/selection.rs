@@ -168,6 +168,19 @@ impl Selection {
         let unused = expressions.filter(|one| !seen.iter().any(|(topic, _)| is_found(Some(one), topic)));
         names.chain(types).chain(unused.map(|one| format!("'{one}' has no effect: it matches no topic"))).collect()
     }
+
+    /// A warning for each topic in `seen` that is both named and excluded, so that one of the options has no effect.
+    pub(crate) fn overruled(&self, seen: &Seen) -> Vec<String> {
+        let mut notes = Vec::new();
+        for (topic, type_name) in seen.iter().filter(|(topic, _)| self.wanted.named.has(topic)) {
+            if !self.has(topic, type_name) {
+                notes.push(format!("{topic} was named, but another option has left it out"));
+            } else if let Some(except) = self.except.as_ref().filter(|except| is_found(Some(except), topic)) {
+                notes.push(format!("'{except}' has no effect on {topic}, because that topic was named"));
+            }
+        }
+        notes
+    }
 }
 
 impl Names {

@@ -35,30 +35,46 @@ static NOTHING: Node = Node::Plain(String::new());
 /// A parsed text.
 pub(crate) struct Document {
     pub(crate) root: Node,
-    /// A map had a duplicate key. Here the last value wins, but some YAML parsers reject such a text.
-    pub(crate) repeats_keys: bool,
+    /// The keys that a map has twice. Here the last value wins, but some YAML parsers reject such a text.
+    pub(crate) repeated_keys: Vec<String>,
 }
 
 /// Reads the text of a YAML file.
 pub(crate) fn read_text(path: &Path) -> std::io::Result<String> {
-    let mut text = String::new();
-    match std::fs::File::open(path)?.take(LONGEST + 1).read_to_string(&mut text)? as u64 > LONGEST {
-        true => Err(std::io::Error::other("it is longer than 64 MB")),
-        false => Ok(text),
+    String::from_utf8(read_bytes(path)?).map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))
+}
+
+/// Reads a YAML file that a person has written. An editor may have saved it as UTF-16, or with comments in Latin-1.
+pub(crate) fn read_edited_text(path: &Path) -> std::io::Result<String> {
+    let bytes = read_bytes(path)?;
+    let unit: fn([u8; 2]) -> u16 = match bytes[..] {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ => return Ok(String::from_utf8_lossy(&bytes).into_owned()),
+    };
+    let units: Vec<_> = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
+    Ok(String::from_utf16_lossy(&units))
+}
+
+fn read_bytes(path: &Path) -> std::io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if std::fs::File::open(path)?.take(LONGEST + 1).read_to_end(&mut bytes)? as u64 > LONGEST {
+        return Err(std::io::Error::other("it is longer than 64 MB"));
     }
+    Ok(bytes)
 }
 
 /// Parses a text with one document. The error says what is wrong.
 pub(crate) fn parse(text: &str) -> Result<Document, String> {
     let mut all = parse_all(text)?;
-    let last = all.pop().unwrap_or_else(|| Document { root: NOTHING.clone(), repeats_keys: false });
+    let last = all.pop().unwrap_or_else(|| Document { root: NOTHING.clone(), repeated_keys: Vec::new() });
     all.is_empty().then_some(last).ok_or_else(|| "it has several documents; keep one".into())
 }
 
 /// The documents of a text, without the empty ones.
 pub(crate) fn parse_all(text: &str) -> Result<Vec<Document>, String> {
     let parser = Parser::new_from_str(text.strip_prefix('\u{feff}').unwrap_or(text));
-    let mut builder = TreeBuilder { parser, anchors: HashMap::new(), copied: 0, repeats_keys: false };
+    let mut builder = TreeBuilder { parser, anchors: HashMap::new(), copied: 0, repeated_keys: Vec::new() };
     let mut all = Vec::new();
     loop {
         match builder.event()? {
@@ -66,7 +82,7 @@ pub(crate) fn parse_all(text: &str) -> Result<Vec<Document>, String> {
             Event::StreamStart | Event::DocumentStart | Event::DocumentEnd => {}
             event => match builder.node(event, 0)? {
                 node if node.is_nothing() => {}
-                root => all.push(Document { root, repeats_keys: builder.repeats_keys }),
+                root => all.push(Document { root, repeated_keys: std::mem::take(&mut builder.repeated_keys) }),
             },
         }
     }
@@ -76,7 +92,7 @@ struct TreeBuilder<'a> {
     parser: Parser<std::str::Chars<'a>>,
     anchors: HashMap<usize, Node>,
     copied: usize,
-    repeats_keys: bool,
+    repeated_keys: Vec<String>,
 }
 
 impl TreeBuilder<'_> {
@@ -132,7 +148,10 @@ impl TreeBuilder<'_> {
                 (Node::Plain(key), map @ Node::Map(_)) if key == "<<" => merged.push(map),
                 (key, value) => match *places.entry(key.text().to_owned()).or_insert(entries.len()) {
                     at if at == entries.len() => entries.push((key.text().to_owned(), value)),
-                    at => (entries[at].1, self.repeats_keys) = (value, true),
+                    at => {
+                        entries[at].1 = value;
+                        self.repeated_keys.push(key.text().to_owned());
+                    }
                 },
             }
         }
@@ -226,7 +245,7 @@ impl Node {
         }
         let _ = match self {
             Node::Plain(text) if text.is_empty() => writeln!(out, "~"),
-            Node::Plain(text) if !text.contains('\n') => writeln!(out, "{text}"),
+            Node::Plain(text) if !text.contains(char::is_control) => writeln!(out, "{text}"),
             Node::Plain(text) | Node::Text(text) => writeln!(out, "{}", quoted(text)),
             Node::List(items) if items.is_empty() => writeln!(out, "[]"),
             Node::Map(entries) if entries.is_empty() => writeln!(out, "{{}}"),
@@ -253,7 +272,8 @@ pub(crate) fn quoted(text: &str) -> String {
         match c {
             '"' | '\\' => out.extend(['\\', c]),
             '\n' => out.push_str("\\n"),
-            c if c.is_control() => {
+            // YAML 1.1 takes the first two for line breaks, and forbids the next three.
+            c if matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}') || c.is_control() => {
                 let _ = write!(out, "\\u{:04x}", u32::from(c));
             }
             c => out.push(c),
@@ -270,6 +290,7 @@ mod tests {
     #[test]
     fn texts_are_quoted_so_that_each_stays_on_its_line() {
         assert_eq!(quoted("a\"b\\c\nd\te\u{85}ü"), r#""a\"b\\c\nd\u0009e\u0085ü""#);
+        assert_eq!(quoted("\u{2028}\u{ffff}"), r#""\u2028\uffff""#);
     }
 
     #[test]

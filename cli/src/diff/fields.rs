@@ -66,11 +66,19 @@ pub struct Comparison {
     ignored: Vec<(IgnoredField, Cell<bool>)>,
     /// The largest difference between two floats that still count as equal.
     tolerance: f64,
+    /// Whether any floats were compared.
+    has_met_floats: Cell<bool>,
 }
 
 impl Comparison {
     pub fn new(ignored: &[IgnoredField], tolerance: f64) -> Comparison {
-        Comparison { ignored: ignored.iter().map(|field| (field.clone(), Cell::new(false))).collect(), tolerance }
+        let ignored = ignored.iter().map(|field| (field.clone(), Cell::new(false))).collect();
+        Comparison { ignored, tolerance, has_met_floats: Cell::new(false) }
+    }
+
+    /// Whether the user has given a tolerance, and no float was compared so far.
+    pub fn has_unused_tolerance(&self) -> bool {
+        self.tolerance > 0.0 && !self.has_met_floats.get()
     }
 
     /// The ignored fields that no compared message has had so far.
@@ -90,6 +98,9 @@ impl Comparison {
         a: &Value<'a>,
         b: &Value<'a>,
     ) -> Option<FieldDifference> {
+        if matches!(a, Value::Float(_)) || matches!(a, Value::Array(array) if array.has_floats()) {
+            self.has_met_floats.set(true);
+        }
         let is_equal = match (a, b) {
             (Value::Message(a), Value::Message(b)) => return self.compare_fields(topic, names, a, b),
             (Value::Array(a), Value::Array(b)) if a.has_same_bytes(b) => true,

@@ -1,13 +1,14 @@
 //! `shoal diff`: compares two bags, and shows the first field that differs on each topic.
 //!
-//! The n-th message of a topic in one bag is compared with the n-th message of that topic in the other bag. The order
-//! between topics does not count, because a recorder does not keep it exactly.
+//! The n-th message of a topic in one bag is compared with the n-th message of that topic in the other bag, counted in
+//! the order of their log times. The order between topics does not count, because a recorder does not keep it exactly.
 
 mod fields;
 mod topic;
 
 use crate::format::{count, plain, plain_json};
 use crate::problem::Problem;
+use crate::ros2_bag::no_effect;
 use fields::{Comparison, IgnoredField};
 use serde_json::json;
 use shoal_capture::{full_topic, info, Feed, Message, Next};
@@ -74,11 +75,19 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     for field in rules.fields.unused() {
         eprintln!("--ignore {} had no effect: no compared message has that field", plain(&field.argument));
     }
+    if rules.fields.has_unused_tolerance() {
+        no_effect("--tolerance", "no float was compared, and integers have to be equal");
+    }
     differences.is_empty().then_some(()).ok_or(Problem::BagsDiffer)
 }
 
 fn compare(options: &Options, rules: &Rules) -> Result<BTreeMap<String, TopicDiff>, Problem> {
     let mut bags = [BagInput::open(&options.a)?, BagInput::open(&options.b)?];
+    for name in options.exclude_topics.iter().map(|name| full_topic(name)) {
+        if bags.iter().all(|bag| !bag.totals.contains_key(&name)) {
+            no_effect(&format!("excluding {name}"), "neither bag has that topic");
+        }
+    }
     let mut topics: BTreeMap<String, TopicDiff> = BTreeMap::new();
     // Reading the bag that is behind keeps few messages waiting for their counterparts.
     while let Some(side) = (0..2).filter(|side| !bags[*side].has_ended).min_by_key(|side| bags[*side].paired) {
@@ -117,11 +126,15 @@ struct BagInput<'a> {
 
 impl BagInput<'_> {
     fn open(path: &Path) -> Result<BagInput<'_>, Problem> {
+        let info = info(path)?;
+        if info.has_open_file {
+            return Err(not_closed(path));
+        }
         let mut totals = BTreeMap::new();
-        for topic in info(path)?.topics {
+        for topic in info.topics {
             *totals.entry(full_topic(&topic.name)).or_default() += topic.messages;
         }
-        Ok(BagInput { path, feed: Feed::open(&[path.to_owned()])?, totals, paired: 0, has_ended: false })
+        Ok(BagInput { path, feed: Feed::in_time_order(path)?, totals, paired: 0, has_ended: false })
     }
 
     fn next(&mut self) -> Result<Option<Message<'static>>, Problem> {
@@ -131,12 +144,14 @@ impl BagInput<'_> {
                 self.has_ended = true;
                 Ok(None)
             }
-            Next::Nothing(_) => Err(Problem::Usage(format!(
-                "{} is not closed; stop its recorder, or run `shoal repair` if the recorder was killed",
-                self.path.display()
-            ))),
+            Next::Nothing(_) => Err(not_closed(self.path)),
         }
     }
+}
+
+fn not_closed(bag: &Path) -> Problem {
+    let advice = "stop its recorder, or run `shoal repair` if the recorder was killed";
+    Problem::Usage(format!("{} is not closed; {advice}", bag.display()))
 }
 
 fn as_text(options: &Options, differences: &[(&str, &Difference)], topics: usize, equal: u64) -> Vec<String> {

@@ -72,12 +72,13 @@ impl TopicDiff {
     }
 
     fn compare_contents(&mut self, pair: &[Message<'static>; 2], rules: &Comparison) -> Option<(String, [String; 2])> {
-        let mut decoded = self
-            .decoders
-            .iter_mut()
-            .zip(pair)
-            .map(|(decoders, message)| decoders.get(&message.channel).ok()?.decode(&message.data).ok());
-        if let (Some(Some(a)), Some(Some(b))) = (decoded.next(), decoded.next()) {
+        let [first, second] = &mut self.decoders;
+        let first = first.get(&pair[0].channel).ok();
+        let second = second.get(&pair[1].channel).ok();
+        // An SQLite bag of Humble has no definitions, although its conversion to MCAP has them.
+        let a = first.or(second).and_then(|decoder| decoder.decode(&pair[0].data).ok());
+        let b = second.or(first).and_then(|decoder| decoder.decode(&pair[1].data).ok());
+        if let (Some(a), Some(b)) = (a, b) {
             let difference = rules.first_difference(&pair[0].channel.topic, &a, &b)?;
             return Some((difference.path.to_string(), difference.values));
         }

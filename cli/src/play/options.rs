@@ -2,11 +2,12 @@
 
 use super::number;
 use crate::problem::Problem;
-use crate::ros2_bag::{Given, LogLevel, Other, StorageId, Table};
+use crate::ros2_bag::{no_effect, Given, LogLevel, Other, StorageId, Table};
 use crate::seconds::{self, from_zero};
+use clap::ValueEnum;
 use shoal_capture::{full_topic, ClockOptions, Names, PlayOptions, Remap, Selection, Wanted};
 use shoal_rmw::StepOptions;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// The frequency of `--clock` without a number, in Hz.
@@ -73,7 +74,8 @@ pub struct Options {
     playback_duration: Option<Duration>,
     /// Play up to this time, in seconds since 1970; -1: all. With --playback-duration, the later end counts
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, conflicts_with = "playback_until_nsec")]
-    playback_until_sec: Option<f64>,
+    #[arg(value_parser = number::moment)]
+    playback_until_sec: Option<i64>,
     /// Like --playback-until-sec, in nanoseconds
     #[arg(long, value_name = "NANOSECONDS", allow_negative_numbers = true)]
     playback_until_nsec: Option<i64>,
@@ -155,18 +157,16 @@ impl Options {
             let why = "messages are played in the order of their log times; use `ros2 bag play` for that";
             return Err(Problem::Unsupported { option: "--message-order sent".into(), why });
         }
-        // `-i BAG STORAGE` may name a storage after the bag. The format is detected anyway, so that word is skipped.
-        let is_bag = |word: &&PathBuf| !["mcap", "sqlite3"].map(Path::new).contains(&word.as_path()) || word.exists();
-        let seconds = self.playback_until_sec.filter(|time| *time >= 0.0).map(|time| (time * 1e9) as u64);
+        self.warn_of_options_without_effect();
         Ok(PlayOptions {
-            bags: self.bag.iter().chain(self.input.iter().filter(is_bag)).cloned().collect(),
+            bags: self.bags(),
             remaps: self.remap.clone(),
             profiles: self.qos_profile_overrides_path.clone(),
             rate: self.rate,
             repeats: self.repeats,
             start_offset: self.start_offset,
             duration: self.playback_duration.filter(|time| !time.is_zero()),
-            until: seconds.or(self.playback_until_nsec.and_then(|time| time.try_into().ok())),
+            until: self.until(),
             delay: self.delay,
             clock: self.clock(),
             paused: self.start_paused,
@@ -179,6 +179,43 @@ impl Options {
             }),
             ..PlayOptions::new(domain, PathBuf::new(), self.selection()?)
         })
+    }
+
+    fn warn_of_options_without_effect(&self) {
+        if self.log_level == Some(LogLevel::Debug) {
+            no_effect("--log-level debug", "the player has no debug messages");
+        }
+        if self.repeats && self.wait_for_all_acked.is_some() {
+            no_effect("--wait-for-all-acked", "with --loop the playback does not reach an end");
+        }
+        if self.until().is_some() && self.playback_duration.is_some_and(|time| !time.is_zero()) {
+            no_effect(
+                "the earlier of --playback-duration and --playback-until",
+                "as in `ros2 bag`, the later end counts",
+            );
+        }
+    }
+
+    /// The bags of all arguments. Warns if a storage that the user has named is not that of its bag.
+    fn bags(&self) -> Vec<PathBuf> {
+        let mut bags = self.bag.clone();
+        for word in &self.input {
+            // `-i BAG STORAGE` may name a storage after the bag.
+            let storage = StorageId::from_str(&word.to_string_lossy(), false).ok().filter(|_| !word.exists());
+            match storage.zip(bags.last()) {
+                Some((storage, bag)) => storage.compare_with(bag),
+                None => bags.push(word.clone()),
+            }
+        }
+        if let Some(storage) = self.storage {
+            bags.iter().for_each(|bag| storage.compare_with(bag));
+        }
+        bags
+    }
+
+    /// The end of the playback, in nanoseconds since 1970. As in `ros2 bag`, a negative time means none.
+    fn until(&self) -> Option<u64> {
+        self.playback_until_sec.or(self.playback_until_nsec)?.try_into().ok()
     }
 
     fn clock(&self) -> Option<ClockOptions> {

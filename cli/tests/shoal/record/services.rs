@@ -58,6 +58,11 @@ fn the_player_steps_seeks_and_stops_as_its_services_ask() {
         [[1], [0]]
     );
     assert_eq!(ask("get_rate", "GetRate", &[0]), 2f64.to_le_bytes());
+    for seconds in [0, -5_i32] {
+        assert_eq!(ask("seek", "Seek", &[seconds.to_le_bytes(), [0; 4]].concat()), [1]);
+        assert_eq!(ask("play_next", "PlayNext", &[0]), [1]);
+        assert_eq!(heard(), [vec![1], vec![]], "a time before the bag rewinds");
+    }
     assert_eq!(seek(1), [1]);
     ask("resume", "Resume", &[0]);
     assert_eq!((scans.hear_up_to(1), ask("play_next", "PlayNext", &[0])), (vec![1], vec![0]), "it is not paused");
