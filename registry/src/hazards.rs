@@ -48,11 +48,12 @@ impl Registry {
         self.dir.remove_files(|name| name.starts_with(&prefix))
     }
 
-    /// Frees the pages of a context that has no slots any more. A reader that sleeps or is stopped would otherwise keep
-    /// the pages allocated through its mappings. Segments in which a reader holds a message stay as they are.
-    fn empty_segments_of(&self, ctx: u16, id: u64) {
-        // ORDERING(hazard.reuse): the context's slots are freed, then comes the fence, then the hazards are read. A
-        // reader checks the data writer's registry slot after its own fence, as it checks the ring's slot.
+    /// Frees the pages of a context whose slots are gone or name no ring. A reader that sleeps or is stopped would
+    /// otherwise keep the pages allocated through its mappings. Segments in which a reader holds a message stay as they
+    /// are.
+    pub(crate) fn empty_segments_of(&self, ctx: u16, id: u64) {
+        // ORDERING(hazard.reuse): the context's slots are freed or their descriptors cleared, then comes the fence,
+        // then the hazards are read. A reader checks both after its own fence, as it checks the ring's slot.
         fence(Ordering::SeqCst);
         let tables = || (0..self.map.header().contexts_high()).filter_map(|reader| self.map.context(reader));
         let is_held = |segment| {

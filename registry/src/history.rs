@@ -24,6 +24,9 @@ pub struct EntityStats {
     pub rejected: u64,
     /// For a publisher: how many samples it dropped because shared memory was short.
     pub dropped: u64,
+    /// How many messages a subscription, requests a service, or responses a client has lost, although its QoS would
+    /// have kept them. `None`: the endpoint runs on an older release.
+    pub lost: Option<u64>,
     /// How the entity left the graph, if its process ended without a shutdown and another process has noticed that.
     pub gone: Option<Gone>,
 }
@@ -48,7 +51,8 @@ impl Observer {
             let dropped = if owner.has(Capability::MemoryShortage) { record.drops() } else { 0 };
             let (last_age, ages) =
                 if owner.has(Capability::Ages) { (record.last_age(), record.ages()) } else { Default::default() };
-            Some(EntityStats { since: record.since(), newest_taken, last_age, ages, rejected, dropped, gone })
+            let lost = owner.has(Capability::Losses).then(|| record.losses());
+            Some(EntityStats { since: record.since(), newest_taken, last_age, ages, rejected, dropped, lost, gone })
         })?;
         (word.incarnation() == of.slot.incarnation).then_some(stats)
     }

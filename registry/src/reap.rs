@@ -10,11 +10,11 @@
 //! 2. Clear the context's watch bit (its request to be woken for graph changes) and its hazards (its announcements of
 //!    payloads that it reads).
 //! 3. Go through its slots. CLAIMED slots become free. Data writers with samples that a live reader wants are closed,
-//!    and stay, unless the reaper [evicts](Unread::Evict) them. All other slots become DYING (which increments the
-//!    change counters and wakes watchers) and then free. If the context had not announced that it leaves, its
-//!    publishers are marked as killed. Then clear the context's mark as a leaver (a context that has announced that it
-//!    leaves).
-//! 4. If no slot is left, empty and unlink the segment files, and free the entry, with the next incarnation.
+//!    and stay. All other slots become DYING (which increments the change counters and wakes watchers) and then free.
+//!    If the context had not announced that it leaves, its publishers are marked as killed. Then clear the context's
+//!    mark as a leaver (a context that has announced that it leaves).
+//! 4. If no slot is left, empty and unlink the segment files, and free the entry, with the next incarnation. Otherwise
+//!    the reaper may [evict](Unread::Evict) the samples of the slots that stay.
 
 use crate::bitmap;
 use crate::ident::Kind;
@@ -125,17 +125,20 @@ impl Registry {
         self.unwatch(index);
         entry.clear_hazards();
         crash_point!("registry.reap.cleared");
-        let evicts = unread == Unread::Evict && self.has_large_files(entry.id());
-        let kept = self.reap_slots(index, &entry, evicts);
+        let kept = self.reap_slots(index, &entry);
         self.clear_leaver(index);
-        if kept == 0 && self.unlink_files_of(index as u16, entry.id()) {
-            crash_point!("registry.reap.unlinked");
-            self.free_entry(&entry, index, word.incarnation());
+        if kept.is_empty() {
+            if self.unlink_files_of(index as u16, entry.id()) {
+                crash_point!("registry.reap.unlinked");
+                self.free_entry(&entry, index, word.incarnation());
+            }
+        } else if unread == Unread::Evict {
+            self.evict_samples_of(index as u16, entry.id(), &kept);
         }
     }
 
-    /// Frees or closes the slots of a dead context (step 3). Returns how many slots stay closed.
-    fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>, evicts: bool) -> usize {
+    /// Frees or closes the slots of a dead context (step 3). Returns the indices of the slots that stay closed.
+    fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>) -> Vec<u32> {
         let id = entry.id();
         let was_killed = !self.leavers().any(|leaver| usize::from(leaver) == ctx);
         let mut slots = Vec::new();
@@ -152,15 +155,11 @@ impl Registry {
             }
         }
         let search = self.search_for(slots.len());
-        // The files stay as long as any slot does. Evicting only some slots would free nothing.
-        let can_go =
-            |&(index, word): &(u32, Word)| self.may_lose_samples(index) || self.is_unwanted(&search, index, word);
-        let evicts = evicts && slots.iter().all(can_go);
         for (index, word) in &mut slots {
-            *word = self.reap_slot(&search, *index, *word, was_killed, evicts);
+            *word = self.reap_slot(&search, *index, *word, was_killed);
         }
         let stays = |word: Word| word.state() == Some(SlotState::Closed);
-        let kept = slots.iter().filter(|(_, word)| stays(*word)).count();
+        let kept = slots.iter().filter(|(_, word)| stays(*word)).map(|(index, _)| *index).collect();
         // A CLOSED slot that has its `closed_at` stamp was announced to its peers already, so skip it.
         let has_stamp = |index| self.map.closed_at(index).is_none_or(|stamp| stamp.load(Ordering::Relaxed) != 0);
         slots.retain(|&(index, word)| !(stays(word) && has_stamp(index)));
@@ -169,7 +168,7 @@ impl Registry {
     }
 
     /// Makes one slot of a dead context CLOSED if it stays, and otherwise DYING. Returns its new word.
-    fn reap_slot(&self, search: &Search, index: u32, word: Word, was_killed: bool, evicts: bool) -> Word {
+    fn reap_slot(&self, search: &Search, index: u32, word: Word, was_killed: bool) -> Word {
         match word.state() {
             Some(SlotState::Dying) => return word,
             Some(SlotState::Closed) => {}
@@ -180,7 +179,7 @@ impl Registry {
                 self.mark_for(search, index, word);
             }
         }
-        if evicts && self.may_lose_samples(index) || self.is_unwanted(search, index, word) {
+        if self.is_unwanted(search, index, word) {
             let dying = word.with_state(SlotState::Dying);
             self.set_word(index, dying);
             return dying;

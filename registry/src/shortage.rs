@@ -17,6 +17,7 @@ pub enum Unread {
     /// The samples stay until every matched reader has read them or is gone.
     Keep,
     /// Memory is short: the samples are dropped if they take much memory and the publisher's QoS allows losing samples.
+    /// The publisher's slot stays, so that its readers learn from its head how many samples they have lost.
     Evict,
 }
 
@@ -50,8 +51,21 @@ impl Registry {
         offered.is_some_and(|qos| qos.history() == History::KeepLast || qos.reliability() == Reliability::BestEffort)
     }
 
+    /// Drops the samples of a dead context, whose remaining slots are `closed`, and frees its pages. If the caller dies
+    /// in between, the next eviction repeats both steps.
+    pub(crate) fn evict_samples_of(&self, ctx: u16, id: u64, closed: &[u32]) {
+        // The publishers of a context share its files, so evicting only some of them would free nothing.
+        if !closed.iter().all(|&index| self.may_lose_samples(index)) || !self.has_large_files(id) {
+            return;
+        }
+        for hot in closed.iter().filter_map(|&index| self.map.hot(index)) {
+            hot.ring().store(0, Ordering::Relaxed);
+        }
+        self.empty_segments_of(ctx, id);
+    }
+
     /// Whether the files of a context take much memory.
-    pub(crate) fn has_large_files(&self, id: u64) -> bool {
+    fn has_large_files(&self, id: u64) -> bool {
         let prefix = format!("{id:016x}.");
         let names = self.dir.names().unwrap_or_default().into_iter().filter(|name| name.starts_with(&prefix));
         let files = names.filter_map(|name| self.dir.open_to_read(&name).ok()?.metadata().ok());

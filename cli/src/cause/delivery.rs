@@ -244,6 +244,23 @@ impl<'a> Pairing<'a> {
     }
 }
 
+/// A finding if an endpoint has ever lost something that its QoS would have kept.
+pub fn earlier_losses(end: Endpoint<'_>) -> Option<Finding> {
+    let lost = usize::try_from(end.lost().filter(|lost| *lost > 0)?).unwrap_or(usize::MAX);
+    let thing = match end.detail.kind {
+        Kind::Service => "request",
+        Kind::Client => "response",
+        _ => "message",
+    };
+    let (node, name) = (end.node(), &end.detail.name);
+    let what = format!("{node} has lost {} of {name} that its QoS would have kept", count(lost, thing));
+    let advice = format!(
+        "see the log of {node}. If shared memory was short, make /dev/shm larger (docker run --shm-size=1g), or let \
+         {node} take its {thing}s sooner"
+    );
+    Some(note(what, advice).cause("lost").on(name).of([node]))
+}
+
 /// Orders lags: none, an unknown number of messages, and then by the number of messages.
 pub fn lag_rank(lag: &Lag) -> u64 {
     match lag {

@@ -1,7 +1,7 @@
 //! The endpoints of one topic or service, and the findings for them.
 
 use super::absent::MissingPeer;
-use super::delivery::Pairing;
+use super::delivery::{earlier_losses, Pairing};
 use super::pair::{ignores_its_own, is_match, obstacle};
 use super::{clock, logging};
 use crate::finding::{joined, Finding};
@@ -87,6 +87,9 @@ impl<'a> Topic<'a> {
             self.pairings().iter().flat_map(|pairing| self.reader_findings(pairing, is_asked)).collect();
         found.extend(self.absence(is_asked));
         found.extend(self.senders.iter().filter_map(|sender| clock::trouble(*sender)));
+        if is_asked {
+            found.extend(self.endpoints().filter_map(earlier_losses));
+        }
         if self.name == logging::ROSOUT {
             found.extend(logging::floods(self.home));
         }

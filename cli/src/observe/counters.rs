@@ -25,6 +25,7 @@ pub struct Counters {
 struct SenderCounters {
     total: u64,
     dropped: u64,
+    lost_responses: Option<u64>,
     newest: Option<Newest>,
     recent: SendTimes,
 }
@@ -52,6 +53,8 @@ pub struct Sent {
     /// Messages that were dropped because shared memory was short, since the endpoint was created.
     pub dropped: u64,
     pub dropped_per_second: f64,
+    /// Responses that a client has lost since it was created. `None`: the client runs on an older release.
+    pub lost_responses: Option<u64>,
 }
 
 /// What a subscription or service does with the messages that are sent to it.
@@ -98,6 +101,7 @@ impl Counters {
                     let counters = SenderCounters {
                         total: ring::newest(hot.head()),
                         dropped: stats.dropped,
+                        lost_responses: stats.lost,
                         ..Default::default()
                     };
                     senders.insert(detail.slot, counters);
@@ -140,6 +144,7 @@ impl Counters {
             per_second: slow.or_else(exact).unwrap_or(count as f64 / seconds),
             dropped: now.dropped,
             dropped_per_second: now.dropped.saturating_sub(old.dropped) as f64 / seconds,
+            lost_responses: now.lost_responses,
         }
     }
 

@@ -156,6 +156,16 @@ impl<'a> Endpoint<'a> {
         self.domain.now.jitter(&self.domain.before, self.detail.slot).filter(|_| self.sent().per_second > 0.0)
     }
 
+    /// How many messages this subscription, requests this service, or responses this client has lost, although its QoS
+    /// would have kept them. `None` for a publisher, and for an older release.
+    pub fn lost(self) -> Option<u64> {
+        match self.detail.kind {
+            Kind::Subscription | Kind::Service => self.received().stats.lost,
+            Kind::Client => self.sent().lost_responses,
+            Kind::Publisher | Kind::Node => None,
+        }
+    }
+
     /// What this subscription or service has taken and missed.
     pub fn received(self) -> Received {
         self.domain.now.received(&self.domain.before, self.detail.slot)

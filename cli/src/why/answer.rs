@@ -35,7 +35,7 @@ impl Verdict {
     /// The verdict for a finding with this cause.
     fn of(cause: &str) -> Verdict {
         match cause {
-            "clock" | "stamp" | "log-flood" => Verdict::YesBut,
+            "clock" | "stamp" | "log-flood" | "lost" => Verdict::YesBut,
             "slow-reader" => Verdict::Partly,
             _ => Verdict::No,
         }

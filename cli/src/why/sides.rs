@@ -147,6 +147,9 @@ pub fn json<'a>(endpoints: impl Iterator<Item = (&'a Topic<'a>, Endpoint<'a>)>) 
         object["stopped"] = json!(process.map(|process| process.is_stopped));
         object["cpu_percent"] = json!(end.cpu_percent());
         object["copying"] = json!(Copying::of(topic, end).map(Copying::word));
+        if end.detail.kind != Kind::Publisher {
+            object["lost"] = json!(end.lost());
+        }
         match end.detail.kind {
             Kind::Publisher | Kind::Client => add_sent(&mut object, end),
             _ => add_received(&mut object, topic, end),

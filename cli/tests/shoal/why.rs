@@ -168,3 +168,23 @@ fn the_rule_of_a_bridge_is_named_also_if_the_topic_works_locally() {
     assert!(said.starts_with("Yes: "), "{said}");
     assert!(said.contains("Also: the bridge robot keeps topic:/x from crossing, by --deny /x"), "{said}");
 }
+
+#[test]
+fn lost_messages_are_reported_although_no_later_message_arrives() {
+    let root = Root::new();
+    let (mut talker, mut listener) = (Peer::start(&root, "a; pub /x"), Peer::start(&root, "b; sub /x"));
+    (0..3).for_each(|_| talker.publish());
+    // Without the publisher's only segment, the subscription finds none of the messages.
+    let files = std::fs::read_dir(root.domain()).expect("the domain").flatten().map(|entry| entry.path());
+    for segment in files.filter(|path| path.extension().is_some_and(|extension| extension == "0")) {
+        std::fs::remove_file(segment).expect("the segment");
+    }
+    listener.take();
+    let said = why(&root, &["/x"]);
+    let finding = said["findings"].as_array().expect("findings").iter().find(|finding| finding["cause"] == "lost");
+    assert!(finding.is_some(), "{said:#}");
+    let reader = said["endpoints"].as_array().expect("endpoints").iter().find(|end| end["taken"].is_u64());
+    assert_eq!(reader.map(|reader| (&reader["lost"], &reader["missed"])), Some((&3.into(), &3.into())), "{said:#}");
+    let text = String::from_utf8(root.shoal(&["why", "/x"]).stdout).expect("UTF-8");
+    assert!(text.contains("/b has lost 3 messages of /x"), "{text}");
+}

@@ -114,10 +114,10 @@ fn a_context_entry() {
 fn the_capabilities() {
     use Capability::*;
     assert_eq!(
-        [LockStep, MemoryShortage, Ages, ProxyLiveliness, TestOnly].map(|capability| capability as u8),
-        [0, 1, 2, 3, 31]
+        [LockStep, MemoryShortage, Ages, ProxyLiveliness, Losses, TestOnly].map(|capability| capability as u8),
+        [0, 1, 2, 3, 4, 31]
     );
-    assert_eq!(Capabilities::OWN.word(0), 0b1111 | u64::from(cfg!(feature = "test-capability")) << 31);
+    assert_eq!(Capabilities::OWN.word(0), 0b1_1111 | u64::from(cfg!(feature = "test-capability")) << 31);
 }
 
 #[test]
@@ -172,7 +172,9 @@ fn a_record() {
     record.took(9);
     (0..2).for_each(|_| record.rejected());
     record.dropped();
+    record.lost(3);
     let age = record.last_age();
     let ages = ((age + 500) / 1000) << 24 | 1;
-    assert_eq!(written(&words), [(704, 5), (712, 0x3_0102), (720, 9), (728, 2), (736, 1), (744, age), (752, ages)]);
+    let expected = [(704, 5), (712, 0x3_0102), (720, 9), (728, 2), (736, 1), (744, age), (752, ages), (760, 3)];
+    assert_eq!(written(&words), expected);
 }

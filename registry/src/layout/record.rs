@@ -12,6 +12,7 @@
 //!        92   of a publisher or client: how many samples it dropped because shared memory was short
 //!        93   of a data reader: how old the newest sample that it took was at the take, in ns
 //!        94   of a data reader: the sum and count of such ages (`Ages`)
+//!        95   of a subscription, service or client: how many samples it lost although its QoS would have kept them
 //! ```
 //! Word 89 stays after the slot was freed, until another tenant fills the slot.
 
@@ -20,7 +21,7 @@ use crate::ident::Kind;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::{AtomicU64, Ordering};
 
-const WORDS: usize = 7;
+const WORDS: usize = 8;
 /// Where the record is among the words of the detail slot.
 const RECORD: std::ops::Range<usize> = 88..88 + WORDS;
 
@@ -32,6 +33,7 @@ const LOST_ON_THE_WAY: usize = REJECTED;
 const DROPPED: usize = 4;
 const LAST_AGE: usize = 5;
 const AGES: usize = 6;
+const LOST: usize = 7;
 
 /// The bit of [`GONE`] which says that the process ended without a shutdown.
 const DIED: u64 = 1 << 8;
@@ -87,6 +89,11 @@ impl Record<'_> {
     /// Counts messages of a remote publisher that its proxy will never publish.
     pub fn count_lost_on_the_way(self, count: u64) {
         self.store(LOST_ON_THE_WAY, self.lost_on_the_way().saturating_add(count));
+    }
+
+    /// Counts samples that the endpoint lost although its QoS would have kept them.
+    pub fn lost(self, count: u64) {
+        self.store(LOST, self.load(LOST).saturating_add(count));
     }
 
     /// Counts a sample that the data writer dropped because shared memory was short.
@@ -153,6 +160,11 @@ impl Record<'_> {
     /// How many messages of a remote publisher its proxy will never publish. Subscriptions add them to their lost event.
     pub fn lost_on_the_way(self) -> u64 {
         self.load(LOST_ON_THE_WAY)
+    }
+
+    /// How many samples the endpoint has lost although its QoS would have kept them.
+    pub fn losses(self) -> u64 {
+        self.load(LOST)
     }
 
     /// How many samples the data writer has dropped because shared memory was short.

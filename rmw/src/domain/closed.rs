@@ -34,15 +34,19 @@ pub(crate) struct Memory {
 }
 
 impl Memory {
+    /// Frees the rings, except the samples which readers are still using. `descriptor` is the word that tells readers
+    /// where the ring is.
+    fn close_rings(&mut self, registry: &Registry, descriptor: &AtomicU64) {
+        let hold = &mut |chunk| registry.hazard_held_by_any(chunk);
+        self.writers.retain_mut(|writer| !writer.close(&mut self.cache, descriptor, hold));
+        self.cache.shrink(0);
+    }
+
     /// Frees all memory except that of the samples which readers are still using. Returns whether nothing is left.
     fn free(&mut self, registry: &Registry) -> bool {
-        // `close` clears the word that tells readers where the ring is. The real word was in the registry slot, which
-        // is already released, so `close` gets a dummy.
-        let descriptor = AtomicU64::new(0);
-        let hold = &mut |chunk| registry.hazard_held_by_any(chunk);
-        self.writers.retain_mut(|writer| !writer.close(&mut self.cache, &descriptor, hold));
+        // The real descriptor was in the registry slot, which is already released.
+        self.close_rings(registry, &AtomicU64::new(0));
         self.table.take().into_iter().for_each(|block| self.cache.free_later(block));
-        self.cache.shrink(0);
         let (dir, context) = (registry.dir(), registry.context_id());
         self.queue.take().into_iter().for_each(|endpoint| queue::remove(dir, context, endpoint));
         self.journal.take().into_iter().for_each(|endpoint| notice::remove(dir, context, endpoint));
@@ -119,13 +123,19 @@ impl ClosedWriters {
     fn free(&self, list: &mut List, unread: Unread) {
         let (registry, mut has_freed) = (&*self.registry, false);
         list.closed.retain_mut(|Closed { slot, memory }| {
-            let evicts =
-                |slot: &SlotId| unread == Unread::Evict && memory.is_large() && registry.may_lose_samples(slot.index);
-            if let Some(done) = slot.take_if(|slot| registry.is_drained(*slot) || evicts(slot)) {
+            if let Some(done) = slot.take_if(|slot| registry.is_drained(*slot)) {
                 registry.withdraw(done);
             }
-            has_freed |= slot.is_none();
-            slot.is_some() || !memory.free(registry)
+            let Some(slot) = slot else {
+                has_freed = true;
+                return !memory.free(registry);
+            };
+            let evicts = unread == Unread::Evict && memory.is_large() && registry.may_lose_samples(slot.index);
+            if let Some(hot) = registry.hot(slot.index).filter(|_| evicts) {
+                memory.close_rings(registry, hot.ring());
+                has_freed = true;
+            }
+            true
         });
         let mut arena = self.arena.lock();
         if has_freed || arena.leaving() > KEEP {

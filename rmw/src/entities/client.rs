@@ -14,6 +14,7 @@ use crate::domain::sender::CallsBack;
 use crate::domain::watch::Watch;
 use crate::entities::endpoint::{enter, unread_per_peer, Entry};
 use crate::entities::node::Node;
+use crate::entities::warning::Warning;
 use crate::reading::response_reader::{Inbox, ResponseReader};
 use crate::values::error::Result;
 use crate::values::message::{Outgoing, ServiceInfo, Sink, TypeInfo};
@@ -29,8 +30,8 @@ pub struct Client {
     gid: [u8; 16],
     /// Whether the client has logged that a service of its name does not match.
     has_warned: AtomicBool,
-    /// Whether the client has logged that it drops requests.
-    has_dropped: AtomicBool,
+    dropped_requests: Warning,
+    lost_responses: Warning,
     // Keeps the node in the graph as long as its client exists.
     _node: Arc<Node>,
 }
@@ -50,8 +51,16 @@ impl Client {
         let inbox = Arc::new(Inbox { context: context.clone(), reader });
         let (on_new, data_writer) =
             (Watch::new(context, entered.slot, CallbackKind::Messages), DataWriter::new(context, offer, None));
-        let (has_warned, has_dropped) = (AtomicBool::new(false), AtomicBool::new(false));
-        let client = Self { on_new, data_writer, inbox, gid, has_warned, has_dropped, _node: node.clone() };
+        let client = Self {
+            on_new,
+            data_writer,
+            inbox,
+            gid,
+            has_warned: AtomicBool::new(false),
+            dropped_requests: Warning::dropped_requests(),
+            lost_responses: Warning::lost_responses(),
+            _node: node.clone(),
+        };
         client.warn_once_of_mismatch();
         Ok(Arc::new(client))
     }
@@ -73,22 +82,8 @@ impl Client {
         let _calls = CallsBack(self.data_writer.context());
         self.context().note_request(self.slot());
         let sequence = self.data_writer.send(message)?;
-        if self.registry().record(self.data_writer.slot()).is_some_and(|record| record.drops() > 0) {
-            self.warn_once_of_drops();
-        }
+        self.dropped_requests.check(self.registry(), self.slot());
         Ok(i64::try_from(sequence).unwrap_or(i64::MAX))
-    }
-
-    #[cold]
-    fn warn_once_of_drops(&self) {
-        if self.has_dropped.swap(true, Ordering::Relaxed) {
-            return;
-        }
-        log::warn!(
-            "a client of {} drops its oldest requests, because the server has not taken them and shared memory is \
-             short; wait for responses before sending more, or make /dev/shm larger (docker run --shm-size)",
-            self.registry().detail(self.data_writer.slot()).map(|own| own.name).unwrap_or_default()
-        );
     }
 
     /// Takes the next response to a request of this client; `Ok(None)` when there is none.
@@ -96,9 +91,12 @@ impl Client {
     /// # Errors
     /// The error of `sink`, the function that receives the response. The response is consumed anyway.
     pub fn take(&self, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
-        let _using = self.data_writer.context().using()?;
+        let using = self.context().using()?;
         self.context().note_take(self.slot());
-        self.inbox.reader.lock().take(self.data_writer.context(), sink)
+        let taken = self.inbox.reader.lock().take(self.context(), sink);
+        drop(using);
+        self.lost_responses.check(self.registry(), self.slot());
+        taken
     }
 
     /// Works like [`take`](Self::take), but appends the response to `out` as it was sent: the encapsulation header,

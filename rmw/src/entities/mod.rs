@@ -9,3 +9,4 @@ pub(crate) mod node;
 pub(crate) mod publisher;
 pub(crate) mod service;
 pub(crate) mod subscription;
+mod warning;

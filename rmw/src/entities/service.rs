@@ -14,6 +14,7 @@ use crate::domain::sender::CallsBack;
 use crate::domain::watch::Watch;
 use crate::entities::endpoint::{enter, unread_per_peer, Entry};
 use crate::entities::node::Node;
+use crate::entities::warning::Warning;
 use crate::reading::data_reader::setup::ReaderSetup;
 use crate::reading::data_reader::DataReader;
 use crate::values::error::Result;
@@ -25,6 +26,7 @@ pub struct Service {
     on_new: Watch,
     data_reader: DataReader,
     responses: Mutex<Responses>,
+    lost_requests: Warning,
     // Keeps the node in the graph as long as its service exists.
     _node: Arc<Node>,
 }
@@ -49,7 +51,13 @@ impl Service {
         warn_of_mismatch(context.registry(), entered.slot, Kind::Client, entered.channel, &qos);
         let responses = Mutex::new(Responses::new(context, entered.slot));
         let on_new = Watch::new(context, entered.slot, CallbackKind::Messages);
-        Ok(Arc::new(Self { on_new, data_reader, responses, _node: node.clone() }))
+        Ok(Arc::new(Self {
+            on_new,
+            data_reader,
+            responses,
+            lost_requests: Warning::lost_requests(),
+            _node: node.clone(),
+        }))
     }
 
     /// Takes the oldest request; `Ok(None)`: there is none.
@@ -57,7 +65,9 @@ impl Service {
     /// # Errors
     /// The error of `sink`, the function that receives the request. The request is consumed anyway.
     pub fn take(&self, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
-        let Some(taken) = self.data_reader.take(sink)? else { return Ok(None) };
+        let taken = self.data_reader.take(sink)?;
+        self.lost_requests.check(self.registry(), self.slot());
+        let Some(taken) = taken else { return Ok(None) };
         let client = gid(taken.context_id, Kind::Client, taken.endpoint);
         taken.source.slot().inspect(|slot| self.responses.lock().remember(self.context(), client, *slot));
         Ok(Some(ServiceInfo {

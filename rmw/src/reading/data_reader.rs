@@ -144,6 +144,10 @@ impl DataReader {
         }
         // Clear the marks of the classes that have nothing unread now. Their data writers keep the samples until then.
         state.queue.prune();
+        if matches!(taken, Ok(None)) {
+            // The take may have found only samples that are gone, and no later sample may come.
+            state.queue.report_intake();
+        }
         taken
     }
 

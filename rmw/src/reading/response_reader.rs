@@ -223,7 +223,12 @@ impl ResponseReader {
         }
         let Some(head) = self.head(context, index)? else { return Ok(None) };
         let service = &mut self.services[index];
-        service.watermark = service.watermark.max(head.saturating_sub(self.depth));
+        let skipped = head.saturating_sub(self.depth).saturating_sub(service.watermark);
+        service.watermark += skipped;
+        // Only a client that has asked for a small depth expects that newer responses replace older ones.
+        if skipped > 0 && self.depth == u64::from(SERVICE_DEPTH) {
+            count_lost(context, self.client, skipped);
+        }
         Ok((head > service.watermark).then_some(service.watermark + 1))
     }
 
@@ -269,6 +274,9 @@ impl ResponseReader {
             return Ok(None);
         }
         service.watermark = sequence;
+        if read.is_none() {
+            count_lost(context, self.client, 1);
+        }
         Ok(read)
     }
 
@@ -296,5 +304,12 @@ impl ResponseReader {
                 unread::finish(hot.draining(), bit);
             }
         }
+    }
+}
+
+#[cold]
+fn count_lost(context: &Context, client: SlotId, count: u64) {
+    if let Some(record) = context.registry().record(client) {
+        record.lost(count);
     }
 }

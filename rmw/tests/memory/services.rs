@@ -42,7 +42,8 @@ fn requests_for_a_service_that_never_takes_leave_room_for_a_camera() {
         send(&publisher(&process(domain), "/image", depth(5)), vec![1; SIZE / 8]);
         let kept: Vec<u8> = std::iter::from_fn(|| request(&server)).map(|(body, _)| body[0]).collect();
         assert!(kept.len() > SHARE && Vec::from_iter(1..=100).ends_with(&kept), "{kept:?}");
-        assert_eq!(logged::said().iter().filter(|line| line.contains("/detect")).count(), 1, "the client says so once");
+        let said = |text: &str| logged::said().iter().filter(|line| line.contains(text)).count();
+        assert_eq!((said("a client of /detect drops"), said("the server of /detect has lost")), (1, 1));
         ask(1);
         assert_eq!(echo(&server), 1);
     });

@@ -176,8 +176,33 @@ fn cameras_that_end_with_unread_images_leave_room_for_the_next_one() {
         (1..=12).for_each(|number| film(&publisher(&restarting, "/image", depth(5)), number..=number));
         drop(restarting);
         (13..=24).for_each(|number| film(&publisher(&process(domain), "/image", depth(5)), number..=number));
-        assert_eq!(numbers(&viewer).last(), Some(&24));
+        let taken = numbers(&viewer);
+        assert_eq!((taken.last(), taken.len() as u64 + lost(&viewer)), (Some(&24), 24));
     });
+}
+
+/// A publisher sends a burst that its reader does not take, and ends. Then another topic needs nearly all memory.
+fn the_last_messages_count_as_lost(size: usize, ends_with_its_context: bool) {
+    in_small_memory(|domain| {
+        let (robot, count) = (process(domain), 3 * IMAGE / size);
+        let viewer = subscription(&process(domain), "/image", depth(10_000));
+        let camera = publisher(&robot, "/image", depth(5));
+        (0..count).for_each(|_| assert!(send(&camera, vec![1; size]) > 0));
+        drop(camera);
+        let _robot = (!ends_with_its_context).then_some(robot);
+        send(&publisher(&process(domain), "/map", depth(1)), vec![1; SIZE - IMAGE]);
+        assert_eq!((numbers(&viewer), lost(&viewer)), (vec![], count as u64));
+    });
+}
+
+#[test]
+fn the_last_images_of_an_ended_process_count_as_lost() {
+    the_last_messages_count_as_lost(IMAGE, true);
+}
+
+#[test]
+fn the_last_short_messages_of_an_ended_process_count_as_lost() {
+    the_last_messages_count_as_lost(4096, true);
 }
 
 #[test]

@@ -16,7 +16,7 @@ use std::cell::Cell;
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
-use shoal_registry::{gid, Found, History, HotCell, Kind, Registry, SlotId, SlotState};
+use shoal_registry::{gid, Found, History, HotCell, Kind, Registry, SlotId, SlotState, SERVICE_DEPTH};
 use shoal_shm::arena::Cache;
 use shoal_shm::credit::{self, AckTable};
 use shoal_shm::sync::Ordering;
@@ -551,9 +551,11 @@ impl Sources {
         self.list[index].counted = self.list[index].watermark;
     }
 
-    /// Counts samples that were skipped because more came than are kept. They count as lost only with KEEP_ALL.
+    /// Counts samples that were skipped because more came than are kept. They count as lost with KEEP_ALL, and for a
+    /// service that has not asked for a small depth.
     pub(super) fn count_skipped(&mut self, count: u64) {
-        self.count_missed(count, self.setup.qos.history == History::KeepAll);
+        let keeps_all_requests = self.setup.data_writers == Kind::Client && self.window == u64::from(SERVICE_DEPTH);
+        self.count_missed(count, self.setup.qos.history == History::KeepAll || keeps_all_requests);
     }
 
     /// Counts a sample that could not be read. The sample is lost if it is still within the window.
@@ -584,6 +586,9 @@ impl Sources {
         self.missed = self.missed.wrapping_add(count);
         if is_lost {
             self.lost = self.lost.saturating_add(count);
+            if let Some(record) = self.registry.record(self.setup.slot) {
+                record.lost(count);
+            }
             // Another thread may be waiting for the MESSAGE_LOST event.
             self.registry.doorbell().wake();
         }
