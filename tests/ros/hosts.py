@@ -8,7 +8,19 @@ import time
 import traceback
 from typing import Callable
 
-from scenes import answers, dds, dds_changes, dds_forward, dds_speed, discovery, faults, fleet, history, speed
+from scenes import (
+    answers,
+    dds,
+    dds_changes,
+    dds_cyclone,
+    dds_forward,
+    dds_speed,
+    discovery,
+    faults,
+    fleet,
+    history,
+    speed,
+)
 from scenes.stage import Stage
 from support.case import Skip
 
@@ -29,6 +41,7 @@ SCENES: dict[str, Callable[[Stage], None]] = {
     "dds-changes": dds_changes.endpoints_come_and_go,
     "dds-bridges": dds.several_bridges,
     "dds-forward": dds_forward.forward,
+    "dds-cyclone": dds_cyclone.plain_peer,
     "dds-nodes": dds_speed.many_nodes,
     "dds-speed": dds_speed.compared_with_dds,
     "dds-viewer-speed": dds_speed.stopped_viewer,

@@ -70,12 +70,14 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     scenes(&built.prefix, lib, &[bridge, dds_bridge], &choice, |scene| !cases::is_chosen(scene, NOT_IN_TESTS))
 }
 
-/// Installs the programs that create networks. For users other than root, each scene reports why it is skipped.
+/// Installs the programs that create networks, and Cyclone DDS. For users other than root, each scene reports why it is
+/// skipped.
 pub fn install_programs() -> Result<(), Failure> {
     if machine::can_install() {
         machine::ensure("ip", &["iproute2"])?;
         machine::ensure("nft", &["nftables"])?;
         machine::ensure("sysctl", &["procps"])?;
+        machine::ensure("/usr/bin/idlc", &["cyclonedds-dev", "cyclonedds-tools"])?;
     }
     Ok(())
 }
