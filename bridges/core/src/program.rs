@@ -136,7 +136,7 @@ fn show(domain_id: usize, as_json: bool) -> Result<(), Failure> {
     let options = ContextOptions { domain_id, enclave, discovery, security_enforced: false };
     let (bridges, mut out) = (status(&*Context::new(options)?)?, std::io::stdout().lock());
     let written = if as_json {
-        writeln!(out, "{}", serde_json::to_string_pretty(&bridges)?)
+        writeln!(out, "{}", in_ascii(&serde_json::to_string_pretty(&bridges)?))
     } else if bridges.is_empty() {
         writeln!(out, "no bridge in domain {domain_id}; start one with `shoal bridge`")
     } else {
@@ -144,4 +144,27 @@ fn show(domain_id: usize, as_json: bool) -> Result<(), Failure> {
     };
     // A closed pipe is not an error: a program such as `head` has read all that it needs.
     written.or_else(|reason| if reason.kind() == ErrorKind::BrokenPipe { Ok(()) } else { Err(reason.into()) })
+}
+
+/// The same JSON with an escape sequence for each character beyond ASCII. A terminal acts on some of those characters,
+/// and peers choose the names in the status.
+fn in_ascii(json: &str) -> String {
+    let escape = |unit: u16| match u8::try_from(unit) {
+        Ok(byte @ ..0x7f) => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    };
+    json.encode_utf16().map(escape).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_json_of_a_status_keeps_each_name_and_has_no_control_character() {
+        let name = "/a\x1b\x7f\u{9b}\u{202e}\u{1f41f}";
+        let json = in_ascii(&serde_json::to_string_pretty(name).expect("JSON"));
+        assert!(json.chars().all(|c| c.is_ascii_graphic()), "{json}");
+        assert_eq!(serde_json::from_str::<String>(&json).expect("JSON"), name);
+    }
 }
