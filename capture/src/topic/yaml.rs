@@ -44,16 +44,19 @@ pub(crate) fn read_text(path: &Path) -> std::io::Result<String> {
     String::from_utf8(read_bytes(path)?).map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))
 }
 
-/// Reads a YAML file that a person has written. An editor may have saved it as UTF-16, or with comments in Latin-1.
+/// Reads a YAML file that a person has written. An editor may have saved it as UTF-16, or with comments in Latin-1, and
+/// text from a web page may have no-break spaces.
 pub(crate) fn read_edited_text(path: &Path) -> std::io::Result<String> {
     let bytes = read_bytes(path)?;
-    let unit: fn([u8; 2]) -> u16 = match bytes[..] {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return Ok(String::from_utf8_lossy(&bytes).into_owned()),
+    let utf16 = |unit: fn([u8; 2]) -> u16| {
+        String::from_utf16_lossy(&bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect::<Vec<_>>())
     };
-    let units: Vec<_> = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
-    Ok(String::from_utf16_lossy(&units))
+    let text = match bytes[..] {
+        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
+        _ => String::from_utf8_lossy(&bytes).into_owned(),
+    };
+    Ok(text.replace('\u{a0}', " "))
 }
 
 fn read_bytes(path: &Path) -> std::io::Result<Vec<u8>> {
