@@ -22,6 +22,9 @@ pub enum Problem {
     /// `play` has already reported which messages are missing.
     #[error("not all of the bag was played")]
     NotAllPlayed,
+    /// `play` has already reported which subscriptions have lost messages.
+    #[error("not all messages have arrived")]
+    NotAllDelivered,
     /// `play` has found nothing to send.
     #[error("no message was played; `shoal info` shows the topics and times of the bag")]
     NothingPlayed,
@@ -87,6 +90,7 @@ impl Problem {
             | Problem::BagsDiffer
             | Problem::DiskFull { .. }
             | Problem::NotAllPlayed
+            | Problem::NotAllDelivered
             | Problem::NothingPlayed
             | Problem::NotClosed { .. }
             | Problem::NotWhole(_)

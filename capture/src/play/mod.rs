@@ -5,11 +5,12 @@
 //! - `error`, `options`, `report`: the settings, errors and events of a player
 //! - `control`, `services`: what the two threads share, and how others control them
 //! - `latched`, `checks`, `reader`: the thread that reads
-//! - `pace`, `position`, `publishers`, `clock`, `lock_step`, `player`: the thread that publishes
+//! - `pace`, `position`, `publishers`, `delivery`, `clock`, `lock_step`, `player`: the thread that publishes
 
 mod checks;
 mod clock;
 pub(crate) mod control;
+mod delivery;
 pub(crate) mod error;
 mod latched;
 mod lock_step;

@@ -2,6 +2,7 @@
 
 use super::clock::{self, Clock};
 use super::control::{Control, Item, ALL};
+use super::delivery::Delivery;
 use super::error::{PlayError, Result};
 use super::lock_step::Stepper;
 use super::options::PlayOptions;
@@ -100,6 +101,7 @@ impl Player {
         if let Err(error) = &server {
             tell(PlayEvent::Note(format!("the player has no services: {error}")));
         }
+        let delivery = Delivery::begin(self.node.context())?;
         let mut end = self.play(tell);
         self.stepper = None;
         if end == PlayEnd::Finished && self.offers.iter().flatten().any(Offer::has_gap) {
@@ -109,11 +111,12 @@ impl Player {
         self.control.close();
         drop(server);
         let behind = if end == PlayEnd::Stopped { 0 } else { self.wait_for_acked()? };
+        let undelivered = delivery.undelivered(self.node.context(), &self.offers)?;
         if end == PlayEnd::Finished {
             let clock = self.clock.iter().map(|clock| &clock.offer);
             self.offers.iter().flatten().chain(clock).try_for_each(Offer::finish)?;
         }
-        Ok(self.report(end, behind))
+        Ok(PlayReport { undelivered, ..self.report(end, behind) })
     }
 
     /// Whether any subscription reads what is played.
@@ -261,6 +264,6 @@ impl Player {
     fn report(&self, end: PlayEnd, behind: usize) -> PlayReport {
         let unsent = self.offers.iter().flatten().filter(|offer| offer.unsent > 0);
         let unsent = unsent.map(|offer| (offer.name.clone(), offer.unsent, offer.reason.clone())).collect();
-        PlayReport { end, messages: self.messages, unsent, behind }
+        PlayReport { end, messages: self.messages, unsent, behind, undelivered: Vec::new() }
     }
 }

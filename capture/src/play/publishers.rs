@@ -15,7 +15,9 @@ const POLL_PERIOD: Duration = Duration::from_millis(50);
 pub(super) struct Offer {
     pub(super) name: String,
     /// `None`: the publisher could not be created.
-    publisher: Option<Arc<Publisher>>,
+    pub(super) publisher: Option<Arc<Publisher>>,
+    /// The size of all messages that were sent.
+    pub(super) bytes: u64,
     /// How many messages could not be sent. `reason` is the error of the first one.
     pub(super) unsent: u64,
     pub(super) reason: String,
@@ -27,12 +29,12 @@ impl Offer {
     pub(super) fn new(node: &Arc<Node>, name: String, type_name: &str, hash: Hash, qos: Qos) -> Result<Offer> {
         let ty = TypeInfo { name: type_name.to_owned(), hash, fixed_size: None, loanable_size: None };
         let publisher = Publisher::new(node, &name, ty, qos)?;
-        Ok(Offer { name, publisher: Some(publisher), unsent: 0, reason: String::new(), moves_clock: false })
+        Ok(Offer { name, publisher: Some(publisher), bytes: 0, unsent: 0, reason: String::new(), moves_clock: false })
     }
 
     /// A topic whose publisher could not be created. Its messages are counted as unsent.
     pub(super) fn refused(name: String, reason: Error) -> Offer {
-        Offer { name, publisher: None, unsent: 0, reason: reason.to_string(), moves_clock: false }
+        Offer { name, publisher: None, bytes: 0, unsent: 0, reason: reason.to_string(), moves_clock: false }
     }
 
     /// Creates the publisher of a bag topic under `name`. `installed` is the type's hash on this machine. Also returns
@@ -68,7 +70,10 @@ impl Offer {
             Some(publisher) => publisher.publish(&Serialized(data)).map_err(|error| error.to_string()),
             None => Err(self.reason.clone()),
         };
-        let Err(reason) = sent else { return true };
+        let Err(reason) = sent else {
+            self.bytes += data.len() as u64;
+            return true;
+        };
         if self.unsent == 0 {
             self.reason = reason;
         }

@@ -52,6 +52,35 @@ pub struct PlayReport {
     pub unsent: Vec<(String, u64, String)>,
     /// How many subscriptions had not taken every message when `wait_for_acked` ran out.
     pub behind: usize,
+    /// The reliable subscriptions that have not got every message.
+    pub undelivered: Vec<Undelivered>,
+}
+
+/// A reliable subscription that has not got every message of its topic when the playback ends. Messages that its own
+/// KEEP_LAST history has replaced do not count.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Undelivered {
+    /// The topic.
+    pub topic: String,
+    /// The full name of the subscription's node.
+    pub node: String,
+    /// How many messages the subscription has counted as lost.
+    pub lost: u64,
+    /// How many more messages the player has dropped, which the subscription may not have taken before.
+    pub possibly_lost: u64,
+    /// The subscription has not taken the last messages yet.
+    pub is_behind: bool,
+    /// The player has dropped messages of the topic because shared memory was short.
+    pub is_memory_short: bool,
+    /// The size of all messages that were played on the topic.
+    pub topic_bytes: u64,
+}
+
+impl Undelivered {
+    /// Whether messages are gone, and not only unread.
+    pub fn is_loss(&self) -> bool {
+        self.lost > 0 || self.possibly_lost > 0
+    }
 }
 
 /// Why a playback ended.

@@ -2,7 +2,9 @@
 
 use crate::format::count;
 use crate::status_line::StatusLine;
-use shoal_capture::{PlayEnd, PlayEvent, PlayProgress, PlayReport};
+use serde_json::{json, Value};
+use shoal_capture::{PlayEnd, PlayEvent, PlayProgress, PlayReport, Undelivered};
+use shoal_shm::arena::KEEP;
 use std::time::Duration;
 
 /// Prints the player's events.
@@ -36,6 +38,12 @@ impl Reporter {
             let messages = count(*messages as usize, "message");
             self.line.print(&format!("{messages} of {topic} could not be sent: {reason}"));
         }
+        for reader in &report.undelivered {
+            // A shortage of memory never removes the unread messages of an ended player that uses little memory.
+            if reader.is_loss() || reader.topic_bytes > KEEP || !self.quiet {
+                self.line.print(&undelivered(reader));
+            }
+        }
         if report.behind > 0 {
             let behind = count(report.behind, "subscription");
             self.line.print(&format!("{behind} did not take everything in time; increase --wait-for-all-acked"));
@@ -45,6 +53,51 @@ impl Reporter {
             self.line.print(&format!("{how} {}", count(report.messages as usize, "message")));
         }
     }
+}
+
+fn undelivered(reader: &Undelivered) -> String {
+    let Undelivered { topic, node, lost, possibly_lost, .. } = reader;
+    if !reader.is_loss() {
+        return format!(
+            "{node} has not taken all messages of {topic} yet; they stay readable unless shared memory gets short, \
+             and --wait-for-all-acked waits for them"
+        );
+    }
+    let amount = if *possibly_lost > 0 { "up to " } else { "" };
+    let messages = count((lost + possibly_lost) as usize, "message");
+    let cause = if reader.is_memory_short {
+        "shared memory is short; make /dev/shm larger (docker run --shm-size), or"
+    } else {
+        "more were waiting than a queue can hold;"
+    };
+    format!("{node} has lost {amount}{messages} of {topic}: {cause} use a lower --rate or --lock-step")
+}
+
+/// The summary as JSON. `warnings` are the notes of the playback.
+pub fn summary(report: &PlayReport, warnings: &[String]) -> Value {
+    let end = match report.end {
+        PlayEnd::Finished => "finished",
+        PlayEnd::Incomplete => "incomplete",
+        PlayEnd::Stopped => "stopped",
+    };
+    let unsent =
+        report.unsent.iter().map(|(topic, count, reason)| json!({"topic": topic, "messages": count, "reason": reason}));
+    let undelivered = report.undelivered.iter().map(|reader| {
+        json!({
+            "topic": reader.topic,
+            "node": reader.node,
+            "lost": reader.lost,
+            "possibly_lost": reader.possibly_lost,
+            "behind": reader.is_behind,
+        })
+    });
+    json!({
+        "end": end,
+        "messages": report.messages,
+        "unsent": unsent.collect::<Vec<_>>(),
+        "undelivered": undelivered.collect::<Vec<_>>(),
+        "warnings": warnings,
+    })
 }
 
 fn progress(now: &PlayProgress) -> String {

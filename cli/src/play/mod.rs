@@ -12,11 +12,13 @@ mod signals;
 
 pub use options::Options;
 
+use crate::format::plain_json;
 use crate::problem::Problem;
 use crate::{place, ros2_bag};
 use keys::Keyboard;
 use line::Reporter;
-use shoal_capture::{PlayEnd, Player};
+use shoal_capture::{PlayEnd, PlayEvent, Player, Undelivered};
+use std::io::Write;
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     ros2_bag::explain_dash_d(Some(place.domain()));
@@ -24,7 +26,13 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let keyboard = if options.disable_keyboard_controls { None } else { Keyboard::open(&player.control()) };
     signals::obey(player.control())?;
     let reporter = Reporter::new(options.is_quiet());
-    let report = player.run(&mut |event| reporter.tell(&event))?;
+    let mut warnings = Vec::new();
+    let report = player.run(&mut |event| {
+        reporter.tell(&event);
+        if let PlayEvent::Note(text) = event {
+            warnings.push(text);
+        }
+    })?;
     reporter.close(&report);
     drop(keyboard);
     if report.end != PlayEnd::Finished && player.has_readers() {
@@ -32,9 +40,17 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         // not mistake what they received for the whole bag.
         std::mem::forget(player);
     }
-    match report.end == PlayEnd::Incomplete || report.behind > 0 || !report.unsent.is_empty() {
-        true => Err(Problem::NotAllPlayed),
-        false if report.end == PlayEnd::Finished && report.messages == 0 => Err(Problem::NothingPlayed),
-        false => Ok(()),
+    if options.json {
+        // A closed pipe must not turn a loss into success.
+        let _ = writeln!(std::io::stdout(), "{}", plain_json(&line::summary(&report, &warnings)));
+    }
+    if report.end == PlayEnd::Incomplete || report.behind > 0 || !report.unsent.is_empty() {
+        Err(Problem::NotAllPlayed)
+    } else if report.undelivered.iter().any(Undelivered::is_loss) {
+        Err(Problem::NotAllDelivered)
+    } else if report.end == PlayEnd::Finished && report.messages == 0 {
+        Err(Problem::NothingPlayed)
+    } else {
+        Ok(())
     }
 }

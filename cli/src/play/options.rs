@@ -116,6 +116,9 @@ pub struct Options {
     /// Do not listen to keys
     #[arg(long)]
     pub disable_keyboard_controls: bool,
+    /// At the end, print one JSON object: what was played, and what has not arrived
+    #[arg(long)]
+    pub json: bool,
     /// Print nothing but problems
     #[arg(long, short)]
     quiet: bool,

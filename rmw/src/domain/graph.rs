@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use shoal_registry::{Detail, Kind, Qos, SlotId, SlotState};
+use shoal_registry::{Capability, Detail, Kind, Qos, SlotId, SlotState};
 use shoal_shm::wait::is_real_time;
 
 use crate::domain::context::Context;
@@ -65,6 +65,22 @@ fn live<'a>(context: &'a Context, kinds: &'a [Kind]) -> Result<impl Iterator<Ite
 /// The context was shut down or belongs to a parent process.
 pub fn entries(context: &Context) -> Result<Vec<Detail>> {
     Ok(live(context, &Kind::ALL)?.collect())
+}
+
+/// How many messages a publisher, or requests a client, has dropped because shared memory was short. Its readers may have
+/// taken some of them before.
+pub fn dropped_by(context: &Context, writer: &Detail) -> u64 {
+    let registry = context.registry();
+    let is_counted = registry.capabilities_of(writer.ctx, writer.ctx_id).has(Capability::MemoryShortage);
+    registry.record(writer.slot).filter(|_| is_counted).map_or(0, |record| record.drops())
+}
+
+/// How many messages a subscription has lost although its QoS would have kept them. It counts them when it takes.
+/// `None`: the subscription runs on an older release.
+pub fn lost_by(context: &Context, subscription: &Detail) -> Option<u64> {
+    let registry = context.registry();
+    let is_counted = registry.capabilities_of(subscription.ctx, subscription.ctx_id).has(Capability::Losses);
+    registry.record(subscription.slot).filter(|_| is_counted).map(|record| record.losses())
 }
 
 /// Every node. A name that several nodes share is listed once for each of them.

@@ -19,5 +19,6 @@ mod playing;
 mod repairing;
 mod robot;
 mod services;
+mod short_memory;
 mod splits;
 mod written;

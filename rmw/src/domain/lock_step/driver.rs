@@ -11,6 +11,7 @@ use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 use shoal_shm::turn::{Turn, TurnEnd};
 
+use super::losses::{Loss, Losses};
 use super::members::{matches, Member};
 use super::schedule::CHECK_PERIOD;
 use crate::domain::adaptive_spin::{self, SlowWait};
@@ -58,6 +59,9 @@ pub enum StepError {
         "{0} has not taken its messages of {1} within {2:?}; a callback is blocked, or the node has stopped spinning"
     )]
     Unread(String, String, Duration),
+    /// This node has lost this many messages of this topic or service, for this reason.
+    #[error("{0} has lost {1} messages of {2}: {3}; make /dev/shm larger (docker run --shm-size)")]
+    Lost(String, u64, String, &'static str),
     /// This node has died or left.
     #[error("{0} has ended during the run; if that is expected, name it with --leave-out")]
     Gone(String),
@@ -106,6 +110,7 @@ pub struct LockStep {
     options: StepOptions,
     first_turn: Turn,
     members: Vec<Member>,
+    losses: Losses,
     /// The value of the graph's change counter when `members` was read.
     generation: Option<u64>,
     /// When [`audit`](Self::audit) last ran. `None`: the first step has not begun.
@@ -134,6 +139,7 @@ impl LockStep {
             options,
             first_turn: Turn::first(run, registry.context_index()),
             members: Vec::new(),
+            losses: Losses::default(),
             generation: None,
             audited: None,
             warnings: Vec::new(),
@@ -163,7 +169,7 @@ impl LockStep {
     /// Lets the nodes work, one at a time, until they have handled all that was published.
     ///
     /// # Errors
-    /// A node hangs or has ended, or `is_stopped` has returned true. The run cannot go on after that.
+    /// A node hangs, has ended or has lost messages, or `is_stopped` has returned true. The run cannot go on after that.
     pub fn settle(&mut self, is_stopped: &dyn Fn() -> bool) -> Result<()> {
         let timer = &mut StepTimer::new(self.options.timeout, is_stopped);
         let mut with_ignored = true;
@@ -182,6 +188,12 @@ impl LockStep {
                     self.give_turn(index, u16::MAX, timer)?;
                 }
             }
+        }
+        for Loss { node, name, count, cause } in self.losses.of_step(&self.context, &self.members) {
+            if let Some(cause) = cause {
+                return Err(StepError::Lost(node, count, name, cause));
+            }
+            self.warn(format!("{node} misses messages of {name}, because its queue overflows; give it a larger depth"));
         }
         if self.audited.is_none_or(|audited| audited.elapsed() >= AUDIT_PERIOD) {
             self.audit()?;

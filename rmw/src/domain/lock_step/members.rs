@@ -25,8 +25,8 @@ const NEGLECT: Duration = Duration::from_secs(1);
 
 /// A subscription, service or client.
 pub(super) struct Input {
-    slot: SlotId,
-    kind: Kind,
+    pub(super) slot: SlotId,
+    pub(super) kind: Kind,
     pub(super) name: String,
     pub(super) node: String,
     /// The input still had messages at the end of its context's last turn.

@@ -16,17 +16,20 @@
 //!
 //! # Why nothing is lost
 //! The player publishes only between steps. Within a step, several messages may be sent to one subscription before its
-//! turn. So each subscription that a thread waits for keeps all messages until the run ends.
+//! turn. So each subscription that a thread waits for keeps all messages until the run ends, and
+//! publishers drop none of them while shared memory has room. If a step does not fit, the run fails.
 //!
 //! # Why no node stays blocked
 //! A thread never sleeps in the gate for longer than [`CHECK_PERIOD`](schedule::CHECK_PERIOD). After that it asks the
 //! kernel whether the player lives. No lock is shared between processes.
 //!
 //! Files, lowest first: `threads` (what the kernel reports of this process), `schedule` (which thread runs next),
-//! `gate` (where threads wait for that), `members` (the contexts as the player sees them), `driver` (the player).
+//! `gate` (where threads wait for that), `members` (the contexts as the player sees them), `losses` (what they have not
+//! received), `driver` (the player).
 
 pub(crate) mod driver;
 pub(crate) mod gate;
+mod losses;
 mod members;
 pub(crate) mod schedule;
 mod threads;

@@ -1,0 +1,62 @@
+//! Which reliable subscriptions have not got all that the player has published.
+
+use super::publishers::Offer;
+use super::report::Undelivered;
+use shoal_rmw::{graph, Context, History, Result};
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
+
+/// How long subscriptions get to take the last messages before they count as behind.
+const GRACE: Duration = Duration::from_millis(250);
+
+/// How many messages each subscription had lost before the playback, by its GID.
+pub(super) struct Delivery(HashMap<[u8; 16], u64>);
+
+impl Delivery {
+    pub(super) fn begin(context: &Context) -> Result<Delivery> {
+        let entries = graph::entries(context)?;
+        Ok(Delivery(entries.iter().filter_map(|entry| Some((entry.gid, graph::lost_by(context, entry)?))).collect()))
+    }
+
+    /// The matched reliable subscriptions that have lost messages of `offers`, or have not taken all of them yet.
+    pub(super) fn undelivered(&self, context: &Context, offers: &[Option<Offer>]) -> Result<Vec<Undelivered>> {
+        let until = Instant::now() + GRACE;
+        for offer in offers.iter().flatten() {
+            offer.wait_for_acked(Some(until), &|| false)?;
+        }
+        let entries = graph::entries(context)?;
+        let by_gid: HashMap<_, _> = entries.iter().map(|entry| (entry.gid, entry)).collect();
+        let mut found = Vec::new();
+        for offer in offers.iter().flatten() {
+            let Some(publisher) = &offer.publisher else { continue };
+            let dropped = by_gid.get(&publisher.gid()).map_or(0, |own| graph::dropped_by(context, own));
+            for lag in publisher.stream().lag()?.into_iter().filter(|lag| lag.reliable) {
+                let Some(subscription) = by_gid.get(&lag.gid) else { continue };
+                let before = self.0.get(&lag.gid).copied().unwrap_or(0);
+                let mut lost = graph::lost_by(context, subscription).map(|lost| lost.saturating_sub(before));
+                // Otherwise whatever the subscription has lost came from another publisher.
+                if dropped == 0 && subscription.qos.history != History::KeepAll {
+                    lost = Some(0);
+                }
+                let is_behind = lag.messages != Some(0);
+                // A subscription counts its losses only when it takes, and one of an older release never does.
+                let may_lose = if is_behind || lost.is_none() { dropped } else { 0 };
+                let lost = lost.unwrap_or(0);
+                if lost > 0 || may_lose > 0 || is_behind {
+                    let node = entries.iter().find(|node| Some(node.slot) == subscription.node);
+                    let node = node.map(|node| format!("{}/{}", node.type_name.trim_end_matches('/'), node.name));
+                    found.push(Undelivered {
+                        topic: offer.name.clone(),
+                        node: node.unwrap_or_default(),
+                        lost,
+                        possibly_lost: may_lose.saturating_sub(lost),
+                        is_behind,
+                        is_memory_short: dropped > 0,
+                        topic_bytes: offer.bytes,
+                    });
+                }
+            }
+        }
+        Ok(found)
+    }
+}

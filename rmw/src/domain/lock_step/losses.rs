@@ -1,0 +1,85 @@
+//! Finds the messages that the nodes of a lock-step run have not received.
+//!
+//! A subscription, service or client counts what it misses when it takes. A step ends only when all have taken, so the
+//! player finds the losses of a step at its end.
+
+use std::collections::HashMap;
+
+use shoal_registry::{Capability, Intake, Kind, Registry, SlotId};
+use shoal_shm::sync::Ordering;
+
+use super::members::{Input, Member};
+use crate::domain::context::Context;
+use crate::domain::graph::dropped_by;
+
+/// Messages of one step that did not reach a node.
+pub(super) struct Loss {
+    pub(super) node: String,
+    /// The topic or service.
+    pub(super) name: String,
+    pub(super) count: u64,
+    /// Why the messages are lost. `None`: the QoS of the input allows that newer messages have replaced them.
+    pub(super) cause: Option<&'static str>,
+}
+
+/// What an input has not received since it was created.
+#[derive(Clone, Copy, Default)]
+struct Counts {
+    /// For any reason. This count wraps around.
+    missed: u32,
+    /// Although the input would have kept them.
+    lost: u64,
+    /// An executor has waited for the input, so the input keeps all messages.
+    keeps_all: bool,
+}
+
+/// The counts of each context that takes part, at the end of the last step.
+#[derive(Default)]
+pub(super) struct Losses(HashMap<u64, HashMap<SlotId, Counts>>);
+
+impl Losses {
+    /// The losses since the last call. In its first step a context counts what it missed before the run, so that step
+    /// is left out.
+    pub(super) fn of_step(&mut self, context: &Context, members: &[Member]) -> Vec<Loss> {
+        let mut losses = Vec::new();
+        for member in members.iter().filter(|member| member.last_turn.is_some()) {
+            let is_new = !self.0.contains_key(&member.id);
+            let known = self.0.entry(member.id).or_default();
+            for input in &member.inputs {
+                let Some(now) = counts(context.registry(), member, input) else { continue };
+                let before = known.insert(input.slot, now).unwrap_or_default();
+                if !is_new {
+                    losses.extend(loss(context, input, before, now));
+                }
+            }
+        }
+        losses
+    }
+}
+
+/// `None`: the input is gone.
+fn counts(registry: &Registry, member: &Member, input: &Input) -> Option<Counts> {
+    let hot = registry.hot(input.slot.index)?;
+    // A client has no intake word.
+    let missed = if input.kind == Kind::Client { 0 } else { Intake::of(hot.intake().load(Ordering::Relaxed)).missed };
+    let is_counted = registry.capabilities_of(member.index, member.id).has(Capability::Losses);
+    let lost = registry.record(input.slot).filter(|_| is_counted).map_or(0, |record| record.losses());
+    registry.slot_state(input.slot).map(|_| Counts { missed, lost, keeps_all: hot.doorbells() != 0 })
+}
+
+fn loss(context: &Context, input: &Input, before: Counts, now: Counts) -> Option<Loss> {
+    let lost = now.lost.saturating_sub(before.lost);
+    let count = lost.max(now.missed.wrapping_sub(before.missed).into());
+    if count == 0 || input.is_bookkeeping() {
+        return None;
+    }
+    let mut writers = context.registry().entries_of(&[Kind::Publisher, Kind::Client]);
+    let cause = if writers.any(|writer| writer.name == input.name && dropped_by(context, &writer) > 0) {
+        Some("shared memory is short, so their sender had to drop them")
+    } else if lost > 0 && before.keeps_all {
+        Some("shared memory is short, or one step has sent more than a queue can hold")
+    } else {
+        None
+    };
+    Some(Loss { node: input.node.clone(), name: input.name.clone(), count, cause })
+}
