@@ -196,7 +196,11 @@ impl RingMemory<'_> {
             // Check for dead processes: the readers for which the data writer keeps these samples may have been killed.
             registry.sweep();
         }
-        let share = if matches!(self.promise, Promise::Requests(_)) { space::share_of_client } else { space::share };
+        let share = if matches!(self.promise, Promise::Requests(_)) || registry.is_in_lock_step() {
+            space::share_of_client
+        } else {
+            space::share
+        };
         let share = registry.dir().space().map_or(u64::MAX, |found| share(found, owned));
         let granted = share.min(needed.max(owned) + STEP);
         *self.budget = Budget { share, granted, asked_at: now, shortages: registry.shortages(), ..*self.budget };
