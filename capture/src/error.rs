@@ -135,6 +135,15 @@ pub enum Error {
     /// The recorder has ended.
     #[error("the recording has ended")]
     Ended,
+    /// The topic cannot get a channel.
+    #[error("a bag has room for 65,535 topics; record the others to a second bag")]
+    TooManyTopics,
+    /// Two recorders have the same black box.
+    #[error("another recorder writes the black box {}; end it, or name another folder with -o", path.display())]
+    BlackBoxInUse {
+        /// The folder of the black box.
+        path: PathBuf,
+    },
     /// The bag would overwrite something.
     #[error("{} exists already, and a recording overwrites nothing; name another folder with -o", path.display())]
     Exists {

@@ -7,6 +7,7 @@ use crate::file::index::span;
 use crate::file::packed::is_packed;
 use crate::read::bag::Bag;
 use crate::read::metadata::Metadata;
+use crate::record::report::Losses;
 use crate::topic::name::{full_topic, full_type};
 use std::path::{Path, PathBuf};
 
@@ -29,6 +30,8 @@ pub struct Info {
     pub faults: Vec<String>,
     /// Whether a file is still being written, or was not closed.
     pub has_open_file: bool,
+    /// What the recorder could not store, as `metadata.yaml` lists it.
+    pub losses: Losses,
     /// Other remarks for the user, each as a sentence.
     pub notes: Vec<String>,
 }
@@ -99,6 +102,7 @@ pub fn info(path: &Path) -> Result<Info> {
         distribution: metadata.map(|found| found.at("ros_distro").text().to_owned()).filter(|name| !name.is_empty()),
         faults: missing.collect(),
         notes: unlisted.collect(),
+        losses: metadata.map(losses).unwrap_or_default(),
         ..Info::default()
     };
     match metadata
@@ -108,6 +112,10 @@ pub fn info(path: &Path) -> Result<Info> {
         None => add_files(&mut info, &files)?,
     }
     Ok(info)
+}
+
+fn losses(metadata: &Metadata) -> Losses {
+    Losses::of_notes(metadata.at("custom_data").entries().iter().map(|(key, value)| (key.as_str(), value.text())))
 }
 
 fn add_files(info: &mut Info, files: &[PathBuf]) -> Result<()> {

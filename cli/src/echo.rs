@@ -9,14 +9,14 @@ use crate::problem::Problem;
 use crate::ros2_bag::{no_effect, Given, Other, Table};
 use crate::seconds::seconds;
 use crate::{contents, place};
-use shoal_capture::{full_topic, Decoder};
+use shoal_capture::{full_topic, DecodeError, Decoder};
 use shoal_rmw::{
-    graph, wait, Context, ContextOptions, Discovery, Durability, FirstMessages, GuardCondition, Kind, MessageInfo,
-    Node, Qos, Reliability, Start, Subscription, SubscriptionOptions, TypeInfo, Waitable,
+    graph, kept, wait, Context, ContextOptions, Discovery, Durability, FirstMessages, FoundPublisher, GuardCondition,
+    Kind, Node, Reliability, Start, Tap, TapOptions, TypeInfo, Waitable,
 };
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
-use std::collections::{HashMap, HashSet};
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
@@ -24,6 +24,7 @@ use std::time::{Duration, Instant};
 
 /// How many messages may wait while the output is slow, in addition to the latched messages.
 const QUEUE: u32 = 100;
+const MAX_QUEUE: u32 = 1 << 16;
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -78,52 +79,52 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let (domain_id, enclave, discovery) = (place.joinable()?, "/".into(), Discovery::SystemDefault);
     let context = Context::new(ContextOptions { domain_id, enclave, discovery, security_enforced: false })?;
     let node = Node::new(&context, &format!("_shoal_echo_{}", std::process::id()), "/")?;
-    let echo = Echo { options, node, topic, inputs: Vec::new(), types: HashSet::new(), sequences: HashMap::new() };
+    // A publisher that starts later keeps its first messages until this process has subscribed.
+    let first_messages = FirstMessages::keep_for(&node, Some(&[&topic]))?;
+    let mut echo = Echo { options, node, topic, first_messages, inputs: BTreeMap::new(), reported_losses: 0 };
     let result = echo.run();
+    echo.report_losses();
+    drop(echo);
     context.shutdown()?;
     result
 }
+
+/// The name and hash of a type.
+type Type = (String, (u8, [u8; 32]));
 
 struct Echo<'a> {
     options: &'a Options,
     node: Arc<Node>,
     topic: String,
-    /// A subscription for each type on the topic that can be decoded.
-    inputs: Vec<(Arc<Subscription>, Decoder)>,
-    /// The name and hash of each type that was seen on the topic.
-    types: HashSet<(String, (u8, [u8; 32]))>,
-    /// The sequence number of the last message of each publisher, by its GID.
-    sequences: HashMap<[u8; 16], u64>,
+    first_messages: FirstMessages,
+    /// Each type that was seen on the topic. `None`: the type cannot be decoded.
+    inputs: BTreeMap<Type, Option<Input>>,
+    reported_losses: u64,
+}
+
+struct Input {
+    tap: Tap,
+    decoder: Decoder,
 }
 
 impl Echo<'_> {
-    fn run(mut self) -> Result<(), Problem> {
+    fn run(&mut self) -> Result<(), Problem> {
         let stop = GuardCondition::new(self.node.context());
         let is_stopped = stop_on_signals(&stop)?;
-        // A publisher that starts later keeps its first messages until this process has subscribed.
-        let _first_messages = FirstMessages::keep_for(&self.node, Some(&self.topic))?;
         self.subscribe(if self.options.no_latched { Start::Now } else { Start::Latched })?;
         if self.inputs.is_empty() {
             self.report_waiting()?;
         }
-        let (mut last_message, mut buffer) = (Instant::now(), Vec::new());
+        let mut last_message = Instant::now();
+        let mut buffer = Vec::new();
         while !is_stopped.load(Ordering::Relaxed) {
-            for input in 0..self.inputs.len() {
-                buffer.clear();
-                let Some(info) = self.inputs[input].0.take_serialized(&mut buffer)? else { continue };
-                self.report_losses(&info);
-                match self.options.contents.render(&self.inputs[input].1, &buffer, self.options.json) {
-                    Ok(text) => {
-                        writeln!(std::io::stdout(), "{text}{}", if self.options.json { "" } else { "\n---" })?;
-                        if self.options.once {
-                            return Ok(());
-                        }
-                        last_message = Instant::now();
-                    }
-                    Err(reason) if self.options.once => return Err(Problem::Usage(reason)),
-                    Err(reason) => eprintln!("{}", plain(&reason)),
+            if self.print_pending(&mut buffer)? {
+                if self.options.once {
+                    return Ok(());
                 }
+                last_message = Instant::now();
             }
+            self.report_losses();
             let left = self.options.timeout.map(|timeout| timeout.saturating_sub(last_message.elapsed()));
             if left == Some(Duration::ZERO) {
                 return Err(Problem::TimedOut("`shoal why` with the same topic reports the reason"));
@@ -133,10 +134,33 @@ impl Echo<'_> {
         Ok(())
     }
 
+    /// Prints the next message of each subscription, or only one message with `--once`. Returns true if it printed any.
+    fn print_pending(&self, buffer: &mut Vec<u8>) -> Result<bool, Problem> {
+        let mut has_printed = false;
+        for Input { tap, decoder } in self.inputs.values().flatten() {
+            for index in 0..tap.subscriptions().len() {
+                buffer.clear();
+                if has_printed && self.options.once || tap.take(index, buffer)?.is_none() {
+                    continue;
+                }
+                match self.options.contents.render(decoder, buffer, self.options.json) {
+                    Ok(text) => {
+                        writeln!(std::io::stdout(), "{text}{}", if self.options.json { "" } else { "\n---" })?;
+                        has_printed = true;
+                    }
+                    Err(reason) if self.options.once => return Err(Problem::Usage(reason)),
+                    Err(reason) => eprintln!("{}", plain(&reason)),
+                }
+            }
+        }
+        Ok(has_printed)
+    }
+
     /// Waits for a message, a signal or a change of the graph, and subscribes to new types.
     fn wait(&mut self, stop: &GuardCondition, timeout: Option<Duration>) -> Result<(), Problem> {
         let mut items = vec![Waitable::Guard(self.node.graph_guard()), Waitable::Guard(stop)];
-        items.extend(self.inputs.iter().map(|(subscription, _)| Waitable::Subscription(subscription)));
+        let subscriptions = self.inputs.values().flatten().flat_map(|input| input.tap.subscriptions());
+        items.extend(subscriptions.map(|subscription| Waitable::Subscription(subscription)));
         let mut ready = vec![false; items.len()];
         wait(self.node.context(), &items, &mut ready, timeout)?;
         match ready[0] {
@@ -145,35 +169,39 @@ impl Echo<'_> {
         }
     }
 
-    /// Subscribes to each type that is new on the topic. Fails if there are types and none can be decoded.
+    /// Subscribes to the publishers that are new on the topic. Fails if there are types and none can be decoded.
     fn subscribe(&mut self, start: Start) -> Result<(), Problem> {
-        let publishers = graph::endpoints(self.node.context(), Kind::Publisher, &self.topic)?;
-        let latched = publishers.iter().filter(|publisher| publisher.qos.durability == Durability::TransientLocal);
-        let depth = latched.fold(QUEUE, |sum, it| sum.saturating_add(shoal_rmw::kept(it.qos.history, it.qos.depth)));
-        let qos = Qos { depth: depth.min(1 << 16), reliability: Reliability::BestEffort, ..Qos::default() };
+        let mut by_type = BTreeMap::<Type, Vec<FoundPublisher>>::new();
+        for publisher in self.first_messages.publishers()?.into_iter().filter(|it| it.detail.name == self.topic) {
+            let ty = (publisher.detail.type_name.clone(), publisher.detail.type_hash);
+            by_type.entry(ty).or_default().push(publisher);
+        }
         let mut errors = Vec::new();
-        for publisher in publishers {
-            let (name, hash) = (publisher.type_name, publisher.type_hash);
-            if !self.types.insert((name.clone(), hash)) {
-                continue;
+        for (ty, publishers) in by_type {
+            if !self.inputs.contains_key(&ty) {
+                let input = self.input(&ty, &publishers, start).map_err(|error| errors.push(error));
+                self.inputs.insert(ty.clone(), input.ok());
             }
-            match Decoder::installed(&name, &hash)
-                .and_then(|decoder| self.options.contents.check(&decoder).map(|()| decoder))
-            {
-                Ok(decoder) => {
-                    let (ty, options) = (
-                        TypeInfo { name, hash, fixed_size: None, loanable_size: None },
-                        SubscriptionOptions::default(),
-                    );
-                    self.inputs
-                        .push((Subscription::starting(&self.node, &self.topic, ty, qos, options, start)?, decoder));
-                }
-                Err(error) => errors.push(error),
+            if let Some(Some(input)) = self.inputs.get_mut(&ty) {
+                input.tap.cover(&publishers)?;
             }
         }
-        let fatal = if self.inputs.is_empty() { errors.pop() } else { None };
+        self.first_messages.release();
+        let fatal = if self.inputs.values().all(Option::is_none) { errors.pop() } else { None };
         errors.iter().for_each(|error| eprintln!("{}", plain(&format!("some messages are left out: {error}"))));
         fatal.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    fn input(&self, (name, hash): &Type, publishers: &[FoundPublisher], start: Start) -> Result<Input, DecodeError> {
+        let decoder = Decoder::installed(name, hash)?;
+        self.options.contents.check(&decoder)?;
+        let offers = publishers.iter().map(|publisher| publisher.detail.qos);
+        let latched = offers.filter(|qos| qos.durability == Durability::TransientLocal);
+        let depth = latched.fold(QUEUE, |sum, qos| sum.saturating_add(kept(qos.history, qos.depth))).min(MAX_QUEUE);
+        let since = Some(self.first_messages.since());
+        let options = TapOptions { start, since, depth, reliability: Reliability::Reliable };
+        let ty = TypeInfo { name: name.clone(), hash: *hash, fixed_size: None, loanable_size: None };
+        Ok(Input { tap: Tap::new(&self.node, &self.topic, ty, options), decoder })
     }
 
     fn report_waiting(&self) -> Result<(), Problem> {
@@ -199,11 +227,14 @@ impl Echo<'_> {
         Ok(closest(wanted, names()).map(|(name, _)| format!("did you mean {name}?")).or(field))
     }
 
-    fn report_losses(&mut self, info: &MessageInfo) {
-        let previous = self.sequences.insert(info.gid, info.publication_sequence);
-        let lost = previous.map_or(0, |previous| info.publication_sequence.saturating_sub(previous + 1));
-        if lost > 0 {
-            eprintln!("{} skipped: the output is slower than the topic", count(lost as usize, "message"));
+    /// Reports the messages that were lost since the last call. The standard output has only messages, also with
+    /// `--json`.
+    fn report_losses(&mut self) {
+        let total: u64 = self.inputs.values().flatten().map(|input| input.tap.lost()).sum();
+        let new = total.saturating_sub(std::mem::replace(&mut self.reported_losses, total));
+        if new > 0 {
+            let lost = count(new as usize, "message");
+            eprintln!("{lost} skipped: the output or a bridge is slower than the topic, or /dev/shm is short");
         }
     }
 }

@@ -89,6 +89,8 @@ fn moment(time: u64) -> String {
 fn facts(path: &Path, info: &Info, lists_files: bool) -> Vec<String> {
     let files = info.files.iter().filter(|_| lists_files);
     let files = files.map(|(file, size)| ("file", Some(format!("{}, {}", file.display(), bytes(*size)))));
+    let lost = info.losses.dropped.values().fold(0, |sum: u64, count| sum.saturating_add(*count));
+    let failed = info.losses.failed.iter().map(|(topic, reason)| ("not recorded", Some(format!("{topic}: {reason}"))));
     let facts = [
         ("bag", Some(path.display().to_string())),
         ("storage", Some(info.storage.clone())),
@@ -98,21 +100,38 @@ fn facts(path: &Path, info: &Info, lists_files: bool) -> Vec<String> {
         ("end", info.times.map(|(_, last)| moment(last))),
         ("duration", Some(format!("{:.3} s", duration(info) as f64 / 1e9))),
         ("messages", Some(info.messages().to_string())),
+        ("lost", (lost > 0).then(|| format!("{} while recording", count(lost as usize, "message")))),
         ("size", Some(format!("{} in {}", bytes(size(info)), count(info.files.len(), "file")))),
     ];
-    facts.into_iter().chain(files).filter_map(|(name, value)| Some(format!("{name:12} {}", value?))).collect()
+    facts
+        .into_iter()
+        .chain(failed)
+        .chain(files)
+        .filter_map(|(name, value)| Some(format!("{name:12} {}", value?)))
+        .collect()
 }
 
 /// The table of topics. Names are never shortened, so that users can copy them.
 fn topics(info: &Info) -> Vec<String> {
-    let columns = [("TOPIC", Side::Left), ("TYPE", Side::Left), ("MESSAGES", Side::Right), ("RATE", Side::Right)];
+    let has_losses = !info.losses.dropped.is_empty();
+    let mut columns =
+        vec![("TOPIC", Side::Left), ("TYPE", Side::Left), ("MESSAGES", Side::Right), ("RATE", Side::Right)];
+    columns.extend(has_losses.then_some(("LOST", Side::Right)));
     let mut table = Table::new(&columns, 0);
     for topic in &info.topics {
         let rate = rate(info, topic).map_or("-".into(), |rate| match rate < 0.1 {
             true => format!("{rate:.3} Hz"),
             false => format!("{} Hz", number(rate)),
         });
-        table.row(vec![topic.name.clone(), topic.type_name.clone(), topic.messages.to_string(), rate]);
+        let mut row = vec![topic.name.clone(), topic.type_name.clone(), topic.messages.to_string(), rate];
+        row.extend(has_losses.then(|| info.losses.dropped.get(&topic.name).unwrap_or(&0).to_string()));
+        table.row(row);
+    }
+    // The files do not know a topic that has lost all of its messages.
+    for (name, lost) in &info.losses.dropped {
+        if info.topics.iter().all(|topic| topic.name != *name) {
+            table.row(vec![name.clone(), "-".into(), "0".into(), "-".into(), lost.to_string()]);
+        }
     }
     table.lines(usize::MAX)
 }
@@ -140,5 +159,7 @@ fn as_json(path: &Path, info: &Info) -> Value {
         "files": files.collect::<Vec<_>>(),
         "topics": topics.collect::<Vec<_>>(),
         "faults": info.faults,
+        "dropped": info.losses.dropped,
+        "not_recorded": info.losses.failed,
     })
 }

@@ -35,6 +35,17 @@ impl Days {
     }
 }
 
+/// What has become of a node or endpoint.
+#[derive(Copy, Clone, Eq, PartialEq, Debug)]
+pub enum Fate {
+    /// The entity still has its slot, or no process has cleaned up after it yet.
+    Present,
+    /// The entity's process ended without a shutdown.
+    Died,
+    /// The entity was deleted, or its slot has been reused and no longer shows how it ended.
+    Left,
+}
+
 impl Registry {
     /// Finishes a local publisher's stream after its last committed sample. The caller then notifies the readers, as
     /// after a commit. Does nothing for a slot of another context.
@@ -117,6 +128,24 @@ impl Registry {
         // owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
         died && is_its_end(word) && self.word(s.index).is_some_and(is_its_end)
+    }
+
+    /// What has become of a node or endpoint.
+    pub fn fate(&self, s: SlotId) -> Fate {
+        let gone = self.map.record(s.index).and_then(|record| record.gone());
+        // ORDERING(registry.slot): Acquire fence; pairs with `fill`: if this thread has read the record of the slot's
+        // next owner, it also sees the changed directory word.
+        fence(Ordering::Acquire);
+        let Some(word) = self.word(s.index) else { return Fate::Left };
+        let is_free = word.state() == Some(SlotState::Free);
+        if word.incarnation() != s.incarnation.wrapping_add(is_free.into()) {
+            return Fate::Left;
+        }
+        match gone {
+            Some(gone) if gone.died => Fate::Died,
+            Some(_) => Fate::Left,
+            None => Fate::Present,
+        }
     }
 
     /// Whether this slot is a publisher that has ended its stream or a day. Some readers want to be notified of that.

@@ -39,6 +39,7 @@
 //! - `hazards`: whether a reader still reads a payload
 //! - `counters`: counters that the domain shares
 //! - `find`: searching the directory
+//! - `newcomers`: new publishers that a recorder has not subscribed to yet
 //! - `search`: finding the peers of one slot, or of many
 //! - `waker`: waking peers for what was stored for them
 //! - `watch`: generation counters, and waking the processes that asked to be notified
@@ -77,6 +78,7 @@ mod linger;
 mod liveness;
 mod lock_step;
 mod member;
+mod newcomers;
 mod observe;
 mod presence;
 pub mod qos;
@@ -95,7 +97,7 @@ pub use capability::{Capabilities, Capability};
 pub use changes::GraphChanges;
 pub use counters::COUNTER_COUNT;
 pub use deserted::Deserted;
-pub use ending::{Days, Ending};
+pub use ending::{Days, Ending, Fate};
 pub use error::{ClaimError, JoinError};
 pub use find::Found;
 pub use hash::{match_key, TopicHash};
@@ -106,6 +108,7 @@ pub use intake::Intake;
 pub use interest::Interest;
 pub use layout::{Gone, HotCell, Record, SlotState};
 pub use lock_step::PlayerLock;
+pub use newcomers::NEWCOMERS;
 pub use observe::{layout_version, ContextLife, ContextView, ObserveError, Observer};
 pub use presence::JoinOptions;
 pub use qos::{

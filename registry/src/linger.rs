@@ -17,7 +17,7 @@ impl Registry {
     ///
     /// Data writers of the same topic that closed later also leave samples. Once those newer samples fill the history
     /// of every reader that is behind, no reader needs the older samples. The result is always true for clients, whose
-    /// requests are not kept, and for freed slots. Once it is true for a closed data writer, it stays true.
+    /// requests are not kept, and for freed slots. Once it is true for a closed data writer, its slot may be freed.
     pub fn is_drained(&self, s: SlotId) -> bool {
         match self.word(s.index) {
             Some(word) if word.incarnation() == s.incarnation && word.is_readable() => {
@@ -36,6 +36,10 @@ impl Registry {
         let (samples, ended) = (hot.has_samples() || has_losses, self.has_ended(word, hot));
         if !samples && !ended {
             return true;
+        }
+        let is_publisher = reader == Kind::Subscription;
+        if samples && is_publisher && self.is_newcomer(search, index) && self.may_wait_for_recorder(index) {
+            return false;
         }
         let offered = hot.qos();
         let bit = unread::class_of(index);

@@ -10,6 +10,7 @@ use crate::ident::{Kind, Side};
 use crate::layout::{HotCell, SlotState, Word};
 use crate::registry::Registry;
 use shoal_shm::sync::{fence, Ordering};
+use shoal_shm::unread;
 
 /// For fewer slots than this, a scan for each is cheaper than an index, and allocates nothing.
 const INDEX_FROM: usize = 64;
@@ -32,6 +33,8 @@ pub(crate) struct Index {
     slots: Vec<(Key, u32)>,
     /// The match key (a hash of topic and type) and the `closed_at` stamp (the order of closing) of each CLOSED slot.
     closed: Vec<(Key, u64, u64)>,
+    /// The classes of the publishers that recorders had not subscribed to before the lists were made.
+    newcomers: u64,
 }
 
 fn key(topic: TopicHash, kind: Kind) -> Key {
@@ -49,7 +52,7 @@ impl Registry {
         // read; pairs with the fence in `announce` of an endpoint that joins.
         fence(Ordering::SeqCst);
         count_words(self.map.slots());
-        let mut index = Index::default();
+        let mut index = Index { newcomers: self.classes_of_newcomers(), ..Index::default() };
         for slot in 0..self.map.slots() as u32 {
             let Some(word) = self.word(slot).filter(|word| word.is_readable()) else { continue };
             let Some((kind, hot)) = word.kind().zip(self.map.hot(slot)) else { continue };
@@ -86,6 +89,16 @@ impl Registry {
                 }
             }
         }
+    }
+
+    /// Whether a recorder may still have to subscribe to the publisher in this slot. Call this before searching for the
+    /// publisher's subscriptions.
+    pub(crate) fn is_newcomer(&self, search: &Search, slot: u32) -> bool {
+        let classes = match search {
+            Search::Directory => self.classes_of_newcomers(),
+            Search::Index(index) => index.newcomers,
+        };
+        classes & unread::class_of(slot) != 0
     }
 
     /// Whether no endpoint has ever joined on this side (writers or readers) of the topic's hash bucket. Each endpoint

@@ -3,12 +3,15 @@
 use super::chunk::Chunk;
 use super::description::Description;
 use super::replace::replace;
+use super::twin::close_in_background;
 use super::writer::{Compression, McapWriter, Written};
 use crate::error::{at, Error, Result};
 use crate::topic::Topic;
 use mcap::records::Metadata;
 use std::collections::{BTreeMap, VecDeque};
+use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 /// The version of shoal's additions to MCAP and rosbag2, which `docs/captures.md` describes.
 pub(crate) const FORMAT: &str = "1";
@@ -27,19 +30,37 @@ pub(crate) struct BagWriter {
     files: VecDeque<Closed>,
     /// How many files were removed.
     removed: usize,
-    /// When the bag has more files than this, the oldest file is removed.
-    pub(crate) most_files: usize,
+    /// Which files stay. `None`: all.
+    pub(crate) retention: Option<Retention>,
+    /// A file was removed only because of the limit on bytes.
+    pub(crate) was_cut_short: bool,
+    /// The open file has a summary and a footer at every moment.
+    pub(crate) is_always_complete: bool,
+    /// The number of messages that `metadata.yaml` gives.
+    described_messages: u64,
     /// A flush has promised that the bag survives a power cut, so later file replacements must sync first.
     pub(crate) is_durable: bool,
     open: Option<McapWriter>,
     /// The entries of `custom_data` in `metadata.yaml`.
-    pub(crate) notes: Vec<(String, String)>,
+    notes: Vec<(String, String)>,
+}
+
+/// When the oldest file of a bag is removed.
+#[derive(Clone, Copy)]
+pub(crate) struct Retention {
+    /// The most files, including the open one.
+    pub(crate) files: usize,
+    /// The longest time since a file was closed.
+    pub(crate) age: Duration,
+    /// The most bytes of the closed files. This limit never removes the newest of them.
+    pub(crate) bytes: u64,
 }
 
 /// A closed file of the bag.
 struct Closed {
     name: String,
     written: Written,
+    closed_at: Instant,
     /// The message count of each channel. Empty unless the file may be removed later.
     counts: BTreeMap<u16, u64>,
 }
@@ -62,7 +83,10 @@ impl BagWriter {
             topics: Vec::new(),
             files: VecDeque::new(),
             removed: 0,
-            most_files: usize::MAX,
+            retention: None,
+            was_cut_short: false,
+            is_always_complete: false,
+            described_messages: 0,
             is_durable: false,
             open: None,
             notes: Vec::new(),
@@ -72,7 +96,7 @@ impl BagWriter {
     /// Closes the open file and begins the next one. The new file starts with `latched`, which repeats messages of
     /// earlier files.
     pub(crate) fn begin_file(&mut self, latched: &mut Chunk) -> Result<PathBuf> {
-        let number = self.removed + self.files.len() + usize::from(self.open.is_some());
+        let number = self.files_begun();
         let path = self.folder.join(format!("{}_{number}.mcap", self.name));
         let rosbag2 = Metadata {
             name: "rosbag2".into(),
@@ -88,30 +112,72 @@ impl BagWriter {
         };
         // Create the next file before closing this one: a follower takes a closed file without a successor for the end
         // of the bag.
-        let next = McapWriter::create(&path, self.compression, &[rosbag2, own], self.is_durable)?;
+        let next =
+            McapWriter::create(&path, self.compression, &[rosbag2, own], self.is_durable, self.is_always_complete)?;
         self.open.replace(next).map_or(Ok(()), |file| self.finish(file))?;
         self.write(latched)?;
         let surplus = self.forget_oldest();
         self.describe()?;
-        for file in surplus {
-            match std::fs::remove_file(&file) {
-                // Users move closed files away while the recording goes on.
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(at("remove", &file)(error)),
-                _ => {}
-            }
-        }
+        remove(&surplus)?;
         Ok(path)
     }
 
-    /// Takes the oldest files beyond `most_files` out of the bag, and returns their paths. The open file counts, too.
+    /// How many files the bag has had, including those that were removed.
+    pub(crate) fn files_begun(&self) -> usize {
+        self.removed + self.files.len() + usize::from(self.open.is_some())
+    }
+
+    /// Takes the oldest files beyond the limits out of the bag, and returns their paths.
     fn forget_oldest(&mut self) -> Vec<PathBuf> {
-        let surplus = (self.files.len() + 1).saturating_sub(self.most_files.max(1));
-        self.removed += surplus;
-        let forgotten = self.files.drain(..surplus).map(|file| {
-            file.counts.iter().for_each(|(channel, count)| self.topics[usize::from(*channel) - 1].1 -= count);
-            self.folder.join(file.name)
-        });
-        forgotten.collect()
+        let Some(limits) = self.retention else { return Vec::new() };
+        let mut bytes: u64 = self.files.iter().map(|file| file.written.bytes).sum();
+        let mut forgotten = Vec::new();
+        while let Some(oldest) = self.files.front() {
+            if self.files.len() < limits.files && oldest.closed_at.elapsed() <= limits.age {
+                if bytes <= limits.bytes || self.files.len() == 1 {
+                    break;
+                }
+                self.was_cut_short = true;
+            }
+            bytes -= oldest.written.bytes;
+            oldest.counts.iter().for_each(|(channel, count)| self.topics[usize::from(*channel) - 1].1 -= count);
+            forgotten.push(self.folder.join(&oldest.name));
+            self.files.pop_front();
+            self.removed += 1;
+        }
+        forgotten
+    }
+
+    /// Replaces the entries of `custom_data`.
+    pub(crate) fn set_notes(&mut self, notes: Vec<(String, String)>) -> Result<()> {
+        self.notes = notes;
+        if self.files_begun() == 0 {
+            return Ok(());
+        }
+        self.describe()
+    }
+
+    /// Writes `metadata.yaml` again if its counts are outdated.
+    pub(crate) fn update_description(&mut self) -> Result<()> {
+        if self.described_messages == self.totals().1 {
+            return Ok(());
+        }
+        self.describe()
+    }
+
+    /// Makes another bag of the closed files, without copying them. `note` is added to its `custom_data`.
+    pub(crate) fn link_closed_files(&self, folder: &Path, note: (String, String)) -> Result<()> {
+        std::fs::create_dir(folder).map_err(at("create", folder))?;
+        let mut topics: Vec<_> = self.topics.iter().map(|(topic, _)| (topic.clone(), 0)).collect();
+        for file in &self.files {
+            let link = folder.join(&file.name);
+            std::fs::hard_link(self.folder.join(&file.name), &link).map_err(at("create", &link))?;
+            file.counts.iter().for_each(|(channel, count)| topics[usize::from(*channel) - 1].1 += count);
+        }
+        let files: Vec<_> = self.files.iter().map(|file| (file.name.clone(), file.written)).collect();
+        let notes = [&self.notes[..], &[note]].concat();
+        let text = Description { notes: &notes, ..self.described(&topics, &files) }.file();
+        replace(&folder.join("metadata.yaml"), text.as_bytes(), false)
     }
 
     fn described<'a>(&'a self, topics: &'a [(Topic, u64)], files: &'a [(String, Written)]) -> Description<'a> {
@@ -139,6 +205,7 @@ impl BagWriter {
             file.describe(*channel, &self.topics[place(*channel)].0)?;
         }
         file.write(chunk)?;
+        file.commit(self.is_durable)?;
         for (channel, count) in counts {
             self.topics[place(channel)].1 += count;
         }
@@ -157,13 +224,15 @@ impl BagWriter {
     }
 
     fn finish(&mut self, file: McapWriter) -> Result<()> {
-        let counts = if self.most_files == usize::MAX { BTreeMap::new() } else { file.index.counts.clone() };
-        self.files.push_back(Closed { name: file_name(file.path()), counts, written: file.finish()? });
+        let counts = if self.retention.is_none() { BTreeMap::new() } else { file.index.counts.clone() };
+        let name = file_name(file.path());
+        self.files.push_back(Closed { name, counts, written: file.finish()?, closed_at: Instant::now() });
         Ok(())
     }
 
     /// Replaces `metadata.yaml` atomically: a reader finds either the old text or the new text.
-    fn describe(&self) -> Result<()> {
+    fn describe(&mut self) -> Result<()> {
+        self.described_messages = self.totals().1;
         let open = self.open.iter().map(|file| (file_name(file.path()), file.written()));
         let files: Vec<_> = self.files.iter().map(|file| (file.name.clone(), file.written)).chain(open).collect();
         let text = self.described(&self.topics, &files).file();
@@ -171,7 +240,7 @@ impl BagWriter {
     }
 
     /// A second descriptor of the open file, for the thread that syncs it to disk.
-    pub(crate) fn share(&self) -> std::io::Result<Option<std::fs::File>> {
+    pub(crate) fn share(&self) -> std::io::Result<Option<File>> {
         self.open.as_ref().map(McapWriter::share).transpose()
     }
 
@@ -200,6 +269,23 @@ impl BagWriter {
     pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }
+}
+
+/// Removes files without waiting for the file system to free their space.
+fn remove(paths: &[PathBuf]) -> Result<()> {
+    let mut open = Vec::new();
+    for path in paths {
+        open.extend(File::open(path));
+        match std::fs::remove_file(path) {
+            // Users move closed files away while the recording goes on.
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(at("remove", path)(error)),
+            _ => {}
+        }
+    }
+    if !open.is_empty() {
+        close_in_background(open);
+    }
+    Ok(())
 }
 
 fn file_name(path: &Path) -> String {

@@ -62,6 +62,14 @@ impl Chunk {
         taken
     }
 
+    /// Adds a copy of a message.
+    pub(crate) fn add_copy(&mut self, stamp: Stamp, data: &[u8]) {
+        let Ok(_): Result<_, std::convert::Infallible> = self.add(|out| {
+            out.extend_from_slice(data);
+            Ok(Some(stamp))
+        });
+    }
+
     /// The data of the newest message.
     pub(crate) fn newest(&self) -> &[u8] {
         self.messages.last().map_or(&[], |message| &self.records[message.at.start + MESSAGE_HEAD..message.at.end])

@@ -17,4 +17,5 @@ pub(crate) mod records;
 pub(crate) mod replace;
 #[cfg(test)]
 mod tests;
+mod twin;
 pub(crate) mod writer;

@@ -4,6 +4,8 @@ use super::chunk::Chunk;
 use super::index::{push_schema, Index};
 use super::lock;
 use super::records::{push, set_length};
+use super::replace::create_fresh;
+use super::twin::{close_in_background, Twin};
 use crate::error::{at, Error, Result};
 use crate::topic::Topic;
 use crc32fast::Hasher;
@@ -14,6 +16,7 @@ use nix::sys::statfs::{fstatfs, EXT4_SUPER_MAGIC};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{IoSlice, Seek, SeekFrom, Write};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 /// The `library` field in the header of each file.
@@ -45,37 +48,67 @@ pub(crate) struct McapWriter {
     crc: Hasher,
     /// The data from which the summary is written when the file is closed.
     pub(crate) index: Index,
+    /// For a file that is complete at every moment: its visible copy. `file` is the hidden copy then.
+    twin: Option<Twin>,
 }
 
 impl McapWriter {
     /// Creates a file. The file gets its final name only after it is locked and has its header and metadata, so a
-    /// reader never finds it without them. With `is_durable` this also holds after a power cut.
+    /// reader never finds it without them. With `is_durable` this also holds after a power cut. With
+    /// `is_always_complete`, a reader also finds a summary and a footer, after the chunks of the last
+    /// [`commit`](Self::commit).
     pub(crate) fn create(
         path: &Path,
         compression: Compression,
         metadata: &[Metadata],
         is_durable: bool,
+        is_always_complete: bool,
     ) -> Result<McapWriter> {
         let hidden = path.with_extension("mcap.new");
-        let file = File::create(&hidden).map_err(at("create", &hidden))?;
+        let file = create_fresh(&hidden).map_err(at("create", &hidden))?;
         let is_free = lock::hold(&file).map_err(at("lock", &hidden))?;
         if !is_free {
             return Err(Error::Exists { path: path.to_owned() });
         }
         let (end, crc, index) = (0, Hasher::new(), Index::default());
-        let mut made = McapWriter { path: path.to_owned(), file, compression, end, crc, index };
+        let mut made = McapWriter { path: path.to_owned(), file, compression, end, crc, index, twin: None };
         made.begin(metadata)?;
+        if is_always_complete {
+            made.write_provisional_end()?;
+        }
         if is_durable {
             made.file.sync_data().map_err(at("write", &hidden))?;
         }
         std::fs::rename(&hidden, path).map_err(at("create", path))?;
+        if is_always_complete {
+            made.twin = Some(Twin::create(path, &hidden, &mut made.file, made.end).map_err(at("create", &hidden))?);
+        }
         Ok(made)
+    }
+
+    /// Shows readers of a file that is always complete what has been written. Other files show it at once.
+    pub(crate) fn commit(&mut self, is_durable: bool) -> Result<()> {
+        if self.twin.is_none() {
+            return Ok(());
+        }
+        self.write_provisional_end()?;
+        if is_durable {
+            self.file.sync_data().map_err(at("write to", &self.path))?;
+        }
+        let exchanged = self.twin.as_mut().map_or(Ok(()), |twin| twin.exchange(&mut self.file, self.end));
+        exchanged.map_err(at("update", &self.path))
+    }
+
+    /// Writes a summary and a footer, which the next append overwrites.
+    fn write_provisional_end(&self) -> Result<()> {
+        let closing = self.index.closing(self.end, self.crc.clone().finalize());
+        closing.and_then(|bytes| self.file.write_all_at(&bytes, self.end)).map_err(at("write to", &self.path))
     }
 
     /// Writes to an existing empty file. The caller appends the magic bytes and the header.
     pub(crate) fn over(path: &Path, file: File) -> McapWriter {
         let (end, crc, index) = (0, Hasher::new(), Index::default());
-        McapWriter { path: path.to_owned(), file, compression: Compression::None, end, crc, index }
+        McapWriter { path: path.to_owned(), file, compression: Compression::None, end, crc, index, twin: None }
     }
 
     /// Sets the compression of the following chunks.
@@ -226,6 +259,12 @@ impl McapWriter {
 
     /// Writes the summary and the footer, which closes the file.
     pub(crate) fn finish(mut self) -> Result<Written> {
+        if let Some(twin) = self.twin.take() {
+            let bytes = twin.finish().map_err(at("close", &self.path))?;
+            let written = Written { bytes, ..self.written() };
+            close_in_background(vec![self.file]);
+            return Ok(written);
+        }
         let closing = self.index.closing(self.end, self.crc.clone().finalize()).map_err(at("write", &self.path))?;
         self.append(&closing)?;
         Ok(self.written())
@@ -233,7 +272,7 @@ impl McapWriter {
 
     /// A second descriptor of the file, for the thread that syncs it to disk.
     pub(crate) fn share(&self) -> std::io::Result<File> {
-        self.file.try_clone()
+        self.twin.as_ref().map_or_else(|| self.file.try_clone(), Twin::share)
     }
 
     /// The totals of what has been written so far.

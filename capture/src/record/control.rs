@@ -1,5 +1,6 @@
 //! Controls a recorder from any thread.
 
+use super::report::Losses;
 use crate::error::{Error, Result};
 use shoal_rmw::{is_interrupted, GuardCondition, Outcome};
 use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
@@ -26,6 +27,7 @@ pub(super) struct Waiters {
 struct Shared {
     requests: Mutex<Requests>,
     waiters: Mutex<Waiters>,
+    losses: Mutex<Losses>,
     changed: Condvar,
     /// Wakes the recorder when it waits for messages.
     guard: Arc<GuardCondition>,
@@ -47,7 +49,13 @@ pub(super) struct Requests {
 impl Control {
     pub(super) fn new(guard: Arc<GuardCondition>, paused: bool) -> Control {
         let requests = Mutex::new(Requests { paused, ..Requests::default() });
-        Control(Arc::new(Shared { requests, waiters: Mutex::default(), changed: Condvar::new(), guard }))
+        Control(Arc::new(Shared {
+            requests,
+            waiters: Mutex::default(),
+            losses: Mutex::default(),
+            changed: Condvar::new(),
+            guard,
+        }))
     }
 
     /// Ends the recording. Messages that were sent before this call are still written, and the file is closed.
@@ -75,7 +83,7 @@ impl Control {
         self.0.requests.lock().unwrap_or_else(PoisonError::into_inner).paused
     }
 
-    /// Writes a snapshot. Without [`Snapshots`](crate::Snapshots) this does nothing.
+    /// Writes a snapshot, or saves the black box. A recorder that has neither warns.
     pub fn snapshot(&self) {
         self.ask(|requests| requests.snapshot = true);
     }
@@ -89,7 +97,7 @@ impl Control {
     /// are, and otherwise [`Outcome::TimedOut`] or [`Outcome::Interrupted`].
     ///
     /// A flush does not cover messages that the recorder does not write: those skipped during a pause, buffered for a
-    /// snapshot, [dropped](crate::Report::dropped), or on a topic that [cannot be recorded](crate::Event::Trouble).
+    /// snapshot, [dropped](Self::losses), or on a topic that [cannot be recorded](crate::Event::Trouble).
     ///
     /// # Errors
     /// Writing failed, for example because the disk is full, or the recording has ended.
@@ -114,6 +122,15 @@ impl Control {
     /// The recording has ended.
     pub fn confirm(&self) -> Result<()> {
         self.add_waiter(|waiters| &mut waiters.confirmations).recv().unwrap_or(Err(Error::Ended))
+    }
+
+    /// What the bag lacks, at least up to the last flush or confirmation.
+    pub fn losses(&self) -> Losses {
+        self.0.losses.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_losses(&self, losses: Losses) {
+        *self.0.losses.lock().unwrap_or_else(PoisonError::into_inner) = losses;
     }
 
     fn add_waiter(&self, kind: fn(&mut Waiters) -> &mut Vec<Answer>) -> Receiver<Result<()>> {

@@ -1,13 +1,15 @@
 //! Finding the topics that are to be recorded.
 
-use super::options::RecordOptions;
+use super::options::{RecordOptions, MAX_DEPTH};
 use crate::error::Result;
 use crate::topic::definition::Definitions;
-use crate::topic::overrides::{self, Overrides};
+use crate::topic::overrides::{self, Override, Overrides};
 use crate::topic::selection::{Seen, Selection};
 use crate::topic::types::{self, Hash};
 use crate::topic::{profile, Topic};
-use shoal_rmw::{graph, journaled_topics, FirstMessages, Kind, Node, Qos, Start, TypeInfo};
+use shoal_rmw::{
+    graph, journaled_topics, FirstMessages, FoundPublisher, Kind, Node, Qos, Reliability, Start, TapOptions, TypeInfo,
+};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,16 +17,42 @@ use std::time::{Duration, Instant};
 
 /// While a large system starts, the graph changes constantly. After a scan of the graph, the recorder waits this many
 /// times the duration of the scan before it scans again.
-const SHARE: u32 = 10;
+const SCAN_PAUSE_FACTOR: u32 = 10;
 
-/// The name, type and type hash of a topic. Publishers that differ in type or hash are recorded as separate topics.
-type Key = (String, String, Hash);
+/// Identifies a topic. Publishers that differ in type or hash are recorded as separate topics.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Key {
+    pub(super) name: String,
+    pub(super) type_name: String,
+    hash: Hash,
+}
 
-/// A topic that is new to the recorder.
+impl Key {
+    pub(super) fn type_info(&self) -> TypeInfo {
+        TypeInfo { name: self.type_name.clone(), hash: self.hash, fixed_size: None, loanable_size: None }
+    }
+}
+
+/// A topic that is recorded, and its publishers.
 pub(super) struct Found {
+    pub(super) key: Key,
+    pub(super) publishers: Vec<FoundPublisher>,
+    /// `None`: an earlier scan has found the topic.
+    pub(super) new: Option<NewTopic>,
+}
+
+pub(super) struct NewTopic {
     pub(super) topic: Topic,
-    pub(super) ty: TypeInfo,
-    pub(super) start: Start,
+    pub(super) tap: TapOptions,
+    /// Why the bag has no definition of the type, although one is installed.
+    pub(super) warning: Option<String>,
+}
+
+/// What a scan has found of one topic.
+#[derive(Default)]
+struct Offered {
+    publishers: Vec<FoundPublisher>,
+    profiles: Vec<Qos>,
 }
 
 /// What the recorder knows of the graph.
@@ -34,8 +62,9 @@ pub(super) struct Discovery {
     /// The file from which `overrides` were read.
     profiles: Option<PathBuf>,
     ignores_leaves: bool,
-    /// While these exist, new publishers keep their first messages for the recorder. Empty with `--no-discovery`.
-    first_messages: Vec<FirstMessages>,
+    /// Only the first scan adds topics.
+    is_fixed: bool,
+    first_messages: FirstMessages,
     /// Every topic that had a publisher or a journal, and whether it is recorded.
     known: HashMap<Key, bool>,
     definitions: Definitions,
@@ -48,18 +77,18 @@ pub(super) struct Discovery {
 
 impl Discovery {
     pub(super) fn new(node: &Arc<Node>, options: &RecordOptions) -> Result<Discovery> {
-        let asked = match options.topics.only_topics() {
-            _ if options.is_fixed => Vec::new(),
-            Some(topics) => topics.iter().map(|topic| Some(topic.as_str())).collect(),
-            None => vec![None],
+        let asked: Option<Vec<&str>> = match options.topics.only_topics() {
+            _ if options.is_fixed => Some(Vec::new()),
+            Some(topics) => Some(topics.iter().map(String::as_str).collect()),
+            None => None,
         };
-        let first_messages = asked.into_iter().map(|topic| FirstMessages::keep_for(node, topic));
         Ok(Discovery {
             selection: options.topics.clone(),
             overrides: overrides::read(options.profiles.as_deref())?,
             profiles: options.profiles.clone(),
             ignores_leaves: options.ignores_leaves,
-            first_messages: first_messages.collect::<shoal_rmw::Result<_>>()?,
+            is_fixed: options.is_fixed,
+            first_messages: FirstMessages::keep_for(node, asked.as_deref())?,
             known: HashMap::new(),
             definitions: Definitions::installed(),
             has_scanned: false,
@@ -70,64 +99,108 @@ impl Discovery {
 
     /// Forces a scan in the next round, however recent the last scan is.
     pub(super) fn hurry(&mut self) {
-        (self.is_due, self.next) = (true, Instant::now());
+        self.is_due = true;
+        self.next = Instant::now();
     }
 
     /// The time until the next scan. `None`: no scan is needed until the graph changes.
     pub(super) fn time_to_scan(&self) -> Option<Duration> {
-        let is_wanted = self.is_due && (!self.first_messages.is_empty() || !self.has_scanned);
-        is_wanted.then(|| self.next.saturating_duration_since(Instant::now()))
+        self.is_due.then(|| self.next.saturating_duration_since(Instant::now()))
     }
 
-    /// Scans the graph if a scan is due, and returns the selected topics that are new.
-    pub(super) fn scan(&mut self, node: &Node) -> Result<Vec<Found>> {
-        if self.time_to_scan().is_none_or(|wait| !wait.is_zero()) {
-            return Ok(Vec::new());
-        }
+    /// Scans the graph, and calls `join` for each recorded topic that has publishers or a journal.
+    pub(super) fn scan(&mut self, node: &Node, mut join: impl FnMut(Found)) -> Result<()> {
         let begun = Instant::now();
         self.is_due = false;
-        let (mut offered, mut read) = (BTreeMap::<Key, Vec<Qos>>::new(), HashSet::new());
-        for entry in graph::entries(node.context())? {
-            match entry.kind {
-                Kind::Publisher => {
-                    offered.entry((entry.name, entry.type_name, entry.type_hash)).or_default().push(entry.qos)
-                }
-                Kind::Subscription => drop(read.insert(entry.name)),
-                _ => {}
-            }
+        let offered = self.offered(node)?;
+        let mut read = HashSet::new();
+        if self.ignores_leaves {
+            let entries = graph::entries(node.context())?.into_iter();
+            read.extend(entries.filter(|entry| entry.kind == Kind::Subscription).map(|entry| entry.name));
         }
-        // Journals are listed only in the first scan. A journal that appears later is found through its publisher.
-        for journal in if self.has_scanned { Vec::new() } else { journaled_topics(node) } {
-            offered.entry((journal.name, journal.ty.name, journal.ty.hash)).or_insert_with(|| vec![journal.qos]);
-        }
-        let found = offered.into_iter().filter_map(|(key, profiles)| self.consider(key, &profiles, &read)).collect();
-        (self.has_scanned, self.next) = (true, Instant::now() + begun.elapsed() * SHARE);
-        Ok(found)
+        let found: Vec<Found> =
+            offered.into_iter().filter_map(|(key, offered)| self.consider(key, offered, &read)).collect();
+        self.has_scanned = true;
+        self.next = Instant::now() + begun.elapsed() * SCAN_PAUSE_FACTOR;
+        found.into_iter().for_each(&mut join);
+        self.first_messages.release();
+        Ok(())
     }
 
-    /// Decides whether a topic is recorded from now on. `read`: the topics that have a subscription.
-    fn consider(&mut self, key: Key, profiles: &[Qos], read: &HashSet<String>) -> Option<Found> {
-        let before = self.known.get(&key).copied();
-        if before == Some(true) {
+    fn offered(&self, node: &Node) -> Result<BTreeMap<Key, Offered>> {
+        let mut offered = BTreeMap::<Key, Offered>::new();
+        for publisher in self.first_messages.publishers()? {
+            let detail = &publisher.detail;
+            let key = Key { name: detail.name.clone(), type_name: detail.type_name.clone(), hash: detail.type_hash };
+            let topic = offered.entry(key).or_default();
+            topic.profiles.push(detail.qos);
+            topic.publishers.push(publisher);
+        }
+        // Journals are listed only in the first scan. A journal that appears later is found through its publisher.
+        if !self.has_scanned {
+            for journal in journaled_topics(node) {
+                let key = Key { name: journal.name, type_name: journal.ty.name, hash: journal.ty.hash };
+                offered.entry(key).or_insert_with(|| Offered { publishers: Vec::new(), profiles: vec![journal.qos] });
+            }
+        }
+        Ok(offered)
+    }
+
+    /// Decides whether a topic is recorded. `read`: the topics that have a subscription.
+    fn consider(&mut self, key: Key, offered: Offered, read: &HashSet<String>) -> Option<Found> {
+        let was_recorded = self.known.get(&key).copied();
+        if was_recorded == Some(true) {
+            return Some(Found { key, publishers: offered.publishers, new: None });
+        }
+        if self.is_fixed && self.has_scanned {
             return None;
         }
-        let is_wanted = self.selection.has(&key.0, &key.1) && (!self.ignores_leaves || read.contains(&key.0));
+        let is_wanted =
+            self.selection.has(&key.name, &key.type_name) && (!self.ignores_leaves || read.contains(&key.name));
         self.known.insert(key.clone(), is_wanted);
-        let (name, type_name, hash) = is_wanted.then_some(key)?;
-        let start = match self.overrides.get(&name) {
+        if !is_wanted {
+            return None;
+        }
+        let tap = self.tap_options(&key, was_recorded.is_some());
+        let new = Some(self.describe(&key, &offered.profiles, tap));
+        Some(Found { key, publishers: offered.publishers, new })
+    }
+
+    /// `was_left_out`: the topic was found before, and has got its first subscription only now.
+    fn tap_options(&self, key: &Key, was_left_out: bool) -> TapOptions {
+        let wanted = self.overrides.get(&key.name);
+        let start = match wanted {
             // The topic appeared after the recorder started, so all of its messages belong in the bag.
-            _ if self.has_scanned && before.is_none() => Start::Oldest,
+            _ if self.has_scanned && !was_left_out => Start::Oldest,
             Some(wanted) if wanted.is_volatile => Start::Now,
             _ => Start::Latched,
         };
-        let (definition, profiles) = (self.definitions.of(&type_name), profile::list(profiles));
-        let ty = TypeInfo { name: type_name.clone(), hash, fixed_size: None, loanable_size: None };
-        Some(Found { topic: Topic { name, type_name, type_hash: types::text(&hash), profiles, definition }, ty, start })
+        let since = (!was_left_out).then(|| self.first_messages.since());
+        let reliability = wanted.map_or(Reliability::Reliable, |wanted| wanted.qos.reliability);
+        TapOptions { start, since, depth: MAX_DEPTH, reliability }
+    }
+
+    fn describe(&mut self, key: &Key, profiles: &[Qos], tap: TapOptions) -> NewTopic {
+        let Key { name, type_name, hash } = key.clone();
+        let definition = self.definitions.with_hash(&type_name, &hash);
+        let type_hash = types::text(&hash);
+        let has_other_version = definition.is_none() && self.definitions.of(&type_name).is_some();
+        let warning = has_other_version.then(|| {
+            format!(
+                "{name} is recorded without a definition: its publisher has another version of {type_name} (type hash \
+                 {type_hash}) than this shell; source the publisher's workspace before recording"
+            )
+        });
+        NewTopic {
+            topic: Topic { name, type_name, type_hash, profiles: profile::list(profiles), definition },
+            tap,
+            warning,
+        }
     }
 
     fn seen(&self, is_counted: impl Fn(bool) -> bool) -> Seen {
         let counted = self.known.iter().filter(|(_, is_recorded)| is_counted(**is_recorded));
-        counted.map(|((name, type_name, _), _)| (name.clone(), type_name.clone())).collect()
+        counted.map(|(key, _)| (key.name.clone(), key.type_name.clone())).collect()
     }
 
     /// The topics that were asked for by name, and never had a publisher.
@@ -137,14 +210,14 @@ impl Discovery {
 
     /// A sentence for each option that had no effect.
     pub(super) fn without_effect(&self) -> Vec<String> {
-        let (seen, recorded) = (self.seen(|_| true), self.seen(|is_recorded| is_recorded));
+        let seen = self.seen(|_| true);
+        let recorded = self.seen(|is_recorded| is_recorded);
         let overrides = self.overrides.iter().filter_map(|(name, wanted)| {
-            let why = match recorded.iter().any(|(topic, _)| topic == name) {
-                true if wanted.is_volatile => return None,
-                true => "the recorder accepts the QoS of every publisher",
-                false => "no topic of that name was recorded",
-            };
-            Some(format!("the QoS override of {name} has no effect: {why}"))
+            if recorded.iter().any(|(topic, _)| topic == name) {
+                ignored_policies(name, wanted)
+            } else {
+                Some(format!("the QoS override of {name} has no effect: no topic of that name was recorded"))
+            }
         });
         let missing = self.selection.missing(&seen);
         let left_out = self.selection.missing(&recorded).into_iter().filter(|name| !missing.contains(name));
@@ -152,4 +225,16 @@ impl Discovery {
         let empty = overrides::without_effect(self.profiles.as_deref(), &self.overrides);
         overrides.chain(empty).chain(left_out).chain(self.selection.without_effect(&seen)).collect()
     }
+}
+
+/// A sentence if the override of a recorded topic sets policies that the recorder does not need.
+fn ignored_policies(topic: &str, wanted: &Override) -> Option<String> {
+    let used = usize::from(wanted.is_volatile) + usize::from(wanted.qos.reliability == Reliability::BestEffort);
+    let extent = if used == 0 { "has no effect" } else { "has no effect in part" };
+    (wanted.policy_count > used).then(|| {
+        format!(
+            "the QoS override of {topic} {extent}: the recorder accepts the QoS of every publisher, and obeys only \
+             `durability: volatile` and `reliability: best_effort`"
+        )
+    })
 }

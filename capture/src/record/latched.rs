@@ -4,89 +4,102 @@
 //! publishers that have left, because those may still describe the robot, as `/robot_description` does.
 
 use crate::file::chunk::{Chunk, Stamp};
-use shoal_rmw::graph::EndpointInfo;
-use shoal_rmw::{Durability, History, Qos};
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// The most departed publishers whose messages are kept, per topic.
-const DEPARTED: usize = 16;
+const MAX_DEPARTED: usize = 16;
 
-/// A latched message, and whether the open file contains it.
-struct Kept {
-    stamp: Stamp,
-    data: Vec<u8>,
-    is_written: bool,
+pub(super) type Gid = [u8; 16];
+
+/// A message of a TRANSIENT_LOCAL publisher.
+#[derive(Clone)]
+pub(super) struct Latched {
+    pub(super) publisher: Gid,
+    /// How many messages the publisher keeps.
+    pub(super) depth: usize,
+    /// The wall-clock time at which the message's lifespan ends.
+    pub(super) expires: u64,
+    /// Counts the latched messages of the topic in the order of their arrival.
+    pub(super) number: u64,
+    pub(super) stamp: Stamp,
+    pub(super) data: Arc<[u8]>,
 }
 
-struct Publisher {
-    gid: [u8; 16],
-    depth: usize,
-    /// The publisher's lifespan QoS, in nanoseconds.
-    lifespan: u64,
-    messages: VecDeque<Kept>,
+impl Latched {
+    pub(super) fn write(&self, chunk: &mut Chunk, logged: u64) {
+        chunk.add_copy(Stamp { received: logged, ..self.stamp }, &self.data);
+    }
 }
 
-/// The latched messages of a topic. Only TRANSIENT_LOCAL publishers are tracked.
-#[derive(Default)]
+/// The latched messages of a topic at one moment.
+#[derive(Clone, Default)]
 pub(super) struct LatchedHistory {
     /// In the order in which the recorder first saw them.
-    publishers: Vec<Publisher>,
+    publishers: Vec<(Gid, VecDeque<Latched>)>,
 }
 
 impl LatchedHistory {
-    /// Starts tracking a publisher if it is TRANSIENT_LOCAL. `living` lists the topic's current publishers.
-    pub(super) fn know(&mut self, gid: [u8; 16], qos: &Qos, living: &[EndpointInfo]) {
-        if qos.durability != Durability::TransientLocal || self.publishers.iter().any(|known| known.gid == gid) {
+    /// Adds a message. `living` lists the topic's current publishers, and is called only if there are many.
+    pub(super) fn add(&mut self, message: Latched, living: impl FnOnce() -> Vec<Gid>) {
+        if let Some((_, messages)) = self.publishers.iter_mut().find(|(gid, _)| *gid == message.publisher) {
+            messages.drain(..messages.len().saturating_sub(message.depth.saturating_sub(1)));
+            messages.push_back(message);
             return;
         }
-        let depth = if qos.history == History::KeepAll { usize::MAX } else { qos.depth.max(1) as usize };
-        let lifespan = u64::try_from(qos.lifespan).unwrap_or(u64::MAX);
-        self.publishers.push(Publisher { gid, depth, lifespan, messages: VecDeque::new() });
-        let is_gone = |known: &Publisher| living.iter().all(|publisher| publisher.gid != known.gid);
-        let mut surplus = self.publishers.iter().filter(|known| is_gone(known)).count().saturating_sub(DEPARTED);
-        self.publishers.retain(|known| {
-            let is_surplus = surplus > 0 && is_gone(known);
-            surplus -= usize::from(is_surplus);
-            !is_surplus
-        });
-    }
-
-    /// Keeps a copy of a message if its publisher is tracked.
-    pub(super) fn note(&mut self, gid: &[u8; 16], stamp: Stamp, data: &[u8], is_written: bool) {
-        let Some(publisher) = self.publishers.iter_mut().find(|publisher| publisher.gid == *gid) else { return };
-        while publisher.messages.len() >= publisher.depth {
-            publisher.messages.pop_front();
-        }
-        publisher.messages.push_back(Kept { stamp, data: data.to_vec(), is_written });
-    }
-
-    /// Adds the unexpired messages to `chunk` with the log time `logged`, and marks them as written. Without `all`,
-    /// adds only the messages that are not written yet. `now` is the wall-clock time.
-    pub(super) fn write(&mut self, chunk: &mut Chunk, now: u64, logged: u64, all: bool) {
-        for publisher in &mut self.publishers {
-            let lifespan = publisher.lifespan;
-            let is_valid = |kept: &Kept| kept.stamp.published.saturating_add(lifespan) > now;
-            for kept in publisher.messages.iter_mut().filter(|kept| (all || !kept.is_written) && is_valid(kept)) {
-                copy(chunk, kept, logged);
-                kept.is_written = true;
-            }
+        self.publishers.push((message.publisher, VecDeque::from([message])));
+        if self.publishers.len() > MAX_DEPARTED {
+            self.forget_departed(&living());
         }
     }
 
-    /// Adds the unexpired messages that were received before `start` to `chunk`, with `start` as their log time.
-    pub(super) fn copy_before(&self, chunk: &mut Chunk, start: u64) {
-        for publisher in &self.publishers {
-            let is_valid = |kept: &&Kept| {
-                kept.stamp.received < start && kept.stamp.published.saturating_add(publisher.lifespan) > start
-            };
-            publisher.messages.iter().filter(is_valid).for_each(|kept| copy(chunk, kept, start));
-        }
+    fn forget_departed(&mut self, living: &[Gid]) {
+        let departed = self.publishers().into_iter().filter(|gid| !living.contains(gid));
+        let surplus: Vec<Gid> = departed.rev().skip(MAX_DEPARTED).collect();
+        self.publishers.retain(|(gid, _)| !surplus.contains(gid));
+    }
+
+    fn publishers(&self) -> Vec<Gid> {
+        self.publishers.iter().map(|(gid, _)| *gid).collect()
+    }
+
+    /// The messages that have not expired at this wall-clock time, in the order of their arrival.
+    pub(super) fn valid_at(&self, time: u64) -> Vec<Latched> {
+        let all = self.publishers.iter().flat_map(|(_, messages)| messages);
+        let mut valid: Vec<Latched> = all.filter(|message| message.expires > time).cloned().collect();
+        valid.sort_unstable_by_key(|message| message.number);
+        valid
     }
 }
 
-fn copy(chunk: &mut Chunk, kept: &Kept, received: u64) {
-    let Ok(_): Result<_, std::convert::Infallible> = chunk.add(|out| {
-        out.extend_from_slice(&kept.data);
-        Ok(Some(Stamp { received, ..kept.stamp }))
-    });
+/// The latched messages of a topic as they were at the start of each segment of the snapshot buffer.
+#[derive(Default)]
+pub(super) struct EarlierLatched {
+    /// At the start of the oldest segment.
+    oldest: LatchedHistory,
+    /// The latched messages in the buffer, each with the number of its segment.
+    buffered: VecDeque<(u64, Latched)>,
+}
+
+impl EarlierLatched {
+    pub(super) fn add(&mut self, segment: u64, message: Latched) {
+        self.buffered.push_back((segment, message));
+    }
+
+    /// Takes over the messages of the segments before `segment`, which have left the buffer.
+    pub(super) fn advance_to(&mut self, segment: u64, current: &LatchedHistory) {
+        let count = self.buffered.partition_point(|(own, _)| *own < segment);
+        for (_, message) in self.buffered.drain(..count) {
+            self.oldest.add(message, || current.publishers());
+        }
+    }
+
+    /// The latched messages at the start of a segment.
+    pub(super) fn at(&self, segment: u64, current: &LatchedHistory) -> LatchedHistory {
+        let mut history = self.oldest.clone();
+        for (_, message) in self.buffered.iter().take_while(|(own, _)| *own < segment) {
+            history.add(message.clone(), || current.publishers());
+        }
+        history
+    }
 }

@@ -4,20 +4,27 @@
 //! - `services`: rosbag2's control services
 //! - `clock`: the log time of a message
 //! - `latched`: the messages that a late joiner would get
-//! - `source`: the subscription to one topic, and the count of its lost messages
+//! - `snapshot`: the buffer of the newest messages
 //! - `disk`: syncing the files to disk
 //! - `output`: from the messages to files: flushes, splits, snapshots
 //! - `discovery`: finding the topics to record
+//! - `source`: one recorded topic
+//! - `intake`: taking the messages of all topics
+//! - `saved`, `black_box`: the folder of a black box, and when it is saved
 //! - `recorder`: the loop
 
+mod black_box;
 mod clock;
 pub(crate) mod control;
 mod discovery;
 mod disk;
+mod intake;
 mod latched;
 pub(crate) mod options;
 mod output;
 pub(crate) mod recorder;
 pub(crate) mod report;
+mod saved;
 mod services;
+mod snapshot;
 mod source;

@@ -6,12 +6,15 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// The most messages that a publisher keeps for the recorder.
+pub(super) const MAX_DEPTH: u32 = 65_536;
+
 /// The settings of a recording.
 #[derive(Clone, Debug)]
 pub struct RecordOptions {
     /// `ROS_DOMAIN_ID`.
     pub domain_id: usize,
-    /// The folder of the bag. It must be new or empty.
+    /// The folder of the bag. It must be new or empty, unless it is that of a black box.
     pub folder: PathBuf,
     /// The topics to record.
     pub topics: Selection,
@@ -33,6 +36,8 @@ pub struct RecordOptions {
     pub paused: bool,
     /// Keep the newest messages in memory, and write them only when a snapshot is requested.
     pub snapshots: Option<Snapshots>,
+    /// Keep only the last seconds, in a bag that is complete at every moment. A snapshot saves that bag.
+    pub black_box: Option<BlackBoxOptions>,
     /// Take log times from `/clock`. Nothing is written before the first `/clock` message.
     pub uses_sim_time: bool,
     /// Stop when a lock-step run that the recorder takes part in has ended.
@@ -60,7 +65,23 @@ pub struct Snapshots {
     pub bytes: u64,
 }
 
+/// The limits of a black box.
+#[derive(Clone, Copy, Debug)]
+pub struct BlackBoxOptions {
+    /// Keep at least the messages of this much time.
+    pub span: Duration,
+    /// The most bytes of one bag.
+    pub bytes: u64,
+    /// How many saved bags are kept for each kind of incident.
+    pub saved: usize,
+}
+
 impl RecordOptions {
+    /// Whether a request for a snapshot has an effect.
+    pub fn has_snapshots(&self) -> bool {
+        self.snapshots.is_some() || self.black_box.is_some()
+    }
+
     /// The default settings.
     pub fn new(domain_id: usize, folder: PathBuf, topics: Selection) -> RecordOptions {
         RecordOptions {
@@ -76,6 +97,7 @@ impl RecordOptions {
             buffer: 256 << 20,
             paused: false,
             snapshots: None,
+            black_box: None,
             uses_sim_time: false,
             ends_with_lock_step: false,
             is_fixed: false,

@@ -2,13 +2,14 @@
 
 use super::control::Answer;
 use super::disk::Disk;
-use super::options::{RecordOptions, Snapshots};
+use super::options::RecordOptions;
+use super::report::{Event, OnEvent};
+use super::snapshot::{SegmentStart, SnapshotBuffer};
 use crate::error::{at, Result};
-use crate::file::bag::BagWriter;
+use crate::file::bag::{BagWriter, Retention};
 use crate::file::chunk::Chunk;
 use nix::sys::resource::{getrlimit, Resource};
 use nix::sys::statfs::{statfs, MSDOS_SUPER_MAGIC};
-use std::collections::VecDeque;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -27,6 +28,11 @@ const MOST: u64 = 32 << 20;
 /// summary.
 const HEADROOM: u64 = 256 << 20;
 
+/// A black box spreads its time over this many files, and a file has at most this share of its size. Two such shares are
+/// for the two copies of the open file.
+const FILES_PER_SPAN: u32 = 4;
+const FILES_PER_SIZE: u64 = 8;
+
 /// The messages of a recording on their way to its files.
 pub(super) struct Output {
     pub(super) bag: BagWriter,
@@ -43,62 +49,60 @@ pub(super) struct Output {
     initial_size: u64,
     /// When the open file got its first new message.
     first_message: Option<Duration>,
-    ring: Option<Ring>,
-}
-
-/// The newest messages, from which snapshots are written.
-struct Ring {
-    limits: Snapshots,
-    chunks: VecDeque<Chunk>,
-}
-
-impl Ring {
-    /// Adds a chunk, and drops the oldest chunks beyond the time or size limit. Returns an empty chunk for reuse.
-    fn push(&mut self, chunk: Chunk) -> Chunk {
-        let mut free = Chunk::default();
-        let now = chunk.summary().1;
-        self.chunks.push_back(chunk);
-        let span = u64::try_from(self.limits.span.as_nanos()).unwrap_or(u64::MAX);
-        let mut bytes: u64 = self.chunks.iter().map(|chunk| chunk.size() as u64).sum();
-        while let Some(oldest) = self.chunks.front().filter(|_| self.chunks.len() > 1) {
-            if now.saturating_sub(oldest.summary().1) <= span && bytes <= self.limits.bytes {
-                break;
-            }
-            bytes -= oldest.size() as u64;
-            free = self.chunks.pop_front().unwrap_or_default();
-        }
-        free.clear();
-        free
-    }
-
-    fn messages(&self) -> u64 {
-        self.chunks.iter().map(|chunk| chunk.len() as u64).sum()
-    }
+    /// With this buffer, messages are written only when a snapshot is requested.
+    pub(super) snapshots: Option<SnapshotBuffer>,
+    /// The episode of the pending messages.
+    episode: u64,
+    /// The user knows that the black box is shorter than its span.
+    has_warned: bool,
 }
 
 impl Output {
-    pub(super) fn create(options: &RecordOptions) -> Result<Output> {
-        let now = Instant::now();
-        let mut bag = BagWriter::create(&options.folder, options.compression)?;
-        bag.most_files = options.max_files.unwrap_or(usize::MAX);
-        bag.notes = options.custom_data.clone().into_iter().collect();
+    pub(super) fn create(folder: &Path, options: &RecordOptions) -> Result<Output> {
+        let mut bag = BagWriter::create(folder, options.compression)?;
+        bag.set_notes(options.custom_data.clone().into_iter().collect())?;
+        bag.retention = options.max_files.map(|files| Retention { files, age: Duration::MAX, bytes: u64::MAX });
+        let mut max_size = options.max_size.unwrap_or(u64::MAX);
+        let mut max_duration = options.max_duration.unwrap_or(Duration::MAX);
+        if let Some(black_box) = options.black_box {
+            max_size = black_box.bytes / FILES_PER_SIZE;
+            max_duration = black_box.span / FILES_PER_SPAN;
+            let bytes = black_box.bytes - 2 * max_size;
+            bag.retention = Some(Retention { files: usize::MAX, age: black_box.span, bytes });
+            bag.is_always_complete = true;
+        }
         Ok(Output {
             bag,
-            largest: largest_file(&options.folder),
+            largest: largest_file(folder),
             chunk: Chunk::default(),
-            disk: Disk::new(&options.folder)?,
+            disk: Disk::new(folder)?,
             flush_interval: options.flush_interval - EARLY.min(options.flush_interval / 2),
-            flushed: now,
-            max_size: options.max_size.unwrap_or(u64::MAX),
-            max_duration: options.max_duration.unwrap_or(Duration::MAX),
+            flushed: Instant::now(),
+            max_size,
+            max_duration,
             initial_size: 0,
             first_message: None,
-            ring: options.snapshots.map(|limits| Ring { limits, chunks: VecDeque::new() }),
+            snapshots: options.snapshots.map(|limits| SnapshotBuffer::new(limits, options.uses_sim_time)),
+            episode: 0,
+            has_warned: false,
         })
     }
 
-    pub(super) fn has_snapshots(&self) -> bool {
-        self.ring.is_some()
+    /// Flushes the pending messages, because later messages have log times of the next episode.
+    pub(super) fn begin_episode(&mut self) -> Result<()> {
+        self.flush()?;
+        self.episode += 1;
+        Ok(())
+    }
+
+    /// Brings the counts in the black box's `metadata.yaml` up to date, and warns once if its size limits its span.
+    pub(super) fn update_black_box(&mut self, on_event: OnEvent<'_>) -> Result<()> {
+        if self.bag.was_cut_short && !std::mem::replace(&mut self.has_warned, true) {
+            let text = "the black box has fewer seconds than --black-box asks for; raise --black-box-size, or add \
+                        --compression lz4";
+            on_event(Event::Warning(text.into()));
+        }
+        self.bag.update_description()
     }
 
     /// Flushes the pending messages to the open file, and begins another file that starts with `latched`.
@@ -135,14 +139,13 @@ impl Output {
     /// `max_files` would remove the files that have messages.
     pub(super) fn is_full(&mut self, now: Duration) -> bool {
         let size = self.bag.size_of_file();
-        if self.ring.is_some() || size == self.initial_size && self.chunk.is_empty() {
+        if self.snapshots.is_some() || size == self.initial_size && self.chunk.is_empty() {
             return false;
         }
         let is_at_limit = size + self.bag.size_of_index() >= self.largest - self.headroom();
         // Repeated latched messages fill at most half of a file, even if they alone exceed `max_size`.
         let is_large = size >= self.max_size.max(2 * self.initial_size);
-        // Simulated time goes back when the simulation is reset.
-        is_at_limit || is_large || now.abs_diff(*self.first_message.get_or_insert(now)) >= self.max_duration
+        is_at_limit || is_large || now.saturating_sub(*self.first_message.get_or_insert(now)) >= self.max_duration
     }
 
     /// Writes the messages to the file, or keeps them for a snapshot.
@@ -156,8 +159,8 @@ impl Output {
         if self.chunk.is_empty() {
             return Ok(());
         }
-        match &mut self.ring {
-            Some(ring) => self.chunk = ring.push(std::mem::take(&mut self.chunk)),
+        match &mut self.snapshots {
+            Some(buffer) => self.chunk = buffer.push(std::mem::take(&mut self.chunk), self.episode),
             None => self.chunk.write_all_but(late, |chunk| self.bag.write(chunk))?,
         }
         Ok(())
@@ -169,26 +172,39 @@ impl Output {
         self.disk.sync(&self.bag, answers)
     }
 
-    /// When the oldest message of the next snapshot was received.
-    pub(super) fn start_of_snapshot(&self) -> Option<u64> {
-        self.ring.as_ref()?.chunks.iter().map(|chunk| chunk.summary().0).min()
-    }
-
-    /// Writes `latched` and then the buffered messages to a new file. Returns the file's path and its message count.
-    pub(super) fn write_snapshot(&mut self, latched: &mut Chunk) -> Result<(PathBuf, u64)> {
-        let mut messages = latched.len() as u64;
-        let path = self.bag.begin_file(latched)?;
-        for chunk in self.ring.iter_mut().flat_map(|ring| &mut ring.chunks) {
-            self.bag.write(chunk)?;
-            messages += chunk.len() as u64;
+    /// Writes the buffered messages to a new file for each episode. `latched_at` gives the messages with which a file
+    /// begins, for the start of its first segment, or for now if the buffer is empty.
+    pub(super) fn write_snapshot(
+        &mut self,
+        on_event: OnEvent<'_>,
+        latched_at: impl Fn(Option<SegmentStart>) -> Chunk,
+    ) -> Result<()> {
+        self.flush()?;
+        let Some(buffer) = &mut self.snapshots else { return Ok(()) };
+        if buffer.is_cut_short() {
+            on_event(Event::Warning("the snapshot has fewer seconds than asked for; raise its size limit".into()));
         }
-        self.bag.close_file()?;
-        Ok((path, messages))
+        let mut episodes: Vec<_> = buffer.episodes().collect();
+        if episodes.is_empty() {
+            episodes.push(&mut []);
+        }
+        for segments in episodes {
+            let mut latched = latched_at(segments.first().map(|segment| segment.start));
+            let path = self.bag.begin_file(&mut latched)?;
+            let mut messages = latched.len() as u64;
+            for segment in segments {
+                self.bag.write(&mut segment.chunk)?;
+                messages += segment.chunk.len() as u64;
+            }
+            self.bag.close_file()?;
+            on_event(Event::Snapshot(path, messages));
+        }
+        Ok(())
     }
 
     /// The number of messages that were written or are buffered.
     pub(super) fn messages(&self) -> u64 {
-        let kept = self.ring.as_ref().map_or(0, Ring::messages);
+        let kept = self.snapshots.as_ref().map_or(0, SnapshotBuffer::messages);
         self.bag.totals().1 + kept + self.chunk.len() as u64
     }
 

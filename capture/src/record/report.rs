@@ -1,8 +1,45 @@
 //! The events and the final report of a recorder.
 
 use crate::error::Error;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
+
+/// The beginnings of the keys under which the `custom_data` of a bag lists its losses.
+const DROPPED: &str = "dropped ";
+const FAILED: &str = "not recorded ";
+
+/// The callback that receives the recorder's events.
+pub(super) type OnEvent<'a> = &'a mut dyn FnMut(Event);
+
+/// What a bag lacks.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Losses {
+    /// For each topic with losses: how many messages were overwritten, had expired or were lost by a bridge before the
+    /// recorder could take them.
+    pub dropped: BTreeMap<String, u64>,
+    /// For each topic that could not be subscribed to or read, at least for a while: the reason.
+    pub failed: BTreeMap<String, String>,
+}
+
+impl Losses {
+    /// The entries for `custom_data`.
+    pub(super) fn notes(&self) -> impl Iterator<Item = (String, String)> + '_ {
+        let dropped = self.dropped.iter().map(|(topic, count)| (format!("{DROPPED}{topic}"), count.to_string()));
+        dropped.chain(self.failed.iter().map(|(topic, reason)| (format!("{FAILED}{topic}"), reason.clone())))
+    }
+
+    /// Reads the entries of `custom_data`.
+    pub(crate) fn of_notes<'a>(notes: impl Iterator<Item = (&'a str, &'a str)>) -> Losses {
+        let mut losses = Losses::default();
+        for (key, value) in notes {
+            let topic = |prefix| key.strip_prefix(prefix).filter(|topic| topic.starts_with('/')).map(str::to_owned);
+            losses.dropped.extend(topic(DROPPED).zip(value.parse().ok()));
+            losses.failed.extend(topic(FAILED).map(|topic| (topic, value.to_owned())));
+        }
+        losses
+    }
+}
 
 /// Something that happened while recording.
 #[derive(Debug)]
@@ -24,6 +61,25 @@ pub enum Event {
         /// Why the topic cannot be recorded.
         reason: Error,
     },
+    /// A topic has lost its first message. [`Report::losses`] has the total.
+    Dropping {
+        /// The name of the topic.
+        topic: String,
+    },
+    /// The clock was set back, so later messages go to another file.
+    TimeWentBack {
+        /// Whether that clock is `/clock`, and not the wall clock.
+        is_simulated: bool,
+    },
+    /// The black box was saved.
+    Saved {
+        /// The folder of the saved bag.
+        path: PathBuf,
+        /// What has happened, as in "because ...".
+        reason: String,
+    },
+    /// The recording is not what the user has asked for. The text says why, and what to do.
+    Warning(String),
     /// The control services cannot be offered. Recording continues.
     NoServices(Error),
     /// A new file began.
@@ -68,11 +124,11 @@ pub struct Report {
     pub messages: u64,
     /// The total size of all files.
     pub bytes: u64,
-    /// For each topic with losses: how many messages were overwritten before the recorder took them.
-    pub dropped: Vec<(String, u64)>,
+    /// What the bag lacks.
+    pub losses: Losses,
     /// Topics that were asked for by name, and never had a publisher.
     pub missing: Vec<String>,
-    /// Options that had no effect, each as a sentence.
+    /// Options that had no effect or an unexpected one, each as a sentence.
     pub notes: Vec<String>,
 }
 

@@ -1,156 +1,215 @@
-//! The subscription to one recorded topic.
+//! One recorded topic: its subscriptions, and its latched messages.
 
-use super::latched::LatchedHistory;
+use super::clock::{wall_time, LogClock};
+use super::discovery::Key;
+use super::latched::{EarlierLatched, Gid, Latched, LatchedHistory};
+use super::options::MAX_DEPTH;
+use super::output::Output;
+use super::snapshot::SegmentStart;
 use crate::file::chunk::{Chunk, Stamp};
-use shoal_rmw::{
-    graph, Durability, Error, Kind, LagBounds, MessageInfo, Node, Qos, Reliability, Result, Start, Subscription,
-    SubscriptionOptions, TypeInfo,
-};
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use shoal_rmw::{graph, Error, Kind, LagBounds, Origin, Result, Tap};
 
-/// The most messages that a publisher keeps for one subscription.
-const DEEPEST: u32 = 65_536;
+/// How many messages a publisher keeps for the recorder until their size is known, and at least.
+const FIRST_DEPTH: u32 = 1024;
+const MIN_DEPTH: u32 = 16;
 
-/// How many messages a publisher keeps for the recorder: `FIRST` until their size is known, and never under `LEAST`.
-const FIRST: u32 = 1024;
-const LEAST: u32 = 16;
-
-/// The recorder's subscription to a topic. It receives from all publishers, and no publisher waits for it.
+/// The recorder's view of a topic. It receives from all publishers, and no publisher waits for it.
 pub(super) struct RecordedTopic {
-    pub(super) topic: String,
+    pub(super) key: Key,
+    pub(super) tap: Tap,
     channel: u16,
-    pub(super) subscription: Arc<Subscription>,
-    start: Start,
-    /// By GID. A topic has few publishers, so comparing GIDs is cheaper than hashing one for each message.
-    publishers: BTreeMap<u128, Publisher>,
-    pub(super) latched: LatchedHistory,
-    /// Messages that their publishers overwrote before the recorder took them.
-    pub(super) dropped: u64,
+    latched: LatchedHistory,
+    earlier: EarlierLatched,
+    /// How many latched messages have arrived, and how many of the first of them no longer wait to be written.
+    latched_count: u64,
+    latched_written: u64,
+    /// No later message of this episode gets an earlier log time, so that readers keep the order of the topic.
+    last_logged: u64,
     /// The bytes that each publisher may keep for the recorder. `None`: no limit.
     buffer: Option<u64>,
     /// The size of the largest message so far.
     largest: usize,
     /// How many messages each publisher keeps. `None` while history is being taken, because a limit would cut it short.
     kept: Option<u32>,
-    /// The last take failed.
-    in_trouble: bool,
 }
 
-/// What the recorder knows of a publisher.
-struct Publisher {
-    /// The publisher's last sequence number when the recorder subscribed, or 0 if unknown. Later messages are live.
-    bound: u64,
-    /// Messages up to this sequence number were taken, counted as dropped, or are not expected.
-    last: u64,
-}
-
-/// The destination of a taken message.
-pub(super) struct Target<'a> {
-    pub(super) chunk: &'a mut Chunk,
-    /// Whether the message stays in the chunk. During a pause it is removed again, and kept only if it is latched.
-    pub(super) is_written: bool,
-    /// Converts a wall-clock time to a log time. A message for which this returns `None` is treated as during a pause.
-    pub(super) log_time: &'a dyn Fn(u64) -> Option<u64>,
-}
-
-/// A requested QoS that is compatible with every publisher, so the recorder never causes an incompatible-QoS warning.
-pub(super) fn any_offer() -> Qos {
-    Qos { depth: DEEPEST, reliability: Reliability::BestEffort, durability: Durability::Volatile, ..Qos::default() }
+/// A message that was taken, without its data.
+#[derive(Clone, Copy)]
+pub(super) struct Message {
+    /// The wall-clock time of its receipt.
+    pub(super) received: u64,
+    /// `None`: the message has no log time, because `/clock` had not been published yet.
+    pub(super) episode: Option<u64>,
+    pub(super) is_latched: bool,
+    publisher: Gid,
+    origin: Origin,
+    stamp: Stamp,
 }
 
 impl RecordedTopic {
-    /// Subscribes to a topic.
-    pub(super) fn join(
-        node: &Arc<Node>,
-        topic: &str,
-        ty: TypeInfo,
-        start: Start,
-        channel: u16,
-        buffer: Option<u64>,
-    ) -> Result<RecordedTopic> {
-        Ok(RecordedTopic {
-            topic: topic.to_owned(),
+    pub(super) fn new(key: Key, tap: Tap, channel: u16, buffer: Option<u64>) -> RecordedTopic {
+        RecordedTopic {
+            key,
+            tap,
             channel,
-            subscription: Subscription::starting(node, topic, ty, any_offer(), SubscriptionOptions::default(), start)?,
-            start,
-            publishers: BTreeMap::new(),
             latched: LatchedHistory::default(),
-            dropped: 0,
+            earlier: EarlierLatched::default(),
+            latched_count: 0,
+            latched_written: 0,
+            last_logged: 0,
             buffer,
             largest: 0,
             kept: None,
-            in_trouble: false,
-        })
+        }
     }
 
-    /// Takes the next message, and returns the wall-clock time of its receipt. `None`: no message is pending.
-    pub(super) fn take(&mut self, Target { chunk, is_written, log_time }: Target<'_>) -> Result<Option<u64>> {
+    pub(super) fn name(&self) -> &str {
+        &self.key.name
+    }
+
+    /// Adds the next message of one of the tap's subscriptions to `chunk`. `None`: no message is pending.
+    pub(super) fn take(&mut self, index: usize, chunk: &mut Chunk, clock: &mut LogClock) -> Result<Option<Message>> {
         let mut taken = None;
-        let stamp = chunk.add(|out| {
-            taken = self.subscription.take_serialized(out)?.map(|info| (info, log_time(time(info.received_timestamp))));
-            Ok::<_, Error>(taken.map(|(info, logged)| stamp(self.channel, &info, logged.unwrap_or(0))))
+        chunk.add(|out| {
+            taken = self.take_into(index, out, clock)?;
+            Ok::<_, Error>(taken.map(|message| message.stamp))
         })?;
-        self.in_trouble = false;
-        let Some(((info, logged), stamp)) = taken.zip(stamp) else { return self.divide_buffer().map(|()| None) };
-        let (is_written, is_live) = (is_written && logged.is_some(), self.count(&info));
-        self.latched.note(&info.gid, stamp, chunk.newest(), is_written);
-        self.largest = self.largest.max(chunk.newest().len().next_power_of_two());
-        if !is_written {
-            chunk.drop_newest();
+        if taken.is_some() {
+            self.largest = self.largest.max(chunk.newest().len().next_power_of_two());
         }
-        if is_live {
+        if taken.is_none_or(|message| !message.origin.is_history) {
             self.divide_buffer()?;
         }
-        Ok(Some(time(info.received_timestamp)))
+        Ok(taken)
     }
 
-    /// Counts the messages that were lost before this message. Returns true if it was sent after the recorder
-    /// subscribed.
-    fn count(&mut self, info: &MessageInfo) -> bool {
-        let (sequence, gid) = (info.publication_sequence, u128::from_ne_bytes(info.gid));
-        if !self.publishers.contains_key(&gid) {
-            let publisher = self.track_publisher(info);
-            self.publishers.insert(gid, publisher);
-        }
-        let Some(Publisher { bound, last }) = self.publishers.get_mut(&gid) else { return true };
-        self.dropped += sequence.saturating_sub(*last + 1);
-        *last = sequence.max(*last);
-        sequence > *bound
+    fn take_into(&self, index: usize, out: &mut Vec<u8>, clock: &mut LogClock) -> Result<Option<Message>> {
+        let Some((info, origin)) = self.tap.take(index, out)? else { return Ok(None) };
+        let received = time(info.received_timestamp);
+        let logged = clock.stamp(received)?;
+        let stamp = Stamp {
+            channel: self.channel,
+            // MCAP has room for the lower half of the sequence number.
+            sequence: info.publication_sequence as u32,
+            received: match logged {
+                Some(logged) if logged.episode == clock.episode() => logged.nanos.max(self.last_logged),
+                Some(logged) => logged.nanos,
+                None => 0,
+            },
+            published: time(info.source_timestamp),
+        };
+        let episode = logged.map(|logged| logged.episode);
+        Ok(Some(Message {
+            received,
+            episode,
+            is_latched: origin.latched.is_some(),
+            publisher: info.gid,
+            origin,
+            stamp,
+        }))
     }
 
-    /// Sets up the tracking of a publisher, at its first message.
-    fn track_publisher(&mut self, info: &MessageInfo) -> Publisher {
-        // Reading the graph fails only after a shutdown, which the next take reports.
-        let living = graph::endpoints(self.subscription.context(), Kind::Publisher, &self.topic).unwrap_or_default();
-        let qos = living.iter().find(|publisher| publisher.gid == info.gid).map(|publisher| publisher.qos);
-        qos.iter().for_each(|qos| self.latched.know(info.gid, qos, &living));
-        match self.subscription.bounds().join_bound(&info.gid) {
-            // The publisher started after the recorder, so every message that it did not keep counts as lost.
-            Ok(bound)
-                if self.start == Start::Oldest && qos.is_some_and(|qos| qos.durability == Durability::Volatile) =>
-            {
-                Publisher { bound, last: 0 }
+    /// Adds a message to `chunk` that had to wait for its episode.
+    pub(super) fn add_postponed(&self, message: &mut Message, data: &[u8], chunk: &mut Chunk) {
+        message.stamp.received = message.stamp.received.max(self.last_logged);
+        chunk.add_copy(message.stamp, data);
+    }
+
+    /// Completes the recording of the newest pending message of `output`. Without `is_written`, the message is removed
+    /// again, and kept only if it is latched.
+    pub(super) fn accept(&mut self, message: &Message, output: &mut Output, is_written: bool, clock: &LogClock) {
+        if let Some(depth) = message.origin.latched {
+            let latched = Latched {
+                publisher: message.publisher,
+                depth: depth.max(1) as usize,
+                expires: message.stamp.published.saturating_add(message.origin.lifespan.unwrap_or(u64::MAX)),
+                number: self.latched_count,
+                stamp: message.stamp,
+                data: output.chunk.newest().into(),
+            };
+            if is_written && self.latched_written < self.latched_count {
+                // The latched messages from before the first `/clock` message come first.
+                output.chunk.drop_newest();
+                self.write_waiting_latched(output, clock.first().unwrap_or(message.stamp.received));
+                latched.write(&mut output.chunk, message.stamp.received);
             }
-            // Latched history may have gaps where a lifespan has expired. Such gaps are not losses.
-            Ok(bound) => Publisher { bound, last: bound },
-            // The publisher has already left, so it is unknown what it sent before this message.
-            Err(_) => Publisher { bound: 0, last: info.publication_sequence.saturating_sub(1) },
+            self.add_latched(latched, output, is_written);
+        }
+        if is_written {
+            self.last_logged = message.stamp.received;
+        } else {
+            output.chunk.drop_newest();
         }
     }
 
-    /// Records that a take failed. Returns the reason only for the first of consecutive failures.
-    pub(super) fn new_trouble(&mut self, reason: Error) -> Option<Error> {
-        (!std::mem::replace(&mut self.in_trouble, true)).then_some(reason)
+    fn add_latched(&mut self, message: Latched, output: &Output, is_written: bool) {
+        self.latched_count += 1;
+        if is_written {
+            self.latched_written = self.latched_count;
+            self.note_for_snapshots(&message, output);
+        }
+        let Some(subscription) = self.tap.subscriptions().first() else { return };
+        self.latched.add(message, || {
+            // Reading the graph fails only after a shutdown, which the next take reports.
+            let living = graph::endpoints(subscription.context(), Kind::Publisher, &self.key.name);
+            living.unwrap_or_default().iter().map(|publisher| publisher.gid).collect()
+        });
+    }
+
+    fn note_for_snapshots(&mut self, message: &Latched, output: &Output) {
+        if let Some(buffer) = &output.snapshots {
+            self.earlier.add(buffer.next_number(), message.clone());
+            self.earlier.advance_to(buffer.first_number(), &self.latched);
+        }
+    }
+
+    /// Writes the latched messages that arrived during a pause or before `/clock` started, with the log time `logged`.
+    pub(super) fn write_waiting_latched(&mut self, output: &mut Output, logged: u64) {
+        let first = std::mem::replace(&mut self.latched_written, self.latched_count);
+        if first == self.latched_count {
+            return;
+        }
+        self.last_logged = self.last_logged.max(logged);
+        for message in self.latched.valid_at(wall_time()).iter().filter(|message| message.number >= first) {
+            message.write(&mut output.chunk, self.last_logged);
+            self.note_for_snapshots(message, output);
+        }
+    }
+
+    /// Adds the latched messages that earlier files have to `chunk`, with the log time `logged`.
+    pub(super) fn repeat_latched(&mut self, chunk: &mut Chunk, logged: u64) {
+        let valid = self.latched.valid_at(wall_time());
+        for message in valid.iter().filter(|message| message.number < self.latched_written) {
+            self.last_logged = self.last_logged.max(logged);
+            message.write(chunk, logged);
+        }
+    }
+
+    /// Adds the latched messages that held at the start of a snapshot to `chunk`. `None`: the snapshot has no other
+    /// messages, and begins at the log time `now`.
+    pub(super) fn write_latched_at(&self, chunk: &mut Chunk, start: Option<SegmentStart>, now: u64) {
+        let valid = match start {
+            Some(start) => self.earlier.at(start.number, &self.latched).valid_at(start.wall_time),
+            None => self.latched.valid_at(wall_time()),
+        };
+        for message in valid {
+            message.write(chunk, start.map_or(now, |start| start.logged));
+        }
+    }
+
+    /// Allows earlier log times again.
+    pub(super) fn begin_episode(&mut self) {
+        self.last_logged = 0;
     }
 
     /// Converts the byte limit into a message count, so publishers keep fewer messages if the messages are large.
     fn divide_buffer(&mut self) -> Result<()> {
         let Some(buffer) = self.buffer else { return Ok(()) };
         let fitting = buffer.checked_div(self.largest as u64);
-        let messages = Some(fitting.map_or(FIRST, |count| count.clamp(LEAST.into(), DEEPEST.into()) as u32));
+        let messages =
+            Some(fitting.map_or(FIRST_DEPTH, |count| count.clamp(MIN_DEPTH.into(), MAX_DEPTH.into()) as u32));
         if self.kept != messages {
-            self.subscription.bounds().set(LagBounds { messages, ..LagBounds::default() })?;
+            self.tap.set_bounds(LagBounds { messages, ..LagBounds::default() })?;
             self.kept = messages;
         }
         Ok(())
@@ -159,14 +218,4 @@ impl RecordedTopic {
 
 fn time(timestamp: i64) -> u64 {
     u64::try_from(timestamp).unwrap_or(0)
-}
-
-fn stamp(channel: u16, info: &MessageInfo, logged: u64) -> Stamp {
-    // MCAP has room for the lower half of the sequence number.
-    Stamp {
-        channel,
-        sequence: info.publication_sequence as u32,
-        received: logged,
-        published: time(info.source_timestamp),
-    }
 }

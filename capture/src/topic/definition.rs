@@ -5,6 +5,7 @@
 
 use super::model::Model;
 use super::name::is_word;
+use super::types::Hash;
 use super::{idl, types};
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -42,6 +43,24 @@ impl Definitions {
         let found = self.collect(type_name).or_else(in_idl).map(Arc::from);
         self.known.insert(type_name.to_owned(), found.clone());
         found
+    }
+
+    /// Works like [`of`](Self::of), but gives only the version of the type that has this hash. An overlay may hide that
+    /// version, so the prefixes are left out one by one. A hash of version 0 stands for any version.
+    pub(crate) fn with_hash(&mut self, type_name: &str, hash: &Hash) -> Option<Arc<str>> {
+        let first = self.of(type_name)?;
+        let fits = |text: &str| Model::of_msg(type_name, text).is_some_and(|model| model.hash() == *hash);
+        if hash.0 == 0 || fits(&first) {
+            return Some(first);
+        }
+        let found = (0..self.prefixes.len()).find_map(|skipped| {
+            let rest = Definitions::below(self.prefixes[skipped..].to_vec());
+            rest.collect(type_name).filter(|text| fits(text)).or_else(|| {
+                let model = Model::installed(&rest.prefixes, type_name).filter(|model| model.hash() == *hash)?;
+                idl::text(&model)
+            })
+        });
+        found.map(Arc::from)
     }
 
     fn collect(&self, type_name: &str) -> Option<String> {
@@ -121,5 +140,23 @@ mod tests {
         for unknown in ["b/msg/Torn", "b/srv/Low", "a/msg/../msg/Own", "Own", "b/msg/"] {
             assert_eq!(definitions.of(unknown), None, "{unknown}");
         }
+    }
+
+    #[test]
+    fn a_definition_is_that_of_the_hash_also_below_an_overlay() {
+        let root = shoal_test_support::TempDir::on_disk();
+        let texts = ["float64 y\nfloat64 x\n", "float64 x\nfloat64 y\n"];
+        let prefixes = ["overlay", "underlay"].map(|name| root.join(name));
+        for (prefix, text) in prefixes.iter().zip(texts) {
+            std::fs::create_dir_all(prefix.join("share/a/msg")).expect("a folder");
+            std::fs::write(prefix.join("share/a/msg/Pose.msg"), text).expect("a file");
+        }
+        let mut definitions = Definitions::below(prefixes.to_vec());
+        for text in texts {
+            let hash = Model::of_msg("a/msg/Pose", text).expect("a type").hash();
+            assert_eq!(definitions.with_hash("a/msg/Pose", &hash).as_deref(), Some(text));
+        }
+        assert_eq!(definitions.with_hash("a/msg/Pose", &(1, [7; 32])), None);
+        assert_eq!(definitions.with_hash("a/msg/Pose", &(0, [0; 32])).as_deref(), Some(texts[0]));
     }
 }

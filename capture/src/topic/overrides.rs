@@ -22,6 +22,8 @@ pub(crate) struct Override {
     pub(crate) has_durability: bool,
     /// Whether the file sets a depth other than 0.
     pub(crate) has_depth: bool,
+    /// How many policies the file sets.
+    pub(crate) policy_count: usize,
 }
 
 /// The contents of an overrides file.
@@ -103,6 +105,7 @@ fn of(topic: &str, policies: &Node) -> std::result::Result<Override, String> {
         is_volatile: durability == "2" || durability.eq_ignore_ascii_case("volatile"),
         has_durability: !durability.is_empty(),
         has_depth: !matches!(policies.at("depth").text(), "" | "0"),
+        policy_count: policies.entries().len(),
     })
 }
 

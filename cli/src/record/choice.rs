@@ -1,6 +1,7 @@
 //! The options that choose what is recorded.
 
 use crate::problem::Problem;
+use crate::ros2_bag::no_effect;
 use shoal_capture::{Names, Selection, Wanted};
 
 #[derive(clap::Args)]
@@ -66,7 +67,16 @@ pub struct Choice {
 }
 
 impl Choice {
-    pub fn selection(&self) -> Result<Selection, Problem> {
+    /// With `defaults_to_all`, a command line that chooses nothing chooses all topics, services and actions.
+    pub fn selection(&self, defaults_to_all: bool) -> Result<Selection, Problem> {
+        let lists = [&self.names, &self.topics, &self.services, &self.actions, &self.topic_types];
+        let has_any = lists.iter().any(|list| !list.is_empty()) || self.regex.is_some();
+        let has_all = self.all || self.all_topics || self.all_services || self.all_actions;
+        let is_everything = defaults_to_all && !has_any && !has_all;
+        let all_topics = is_everything || self.all || self.all_topics;
+        if self.include_hidden_topics && !all_topics && self.topic_types.is_empty() {
+            no_effect("--include-hidden-topics", "hidden topics that are named or match -e are recorded anyway");
+        }
         let set = |names: &[String]| names.iter().cloned().collect();
         Ok(Selection::of(Wanted {
             named: Names {
@@ -75,9 +85,9 @@ impl Choice {
                 actions: set(&self.actions),
                 types: set(&self.topic_types),
             },
-            all_topics: self.all || self.all_topics,
-            all_services: self.all || self.all_services,
-            all_actions: self.all_actions,
+            all_topics,
+            all_services: is_everything || self.all || self.all_services,
+            all_actions: is_everything || self.all_actions,
             hidden: self.include_hidden_topics,
             matching: self.regex.clone(),
             except: self.exclude.clone(),

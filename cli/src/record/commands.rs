@@ -54,11 +54,18 @@ impl Commands {
     }
 
     fn answer(&self, line: &str) -> std::io::Result<()> {
-        let answer = match self.run(line).map(name) {
+        let mut answer = match self.run(line).map(name) {
             answer if self.in_frames => return frames::end(&mut stdout().lock(), answer),
             Ok(outcome) => json!({ "outcome": outcome }),
             Err(error) => json!({ "error": error }),
         };
+        let losses = self.control.losses();
+        if !losses.dropped.is_empty() {
+            answer["dropped"] = json!(losses.dropped);
+        }
+        if !losses.failed.is_empty() {
+            answer["not_recorded"] = json!(losses.failed);
+        }
         writeln!(stdout(), "{}", plain_json(&answer))
     }
 
@@ -75,7 +82,9 @@ impl Commands {
                 return Err("this recorder keeps no snapshot; start it with --snapshot SECONDS".into())
             }
             ("split", false) => self.control.split(),
-            ("split", true) => return Err("with --snapshot there is no file to split; ask for a snapshot".into()),
+            ("split", true) => {
+                return Err("with --snapshot or --black-box there is no file to split; ask for a snapshot".into())
+            }
             _ => {
                 return Err(format!(
                     "'{line}' is no command; say: flush SECONDS, pause, resume, snapshot, split or join"

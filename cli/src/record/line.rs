@@ -2,6 +2,7 @@
 
 use crate::format::{bytes, count};
 use crate::status_line::StatusLine;
+use serde_json::{json, Value};
 use shoal_capture::{End, Event, Progress, Report};
 
 /// Prints the recorder's events. If the terminal is gone, recording continues.
@@ -20,7 +21,14 @@ impl Reporter {
         match event {
             Event::Trouble { topic, reason } => self.print(&format!("{topic} is not recorded: {reason}")),
             Event::NoServices(reason) => self.print(&format!("the recorder has no services: {reason}")),
+            Event::Warning(text) => self.print(text),
+            Event::Dropping { topic } => self.print(&format!("{topic} is losing messages; the bag has their count")),
+            Event::TimeWentBack { is_simulated } => {
+                let clock = if *is_simulated { "/clock" } else { "the wall clock" };
+                self.print(&format!("{clock} went back, so later messages go to another file"));
+            }
             _ if self.quiet => {}
+            Event::Saved { path, reason } => self.print(&format!("saved {} because {reason}", path.display())),
             Event::Joined { topic, type_name, is_defined } => {
                 let note = if *is_defined { "" } else { ", whose definition is not installed here" };
                 self.print(&format!("records {topic} ({type_name}{note})"));
@@ -35,9 +43,8 @@ impl Reporter {
         }
     }
 
-    /// Reports options that had no effect, and a recording that got nothing.
+    /// Reports a recording that got nothing.
     pub fn advise(&self, report: &Report, domain: &str, has_snapshots: bool) {
-        report.notes.iter().for_each(|note| self.print(note));
         match report.messages {
             0 if has_snapshots && report.files == 0 => self.print("nothing was written: no snapshot was asked for"),
             0 => self.print(&format!("nothing was recorded in domain {domain}; `shoal ls` shows its topics")),
@@ -45,18 +52,21 @@ impl Reporter {
         }
     }
 
-    /// Prints the summary after the recording has ended: missing topics, lost messages and totals.
+    /// Prints the summary after the recording has ended: options without effect, missing topics, lost messages and
+    /// totals.
     pub fn close(&mut self, report: &Report) {
+        report.notes.iter().for_each(|note| self.print(note));
         for topic in &report.missing {
             self.print(&match topic.strip_suffix("/_service_event") {
                 Some(service) => format!("{topic} had no publisher; turn introspection on in the nodes of {service}"),
                 None => format!("{topic} had no publisher; `shoal why {topic}` says what is there"),
             });
         }
-        for (topic, dropped) in &report.dropped {
+        for (topic, dropped) in &report.losses.dropped {
             let lost = count(*dropped as usize, "message");
             self.print(&format!(
-                "{topic} lost {lost}: the recorder or its disk was too slow; try --buffer, --compression or fewer topics"
+                "{topic} lost {lost}: the recorder, its disk or a bridge was too slow, or /dev/shm was short; try \
+                 --buffer, --compression or fewer topics"
             ));
         }
         if !self.quiet {
@@ -75,6 +85,25 @@ impl Reporter {
         self.line.show(&progress(self.before, now));
         self.before = now;
     }
+}
+
+/// The summary of a recording, for programs.
+pub fn as_json(report: &Report) -> Value {
+    json!({
+        "bag": report.folder.to_string_lossy(),
+        "end": match report.end {
+            End::Stopped => "stopped",
+            End::DiskFull(_) => "disk_full",
+            End::Failed(_) => "failed",
+        },
+        "files": report.files,
+        "messages": report.messages,
+        "bytes": report.bytes,
+        "dropped": report.losses.dropped,
+        "not_recorded": report.losses.failed,
+        "without_publisher": report.missing,
+        "notes": report.notes,
+    })
 }
 
 fn messages(n: u64) -> String {

@@ -1,9 +1,10 @@
 //! `shoal record`: records topics to a bag.
 //!
-//! - `size`, `choice`, `storage`, `options`: the command line
+//! - `size`, `black_box`, `choice`, `storage`, `options`: the command line
 //! - `line`: the output during a recording
 //! - `commands`, `signals`: how other processes make the recorder flush, stop, pause and so on
 
+mod black_box;
 mod choice;
 mod commands;
 mod line;
@@ -14,23 +15,24 @@ mod storage;
 
 pub use options::Options;
 
+use crate::format::plain_json;
 use crate::problem::Problem;
 use crate::{parent, place, ros2_bag};
 use commands::{Commands, Pending};
 use line::Reporter;
 use shoal_capture::{End, Recorder};
-use std::io::{stderr, Write};
+use std::io::{stderr, stdout, Write};
 use std::sync::Arc;
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
-    // A program gets each printed line as a warning, so only losses are printed for it, and no advice.
+    // A program gets each printed line as a warning, so it gets no advice.
     let is_for_a_program = options.frames.is_some() || options.say_closed;
     match is_for_a_program {
         true => parent::leave()?,
         false => ros2_bag::explain_dash_d(Some(place.domain())),
     }
     let wanted = options.wanted(place.joinable()?)?;
-    let has_snapshots = wanted.snapshots.is_some();
+    let has_snapshots = wanted.has_snapshots();
     let recorder = Recorder::new(wanted)?;
     signals::obey(recorder.control())?;
     let pending = Arc::new(Pending::default());
@@ -45,6 +47,9 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     }
     reporter.close(&report);
     pending.wait();
+    if options.json {
+        writeln!(stdout(), "{}", plain_json(&line::as_json(&report)))?;
+    }
     match report.end {
         End::Stopped if options.say_closed => Ok(writeln!(stderr(), "closed")?),
         End::Stopped => Ok(()),

@@ -1,5 +1,6 @@
 //! The command line of `shoal record`. It takes every option of `ros2 bag record`, if only to refuse it.
 
+use super::black_box::{self, BlackBox};
 use super::choice::Choice;
 use super::size::{self, bytes};
 use super::storage::Storage;
@@ -8,6 +9,7 @@ use crate::problem::Problem;
 use crate::ros2_bag::{no_effect, Given, LogLevel, Other, Table};
 use crate::seconds::{self, seconds};
 use shoal_capture::{RecordOptions, Snapshots};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -15,8 +17,8 @@ use std::time::Duration;
 const CACHE: u64 = 100 << 20;
 
 #[derive(clap::Args)]
-#[command(after_help = "It ends with Ctrl-C, SIGTERM or SIGHUP, and closes the bag. SIGUSR1 writes a snapshot, \
-                        SIGUSR2 pauses or resumes. The services of rosbag2 work, too, as in /rosbag2_recorder/pause.")]
+#[command(after_help = "It ends with Ctrl-C, SIGTERM or SIGHUP, and closes the bag. SIGUSR1 writes a snapshot or \
+                        saves the black box, SIGUSR2 pauses or resumes. The services of rosbag2 work, too, as in /rosbag2_recorder/pause.")]
 pub struct Options {
     /// The folder of the bag, which must be new or empty (default: rosbag2_ with the date and time)
     #[arg(long, short, value_name = "DIR")]
@@ -30,15 +32,16 @@ pub struct Options {
     /// Keep only this many files, and delete the oldest; 0: no limit
     #[arg(long, value_name = "COUNT")]
     max_bag_files: Option<usize>,
-    /// Write messages at most this many seconds after they came; a killed recorder loses no more
-    #[arg(long, value_name = "SECONDS", default_value = "1", value_parser = seconds)]
-    flush_interval: Duration,
+    /// Write messages at most this many seconds after they came; a killed recorder loses no more (default: 1;
+    /// with --black-box 0.04)
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    flush_interval: Option<Duration>,
     /// Stop when the disk has less space left
     #[arg(long, value_name = "SIZE", default_value = "256M", value_parser = bytes)]
     min_free: u64,
-    /// Shared memory that each publisher may use to buffer messages while the disk is slow
-    #[arg(long, value_name = "SIZE", default_value = "256M", value_parser = bytes)]
-    buffer: u64,
+    /// Shared memory that each publisher may use to buffer messages while the disk is slow (default: 256M)
+    #[arg(long, value_name = "SIZE", value_parser = bytes)]
+    buffer: Option<u64>,
     /// Begin paused, and resume with SIGUSR2. Latched messages are not lost
     #[arg(long)]
     start_paused: bool,
@@ -63,7 +66,8 @@ pub struct Options {
     /// Record one run of `shoal play --lock-step --clock`: as --use-sim-time, and stop when the run ends
     #[arg(long)]
     lock_step: bool,
-    /// A YAML file with QoS for topics. With `durability: volatile`, what was latched before the start is left out
+    /// A YAML file with QoS for topics. `durability: volatile` leaves out what was latched before the start, and
+    /// `reliability: best_effort` makes bridges repeat no lost message
     #[arg(long, value_name = "FILE")]
     qos_profile_overrides_path: Option<PathBuf>,
     /// Entries for custom_data in metadata.yaml
@@ -81,6 +85,9 @@ pub struct Options {
     /// For released clients: end a good recording with the line "closed" on the standard error
     #[arg(long, hide = true)]
     pub say_closed: bool,
+    /// At the end, print a line of JSON with the totals and the losses
+    #[arg(long, conflicts_with = "frames")]
+    pub json: bool,
     /// Print nothing but problems
     #[arg(long, short)]
     quiet: bool,
@@ -93,6 +100,8 @@ pub struct Options {
     choice: Choice,
     #[command(flatten)]
     storage: Storage,
+    #[command(flatten)]
+    black_box: BlackBox,
 }
 
 struct Others;
@@ -140,34 +149,64 @@ impl Options {
     /// Converts the command line to the recorder's options. Prints a warning for each option that has no effect.
     pub fn wanted(&self, domain: usize) -> Result<RecordOptions, Problem> {
         self.others.answer()?;
-        let now = || PathBuf::from(jiff::Zoned::now().strftime("rosbag2_%Y_%m_%d-%H_%M_%S").to_string());
-        let usual = RecordOptions::new(domain, self.output.clone().unwrap_or_else(now), self.choice.selection()?);
+        let black_box = self.black_box.options();
+        let selection = self.choice.selection(black_box.is_some())?;
+        let usual = RecordOptions::new(domain, self.folder(black_box.is_some()), selection);
+        let usual_interval = if black_box.is_some() { black_box::FLUSH_INTERVAL } else { usual.flush_interval };
+        if self.buffer.is_some() && self.lock_step {
+            no_effect("--buffer", "with --lock-step, publishers keep all messages of a step");
+        }
         // A recorder that a program controls offers no services by default, so it cannot take calls meant for the
         // user's recorder.
-        let services = self.node_name.clone().or_else(|| (!self.commands).then(|| "rosbag2_recorder".into()));
+        let usual_services = if black_box.is_some() { black_box::NODE_NAME } else { "rosbag2_recorder" };
+        let usual_node = if black_box.is_some() { black_box::NODE_NAME } else { &usual.node_name };
+        let services = self.node_name.clone().or_else(|| (!self.commands).then(|| usual_services.into()));
         Ok(RecordOptions {
             compression: self.storage.compression()?,
             max_size: self.max_size.filter(|size| *size > 0),
             max_duration: self.max_duration.filter(|time| !time.is_zero()),
             max_files: self.max_bag_files.filter(|count| *count > 0),
-            flush_interval: self.flush_interval,
+            flush_interval: self.flush_interval.unwrap_or(usual_interval),
             min_free: self.min_free,
-            buffer: self.buffer,
+            buffer: self.buffer.unwrap_or(usual.buffer),
             paused: self.start_paused,
             snapshots: self.snapshots()?,
+            black_box,
             uses_sim_time: self.use_sim_time || self.lock_step,
             ends_with_lock_step: self.lock_step,
             is_fixed: self.choice.no_discovery,
             ignores_leaves: self.choice.ignore_leaf_topics,
             profiles: self.qos_profile_overrides_path.clone(),
-            custom_data: self.custom_data.iter().cloned().collect(),
-            node_name: self.node_name.clone().unwrap_or_else(|| usual.node_name.clone()),
+            custom_data: self.custom_data(),
+            node_name: self.node_name.clone().unwrap_or_else(|| usual_node.into()),
             services,
             ..usual
         })
     }
 
+    fn folder(&self, is_black_box: bool) -> PathBuf {
+        match &self.output {
+            Some(folder) => folder.clone(),
+            None if is_black_box => black_box::FOLDER.into(),
+            None => jiff::Zoned::now().strftime("rosbag2_%Y_%m_%d-%H_%M_%S").to_string().into(),
+        }
+    }
+
+    fn custom_data(&self) -> BTreeMap<String, String> {
+        let mut entries = BTreeMap::new();
+        for (key, value) in &self.custom_data {
+            if let Some(earlier) = entries.insert(key.clone(), value.clone()).filter(|earlier| earlier != value) {
+                no_effect(&format!("--custom-data {key}={earlier}"), "a later entry has the same key");
+            }
+        }
+        entries
+    }
+
     fn snapshots(&self) -> Result<Option<Snapshots>, Problem> {
+        let splits = self.max_size.is_some_and(|size| size > 0) || self.max_duration.is_some_and(|it| !it.is_zero());
+        if splits && (self.snapshot_mode || self.snapshot.is_some()) {
+            no_effect("--max-bag-size or --max-bag-duration", "each snapshot is one file");
+        }
         if !self.snapshot_mode {
             if self.max_cache_size.is_some() || self.max_cache_duration.is_some() {
                 no_effect(
@@ -176,9 +215,6 @@ impl Options {
                 );
             }
             return Ok(self.snapshot.map(|span| Snapshots { span, bytes: self.snapshot_size }));
-        }
-        if self.max_size.is_some_and(|size| size > 0) || self.max_duration.is_some_and(|time| !time.is_zero()) {
-            no_effect("--max-bag-size or --max-bag-duration", "each snapshot is one file");
         }
         let span = self.max_cache_duration.filter(|time| !time.is_zero());
         match (self.max_cache_size.unwrap_or(CACHE), span) {

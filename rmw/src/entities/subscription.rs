@@ -15,7 +15,7 @@ use crate::entities::events::callbacks::EventCallbacks;
 use crate::entities::events::status::EventKind;
 use crate::entities::events::{Event, Events};
 use crate::entities::node::Node;
-use crate::reading::data_reader::setup::ReaderSetup;
+use crate::reading::data_reader::setup::{ReaderSetup, TapScope};
 use crate::reading::data_reader::take::Taken;
 use crate::reading::data_reader::DataReader;
 use crate::reading::loan::{Copier, Holder, Loan, SubscriptionLoans};
@@ -81,13 +81,27 @@ impl Subscription {
         options: SubscriptionOptions,
         start: Start,
     ) -> Result<Arc<Self>> {
-        let bounds = node.context().config().bounds(topic);
+        Self::join(node, topic, ty, qos, options, start, None)
+    }
+
+    /// Joins a topic. The bounds of the configuration file do not apply to the subscription of a tap.
+    pub(crate) fn join(
+        node: &Arc<Node>,
+        topic: &str,
+        ty: TypeInfo,
+        qos: Qos,
+        options: SubscriptionOptions,
+        start: Start,
+        tap: Option<TapScope>,
+    ) -> Result<Arc<Self>> {
+        let bounds = node.context().config().bounds(topic).filter(|_| tap.is_none());
+        let tap = tap.unwrap_or_default();
         let ignore_local = options.ignore_local_publications;
         let flags = if ignore_local { FLAG_IGNORE_LOCAL } else { 0 };
         let entered = enter(node, Entry { kind: Kind::Subscription, name: topic, ty: &ty, qos: &qos, flags })?;
         let context = node.context();
         let setup =
-            ReaderSetup { start, ignore_local, ..ReaderSetup::new(context, entered.slot, entered.channel, qos) };
+            ReaderSetup { start, ignore_local, tap, ..ReaderSetup::new(context, entered.slot, entered.channel, qos) };
         let limits = bounds.map(|bounds| bounds.limits(setup.depth)).transpose()?;
         let data_reader = DataReader::join(setup, options.filter, limits)?;
         context.registry().publish(entered.slot);

@@ -27,6 +27,7 @@ pub(crate) mod setup;
 pub(crate) mod sources;
 pub(crate) mod streams;
 pub(crate) mod take;
+pub(crate) mod tapped;
 #[cfg(test)]
 mod tests;
 pub(crate) mod work;
@@ -58,6 +59,7 @@ use setup::ReaderSetup;
 use sources::Sources;
 use streams::{StreamEvent, Streams};
 use take::{ReadOne, SampleQueue, Taken};
+use tapped::Origin;
 use work::{ClaimEnd, Work, WorkItem};
 
 /// A reader of the data writers of one topic. Clones are the same reader, which leaves the graph with the last clone.
@@ -105,7 +107,7 @@ impl DataReader {
         let mut state = ReaderState { queue, delivery: Delivery::Direct, has_demand: false, least_depth: 1 };
         state.set_filter(filter)?;
         state.queue.scan().join();
-        if is_subscription {
+        if is_subscription && setup.tap.earlier.is_empty() {
             orphaned_journals::add_all(&mut state.queue)?;
         }
         (0..state.queue.sources.len()).for_each(|index| state.queue.sources.activate_if_behind(index));
@@ -333,6 +335,22 @@ impl DataReader {
                  {history:?}"
             )),
         }
+    }
+}
+
+/// What a tap needs beyond a subscription.
+impl DataReader {
+    /// What the reader knows of the publisher of the sample that it has just taken.
+    pub(crate) fn origin(&self, taken: &Taken) -> Origin {
+        tapped::origin(&self.state.lock().queue.sources, taken)
+    }
+
+    /// How many samples the reader has not got, whether or not QoS allows that.
+    pub(crate) fn skipped(&self) -> u64 {
+        // The scan finds the publishers that have gone. After a shutdown the count no longer changes.
+        let _ = self.scanned(|_| ());
+        let queue = &self.state.lock().queue;
+        queue.sources.missed.saturating_add(queue.expired)
     }
 }
 

@@ -126,7 +126,7 @@ impl DataWriter {
     /// Keeps the first samples until the bag recorders that run now have subscribed. The data writer is in the graph
     /// already.
     pub(crate) fn keep_for_recorders(&self, topic: &str) {
-        self.state.lock().early = FirstSamples::find(self.context.registry(), topic);
+        self.state.lock().early = FirstSamples::find(self.context.registry(), self.offer.slot, topic);
     }
 
     /// Writes one sample into the ring, and wakes the matched readers. Returns the sample's sequence number, which

@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use shoal_registry::{match_key, Kind, Registry, TopicHash};
+use shoal_registry::{match_key, Kind, Registry, SlotId, TopicHash};
 
 use crate::values::clock::mono_ns;
 use crate::writing::readers::Readers;
@@ -40,8 +40,8 @@ pub(crate) struct FirstSamples {
 }
 
 impl FirstSamples {
-    /// Finds the recorders that run now and may want this topic.
-    pub(crate) fn find(registry: &Registry, topic: &str) -> FirstSamples {
+    /// Finds the recorders that run now and may want this topic, and announces the publisher to them.
+    pub(crate) fn find(registry: &Registry, publisher: SlotId, topic: &str) -> FirstSamples {
         let (names, mut early) =
             ([None, Some(topic)].map(|topic| TopicHash::of(&slot_name(topic))), FirstSamples::default());
         for name in names.into_iter().filter(|name| registry.readers_generation(*name) != 0) {
@@ -49,6 +49,9 @@ impl FirstSamples {
                 early.recorders.extend(registry.has_owner(&found).then(|| found.hot.ctx_id()));
             });
             early.until = mono_ns() + PATIENCE.as_nanos() as u64;
+        }
+        if !early.recorders.is_empty() {
+            registry.announce_to_recorders(publisher, &early.recorders);
         }
         early
     }

@@ -4,6 +4,7 @@
 //! method that returns a view is defined in the file of the view. So `publisher.rs` and `subscription.rs` contain only
 //! what ROS has.
 
+pub(crate) mod deaths;
 pub(crate) mod recorder;
 pub(crate) mod relay;
 pub(crate) mod relayed_queue;
@@ -11,4 +12,5 @@ pub(crate) mod stream;
 pub(crate) mod stream_reader;
 pub(crate) mod stream_writer;
 pub(crate) mod subscription_bounds;
+pub(crate) mod tap;
 pub(crate) mod work_queue;

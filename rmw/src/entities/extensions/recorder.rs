@@ -3,41 +3,112 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Kind, Qos, SlotId};
+use shoal_registry::{Detail, Kind, Qos, SlotId, NEWCOMERS};
+use shoal_shm::unread;
 
+use crate::domain::matching::remote_identity;
 use crate::entities::endpoint::{enter, Entry};
 use crate::entities::node::Node;
 use crate::journal::folder::Folder;
 use crate::journal::stored::JournalTopic;
+use crate::values::clock::mono_ns;
 use crate::values::error::Result;
 use crate::values::message::TypeInfo;
 use crate::writing::early::{slot_name, RECORDERS};
 
-/// While this value exists, a new publisher keeps its first messages until the node's context has subscribed to it, for
-/// a few seconds at most. A subscription reads them with [`Start::Oldest`](crate::Start).
+/// The name of each bridge's own node begins like this.
+const BRIDGE_NODE: &str = "_shoal_bridge";
+
+/// While this value exists, a new publisher keeps its first messages until the node's context has subscribed to it with
+/// a [`Tap`](crate::Tap), also if the publisher ends before that.
 pub struct FirstMessages {
     node: Arc<Node>,
-    slot: SlotId,
+    /// The slot at which new publishers announce themselves.
+    newcomers: SlotId,
+    /// The slots that say which topics are wanted.
+    requests: Vec<SlotId>,
+    since: u64,
+}
+
+/// A publisher that a [`Tap`](crate::Tap) can read.
+#[derive(Clone, Debug)]
+pub struct FoundPublisher {
+    /// The topic, type and QoS profile.
+    pub detail: Detail,
+    /// A bridge passes the messages on. It fetches them with the QoS that the subscriptions request.
+    pub is_bridged: bool,
 }
 
 impl FirstMessages {
-    /// Asks the publishers that are created from now on to keep their first messages: the publishers of one topic, or
-    /// of all topics.
+    /// Asks the publishers that are created from now on to keep their first messages: the publishers of these topics,
+    /// or of all topics.
     ///
     /// # Errors
     /// The registry is full, or the context was shut down.
-    pub fn keep_for(node: &Arc<Node>, topic: Option<&str>) -> Result<FirstMessages> {
-        let ty = TypeInfo { name: RECORDERS.into(), hash: (0, [0; 32]), fixed_size: None, loanable_size: None };
-        let entry =
-            Entry { kind: Kind::Subscription, name: &slot_name(topic), ty: &ty, qos: &Qos::default(), flags: 0 };
-        Ok(FirstMessages { node: node.clone(), slot: enter(node, entry)?.slot })
+    pub fn keep_for(node: &Arc<Node>, topics: Option<&[&str]>) -> Result<FirstMessages> {
+        let claim = |name: &str| {
+            let ty = TypeInfo { name: RECORDERS.into(), hash: (0, [0; 32]), fixed_size: None, loanable_size: None };
+            let entry = Entry { kind: Kind::Subscription, name, ty: &ty, qos: &Qos::default(), flags: 0 };
+            enter(node, entry).map(|entered| entered.slot)
+        };
+        let mut first =
+            FirstMessages { node: node.clone(), newcomers: claim(NEWCOMERS)?, requests: Vec::new(), since: 0 };
+        let names = match topics {
+            Some(topics) => topics.iter().map(|topic| slot_name(Some(topic))).collect(),
+            None => vec![slot_name(None)],
+        };
+        first.since = mono_ns();
+        for name in names {
+            first.requests.push(claim(&name)?);
+        }
+        Ok(first)
+    }
+
+    /// When the publishers were asked, in ns of CLOCK_MONOTONIC.
+    pub fn since(&self) -> u64 {
+        self.since
+    }
+
+    /// The publishers of all topics, including the new ones that have ended already. The caller subscribes to those that
+    /// it wants, and then calls [`release`](Self::release).
+    ///
+    /// # Errors
+    /// The context was shut down or belongs to a parent process.
+    pub fn publishers(&self) -> Result<Vec<FoundPublisher>> {
+        let context = self.node.context();
+        let _using = context.using()?;
+        let registry = context.registry();
+        registry.sweep();
+        if let Some(own) = registry.hot(self.newcomers.index) {
+            unread::take_pending(own.pending(), own.draining());
+        }
+        // The DDS bridge registers the nodes that it forwards as local nodes, so their flags do not show the bridge.
+        let bridges = registry.entries_of(&[Kind::Node]).filter(|node| node.name.starts_with(BRIDGE_NODE));
+        let bridges: Vec<u64> = bridges.map(|node| node.ctx_id).collect();
+        let found = registry.publishers_with_ended(self.since).into_iter().map(|detail| {
+            let is_bridged = remote_identity(&detail).is_some() || bridges.contains(&detail.ctx_id);
+            FoundPublisher { detail, is_bridged }
+        });
+        Ok(found.collect())
+    }
+
+    /// Lets the ended publishers of the last call of [`publishers`](Self::publishers) go, once their subscriptions have
+    /// read them.
+    pub fn release(&self) {
+        let context = self.node.context();
+        let Ok(_using) = context.using() else { return };
+        if let Some(own) = context.registry().hot(self.newcomers.index) {
+            unread::finish(own.draining(), u64::MAX);
+        }
     }
 }
 
 impl Drop for FirstMessages {
     fn drop(&mut self) {
         if self.node.context().must_withdraw() {
-            self.node.context().registry().withdraw(self.slot);
+            for slot in self.requests.iter().chain([&self.newcomers]) {
+                self.node.context().registry().withdraw(*slot);
+            }
         }
     }
 }

@@ -4,14 +4,14 @@
 
 use std::time::{Duration, Instant};
 
-use shoal_registry::{Found, SlotState};
+use shoal_registry::{Durability, Found, SlotState};
 use shoal_shm::ring;
 
 use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::{Source, SourceId, SourceStatus, Sources, ALL_CLASSES};
 use super::streams::Streams;
-use crate::domain::matching::{are_both_remote, offer_is_enough};
+use crate::domain::matching::{are_both_remote, kept, offer_is_enough};
 
 /// With this many sources, a scan of all classes costs more than a scan of at most [`FEW_CLASSES`].
 const MANY_SOURCES: usize = 64;
@@ -104,17 +104,22 @@ impl Scan<'_> {
 /// earlier samples the reader gets.
 fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> Source {
     let (registry, offered, context_id) = (setup.context.registry(), found.hot.qos(), found.hot.ctx_id());
+    let is_new = setup.tap.since.is_some_and(|since| registry.creation_time(found.slot.index) >= since);
     let (start, bound) = history.map_or((0, 0), |history| {
         // The reader's claim of its slot has moved the topic's generation. So each sample after `head`, the newest one
         // now, is sent by a data writer that knows the reader.
         let head = ring::head_after_registering(found.hot.head());
-        (setup.start_at(found.hot.qos(), head, history), head)
+        let start = if is_new { 0 } else { setup.start_at(found.hot.qos(), head, history) };
+        (start, head)
     });
     let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, bound);
     (source.context, source.endpoint) = found.hot.owner();
     source.is_remote = offered.is_remote();
-    if source.is_remote && history.is_some() {
+    if source.is_remote && history.is_some() && !is_new {
         source.lost_on_the_way = registry.record(found.slot).map_or(0, |record| record.lost_on_the_way());
+    }
+    if offered.durability() == Durability::TransientLocal {
+        source.latched = Some(kept(offered.history(), offered.depth()));
     }
     // History ends with its publisher, and the registry may still list a publisher that was killed a moment ago. So
     // check that the publisher is alive. The journal (the messages on disk) of a dead publisher becomes a source of its
@@ -124,8 +129,9 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     let is_closed = !matches!(found.state, SlotState::Joining | SlotState::Live) || !registry.has_owner(found);
     if (setup.ignore_local && context_id == registry.context_id())
         || are_both_remote(registry, setup.slot, found.hot)
-        || (history.is_some() && (is_closed || is_dead()))
+        || (history.is_some() && !is_new && (is_closed || is_dead()))
         || !offer_is_enough(registry, found.slot, found.hot, &setup.qos)
+        || setup.tap.earlier.iter().any(|earlier| offer_is_enough(registry, found.slot, found.hot, earlier))
     {
         source.status = SourceStatus::Muted;
     }

@@ -24,6 +24,7 @@ pub(crate) struct ReaderSetup {
     /// How many unread samples the reader keeps of each data writer.
     pub(crate) depth_per_writer: u32,
     pub(crate) ignore_local: bool,
+    pub(crate) tap: TapScope,
     /// When the reader joined, in ns of CLOCK_MONOTONIC.
     pub(crate) joined_at: u64,
     /// How many contexts had left the domain when the reader last dropped its mappings of their memory.
@@ -40,6 +41,16 @@ pub(crate) struct ReaderSetup {
     pub(crate) is_retired: AtomicBool,
 }
 
+/// How the subscription of a [`Tap`](crate::Tap) differs from others in the publishers that it reads.
+#[derive(Clone, Default)]
+pub(crate) struct TapScope {
+    /// Publishers that were created at this time or later are read from their first sample, even if they have ended. In
+    /// ns of CLOCK_MONOTONIC.
+    pub(crate) since: Option<u64>,
+    /// The QoS profiles of the tap's earlier subscriptions. The publishers that match one of them are left to it.
+    pub(crate) earlier: Vec<Qos>,
+}
+
 impl ReaderSetup {
     /// The settings of a subscription that has no options beyond its QoS profile.
     pub(crate) fn new(context: &Arc<Context>, slot: SlotId, channel: Channel, qos: Qos) -> Self {
@@ -54,6 +65,7 @@ impl ReaderSetup {
             depth,
             depth_per_writer: depth,
             ignore_local: false,
+            tap: TapScope::default(),
             joined_at: mono_ns(),
             departures: CachedFlags::default(),
             watches_streams: AtomicBool::new(false),

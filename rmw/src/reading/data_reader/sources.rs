@@ -121,6 +121,8 @@ pub(super) struct Source {
     pub(super) lost_on_the_way: u64,
     /// The age in ns at which a sample expires.
     pub(super) lifespan: Option<u64>,
+    /// How many samples the data writer keeps for late joiners, if it is TRANSIENT_LOCAL.
+    pub(super) latched: Option<u32>,
     pub(super) status: SourceStatus,
     pub(super) journal: JournalLink,
     /// The watermark with which the reader began.
@@ -157,6 +159,7 @@ impl Source {
             is_remote: false,
             lost_on_the_way: 0,
             lifespan: None,
+            latched: None,
             status: SourceStatus::Reading,
             journal: JournalLink::Absent,
             start,

@@ -56,6 +56,8 @@ pub(super) struct SampleQueue {
     pub(super) streams: Streams,
     /// How many samples the user has taken.
     pub(super) taken: u64,
+    /// How many samples were sent after the reader joined, and outlived their lifespan before it took them.
+    pub(super) expired: u64,
     /// When the last sample that was taken counts as received, in ns of CLOCK_MONOTONIC.
     last_received: u64,
     last_full_scan: Option<Instant>,
@@ -73,6 +75,7 @@ impl SampleQueue {
             relayed: RelayedSeen::default(),
             streams: Streams::default(),
             taken: 0,
+            expired: 0,
             last_full_scan: None,
         }
     }
@@ -169,10 +172,12 @@ impl SampleQueue {
 
     fn skip_expired(&mut self, index: usize) {
         let Some(lifespan) = self.sources[index].lifespan else { return };
+        let before = self.sources[index].watermark().max(self.sources[index].bound);
         self.sources.advance_while(index, |sources, source| {
             let time = self.samples.next_send_time(sources, source);
             matches!(time, SendTime::At(sent_at) if sent_at.saturating_add(lifespan) <= mono_ns())
         });
+        self.expired += self.sources[index].watermark().saturating_sub(before);
     }
 
     /// Skips messages from another computer that the reader has already. Returns whether it skipped any.

@@ -1,0 +1,233 @@
+//! Takes the messages of all recorded topics, episode by episode.
+
+use super::clock::{wall_time, LogClock};
+use super::discovery::{Found, Key, NewTopic};
+use super::options::RecordOptions;
+use super::output::Output;
+use super::report::{Event, Losses, OnEvent};
+use super::source::{Message, RecordedTopic};
+use crate::error::{Error, Result};
+use crate::file::chunk::Chunk;
+use shoal_rmw::{Node, Subscription, Tap};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The recorded topics, and the clock that gives their messages log times.
+pub(super) struct Intake {
+    /// Sorted, so that the order of messages with one log time does not depend on the order of discovery.
+    topics: Vec<RecordedTopic>,
+    pub(super) clock: LogClock,
+    pub(super) is_paused: bool,
+    /// The last round took all messages received up to this time, in nanoseconds since 1970.
+    pub(super) taken_until: u64,
+    /// How many messages that are not latched came before the first `/clock` message.
+    pub(super) before_clock: u64,
+    /// The first message of a later episode ends the round of its subscription, and waits here.
+    postponed: Vec<(Key, Message, Vec<u8>)>,
+    /// The clock was set back during a pause, so the next message needs a new file.
+    needs_file: bool,
+    /// The first failure of each topic that had one.
+    troubles: BTreeMap<String, String>,
+    /// The bytes that each publisher may keep for the recorder. `None`: no limit.
+    buffer: Option<u64>,
+    // Dropped last, because the subscriptions belong to the node.
+    node: Arc<Node>,
+}
+
+impl Intake {
+    pub(super) fn new(node: &Arc<Node>, options: &RecordOptions) -> Result<Intake> {
+        Ok(Intake {
+            topics: Vec::new(),
+            clock: LogClock::new(node, options.uses_sim_time)?,
+            is_paused: options.paused,
+            taken_until: 0,
+            before_clock: 0,
+            postponed: Vec::new(),
+            needs_file: false,
+            troubles: BTreeMap::new(),
+            // In lock-step the recorder cannot take anything before its turn, so a limit would lose parts of a burst.
+            buffer: (!options.ends_with_lock_step).then_some(options.buffer),
+            node: node.clone(),
+        })
+    }
+
+    pub(super) fn topic_count(&self) -> usize {
+        self.topics.len()
+    }
+
+    /// The subscriptions of the recorded topics.
+    pub(super) fn subscriptions(&self) -> impl Iterator<Item = &Arc<Subscription>> {
+        self.topics.iter().flat_map(|topic| topic.tap.subscriptions())
+    }
+
+    fn find(&self, key: &Key) -> std::result::Result<usize, usize> {
+        self.topics.binary_search_by(|topic| topic.key.cmp(key))
+    }
+
+    /// Subscribes to a topic that is new, or has publishers that its subscriptions do not cover.
+    pub(super) fn join(&mut self, Found { key, publishers, new }: Found, output: &mut Output, on_event: OnEvent<'_>) {
+        let mut joined = None;
+        if let (Some(NewTopic { topic, tap, warning }), Err(index)) = (new, self.find(&key)) {
+            let is_defined = topic.definition.is_some();
+            let Some(channel) = output.bag.add_topic(topic) else {
+                return self.add_trouble(&key.name, Error::TooManyTopics, on_event);
+            };
+            let tap = Tap::new(&self.node, &key.name, key.type_info(), tap);
+            self.topics.insert(index, RecordedTopic::new(key.clone(), tap, channel, self.buffer));
+            warning.into_iter().for_each(|text| on_event(Event::Warning(text)));
+            joined = Some(Event::Joined { topic: key.name.clone(), type_name: key.type_name.clone(), is_defined });
+        }
+        let Ok(index) = self.find(&key) else { return };
+        match self.topics[index].tap.cover(&publishers) {
+            Ok(()) => joined.into_iter().for_each(on_event),
+            Err(reason) => self.add_trouble(&key.name, reason.into(), on_event),
+        }
+    }
+
+    fn add_trouble(&mut self, topic: &str, reason: Error, on_event: OnEvent<'_>) {
+        if !self.troubles.contains_key(topic) {
+            self.troubles.insert(topic.to_owned(), reason.to_string());
+            on_event(Event::Trouble { topic: topic.to_owned(), reason });
+        }
+    }
+
+    /// What the bag lacks so far.
+    pub(super) fn losses(&self) -> Losses {
+        let mut dropped = BTreeMap::new();
+        for topic in &self.topics {
+            let count = topic.tap.lost();
+            if count > 0 {
+                *dropped.entry(topic.name().to_owned()).or_default() += count;
+            }
+        }
+        Losses { dropped, failed: self.troubles.clone() }
+    }
+
+    /// Takes the messages that were sent up to now. Returns true if there was any, or if the next round has work to do.
+    pub(super) fn round(&mut self, output: &mut Output, on_event: OnEvent<'_>) -> Result<bool> {
+        self.taken_until = wall_time();
+        self.clock.update()?;
+        let last_episode = self.clock.newest_episode();
+        let mut any = false;
+        loop {
+            for number in 0..self.topics.len() {
+                for index in 0..self.topics[number].tap.subscriptions().len() {
+                    any |= self.drain(number, index, output, on_event)?;
+                }
+                self.write_waiting_latched(number, self.clock.first(), output);
+            }
+            if self.clock.episode() == last_episode {
+                return Ok(any || last_episode < self.clock.newest_episode());
+            }
+            self.begin_episode(output, on_event)?;
+        }
+    }
+
+    /// Takes the messages of the current episode that one subscription received before this round began. Returns true if
+    /// there was any.
+    fn drain(&mut self, number: usize, index: usize, output: &mut Output, on_event: OnEvent<'_>) -> Result<bool> {
+        let mut any = false;
+        loop {
+            let topic = &mut self.topics[number];
+            let message = match topic.take(index, &mut output.chunk, &mut self.clock) {
+                Ok(Some(message)) => message,
+                Ok(None) => return Ok(any),
+                Err(error) if self.node.context().is_shut_down() => return Err(error.into()),
+                Err(error) => {
+                    let name = topic.name().to_owned();
+                    self.add_trouble(&name, error.into(), on_event);
+                    return Ok(any);
+                }
+            };
+            any = true;
+            if message.episode > Some(self.clock.episode()) {
+                self.postponed.push((topic.key.clone(), message, output.chunk.newest().to_vec()));
+                output.chunk.drop_newest();
+                return Ok(true);
+            }
+            self.accept(number, &message, output);
+            if output.is_overdue() {
+                output.flush()?;
+                if output.is_full(self.clock.for_durations()) {
+                    self.split(output, on_event)?;
+                }
+            }
+            // This message arrived during the round. Stop here, so that a fast topic cannot starve the others. An
+            // episode that is over has no more messages to come, and is taken to its end.
+            if message.received > self.taken_until && self.clock.episode() == self.clock.newest_episode() {
+                return Ok(true);
+            }
+        }
+    }
+
+    fn accept(&mut self, number: usize, message: &Message, output: &mut Output) {
+        let is_written = !self.is_paused && message.episode.is_some();
+        if !self.is_paused && !is_written && !message.is_latched {
+            self.before_clock += 1;
+        }
+        self.topics[number].accept(message, output, is_written, &self.clock);
+    }
+
+    fn write_waiting_latched(&mut self, number: usize, logged: Option<u64>, output: &mut Output) {
+        if let Some(logged) = logged.filter(|_| !self.is_paused) {
+            self.topics[number].write_waiting_latched(output, logged);
+        }
+    }
+
+    /// Continues in a new file after the clock was set back.
+    fn begin_episode(&mut self, output: &mut Output, on_event: OnEvent<'_>) -> Result<()> {
+        output.begin_episode()?;
+        let start = self.clock.begin_episode();
+        on_event(Event::TimeWentBack { is_simulated: self.clock.subscription.is_some() });
+        self.topics.iter_mut().for_each(RecordedTopic::begin_episode);
+        self.needs_file = output.snapshots.is_none();
+        if self.needs_file && !self.is_paused {
+            self.split_at(Some(start), output, on_event)?;
+        }
+        for (key, mut message, data) in std::mem::take(&mut self.postponed) {
+            if message.episode > Some(self.clock.episode()) {
+                self.postponed.push((key, message, data));
+            } else if let Ok(number) = self.find(&key) {
+                self.topics[number].add_postponed(&mut message, &data, &mut output.chunk);
+                self.accept(number, &message, output);
+            }
+        }
+        Ok(())
+    }
+
+    /// Resumes after a pause, and writes the latched messages that have arrived meanwhile.
+    pub(super) fn resume(&mut self, output: &mut Output, on_event: OnEvent<'_>) -> Result<()> {
+        self.is_paused = false;
+        if self.needs_file {
+            self.split(output, on_event)?;
+        }
+        let now = self.clock.now();
+        (0..self.topics.len()).for_each(|number| self.write_waiting_latched(number, now, output));
+        Ok(())
+    }
+
+    /// Begins the next file, with the latched messages.
+    pub(super) fn split(&mut self, output: &mut Output, on_event: OnEvent<'_>) -> Result<()> {
+        self.split_at(self.clock.now(), output, on_event)
+    }
+
+    fn split_at(&mut self, logged: Option<u64>, output: &mut Output, on_event: OnEvent<'_>) -> Result<()> {
+        let mut latched = Chunk::default();
+        if let Some(logged) = logged {
+            self.topics.iter_mut().for_each(|topic| topic.repeat_latched(&mut latched, logged));
+        }
+        self.needs_file = false;
+        on_event(Event::File(output.begin_file(&mut latched)?));
+        Ok(())
+    }
+
+    /// Writes the snapshot buffer, after the latched messages that held at its start.
+    pub(super) fn write_snapshot(&self, output: &mut Output, on_event: OnEvent<'_>) -> Result<()> {
+        let now = self.clock.now().unwrap_or(0);
+        output.write_snapshot(on_event, |start| {
+            let mut latched = Chunk::default();
+            self.topics.iter().for_each(|topic| topic.write_latched_at(&mut latched, start, now));
+            latched
+        })
+    }
+}
