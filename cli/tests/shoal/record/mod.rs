@@ -1,7 +1,9 @@
 //! Runs `shoal record` beside publishers of this process, reads what it wrote with the crate `mcap`, and plays it with
 //! `shoal play`.
 
+mod accounting;
 mod bag;
+mod black_box;
 mod command_line;
 mod describing;
 mod ending;

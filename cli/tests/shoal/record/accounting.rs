@@ -1,0 +1,237 @@
+//! Each message is in the bag, or is counted where the user looks.
+
+use super::bag::{messages, numbers};
+use super::robot::{clock, files, latched, number, publish, Commanded, Number, Robot};
+use nix::sys::signal::Signal;
+use serde_json::{json, Value};
+use shoal_registry::Observer;
+use shoal_rmw::{graph, Durability, Kind, Node, Place, Publisher, Qos, Reliability};
+use shoal_test_support::until;
+use std::time::{Duration, Instant};
+
+/// Runs `work` while the recorder is stopped.
+fn while_stopped(recorder: &mut Commanded, work: impl FnOnce()) {
+    recorder.0.signal(Signal::SIGSTOP as i32);
+    assert!(recorder.0.stops());
+    work();
+    recorder.0.signal(Signal::SIGCONT as i32);
+}
+
+fn json_of(text: &str) -> Value {
+    serde_json::from_str(text).expect("a line of JSON")
+}
+
+/// The reliability and durability of each subscription of a topic.
+fn requests(robot: &Robot, topic: &str) -> Vec<(Reliability, Durability)> {
+    let subscriptions = graph::endpoints(robot.node.context(), Kind::Subscription, topic).expect("the graph");
+    let mut found: Vec<_> = subscriptions.iter().map(|it| (it.qos.reliability, it.qos.durability)).collect();
+    found.sort();
+    found
+}
+
+#[test]
+fn the_recorder_requests_what_each_publisher_behind_a_bridge_offers_and_writes_each_message_once() {
+    let robot = Robot::new();
+    let remote = Node::new_remote(robot.node.context(), "laptop", "/", 7).expect("a node");
+    let map = Publisher::new(&remote, "/t", number(), latched(1)).expect("a publisher");
+    publish(&map, 0..1);
+    let mut recorder = robot.record_on_command(&["/t"]);
+    let strongest = (Reliability::Reliable, Durability::TransientLocal);
+    assert_eq!(requests(&robot, "/t"), [strongest]);
+    let reliable = Publisher::new(&remote, "/t", number(), Qos::default()).expect("a publisher");
+    let local = robot.publisher("/t", Qos { reliability: Reliability::BestEffort, ..Qos::default() });
+    publish(&reliable, 1..50);
+    publish(&local, 50..100);
+    recorder.ask("join");
+    let volatile = [Reliability::BestEffort, Reliability::Reliable].map(|it| (it, Durability::Volatile));
+    assert_eq!(requests(&robot, "/t"), [volatile[0], volatile[1], strongest]);
+    for (publisher, number) in [&map, &reliable, &local].into_iter().zip(100..) {
+        publish(publisher, number..number + 1);
+    }
+    recorder.finish();
+    let mut found = numbers(&files(&robot.bag())[0], "/t");
+    found.sort_unstable();
+    assert_eq!(found, (0..103).collect::<Vec<_>>());
+}
+
+#[test]
+fn overrides_limit_what_the_recorder_requests_of_a_bridge() {
+    let robot = Robot::new();
+    let remote = Node::new_remote(robot.node.context(), "laptop", "/", 7).expect("a node");
+    let _map = Publisher::new(&remote, "/t", number(), latched(1)).expect("a publisher");
+    let text = "/t: {reliability: best_effort, durability: volatile}";
+    std::fs::write(robot.folder.join("qos.yaml"), text).expect("a file");
+    let mut recorder = robot.record_on_command(&["/t", "--qos-profile-overrides-path", "qos.yaml"]);
+    assert_eq!(requests(&robot, "/t"), [(Reliability::BestEffort, Durability::Volatile)]);
+    recorder.finish();
+}
+
+#[test]
+fn publishers_that_end_before_the_recorder_finds_them_are_recorded_and_then_leave() {
+    for choice in ["--all", "--regex=^/", "--topics=/event"] {
+        let robot = Robot::new();
+        let mut recorder = robot.record_on_command(&[choice]);
+        while_stopped(&mut recorder, || {
+            (0..100).for_each(|number| publish(&robot.publisher("/event", latched(1)), number..number + 1));
+        });
+        recorder.ask("split");
+        let Place { root, access } = Place::from_environment().expect("a place");
+        let observer = Observer::open(&root, access, &robot.domain.to_string()).expect("the domain");
+        let usage = || observer.usage().slots;
+        until("the ended publishers leave", || graph::entries(robot.node.context()).is_ok() && usage() < 20);
+        recorder.finish();
+        let files = files(&robot.bag());
+        assert_eq!(numbers(&files[0], "/event"), (0..100).collect::<Vec<_>>(), "{choice}");
+        assert_eq!(numbers(&files[1], "/event"), (84..100).collect::<Vec<_>>(), "{choice}: the newest stay latched");
+    }
+}
+
+#[test]
+fn a_publisher_that_has_ended_before_the_recording_is_not_recorded() {
+    let robot = Robot::new();
+    let _slow = robot.listener("/t", Qos::default());
+    publish(&robot.publisher("/t", Qos::default()), 0..1);
+    let mut recorder = robot.record_on_command(&["-a"]);
+    publish(&robot.publisher("/t", Qos::default()), 1..2);
+    recorder.finish();
+    assert_eq!(numbers(&files(&robot.bag())[0], "/t"), [1]);
+}
+
+#[test]
+fn losses_are_in_the_answers_the_summary_and_the_bag() {
+    let robot = Robot::new();
+    let camera = robot.publisher("/camera", Qos::default());
+    let send = |number| assert!(camera.publish(&Number(number, 60_000)).is_ok());
+    let mut recorder = robot.record_on_command(&["-a", "--buffer", "1M", "--json"]);
+    send(0);
+    recorder.ask("join");
+    while_stopped(&mut recorder, || (1..100).for_each(send));
+    recorder.0.tell("join");
+    let answer = json_of(&recorder.0.line().expect("an answer"));
+    let while_running = json_of(robot.says(&["info", "--json", "bag"]).lines().next().expect("a line"));
+    recorder.0.close_input();
+    let summary = json_of(&recorder.0.line().expect("a summary"));
+    recorder.finish();
+    let lost = 100 - numbers(&files(&robot.bag())[0], "/camera").len();
+    for found in [answer, while_running, summary] {
+        assert_eq!(found["dropped"], json!({"/camera": lost}), "{found}");
+    }
+    let said = robot.says(&["info", "bag"]);
+    assert!(said.contains(&format!("{lost} messages while recording")) && said.contains("LOST"), "{said}");
+}
+
+#[test]
+fn messages_that_expire_before_the_recorder_takes_them_count_as_lost() {
+    let robot = Robot::new();
+    let lifespan = Duration::from_millis(1);
+    let publisher = robot.publisher("/t", Qos { lifespan: lifespan.as_nanos() as i64, ..Qos::default() });
+    let mut recorder = robot.record_on_command(&["-a"]);
+    while_stopped(&mut recorder, || {
+        publish(&publisher, 0..5);
+        let sent = Instant::now();
+        until("the end of the lifespan", || sent.elapsed() > lifespan);
+    });
+    recorder.finish();
+    assert_eq!(json_of(&robot.says(&["info", "--json", "bag"]))["dropped"], json!({"/t": 5}));
+    assert!(robot.says(&["info", "bag"]).lines().any(|line| line.starts_with("/t") && line.ends_with('5')));
+}
+
+#[test]
+fn a_definition_of_another_version_of_the_type_is_left_out_with_a_warning() {
+    let robot = Robot::new();
+    let folder = robot.folder.join("share/test/msg");
+    std::fs::create_dir_all(&folder).expect("a folder");
+    std::fs::write(folder.join("Number.msg"), "uint64 other_name\n").expect("a file");
+    let publisher = robot.publisher("/t", latched(1));
+    publish(&publisher, 0..1);
+    let mut command = robot.shoal(&["record", "/t", "-o", "bag", "--commands", "--quiet"]);
+    let said = command.env("AMENT_PREFIX_PATH", &*robot.folder).output().expect("shoal starts").stderr;
+    let said = String::from_utf8_lossy(&said);
+    assert!(said.contains("/t is recorded without a definition"), "{said}");
+    let file = &files(&robot.bag())[0];
+    assert_eq!(numbers(file, "/t"), [0]);
+    assert!(!String::from_utf8_lossy(&std::fs::read(file).expect("the file")).contains("other_name"));
+}
+
+#[test]
+fn a_snapshot_begins_with_the_latched_values_of_its_start_also_after_a_reset() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let mode = robot.publisher("/mode", latched(1));
+    let scan = robot.publisher("/scan", Qos::default());
+    publish(&mode, 1..2);
+    let mut recorder = robot.record_on_command(&["/mode", "/scan", "--snapshot", "2", "--use-sim-time"]);
+    let mut run = |seconds: std::ops::Range<u64>, change_at: u64| {
+        for second in seconds {
+            publish(&time, second..second + 1);
+            publish(&scan, second..second + 1);
+            if second == change_at {
+                publish(&mode, second..second + 1);
+            }
+            recorder.ask("flush 60");
+        }
+        recorder.ask("snapshot");
+    };
+    run(100..110, 108);
+    run(0..10, 3);
+    recorder.finish();
+    let found = |file| (numbers(file, "/mode"), numbers(file, "/scan"));
+    let files = files(&robot.bag());
+    assert_eq!(
+        files.iter().map(|file| found(file.as_path())).collect::<Vec<_>>(),
+        [(vec![1, 108], vec![107, 108, 109]), (vec![3], vec![7, 8, 9])]
+    );
+    assert_eq!(robot.played("/mode", &["bag", "--rate", "1000"]), [1, 108, 3]);
+}
+
+#[test]
+fn a_latched_message_of_a_pause_is_played_although_the_file_was_split_meanwhile() {
+    let robot = Robot::new();
+    let mode = robot.publisher("/mode", latched(1));
+    publish(&mode, 0..1);
+    let mut recorder = robot.record_on_command(&["-a"]);
+    recorder.ask("pause");
+    publish(&mode, 1..2);
+    recorder.ask("split");
+    recorder.ask("resume");
+    recorder.finish();
+    assert_eq!(robot.played("/mode", &["bag", "--rate", "1000"]), [0, 1]);
+}
+
+#[test]
+fn two_clocks_that_disagree_do_not_begin_a_file_with_every_tick() {
+    let robot = Robot::new();
+    let clocks = [(); 2].map(|()| Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher"));
+    let scan = robot.publisher("/scan", Qos::default());
+    let mut recorder = robot.record_on_command(&["/scan", "--use-sim-time"]);
+    for second in 0..50 {
+        publish(&clocks[0], 1000 + second..1001 + second);
+        publish(&clocks[1], second..second + 1);
+        publish(&scan, second..second + 1);
+    }
+    recorder.finish();
+    let files = files(&robot.bag());
+    let found: Vec<_> = files.iter().flat_map(|file| messages(file)).map(|message| message.number).collect();
+    assert_eq!(found, (0..50).collect::<Vec<_>>());
+    assert!(files.len() < 25, "{} files", files.len());
+}
+
+#[test]
+fn options_that_another_option_makes_pointless_are_reported() {
+    let robot = Robot::new();
+    let _publisher = robot.publisher("/t", Qos::default());
+    std::fs::write(robot.folder.join("qos.yaml"), "/t: {durability: volatile, depth: 10}").expect("a file");
+    for (line, expected) in [
+        ("--snapshot 1 --max-size 1G", "--max-bag-size or --max-bag-duration has no effect"),
+        ("--lock-step --buffer 1G", "--buffer has no effect"),
+        ("--max-bag-files 2", "--max-bag-files has no effect"),
+        ("--include-hidden-topics", "--include-hidden-topics has no effect"),
+        ("--custom-data a=1 a=2", "--custom-data a=1 has no effect"),
+        ("--qos-profile-overrides-path qos.yaml", "override of /t has no effect in part"),
+    ] {
+        let words: Vec<_> = "record /t -q -o bag --commands".split(' ').chain(line.split(' ')).collect();
+        let said = robot.says(&words);
+        assert!(said.contains(expected), "{line}: {said}");
+        std::fs::remove_dir_all(robot.bag()).expect("it is there");
+    }
+}
