@@ -31,7 +31,15 @@ pub fn endpoint<'call>(name: In<'call, c_char>, profile: &sys::rmw_qos_profile_t
     }
     match name.text()? {
         "" => Err(Failure::invalid(format!("{} is empty", name.name()))),
-        text => Ok(text),
+        text => {
+            if text.starts_with('/') {
+                crate::log::warn(&format!(
+                    "avoid_ros_namespace_conventions has no effect on {text}: a name that starts with '/' is an ordinary \
+                     ROS name, also for the bridges"
+                ));
+            }
+            Ok(text)
+        }
     }
 }
 

@@ -82,7 +82,7 @@ pub use values::message::{
 pub use values::relayed::Relayed;
 pub use values::size::parse_size;
 pub use values::start::Start;
-pub use values::{cdr, filter};
+pub use values::{cdr, filter, ignored};
 pub use waiting::interrupt_mode::InterruptMode;
 pub use waiting::orphaned::{is_interrupted, wait_without_context};
 pub use waiting::wait::{wait, wait_in};

@@ -7,18 +7,27 @@ use shoal_rmw::{Error, Kind, Qos, TypeInfo};
 use super::refusals::refuse;
 use crate::boundary::{Failure, In};
 use crate::handle::NodeData;
-use crate::sys;
 use crate::typesupport::{MessageType, ServiceType};
+use crate::{log, sys};
 
-/// Fails if the options of the function `name` require a unique network flow, which shared memory does not have.
-pub(super) fn check_network_flows(
+/// Fails if the options of the function `name` require a unique network flow, which shared memory does not have. Warns
+/// if they only wish for one, or have a `payload`: settings for one certain middleware.
+pub(super) fn check_options(
     name: &str,
-    requirement: sys::rmw_unique_network_flow_endpoints_requirement_t,
+    topic: &str,
+    flow: sys::rmw_unique_network_flow_endpoints_requirement_t,
+    payload: *const std::ffi::c_void,
 ) -> Result<(), Failure> {
-    match requirement {
-        sys::RMW_UNIQUE_NETWORK_FLOW_ENDPOINTS_STRICTLY_REQUIRED => Err(refuse(name)),
-        _ => Ok(()),
+    if flow == sys::RMW_UNIQUE_NETWORK_FLOW_ENDPOINTS_STRICTLY_REQUIRED {
+        return Err(refuse(name));
     }
+    if flow == sys::RMW_UNIQUE_NETWORK_FLOW_ENDPOINTS_OPTIONALLY_REQUIRED {
+        log::warn(&format!("{topic} gets no unique network flow: its messages go through shared memory"));
+    }
+    if !payload.is_null() {
+        log::warn(&format!("{topic}: the RMW-specific payload of the options is ignored, as rmw_shoal defines none"));
+    }
+    Ok(())
 }
 
 /// The message type that a type support argument describes, with the plan that serializes its messages.

@@ -1,6 +1,6 @@
 //! rmw/init.h: contexts.
 
-use shoal_rmw::{Context, ContextOptions, Discovery};
+use shoal_rmw::{ignored, Context, ContextOptions, Discovery};
 
 use super::init_options::{check as check_options, duplicate, release, DEFAULT_DOMAIN};
 use crate::boundary::{exports, Failure, In, InOut};
@@ -29,7 +29,7 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     log::relay();
     trace::prepare();
     let joined = Context::new(context_options(options, domain_id)?)?;
-    warn_of_static_peers(&options.discovery_options);
+    warn_of_ignored(options);
     let copy = duplicate(options)?;
     context.write(sys::rmw_context_t {
         instance_id: options.instance_id,
@@ -38,6 +38,18 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
         actual_domain_id: domain_id,
         impl_: ContextData::new(joined).into_impl(),
     })
+}
+
+/// Warns of all that the options or the environment ask for, and that this middleware does not do.
+fn warn_of_ignored(options: &sys::rmw_init_options_t) {
+    // rcl passes a folder only if it has found the enclave's keys.
+    if !options.security_options.security_root_path.is_null() || ignored::asks_for_security() {
+        log::warn(ignored::UNSECURED);
+    }
+    if let Some(warning) = ignored::foreign_settings() {
+        log::warn(&warning);
+    }
+    warn_of_static_peers(&options.discovery_options);
 }
 
 /// Warns when the options have static peers. Static peers are for discovering nodes on other computers, which rmw_shoal

@@ -58,7 +58,8 @@ fn create(
     let type_support_at = type_support.pointer()?;
     let (profile, options) = (*profile.get()?, *options.get()?);
     let topic = names::endpoint(topic, &profile)?;
-    endpoints::check_network_flows("rmw_create_publisher", options.require_unique_network_flow_endpoints)?;
+    let flow = options.require_unique_network_flow_endpoints;
+    endpoints::check_options("rmw_create_publisher", topic, flow, options.rmw_specific_publisher_payload)?;
     let message = endpoints::message_type(type_support)?;
     let qos = settle(node, topic, profile)?;
     let made = node.node.get().and_then(|node| Publisher::new(&node, topic, endpoints::message_info(&message), qos));

@@ -49,7 +49,8 @@ fn create(
     type_support.pointer()?;
     let (profile, mut options) = (*profile.get()?, *options.get()?);
     let topic = names::endpoint(topic, &profile)?;
-    endpoints::check_network_flows("rmw_create_subscription", options.require_unique_network_flow_endpoints)?;
+    let flow = options.require_unique_network_flow_endpoints;
+    endpoints::check_options("rmw_create_subscription", topic, flow, options.rmw_specific_subscription_payload)?;
     let message = endpoints::message_type(type_support)?;
     let qos = settle(node, topic, profile)?;
     // SAFETY: NULL, or a string that the caller keeps during the call.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use shoal_shm::segment::Access;
 
 use crate::values::error::{Error, Result};
+use crate::values::ignored;
 
 const DEFAULT_ROOT: &str = "/dev/shm";
 
@@ -76,7 +77,7 @@ pub fn domain_id(text: &str) -> Result<usize> {
 }
 
 fn access_from_environment() -> Result<Access> {
-    let Some(group) = std::env::var("SHOAL_GROUP").ok().filter(|group| !group.is_empty()) else {
+    let Some(group) = ignored::value("SHOAL_GROUP") else {
         return Ok(Access::Owner);
     };
     if let Ok(gid) = group.parse::<u32>() {

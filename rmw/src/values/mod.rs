@@ -9,6 +9,7 @@ pub(crate) mod config;
 pub(crate) mod demand;
 pub(crate) mod error;
 pub mod filter;
+pub mod ignored;
 pub(crate) mod journal_options;
 pub(crate) mod label;
 pub(crate) mod loanable;

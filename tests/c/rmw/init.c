@@ -143,6 +143,7 @@ static void domains_share_nothing(void)
 }
 
 static size_t warnings;
+static const char * expected_words;
 
 static void count_warnings(
   const rcutils_log_location_t * location, int severity, const char * name, rcutils_time_point_value_t time,
@@ -154,7 +155,7 @@ static void count_warnings(
   va_copy(copy, *arguments);
   vsnprintf(text, sizeof(text), format, copy);
   va_end(copy);
-  CHECK(severity == RCUTILS_LOG_SEVERITY_WARN && strcmp(name, "rmw_shoal") == 0 && strstr(text, "192.168.0.7") != NULL);
+  CHECK(severity == RCUTILS_LOG_SEVERITY_WARN && strcmp(name, "rmw_shoal") == 0 && strstr(text, expected_words) != NULL);
   warnings++;
 }
 
@@ -171,6 +172,7 @@ static void static_peers_are_ignored_with_a_warning(void)
   rmw_context_t context = rmw_get_zero_initialized_context();
   CHECK(rcutils_logging_initialize() == RCUTILS_RET_OK);
   rcutils_logging_output_handler_t usual = rcutils_logging_get_output_handler();
+  expected_words = "192.168.0.7";
   rcutils_logging_set_output_handler(count_warnings);
   OK(rmw_init(&options, &context));
   rcutils_logging_set_output_handler(usual);
@@ -178,6 +180,41 @@ static void static_peers_are_ignored_with_a_warning(void)
   OK(rmw_shutdown(&context));
   OK(rmw_context_fini(&context));
   OK(rmw_init_options_fini(&options));
+}
+
+// Creates a publisher and a subscription. Each of them has to log one warning with these words.
+static void both_warn(
+  const world_t * world, const char * words, rmw_qos_profile_t profile,
+  rmw_unique_network_flow_endpoints_requirement_t flow, void * payload)
+{
+  rmw_publisher_options_t offered = rmw_get_default_publisher_options();
+  offered.require_unique_network_flow_endpoints = flow;
+  offered.rmw_specific_publisher_payload = payload;
+  rmw_subscription_options_t requested = rmw_get_default_subscription_options();
+  requested.require_unique_network_flow_endpoints = flow;
+  requested.rmw_specific_subscription_payload = payload;
+  rcutils_logging_output_handler_t usual = rcutils_logging_get_output_handler();
+  expected_words = words;
+  warnings = 0;
+  rcutils_logging_set_output_handler(count_warnings);
+  rmw_publisher_t * publisher = rmw_create_publisher(world->node, TEXT, "/t", &profile, &offered);
+  rmw_subscription_t * subscription = rmw_create_subscription(world->node, TEXT, "/t", &profile, &requested);
+  rcutils_logging_set_output_handler(usual);
+  CHECK(warnings == 2);
+  OK(rmw_destroy_subscription(world->node, subscription));
+  OK(rmw_destroy_publisher(world->node, publisher));
+}
+
+static void options_without_an_effect_cause_a_warning(void)
+{
+  world_t world;
+  world_open(&world, "asking");
+  rmw_qos_profile_t profile = plain();
+  both_warn(&world, "network flow", profile, RMW_UNIQUE_NETWORK_FLOW_ENDPOINTS_OPTIONALLY_REQUIRED, NULL);
+  both_warn(&world, "payload", profile, RMW_UNIQUE_NETWORK_FLOW_ENDPOINTS_NOT_REQUIRED, &world);
+  profile.avoid_ros_namespace_conventions = true;
+  both_warn(&world, "avoid_ros_namespace_conventions", profile, RMW_UNIQUE_NETWORK_FLOW_ENDPOINTS_NOT_REQUIRED, NULL);
+  world_close(&world);
 }
 
 void group_init(void)
@@ -188,4 +225,5 @@ void group_init(void)
   a_context_is_shut_down_and_then_finalized();
   domains_share_nothing();
   static_peers_are_ignored_with_a_warning();
+  options_without_an_effect_cause_a_warning();
 }
