@@ -33,6 +33,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let mut out = std::io::stdout().lock();
     let (snapshot, copied) = match place.observe() {
         Ok(observer) => {
+            place.warn_of_nodes_apart()?;
             let mut snapshot = Snapshot::take(&observer, place.domain());
             let mut copied = copies::on_average(&observer, &snapshot);
             let selected = options.selection.select(&snapshot)?;
@@ -43,9 +44,15 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
             (snapshot, copied)
         }
         Err(Problem::Observe(nobody @ ObserveError::Nobody { .. })) => {
-            let text = if options.json { json::nobody(place.domain()).to_string() } else { nobody.to_string() };
-            let width = if options.json { usize::MAX } else { format::width() };
-            for line in format::folded(&text, "", width) {
+            if options.json {
+                place.warn_of_nodes_apart()?;
+                return Ok(writeln!(out, "{}", json::nobody(place.domain()))?);
+            }
+            let mut sentences = place.nodes_apart()?;
+            if sentences.is_empty() {
+                sentences.push(nobody.to_string());
+            }
+            for line in sentences.iter().flat_map(|text| format::folded(text, "", format::width())) {
                 writeln!(out, "{line}")?;
             }
             return Ok(());

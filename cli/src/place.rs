@@ -1,8 +1,11 @@
 //! The options that select a domain.
 
+use crate::cause::apart;
+use crate::format::{folded, width};
 use crate::problem::Problem;
-use shoal_registry::Observer;
-use shoal_rmw::{domain_id, Place};
+use shoal_registry::{ObserveError, Observer};
+use shoal_rmw::neighbours::neighbours;
+use shoal_rmw::{domain_id, ignored, Place};
 use std::path::PathBuf;
 
 /// Options that every command has.
@@ -35,13 +38,55 @@ impl Options {
         if let Some(dir) = &self.dir {
             std::env::set_var("SHOAL_DIR", dir);
         }
+        warn_of_ignored_settings();
         self.domain.parse().map_err(|_| Problem::Private(self.domain.clone()))
     }
 
-    /// Opens the domain for reading, without joining it.
+    /// Opens the domain for reading, without joining it. If only another user has nodes with this domain ID, and this
+    /// process may read them, opens that user's domain.
     pub fn observe(&self) -> Result<Observer, Problem> {
         let Place { root, access } = self.place()?;
-        Ok(Observer::open(&root, access, self.domain())?)
+        let own = Observer::open(&root, access, self.domain());
+        let is_empty = match &own {
+            Ok(observer) => !observer.is_inhabited(),
+            Err(error) => matches!(error, ObserveError::Nobody { .. }),
+        };
+        if is_empty {
+            let others = neighbours(&root, access).into_iter().filter_map(|other| other.whose.access());
+            let mut readable = others.filter_map(|access| Observer::open(&root, access, self.domain()).ok());
+            if let Some(theirs) = readable.find(Observer::is_inhabited) {
+                return Ok(theirs);
+            }
+        }
+        Ok(own?)
+    }
+
+    /// A sentence for each set of nodes with this domain ID that nodes from this shell do not see.
+    pub fn nodes_apart(&self) -> Result<Vec<String>, Problem> {
+        Ok(apart::sentences(&apart::all(&self.place()?, self.domain())))
+    }
+
+    /// Prints [`nodes_apart`](Self::nodes_apart) to the standard error, which leaves JSON and pictures as they are.
+    pub fn warn_of_nodes_apart(&self) -> Result<(), Problem> {
+        for sentence in self.nodes_apart()? {
+            eprintln!("{}", folded(&sentence, "shoal: ", width()).join("\n"));
+        }
+        Ok(())
+    }
+}
+
+/// Warns of the variables that a node obeys or warns of, and that a command of `shoal` does not obey.
+fn warn_of_ignored_settings() {
+    if ignored::asks_for_security() {
+        eprintln!("shoal: {}", ignored::UNSECURED);
+    }
+    if ignored::value("ROS_AUTOMATIC_DISCOVERY_RANGE").is_some_and(|range| range == "OFF") {
+        eprintln!(
+            "shoal: ROS_AUTOMATIC_DISCOVERY_RANGE=OFF is ignored: this command joins the other nodes of the domain"
+        );
+    }
+    for name in ["ROS_STATIC_PEERS", "ROS_DISCOVERY_SERVER"].into_iter().filter(|name| ignored::value(name).is_some()) {
+        eprintln!("shoal: {name} is ignored: this command only reaches nodes on this computer");
     }
 }
 

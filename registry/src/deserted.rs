@@ -1,7 +1,9 @@
 //! Deserted domains: their files still exist, but all their processes were killed.
 
+use crate::beacon;
+use crate::layout::{LOCK, PRESENCE};
 use crate::observe::ObserveError;
-use crate::presence::{exit, LOCK, PRESENCE};
+use crate::presence::exit;
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{Access, DirError, DomainDir};
 use std::io;
@@ -34,7 +36,7 @@ impl Deserted {
             Err(e) if e.kind() == io::ErrorKind::NotFound => false,
             other => other.map_err(fail)?.is_held_by_another(PRESENCE).map_err(fail)?,
         };
-        Ok((!held).then_some(Deserted { dir }))
+        Ok((!held && !beacon::is_inhabited(dir.path())).then_some(Deserted { dir }))
     }
 
     /// The domain's directory.
@@ -49,7 +51,7 @@ impl Deserted {
     /// The lock file cannot be opened.
     pub fn remove(self) -> io::Result<bool> {
         let lock = LockFile::open(&self.dir, LOCK)?;
-        exit(&self.dir, &lock);
+        exit(&self.dir, &lock, false);
         Ok(!self.dir.is_current())
     }
 }

@@ -27,6 +27,15 @@ pub enum JoinError {
         /// The processes that have the file open, and what to do about them.
         who: String,
     },
+    /// The domain's registry was removed, and its members can be neither joined nor left alone.
+    #[error(
+        "the registry in {path} was removed while nodes use it, and this process cannot reach those nodes: start all \
+         of them again. `shoal doctor` reports how to keep systemd from removing the files"
+    )]
+    Removed {
+        /// The domain directory.
+        path: PathBuf,
+    },
     /// Living processes of the domain use another layout.
     #[error(
         "{path} is in use by nodes whose shared-memory layout has version {theirs}, but this process has version {ours}: \

@@ -32,6 +32,11 @@ pub fn match_key(topic: &str, type_name: &str, type_hash: &(u8, [u8; 32])) -> u6
     mix(h).max(1)
 }
 
+/// The hash of any name.
+pub(crate) fn name_hash(name: &[u8]) -> u64 {
+    mix(absorb(BASIS, name))
+}
+
 fn absorb(mut h: u64, bytes: &[u8]) -> u64 {
     for &b in bytes {
         h = (h ^ u64::from(b)).wrapping_mul(PRIME);

@@ -28,6 +28,9 @@
 //!
 //! **The domain's directory**
 //! - `holders`: names the processes that block a join, for the error message
+//! - `beacon`: evidence of members that outlasts the domain's files
+//! - `survivors`: getting removed files from the members that have them open
+//! - `removals`: what a context logs about removed files
 //! - `presence`: entering and leaving, creating and removing the files
 //! - `liveness`: which contexts live, by the kernel's locks
 //! - `observe`: inspecting a domain without joining it
@@ -50,11 +53,15 @@
 //! - `linger`: whether a deleted data writer must keep its samples
 //! - `lock_step`: the turn cells and the player's lock of a lock-step run
 //! - `member`: naming the consumers of work queues
+//! - `alert`: noticing that files were removed
+//! - `keeper`: passing removed files on to other users
 //! - `reap`: cleaning up after dead contexts
 //! - `lifecycle`: joining, leaving, dropping
 
 mod ages;
+mod alert;
 mod ask;
+mod beacon;
 mod bitmap;
 mod capability;
 mod changes;
@@ -72,6 +79,7 @@ mod hot_qos;
 mod ident;
 mod intake;
 mod interest;
+mod keeper;
 mod layout;
 mod lifecycle;
 mod linger;
@@ -84,11 +92,13 @@ mod presence;
 pub mod qos;
 mod reap;
 mod registry;
+mod removals;
 mod requests;
 mod search;
 mod shortage;
 mod slots;
 mod snapshot;
+mod survivors;
 mod waker;
 mod watch;
 
@@ -109,7 +119,7 @@ pub use interest::Interest;
 pub use layout::{Gone, HotCell, Record, SlotState};
 pub use lock_step::PlayerLock;
 pub use newcomers::NEWCOMERS;
-pub use observe::{layout_version, ContextLife, ContextView, ObserveError, Observer};
+pub use observe::{has_survivors, layout_version, ContextLife, ContextView, ObserveError, Observer};
 pub use presence::JoinOptions;
 pub use qos::{
     qos_compatible, Durability, History, Liveliness, PolicyKind, Qos, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH,

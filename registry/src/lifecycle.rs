@@ -5,7 +5,7 @@ use crate::clock::use_host_clock;
 use crate::error::JoinError;
 use crate::ident::SlotId;
 use crate::layout::{ContextState, MAX_CONTEXTS, MAX_NAME};
-use crate::presence::{self, JoinOptions};
+use crate::presence::{self, Arrival, JoinOptions};
 use crate::registry::Registry;
 use shoal_shm::crash_point;
 use shoal_shm::lock::fork_generation;
@@ -34,6 +34,11 @@ impl Registry {
         // Each joining context reaps dead contexts, so that they do not accumulate in a domain where no process queries
         // the graph.
         registry.sweep();
+        if registry.arrival == Arrival::Beside {
+            registry.report_survivors();
+        } else {
+            registry.check_files();
+        }
         Ok(Arc::new(registry))
     }
 
@@ -76,14 +81,15 @@ impl Registry {
             return false;
         }
         if !self.has_entry() {
-            presence::exit(&self.dir, &self.lock);
+            presence::leave(&self.dir, &self.lock, &self.beacon);
             return true;
         }
+        self.stop_keeper();
         self.announce_leave();
         let unneeded = self.give_up_slots() == 0;
         crash_point!("registry.leave.slots");
         self.unwatch(usize::from(self.index));
-        presence::exit(&self.dir, &self.lock);
+        presence::leave(&self.dir, &self.lock, &self.beacon);
         unneeded
     }
 

@@ -5,11 +5,15 @@
 //! file, checking all of them would take a million steps. So the first 64 contexts use the file `lock`, and each
 //! further group of 64 has its own file. All members of the domain hold byte 0 of `lock`, and nobody removes a file
 //! while any process holds that byte. So a name leads all members to the same file.
+//!
+//! Somebody else may remove these files, though. `lock` is the only one that all members keep open, so every context
+//! also locks its byte there. A probe asks `lock` about a later context only if the context's own file says "dead".
 
-use crate::presence::LOCK;
+use crate::layout::LOCK;
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::DomainDir;
 use std::io;
+use std::sync::Arc;
 
 /// How many contexts share a lock file.
 const TOGETHER: usize = 64;
@@ -29,13 +33,36 @@ fn byte_of(index: usize) -> u64 {
 
 /// The lock on a context's life byte. While this exists, nobody else takes the context's entry, and nobody cleans the
 /// context up as dead.
-pub(crate) struct LivenessLock(#[expect(dead_code, reason = "closing the file releases the lock")] LockFile);
+pub(crate) struct LivenessLock {
+    lock: Arc<LockFile>,
+    byte: u64,
+    /// The context's own lock file, if that is not `lock`. Closing the file releases the byte there.
+    further: Option<LockFile>,
+}
 
 impl LivenessLock {
-    /// Tries to lock the life byte of context `index`. `None` while another process holds it.
-    pub(crate) fn try_take(dir: &DomainDir, index: usize) -> io::Result<Option<LivenessLock>> {
-        let file = LockFile::open(dir, &file_of(index))?;
-        Ok(file.try_exclusive(byte_of(index))?.then_some(LivenessLock(file)))
+    /// Tries to lock the life byte of context `index`. `None` while another context holds it. `lock` is the caller's
+    /// open file `lock`, in which the caller does not hold this byte yet.
+    pub(crate) fn try_take(dir: &DomainDir, lock: &Arc<LockFile>, index: usize) -> io::Result<Option<LivenessLock>> {
+        let byte = byte_of(index);
+        if !lock.try_exclusive(byte)? {
+            return Ok(None);
+        }
+        let mut held = LivenessLock { lock: lock.clone(), byte, further: None };
+        if index >= TOGETHER && !dir.is_removed() {
+            let file = held.further.insert(LockFile::open(dir, &file_of(index))?);
+            if !file.try_exclusive(byte)? {
+                return Ok(None);
+            }
+        }
+        Ok(Some(held))
+    }
+}
+
+impl Drop for LivenessLock {
+    fn drop(&mut self) {
+        self.further = None;
+        self.lock.unlock(self.byte);
     }
 }
 
@@ -54,10 +81,12 @@ impl<'a> LivenessProbe<'a> {
     }
 
     /// Whether another open file, of this process or another one, holds the life byte of context `index`. An error does
-    /// not prove that the context is dead, so it counts as alive. Only a missing lock file proves it.
+    /// not prove that the context is dead, so it counts as alive.
     pub(crate) fn is_alive(&mut self, index: usize) -> bool {
-        let held = self.file(index).and_then(|file| file.is_held_by_another(byte_of(index)));
+        let byte = byte_of(index);
+        let held = self.file(index).and_then(|file| file.is_held_by_another(byte));
         held.unwrap_or_else(|error| error.kind() != io::ErrorKind::NotFound)
+            || (index >= TOGETHER && self.lock.is_held_by_another(byte).unwrap_or(true))
     }
 
     /// The lock file of this context, opened if necessary.

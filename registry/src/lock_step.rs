@@ -5,8 +5,7 @@
 //! [`shoal_shm::turn`] has the protocol. The player locks one byte of the lock file. So a domain has at most one run,
 //! and the kernel tells the other contexts when the player has died.
 
-use crate::layout::MAX_CONTEXTS;
-use crate::presence::LOCK;
+use crate::layout::{LOCK, MAX_CONTEXTS};
 use crate::registry::Registry;
 use shoal_shm::lock::LockFile;
 use shoal_shm::turn::TurnCell;
@@ -35,7 +34,11 @@ impl Registry {
     /// # Errors
     /// The lock file cannot be opened or locked.
     pub fn lock_as_player(&self) -> io::Result<Option<PlayerLock>> {
-        let file = LockFile::open(&self.dir, LOCK)?;
+        let file = if self.lock.is_named(&self.dir, LOCK) {
+            LockFile::open(&self.dir, LOCK)?
+        } else {
+            LockFile::reopen(&self.lock.open_path()?)?
+        };
         Ok(file.try_exclusive(PLAYER_BYTE)?.then_some(PlayerLock(file)))
     }
 

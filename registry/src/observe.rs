@@ -1,17 +1,21 @@
 //! Inspecting a domain without joining it. An observer takes no entry, holds no lock and stores nothing, so the
 //! domain's members cannot notice the observer.
 
+use crate::beacon::Beacon;
 use crate::capability::Capabilities;
 use crate::layout::{
-    ContextState, Header, HotCell, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, MAX_CONTEXTS, REGISTRY_LEN,
+    ContextState, Header, HotCell, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, LOCK, MAX_CONTEXTS, PRESENCE,
+    REGISTRY_LEN,
 };
 use crate::liveness::LivenessProbe;
-use crate::presence::{LOCK, PRESENCE};
 use crate::snapshot::{Detail, Usage};
+use crate::survivors::{self, Survivors};
 use shoal_shm::lock::LockFile;
-use shoal_shm::segment::{Access, DirError, DomainDir, OpenError, View};
+use shoal_shm::segment::{reopen, Access, DirError, DomainDir, OpenError, View};
 use shoal_shm::sync::Ordering;
+use std::fs::{File, Metadata};
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -26,6 +30,12 @@ pub enum ObserveError {
     /// The domain does not exist: no process has joined it since the last one left.
     #[error("nobody is in {path}")]
     Nobody {
+        /// The domain directory.
+        path: PathBuf,
+    },
+    /// The domain has members, but its files were removed, and this process cannot get them from the members.
+    #[error("nodes run in {path}, but their files were removed: new nodes do not see them. Start all of them again")]
+    Removed {
         /// The domain directory.
         path: PathBuf,
     },
@@ -110,6 +120,8 @@ pub struct Observer {
     pub(crate) map: Map,
     lock: LockFile,
     dir: Arc<DomainDir>,
+    registry: Metadata,
+    has_names: bool,
 }
 
 impl Observer {
@@ -119,6 +131,33 @@ impl Observer {
     /// See [`ObserveError`]. A domain that does not exist is an error.
     pub fn open(root: &Path, access: Access, domain: &str) -> Result<Observer, ObserveError> {
         crate::clock::use_host_clock();
+        let named = Observer::open_named(root, access, domain);
+        let is_empty = match &named {
+            Ok(observer) => !observer.is_inhabited(),
+            Err(error) => matches!(error, ObserveError::Nobody { .. }),
+        };
+        if !is_empty {
+            return named;
+        }
+        let path = DomainDir::parent_of(root, access).join(domain);
+        let dir = DomainDir::open(root, access, domain).ok();
+        match (survivors::find(&path, dir.as_ref()), dir) {
+            (Survivors::None, _) => named,
+            (Survivors::Reachable(files), Some(dir)) => {
+                let fail = |source| ObserveError::Io { path: path.clone(), source };
+                let lock = LockFile::reopen(&files.lock).map_err(fail)?;
+                Observer::of_files(dir, lock, &reopen(&files.registry, libc::O_RDONLY).map_err(fail)?)
+            }
+            // The members may have created the domain just now.
+            _ => {
+                let named = Observer::open_named(root, access, domain).ok();
+                named.filter(Observer::is_inhabited).ok_or(ObserveError::Removed { path })
+            }
+        }
+    }
+
+    /// Opens the files that the domain's directory has now.
+    fn open_named(root: &Path, access: Access, domain: &str) -> Result<Observer, ObserveError> {
         let dir = match DomainDir::open(root, access, domain) {
             Err(DirError::Io { source, path, .. } | DirError::NoRoot { source, path })
                 if source.kind() == io::ErrorKind::NotFound =>
@@ -131,10 +170,16 @@ impl Observer {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Err(nobody(&dir)),
             other => other.map_err(|source| ObserveError::Io { path: dir.path_of(LOCK), source })?,
         };
-        let view = match View::open_growing(&dir, FILE, REGISTRY_LEN) {
-            Err(OpenError::Missing { .. }) => return Err(nobody(&dir)),
-            other => other.map_err(ObserveError::Open)?,
-        };
+        match dir.open_to_read(FILE) {
+            Err(OpenError::Missing { .. }) => Err(nobody(&dir)),
+            other => Observer::of_files(dir, lock, &other.map_err(ObserveError::Open)?),
+        }
+    }
+
+    fn of_files(dir: DomainDir, lock: LockFile, file: &File) -> Result<Observer, ObserveError> {
+        let view = View::of_file(&dir, FILE, file, REGISTRY_LEN).map_err(ObserveError::Open)?;
+        let registry = dir.verify_file(file, FILE).map_err(ObserveError::Open)?;
+        let has_names = dir.names_file(FILE, file) && lock.is_named(&dir, LOCK);
         let path = dir.path_of(FILE);
         match view.words(0, HEADER_LEN / 8).and_then(Header::of).map(|header| header.identity()) {
             Some(Identity::OtherVersion(theirs)) => {
@@ -145,7 +190,23 @@ impl Observer {
             _ => return Err(ObserveError::Damaged { path }),
         }
         let map = Map::read_only(view).ok_or(ObserveError::Damaged { path })?;
-        Ok(Observer { map, lock, dir: Arc::new(dir) })
+        Ok(Observer { map, lock, dir: Arc::new(dir), registry, has_names })
+    }
+
+    /// The device and inode of the registry file.
+    pub fn registry_file(&self) -> &Metadata {
+        &self.registry
+    }
+
+    /// Whether the domain has members although its lock file or registry was removed.
+    pub fn has_lost_names(&self) -> bool {
+        !self.has_names && self.is_inhabited()
+    }
+
+    /// Whether somebody has removed a file with messages of this endpoint's context.
+    pub fn has_lost_segment(&self, endpoint: &Detail) -> bool {
+        self.map.header().alert().load(Ordering::Relaxed) == endpoint.ctx_id
+            || self.map.has_lost_segment(endpoint.slot.index, endpoint.ctx_id, |name| !self.dir.has(name))
     }
 
     /// The domain's directory.
@@ -221,6 +282,19 @@ impl Observer {
     pub fn graph_generation(&self) -> u64 {
         self.map.header().graph_generation().load(Ordering::Acquire)
     }
+}
+
+/// Whether the domain with the directory `path` has members that are cut off, because their files were removed.
+/// `observer` is the domain that newcomers join, if there is one. Reads the open files of all processes.
+pub fn has_survivors(path: &Path, observer: Option<&Observer>) -> bool {
+    let check = || {
+        let named = || path.join(LOCK).metadata().map_or(0, |found| found.ino());
+        let own = observer.filter(|observer| observer.is_inhabited()).map_or_else(named, |it| it.lock.inode());
+        Beacon::open(path, own).is_ok_and(|beacon| beacon.sees_others())
+            || survivors::in_proc(path).iter().any(|process| process.lock != own)
+    };
+    // A domain that is created during the first check looks like survivors.
+    check() && check()
 }
 
 /// Counts the locks that live contexts hold.

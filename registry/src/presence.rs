@@ -11,12 +11,17 @@
 //! 4. The last process that leaves unlinks the files, then the lock file, and then tries to remove the directory. Once
 //!    the lock file is gone, a newcomer may be making files in the directory, so this last step succeeds only if it is
 //!    empty.
+//! 5. If somebody else has removed `lock` or `registry` while members live, a newcomer gets both files from these
+//!    [survivors](crate::survivors). If it cannot, it creates a second domain. Neither it nor the last process of that
+//!    domain removes the survivors' files.
 //!
 //! If a process dies at any of these steps, the kernel releases its lock, and rule 2 cleans up whatever it left.
 
+use crate::beacon::{self, Beacon};
 use crate::error::JoinError;
 use crate::holders;
-use crate::layout::{Header, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, REGISTRY_LEN};
+use crate::layout::{Header, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, LOCK, PRESENCE, REGISTRY_LEN};
+use crate::survivors::{self, Files, Survivors};
 use shoal_shm::crash_point;
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{Access, DomainDir, OpenError, Segment};
@@ -24,10 +29,6 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-/// Name of the lock file.
-pub(crate) const LOCK: &str = "lock";
-/// The byte that every process in the domain locks.
-pub(crate) const PRESENCE: u64 = 0;
 /// How long to wait for another process that sets the domain up or removes it.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 
@@ -49,17 +50,35 @@ pub(crate) struct Entered {
     pub(crate) dir: DomainDir,
     pub(crate) lock: LockFile,
     pub(crate) map: Map,
+    pub(crate) beacon: Beacon,
+    pub(crate) arrival: Arrival,
+}
+
+/// How a process has come into its domain.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Arrival {
+    Joined,
+    Created,
+    /// The process has created a second domain, beside survivors that it cannot reach.
+    Beside,
 }
 
 /// Enters the domain. Waits at most five seconds for processes that are setting it up or removing it.
 pub(crate) fn enter(o: &JoinOptions) -> Result<Entered, JoinError> {
-    let start = Instant::now();
+    let mut start = Instant::now();
     // Take the first pause from the process id, so that two processes do not retry in step.
     let mut pause = Duration::from_micros(200 + u64::from(std::process::id()) * 37 % 300);
+    let mut is_out_of_reach = false;
     loop {
-        let path = match try_enter(o)? {
+        let path = match try_enter(o, is_out_of_reach)? {
             Attempt::In(entered) => return Ok(entered),
             Attempt::Again(path) => path,
+            Attempt::OutOfReach(path) if is_out_of_reach => return Err(JoinError::Removed { path }),
+            Attempt::OutOfReach(_) => {
+                is_out_of_reach = true;
+                start = Instant::now();
+                continue;
+            }
         };
         if start.elapsed() >= MAX_WAIT {
             let path = path.join(LOCK);
@@ -72,12 +91,14 @@ pub(crate) fn enter(o: &JoinOptions) -> Result<Entered, JoinError> {
 
 enum Attempt {
     In(Entered),
+    /// Another process is creating or removing the domain with this directory.
     Again(PathBuf),
+    /// The domain with this directory has survivors, which this process cannot join.
+    OutOfReach(PathBuf),
 }
 
-/// Tries once to enter. Returns `Again`, with the domain's directory, if another process is creating or removing the
-/// domain.
-fn try_enter(o: &JoinOptions) -> Result<Attempt, JoinError> {
+/// Tries once to enter. With `may_split`, creates the domain even if it has survivors.
+fn try_enter(o: &JoinOptions, may_split: bool) -> Result<Attempt, JoinError> {
     let dir = DomainDir::open_or_create(&o.root, o.access, &o.domain)?;
     let fail = |what, source| JoinError::Io { what, path: dir.path().to_owned(), source };
     let again = || Ok(Attempt::Again(dir.path().to_owned()));
@@ -92,20 +113,66 @@ fn try_enter(o: &JoinOptions) -> Result<Attempt, JoinError> {
         return again();
     }
     crash_point!("registry.join.inside");
-    let found = if alone { settle(&dir, &lock).map(Some) } else { open(&dir, &lock) };
+    let has_survivors = (alone || !dir.has(FILE)) && beacon::is_inhabited(dir.path());
+    if has_survivors && !(alone && may_split) {
+        if alone {
+            // This is not the survivors' lock file, so no process may use it with their registry.
+            let _ = dir.unlink(LOCK);
+        }
+        drop(lock);
+        return join_survivors(dir);
+    }
+    let arrival = match (alone, has_survivors) {
+        (false, _) => Arrival::Joined,
+        (true, false) => Arrival::Created,
+        (true, true) => Arrival::Beside,
+    };
+    let found = Beacon::open(dir.path(), lock.inode()).map_err(|e| fail("open the directories above", e));
+    let found = found.and_then(|beacon| {
+        let map = if alone { Some(settle(&dir, &lock, arrival)?) } else { open(&dir, &lock)? };
+        Ok(map.map(|map| (map, beacon)))
+    });
     match found {
-        Ok(Some(map)) => Ok(Attempt::In(Entered { dir, lock, map })),
+        Ok(Some((map, beacon))) => {
+            beacon.light();
+            Ok(Attempt::In(Entered { dir, lock, map, beacon, arrival }))
+        }
         Ok(None) => again(),
         Err(e) => {
-            exit(&dir, &lock);
+            exit(&dir, &lock, has_survivors);
             Err(e)
         }
     }
 }
 
-/// Creates the registry. The caller is alone here, so any files are leftovers of dead processes: remove them first.
-fn settle(dir: &DomainDir, lock: &LockFile) -> Result<Map, JoinError> {
-    wipe(dir);
+/// Enters the domain with the files of its survivors (rule 5).
+fn join_survivors(dir: DomainDir) -> Result<Attempt, JoinError> {
+    let path = dir.path().to_owned();
+    let Files { lock, registry } = match survivors::find(&path, Some(&dir)) {
+        Survivors::Reachable(files) => files,
+        Survivors::None => return Ok(Attempt::Again(path)),
+        Survivors::OutOfReach => return Ok(Attempt::OutOfReach(path)),
+    };
+    let fail = |source| JoinError::Io { what: "use the removed lock file", path: path.clone(), source };
+    dir.verify_file(&lock, LOCK)?;
+    dir.verify_file(&registry, FILE)?;
+    let lock = LockFile::reopen(&lock).map_err(fail)?;
+    // No named file shows this process to newcomers, so it lights its beacon before the survivors can all have left.
+    let beacon = Beacon::open(&path, lock.inode()).map_err(fail)?;
+    beacon.light();
+    if !lock.try_shared(PRESENCE).map_err(fail)? || !lock.is_held_by_another(PRESENCE).map_err(fail)? {
+        return Ok(Attempt::Again(path));
+    }
+    let segment = Segment::reopen(&registry, dir.path_of(FILE), HEADER_LEN, REGISTRY_LEN)?;
+    Ok(match check(&dir, &lock, segment)? {
+        Some(map) => Attempt::In(Entered { dir, lock, map, beacon, arrival: Arrival::Joined }),
+        None => Attempt::Again(path),
+    })
+}
+
+/// Creates the registry. The caller is alone here, so it first removes the leftovers of dead processes.
+fn settle(dir: &DomainDir, lock: &LockFile, arrival: Arrival) -> Result<Map, JoinError> {
+    wipe(dir, arrival == Arrival::Beside);
     crash_point!("registry.join.wiped");
     let map = Map::create(Segment::create_growing(dir, FILE, REGISTRY_LEN)?)?;
     crash_point!("registry.join.committed");
@@ -120,11 +187,15 @@ fn settle(dir: &DomainDir, lock: &LockFile) -> Result<Map, JoinError> {
 
 /// Maps the registry that other processes of the domain have created. `None` if the registry is unfinished (rule 3).
 fn open(dir: &DomainDir, lock: &LockFile) -> Result<Option<Map>, JoinError> {
+    match Segment::open_growing(dir, FILE, HEADER_LEN, REGISTRY_LEN) {
+        Err(OpenError::Missing { .. } | OpenError::TooSmall { .. }) => Ok(None),
+        other => check(dir, lock, other?),
+    }
+}
+
+/// Checks the header of a registry. `None` if the registry is unfinished.
+fn check(dir: &DomainDir, lock: &LockFile, segment: Segment) -> Result<Option<Map>, JoinError> {
     let path = || dir.path().join(FILE);
-    let segment = match Segment::open_growing(dir, FILE, HEADER_LEN, REGISTRY_LEN) {
-        Err(OpenError::Missing { .. } | OpenError::TooSmall { .. }) => return Ok(None),
-        other => other?,
-    };
     let identity = segment.words(0, HEADER_LEN / 8).and_then(Header::of).map(|h| h.identity());
     match identity {
         None | Some(Identity::Unfinished) => Ok(None),
@@ -137,17 +208,35 @@ fn open(dir: &DomainDir, lock: &LockFile) -> Result<Option<Map>, JoinError> {
     }
 }
 
-/// Leaves the domain. The last process that leaves removes all files.
-pub(crate) fn exit(dir: &DomainDir, lock: &LockFile) {
+/// Makes a member leave its domain.
+pub(crate) fn leave(dir: &DomainDir, lock: &LockFile, beacon: &Beacon) {
+    beacon.put_out();
+    let has_others = beacon.sees_others();
+    if lock.is_named(dir, LOCK) {
+        return exit(dir, lock, has_others);
+    }
+    // The last survivor cleans up under a new lock file, as a newcomer would.
+    lock.unlock(PRESENCE);
+    if !has_others && !lock.is_held_by_another(PRESENCE).unwrap_or(true) {
+        if let Ok(named) = LockFile::open(dir, LOCK) {
+            exit(dir, &named, false);
+        }
+    }
+}
+
+/// Releases the domain's lock. The last process that leaves removes all files, except those of survivors.
+pub(crate) fn exit(dir: &DomainDir, lock: &LockFile, has_survivors: bool) {
     // Release the shared lock first: when two processes leave at once, the one that tries later finds itself alone.
     lock.unlock(PRESENCE);
     crash_point!("registry.leave.unlocked");
     if lock.try_exclusive(PRESENCE).unwrap_or(false) && lock.still_named(dir, LOCK) {
-        wipe(dir);
+        wipe(dir, has_survivors);
         crash_point!("registry.leave.wiped");
         // A failure is harmless: the next process that enters finds the domain empty either way.
         let _ = dir.unlink(LOCK);
-        dir.remove_self();
+        if !has_survivors {
+            dir.remove_self();
+        }
     }
     lock.unlock(PRESENCE);
 }
@@ -163,13 +252,13 @@ pub(crate) fn clear_deserted(o: &JoinOptions, own: &DomainDir, prefix: &str) {
         }
         let Ok(dir) = DomainDir::open_or_create(&o.root, o.access, &name) else { continue };
         if let Ok(lock) = LockFile::open(&dir, LOCK) {
-            exit(&dir, &lock);
+            exit(&dir, &lock, false);
         }
     }
 }
 
-/// Removes every file but the lock file.
-fn wipe(dir: &DomainDir) {
+/// Removes every file but the lock file. With survivors, removes only the files that two domains cannot share.
+fn wipe(dir: &DomainDir, has_survivors: bool) {
     // If a file cannot be removed, creating the registry fails, and the message names the path.
-    dir.remove_files(|name| name != LOCK);
+    dir.remove_files(|name| name != LOCK && (!has_survivors || name == FILE || name.starts_with(LOCK)));
 }

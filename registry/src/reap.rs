@@ -25,7 +25,6 @@ use crate::search::Search;
 use crate::shortage::Unread;
 use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
-use shoal_shm::segment::REMOVED;
 use shoal_shm::sync::Ordering;
 
 /// The least time between two *sweeps* (checks for dead contexts) of a domain by any of its processes, in milliseconds.
@@ -47,6 +46,7 @@ impl Registry {
         // The stamp may be ahead of our clock: a process without /proc does not know the offset of its time namespace.
         // So compare the absolute difference: such a process then sweeps too often instead of too rarely.
         if now.abs_diff(last) < SWEEP_INTERVAL || self.is_forked() {
+            self.heed_alert();
             return true;
         }
         let may = may_sweep();
@@ -66,18 +66,17 @@ impl Registry {
         if self.is_forked() {
             return;
         }
-        if self.find_and_reap(unread) {
-            // Log only after releasing our locks: the logger may wait for a thread that is leaving the domain.
-            log::warn!("{}: {REMOVED}", self.dir.path().display());
-        }
+        self.find_and_reap(unread);
+        // Check only after releasing our locks: the logger may wait for a thread that is leaving the domain.
+        self.check_files();
     }
 
-    /// Finds and reaps dead contexts. Returns true the first time it finds that the domain's directory was removed.
-    fn find_and_reap(&self, unread: Unread) -> bool {
+    /// Finds and reaps dead contexts.
+    fn find_and_reap(&self, unread: Unread) {
         // Hold the lock throughout, so that this context does not leave in the middle.
         let left = self.left.read();
         if *left {
-            return false;
+            return;
         }
         let _one = self.reaping.lock();
         let mut probe = LivenessProbe::new(&self.dir, &self.lock);
@@ -88,12 +87,11 @@ impl Registry {
         // Mark all dead contexts before reaping the first one (step 1).
         let dead: Vec<usize> = suspects.into_iter().filter(|&i| self.mark_if_dead(i)).collect();
         dead.into_iter().for_each(|i| self.reap(i, unread));
-        self.dir.is_removed() && !self.removed.swap(true, Ordering::Relaxed)
     }
 
     /// Marks a context as DEAD (step 1), after its life byte was found unlocked. Returns true if its entry is DEAD now.
     fn mark_if_dead(&self, index: usize) -> bool {
-        let Ok(Some(_held)) = LivenessLock::try_take(&self.dir, index) else { return false };
+        let Ok(Some(_held)) = LivenessLock::try_take(&self.dir, &self.lock, index) else { return false };
         // Since the life byte was checked, another process may have reaped the context or taken the entry.
         let entry = self.map.context(index).filter(|entry| entry.word().state() != Some(ContextState::Free));
         let Some(entry) = entry else {
@@ -116,7 +114,7 @@ impl Registry {
 
     /// Reaps one context that is marked DEAD (steps 2 to 4).
     fn reap(&self, index: usize, unread: Unread) {
-        let Ok(Some(_held)) = LivenessLock::try_take(&self.dir, index) else { return };
+        let Ok(Some(_held)) = LivenessLock::try_take(&self.dir, &self.lock, index) else { return };
         let Some(entry) = self.map.context(index) else { return };
         let word = entry.word();
         if word.state() != Some(ContextState::Dead) {

@@ -4,23 +4,26 @@
 //! a context is alive, and its *doorbells* (the futex words on which its threads sleep). Joining and leaving are in
 //! `lifecycle`.
 
+use crate::beacon::Beacon;
 use crate::bitmap;
 use crate::capability::Capabilities;
 use crate::error::JoinError;
 use crate::ident::SlotId;
 use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, HotCell, Map, Record, SlotState, Word};
 use crate::liveness::{LivenessLock, LivenessProbe};
-use crate::presence::Entered;
+use crate::presence::{Arrival, Entered};
+use crate::removals::Removals;
 use parking_lot::{Mutex, RwLock};
 use shoal_shm::crash_point;
 use shoal_shm::doorbell::{DoorbellId, Doorbells, Parked, Parking, DOORBELLS};
 use shoal_shm::hazard::HazardTable;
 use shoal_shm::lock::{fork_generation, LockFile};
 use shoal_shm::segment::DomainDir;
-use shoal_shm::sync::{AtomicBool, AtomicUsize, Ordering};
+use shoal_shm::sync::{AtomicUsize, Ordering};
 use shoal_shm::turn::TurnCell;
 use shoal_shm::wait::Enlisted;
 use std::collections::BTreeSet;
+use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 
 /// A context's membership in its domain. All methods may be called from any thread. In a forked child, the methods that
@@ -35,7 +38,9 @@ pub struct Registry {
     enlisted: Option<Enlisted>,
     pub(crate) map: Map,
     pub(crate) dir: Arc<DomainDir>,
-    pub(crate) lock: LockFile,
+    pub(crate) beacon: Beacon,
+    pub(crate) lock: Arc<LockFile>,
+    pub(crate) arrival: Arrival,
     /// The lock that shows other processes that this process is alive, until the `Registry` is dropped. `None` before
     /// the context has an entry.
     liveness: Option<LivenessLock>,
@@ -50,8 +55,9 @@ pub struct Registry {
     /// Lets one thread of the process *reap* (clean up after dead contexts) at a time: the kernel's lock does not tell
     /// threads apart.
     pub(crate) reaping: Mutex<()>,
-    /// Whether this process has logged that the domain's directory was removed.
-    pub(crate) removed: AtomicBool,
+    pub(crate) removals: Removals,
+    /// The socket of this context's keeper, while that runs.
+    pub(crate) keeper: Mutex<Option<Arc<UnixDatagram>>>,
     parking: [Parking; DOORBELLS],
     /// The slot at which the next claim starts its search.
     pub(crate) hint: AtomicUsize,
@@ -66,14 +72,16 @@ const NO_ENTRY: u16 = u16::MAX;
 impl Registry {
     /// A member that holds the domain's files, but has no entry in the context table yet. `fork` is what
     /// `fork_generation` returned before the process took the domain's lock.
-    pub(crate) fn without_entry(Entered { dir, lock, map }: Entered, fork: u32) -> Registry {
+    pub(crate) fn without_entry(Entered { dir, lock, map, beacon, arrival }: Entered, fork: u32) -> Registry {
         Registry {
             hazards: HazardTable::new(&[]),
             turn_cell: None,
             enlisted: None,
             map,
             dir: Arc::new(dir),
-            lock,
+            beacon,
+            lock: Arc::new(lock),
+            arrival,
             liveness: None,
             index: NO_ENTRY,
             incarnation: 0,
@@ -81,7 +89,8 @@ impl Registry {
             fork,
             left: RwLock::new(false),
             reaping: Mutex::new(()),
-            removed: AtomicBool::new(false),
+            removals: Removals::default(),
+            keeper: Mutex::new(None),
             parking: Default::default(),
             hint: AtomicUsize::new(0),
             owned: Mutex::default(),
@@ -116,7 +125,9 @@ impl Registry {
             if !is_free() {
                 continue;
             }
-            let Some(lock) = LivenessLock::try_take(&self.dir, index).map_err(|e| fail("lock", e))? else { continue };
+            let Some(lock) = LivenessLock::try_take(&self.dir, &self.lock, index).map_err(|e| fail("lock", e))? else {
+                continue;
+            };
             // A reaper or another newcomer may have changed the entry before we got the lock.
             if !is_free() {
                 continue;
@@ -158,6 +169,11 @@ impl Registry {
     /// The domain's directory.
     pub fn dir(&self) -> &Arc<DomainDir> {
         &self.dir
+    }
+
+    /// Whether this context has created its domain, because it found no other member.
+    pub fn is_first(&self) -> bool {
+        self.arrival == Arrival::Created
     }
 
     /// The random id of this context. Its segment files are named `<id as 16 hex digits>.<n>`.

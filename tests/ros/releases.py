@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 from typing import Any
 
 from std_msgs.msg import Int32, UInt8MultiArray
@@ -112,6 +113,28 @@ def kill_victims(t: Trial, first: int) -> None:
         actor.kill()
         if not t.wrong:
             t.actors.remove(actor)
+
+
+def latching(me: Me, release: int) -> None:
+    """Latches a number, and stays."""
+    start(release, "latching")
+    ros.numbers("/kept", ros.latched(1))(7)
+    me.tell("ready")
+    me.hear()
+
+
+@case()
+def a_new_node_joins_old_nodes_whose_registry_and_lock_file_were_removed(t: Trial) -> None:
+    def newcomer(me: Me) -> Any:
+        start(NEW, "newcomer")
+        inbox = ros.Inbox(Int32, "/kept", ros.latched(1))
+        ros.spin_until(lambda: bool(inbox.got))
+        return inbox.got
+    t.fork(latching, OLD).expect(30)
+    for name in ("registry", "lock"):
+        (file,) = Path(os.environ["SHOAL_DIR"]).glob(f"shoal-*/*/{name}")
+        file.unlink()
+    t.equal(t.fork(newcomer).result(30), [7], "the history of the old node")
 
 
 @case(limit=600)

@@ -3,6 +3,8 @@
 //! - `pair`: the types or QoS profiles of two endpoints do not match
 //! - `alike`: names that a user may have mixed up
 //! - `absent`: the other side of a topic or service is missing
+//! - `apart`: nodes of other users and of services, which this shell does not see
+//! - `removed`: somebody has removed files of a domain
 //! - `bridge`: a bridge blocks or renames the topic
 //! - `delivery`: the endpoints match, but not every message arrives
 //! - `clock`: messages have a wrong time stamp
@@ -12,10 +14,12 @@
 
 pub mod absent;
 pub mod alike;
+pub mod apart;
 pub mod bridge;
 pub mod clock;
 pub mod delivery;
 pub mod logging;
 pub mod pair;
+pub mod removed;
 pub mod topic;
 pub mod version;

@@ -3,24 +3,28 @@
 use crate::cause::absent::{other_shm, SHARE};
 use crate::cause::topic::domain_findings;
 use crate::cause::version::{older, unreadable};
+use crate::cause::{apart, removed};
 use crate::clean::names;
 use crate::copies;
-use crate::finding::{note, ok, wrong, Finding};
+use crate::finding::{note, ok, wrong, Finding, Level};
 use crate::format::{count, whose};
 use crate::observe::{Domain, Host};
-use shoal_registry::{ContextLife, Deserted};
+use shoal_registry::{ContextLife, Deserted, ObserveError};
 use shoal_rmw::neighbours::{neighbours, Neighbour, NodeOwner};
 use shoal_rmw::Place;
 
-pub fn examine(place: &Place, host: &Host) -> Vec<Finding> {
-    let mut findings: Vec<Finding> =
-        host.unreadable.iter().map(|(name, e)| unreadable(name, e, &host.processes)).collect();
+pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
+    let mut findings = removed::all(place, host, selected);
+    let is_cut_off = findings.iter().any(|finding| finding.level == Level::Wrong);
+    let others = host.unreadable.iter().filter(|(_, e)| !matches!(e, ObserveError::Removed { .. }));
+    findings.extend(others.map(|(name, e)| unreadable(name, e, &host.processes)));
     findings
         .extend(host.domains.iter().filter(|domain| domain.is_inhabited()).flat_map(|domain| inhabited(host, domain)));
     findings.extend(other_users(place));
+    findings.extend(apart::services(place));
     findings.extend(host.other_shm.iter().copied().map(other_shm));
     match names(place) {
-        Ok(names) if names.is_empty() => findings.push(ok("no node of this user is running")),
+        Ok(names) if names.is_empty() && !is_cut_off => findings.push(ok("no node of this user is running")),
         Ok(names) => findings.extend(names.iter().filter_map(|name| deserted(place, name))),
         Err(e) => findings.push(wrong(e.to_string(), "restore the owner and the mode that it had when it was created")),
     }

@@ -31,7 +31,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let host = Host::measure(&found, WINDOW);
     let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_inhabited());
     let mut findings: Vec<Finding> = full(&found.root, &host).into_iter().collect();
-    findings.extend(domains::examine(&found, &host));
+    findings.extend(domains::examine(&found, &host, place.domain()));
     findings.extend(plugin::examine(&Shell::from_environment(), is_used));
     findings.extend(plugin::daemon(&host.processes).filter(|_| is_used));
     findings.extend(dds::examine(&host));

@@ -56,11 +56,12 @@ pub struct Options {
 }
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
+    place.warn_of_nodes_apart()?;
     // A domain that does not exist is an error, because an empty drawing is of no use.
     place.observe()?;
     // The Graphviz text has no rates, so it needs no time to measure.
     let host = Host::measure(&place.place()?, if options.format.dot { Duration::ZERO } else { options.interval });
-    let Some(domain) = host.own(place.domain()) else {
+    let Some(domain) = host.shown(place.domain()) else {
         let path = place.place()?.root.join(place.domain());
         return Err(ObserveError::Nobody { path }.into());
     };

@@ -42,7 +42,7 @@ impl Domain {
         let OpenDomain { name, owner, is_ours, observer } = open;
         let alive =
             snapshot.contexts.iter().map(|context| &context.view).filter(|view| view.life == ContextLife::Alive);
-        let process = |pid| all.iter().find(|process| snapshot.registry.is_some_and(|file| process.is(pid, file)));
+        let process = |pid| all.iter().find(|process| process.is(pid, snapshot.registry));
         let processes = alive.filter_map(|view| Some((view.id, process(view.pid)?.clone()))).collect();
         let mut by_name: HashMap<String, Vec<usize>> = HashMap::new();
         for (index, detail) in snapshot.live.iter().enumerate() {

@@ -28,11 +28,8 @@ impl Domains {
     pub fn find(place: &Place) -> Domains {
         let mut all = Domains::of_owner(place, place.access, owner_of(place.access));
         for neighbour in neighbours(&place.root, place.access) {
-            let theirs = match neighbour.whose {
-                NodeOwner::User(uid) => Domains::of_owner(place, Access::User(uid), neighbour.whose).readable,
-                NodeOwner::Group(gid) => Domains::of_owner(place, Access::Group(gid), neighbour.whose).readable,
-                NodeOwner::Outside => Vec::new(),
-            };
+            let of_theirs = |access| Domains::of_owner(place, access, neighbour.whose).readable;
+            let theirs = neighbour.whose.access().map(of_theirs).unwrap_or_default();
             if theirs.is_empty() {
                 all.hidden.push(neighbour);
             }

@@ -45,6 +45,13 @@ impl Host {
         self.processes.iter().filter(is_candidate).filter(|process| !process::is_ros2_daemon(process))
     }
 
+    /// The domain with this name that a user wants to see: the own one, or else that of another user if only that has
+    /// nodes.
+    pub fn shown(&self, name: &str) -> Option<&Domain> {
+        let inhabited = self.domains.iter().filter(|domain| domain.name == name && domain.is_inhabited());
+        inhabited.min_by_key(|domain| !domain.is_ours).or_else(|| self.own(name))
+    }
+
     /// The domain of this user or group with this name, if it exists.
     pub fn own(&self, name: &str) -> Option<&Domain> {
         self.domains.iter().find(|domain| domain.is_ours && domain.name == name)
@@ -55,7 +62,7 @@ impl Host {
 pub struct Monitor {
     place: Place,
     /// The counters of each domain, by its registry file.
-    previous: HashMap<Option<FileId>, Rc<Counters>>,
+    previous: HashMap<FileId, Rc<Counters>>,
     processes: Vec<Process>,
     /// The contexts that existed when `processes` was read. `None` before the first measurement.
     contexts: Option<BTreeSet<u64>>,

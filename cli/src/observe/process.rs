@@ -15,9 +15,8 @@ pub struct FileId {
 }
 
 impl FileId {
-    pub fn of(path: &Path) -> Option<FileId> {
-        let found = std::fs::metadata(path).ok()?;
-        Some(FileId { device: found.dev(), inode: found.ino() })
+    pub fn of(file: &std::fs::Metadata) -> FileId {
+        FileId { device: file.dev(), inode: file.ino() }
     }
 }
 

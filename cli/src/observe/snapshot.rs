@@ -1,6 +1,6 @@
 //! The state of a domain at one moment.
 
-use super::process::FileId;
+use super::process::{FileId, Process};
 use shoal_registry::{ContextLife, ContextView, Detail, Kind, Observer, SlotId, SlotState, Usage};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::os::unix::fs::MetadataExt;
@@ -37,7 +37,7 @@ pub struct Snapshot {
     pub domain: String,
     pub path: PathBuf,
     /// The registry file, by which the domain is recognized in the memory maps of processes.
-    pub(super) registry: Option<FileId>,
+    pub(super) registry: FileId,
     pub contexts: Vec<ContextEntry>,
     /// Nodes and endpoints whose process is running. A process counts as running while it holds its liveness lock.
     pub live: Vec<Detail>,
@@ -50,6 +50,11 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// Whether the process has joined this domain.
+    pub fn has(&self, process: &Process) -> bool {
+        process.is_in(self.registry)
+    }
+
     pub fn take(observer: &Observer, domain: &str) -> Snapshot {
         let (usage, generation) = (observer.usage(), observer.graph_generation());
         // Read the slots before the contexts. A process that ends in between then counts as dead, with its slots.
@@ -71,7 +76,7 @@ impl Snapshot {
         let in_graph = |d: &&Detail| d.state == SlotState::Live && owner(d) == Some(ContextLife::Alive);
         let live = slots.iter().filter(in_graph).cloned().collect();
         let dead = slots.iter().filter(|d| owner(d).is_none_or(|life| life == ContextLife::Dead)).cloned().collect();
-        let registry = FileId::of(&path.join("registry"));
+        let registry = FileId::of(observer.registry_file());
         Snapshot { domain: domain.to_owned(), path, registry, contexts, live, dead, usage, generation, memory }
     }
 

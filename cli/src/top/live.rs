@@ -1,6 +1,6 @@
 //! The main loop of `top` in a terminal: measures, draws and handles keys until the user quits.
 
-use super::line::Line;
+use super::line::{Line, Tone};
 use super::memory::Memory;
 use super::meter::{Meter, Reading};
 use super::page;
@@ -30,7 +30,7 @@ pub fn run(place: &place::Options, mut view: View, interval: Duration) -> Result
             let size = screen.size();
             screen.draw(&match &reading {
                 Reading::Traffic(traffic) => page::screen(traffic, &mut view, &growing, size),
-                Reading::NoDomain => waiting(place.domain()),
+                Reading::NoDomain(apart) => waiting(place.domain(), apart, size.0),
                 Reading::First => Vec::new(),
             })?;
             let next = match screen.wait(measured + pause)? {
@@ -48,8 +48,11 @@ pub fn run(place: &place::Options, mut view: View, interval: Duration) -> Result
     }
 }
 
-fn waiting(domain: &str) -> Vec<Line> {
-    let mut line = page::nobody(domain);
-    line.text += ". This changes when a node starts. q quit";
-    vec![line]
+fn waiting(domain: &str, apart: &[String], width: usize) -> Vec<Line> {
+    let mut lines = page::nobody(domain, apart, width);
+    match &mut lines[..] {
+        [line] if apart.is_empty() => line.text += ". This changes when a node starts. q quit",
+        _ => lines.push(Line::new("q quit", Tone::Faint)),
+    }
+    lines
 }

@@ -8,8 +8,8 @@ use crate::traffic::Traffic;
 
 /// The result of one measurement.
 pub enum Reading {
-    /// No process uses the domain.
-    NoDomain,
+    /// No process uses the domain. The sentences describe nodes with its ID that this process cannot read.
+    NoDomain(Vec<String>),
     /// The domain was measured for the first time, so there are no rates yet.
     First,
     Traffic(Box<Traffic>),
@@ -27,14 +27,16 @@ impl Meter<'_> {
 
     pub fn measure(&mut self) -> Result<Reading, Problem> {
         let host = self.monitor.measure();
-        match host.own(self.place.domain()) {
+        match host.shown(self.place.domain()) {
             Some(domain) if domain.has_rates() => {
                 Ok(Reading::Traffic(Box::new(Traffic::of(&host, domain, &Selected::default()))))
             }
             Some(_) => Ok(Reading::First),
             // Opening the domain again gives the reason why the monitor could not read it.
             None => match self.place.observe() {
-                Err(Problem::Observe(shoal_registry::ObserveError::Nobody { .. })) => Ok(Reading::NoDomain),
+                Err(Problem::Observe(shoal_registry::ObserveError::Nobody { .. })) => {
+                    Ok(Reading::NoDomain(self.place.nodes_apart()?))
+                }
                 other => other.map(|_| Reading::First),
             },
         }

@@ -65,6 +65,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         ..View::default()
     };
     if options.json {
+        place.warn_of_nodes_apart()?;
         return stream(place, options);
     }
     let is_terminal = std::io::stdout().is_terminal();
@@ -74,8 +75,11 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let mut meter = Meter::new(place)?;
     let page = loop {
         match meter.measure()? {
-            Reading::Traffic(traffic) => break page::printout(&traffic, &view, crate::format::width()),
-            Reading::NoDomain => break vec![page::nobody(place.domain())],
+            Reading::Traffic(traffic) => {
+                place.warn_of_nodes_apart()?;
+                break page::printout(&traffic, &view, crate::format::width());
+            }
+            Reading::NoDomain(apart) => break page::nobody(place.domain(), &apart, crate::format::width()),
             Reading::First => std::thread::sleep(options.interval),
         }
     };
@@ -92,7 +96,7 @@ fn stream(place: &place::Options, options: &Options) -> Result<(), Problem> {
     loop {
         let value = match meter.measure()? {
             Reading::Traffic(traffic) => Some(facts(&traffic)),
-            Reading::NoDomain => Some(crate::json::nobody(place.domain())),
+            Reading::NoDomain(_) => Some(crate::json::nobody(place.domain())),
             Reading::First => None,
         };
         if let Some(value) = value {

@@ -9,8 +9,12 @@ use crate::traffic::{bridges, Traffic};
 use crate::usual::is_usual;
 use std::collections::HashMap;
 
-pub fn nobody(domain: &str) -> Line {
-    Line::new(format!("nobody is in domain {domain}"), Tone::Plain)
+/// The lines for a domain that cannot be shown. `apart` describes the nodes that this process cannot read.
+pub fn nobody(domain: &str, apart: &[String], width: usize) -> Vec<Line> {
+    if apart.is_empty() {
+        return vec![Line::new(format!("nobody is in domain {domain}"), Tone::Plain)];
+    }
+    apart.iter().flat_map(|text| folded(text, "", width)).map(|text| Line::new(text, Tone::Plain)).collect()
 }
 
 /// All lines, for a pipe or a file.

@@ -4,6 +4,7 @@ use super::node::NodeReport;
 use super::nothing::nothing;
 use super::question::Question;
 use crate::cause::absent::other_shm;
+use crate::cause::apart;
 use crate::cause::bridge::obstacles;
 use crate::cause::delivery::Pairing;
 use crate::cause::topic::{Topic, TopicKind};
@@ -11,7 +12,7 @@ use crate::finding::{joined, note, Finding, Level};
 use crate::format::{distinct, list, rate, span, things};
 use crate::space::full;
 use serde_json::{json, Value};
-use std::path::Path;
+use shoal_rmw::Place;
 
 /// Whether the messages arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,11 +53,11 @@ pub struct Answer {
 }
 
 impl Answer {
-    pub fn to(question: &Question<'_>, root: &Path) -> Answer {
-        let full = full(root, question.host);
+    pub fn to(question: &Question<'_>, place: &Place) -> Answer {
+        let full = full(&place.root, question.host);
         let Some(topic) = question.topic() else {
             return Answer::of(
-                with_missing_end(question, [nothing(question)].into_iter().chain(full).collect()),
+                with_missing_end(question, place, [nothing(question)].into_iter().chain(full).collect()),
                 false,
             );
         };
@@ -66,7 +67,7 @@ impl Answer {
         }
         match findings.is_empty() {
             true => Answer { more: bridges(question).collect(), ..Answer::fine(all_is_well(&topic)) },
-            false => Answer::of(with_missing_end(question, findings), topic.pairings().iter().any(works)),
+            false => Answer::of(with_missing_end(question, place, findings), topic.pairings().iter().any(works)),
         }
     }
 
@@ -77,6 +78,20 @@ impl Answer {
             return Answer::of(findings, report.topics.iter().flat_map(Topic::pairings).any(|pairing| works(&pairing)));
         }
         Answer { more: findings, ..Answer::fine(report.summary()) }
+    }
+
+    /// Adds the findings on removed files. They explain a missing node better than any guess does. They also qualify a
+    /// "Yes", because nodes that this process cannot see may use the name too.
+    pub fn with(mut self, removed: Vec<Finding>) -> Answer {
+        let (mut serious, notes): (Vec<_>, Vec<_>) = removed.into_iter().partition(|it| it.level == Level::Wrong);
+        self.more.extend(notes);
+        if serious.is_empty() {
+            return self;
+        }
+        let is_guess = |cause| ["nobody", "no-server", "no-node", "unreadable"].contains(&cause);
+        serious.extend(self.first.filter(|first| !is_guess(first.cause)));
+        serious.extend(self.more.into_iter().filter(|finding| !is_guess(finding.cause)));
+        Answer::of(serious, self.verdict != Verdict::No)
     }
 
     fn fine(text: String) -> Answer {
@@ -112,16 +127,17 @@ fn bridges<'a>(question: &'a Question<'_>) -> impl Iterator<Item = Finding> + 'a
     question.home.into_iter().flat_map(|home| obstacles(home, &question.name))
 }
 
-/// If one side is missing without an explanation, puts two possible reasons before that finding: a bridge blocks the
-/// name, or the missing node has another `/dev/shm`. Otherwise the notes on bridges come last.
-fn with_missing_end(question: &Question<'_>, mut findings: Vec<Finding>) -> Vec<Finding> {
+/// If one side is missing without an explanation, puts possible reasons before that finding: a bridge blocks the
+/// name, or the missing node has another `/dev/shm` or is a systemd service. Otherwise the notes on bridges come last.
+fn with_missing_end(question: &Question<'_>, place: &Place, mut findings: Vec<Finding>) -> Vec<Finding> {
     let Some(at) = findings.iter().position(|finding| ["nobody", "no-server"].contains(&finding.cause)) else {
         findings.extend(bridges(question));
         return findings;
     };
     let domain = question.domain.parse().ok().filter(|domain| question.host.other_shm.contains(domain));
-    let (level, reasons) =
-        (findings[at].level, bridges(question).chain(domain.map(|it| other_shm(it).on(&question.name))));
+    let level = findings[at].level;
+    let elsewhere = domain.map(other_shm).into_iter().chain(apart::services(place));
+    let reasons = bridges(question).chain(elsewhere.map(|reason| reason.on(&question.name)));
     findings.splice(at..at, reasons.map(|reason| Finding { level, ..reason }));
     findings
 }

@@ -11,6 +11,7 @@ mod nothing;
 mod question;
 mod sides;
 
+use crate::cause::removed;
 use crate::format::{folded, width};
 use crate::observe::{Host, WINDOW};
 use crate::place;
@@ -36,7 +37,8 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let host = Host::measure(&found, WINDOW);
     let question = Question::new(&host, place.domain(), &options.name, options.node.as_deref());
     let node = NodeReport::of(&question);
-    let answer = node.as_ref().map_or_else(|| Answer::to(&question, &found.root), Answer::about);
+    let answer = node.as_ref().map_or_else(|| Answer::to(&question, &found), Answer::about);
+    let answer = answer.with(removed::of_domain(&found, &host, place.domain()));
     let mut out = std::io::stdout().lock();
     if options.json {
         let endpoints = match (&node, question.topic()) {

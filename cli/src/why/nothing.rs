@@ -3,6 +3,7 @@
 use super::question::Question;
 use crate::cause::absent::{MissingPeer, SHARE};
 use crate::cause::alike::{closest, likeness};
+use crate::cause::apart::other_user;
 use crate::cause::topic::{Topic, TopicKind};
 use crate::cause::version::unreadable;
 use crate::finding::{wrong, Finding};
@@ -13,7 +14,7 @@ use shoal_registry::Kind;
 /// Why no endpoint was found, and what the user may have meant.
 pub fn nothing(question: &Question<'_>) -> Finding {
     let found = unreadable_domain(question).or_else(|| wrong_node(question)).or_else(|| ended(question));
-    let found = found.or_else(|| elsewhere(question)).or_else(|| misspelt(question));
+    let found = found.or_else(|| elsewhere(question)).or_else(|| misspelt(question)).or_else(|| hidden(question));
     found.unwrap_or_else(|| nobody(question)).on(&question.name)
 }
 
@@ -96,6 +97,15 @@ fn misspelt(question: &Question<'_>) -> Option<Finding> {
         closest(&question.name, names).or_else(|| closest(&question.name, nodes.iter().map(String::as_str)))?;
     let what = format!("nobody uses {}, but there is {other}", question.name);
     Some(wrong(what, format!("do you mean that? shoal why {other}")).cause("name"))
+}
+
+/// A finding if another user has nodes with this domain ID, whose topics this process cannot read.
+fn hidden(question: &Question<'_>) -> Option<Finding> {
+    let number: u64 = question.domain.parse().ok()?;
+    let hidden = question.host.hidden.iter().find(|neighbour| neighbour.domains.contains(&number))?;
+    let found = other_user(hidden.whose, number);
+    let what = format!("no node that this user can read uses {}, but {}", question.name, found.what);
+    Some(wrong(what, found.advice).cause("user"))
 }
 
 fn nobody(question: &Question<'_>) -> Finding {

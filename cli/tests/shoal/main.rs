@@ -1,6 +1,7 @@
 //! Runs `shoal` on domains of real processes.
 
 mod agreeing;
+mod apart;
 mod contents;
 mod dying;
 mod older;

@@ -7,6 +7,7 @@
 //!        16  slots committed    17  contexts high   (both only grow)
 //!        24  time of the domain's last sweep, ms
 //!        32  how many contexts have gone    33  how often a shortage of memory was reported
+//!        56  the alert word, which changes when a process finds that files of the domain were removed
 //!        64..128  bitmap of the contexts that watch the graph: bit i % 64 of word i / 64 is context i
 //!       128..192  bitmap of the contexts that left while their process goes on: they may still read samples
 //!       192..256  bitmap of the context entries that are not free
@@ -130,6 +131,13 @@ impl<'a> Header<'a> {
     /// How often a context has reported that shared memory is short.
     pub(crate) fn shortages(&self) -> &'a AtomicU64 {
         &self.0[33]
+    }
+
+    /// Changes when a process finds that files of the domain were removed. If the file was a segment, the word is the id
+    /// of the segment's context.
+    #[inline]
+    pub(crate) fn alert(&self) -> &'a AtomicU64 {
+        &self.0[56]
     }
 
     /// The bitmap of the contexts that want to be woken for every change of the graph.

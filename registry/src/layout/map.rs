@@ -16,8 +16,9 @@ use super::word::Word;
 use crate::capability::Capabilities;
 use crate::hash::TopicHash;
 use shoal_shm::ending;
+use shoal_shm::ring::RingDesc;
 use shoal_shm::segment::{CreateError, Segment, View};
-use shoal_shm::sync::AtomicU64;
+use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::turn::TurnCell;
 use shoal_shm::wait::{enlist, Enlisted};
 
@@ -56,6 +57,42 @@ impl Map {
     fn over(memory: Memory) -> Option<Map> {
         let map = Map { memory };
         (!map.words(0, file_len(SLOT_BATCH) / 8).is_empty()).then_some(map)
+    }
+
+    /// The registry file. `None` for an observer.
+    pub(crate) fn file(&self) -> Option<&std::fs::File> {
+        match &self.memory {
+            Memory::Joined(segment) => segment.file(),
+            Memory::Observed(_) => None,
+        }
+    }
+
+    /// Changes the alert word, and wakes all contexts. `owner` is the context that has lost a segment, if any.
+    pub(crate) fn alert(&self, owner: Option<u64>) {
+        let word = self.header().alert();
+        match owner {
+            Some(owner) => word.store(owner, Ordering::Relaxed),
+            None => {
+                word.fetch_add(1, Ordering::Relaxed);
+            }
+        }
+        for index in 0..self.header().contexts_high() {
+            if let Some(doorbells) = self.context(index).and_then(|entry| entry.doorbells()) {
+                doorbells.wake_named(u16::MAX);
+            }
+        }
+    }
+
+    /// Whether the slot belongs to the context `owner`, and its ring or table is in a file that `is_missing`. An owner
+    /// withdraws a descriptor before it removes the segment, and uses no segment number twice. So a descriptor that is
+    /// still there after the file was found missing proves that somebody else has removed the file.
+    pub(crate) fn has_lost_segment(&self, index: u32, owner: u64, is_missing: impl Fn(&str) -> bool) -> bool {
+        let segment = || {
+            self.word(index).filter(|word| word.is_readable())?;
+            let hot = self.hot(index).filter(|hot| hot.ctx_id() == owner)?;
+            Some(RingDesc::checked(hot.ring().load(Ordering::Relaxed))?.segment())
+        };
+        segment().is_some_and(|number| is_missing(&format!("{owner:016x}.{number}")) && segment() == Some(number))
     }
 
     /// False once a page of the file was found missing.

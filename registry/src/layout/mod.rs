@@ -34,7 +34,8 @@ pub use hot::HotCell;
 pub(crate) use map::Map;
 pub use record::{Gone, Record};
 pub(crate) use sizes::{
-    COUNTERS, DETAIL_LEN, FILE, HEADER_LEN, HOT_LEN, LAYOUT_VERSION, MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH,
+    COUNTERS, DETAIL_LEN, FILE, HEADER_LEN, HOT_LEN, LAYOUT_VERSION, LOCK, MAX_CONTEXTS, MAX_SLOTS, PRESENCE,
+    REGISTRY_LEN, SLOT_BATCH,
 };
 pub(crate) use sys::{effective_uid, random_u64};
 pub use word::SlotState;

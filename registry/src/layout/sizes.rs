@@ -6,6 +6,10 @@
 
 /// Name of the registry file in a domain directory.
 pub(crate) const FILE: &str = "registry";
+/// Name of the lock file.
+pub(crate) const LOCK: &str = "lock";
+/// The byte of the lock file that every process in the domain locks.
+pub(crate) const PRESENCE: u64 = 0;
 /// The version of the shared-memory layout: of the registry, the segments and everything in them. Contexts of
 /// different versions cannot share a domain, so a new feature gets a [`Capability`](crate::Capability) instead.
 pub(crate) const LAYOUT_VERSION: u64 = 11;

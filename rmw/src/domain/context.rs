@@ -13,7 +13,7 @@ use shoal_shm::sync::{AtomicU32, Mutex, Ordering};
 use crate::domain::callbacks::Callbacks;
 use crate::domain::closed::{ClosedWriters, Memory};
 use crate::domain::lock_step::gate::{Gate, StepState};
-use crate::domain::neighbours::Advertisement;
+use crate::domain::neighbours::{other_shm, Advertisement};
 use crate::domain::peers::Peers;
 use crate::domain::place::Place;
 use crate::journal::folder::Home;
@@ -103,13 +103,19 @@ impl Context {
             // A domain with discovery off has a random name, and only one process ever joins it. If that process was
             // killed, nobody comes back to clean up. So each new context removes the domains of killed processes.
             registry.clear_deserted(&join, &private_prefix(options.domain_id));
+        } else {
+            registry.start_keeper();
+            // If all their files were removed, only their names on the network show survivors of older releases.
+            if registry.is_first() && other_shm::has_own_shm(&join.root, options.domain_id as u64) {
+                registry.report_survivors();
+            }
         }
         let advertisement =
             (options.discovery != Discovery::Off).then(|| Advertisement::new(registry.dir(), &join, options.domain_id));
         let prefix = format!("{:016x}", registry.context_id());
         let arena = Arc::new(Mutex::new(Arena::new(registry.dir().clone(), prefix)));
         Ok(Arc::new(Self {
-            peers: Peers::new(registry.dir().clone()),
+            peers: Peers::of_member(&registry),
             closed: ClosedWriters::new(registry.clone(), arena.clone()),
             arena,
             registry,

@@ -8,6 +8,7 @@
 
 pub mod other_shm;
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::fs::{read_dir, read_to_string, DirEntry};
 use std::os::unix::fs::MetadataExt;
@@ -18,6 +19,14 @@ use shoal_registry::JoinOptions;
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{Access, DomainDir};
 
+use crate::domain::place::is_default_root;
+
+/// The `SHOAL_DIR` of the systemd units in `packaging/systemd`.
+pub const SERVICES_ROOT: &str = "/run/shoal";
+
+/// Advice for a user whose shell lacks the settings of the systemd units.
+pub const HOW_TO_JOIN_SERVICES: &str = "take the settings of the services: set -a; . /etc/shoal/robot.env; set +a";
+
 /// The user or group that runs some nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeOwner {
@@ -27,6 +36,17 @@ pub enum NodeOwner {
     Group(u32),
     /// A user or group that has no id in this process's user namespace.
     Outside,
+}
+
+impl NodeOwner {
+    /// The access with which root, or a member of the group, reads this owner's domains.
+    pub fn access(self) -> Option<Access> {
+        match self {
+            NodeOwner::User(uid) => Some(Access::User(uid)),
+            NodeOwner::Group(gid) => Some(Access::Group(gid)),
+            NodeOwner::Outside => None,
+        }
+    }
 }
 
 impl fmt::Display for NodeOwner {
@@ -60,6 +80,16 @@ pub const HOW_TO_MEET: &str =
 /// directory there, this function only lists `root`.
 pub fn neighbours(root: &Path, access: Access) -> Vec<Neighbour> {
     neighbours_of(root, &DomainDir::parent_of(root, access))
+}
+
+/// The ids of the domains in which the systemd units run nodes, sorted. Empty if the user has chosen a directory.
+pub fn service_domains(root: &Path) -> Vec<u64> {
+    if !is_default_root(root) {
+        return Vec::new();
+    }
+    let services = neighbours_of(Path::new(SERVICES_ROOT), Path::new(""));
+    let domains: BTreeSet<u64> = services.into_iter().flat_map(|owner| owner.domains).collect();
+    domains.into_iter().collect()
 }
 
 /// The neighbours below `root`. `own` is the directory that holds the domains of this process.
@@ -119,6 +149,12 @@ impl Advertisement {
         let neighbours = neighbours_of(&joined.root, dir.path().parent().unwrap_or(dir.path()));
         for Neighbour { whose, .. } in neighbours.iter().filter(|neighbour| neighbour.domains.contains(&domain)) {
             log::warn!("the nodes of {whose} in domain {domain} and those of this process do not see each other: {HOW_TO_MEET}");
+        }
+        if service_domains(&joined.root).contains(&domain) {
+            log::warn!(
+                "the nodes of the systemd services in {SERVICES_ROOT} and those of this process do not see each other: \
+                 {HOW_TO_JOIN_SERVICES}"
+            );
         }
         Some(Advertisement { _socket: other_shm::advertise(&joined.root, domain), _lock: advertisement.ok()? })
     }

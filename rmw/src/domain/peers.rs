@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use elsa::FrozenVec;
+use shoal_registry::Registry;
 use shoal_shm::ring::{Payload, Segments};
 use shoal_shm::segment::{DomainDir, OpenError, View};
 use shoal_shm::sync::{AtomicU64, Mutex};
@@ -18,12 +19,18 @@ const VIEWS_PER_PEER: usize = 64;
 /// One context's mappings, by the peer's context id and the segment number.
 pub(crate) struct Peers {
     dir: Arc<DomainDir>,
+    /// Where removed segments are reported. An observer has none.
+    registry: Option<Arc<Registry>>,
     open: Mutex<HashMap<(u64, u16), Weak<View>>>,
 }
 
 impl Peers {
     pub(crate) fn new(dir: Arc<DomainDir>) -> Self {
-        Self { dir, open: Mutex::new(HashMap::new()) }
+        Self { dir, registry: None, open: Mutex::new(HashMap::new()) }
+    }
+
+    pub(crate) fn of_member(registry: &Arc<Registry>) -> Self {
+        Self { registry: Some(registry.clone()), ..Self::new(registry.dir().clone()) }
     }
 
     /// The mapping of one segment.
@@ -95,7 +102,7 @@ impl PeerViews {
         if self.views.len() > VIEWS_PER_PEER {
             self.views = FrozenVec::new();
         }
-        PeerMemory { peers, views: self, refusal: Cell::new(None) }
+        PeerMemory { peers, views: self, refusal: Cell::new(None), is_missing: Cell::new(false) }
     }
 }
 
@@ -132,6 +139,8 @@ pub(crate) struct PeerMemory<'a> {
     views: &'a PeerViews,
     /// The error of a mapping that failed for lack of descriptors or memory, although the segment may exist.
     refusal: Cell<Option<OpenError>>,
+    /// Whether the file of a segment was not found.
+    is_missing: Cell<bool>,
 }
 
 impl PeerMemory<'_> {
@@ -141,6 +150,13 @@ impl PeerMemory<'_> {
         }
         let view = match self.peers.view(self.views.context, segment) {
             Ok(view) => view,
+            Err(OpenError::Missing { .. }) => {
+                self.is_missing.set(true);
+                if let Some(registry) = &self.peers.registry {
+                    registry.report_missing_segment(self.views.context, &file_of(self.views.context, segment));
+                }
+                return None;
+            }
             Err(error) => {
                 if error.is_refusal() {
                     self.refusal.set(Some(error));
@@ -149,6 +165,11 @@ impl PeerMemory<'_> {
             }
         };
         Some(&self.views.views.push_get(Box::new((segment, view))).1)
+    }
+
+    /// Whether a read found nothing because the file of a segment is gone.
+    pub(crate) fn is_missing(&self) -> bool {
+        self.is_missing.get()
     }
 
     /// Call this after a read found nothing. Returns an error if a mapping failed for lack of descriptors or memory, in

@@ -133,6 +133,7 @@ fn step_or_collect(
     ready: &mut [bool],
     at: Option<Instant>,
 ) -> Option<Outcome> {
+    context.registry().heed_alert();
     let stepped = context.gate().and_then(|gate| lock_step::wait(gate, mode, context, items, ready, at));
     stepped.or_else(|| sweep_and_collect(mode, items, ready))
 }

@@ -1,14 +1,15 @@
 //! Somebody removes the files of a domain while nodes use them, as systemd does when a user logs out.
 //!
-//! This test removes the files of its whole process and reads its log, so it has a process of its own.
+//! A test that removes the files of its whole process, or reads its log, has a process of its own.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::common::*;
 use shoal_rmw::{graph, wait, Context, Waitable};
-use shoal_test_support::{domain_root, isolated};
+use shoal_test_support::{domain_root, isolated, listen, say, Process};
 
 /// The word of a registry with the time of the last sweep for dead processes. A sweep also notices removed files.
 struct LastSweep(File);
@@ -76,4 +77,109 @@ fn a_node_whose_files_were_removed_logs_once_what_happened_and_what_to_do() {
         let error = publisher.publish(&Bytes(vec![0; 100 << 20])).expect_err("no file can be made").to_string();
         assert!(error.contains("removed") && error.contains("start all of them again"), "{error}");
     });
+}
+
+/// Removes the files of a domain whose names `is_wanted` picks.
+fn remove(context: &Context, is_wanted: impl Fn(&str) -> bool) {
+    let names = context.dir().names().expect("the directory can be read");
+    names.iter().filter(|name| is_wanted(name)).for_each(|name| context.dir().unlink(name).expect("it is there"));
+}
+
+fn node_names(context: &Arc<Context>) -> usize {
+    graph::node_names(context).expect("it lives").len()
+}
+
+/// A process with a latched message. For each line, it publishes and says what it has logged.
+#[test]
+#[ignore = "role"]
+fn survivor() {
+    logged::listen();
+    let publisher = publisher(&node(&context(parent_domain()), "survivor"), "/t", latched(1));
+    send(&publisher, [1]);
+    say("ready");
+    while listen().is_some() {
+        send(&publisher, [2]);
+        say(format!("{:?}", logged::said()));
+    }
+}
+
+fn start_survivor(domain: usize) -> Process {
+    let survivor = start_child("removed_files::survivor", domain);
+    survivor.hears("ready");
+    survivor
+}
+
+#[test]
+fn a_newcomer_joins_the_nodes_whose_registry_or_lock_file_was_removed() {
+    watchdog();
+    for removed in [&["registry"][..], &["lock"], &["lock", "registry"]] {
+        let domain = domain();
+        let mut survivor = start_survivor(domain);
+        remove(&context(domain), |name| removed.contains(&name));
+        let newcomer = context(domain);
+        let path = newcomer.dir().path().to_owned();
+        let subscription = subscription(&node(&newcomer, "newcomer"), "/t", latched(1));
+        assert_eq!(take_all(&subscription), [[1]], "{removed:?}");
+        assert!(survivor.ask("publish").contains("New nodes still join"), "{removed:?}");
+        survivor.finish();
+        // A newcomer passes the files on as well.
+        assert_eq!(node_names(&context(domain)), 1, "{removed:?}");
+        drop((subscription, newcomer));
+        assert!(!path.exists(), "{removed:?}: the last survivor has left files");
+    }
+}
+
+#[test]
+fn both_sides_log_a_second_domain_beside_nodes_whose_directory_was_removed() {
+    isolated(|| {
+        logged::listen();
+        // The domain's directory, that of the user, and SHOAL_DIR.
+        for level in 0..3 {
+            let (domain, before) = (domain(), logged::said().len());
+            let mut survivor = start_survivor(domain);
+            let path = context(domain).dir().path().to_owned();
+            std::fs::remove_dir_all(path.ancestors().nth(level).expect("a directory")).expect("ours");
+            std::fs::create_dir_all(domain_root()).expect("ours");
+            let newcomers = [context(domain), context(domain)];
+            let said = &logged::said()[before..];
+            assert!(said.len() == 2 && said.iter().all(|line| line.contains("second domain")), "{level}: {said:?}");
+            assert!(survivor.ask("publish").contains("start all of them again"), "{level}");
+            survivor.finish();
+            drop((newcomers, context(domain)));
+            assert_eq!(logged::said().len(), before + 2, "{level}: the survivor has ended");
+        }
+    });
+}
+
+#[test]
+fn reader_and_publisher_log_that_the_files_with_the_messages_were_removed() {
+    isolated(|| {
+        logged::listen();
+        let domain = domain();
+        let survivor = start_survivor(domain);
+        let newcomer = context(domain);
+        remove(&newcomer, |name| name.contains('.'));
+        let subscription = subscription(&node(&newcomer, "newcomer"), "/t", latched(1));
+        assert_eq!(take_all(&subscription).len(), 0);
+        wait(&newcomer, &[], &mut [], Some(Duration::ZERO)).expect("waiting works");
+        let said = logged::said();
+        assert!(said.len() == 1 && said[0].contains("messages of another process"), "{said:?}");
+        assert!(survivor.ask("publish").contains("messages of this process were removed"));
+    });
+}
+
+#[test]
+fn no_context_counts_as_dead_because_its_lock_file_was_removed() {
+    watchdog();
+    let domain = domain();
+    // The contexts after the first 64 have the file `lock.1`.
+    let mut nodes: Vec<_> = (0..66).map(|_| node(&context(domain), "n")).collect();
+    let first = nodes[0].context().clone();
+    let last_sweep = LastSweep::of(&first);
+    remove(&first, |name| name == "lock.1");
+    last_sweep.clear();
+    assert_eq!(node_names(&first), 66);
+    nodes.push(node(&context(domain), "later"));
+    last_sweep.clear();
+    assert_eq!(node_names(&first), 67);
 }

@@ -1,13 +1,13 @@
 //! Several users: each has a domain of its own, or a group shares one with `SHOAL_GROUP`.
 
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
 use crate::common::*;
 use shoal_rmw::{Context, ContextOptions, Discovery};
-use shoal_test_support::{listen, parameter, say, Process, TempDir};
+use shoal_test_support::{listen, parameter, say, until, Process, TempDir};
 
 const GROUP: u32 = 65020;
 /// Users that do not have to exist.
@@ -33,6 +33,14 @@ fn child() {
             let subscription = subscription(&node(&context(1), "listener"), "/t", latched(3));
             let sizes: Vec<_> = take_all(&subscription).iter().map(|body| (body[0], body.len())).collect();
             say(format!("{sizes:?}"));
+        }
+        "talk and log" => {
+            logged::listen();
+            let publisher = publisher(&node(&context(1), "talker"), "/t", latched(3));
+            send(&publisher, vec![1; 100]);
+            say("ready");
+            until("a warning", || logged::said().iter().any(|line| line.contains("start all of them again")));
+            say("warned");
         }
         "meet" | "meet elsewhere" | "meet nobody" | "have met" => meet(&role),
         _ => {
@@ -157,6 +165,76 @@ fn a_group_shares_a_domain_and_keeps_others_out() {
     talker.finish();
     // The last process that left has removed everything else.
     std::fs::remove_dir(&root).expect("empty");
+}
+
+/// Removes what a user owns, as systemd does for `RemoveIPC`.
+fn remove_files_of(uid: u32, folder: &Path) {
+    for path in std::fs::read_dir(folder).expect("a folder").flatten().map(|entry| entry.path()) {
+        if path.is_dir() {
+            remove_files_of(uid, &path);
+        }
+        if path.metadata().is_ok_and(|found| found.uid() == uid) {
+            // A folder with the files of other users stays.
+            let _ = std::fs::remove_file(&path).or_else(|_| std::fs::remove_dir(&path));
+        }
+    }
+}
+
+#[test]
+fn a_group_stays_whole_when_the_files_of_the_user_who_started_it_are_removed() {
+    if !is_root() {
+        return;
+    }
+    watchdog();
+    let root = open_root();
+    let mut first = start(&root, "meet", ONE, true);
+    first.hears("[]");
+    let mut talker = start(&root, "talk", OTHER, true);
+    talker.hears("ready");
+    first.finish();
+    for _ in 0..3 {
+        remove_files_of(ONE, &root);
+        let mut listener = start(&root, "listen", ONE, true);
+        assert_eq!(hear(&listener), "[(1, 100), (2, 100000)]");
+        listener.finish();
+    }
+    talker.finish();
+    let parent = root.join(format!("shoal-g{GROUP}"));
+    assert_eq!(std::fs::read_dir(parent).into_iter().flatten().count(), 0, "the last survivor has left files");
+}
+
+#[test]
+fn idle_nodes_of_a_group_and_a_newcomer_of_another_user_log_that_all_files_were_removed() {
+    if !is_root() {
+        return;
+    }
+    watchdog();
+    let root = open_root();
+    let (survivor, witness) = (start(&root, "meet", ONE, true), start(&root, "talk and log", ONE, true));
+    survivor.hears("[]");
+    witness.hears("ready");
+    remove_files_of(ONE, &root);
+    let told = hear(&start(&root, "meet", OTHER, true));
+    assert!(told.contains("second domain"), "{told}");
+    witness.hears("warned");
+}
+
+#[test]
+fn a_group_shares_directories_that_lack_the_setgid_bit() {
+    if !is_root() {
+        return;
+    }
+    watchdog();
+    let root = open_root();
+    // A service with RestrictSUIDSGID creates them so.
+    for folder in [format!("shoal-g{GROUP}"), format!("shoal-g{GROUP}/1")].map(|name| root.join(name)) {
+        std::fs::create_dir(&folder).expect("ours");
+        std::os::unix::fs::chown(&folder, Some(ONE), Some(GROUP)).expect("root may");
+        std::fs::set_permissions(&folder, std::fs::Permissions::from_mode(0o770)).expect("root may");
+    }
+    let talker = start(&root, "talk", ONE, true);
+    talker.hears("ready");
+    assert_eq!(hear(&start(&root, "listen", OTHER, true)), "[(1, 100), (2, 100000)]");
 }
 
 #[test]

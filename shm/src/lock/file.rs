@@ -2,9 +2,12 @@
 
 use super::fcntl::{fcntl, request};
 use super::fork::{borrowed, Guarded};
-use crate::segment::{DomainDir, OpenError};
+use crate::segment::{reopen, DomainDir, OpenError};
+use std::fs::{File, OpenOptions};
 use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::ops::Range;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::path::Path;
 
 /// An open lock file. Each `LockFile` has its own locks, so two of them exclude each other even within one process.
 ///
@@ -20,7 +23,7 @@ impl LockFile {
     ///
     /// # Errors
     /// `NotFound` if the directory was removed (open the directory again). Other errors: the file is a symlink or
-    /// belongs to another user, this process has 1024 lock files open, or a system call fails.
+    /// belongs to another user, this process has 2048 lock files open, or a system call fails.
     pub fn open(dir: &DomainDir, name: &str) -> io::Result<LockFile> {
         let open = || {
             let file = dir.open_or_create_file(name)?;
@@ -53,6 +56,36 @@ impl LockFile {
         Ok(LockFile { guarded: Guarded::open(|| dir.open_parent())? })
     }
 
+    /// Opens any directory. It takes shared locks only.
+    ///
+    /// # Errors
+    /// The same as for [`open`](Self::open).
+    pub fn open_directory(path: &Path) -> io::Result<LockFile> {
+        let open = || OpenOptions::new().read(true).custom_flags(libc::O_DIRECTORY).open(path);
+        Ok(LockFile { guarded: Guarded::open(open)? })
+    }
+
+    /// Opens a lock file that may have been removed.
+    ///
+    /// # Errors
+    /// The same as for [`open`](Self::open).
+    pub fn reopen(file: &File) -> io::Result<LockFile> {
+        Ok(LockFile { guarded: Guarded::open(|| reopen(file, libc::O_RDWR | libc::O_NONBLOCK))? })
+    }
+
+    /// A descriptor for [`reopen`](Self::reopen), which has none of this `LockFile`'s locks.
+    ///
+    /// # Errors
+    /// This process is a forked child, or a system call fails.
+    pub fn open_path(&self) -> io::Result<File> {
+        borrowed(self.guarded.fd()?, |file| reopen(file, libc::O_PATH))
+    }
+
+    /// The inode of the file. 0 in a forked child.
+    pub fn inode(&self) -> u64 {
+        self.guarded.fd().and_then(|fd| borrowed(fd, File::metadata)).map_or(0, |found| found.ino())
+    }
+
     /// Locks one byte exclusively. Returns false if another open file holds a lock on the byte. On success this
     /// replaces a shared lock of this `LockFile`; on failure the shared lock stays.
     ///
@@ -83,16 +116,29 @@ impl LockFile {
     /// # Errors
     /// The same as for [`try_exclusive`](Self::try_exclusive).
     pub fn is_held_by_another(&self, byte: u64) -> io::Result<bool> {
-        let mut request = request(libc::F_WRLCK, byte)?;
+        self.is_held(byte, 1)
+    }
+
+    /// Like [`is_held_by_another`](Self::is_held_by_another), for any byte of a range. False after an error.
+    pub fn is_any_held(&self, bytes: Range<u64>) -> bool {
+        !bytes.is_empty() && self.is_held(bytes.start, bytes.end - bytes.start).unwrap_or(false)
+    }
+
+    fn is_held(&self, start: u64, len: u64) -> io::Result<bool> {
+        let mut request = request(libc::F_WRLCK, start)?;
+        request.l_len = len.try_into().map_err(io::Error::other)?;
         fcntl(self.guarded.fd()?, libc::F_OFD_GETLK, &mut request)?;
         Ok(i32::from(request.l_type) != libc::F_UNLCK)
     }
 
-    /// Whether the name still leads to this file: nobody has removed or replaced it.
+    /// Whether the path still leads to this file: nobody has removed or replaced it, or its directory.
     pub fn still_named(&self, dir: &DomainDir, name: &str) -> bool {
-        let Ok(fd) = self.guarded.fd() else { return false };
-        let Ok(held) = borrowed(fd, std::fs::File::metadata) else { return false };
-        dir.is_current() && dir.identity_of(name).is_ok_and(|named| named == (held.dev(), held.ino()))
+        dir.is_current() && self.is_named(dir, name)
+    }
+
+    /// Whether this file has the name in `dir`, wherever that directory is now.
+    pub fn is_named(&self, dir: &DomainDir, name: &str) -> bool {
+        self.guarded.fd().is_ok_and(|fd| borrowed(fd, |file| dir.names_file(name, file)))
     }
 
     fn set(&self, kind: libc::c_int, byte: u64) -> io::Result<bool> {

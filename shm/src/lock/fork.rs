@@ -23,8 +23,8 @@ use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd, RawFd};
 use std::sync::atomic::{AtomicI32, AtomicU32, Ordering};
 use std::sync::Once;
 
-/// How many lock files one process may have open. A context has one to three lock files open.
-const MOST: usize = 1024;
+/// How many lock files one process may have open. A context has up to five lock files open.
+const MOST: usize = 2048;
 
 static SLOTS: [AtomicI32; MOST] = [const { AtomicI32::new(0) }; MOST];
 static BUSY: Mutex<()> = Mutex::new(());

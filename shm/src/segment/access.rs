@@ -16,7 +16,7 @@ pub enum Access {
     /// Processes of the user with this id. Only root can inspect the domains of another user this way, and no process
     /// joins a domain this way.
     User(u32),
-    /// Members of the group with this id. Directories have mode 2770, files 0660.
+    /// Members of the group with this id. Directories have mode 2770 or 0770, files 0660.
     Group(u32),
 }
 

@@ -10,7 +10,7 @@ use super::sys;
 use parent::Root;
 use std::fs::{File, Metadata, OpenOptions, Permissions};
 use std::io;
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{fchown, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 /// Releasing the pages of a file with up to this many 512-byte blocks is not worth the system calls.
@@ -234,12 +234,20 @@ impl DomainDir {
         let flags = libc::O_RDWR | libc::O_CREAT | libc::O_EXCL;
         let mode = self.access.file_mode(shared);
         let file = sys::open_at(&self.dir, name, flags, mode)?;
-        match file.set_permissions(Permissions::from_mode(mode)) {
+        match self.give_to_group(&file).and_then(|()| file.set_permissions(Permissions::from_mode(mode))) {
             Err(error) if self.has_owners => {
                 let _ = self.unlink(name);
                 Err(error)
             }
             _ => Ok(file),
+        }
+    }
+
+    /// A new file inherits the domain's group only if the directory has the setgid bit.
+    fn give_to_group(&self, file: &File) -> io::Result<()> {
+        match self.access {
+            Access::Group(gid) if file.metadata()?.gid() != gid => fchown(file, None, Some(gid)),
+            _ => Ok(()),
         }
     }
 
@@ -286,7 +294,10 @@ impl DomainDir {
     }
 
     /// Checks that an open file is a regular file of the right owner.
-    pub(crate) fn verify_file(&self, file: &File, name: &str) -> Result<Metadata, OpenError> {
+    ///
+    /// # Errors
+    /// It is not, or a system call fails.
+    pub fn verify_file(&self, file: &File, name: &str) -> Result<Metadata, OpenError> {
         let path = self.path_of(name);
         let found = file.metadata().map_err(|source| OpenError::Io { what: "examine", path: path.clone(), source })?;
         if !found.file_type().is_file() {
@@ -303,9 +314,19 @@ impl DomainDir {
         sys::open_at(&self.parent, ".", libc::O_RDONLY | libc::O_DIRECTORY, 0)
     }
 
-    /// The device and inode to which a name leads now.
-    pub(crate) fn identity_of(&self, name: &str) -> io::Result<(u64, u64)> {
-        sys::stat_at(&self.dir, name).map(|found| (found.st_dev, found.st_ino))
+    /// Whether the directory has an entry of this name. If that cannot be found out, the answer is yes.
+    pub fn has(&self, name: &str) -> bool {
+        !sys::stat_at(&self.dir, name).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    }
+
+    /// Whether a name leads to an open file.
+    pub fn names_file(&self, name: &str, file: &File) -> bool {
+        let (Ok(named), Ok(held)) = (sys::stat_at(&self.dir, name), file.metadata()) else { return false };
+        named.st_dev == held.dev() && named.st_ino == held.ino()
+    }
+
+    pub(super) fn file(&self) -> &File {
+        &self.dir
     }
 }
 

@@ -95,8 +95,8 @@ pub enum DirError {
 
 /// The message for a domain whose directory was removed while its nodes run: what happened, and what to do.
 pub const REMOVED: &str = "the files of this domain were removed while its nodes run: they lose messages, and nodes that start \
-                           from now on do not see them; start all of them again. systemd removes the files of a user who logs \
-                           out: `shoal doctor` says whether it does so here, and how to prevent it";
+                           from now on do not see them; start all of them again. `shoal doctor` reports how to keep systemd \
+                           from removing the files";
 
 const OTHER_DIRECTORY: &str = "set SHOAL_DIR to a directory that this process may read and write";
 

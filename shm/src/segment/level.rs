@@ -3,7 +3,7 @@
 use super::access::{Access, ATTEMPTS};
 use super::error::DirError;
 use super::sys;
-use std::fs::{File, Permissions};
+use std::fs::{File, Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{fchown, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -35,8 +35,10 @@ pub(super) fn verify(dir: File, path: &Path, access: Access) -> Result<File, Dir
         return Err(DirError::NotOwner { path, owner, me });
     }
     let (mode, wanted) = (found.mode() & 0o7777, access.directory_mode());
-    // A directory may inherit the setgid bit from the root. Without permissions for the group it has no effect.
-    if mode != wanted && (matches!(access, Access::Group(_)) || mode & 0o777 != wanted) {
+    // A user's directory may inherit the setgid bit from the root, and a group's directory may lack it: see
+    // `finish_level`.
+    let checked = if matches!(access, Access::Group(_)) { !libc::S_ISGID } else { 0o777 };
+    if mode & checked != wanted & checked {
         return Err(DirError::Mode { path, mode, wanted });
     }
     Ok(dir)
@@ -76,14 +78,15 @@ fn not_member(path: PathBuf, access: Access, source: io::Error) -> Result<DirErr
 fn create_level(base: &File, name: &str, path: &Path, access: Access) -> Result<(), DirError> {
     let fail = |source| DirError::Create { path: path.to_owned(), source };
     let temporary = sys::temporary_name(name).map_err(fail)?;
-    sys::mkdir_at(base, &temporary).map_err(fail)?;
+    let mode = first_mode(base, access);
+    sys::mkdir_at(base, &temporary, mode).map_err(fail)?;
     crate::crash_point!("dir.made");
     let finished = finish_level(base, &temporary, access).and_then(|()| {
         sys::rename_new(base, &temporary, name).or_else(|error| match error.raw_os_error() {
             // NFS cannot rename without replacing. There the directory gets its name first, and then its mode.
             Some(libc::EINVAL) => {
                 sys::unlink_at(base, &temporary, libc::AT_REMOVEDIR)?;
-                sys::mkdir_at(base, name).and_then(|()| finish_level(base, name, access))
+                sys::mkdir_at(base, name, mode).and_then(|()| finish_level(base, name, access))
             }
             _ => Err(error),
         })
@@ -100,14 +103,32 @@ fn create_level(base: &File, name: &str, path: &Path, access: Access) -> Result<
     })
 }
 
+/// The mode that a new directory is made with. In a setgid directory of the group, the new one can inherit all it needs.
+fn first_mode(base: &File, access: Access) -> u32 {
+    let is_inherited = |found: Metadata| found.mode() & libc::S_ISGID != 0 && access == Access::Group(found.gid());
+    if base.metadata().is_ok_and(is_inherited) {
+        0o770
+    } else {
+        0o700
+    }
+}
+
 fn finish_level(base: &File, temporary: &str, access: Access) -> io::Result<()> {
+    let mode = access.directory_mode();
+    let made = sys::stat_at(base, temporary)?;
+    if made.st_mode & 0o7777 == mode && access == Access::Group(made.st_gid) {
+        return Ok(());
+    }
     // The umask may have removed even the owner's permission to open the directory.
     sys::chmod_at(base, temporary, 0o700)?;
     let dir = sys::open_at(base, temporary, libc::O_RDONLY | libc::O_DIRECTORY, 0)?;
     if let Access::Group(gid) = access {
         fchown(&dir, None, Some(gid))?;
     }
-    dir.set_permissions(Permissions::from_mode(access.directory_mode()))
+    // A service with RestrictSUIDSGID may not set the setgid bit. Only older releases need the bit: they do not give
+    // their files to the group themselves.
+    dir.set_permissions(Permissions::from_mode(mode))
+        .or_else(|_| dir.set_permissions(Permissions::from_mode(mode & !libc::S_ISGID)))
 }
 
 /// Removes the unfinished directories whose final names `is_ours` picks. A process that is still working on such a

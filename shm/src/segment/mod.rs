@@ -12,7 +12,7 @@
 //! - If a page is missing anyway, because somebody truncated the file, the page reads as zeros ([`fault`]).
 //!
 //! Files, in order of dependency: `sys` (system calls), `access` (who may join), `error`, `level` and `dir`
-//! (directories), `protection`, `fault` and `map` (mappings), `owned` ([`Segment`]), `view` ([`View`]).
+//! (directories), `socket`, `protection`, `fault` and `map` (mappings), `owned` ([`Segment`]), `view` ([`View`]).
 
 mod access;
 mod dir;
@@ -22,6 +22,7 @@ mod level;
 mod map;
 mod owned;
 mod protection;
+mod socket;
 pub(crate) mod sys;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -31,5 +32,6 @@ pub use access::Access;
 pub use dir::DomainDir;
 pub use error::{with_remedy, CreateError, DirError, OpenError, REMOVED};
 pub use owned::Segment;
-pub use sys::Space;
+pub use socket::{receive_files, send_files};
+pub use sys::{reopen, Space};
 pub use view::View;

@@ -7,7 +7,7 @@ use super::map::Mapping;
 use super::protection::Protection;
 use super::sys;
 use crate::sync::{words_at, AtomicU64, HeapWords};
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -92,7 +92,29 @@ impl Segment {
     /// The same as for [`open_rw`](Self::open_rw).
     pub fn open_growing(dir: &DomainDir, name: &str, least: usize, len: usize) -> Result<Segment, OpenError> {
         let (file, found) = dir.open_file(name, libc::O_RDWR)?;
-        let path = dir.path_of(name);
+        Segment::map(file, &found, dir.path_of(name), least, len)
+    }
+
+    /// Like [`open_growing`](Self::open_growing), for a file that may have been removed. `path` is for messages.
+    ///
+    /// # Errors
+    /// The file cannot be opened again, is shorter than `least`, or cannot be mapped.
+    pub fn reopen(file: &File, path: PathBuf, least: usize, len: usize) -> Result<Segment, OpenError> {
+        let fail = |source| OpenError::Io { what: "open", path: path.clone(), source };
+        let file = sys::reopen(file, libc::O_RDWR | libc::O_NONBLOCK).map_err(fail)?;
+        let found = file.metadata().map_err(fail)?;
+        Segment::map(file, &found, path, least, len)
+    }
+
+    /// The mapped file. `None` for heap memory.
+    pub fn file(&self) -> Option<&File> {
+        match &self.memory {
+            Memory::Mapped { file, .. } => Some(file),
+            Memory::Heap(_) => None,
+        }
+    }
+
+    fn map(file: File, found: &Metadata, path: PathBuf, least: usize, len: usize) -> Result<Segment, OpenError> {
         if found.len() < least as u64 {
             return Err(OpenError::TooSmall { path, len: found.len(), needed: least as u64 });
         }

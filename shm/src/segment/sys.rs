@@ -41,6 +41,18 @@ pub(crate) fn open_at(dir: &File, name: &str, flags: libc::c_int, mode: u32) -> 
     Ok(unsafe { File::from_raw_fd(fd) })
 }
 
+/// Opens a file again, even if it was removed. The new descriptor shares no locks with `file`.
+///
+/// # Errors
+/// An I/O error, for example because `/proc` is missing.
+pub fn reopen(file: &File, flags: libc::c_int) -> io::Result<File> {
+    let path = c_name(&format!("/proc/self/fd/{}", file.as_raw_fd()))?;
+    // SAFETY: the path is NUL-terminated.
+    let fd = retry(|| unsafe { libc::open(path.as_ptr(), flags | libc::O_CLOEXEC) })?;
+    // SAFETY: a fresh descriptor that nobody else owns.
+    Ok(unsafe { File::from_raw_fd(fd) })
+}
+
 /// fstatat, never through a symbolic link. It also works when the process has no descriptor left.
 pub(crate) fn stat_at(dir: &File, name: &str) -> io::Result<libc::stat64> {
     let name = c_name(name)?;
@@ -51,11 +63,11 @@ pub(crate) fn stat_at(dir: &File, name: &str) -> io::Result<libc::stat64> {
     Ok(found)
 }
 
-/// mkdirat with mode 0700 (less the umask).
-pub(crate) fn mkdir_at(dir: &File, name: &str) -> io::Result<()> {
+/// mkdirat with this mode, less the umask.
+pub(crate) fn mkdir_at(dir: &File, name: &str, mode: u32) -> io::Result<()> {
     let name = c_name(name)?;
     // SAFETY: as in open_at.
-    retry(|| unsafe { libc::mkdirat(dir.as_raw_fd(), name.as_ptr(), 0o700) }).map(drop)
+    retry(|| unsafe { libc::mkdirat(dir.as_raw_fd(), name.as_ptr(), mode) }).map(drop)
 }
 
 /// fchmodat of a name just made by this process.

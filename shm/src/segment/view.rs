@@ -8,7 +8,9 @@ use super::error::OpenError;
 use super::map::Mapping;
 use super::protection::Protection;
 use crate::sync::{words_at, AtomicU64};
+use std::fs::{File, Metadata};
 use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
 
 /// The unit in which the kernel counts the memory of a file, in bytes.
 const BLOCK: u64 = 512;
@@ -49,7 +51,24 @@ impl View {
 
     fn open_for(dir: &DomainDir, name: &str, least: usize, protection: Protection) -> Result<View, OpenError> {
         let (file, found) = dir.open_file(name, libc::O_RDONLY)?;
-        let path = dir.path_of(name);
+        View::map(&file, &found, dir.path_of(name), least, protection)
+    }
+
+    /// Like [`open_growing`](Self::open_growing), for a file that is open for reading. It may have been removed.
+    ///
+    /// # Errors
+    /// The same as for [`open`](Self::open).
+    pub fn of_file(dir: &DomainDir, name: &str, file: &File, least: usize) -> Result<View, OpenError> {
+        View::map(file, &dir.verify_file(file, name)?, dir.path_of(name), least, Protection::Read)
+    }
+
+    fn map(
+        file: &File,
+        found: &Metadata,
+        path: PathBuf,
+        least: usize,
+        protection: Protection,
+    ) -> Result<View, OpenError> {
         if found.len() == 0 {
             return Err(OpenError::TooSmall { path, len: 0, needed: 1 });
         }
@@ -60,8 +79,8 @@ impl View {
         };
         let len = usize::try_from(found.len()).map_err(|_| too_big(path.clone()))?.max(least);
         let map = match found.blocks() < found.len().div_ceil(BLOCK) {
-            true => Mapping::with_holes(&file, len, protection),
-            false => Mapping::new(&file, len, protection),
+            true => Mapping::with_holes(file, len, protection),
+            false => Mapping::new(file, len, protection),
         };
         let map = map.map_err(|source| OpenError::AddressSpace { needed: found.len(), path, source })?;
         Ok(View { map })

@@ -46,9 +46,19 @@ impl Mounts {
 
     /// The domains and mounts of the contexts on this network that have another `/dev/shm`.
     fn others(self) -> Vec<(u64, Mounts)> {
-        let sockets = std::fs::read("/proc/net/unix").unwrap_or_default();
-        String::from_utf8_lossy(&sockets).lines().filter_map(parse).filter(|(_, other)| other.shm != self.shm).collect()
+        advertised().into_iter().filter(|(_, other)| other.shm != self.shm).collect()
     }
+}
+
+/// The domains and mounts of all contexts on this network.
+fn advertised() -> Vec<(u64, Mounts)> {
+    let sockets = std::fs::read("/proc/net/unix").unwrap_or_default();
+    String::from_utf8_lossy(&sockets).lines().filter_map(parse).collect()
+}
+
+/// Whether a context of any user is in `domain` and has the `/dev/shm` of this process.
+pub(crate) fn has_own_shm(root: &Path, domain: u64) -> bool {
+    Mounts::own(root).is_some_and(|own| advertised().iter().any(|(id, other)| *id == domain && other.shm == own.shm))
 }
 
 /// Reads the name at the end of a line of `/proc/net/unix`.

@@ -55,6 +55,10 @@ impl Samples {
             });
             match found {
                 Ok(found) => return Ok(found),
+                // A data writer keeps the segment of a sample that this reader has announced.
+                Err(ring::ReadError::Invalid(_)) if memory.is_missing() && is_registered(sources, source) => {
+                    sources.registry.report_removed_segment(source.context_id);
+                }
                 Err(_) => memory.granted()?,
             }
         }
@@ -126,10 +130,15 @@ impl Samples {
 /// another data writer by now. Or the publisher has begun a journal that the reader does not know yet, and numbers its
 /// samples differently.
 pub(super) fn is_wanted_sample(sources: &Sources, source: &Source, meta: &SlotMeta, sequence: u64) -> bool {
-    source.id.slot().and_then(|slot| sources.registry.slot_state(slot)).is_some()
+    is_registered(sources, source)
         && match (Related::of_sample(meta), source.journal) {
             (Related::JournalNumber(number), JournalLink::Found { .. }) => number == sequence,
             (Related::JournalNumber(_), link) => link == JournalLink::Damaged,
             _ => true,
         }
+}
+
+/// Whether the source still has its registry slot.
+fn is_registered(sources: &Sources, source: &Source) -> bool {
+    source.id.slot().and_then(|slot| sources.registry.slot_state(slot)).is_some()
 }

@@ -111,6 +111,7 @@ impl Notifier {
         // The caller checks again, whatever ended the sleep.
         let _ = parked.sleep(moment.into_iter().chain(next_sweep).min());
         drop(parked);
+        registry.heed_alert();
         if needs_sweeps {
             registry.sweep();
         }

@@ -43,7 +43,7 @@ impl DomainDir {
         let (root_dir, parent_name) = (open_root(root)?, access.directory_name());
         let path = root.join(&parent_name).join(domain);
         let level = |base: &File, name: &str| {
-            match creates.then(|| sys::mkdir_at(base, name)) {
+            match creates.then(|| sys::mkdir_at(base, name, 0o700)) {
                 Some(Err(source)) if source.kind() != ErrorKind::AlreadyExists => {
                     return Err(DirError::Create { path: path.clone(), source });
                 }

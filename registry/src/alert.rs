@@ -1,0 +1,99 @@
+//! How a context notices that files of its domain were removed, and logs that.
+//!
+//! A context checks its files when it joins and when it sweeps. A process that finds a removal changes the header's
+//! *alert word* and wakes all contexts, which then check too. The word is only a hint and needs no memory ordering: a
+//! context that misses the wake-up sees the change in its next wait or publish.
+
+use crate::layout::{FILE, LOCK};
+use crate::presence::Arrival;
+use crate::registry::Registry;
+use crate::removals::Removal;
+use crate::survivors;
+use shoal_shm::sync::Ordering;
+
+impl Registry {
+    /// Checks the files if a process has found a removal since the last call. Otherwise this is one load of shared
+    /// memory. The caller must hold no lock, because the logger may wait for another thread.
+    #[inline]
+    pub fn heed_alert(&self) {
+        if self.map.header().alert().load(Ordering::Relaxed) != self.removals.seen.load(Ordering::Relaxed) {
+            self.check_files();
+        }
+    }
+
+    /// Checks the domain's files, and logs each finding once. The caller must hold no lock.
+    #[cold]
+    pub(crate) fn check_files(&self) {
+        if self.is_forked() {
+            return;
+        }
+        let alert = self.map.header().alert().load(Ordering::Relaxed);
+        let is_alerted = self.removals.seen.swap(alert, Ordering::Relaxed) != alert;
+        // The last context that leaves removes the files itself.
+        let left = self.left.read();
+        if *left {
+            return;
+        }
+        if let Some(removal) = self.removed_names() {
+            self.note(removal);
+        }
+        if is_alerted && (alert == self.id || self.has_lost_segment(self.id, |name| !self.dir.has(name))) {
+            self.note(Removal::Segment(self.id));
+        }
+        drop(left);
+        while let Some(removal) = self.removals.next_to_log() {
+            log::warn!("{}: {}", self.dir.path().display(), removal.warning(self.id));
+        }
+    }
+
+    fn removed_names(&self) -> Option<Removal> {
+        let is_split = self.beacon.sees_others();
+        let has_registry = self.map.file().is_some_and(|file| self.dir.names_file(FILE, file));
+        if has_registry && self.lock.is_named(&self.dir, LOCK) {
+            return is_split.then_some(Removal::Beside);
+        }
+        // A newcomer of an older release has no beacon, but creates a registry.
+        let is_replaced = !has_registry && self.dir.has(FILE);
+        Some(if is_split || is_replaced || self.dir.is_removed() { Removal::CutOff } else { Removal::Names })
+    }
+
+    /// Records a finding. If it is new, alerts the other contexts.
+    fn note(&self, removal: Removal) {
+        if self.removals.add(removal) {
+            self.map.alert(if let Removal::Segment(owner) = removal { Some(owner) } else { None });
+            // The word may have had this value before, and this context has still to log the finding.
+            self.removals.seen.store(u64::MAX, Ordering::Relaxed);
+        }
+    }
+
+    /// For a context that has created its domain: searches `/proc` for survivors, and makes both sides log the split.
+    /// This also finds survivors of older releases, which have no beacon.
+    pub fn report_survivors(&self) {
+        let mut others = survivors::in_proc(self.dir.path());
+        others.retain(|process| process.lock != self.lock.inode());
+        others.iter().for_each(survivors::Process::alert);
+        if !others.is_empty() || self.arrival == Arrival::Beside {
+            self.note(Removal::Beside);
+        }
+        self.check_files();
+    }
+
+    /// For a reader that has not found the file `name` of the context `owner`. That is normal if the owner has stopped
+    /// using the segment. Otherwise the reader and the owner log the removal later.
+    #[cold]
+    pub fn report_missing_segment(&self, owner: u64, name: &str) {
+        if self.has_lost_segment(owner, |used| used == name) {
+            self.report_removed_segment(owner);
+        }
+    }
+
+    /// For a reader that knows that a missing segment of the context `owner` is still in use.
+    #[cold]
+    pub fn report_removed_segment(&self, owner: u64) {
+        self.note(Removal::Segment(owner));
+    }
+
+    fn has_lost_segment(&self, owner: u64, is_missing: impl Fn(&str) -> bool) -> bool {
+        (0..self.map.slots() as u32).any(|index| self.map.has_lost_segment(index, owner, &is_missing))
+    }
+}

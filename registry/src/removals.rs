@@ -1,0 +1,75 @@
+//! What a context has found out about removed files of its domain, and what it logs about them.
+
+use parking_lot::Mutex;
+use shoal_shm::segment::REMOVED;
+use shoal_shm::sync::AtomicU64;
+use std::collections::BTreeMap;
+
+const ADVICE: &str = "`shoal doctor` reports how to keep systemd from removing the files";
+
+/// One finding.
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Removal {
+    /// `lock` or `registry` has lost its name, but newcomers can still join.
+    Names,
+    /// Newcomers start a second domain.
+    CutOff,
+    /// This context is in a second domain, beside survivors.
+    Beside,
+    /// The context with this id has lost a segment.
+    Segment(u64),
+}
+
+impl Removal {
+    /// The warning that the context with the id `own` logs.
+    pub(crate) fn warning(self, own: u64) -> String {
+        match self {
+            Removal::Names => format!(
+                "the registry or the lock file of this domain was removed while its nodes run. New nodes still join \
+                 them, unless they run on an older rmw_shoal or cannot reach a running node. {ADVICE}"
+            ),
+            Removal::CutOff => REMOVED.to_owned(),
+            Removal::Beside => format!(
+                "nodes still run in this domain whose files were removed, so this process is in a second domain and does \
+                 not see them: start those nodes again. {ADVICE}"
+            ),
+            Removal::Segment(owner) if owner == own => format!(
+                "files with messages of this process were removed, so other nodes lose those messages: start this \
+                 process again. {ADVICE}"
+            ),
+            Removal::Segment(owner) => format!(
+                "files with messages of another process (context {owner:016x}) were removed, so this process loses those \
+                 messages: start that process again. {ADVICE}"
+            ),
+        }
+    }
+}
+
+/// A context's findings.
+#[derive(Default)]
+pub(crate) struct Removals {
+    /// The value of the header's alert word at the last check.
+    pub(crate) seen: AtomicU64,
+    /// Each finding, and whether it was logged.
+    found: Mutex<BTreeMap<Removal, bool>>,
+}
+
+impl Removals {
+    /// Records a finding, and returns whether it is news. Nothing is news after [`Removal::CutOff`].
+    pub(crate) fn add(&self, removal: Removal) -> bool {
+        let mut found = self.found.lock();
+        let is_news = !found.contains_key(&Removal::CutOff) && !found.contains_key(&removal);
+        if is_news {
+            found.insert(removal, false);
+        }
+        is_news
+    }
+
+    /// A finding that was not logged yet.
+    pub(crate) fn next_to_log(&self) -> Option<Removal> {
+        let mut found = self.found.lock();
+        let (removal, is_logged) = found.iter_mut().find(|(_, is_logged)| !**is_logged)?;
+        *is_logged = true;
+        Some(*removal)
+    }
+}
