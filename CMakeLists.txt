@@ -34,13 +34,10 @@ list(JOIN prefixes ":" ros_prefix)
 prepare_cargo("ROS_PREFIX=${ros_prefix}")
 
 # Always run cargo, which finds out by itself what has changed.
+cargo_command(build_plugin librmw_shoal.so,shoal,shoal-bridge-dds
+  --package rmw_shoal --package shoal-cli --package shoal-bridge-dds --lib --bin shoal --bin shoal-bridge-dds)
 add_custom_target(build_with_cargo ALL
-  COMMAND ${cargo_build} --package rmw_shoal --package shoal-cli --package shoal-bridge-dds
-    --lib --bin shoal --bin shoal-bridge-dds
-  COMMAND ${CMAKE_COMMAND} -E make_directory "${out}"
-  COMMAND ${CMAKE_STRIP} -o "${out}/librmw_shoal.so" "${built}/librmw_shoal.so"
-  COMMAND ${CMAKE_STRIP} -o "${out}/shoal" "${built}/shoal"
-  COMMAND ${CMAKE_STRIP} -o "${out}/shoal-bridge-dds" "${built}/shoal-bridge-dds"
+  COMMAND ${build_plugin}
   COMMAND ${CMAKE_CROSSCOMPILING_EMULATOR} "${out}/shoal" write-pages "${out}/share"
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}" USES_TERMINAL VERBATIM)
 
@@ -59,6 +56,7 @@ endif()
 install(FILES "${out}/librmw_shoal.so" DESTINATION lib)
 install(PROGRAMS "${out}/shoal" "${out}/shoal-bridge-dds" DESTINATION bin)
 install(DIRECTORY "${out}/share/" DESTINATION share)
+install(DIRECTORY packaging/systemd DESTINATION share/${PROJECT_NAME})
 install(DIRECTORY ffi/include/ DESTINATION include/${PROJECT_NAME})
 ament_environment_hooks(packaging/shell/shoal.bash packaging/shell/shoal.zsh)
 ament_python_install_package(shoal PACKAGE_DIR python/shoal SKIP_COMPILE)

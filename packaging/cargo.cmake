@@ -23,8 +23,8 @@ function(check_requirements way)
   set(cargo "${found}" PARENT_SCOPE)
 endfunction()
 
-# Sets `cargo_build`, the command that builds with the given environment variables; `built`, the folder of its output;
-# and `out`, the folder for the stripped copies.
+# Sets `cargo_build`, the command that builds with the given environment variables; and `out`, the folder for the
+# stripped copies of what it builds.
 macro(prepare_cargo)
   cmake_path(GET cargo PARENT_PATH rust)
   set(target_dir "$ENV{CARGO_TARGET_DIR}")
@@ -32,34 +32,37 @@ macro(prepare_cargo)
     set(target_dir "${CMAKE_CURRENT_BINARY_DIR}/cargo")
   endif()
   set(environment "PATH=${rust}:$ENV{PATH}" "CARGO_TARGET_DIR=${target_dir}" ${ARGN})
-  set(built "${target_dir}/release")
   if(CMAKE_CROSSCOMPILING)
     set(triple "${CMAKE_SYSTEM_PROCESSOR}-unknown-linux-gnu")
     string(TOUPPER "CARGO_TARGET_${triple}_LINKER" linker)
     string(REPLACE "-" "_" linker "${linker}")
     list(APPEND environment "CARGO_BUILD_TARGET=${triple}" "${linker}=${CMAKE_C_COMPILER}")
-    set(built "${target_dir}/${triple}/release")
   endif()
   # make does not pass its job server on to this command, and cargo would warn about that.
   set(cargo_build ${CMAKE_COMMAND} -E env --unset=MAKEFLAGS ${environment} ${cargo} build --release --locked)
   set(out "${CMAKE_CURRENT_BINARY_DIR}/out")
 endmacro()
 
+# Sets `command` to a command that runs `cargo_build` with the further arguments, and copies the `files` into `out`.
+# `files` are names, separated by commas.
+function(cargo_command command files)
+  set(${command} ${CMAKE_COMMAND} "-DSTRIP=${CMAKE_STRIP}" "-DOUT=${out}" "-DFILES=${files}"
+    -P "${repository}/packaging/run_cargo.cmake" -- ${cargo_build} ${ARGN} PARENT_SCOPE)
+endfunction()
+
 # Adds the target `bridge`, which builds shoal-bridge or takes the program that SHOAL_WITH_BRIDGE names, and installs it.
 function(add_bridge)
   if(SHOAL_WITH_BRIDGE MATCHES "^(ON|OFF)?$")
-    set(bridge "${built}/shoal-bridge")
-    set(build_bridge COMMAND ${cargo_build} --package shoal-bridge --bin shoal-bridge)
+    cargo_command(get_bridge shoal-bridge --package shoal-bridge --bin shoal-bridge)
   elseif(IS_ABSOLUTE "${SHOAL_WITH_BRIDGE}" AND EXISTS "${SHOAL_WITH_BRIDGE}" AND NOT IS_DIRECTORY "${SHOAL_WITH_BRIDGE}")
-    set(bridge "${SHOAL_WITH_BRIDGE}")
+    set(get_bridge ${CMAKE_STRIP} -o "${out}/shoal-bridge" "${SHOAL_WITH_BRIDGE}")
   else()
     message(FATAL_ERROR "SHOAL_WITH_BRIDGE is '${SHOAL_WITH_BRIDGE}': set it to ON, to OFF, or to the absolute path of a "
       "shoal-bridge that is built already.")
   endif()
-  add_custom_target(bridge ALL ${build_bridge}
+  add_custom_target(bridge ALL
     COMMAND ${CMAKE_COMMAND} -E make_directory "${out}"
-    COMMAND ${CMAKE_STRIP} -o "${out}/shoal-bridge" "${bridge}"
+    COMMAND ${get_bridge}
     WORKING_DIRECTORY "${repository}" USES_TERMINAL VERBATIM)
   install(PROGRAMS "${out}/shoal-bridge" DESTINATION bin)
-  install(FILES "${repository}/packaging/shoal-bridge.service" DESTINATION share/rmw_shoal)
 endfunction()

@@ -4,6 +4,7 @@ The plugin is for the ROS 2 of the Python that runs the hooks. pip runs them wit
 from __future__ import annotations
 
 import importlib.metadata
+import json
 import os
 import platform
 import re
@@ -152,11 +153,11 @@ def build_plugin() -> dict[str, Path]:
         variables["LIBCLANG_PATH"] = str(libclang.parent)
     packages = [f"--package={name}" for name in ("rmw_shoal", "shoal-cli", "shoal-bridge-dds")]
     built = build(find_cargo("wheel"), [*packages, "--lib", "--bin=shoal", "--bin=shoal-bridge-dds"], variables)
-    return {name: built / name for name in ("librmw_shoal.so", "shoal", "shoal-bridge-dds")}
+    return {name: built[name] for name in ("librmw_shoal.so", "shoal", "shoal-bridge-dds")}
 
 
 def build_bridge() -> Path:
-    return build(find_cargo("bridge"), ["--package=shoal-bridge", "--bin=shoal-bridge"], {}) / "shoal-bridge"
+    return build(find_cargo("bridge"), ["--package=shoal-bridge", "--bin=shoal-bridge"], {})["shoal-bridge"]
 
 
 def prebuilt_bridge() -> Path | None:
@@ -180,21 +181,29 @@ def wants_bridge() -> bool:
     return False
 
 
-def build(cargo: Path, arguments: list[str], variables: dict[str, str]) -> Path:
-    """Runs cargo, and returns the folder of its output."""
-    target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+def build(cargo: Path, arguments: list[str], variables: dict[str, str]) -> dict[str, Path]:
+    """Runs cargo, and returns the files that it reports by their names. Cargo's settings decide where they are."""
     environment = dict(os.environ, PATH=f"{cargo.parent}:{os.environ['PATH']}", CARGO=str(cargo), **variables)
-    command = [str(cargo), "build", "--release", "--locked", "--color=never", f"--target-dir={target}", *arguments]
-    with subprocess.Popen(command, cwd=ROOT, env=environment, stderr=subprocess.PIPE, text=True) as process:
-        crates = 0
-        for line in process.stderr or ():
-            print(line, end="", file=sys.stderr, flush=True)
-            if line.lstrip().startswith("Compiling"):
-                crates += 1
-                show(f"rmw-shoal: compiling crate {crates}, {line.split()[1]}")
-    if process.returncode != 0:
-        sys.exit("rmw-shoal: cargo has failed: see the lines above")
-    return target / "release"
+    command = [str(cargo), "build", "--release", "--locked", "--color=never", *arguments,
+               "--message-format=json-render-diagnostics"]
+    with tempfile.TemporaryFile("w+") as messages:
+        with subprocess.Popen(command, cwd=ROOT, env=environment, stdout=messages, stderr=subprocess.PIPE,
+                              text=True) as process:
+            crates = 0
+            for line in process.stderr or ():
+                print(line, end="", file=sys.stderr, flush=True)
+                if line.lstrip().startswith("Compiling"):
+                    crates += 1
+                    show(f"rmw-shoal: compiling crate {crates}, {line.split()[1]}")
+        if process.returncode != 0:
+            sys.exit("rmw-shoal: cargo has failed: see the lines above")
+        messages.seek(0)
+        reports = [json.loads(line) for line in messages if line.startswith("{")]
+    files = {Path(file) for report in reports for file in report.get("filenames", ())}
+    products = [file for file in files if file.parent.name == "release"]
+    if len({file.parent for file in products}) != 1:
+        sys.exit("rmw-shoal: cargo has built for several targets: set build.target in its configuration to one target")
+    return {file.name: file for file in products}
 
 
 def show(progress: str) -> None:

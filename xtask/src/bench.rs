@@ -49,7 +49,7 @@ pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
     cargo.args(["build", "--release", "--package", "shoal-bench", "--bin", "compare"]);
     plugin::with_prefix(&mut cargo, prefix)?;
     run::run(&mut cargo)?;
-    Ok(paths::target().join("release").join("compare"))
+    Ok(paths::built("release/compare"))
 }
 
 fn peers(choice: &Choice, prefix: &Prefix) -> Vec<PathBuf> {

@@ -40,7 +40,7 @@ pub fn jobs(all: &crate::built::Built) -> Result<Vec<Job<'_>>, Failure> {
         let _ = docker::prepare_base(&all.prefix);
     }
     let bridge = with_networks(all.zenoh_bridge()?);
-    let programs = [paths::target().join("debug/containers"), all.shoal()?.to_owned()];
+    let programs = [paths::built("debug/containers"), all.shoal()?.to_owned()];
     let built = Built { prefix: all.prefix.clone(), plugin: all.plugin()?.to_owned(), bridge, programs };
     let mut jobs = Vec::from(ENGINES.map(|engine| {
         let built = built.clone();
@@ -67,7 +67,7 @@ fn build(bridge: Option<PathBuf>) -> Result<Built, Failure> {
     cargo.args(["build", "--release", "--package", "shoal-containers"]);
     plugin::with_prefix(&mut cargo, &prefix)?;
     run::run(&mut cargo)?;
-    Ok(Built { prefix, plugin, bridge, programs: [paths::target().join("release/containers"), plugin::build_cli()?] })
+    Ok(Built { prefix, plugin, bridge, programs: [paths::built("release/containers"), plugin::build_cli()?] })
 }
 
 fn in_namespaces(built: &Built, choice: &Choice) -> Result<Counts, Failure> {

@@ -89,7 +89,7 @@ fn engine(seeded: bool) -> Result<Engine, Failure> {
     }
     let mut cargo = run::cargo();
     build(&mut cargo, "seeded", &[])?;
-    Ok(Engine::Seeded(home().join("release").join("seeded")))
+    Ok(Engine::Seeded(paths::output(&home()).join("release/seeded")))
 }
 
 fn build_guided() -> Result<PathBuf, Failure> {

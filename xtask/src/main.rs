@@ -42,6 +42,7 @@ mod soak;
 mod stages;
 mod stops;
 mod storm;
+mod systemd;
 mod test;
 mod wheels;
 
@@ -150,6 +151,8 @@ enum Task {
     Combinations(combinations::Choice),
     /// Run the rclpy cases and a storm with nodes of this work tree and of each compatible release in one domain
     Mixed(mixed::Choice),
+    /// Run hardened services under a real systemd, restart them, and log a user out. Needs root
+    Systemd(systemd::Choice),
     /// Run the loom models, which check the memory orderings, and print a table of the results
     Loom,
     /// Fuzz shared memory, messages, filters and files: each target of tests/fuzz for some time
@@ -199,6 +202,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Combinations(choice) => combinations::run(&choice),
         Task::Hosts(choice) => hosts::run(&choice),
         Task::Mixed(choice) => mixed::run(&choice),
+        Task::Systemd(choice) => systemd::run(&choice),
         Task::Loom => loom::run(),
         Task::Fuzz(choice) => fuzz::run(&choice),
         Task::Arm64(choice) => arm64::run(&choice),

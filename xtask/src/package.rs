@@ -12,13 +12,16 @@ mod source;
 mod tools;
 pub mod wheel;
 
+use crate::counts::Counts;
 use crate::jobs::{self, Job};
+use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{at, Failure};
-use crate::{machine, paths};
+use crate::{cases, machine, paths};
 use deb::Architecture;
 use kind::Package;
 use std::path::Path;
+use std::time::Duration;
 
 /// What to build.
 #[derive(clap::Args)]
@@ -98,7 +101,16 @@ pub fn install_programs() -> Result<(), Failure> {
 /// Jobs that install the packages as users do, and run the demo on each installation.
 pub fn jobs(prefix: &Prefix) -> Result<Vec<Job<'_>>, Failure> {
     at(paths::packages(), std::fs::create_dir_all(paths::packages()))?;
-    Ok(vec![Job::new("packages", || colcon::test(prefix)), Job::new("packages", || deb::test(prefix))])
+    let tests = [colcon::test, deb::test, cargo_settings];
+    Ok(tests.map(|test| Job::new("packages", move || test(prefix))).into())
+}
+
+/// Checks that pip and CMake pack the current build, wherever cargo's settings put it.
+fn cargo_settings(prefix: &Prefix) -> Result<Counts, Failure> {
+    let cmake = tools::Tools::find_or_fetch()?.command("cmake", prefix, &prefix.root)?;
+    let mut command = cases::python(prefix, None, "cargo_settings.py");
+    command.arg(cmake.get_program());
+    run_one("cargo settings", command, Duration::from_secs(600), &paths::packages().join("cargo-settings.log"))
 }
 
 #[cfg(test)]

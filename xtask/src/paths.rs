@@ -7,12 +7,35 @@ pub fn workspace() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap_or(Path::new("."))
 }
 
-/// Cargo's target folder.
+/// The target folder of each cargo that xtask starts, whatever cargo's configuration names.
 pub fn target() -> PathBuf {
     match std::env::var_os("CARGO_TARGET_DIR") {
         Some(dir) => workspace().join(dir),
         None => workspace().join("target"),
     }
+}
+
+/// The folder that has `debug` and `release` when cargo builds in the target folder `dir`.
+pub fn output(dir: &Path) -> PathBuf {
+    triple().map_or_else(|| dir.to_owned(), |triple| dir.join(triple))
+}
+
+/// A file that cargo builds in the usual target folder, such as `release/shoal`.
+pub fn built(file: &str) -> PathBuf {
+    output(&target()).join(file)
+}
+
+/// The target that `CARGO_BUILD_TARGET` or cargo's configuration names. Cargo has built this program for it too.
+pub fn triple() -> Option<String> {
+    let chosen = std::env::var("CARGO_BUILD_TARGET").ok().filter(|triple| !triple.is_empty());
+    chosen.or_else(|| triple_of(&std::env::current_exe().ok()?))
+}
+
+/// The target in the path of a program that cargo has built. Build scripts then have a folder `debug` of their own.
+fn triple_of(program: &Path) -> Option<String> {
+    let folder = program.ancestors().find(|folder| folder.ends_with("debug"))?.parent()?;
+    let name = folder.file_name()?.to_str()?;
+    (name.contains("-linux-") && folder.with_file_name("debug").is_dir()).then(|| name.to_owned())
 }
 
 /// The folder for the packages that users install, and for the logs of their tests.
@@ -34,4 +57,19 @@ pub fn ros_scripts() -> PathBuf {
 /// The folder of the C and C++ programs.
 pub fn c_programs() -> PathBuf {
     workspace().join("tests/c/rmw")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_place_of_a_program_shows_the_target_in_cargos_configuration() {
+        let folder = shoal_test_support::TempDir::on_disk();
+        let program = folder.join("x86_64-unknown-linux-gnu/debug/xtask");
+        assert_eq!(triple_of(&program), None, "a target folder with such a name");
+        std::fs::create_dir(folder.join("debug")).expect("a folder");
+        assert_eq!(triple_of(&program).as_deref(), Some("x86_64-unknown-linux-gnu"));
+        assert_eq!(triple_of(&folder.join("debug/xtask")), None);
+    }
 }

@@ -57,7 +57,7 @@ fn build_in(prefix: &Prefix, target: &Path) -> Result<PathBuf, Failure> {
     let mut cargo = cargo_build("--lib");
     with_prefix(cargo.arg("--target-dir").arg(target), prefix)?;
     run::run(&mut cargo)?;
-    let built = target.join("release").join("librmw_shoal.so");
+    let built = paths::output(target).join("release/librmw_shoal.so");
     let placed = library(prefix);
     let fresh = placed.with_extension("new");
     if let Some(dir) = placed.parent() {
@@ -71,7 +71,7 @@ fn build_in(prefix: &Prefix, target: &Path) -> Result<PathBuf, Failure> {
 /// Builds the program `shoal` (release) and returns its path. It needs no ROS 2.
 pub fn build_cli() -> Result<PathBuf, Failure> {
     run::run(&mut cargo_build("--bin=shoal"))?;
-    Ok(paths::target().join("release/shoal"))
+    Ok(paths::built("release/shoal"))
 }
 
 /// Builds the program `shoal-bridge-dds` (release) for this prefix's distribution, and returns its path.
@@ -79,18 +79,18 @@ pub fn build_dds_bridge(prefix: &Prefix) -> Result<PathBuf, Failure> {
     let mut cargo = cargo_build("--bin=shoal-bridge-dds");
     with_prefix(&mut cargo, prefix)?;
     run::run(&mut cargo)?;
-    Ok(paths::target().join("release/shoal-bridge-dds"))
+    Ok(paths::built("release/shoal-bridge-dds"))
 }
 
 /// Builds the program `shoal-bridge` (release) and returns its path.
 pub fn compile_bridge() -> Result<PathBuf, Failure> {
     run::run(run::cargo().args(["build", "--release", "--package", "shoal-bridge", "--bin", "shoal-bridge"]))?;
-    Ok(paths::target().join("release/shoal-bridge"))
+    Ok(paths::built("release/shoal-bridge"))
 }
 
 /// The program `shoal-bridge`, if the tests of the workspace have built it.
 pub fn bridge_of_tests() -> Option<PathBuf> {
-    Some(paths::target().join("debug/shoal-bridge")).filter(|program| program.exists())
+    Some(paths::built("debug/shoal-bridge")).filter(|program| program.exists())
 }
 
 /// The program `shoal-bridge` that SHOAL_BRIDGE names. Without that variable, builds it (release).

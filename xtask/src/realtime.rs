@@ -13,7 +13,7 @@ pub fn run(options: &[OsString]) -> Result<(), Failure> {
     cargo.args(["build", "--release", "--package", "shoal-bench", "--bin", "realtime"]);
     plugin::with_prefix(&mut cargo, &prefix)?;
     run::run(&mut cargo)?;
-    let mut realtime = Command::new(paths::target().join("release").join("realtime"));
+    let mut realtime = Command::new(paths::built("release/realtime"));
     realtime.envs(env::variables(&prefix, None)).env_remove("LD_PRELOAD").arg("--rmw").arg(own);
     let fast_dds = prefix.root.join("lib/librmw_fastrtps_cpp.so");
     if fast_dds.exists() && !options.iter().any(|option| option.to_string_lossy().starts_with("--rmw")) {

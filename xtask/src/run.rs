@@ -67,6 +67,9 @@ pub const UNOPTIMIZED: [(&str, &str); 2] = [("CARGO_PROFILE_DEV_OPT_LEVEL", "0")
 pub fn cargo_at(program: impl AsRef<std::ffi::OsStr>) -> Command {
     let mut c = Command::new(program);
     c.current_dir(crate::paths::workspace()).env_remove("LD_PRELOAD");
+    // Leave cargo's configuration no choice of the folder. Otherwise xtask could take an older build for the new one.
+    c.env("CARGO_TARGET_DIR", crate::paths::target());
+    c.envs(crate::paths::triple().map(|triple| ("CARGO_BUILD_TARGET", triple)));
     // Remove the variables that cargo has set for the xtask package. The build script of the crate `ring` watches them,
     // so cargo would recompile Zenoh after each plain `cargo test`.
     for (name, _) in std::env::vars_os() {

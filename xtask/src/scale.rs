@@ -50,5 +50,5 @@ pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
     cargo.args(["build", "--release", "--package", "shoal-bench", "--bins"]);
     plugin::with_prefix(&mut cargo, prefix)?;
     run::run(&mut cargo)?;
-    Ok(paths::target().join("release"))
+    Ok(paths::built("release"))
 }

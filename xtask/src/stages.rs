@@ -8,7 +8,7 @@ use crate::jobs::Job;
 use crate::run::Failure;
 use crate::{
     capi, cases, checks, combinations, containers, demo, hosts, lint, loom, mixed, oldest_rust, package, rust_tests,
-    scale, soak, stops, storm,
+    scale, soak, stops, storm, systemd,
 };
 
 /// A part of the checks that can be run by its name.
@@ -60,6 +60,7 @@ pub const STAGES: &[Stage] = &[
     tests("soak", Set::Tests, |built| Ok(vec![soak::job(&built.prefix, built.plugin()?)?])),
     tests("hosts", Set::Tests, hosts::jobs),
     tests("containers", Set::Tests, containers::jobs),
+    tests("systemd", Set::Tests, systemd::jobs),
     tests("storm", Set::Tests, |built| built.test_programs().map(|_| vec![storm::job()])),
     tests("stops", Set::Tests, |built| Ok(vec![stops::job(&built.prefix, built.plugin()?)?])),
     tests("packages", Set::Tests, packages),

@@ -43,7 +43,7 @@ fn with_options<'a>(storm: &'a mut Command, choice: &Choice) -> &'a mut Command 
 
 /// A short storm, with the program that the tests of the workspace have built.
 pub fn job() -> Job<'static> {
-    let mut storm = Command::new(paths::target().join("debug/storm"));
+    let mut storm = Command::new(paths::built("debug/storm"));
     with_options(&mut storm, &Choice { kills: KILLS_IN_TESTS, seed: None });
     Job::new("storm", move || run_one("storm", storm, LIMIT, &paths::target().join("storm.log")))
 }

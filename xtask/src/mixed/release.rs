@@ -80,7 +80,7 @@ impl Release {
         cargo.args(["--features", features]).args(CRATES.map(|name| format!("--package={name}")));
         plugin::with_prefix(&mut cargo, prefix)?;
         run::run(&mut cargo)?;
-        let built = home().join("target/debug");
+        let built = paths::output(&home().join("target")).join("debug");
         at(&self.programs, std::fs::create_dir_all(&self.programs))?;
         copy(&built.join("shoal"), &self.programs.join("shoal"))?;
         copy(&built.join("librmw_shoal.so"), &self.programs.join("librmw_shoal.so"))?;

@@ -1,0 +1,184 @@
+"""Runs a robot under a real systemd, with the files of packaging/systemd.
+
+Three hardened services of different users talk. Each is restarted again and again, and a user logs out. This happens
+twice: in /run/shoal, as shipped, and in /dev/shm, where systemd removes the domain's files."""
+import argparse
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+from deployment.machine import HERE, Machine, Unavailable, boot, until
+
+SHIPPED = HERE.parents[2] / "packaging/systemd"
+NODES = ("driver", "planner", "logger")
+SETTINGS = "set -a; . /etc/shoal/robot.env; . $ROS_SETUP;"
+
+# The steps of docs/systemd.md.
+INSTALL = """cd /opt/robot/systemd
+install -D -m 644 robot.env /etc/shoal/robot.env
+install -D -m 644 shoal.conf /etc/sysusers.d/shoal.conf
+install -m 644 *.service *.mount /etc/systemd/system
+systemd-sysusers /etc/sysusers.d/shoal.conf
+sed -i 's|^ROS_SETUP=.*|ROS_SETUP=/opt/robot/setup.bash|' /etc/shoal/robot.env
+systemctl daemon-reload
+systemctl start run-shoal.mount
+useradd --create-home --groups shoal engineer"""
+
+
+def setup_script() -> str:
+    """What stands for the setup.bash of ROS 2: this process's Python and ROS 2, at paths that every user can read."""
+    prefix = os.environ["ROS_PREFIX"]
+    modules = ":".join(path.replace(prefix, "/opt/robot/ros") for path in sys.path if path.startswith(prefix))
+    libraries = os.environ["LD_LIBRARY_PATH"].replace(prefix, "/opt/robot/ros")
+    return f"""export PATH=/opt/robot/bin:/opt/robot/python/bin:$PATH PYTHONPATH={modules}
+export AMENT_PREFIX_PATH=/opt/robot/ros
+export LD_LIBRARY_PATH=/opt/robot/lib:/opt/robot/python/lib:{libraries} ROS_DISTRO={os.environ["ROS_DISTRO"]}
+"""
+
+
+def files() -> dict[str, str]:
+    python = f"env LD_PRELOAD=/opt/robot/lib/librmw_shoal.so python3.{sys.version_info.minor}"
+    commands = {f"/etc/shoal/nodes/{name}.env": f'COMMAND="{python} /opt/robot/node.py {name}"\n'
+                for name in (*NODES, "teleop")}
+    return commands | {
+        "/opt/robot/setup.bash": setup_script(),
+        "/etc/shoal/bridge.toml": 'listen = ["127.0.0.1:7447"]\n',
+        "/etc/shoal/bridge-dds.toml": "",
+        "/etc/systemd/system/robot.target": "[Unit]\nWants=systemd-journald.service dbus.socket\n"
+                                            "Wants=systemd-logind.service\nAfter=systemd-logind.service\n",
+        "/etc/systemd/logind.conf.d/zz-test.conf": "[Login]\nRemoveIPC=yes\nUserStopDelaySec=0\n",
+        "/etc/pam.d/engineer": "auth required pam_permit.so\naccount required pam_permit.so\n"
+                               "session required pam_systemd.so\n",
+    }
+
+
+class Robot:
+    def __init__(self, machine: Machine) -> None:
+        self.machine = machine
+
+    def report(self, name: str) -> Any:
+        file = self.machine.path(f"/var/lib/private/shoal/{name}/heard.json")
+        return json.loads(file.read_text()) if file.exists() else {"start": None, "heard": {}}
+
+    def units(self, verb: str, *names: str) -> str:
+        return self.machine.run(f"systemctl {verb} " + " ".join(f"shoal-node@{name}" for name in names))
+
+    def all_talk(self, names: tuple[str, ...] = NODES) -> None:
+        """Waits until each running node has got new messages from each running node."""
+        starts = self.units("show --value --property=InvocationID", *names).split()
+        until("each node runs", lambda: {self.report(name)["start"] for name in names} == set(starts))
+        before = {name: self.report(name)["heard"] for name in names}
+
+        def has_news(name: str) -> bool:
+            report = self.report(name)
+            assert report["start"] in starts, f"{name} has crashed"
+            return all(report["heard"].get(start, 0) > before[name].get(start, 0) + 1 for start in starts)
+        until("each node hears each node", lambda: all(map(has_news, names)))
+
+    def restart_each(self, times: int) -> None:
+        for name in NODES * times:
+            self.units("restart", name)
+            self.all_talk()
+
+    def log_in(self) -> None:
+        """Starts a session of the engineer, with a node in it and a file that logind will remove."""
+        script = f"touch /dev/shm/engineer; {SETTINGS} . /etc/shoal/nodes/teleop.env; exec $COMMAND"
+        self.machine.path("/opt/robot/session.bash").write_text(script)
+        self.machine.run("rm -f /home/engineer/heard.json; systemd-run --unit=login --uid=engineer "
+                         "--property=PAMName=engineer /bin/bash /opt/robot/session.bash")
+        until("the engineer's node runs", self.machine.path("/home/engineer/heard.json").exists)
+
+    def log_out(self) -> None:
+        self.machine.run("loginctl terminate-user engineer; systemctl stop login || true; systemctl reset-failed")
+        until("logind has removed the engineer's files", lambda: not self.machine.path("/dev/shm/engineer").exists())
+
+    def as_engineer(self, script: str) -> str:
+        self.machine.path("/opt/robot/command.bash").write_text(script)
+        return self.machine.run("setpriv --reuid=engineer --regid=engineer --init-groups bash /opt/robot/command.bash")
+
+    def has_registry(self, root: str) -> bool:
+        return any(self.machine.path(root).glob("shoal-g*/0/registry"))
+
+
+def live_through(robot: Robot, root: str, restarts: int) -> None:
+    is_safe = root != "/dev/shm"
+    robot.machine.run(f"sed -i 's|^SHOAL_DIR=.*|SHOAL_DIR={root}|' /etc/shoal/robot.env")
+    # The engineer's node starts the domain, so the registry is the engineer's file.
+    robot.log_in()
+    robot.units("start", *NODES)
+    robot.all_talk()
+    assert len({robot.report(name)["uid"] for name in NODES}) == len(NODES), "the services share a user"
+    robot.log_out()
+    assert robot.has_registry(root) == is_safe
+    robot.all_talk()
+    robot.restart_each(1)
+    robot.units("stop", *NODES)
+
+    # Now a service starts the domain.
+    robot.units("start", NODES[0])
+    robot.all_talk(NODES[:1])
+    assert robot.has_registry(root)
+    robot.units("start", *NODES)
+    robot.all_talk()
+    robot.restart_each(restarts)
+    assert robot.has_registry(root) == is_safe
+    robot.log_in()
+    robot.log_out()
+    robot.all_talk()
+    listing = json.loads(robot.as_engineer(f"{SETTINGS} shoal ls --json"))
+    assert sorted(node["name"] for node in listing["nodes"]) == sorted(f"/{name}" for name in NODES), listing["nodes"]
+    print(f"{root}: three users talk after {restarts + 1} restarts of each and two logouts")
+
+
+def check_shipped_setup(robot: Robot) -> None:
+    assert "WARN" not in robot.machine.run("journalctl --unit='shoal-node@*'")
+    modes = robot.machine.run("stat --format=%a /run/shoal/shoal-g* /run/shoal/shoal-g*/0").split()
+    assert modes == ["2770", "2770"], f"nodes of older releases refuse folders with the modes {modes}"
+    assert "/run/shoal" in robot.as_engineer(". /opt/robot/setup.bash; shoal ls"), "a plain shell misses the services"
+
+
+def check_bridge(machine: Machine, unit: str) -> None:
+    status = f"{SETTINGS} shoal bridge {'--dds' if unit.endswith('dds') else ''} --status"
+    assert "(process " not in machine.run(status), "a bridge runs already"
+    machine.run(f"systemctl start {unit}")
+    until(f"{unit} reports its status", lambda: "(process " in machine.attempt(status).stdout)
+    assert machine.run(f"systemctl show --value --property=NRestarts {unit}") == "0", f"{unit} has failed"
+    machine.run(f"systemctl stop {unit}; ! systemctl is-failed {unit}")
+    print(f"{unit} runs")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--restarts", type=int, required=True, help="how often each service is restarted")
+    parser.add_argument("programs", type=Path, nargs="+", help="shoal, and then the bridges to test")
+    options = parser.parse_args()
+    mounts = {f"/opt/robot/bin/{program.name}": program.resolve() for program in options.programs} | {
+        "/opt/robot/lib/librmw_shoal.so": Path(os.environ["RMW_LIB"]),
+        "/opt/robot/ros": Path(os.environ["ROS_PREFIX"]),
+        "/opt/robot/python": Path(sys.base_prefix),
+        "/opt/robot/systemd": SHIPPED,
+        "/opt/robot/node.py": HERE / "node.py",
+    }
+    with boot(files(), mounts) as machine:
+        try:
+            machine.run(INSTALL)
+            robot = Robot(machine)
+            live_through(robot, "/run/shoal", options.restarts)
+            check_shipped_setup(robot)
+            for bridge in options.programs[1:]:
+                check_bridge(machine, bridge.name)
+            robot.units("stop", *NODES)
+            live_through(robot, "/dev/shm", options.restarts)
+        except AssertionError:
+            print(machine.attempt("journalctl --lines=40").stdout)
+            raise
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except Unavailable as reason:
+        print(reason)
+        sys.exit(77)
