@@ -149,6 +149,15 @@ def check_bridge(machine: Machine, unit: str) -> None:
     print(f"{unit} runs")
 
 
+def check_black_box(machine: Machine) -> None:
+    machine.run("systemctl start shoal-black-box")
+    info = f"{SETTINGS} shoal info /var/lib/shoal-black-box"
+    until("the black box records", lambda: "/roll_call" in machine.attempt(f"{info}/current").stdout)
+    machine.run("systemctl stop shoal-black-box")
+    assert "/roll_call" in machine.run(f"{info}/*_stop")
+    print("shoal-black-box runs")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--restarts", type=int, required=True, help="how often each service is restarted")
@@ -167,6 +176,7 @@ def main() -> None:
             robot = Robot(machine)
             live_through(robot, "/run/shoal", options.restarts)
             check_shipped_setup(robot)
+            check_black_box(machine)
             for bridge in options.programs[1:]:
                 check_bridge(machine, bridge.name)
             robot.units("stop", *NODES)
