@@ -9,8 +9,8 @@ const MAX_DEPTH: usize = 64;
 /// Writers pad a message to a multiple of 4 or 8 bytes. More bytes after the last field mean that the definition is wrong.
 const MAX_PADDING: usize = 7;
 
-/// Fast DDS returns its estimate of the size, which counts padding for an empty sequence of 64-bit numbers, and a NUL for a
-/// wstring. With the padding that follows, each such field can make a message this many bytes too long.
+/// Fast DDS returns its estimate of the size, which counts padding for an empty sequence of 64-bit numbers, and a NUL
+/// for a wstring. With the padding that follows, each such field can make a message this many bytes too long.
 const MAX_OVERESTIMATE: usize = 8;
 
 /// A decoded message may take this many bytes, and [`MEMORY_PER_BYTE`] for each of its serialized bytes.

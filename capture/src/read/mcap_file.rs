@@ -57,7 +57,8 @@ impl Messages for McapFile {
         troubles.extend(found.map(|what| Trouble::Damage(format!("{}: {what}", path.display()))));
         match next {
             Ok(Some(mut message)) => {
-                // The recorder writes the repeated messages to the first chunk. Other tools may spread them over several.
+                // The recorder writes the repeated messages to the first chunk. Other tools may spread them over
+                // several.
                 let (first_chunk, repeated) = self.outline.repeated;
                 let (chunk, number) = message.place;
                 message.may_be_repeated = chunk == first_chunk && number < repeated || self.returned < repeated.into();

@@ -1,9 +1,9 @@
 //! A temporary decompressed copy of a file that is compressed as a whole. Reading in time order needs random access.
 //!
 //! The copy has no name in the file system, so the kernel removes it however the process ends. But SQLite opens files
-//! only by name, and some file systems, such as overlayfs before Linux 6.10, cannot give a name to an unnamed file. There
-//! the copy of a database has a name until it is open. If the process is killed before that, the next process that
-//! decompresses a file removes the leftover.
+//! only by name, and some file systems, such as overlayfs before Linux 6.10, cannot give a name to an unnamed file.
+//! There the copy of a database has a name until it is open. If the process is killed before that, the next process
+//! that decompresses a file removes the leftover.
 
 use crate::error::{at, Error, Result};
 use crate::file::lock;

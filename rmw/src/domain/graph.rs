@@ -67,8 +67,8 @@ pub fn entries(context: &Context) -> Result<Vec<Detail>> {
     Ok(live(context, &Kind::ALL)?.collect())
 }
 
-/// How many messages a publisher, or requests a client, has dropped because shared memory was short. Its readers may have
-/// taken some of them before.
+/// How many messages a publisher, or requests a client, has dropped because shared memory was short. Its readers may
+/// have taken some of them before.
 pub fn dropped_by(context: &Context, writer: &Detail) -> u64 {
     let registry = context.registry();
     let is_counted = registry.capabilities_of(writer.ctx, writer.ctx_id).has(Capability::MemoryShortage);

@@ -43,8 +43,8 @@ fn spin(node: &Arc<Node>, topic: &str, is_over: &AtomicBool, callback: impl Fn()
     }
 }
 
-/// Plays five triggers in lock-step. `/rig` answers each with `burst` frames. Returns the player's status and output, and
-/// how many frames `/stitcher` has got.
+/// Plays five triggers in lock-step. `/rig` answers each with `burst` frames. Returns the player's status and output,
+/// and how many frames `/stitcher` has got.
 fn play_bursts(robot: &Robot, burst: u64) -> (Option<i32>, String, u64) {
     written::file(&robot.folder.join("x.mcap"), Mode::Plain, &five("/trigger"));
     let (rig, stitcher) = (node(robot, "rig"), node(robot, "stitcher"));

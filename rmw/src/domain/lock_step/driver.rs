@@ -169,7 +169,8 @@ impl LockStep {
     /// Lets the nodes work, one at a time, until they have handled all that was published.
     ///
     /// # Errors
-    /// A node hangs, has ended or has lost messages, or `is_stopped` has returned true. The run cannot go on after that.
+    /// A node hangs, has ended or has lost messages, or `is_stopped` has returned true. The run cannot go on after
+    /// that.
     pub fn settle(&mut self, is_stopped: &dyn Fn() -> bool) -> Result<()> {
         let timer = &mut StepTimer::new(self.options.timeout, is_stopped);
         let mut with_ignored = true;
