@@ -8,6 +8,7 @@
 
 use crate::bitmap;
 use crate::registry::Registry;
+use shoal_shm::eviction::Offers;
 use shoal_shm::hazard;
 use shoal_shm::ring::ChunkRef;
 use shoal_shm::sync::{fence, Ordering};
@@ -40,6 +41,21 @@ impl Registry {
         self.empty_segments_of(self.index, self.id);
     }
 
+    /// Like [`empty_own_segments`](Self::empty_own_segments), if the user has memory on loan: frees only the large blocks
+    /// that are not in use.
+    pub fn evict_own_offers(&self) {
+        self.evict_offers_of(self.index, self.id);
+    }
+
+    /// Frees the large blocks that no reader holds, of a context whose samples nobody may read any more.
+    fn evict_offers_of(&self, ctx: u16, id: u64) {
+        for offers in Offers::of(&self.dir, ctx, id) {
+            for (entry, offer) in offers.read().filter(|(_, offer)| offer.evictor().is_none()) {
+                offers.evict(&self.dir, entry, &offer, self.evictor(), |chunk| self.hazard_held_by_any(chunk));
+            }
+        }
+    }
+
     /// Frees and unlinks the files of a context that has no slots any more. If this returns false, its entry has to
     /// stay for the next process that cleans up after dead contexts.
     pub(crate) fn unlink_files_of(&self, ctx: u16, id: u64) -> bool {
@@ -49,8 +65,8 @@ impl Registry {
     }
 
     /// Frees the pages of a context whose slots are gone or name no ring. A reader that sleeps or is stopped would
-    /// otherwise keep the pages allocated through its mappings. Segments in which a reader holds a message stay as they
-    /// are.
+    /// otherwise keep the pages allocated through its mappings. A segment in which a reader holds a message loses only
+    /// its other large blocks.
     pub(crate) fn empty_segments_of(&self, ctx: u16, id: u64) {
         // ORDERING(hazard.reuse): the context's slots are freed or their descriptors cleared, then comes the fence,
         // then the hazards are read. A reader checks both after its own fence, as it checks the ring's slot.
@@ -61,6 +77,9 @@ impl Registry {
         };
         let prefix = format!("{id:016x}.");
         let segment = |name: &str| name.strip_prefix(&prefix)?.parse::<u16>().ok();
+        if tables().any(|entry| hazard::scan_for(entry.hazards(), |chunk| ChunkRef::is_id_of(chunk, ctx))) {
+            self.evict_offers_of(ctx, id);
+        }
         self.dir.empty_files(|name| segment(name).is_some_and(|segment| !is_held(segment)));
     }
 

@@ -22,7 +22,7 @@ pub struct EntityStats {
     pub ages: Ages,
     /// For a subscription: how many samples its content filter rejected.
     pub rejected: u64,
-    /// For a publisher: how many samples it dropped because shared memory was short.
+    /// For a publisher, client or service: how many of its samples were dropped because shared memory was short.
     pub dropped: u64,
     /// How many messages a subscription, requests a service, or responses a client has lost, although its QoS would
     /// have kept them. `None`: the endpoint runs on an older release.

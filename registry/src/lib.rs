@@ -70,6 +70,7 @@ mod counters;
 mod deserted;
 mod ending;
 mod error;
+mod evictors;
 mod find;
 mod hash;
 mod hazards;

@@ -1,6 +1,6 @@
-//! What contexts tell each other when shared memory is short.
+//! What contexts tell each other when shared memory is short, and how they take the memory of dead contexts.
 //!
-//! All these signals are only hints, and need no memory ordering. A context that sees one late keeps some memory for
+//! The signals are only hints, and need no memory ordering. A context that sees one late keeps some memory for
 //! one more message.
 
 use crate::hot_qos::COPY;

@@ -18,9 +18,11 @@
 //! | [`lock`] | file locks that tell who is alive |
 //! | [`futex`] | sleeping on a word of shared memory |
 //! | [`doorbell`] | waking the threads of another process, without a system call when none waits |
+//! | [`offer`] | how a context lets other processes free its large blocks |
 //! | [`arena`] | the allocator for the memory that a context owns |
 //! | [`hazard`] | how a reader keeps a payload from being reused while it reads it |
 //! | [`ring`] | the samples of one writer: live delivery and history |
+//! | [`eviction`] | freeing the blocks that a context has offered |
 //! | [`unread`] | which writers a reader still has to read from |
 //! | [`credit`] | how a writer that may lose nothing waits for its readers |
 //! | [`responses`] | a ring for each client of a service |
@@ -43,9 +45,11 @@ pub mod crash;
 pub mod credit;
 pub mod doorbell;
 pub mod ending;
+pub mod eviction;
 pub mod futex;
 pub mod hazard;
 pub mod lock;
+pub mod offer;
 pub mod responses;
 pub mod ring;
 pub mod segment;

@@ -80,6 +80,10 @@ fn reader(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
     if !heard.is_empty() {
         sentences.push(format!("It hears {}.", list(&distinct(heard.iter().map(|sender| sender.node())))));
     }
+    if end.detail.kind == Kind::Service && received.stats.dropped > 0 {
+        let dropped = received.stats.dropped;
+        sentences.push(format!("It dropped {dropped} of its responses unread, because shared memory was short."));
+    }
     sentences.extend(received.age.map(|age| format!("Messages are {} old when it takes them.", latency(age))));
     let reasons = unheard.iter().filter_map(|sender| obstacle(*sender, end));
     sentences.extend(reasons.take(SHOWN).map(|finding| format!("{}.", finding.what)));
@@ -174,6 +178,9 @@ fn add_received<'a>(object: &mut Value, topic: &Topic<'a>, end: Endpoint<'a>) {
     let heard = topic.senders.iter().filter(|sender| obstacle(**sender, end).is_none());
     object["hears"] = json!(distinct(heard.map(|sender| sender.node())));
     object["age_ns"] = json!(received.age);
+    if end.detail.kind == Kind::Service {
+        object["dropped"] = json!(received.stats.dropped);
+    }
     if end.detail.kind == Kind::Subscription {
         object["taken"] = json!(received.since_start.taken);
         object["missed"] = json!(received.since_start.missed);

@@ -9,7 +9,7 @@
 //!        90   of a data reader: when the newest sample that it took was sent, in ns of CLOCK_MONOTONIC
 //!        91   of a subscription: how many samples its content filter rejected
 //!             of a bridge's proxy publisher: how many messages were lost before they reached it
-//!        92   of a publisher or client: how many samples it dropped because shared memory was short
+//!        92   of a publisher, client or service: how many of its samples were dropped because shared memory was short
 //!        93   of a data reader: how old the newest sample that it took was at the take, in ns
 //!        94   of a data reader: the sum and count of such ages (`Ages`)
 //!        95   of a subscription, service or client: how many samples it lost although its QoS would have kept them
@@ -96,9 +96,10 @@ impl Record<'_> {
         self.store(LOST, self.load(LOST).saturating_add(count));
     }
 
-    /// Counts a sample that the data writer dropped because shared memory was short.
+    /// Counts a sample of the endpoint that was dropped because shared memory was short. A process that has evicted the
+    /// sample calls this too.
     pub fn dropped(self) {
-        self.store(DROPPED, self.load(DROPPED).wrapping_add(1));
+        self.0[DROPPED].fetch_add(1, Ordering::Relaxed);
     }
 }
 

@@ -3,19 +3,22 @@
 
 use std::hash::{BuildHasher, Hasher};
 use std::sync::{Arc, Once, OnceLock, Weak};
+use std::time::Duration;
 
 use nix::sys::pthread::{pthread_self, Pthread};
 use parking_lot::{RwLock, RwLockReadGuard};
-use shoal_registry::{JoinOptions, Registry, SlotId, Unread};
+use shoal_registry::{ClaimError, JoinOptions, Registration, Registry, SlotId, Unread};
 use shoal_shm::arena::{Arena, Cache};
 use shoal_shm::sync::{AtomicU32, Mutex, Ordering};
 
 use crate::domain::callbacks::Callbacks;
 use crate::domain::closed::{ClosedWriters, Memory};
+use crate::domain::eviction::Evictable;
 use crate::domain::lock_step::gate::{Gate, StepState};
 use crate::domain::neighbours::{other_shm, Advertisement};
 use crate::domain::peers::Peers;
 use crate::domain::place::Place;
+use crate::domain::room::RoomSearch;
 use crate::journal::folder::Home;
 use crate::values::config::Config;
 use crate::values::error::{Error, Result};
@@ -50,6 +53,8 @@ pub struct ContextOptions {
 /// A membership of one domain: owns shared-memory segments and a slot in the registry.
 pub struct Context {
     registry: Arc<Registry>,
+    /// The options with which the context has joined the registry.
+    joined: JoinOptions,
     arena: Arc<Mutex<Arena>>,
     peers: Peers,
     callbacks: Arc<dyn Callbacks>,
@@ -119,6 +124,7 @@ impl Context {
             closed: ClosedWriters::new(registry.clone(), arena.clone()),
             arena,
             registry,
+            joined: join,
             callbacks,
             gate,
             next_endpoint: AtomicU32::new(1),
@@ -186,7 +192,9 @@ impl Context {
             // Samples that peers have not read yet stay: their publishers leave the graph but keep their slots, and the
             // shared-memory files are deleted after the last reader has gone.
             if self.registry.leave() {
-                if !publishers.iter().any(|publisher| publisher.has_loans()) {
+                if publishers.iter().any(|publisher| publisher.has_loans()) {
+                    self.registry.evict_own_offers();
+                } else {
                     self.registry.empty_own_segments();
                 }
                 self.arena.lock().close();
@@ -278,15 +286,29 @@ impl Context {
         Cache::new(self.arena.clone())
     }
 
-    /// For a sender that has found no room for `size` bytes: frees the memory of dead processes and of closed
-    /// publishers, and asks the other publishers to give back what they can.
-    #[cold]
-    pub(crate) fn reclaim_memory_for(&self, size: u64) {
-        let can_fit = self.registry.dir().space().is_none_or(|space| size < space.total);
-        let unread = if can_fit { Unread::Evict } else { Unread::Keep };
-        self.registry.report_shortage();
-        self.registry.sweep_with(unread);
-        self.closed.collect(unread);
+    /// Begins the search for `size` bytes, for a call that may find the file system full.
+    pub(crate) fn room_for(&self, size: u64) -> RoomSearch<'_> {
+        RoomSearch::new(&self.registry, &self.peers, &self.closed, &self.joined, size)
+    }
+
+    /// Frees the large blocks of all contexts that nobody will read, and that were not used for this long.
+    pub fn free_unneeded_memory(&self, unused_for: Duration) {
+        if let Ok(_using) = self.using() {
+            let unused_for = u64::try_from(unused_for.as_nanos()).unwrap_or(u64::MAX);
+            Evictable::find(&self.registry, &self.peers, unused_for).evict_unneeded(u64::MAX);
+        }
+    }
+
+    /// Claims a registry slot. Makes room if the registry has to grow in a full file system.
+    pub(crate) fn claim(&self, registration: &Registration<'_>) -> std::result::Result<SlotId, ClaimError> {
+        let mut claimed = self.registry.claim(registration);
+        if let Err(ClaimError::NoSpace { needed, .. }) = claimed {
+            let mut search = self.room_for(needed as u64);
+            while matches!(claimed, Err(ClaimError::NoSpace { .. })) && search.make_room() {
+                claimed = self.registry.claim(registration);
+            }
+        }
+        claimed
     }
 
     pub(crate) fn peers(&self) -> &Peers {

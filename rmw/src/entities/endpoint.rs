@@ -65,7 +65,7 @@ pub(crate) fn enter(node: &Arc<Node>, entry: Entry<'_>) -> Result<Entered> {
         endpoint,
         flags: flags | node.flags(),
     };
-    let slot = context.registry().claim(&registration).map_err(|source| match source {
+    let slot = context.claim(&registration).map_err(|source| match source {
         ClaimError::Left => Error::ShutDown,
         source => Error::Claim { what: format!("{kind:?} '{name}'").to_lowercase(), source },
     })?;

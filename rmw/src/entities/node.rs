@@ -61,7 +61,7 @@ impl Node {
         };
         let registry = context.registry();
         let slot =
-            registry.claim(&registration).map_err(|source| Error::Claim { what: format!("node '{name}'"), source })?;
+            context.claim(&registration).map_err(|source| Error::Claim { what: format!("node '{name}'"), source })?;
         registry.publish(slot);
         Ok(Arc::new(Self { context: context.clone(), slot, flags, graph: GuardCondition::graph(context) }))
     }

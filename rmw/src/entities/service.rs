@@ -27,6 +27,7 @@ pub struct Service {
     data_reader: DataReader,
     responses: Mutex<Responses>,
     lost_requests: Warning,
+    dropped_responses: Warning,
     // Keeps the node in the graph as long as its service exists.
     _node: Arc<Node>,
 }
@@ -56,6 +57,7 @@ impl Service {
             data_reader,
             responses,
             lost_requests: Warning::lost_requests(),
+            dropped_responses: Warning::dropped_responses(),
             _node: node.clone(),
         }))
     }
@@ -97,9 +99,11 @@ impl Service {
     pub fn respond(&self, client: [u8; 16], sequence: i64, message: &dyn Outgoing) -> Result<()> {
         let context = self.data_reader.context();
         let _calls = CallsBack(context);
-        let _using = context.using()?;
+        let using = context.using()?;
+        // The lock is released before the warning is logged, and before `_calls` runs the callbacks.
         let sent = self.responses.lock().send(context, client, sequence, message);
-        // The result is stored in a variable, so that the lock is released before `_calls` runs the callbacks.
+        drop(using);
+        self.dropped_responses.check(self.registry(), self.slot());
         sent
     }
 

@@ -26,6 +26,19 @@ impl Warning {
         )
     }
 
+    /// For a service whose responses were dropped.
+    pub(crate) fn dropped_responses() -> Self {
+        Self::new(
+            |record| record.drops(),
+            |name| {
+                format!(
+                    "the server of {name} drops its oldest responses, because a client has not taken them and shared \
+                     memory is short; spin that client, or make /dev/shm larger (docker run --shm-size)"
+                )
+            },
+        )
+    }
+
     /// For a service that finds requests missing.
     pub(crate) fn lost_requests() -> Self {
         Self::new(

@@ -13,19 +13,35 @@ fn reserve(space: Space) -> u64 {
     space.total / 4
 }
 
-/// How many bytes a publisher may use in total before it drops samples that slow readers have not read. `owned` is how
-/// many it uses now.
-///
-/// A publisher may use as many bytes as would then remain free beyond the reserve. If other files have used up the
-/// reserve, the publisher may still use an eighth of the remaining space, so that small topics keep their queues.
-pub(crate) fn share(space: Space, owned: u64) -> u64 {
-    let available = space.free.saturating_add(owned);
-    (available.saturating_sub(reserve(space)) / 2).max(available / 8).max(LEAST)
+/// The share that is left when others have used up the reserve, so that small topics keep their queues. It is small,
+/// because many publishers may take it.
+fn least_share(space: Space, available: u64) -> u64 {
+    (available / 8).min(space.total / 128).max(LEAST)
 }
 
-/// Like [`share`], for a client. The user waits for the response to each request, so a client may use all free space
-/// except the reserve.
-pub(crate) fn share_of_client(space: Space, owned: u64) -> u64 {
+/// How many bytes a publisher may use in total before it drops samples that slow readers have not read, or waits for
+/// those readers. `owned` is how many it uses now.
+///
+/// A publisher may use as many bytes as would then remain free beyond the reserve.
+pub(crate) fn share(space: Space, owned: u64) -> u64 {
+    let available = space.free.saturating_add(owned);
+    (available.saturating_sub(reserve(space)) / 2).max(least_share(space, available))
+}
+
+/// Like [`share`], for a queue of samples that are too small to be evicted. Such queues leave twice the reserve.
+pub(crate) fn share_of_small(space: Space, owned: u64) -> u64 {
+    let available = space.free.saturating_add(owned);
+    (available.saturating_sub(2 * reserve(space)) / 2).max(least_share(space, available))
+}
+
+/// How many free bytes a context may keep reserved for its next allocations.
+pub(crate) fn idle_limit(space: Space) -> u64 {
+    space.total / 256
+}
+
+/// Like [`share`], for the requests of a client or the responses to it. The user waits for each call, so they may use
+/// all free space except the reserve.
+pub(crate) fn share_of_calls(space: Space, owned: u64) -> u64 {
     share(space, owned).max(space.free.saturating_add(owned).saturating_sub(reserve(space)))
 }
 
@@ -60,8 +76,15 @@ mod tests {
     }
 
     #[test]
+    fn twenty_queues_of_small_samples_leave_more_than_a_third() {
+        let mut space = Space { free: 64 * MIB, total: 64 * MIB };
+        (0..20).for_each(|_| space.free -= share_of_small(space, 0));
+        assert!(space.free > space.total / 3, "{space:?}");
+    }
+
+    #[test]
     fn small_topics_keep_their_queues_in_a_file_system_that_is_nearly_full() {
-        assert_eq!(share(Space { free: 8 * MIB, total: 64 * MIB }, 0), MIB);
+        assert_eq!(share(Space { free: 8 * MIB, total: 64 * MIB }, 0), MIB / 2);
         assert_eq!(share(Space { free: 0, total: 64 * MIB }, 0), LEAST);
     }
 }

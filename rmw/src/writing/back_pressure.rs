@@ -35,6 +35,8 @@ pub(crate) struct BackPressure<'a> {
     /// If threads wait until a flow-controlled stream may send again (has *credit*): the sample whose acknowledgement
     /// has to wake them.
     pub(crate) wake_at: Option<u64>,
+    /// In a work queue, all items up to this one are acknowledged.
+    pub(crate) acknowledged: u64,
 }
 
 /// How many samples of this size may be in flight, up to `most`. The limit is lower for large samples.
@@ -67,8 +69,7 @@ impl BackPressure<'_> {
     pub(crate) fn wait(&self, readers: &mut Readers, window: u64, queue: Option<&Table>) -> Result<()> {
         let enough = (self.head + 1).saturating_sub(window);
         let has_room = |readers: &mut Readers| match queue {
-            // Earlier items need no check: they were acknowledged before the last item was sent.
-            Some(queue) => queue.is_done(enough),
+            Some(queue) => queue.done_up_to(self.acknowledged, enough) >= enough,
             None => readers.least_read(self.context, self.offer, enough) >= enough,
         };
         if has_room(readers) {

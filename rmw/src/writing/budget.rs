@@ -2,14 +2,20 @@
 //! when memory is short.
 //!
 //! A data writer always keeps what its QoS promises: its history, and what reliable KEEP_ALL readers have not read.
-//! Beyond that it keeps unread samples and spare blocks only within its [share](space::share) of the file system. It
-//! asks the file system only when it needs more memory than before, or when memory is short. A sample is stored in a
-//! *slot* of the ring buffer, or in a *chunk* of its own if it is large. The ring keeps its newest *window* of samples.
-//! To *retire* a sample makes it unreadable, so that its memory can be reused.
+//! Beyond that it keeps unread samples and spare blocks only within its [share](space::share) of the file system, and
+//! waits for reliable KEEP_ALL readers at that share. It asks the file system only when it needs more memory than
+//! before, or when memory is short.
+//!
+//! A sample is stored in a *slot* of the ring buffer, or in a *chunk* of its own if it is large. The ring keeps its
+//! newest *window* of samples. To *retire* a sample makes it unreadable, so that its memory can be reused.
 
-use shoal_registry::HotCell;
+use std::time::Duration;
+
+use shoal_registry::{HotCell, Registry, SlotId};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
-use shoal_shm::ring::{Reservation, Writer};
+use shoal_shm::offer::{Route, LARGE};
+use shoal_shm::ring::{Reservation, Writer, HEADER};
+use shoal_shm::segment::Space;
 use shoal_shm::sync::AtomicU64;
 
 use crate::domain::context::Context;
@@ -19,11 +25,15 @@ use crate::writing::readers::{Offer, Readers};
 use crate::writing::sample::{Prepared, Scratch};
 
 /// A data writer may grow by this many bytes before it asks the file system again.
-const STEP: u64 = 64 << 10;
+pub(crate) const STEP: u64 = 64 << 10;
 
 /// A data writer that has reached its share asks the file system for its free space at most once in this many
 /// nanoseconds, unless a new shortage of memory was reported in the domain.
 const RECHECK: u64 = 100_000_000;
+
+/// A data writer that wants a larger share takes only blocks that their owners have not used for this long. So it
+/// leaves a steady publisher its buffers.
+const UNUSED: Duration = Duration::from_secs(1);
 
 /// How much shared memory a data writer may use, as of the last time it asked the file system.
 #[derive(Default)]
@@ -44,15 +54,21 @@ pub(crate) struct Budget {
     deepest: u32,
 }
 
+impl Budget {
+    pub(crate) fn share(&self) -> u64 {
+        self.share
+    }
+}
+
 /// The samples that a data writer may not drop.
 #[derive(Clone, Copy)]
 pub(crate) enum Promise {
     /// This many of the newest samples, and the samples that reliable KEEP_ALL readers have not read.
     History(u32),
-    /// This many of the newest requests.
-    Requests(u32),
-    /// All samples in the ring's window, because they are the items of a work queue.
-    Window,
+    /// No samples. Requests have a larger share instead.
+    Requests,
+    /// The items of a work queue after this one, up to which all items are acknowledged.
+    ItemsAfter(u64),
     /// No samples, because readers find them in the journal on disk.
     OnDisk,
 }
@@ -63,6 +79,8 @@ pub(crate) struct RingMemory<'a> {
     pub(crate) context: &'a Context,
     pub(crate) offer: &'a Offer,
     pub(crate) promise: Promise,
+    /// The size of the sample in bytes.
+    pub(crate) size: usize,
     pub(crate) writer: &'a mut Writer,
     pub(crate) cache: &'a mut Cache,
     pub(crate) readers: &'a mut Readers,
@@ -70,17 +88,18 @@ pub(crate) struct RingMemory<'a> {
 }
 
 impl RingMemory<'_> {
-    /// Reserves memory for a body of `size` bytes: a slot if it fits, or else a chunk.
+    /// Reserves memory for the sample: a slot if it fits, or else a chunk.
     #[inline]
-    pub(crate) fn reserve(&mut self, size: usize) -> Result<Reservation, AllocError> {
-        match size <= self.writer.inline_capacity() {
-            true => self.writer.reserve(self.cache, size),
-            false => self.reserve_chunk(size),
+    pub(crate) fn reserve(&mut self) -> Result<Reservation, AllocError> {
+        if self.size <= self.writer.inline_capacity() {
+            return self.writer.reserve(self.cache, self.size);
         }
+        self.reserve_chunk()
     }
 
     /// Reserves a chunk, whatever the size.
-    pub(crate) fn reserve_chunk(&mut self, size: usize) -> Result<Reservation, AllocError> {
+    pub(crate) fn reserve_chunk(&mut self) -> Result<Reservation, AllocError> {
+        let size = self.size;
         self.reclaim();
         // Cap the size: the ring refuses a body of more than `u32::MAX` bytes anyway.
         let bytes = size.min(u32::MAX as usize) as u64;
@@ -99,7 +118,41 @@ impl RingMemory<'_> {
             return Ok(());
         }
         self.admit(Writer::growth);
-        self.allocate(0, |writer, cache| writer.make_room(cache, ring))
+        self.allocate(self.writer.growth(), |writer, cache| writer.make_room(cache, ring))?;
+        self.offer_samples();
+        Ok(())
+    }
+
+    /// Lets other processes evict the large samples. The readers must have their marks, because an evictor concludes
+    /// from a missing mark that a reader has read everything. Only this data writer knows which items it may drop.
+    #[inline]
+    pub(crate) fn offer_samples(&mut self) {
+        if !matches!(self.promise, Promise::ItemsAfter(_)) {
+            let route = Route { sender: self.offer.slot.word(), addressee: 0 };
+            self.writer.offer(self.cache, route, |chunk| self.readers.is_read_by_user(chunk));
+        }
+    }
+
+    /// For a data writer that waits for its readers: how many samples fit into its share, including the next one, which
+    /// needs `more` bytes. That is at least one. `None`: no sample has to go.
+    pub(crate) fn affordable_window(&mut self, more: u64) -> Option<u32> {
+        let growth = self.writer.growth();
+        if self.cache.in_use() + more + growth <= self.budget.granted {
+            return None;
+        }
+        self.update_share(more + growth);
+        let needed = self.cache.in_use() + more;
+        let mut excess = needed.saturating_sub(self.budget.share).min(self.writer.kept_bytes());
+        let mut surplus = 0;
+        for chunk in self.writer.chunks() {
+            // One sample less also saves the growth of the ring.
+            if excess == 0 && (surplus > 0 || needed + growth <= self.budget.share || growth == 0) {
+                break;
+            }
+            excess = excess.saturating_sub(chunk.map_or(0, |block| block.len));
+            surplus += 1;
+        }
+        (surplus > 0).then(|| (self.writer.kept() - surplus + 1) as u32)
     }
 
     /// Makes a sample visible to readers. Returns its sequence number.
@@ -121,17 +174,21 @@ impl RingMemory<'_> {
         self.writer.retire_all(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.offer, chunk));
     }
 
-    /// After a sample of `size` bytes was sent: gives back the memory that the data writer may not or need not keep.
+    /// After the sample was sent: gives back the memory that the data writer may not or need not keep.
     /// `deepest` is the largest history depth among the readers just before the sample was sent.
     #[inline]
-    pub(crate) fn settle(&mut self, size: usize, deepest: u32) {
+    pub(crate) fn settle(&mut self, ring: &AtomicU64, deepest: u32) {
         if self.cache.bytes() > self.budget.share.min(KEEP) {
-            self.settle_slow(size as u64, deepest);
+            self.settle_slow(ring, deepest);
         }
     }
 
-    fn settle_slow(&mut self, size: u64, deepest: u32) {
+    fn settle_slow(&mut self, ring: &AtomicU64, deepest: u32) {
+        let size = self.size as u64;
         self.admit(|_| 0);
+        if self.writer.region_bytes() > self.budget.share.max(KEEP) {
+            self.shrink_ring(ring);
+        }
         if self.cache.in_use() > self.budget.share && self.readers.deepest() == 0 && self.promised() == 0 {
             // There is no reader and no promised sample. A reader that joins later starts after the newest sample.
             self.retire_all();
@@ -150,6 +207,16 @@ impl RingMemory<'_> {
         self.report_growth();
     }
 
+    /// Moves a ring that is larger than the share into a region that fits, as far as the promised samples allow.
+    #[cold]
+    fn shrink_ring(&mut self, ring: &AtomicU64) {
+        let slots = self.budget.share / 2 / (self.writer.inline_capacity() + HEADER) as u64;
+        while self.drop_oldest(slots.max(1) as usize) {}
+        // Without memory for the smaller region, the next send tries again.
+        let _ = self.writer.shrink(self.cache, ring);
+        self.offer_samples();
+    }
+
     /// Makes the other publishers compute their shares again, if this data writer has grown and `/dev/shm` is now short
     /// of space.
     fn report_growth(&mut self) {
@@ -159,7 +226,9 @@ impl RingMemory<'_> {
             return;
         }
         self.budget.reported = owned;
-        if registry.dir().space().is_some_and(space::is_tight) {
+        let Some(found) = registry.dir().space() else { return };
+        self.cache.limit_idle(space::idle_limit(found));
+        if space::is_tight(found) {
             registry.report_shortage();
         }
     }
@@ -196,12 +265,17 @@ impl RingMemory<'_> {
             // Check for dead processes: the readers for which the data writer keeps these samples may have been killed.
             registry.sweep();
         }
-        let share = if matches!(self.promise, Promise::Requests(_)) || registry.is_in_lock_step() {
-            space::share_of_client
-        } else {
-            space::share
-        };
-        let share = registry.dir().space().map_or(u64::MAX, |found| share(found, owned));
+        let is_awaited = matches!(self.promise, Promise::Requests) || registry.is_in_lock_step();
+        let rule = share_rule(self.writer, self.size, is_awaited);
+        let mut found = registry.dir().space();
+        let could_have_more =
+            |found: Space| rule(found, owned) < needed && needed <= rule(Space { free: found.total, ..found }, 0);
+        let has_queue = self.writer.window() > 1 || self.readers.deepest_unread(registry, self.offer.bit()) > 1;
+        if has_queue && self.writer.kept() > 0 && found.is_some_and(could_have_more) {
+            self.context.free_unneeded_memory(UNUSED);
+            found = registry.dir().space();
+        }
+        let share = found.map_or(u64::MAX, |found| rule(found, owned));
         let granted = share.min(needed.max(owned) + STEP);
         *self.budget = Budget { share, granted, asked_at: now, shortages: registry.shortages(), ..*self.budget };
     }
@@ -227,8 +301,8 @@ impl RingMemory<'_> {
     ) -> Result<T, AllocError> {
         let mut outcome = attempt(self.writer, self.cache);
         let is_full = |outcome: &Result<T, AllocError>| matches!(outcome, Err(AllocError::NoSpace { .. }));
-        if is_full(&outcome) {
-            self.context.reclaim_memory_for(size);
+        let mut search = self.context.room_for(size);
+        while is_full(&outcome) && search.make_room() {
             self.reclaim();
             outcome = attempt(self.writer, self.cache);
         }
@@ -249,7 +323,7 @@ impl RingMemory<'_> {
     }
 
     /// Frees the chunks that readers no longer hold.
-    fn reclaim(&mut self) {
+    pub(crate) fn reclaim(&mut self) {
         self.writer.reclaim(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.offer, chunk));
     }
 
@@ -260,24 +334,42 @@ impl RingMemory<'_> {
             return false;
         }
         let (registry, offer) = (self.context.registry(), self.offer);
-        self.writer.retire_oldest(self.cache, &mut |chunk| self.readers.hold(registry, offer, chunk));
-        if let (Promise::History(_) | Promise::Requests(_), Some(record)) = (self.promise, registry.record(offer.slot))
-        {
-            record.dropped();
+        if matches!(self.promise, Promise::History(_) | Promise::Requests) && self.readers.any_lossy() {
+            count_drop_of_oldest(registry, offer.slot, self.writer, self.cache);
         }
+        self.writer.retire_oldest(self.cache, &mut |chunk| self.readers.hold(registry, offer, chunk));
         true
     }
 
     /// How many of the newest samples may not be dropped.
     fn promised(&mut self) -> usize {
+        let head = self.writer.head();
         let history = match self.promise {
             Promise::History(history) => history,
-            Promise::Requests(depth) => return depth as usize,
-            Promise::Window => return usize::MAX,
-            Promise::OnDisk => return 0,
+            Promise::ItemsAfter(acknowledged) => return (head - acknowledged) as usize,
+            Promise::Requests | Promise::OnDisk => return 0,
         };
-        let head = self.writer.head();
         let unread = head.saturating_sub(self.readers.least_read(self.context, self.offer, head));
         usize::try_from(unread.max(history.into())).unwrap_or(usize::MAX)
+    }
+}
+
+/// The function that computes the share of a ring whose next sample has `size` bytes. `is_awaited`: the ring carries
+/// requests, responses or the messages of a lock-step run, so somebody waits for each sample.
+pub(crate) fn share_rule(writer: &Writer, size: usize, is_awaited: bool) -> fn(Space, u64) -> u64 {
+    if (size as u64) < LARGE && writer.kept_bytes() <= writer.kept() as u64 * LARGE {
+        space::share_of_small
+    } else if is_awaited {
+        space::share_of_calls
+    } else {
+        space::share
+    }
+}
+
+/// Counts the oldest sample of a ring as dropped, unless a process that has evicted the sample has done so.
+pub(crate) fn count_drop_of_oldest(registry: &Registry, sender: SlotId, writer: &Writer, cache: &Cache) {
+    let is_evicted = writer.chunks().next().flatten().is_some_and(|block| cache.is_evicted(block));
+    if let Some(record) = registry.record(sender).filter(|_| !is_evicted) {
+        record.dropped();
     }
 }

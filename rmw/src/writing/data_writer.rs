@@ -16,7 +16,6 @@ use shoal_shm::arena::Cache;
 use shoal_shm::crash_point;
 use shoal_shm::ring::Writer;
 use shoal_shm::sync::Mutex;
-use shoal_shm::work_cell::Table;
 
 use crate::domain::closed::Memory;
 use crate::domain::context::Context;
@@ -59,6 +58,23 @@ struct WriterState {
     days: u64,
     /// The data writer has asked all its readers to report how far they have read.
     asks_progress: bool,
+    /// In a work queue, all items up to this one are acknowledged.
+    acknowledged: u64,
+}
+
+impl WriterState {
+    fn update_acknowledged(&mut self) {
+        if let Mode::Queue(queue) = &self.mode {
+            self.acknowledged = queue.done_up_to(self.acknowledged, self.writer.head());
+        }
+    }
+}
+
+/// The parts of a [`WriterState`] that a send needs in addition to its [`RingMemory`].
+struct SendState<'a> {
+    scratch: &'a mut Scratch,
+    loans: &'a mut PublisherLoans,
+    mode: &'a mut Mode,
 }
 
 /// What a send does with the chunk of the previous sample.
@@ -99,6 +115,7 @@ impl DataWriter {
             finished: false,
             days: 0,
             asks_progress: false,
+            acknowledged: 0,
         };
         Self { context: context.clone(), offer, history, state: Mutex::new(state) }
     }
@@ -146,19 +163,65 @@ impl DataWriter {
         if state.finished {
             return Err(Error::Finished);
         }
-        let (offer, WriterState { writer, readers, mode, .. }) = (&self.offer, &mut *state);
-        readers.refresh_if_moved(self.context.registry(), offer);
-        let is_lossless = offer.is_lossless() && !matches!(mode, Mode::Journal(_));
-        if is_lossless || readers.any_waited_for() {
-            let (context, hot, head) = (&*self.context, self.hot()?, writer.head());
-            let pressure = BackPressure { context, offer, hot, head, wake_at: mode.wake_at() };
-            if is_lossless {
-                let window = in_flight(mode.limit(readers.deepest().max(1)), size);
-                pressure.wait(readers, mode.queue().map_or(window.into(), Table::window), mode.queue())?;
-            }
-            pressure.wait_for_bounded(readers);
+        state.readers.refresh_if_moved(self.context.registry(), &self.offer);
+        let is_lossless = self.offer.is_lossless() && !matches!(state.mode, Mode::Journal(_));
+        if is_lossless {
+            self.wait_for_lossless(state, size, content)?;
+        }
+        if state.readers.any_waited_for() {
+            self.back_pressure(state)?.wait_for_bounded(&mut state.readers);
         }
         self.send_now(state, size, content)
+    }
+
+    /// Waits until the samples that may not be dropped leave room for one more, in number and in the share of memory.
+    fn wait_for_lossless(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<()> {
+        state.update_acknowledged();
+        let window = match &state.mode {
+            Mode::Queue(queue) => queue.window(),
+            mode => in_flight(mode.limit(state.readers.deepest().max(1)), size).into(),
+        };
+        let has_chunk = matches!(content, Content::OnLoan(..));
+        let more = if has_chunk || size <= state.writer.inline_capacity() { 0 } else { size as u64 };
+        // Waiting frees nothing of a history.
+        let can_wait = self.history == 0 && (state.mode.queue().is_some() || state.readers.lossless().next().is_some());
+        let affordable = if can_wait { self.memory(state, size).0.affordable_window(more) } else { None };
+        let affordable = affordable.map(u64::from).filter(|affordable| *affordable < window);
+        let waited =
+            self.back_pressure(state)?.wait(&mut state.readers, affordable.unwrap_or(window), state.mode.queue());
+        state.update_acknowledged();
+        match waited {
+            Err(Error::Timeout(why)) if affordable.is_some() => Err(Error::Timeout(format!(
+                "{why}. No more fit into the publisher's share of {} bytes in {}; make that file system larger \
+                 (docker run --shm-size)",
+                state.budget.share(),
+                self.context.registry().dir().path().display()
+            ))),
+            waited => waited,
+        }
+    }
+
+    fn back_pressure(&self, state: &WriterState) -> Result<BackPressure<'_>> {
+        Ok(BackPressure {
+            context: &self.context,
+            offer: &self.offer,
+            hot: self.hot()?,
+            head: state.writer.head(),
+            wake_at: state.mode.wake_at(),
+            acknowledged: state.acknowledged,
+        })
+    }
+
+    /// Splits the state into the memory for a sample of `size` bytes, and what else a send needs.
+    #[inline]
+    fn memory<'a>(&'a self, state: &'a mut WriterState, size: usize) -> (RingMemory<'a>, SendState<'a>) {
+        let promise = self.promise(state);
+        let WriterState { writer, cache, budget, readers, scratch, loans, mode, .. } = state;
+        let (context, offer) = (&*self.context, &self.offer);
+        (
+            RingMemory { context, offer, promise, size, writer, cache, readers, budget },
+            SendState { scratch, loans, mode },
+        )
     }
 
     /// Writes a sample into the ring, and notifies the readers. The caller has updated the list of readers, and has
@@ -166,10 +229,9 @@ impl DataWriter {
     fn send_now(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
         let (registry, offer, hot) = (self.context.registry(), &self.offer, self.hot()?);
         let (window, last_chunk) = self.retention(state, size, content);
-        let (promise, deepest) = (self.promise(&state.mode), state.readers.deepest());
-        let WriterState { writer, cache, budget, readers, scratch, loans, mode, .. } = state;
-        writer.set_window(window + u32::from(last_chunk == LastChunk::FreeAfterwards));
-        let mut memory = RingMemory { context: &self.context, offer, promise, writer, cache, readers, budget };
+        let deepest = state.readers.deepest();
+        let (mut memory, SendState { scratch, loans, mode }) = self.memory(state, size);
+        memory.writer.set_window(window + u32::from(last_chunk == LastChunk::FreeAfterwards));
         if last_chunk == LastChunk::Reuse {
             memory.retire_all();
         }
@@ -180,11 +242,12 @@ impl DataWriter {
         let sample = prepare(content, size, &mut memory, scratch, loans)?;
         let sequence = mode.commit(sample, &mut memory, scratch, hot)?;
         memory.readers.notify(registry, offer, memory.writer.head());
+        memory.offer_samples();
         if last_chunk == LastChunk::FreeAfterwards {
             memory.writer.set_window(window);
             memory.retire_surplus();
         }
-        memory.settle(size, deepest);
+        memory.settle(hot.ring(), deepest);
         Ok(sequence)
     }
 
@@ -216,13 +279,11 @@ impl DataWriter {
     }
 
     /// The samples that stay even when memory is short.
-    fn promise(&self, mode: &Mode) -> Promise {
-        match mode {
-            Mode::Queue(_) => Promise::Window,
+    fn promise(&self, state: &WriterState) -> Promise {
+        match state.mode {
+            Mode::Queue(_) => Promise::ItemsAfter(state.acknowledged),
             Mode::Journal(_) => Promise::OnDisk,
-            _ if self.offer.readers == Kind::Service => {
-                Promise::Requests(kept(self.offer.qos.history, self.offer.qos.depth))
-            }
+            _ if self.offer.readers == Kind::Service => Promise::Requests,
             Mode::Plain | Mode::Stream(_) => Promise::History(self.history),
         }
     }
@@ -290,7 +351,7 @@ fn prepare<'a>(
     match content {
         Content::Message(message) => {
             let related = message.relayed().map_or(Related::Nothing, Related::Relayed);
-            let reserved = memory.reserve(size).map_err(|source| no_memory(size, source))?;
+            let reserved = memory.reserve().map_err(|source| no_memory(size, source))?;
             Sample { message, size, related }.prepare(reserved, memory.cache, memory.writer, scratch)
         }
         Content::OnLoan(lent, skip, stamped) => {

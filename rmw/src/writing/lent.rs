@@ -62,6 +62,10 @@ impl PublisherLoans {
         self.chunks.remove(&lent.at.addr().get()).map(|(_, reserved)| reserved)
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.chunks.len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.chunks.is_empty()
     }

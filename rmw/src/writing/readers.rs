@@ -174,7 +174,11 @@ impl Readers {
             reliable,
             depth: kept(requested.history(), requested.depth()).max(1),
             waited_for: requested.is_waited_for(),
-            lossless: offer.is_lossless() && reliable && requested.history() == History::KeepAll,
+            // A service acknowledges nothing, so a client cannot wait for it.
+            lossless: offer.is_lossless()
+                && offer.readers == Kind::Subscription
+                && reliable
+                && requested.history() == History::KeepAll,
             remote: is_remote.then(|| registry.flags_of(found.slot)).flatten(),
             start,
             known: 0,
@@ -337,7 +341,12 @@ impl Readers {
             checked = Some(reader.context);
             !again && registry.hazard_held(reader.context, chunk)
         });
-        by_reader || self.read_by_user.iter().any(|(_, read)| *read == chunk) || registry.hazard_held_by_leaver(chunk)
+        by_reader || self.is_read_by_user(chunk) || registry.hazard_held_by_leaver(chunk)
+    }
+
+    /// Whether the publisher's own user reads this chunk after sending it.
+    pub(crate) fn is_read_by_user(&self, chunk: u64) -> bool {
+        self.read_by_user.iter().any(|(_, read)| *read == chunk)
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use shoal_registry::{Registry, SlotId, SERVICE_DEPTH};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
+use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::responses::ResponseTable;
 use shoal_shm::ring::Writer;
 use shoal_shm::sync::AtomicU64;
@@ -21,11 +22,8 @@ use crate::values::error::{Error, Result};
 use crate::values::marked_response::mark;
 use crate::values::message::Outgoing;
 use crate::values::relayed::Related;
+use crate::writing::budget::{count_drop_of_oldest, share_rule, STEP};
 use crate::writing::sample::{no_memory, stride_for, Sample, Scratch};
-
-/// Responses of at least this many bytes are freed once they are read. Smaller ones stay until the client's next
-/// response.
-const LARGE: u64 = 32 << 10;
 
 /// The response rings of one service.
 pub(crate) struct Responses {
@@ -37,13 +35,16 @@ pub(crate) struct Responses {
     cache: Cache,
     /// The rings of clients that have gone. `remember` frees each once no reader uses the memory of its responses.
     closing: Vec<Writer>,
-    /// The clients whose rings have [`LARGE`] responses.
+    /// The clients whose rings have [`LARGE`] responses, which are freed once they are read. Smaller responses stay
+    /// until the client's next one.
     with_large: Vec<[u8; 16]>,
 }
 
 struct ClientRing {
     client: SlotId,
     ring: Option<(usize, Writer)>,
+    /// The ring may use this many bytes without asking the file system again.
+    granted: u64,
 }
 
 impl Responses {
@@ -72,7 +73,7 @@ impl Responses {
         // locates the ring.
         let (descriptor, hold) = (AtomicU64::new(0), &mut |chunk| registry.hazard_held_by_any(chunk));
         self.closing.retain_mut(|writer| !writer.close(&mut self.cache, &descriptor, hold));
-        self.clients.insert(client, ClientRing { client: slot, ring: None });
+        self.clients.insert(client, ClientRing { client: slot, ring: None, granted: STEP });
     }
 
     fn forget(&mut self, client: [u8; 16]) {
@@ -103,18 +104,19 @@ impl Responses {
             cell.map(|cell| registry.capabilities_of(cell.owner().0, cell.ctx_id())).unwrap_or_default()
         };
         let sample = Sample { message, size, related: Related::Request(mark(sequence, capabilities)) };
-        self.make_ring(context, client).map_err(|source| no_memory(sample.size, source))?;
-        self.free_read(registry);
-        match self.write(context, client, slot, &sample) {
-            Err(Error::Alloc { .. }) => {
-                context.reclaim_memory_for(size as u64);
-                self.free_read(registry);
-                self.write(context, client, slot, &sample)
+        let mut written = self.write(context, client, slot, &sample);
+        if is_full(&written) {
+            let mut search = context.room_for(size as u64 + self.growth_for(client));
+            while is_full(&written) && search.make_room() {
+                written = self.write(context, client, slot, &sample);
             }
-            written => written,
-        }?;
+        }
+        written?;
         let cell = hot_cell(registry, slot)?;
         unread::mark_after_commit(cell.pending(), class_bit(self.service));
+        if let Some(ClientRing { ring: Some((_, writer)), .. }) = self.clients.get_mut(&client) {
+            writer.offer(&self.cache, Route { sender: self.service.word(), addressee: slot.word() }, |_| false);
+        }
         let waker = registry.waker();
         waker.wake_named(cell.owner().0, names_to_ring(waker, slot));
         adaptive_spin::note_sent();
@@ -129,7 +131,7 @@ impl Responses {
     fn free_read(&mut self, registry: &Registry) {
         let bit = class_bit(self.service);
         self.with_large.retain(|client| {
-            let Some(ClientRing { client: slot, ring: Some((_, writer)) }) = self.clients.get_mut(client) else {
+            let Some(ClientRing { client: slot, ring: Some((_, writer)), .. }) = self.clients.get_mut(client) else {
                 return false;
             };
             let has_read = registry.hot(slot.index).is_none_or(|cell| is_drained(cell, bit));
@@ -143,15 +145,25 @@ impl Responses {
 
     fn write(&mut self, context: &Context, client: [u8; 16], slot: SlotId, sample: &Sample<'_>) -> Result<()> {
         let registry = context.registry();
+        self.make_ring(context, client).map_err(|source| no_memory(sample.size, source))?;
+        self.free_read(registry);
         let cell = hot_cell(registry, slot)?;
         let (Some(table), Some(known)) = (&self.table, self.clients.get_mut(&client)) else { return Ok(()) };
         let Some((index, writer)) = known.ring.as_mut() else { return Ok(()) };
         let drained = is_drained(cell, class_bit(self.service));
         writer.set_window(if drained { 1 } else { SERVICE_DEPTH });
-        let reserved = writer.reserve(&mut self.cache, sample.size).map_err(|source| no_memory(sample.size, source))?;
-        let prepared = sample.prepare(reserved, &mut self.cache, writer, &mut self.scratch)?;
         let reader = cell.owner().0;
         let hold = &mut |chunk| registry.hazard_held(reader, chunk);
+        if !drained && needed_for(writer, sample.size) > known.granted {
+            let share = share_of(registry, writer, sample.size);
+            while needed_for(writer, sample.size) > share && writer.kept() > 1 {
+                count_drop_of_oldest(registry, self.service, writer, &self.cache);
+                writer.retire_oldest(&mut self.cache, hold);
+            }
+            known.granted = share.min(needed_for(writer, sample.size) + STEP);
+        }
+        let reserved = writer.reserve(&mut self.cache, sample.size).map_err(|source| no_memory(sample.size, source))?;
+        let prepared = sample.prepare(reserved, &mut self.cache, writer, &mut self.scratch)?;
         let sent = table.commit(&mut self.cache, *index, |cache, head, ring| {
             prepared.commit(cache, writer, &self.scratch, head, ring, hold)
         });
@@ -159,6 +171,11 @@ impl Responses {
             self.with_large.push(client);
         }
         sent.map(|_| ())
+    }
+
+    /// How many bytes the client's ring needs for the slot of the next response.
+    fn growth_for(&self, client: [u8; 16]) -> u64 {
+        self.clients.get(&client).and_then(|known| known.ring.as_ref()).map_or(0, |(_, writer)| writer.growth())
     }
 
     /// Gives the client a ring and an entry in the table, unless the client has them already.
@@ -198,4 +215,20 @@ impl Responses {
         let cache = std::mem::replace(&mut self.cache, context.new_cache());
         Memory { cache, writers, table: self.table.take().map(|table| table.block()), queue: None, journal: None }
     }
+}
+
+fn is_full(written: &Result<()>) -> bool {
+    matches!(written, Err(Error::Alloc { source: AllocError::NoSpace { .. }, .. }))
+}
+
+/// How many bytes a ring uses with one more response of `size` bytes.
+fn needed_for(writer: &Writer, size: usize) -> u64 {
+    writer.kept_bytes() + writer.region_bytes() + writer.growth() + size as u64
+}
+
+/// How many bytes the unread responses to one client may take.
+#[cold]
+fn share_of(registry: &Registry, writer: &Writer, size: usize) -> u64 {
+    let owned = writer.kept_bytes() + writer.region_bytes();
+    registry.dir().space().map_or(u64::MAX, |found| share_rule(writer, size, true)(found, owned))
 }

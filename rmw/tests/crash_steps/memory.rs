@@ -1,13 +1,14 @@
-//! Processes that die while they make or remove files and directories.
+//! Processes that die while they make or remove files and directories, or free the memory of others.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use shoal_registry::{Registry, Usage};
 use shoal_test_support::TempDir;
 
 use super::scene::{options, root, Scene};
 use super::victim::{Stage, Victim};
-use crate::common::{context, depth, domain, files, node, publisher, send, subscription, take_all};
+use crate::common::{context, depth, domain, files, node, publisher, send, subscription, take_all, usage};
 
 /// A victim that creates its first file, then another one for a long sample, and then removes the second file.
 pub fn make_files(stage: &Stage) {
@@ -38,7 +39,8 @@ fn files_that_nothing_names_go_with_the_dead() {
         victim.expect("ready");
         victim.tell("go on");
         victim.dies();
-        assert_eq!(scene.files_of_the_dead().len(), 1, "{step}: its first file, and no other");
+        let segments = scene.files_of_the_dead().into_iter().filter(|name| !name.contains(".offers"));
+        assert_eq!(segments.count(), 1, "{step}: its first segment, and no other");
         scene.look_for_the_dead();
         assert_eq!(take_all(&reader), sent, "{step}");
         scene.is_clean_after_a_look(step);
@@ -90,5 +92,36 @@ fn a_directory_whose_maker_died_before_it_had_its_name_goes_with_the_last_one_ou
         let same = Registry::join(&options(root.clone(), 1)).expect("the same domain can be joined");
         drop((same, other));
         assert_eq!(directories(&root), Vec::<PathBuf>::new(), "pass {pass}: nothing is left");
+    }
+}
+
+/// A victim that frees what nobody will read.
+pub fn evict(stage: &Stage) {
+    let context = context(stage.domain);
+    stage.hear();
+    stage.arm();
+    context.free_unneeded_memory(Duration::ZERO);
+}
+
+#[test]
+fn the_owner_goes_on_beside_a_stopped_evictor_and_the_next_evictor_finishes_for_a_dead_one() {
+    const SIZE: usize = 4 << 20;
+    for step in ["eviction.claimed", "eviction.emptied"] {
+        let domain = domain();
+        let (own, other) = (context(domain), context(domain));
+        let camera = publisher(&node(&own, "camera"), "/t", depth(10));
+        let viewer = subscription(&node(&other, "viewer"), "/t", depth(10));
+        send(&camera, vec![1; SIZE]);
+        assert_eq!(take_all(&viewer).len(), 1);
+        let mut victim = Victim::start_to_stop(&root(), domain, "evictor", step);
+        victim.tell("evict");
+        victim.stops();
+        // These samples make the ring move, and none of them may get the claimed block.
+        let sent: Vec<_> = (2..=9).map(|number| vec![number; if number < 4 { SIZE } else { 8 }]).collect();
+        sent.iter().for_each(|body| assert!(send(&camera, body.clone()) > 0));
+        victim.dies_there();
+        other.free_unneeded_memory(Duration::ZERO);
+        assert!(usage(domain) < 3 * SIZE as u64, "{step}: {} bytes", usage(domain));
+        assert!(take_all(&viewer) == sent, "{step}");
     }
 }

@@ -28,6 +28,7 @@ const ROLES: &[Role] = &[
     ("blocked publisher", credit::fill_up),
     ("slow reader", credit::read_slowly),
     ("file maker", memory::make_files),
+    ("evictor", memory::evict),
     ("newcomer", memory::join),
     ("queue", working::produce),
     ("worker", working::claim_one),

@@ -30,16 +30,16 @@ pub fn process(domain: usize) -> Arc<Node> {
     node(&context(domain), "n")
 }
 
-fn film(camera: &Publisher, numbers: std::ops::RangeInclusive<u8>) {
+pub fn film(camera: &Publisher, numbers: std::ops::RangeInclusive<u8>) {
     numbers.for_each(|number| assert!(send(camera, vec![number; IMAGE]) > 0));
 }
 
 /// The first byte of each message that can be taken.
-fn numbers(subscription: &Subscription) -> Vec<u8> {
+pub fn numbers(subscription: &Subscription) -> Vec<u8> {
     take_all(subscription).iter().map(|body| body[0]).collect()
 }
 
-fn lost(subscription: &Subscription) -> u64 {
+pub fn lost(subscription: &Subscription) -> u64 {
     match subscription.event(EventKind::MessageLost).take() {
         Ok(Status::Counted(lost)) => lost.total,
         other => panic!("{other:?}"),
@@ -115,25 +115,25 @@ fn a_message_that_cannot_fit_costs_no_unread_one() {
     });
 }
 
-/// Publishes until the file system is full. The reader gets every image that was accepted.
-fn nothing_is_dropped(qos: Qos) {
+/// Publishes until a publish fails, which it must after `most` images. The reader gets every image that was accepted.
+fn nothing_is_dropped(qos: Qos, most: usize) {
     in_small_memory(|domain| {
         let camera = publisher(&process(domain), "/image", qos);
         let reader = subscription(&process(domain), "/image", qos);
         let fits = |number: &u8| camera.publish(&Bytes(vec![*number; IMAGE])).is_ok();
         let sent: Vec<u8> = (1..=20).take_while(fits).collect();
-        assert_eq!((sent.len(), numbers(&reader), lost(&reader)), (10, sent, 0));
+        assert_eq!((sent.len(), numbers(&reader), lost(&reader)), (most, sent, 0));
     });
 }
 
 #[test]
 fn history_is_never_dropped() {
-    nothing_is_dropped(latched(20));
+    nothing_is_dropped(latched(20), 10);
 }
 
 #[test]
 fn what_a_reliable_keep_all_reader_has_not_read_is_never_dropped() {
-    nothing_is_dropped(keep_all());
+    nothing_is_dropped(keep_all(), 3);
 }
 
 #[test]
@@ -141,9 +141,10 @@ fn a_keep_last_reader_does_not_stop_a_keep_all_publisher() {
     in_small_memory(|domain| {
         let camera = publisher(&process(domain), "/image", keep_all());
         let [recorder, _viewer] = [keep_all(), depth(100)].map(|qos| subscription(&process(domain), "/image", qos));
-        for first in (1..30).step_by(5) {
-            film(&camera, first..=first + 4);
-            assert_eq!(numbers(&recorder), Vec::from_iter(first..first + 5));
+        // Three images fill the publisher's share.
+        for first in (1..30).step_by(3) {
+            film(&camera, first..=first + 2);
+            assert_eq!(numbers(&recorder), Vec::from_iter(first..first + 3));
         }
     });
 }
@@ -193,6 +194,11 @@ fn the_last_messages_count_as_lost(size: usize, ends_with_its_context: bool) {
         send(&publisher(&process(domain), "/map", depth(1)), vec![1; SIZE - IMAGE]);
         assert_eq!((numbers(&viewer), lost(&viewer)), (vec![], count as u64));
     });
+}
+
+#[test]
+fn the_last_images_of_a_destroyed_publisher_count_as_lost() {
+    the_last_messages_count_as_lost(IMAGE, false);
 }
 
 #[test]

@@ -2,7 +2,9 @@
 
 use super::allocator::Arena;
 use super::block::{Block, MAX_SEGMENT};
+use super::entries::OwnEntry;
 use super::error::AllocError;
+use crate::offer::LARGE;
 use crate::segment::sys::page_size;
 use crate::sync::FIRST_SEGMENT;
 use std::sync::Arc;
@@ -39,6 +41,18 @@ impl Arena {
         block.ok_or(AllocError::TooLarge { asked: len as u64, most: MAX_SEGMENT })
     }
 
+    /// Like [`alloc`](Self::alloc). A large block also gets an entry, through which it can be offered.
+    pub(super) fn alloc_with_entry(&mut self, len: usize) -> Result<(Block, Option<OwnEntry>), AllocError> {
+        if rounded(len).is_none_or(|len| len < LARGE) {
+            return Ok((self.alloc(len)?, None));
+        }
+        self.usable()?;
+        // The entry comes first, because the block may take the last free page.
+        self.entries.reserve(&self.backing);
+        let block = self.alloc(len)?;
+        Ok((block, self.entries.take(block)))
+    }
+
     /// Takes a block from the free extent that fits best. If the file system is too full to reserve the pages of that
     /// extent again, takes the block from the best extent that has no holes (pages that were given back to the file
     /// system).
@@ -58,7 +72,7 @@ impl Arena {
     fn fill_holes(&mut self, block: Block) -> Result<(), AllocError> {
         for hole in self.pool.holes_under(block) {
             let segment = self.segments.get(&block.segment).ok_or(AllocError::Closed)?;
-            self.backing.fill(segment, hole)?;
+            self.backing.fill(block.segment, segment, hole)?;
             self.pool.filled(block.segment, hole);
         }
         Ok(())

@@ -2,6 +2,7 @@
 
 use super::backing::Backing;
 use super::block::Block;
+use super::entries::{Entries, OwnEntry};
 use super::error::AllocError;
 use super::pool::Pool;
 use crate::lock::fork_generation;
@@ -28,7 +29,10 @@ pub struct Arena {
     pub(super) generation: u32,
     closed: bool,
     /// The blocks that were passed to [`free_later`](Self::free_later), each with the time of that call.
-    pub(super) leaving: VecDeque<(Instant, Block)>,
+    pub(super) leaving: VecDeque<(Instant, Block, Option<OwnEntry>)>,
+    pub(super) entries: Entries,
+    /// The blocks that were freed while an evictor was at work on them.
+    pub(super) claimed: Vec<(Block, OwnEntry)>,
     pub(super) grace: Duration,
 }
 
@@ -57,6 +61,8 @@ impl Arena {
             generation: fork_generation(),
             closed: false,
             leaving: VecDeque::new(),
+            entries: Entries::default(),
+            claimed: Vec::new(),
             grace: GRACE,
         }
     }
@@ -105,8 +111,13 @@ impl Arena {
     /// published.
     pub fn close(&mut self) {
         let ours = self.generation == fork_generation();
-        for (&number, _) in self.segments.iter().filter(|_| ours) {
-            self.backing.remove(number);
+        if ours {
+            for &number in self.segments.keys() {
+                self.backing.remove(number);
+            }
+            for number in 0..self.entries.files() {
+                self.backing.remove_offers(number);
+            }
         }
         self.closed = true;
     }

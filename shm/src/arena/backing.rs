@@ -2,6 +2,7 @@
 
 use super::error::AllocError;
 use super::ranges::Range;
+use crate::offer;
 use crate::segment::{DomainDir, Segment};
 use std::io;
 use std::path::PathBuf;
@@ -33,11 +34,28 @@ impl Backing {
     pub(super) fn create(&mut self, number: u16, len: u64) -> Result<Segment, AllocError> {
         let bytes = usize::try_from(len).map_err(|_| AllocError::TooLarge { asked: len, most: usize::MAX as u64 })?;
         match self {
-            Backing::Files { dir, prefix } => Ok(Segment::create(dir, &format!("{prefix}.{number}"), bytes)?),
+            Backing::Files { dir, prefix } => {
+                let name = format!("{prefix}.{number}");
+                check_space(dir, &name, len)?;
+                Ok(Segment::create(dir, &name, bytes)?)
+            }
             Backing::Heap { left } => {
                 spend(left, len)?;
                 Ok(Segment::heap(bytes))
             }
+        }
+    }
+
+    /// A new file of offers. `None` for heap memory, and if the file cannot be created.
+    pub(super) fn create_offers(&self, number: usize) -> Option<Segment> {
+        let Backing::Files { dir, prefix } = self else { return None };
+        Segment::create_shared(dir, &offer::file_name(prefix, number), offer::file_len(number)).ok()
+    }
+
+    /// Unlinks a file of offers.
+    pub(super) fn remove_offers(&self, number: usize) {
+        if let Backing::Files { dir, prefix } = self {
+            let _ = dir.unlink(&offer::file_name(prefix, number));
         }
     }
 
@@ -50,9 +68,10 @@ impl Backing {
     }
 
     /// Reserves the pages of a hole again. A hole is a range whose pages were released to the file system.
-    pub(super) fn fill(&mut self, segment: &Segment, hole: Range) -> Result<(), AllocError> {
-        if let Backing::Heap { left } = self {
-            return spend(left, hole.len());
+    pub(super) fn fill(&mut self, number: u16, segment: &Segment, hole: Range) -> Result<(), AllocError> {
+        match self {
+            Backing::Heap { left } => return spend(left, hole.len()),
+            Backing::Files { dir, prefix } => check_space(dir, &format!("{prefix}.{number}"), hole.len())?,
         }
         let filled = segment.commit(hole.start as usize, hole.len() as usize);
         if filled.is_err() {
@@ -80,14 +99,21 @@ impl Backing {
     }
 }
 
+/// Fails early if a large reservation cannot succeed. The kernel would first take all free pages and then give them
+/// back, and meanwhile other processes would find the file system full.
+fn check_space(dir: &DomainDir, name: &str, len: u64) -> Result<(), AllocError> {
+    if len >= offer::LARGE && dir.space().is_some_and(|space| space.free < len) {
+        return Err(no_space(len, dir.path_of(name)));
+    }
+    Ok(())
+}
+
 /// Subtracts `len` bytes from the remaining budget of a heap backing, or fails like a full file system.
 fn spend(left: &mut u64, len: u64) -> Result<(), AllocError> {
-    let full = || AllocError::NoSpace {
-        needed: len,
-        what: "shared memory",
-        path: PathBuf::from("the heap"),
-        source: io::Error::from_raw_os_error(libc::ENOSPC),
-    };
-    *left = left.checked_sub(len).ok_or_else(full)?;
+    *left = left.checked_sub(len).ok_or_else(|| no_space(len, PathBuf::from("the heap")))?;
     Ok(())
+}
+
+fn no_space(needed: u64, path: PathBuf) -> AllocError {
+    AllocError::NoSpace { needed, what: "shared memory", path, source: io::Error::from_raw_os_error(libc::ENOSPC) }
 }

@@ -2,11 +2,14 @@
 
 use super::allocator::Arena;
 use super::block::Block;
+use super::entries::OwnEntry;
 use super::error::AllocError;
 use super::give_back::KEEP;
 use super::spares::Spares;
+use crate::offer::{Entry, Full, Sample, LARGE};
 use crate::segment::Segment;
 use crate::sync::{AtomicU64, Mutex};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A spare block that was not needed for this many nanoseconds goes back to the arena.
@@ -15,7 +18,8 @@ const PERIOD: u64 = 2_000_000_000;
 /// One endpoint's part of the arena of its context.
 ///
 /// A freed block stays here as a spare. So an endpoint that needs no more memory than before takes no lock that another
-/// endpoint may hold, makes no system call, and gets pages that are mapped already.
+/// endpoint may hold, makes no system call, and gets pages that are mapped already. Large spares are
+/// [offered](crate::offer) to other processes.
 ///
 /// Dropping a cache gives nothing back, because a forked child must not lock the arena: call [`shrink`](Self::shrink).
 #[derive(Debug)]
@@ -24,6 +28,8 @@ pub struct Cache {
     /// The segments in which the blocks are, sorted by number.
     segments: Vec<Mapped>,
     spares: Spares,
+    /// The entries of the large blocks, by segment and offset.
+    entries: BTreeMap<(u16, u64), OwnEntry>,
     in_use: u64,
     /// When the current [`PERIOD`] ends, in nanoseconds of the clock that the caller passes to `tidy`.
     period_ends: u64,
@@ -39,7 +45,14 @@ struct Mapped {
 impl Cache {
     /// A cache without blocks.
     pub fn new(arena: Arc<Mutex<Arena>>) -> Cache {
-        Cache { arena, segments: Vec::new(), spares: Spares::default(), in_use: 0, period_ends: 0 }
+        Cache {
+            arena,
+            segments: Vec::new(),
+            spares: Spares::default(),
+            entries: BTreeMap::new(),
+            in_use: 0,
+            period_ends: 0,
+        }
     }
 
     /// A block of at least `len` bytes: a spare, or else one from the arena.
@@ -48,9 +61,12 @@ impl Cache {
     /// The same as for [`Arena::alloc`].
     #[inline]
     pub fn alloc(&mut self, len: usize) -> Result<Block, AllocError> {
-        let block = match self.spares.take(len as u64) {
-            Some(block) => block,
-            None => self.alloc_slow(len)?,
+        let block = loop {
+            match self.spares.take(len as u64) {
+                Some(block) if self.withdraw(block) => break block,
+                Some(evicted) => self.give_back(vec![evicted]),
+                None => break self.alloc_slow(len)?,
+            }
         };
         self.in_use += block.len;
         Ok(block)
@@ -74,7 +90,10 @@ impl Cache {
 
     fn fetch(&mut self, len: usize) -> Result<Block, AllocError> {
         let mut arena = self.arena.lock();
-        let block = arena.alloc(len)?;
+        let (block, entry) = arena.alloc_with_entry(len)?;
+        if let Some(entry) = entry {
+            self.entries.insert((block.segment, block.offset), entry);
+        }
         match self.find(block.segment) {
             Ok(at) => self.segments[at].blocks += 1,
             Err(at) => {
@@ -91,13 +110,50 @@ impl Cache {
     pub fn free(&mut self, block: Block) {
         self.in_use -= block.len;
         self.spares.put(block);
+        if let Some(entry) = self.entry(block) {
+            entry.offer_spare::<Full>(None);
+        }
+    }
+
+    /// Offers a block that holds a sample, if the block is large. `sent_at` is in ns of CLOCK_MONOTONIC.
+    #[inline]
+    pub fn offer(&self, block: Block, sample: Sample, sent_at: u64) {
+        if let Some(entry) = self.entry(block) {
+            entry.offer_sample::<Full>(sample, sent_at);
+        }
+    }
+
+    /// Notes that the sample in a block is retired, although the block cannot be freed yet.
+    pub fn retired(&self, block: Block) {
+        if let Some(entry) = self.entry(block) {
+            entry.retired::<Full>();
+        }
+    }
+
+    /// Ends the offer of a block. Returns false if another process has evicted the block.
+    #[inline]
+    pub fn withdraw(&self, block: Block) -> bool {
+        self.entry(block).is_none_or(Entry::withdraw::<Full>)
+    }
+
+    /// Whether another process has evicted a block.
+    pub fn is_evicted(&self, block: Block) -> bool {
+        self.entry(block).is_some_and(Entry::is_evicted)
+    }
+
+    #[inline]
+    fn entry(&self, block: Block) -> Option<Entry<'_>> {
+        if block.len < LARGE {
+            return None;
+        }
+        self.entries.get(&(block.segment, block.offset))?.get()
     }
 
     /// Hands a block to [`Arena::free_later`].
     pub fn free_later(&mut self, block: Block) {
         self.in_use -= block.len;
-        self.forget(block);
-        self.arena.lock().free_later(block);
+        let entry = self.forget(block);
+        self.arena.lock().free_offered_later(block, entry);
     }
 
     /// Gives back the spares that were not needed for two seconds, unless all spares together are small. `now` is a
@@ -122,21 +178,34 @@ impl Cache {
         if blocks.is_empty() {
             return;
         }
-        blocks.iter().for_each(|&block| self.forget(block));
+        let entries: Vec<_> = blocks.iter().map(|&block| self.forget(block)).collect();
         let mut arena = self.arena.lock();
-        blocks.into_iter().for_each(|block| arena.free(block));
+        for (block, entry) in blocks.into_iter().zip(entries) {
+            arena.free_offered(block, entry);
+        }
         arena.tidy();
     }
 
-    /// Stops tracking a block. Drops the reference to its segment with the segment's last block, so that the arena can
-    /// close the file.
-    fn forget(&mut self, block: Block) {
-        self.spares.forget(block.len);
-        let Ok(at) = self.find(block.segment) else { return };
-        self.segments[at].blocks -= 1;
-        if self.segments[at].blocks == 0 {
-            self.segments.remove(at);
+    /// Gives the free memory of the arena back to the file system, if there are more than `most` bytes of it. No other
+    /// process can free that memory.
+    pub fn limit_idle(&self, most: u64) {
+        let mut arena = self.arena.lock();
+        if arena.idle() > most {
+            arena.trim();
         }
+    }
+
+    /// Stops tracking a block. Drops the reference to its segment with the segment's last block, so that the arena can
+    /// close the file. Returns the block's entry.
+    fn forget(&mut self, block: Block) -> Option<OwnEntry> {
+        self.spares.forget(block.len);
+        if let Ok(at) = self.find(block.segment) {
+            self.segments[at].blocks -= 1;
+            if self.segments[at].blocks == 0 {
+                self.segments.remove(at);
+            }
+        }
+        self.entries.remove(&(block.segment, block.offset))
     }
 
     #[inline]

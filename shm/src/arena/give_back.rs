@@ -2,6 +2,11 @@
 
 use super::allocator::Arena;
 use super::block::Block;
+use super::entries::OwnEntry;
+use super::ranges::Range;
+use crate::futex::Deadline;
+use crate::offer::{Entry, Full, TakenBack};
+use crate::segment::sys::page_size;
 use std::time::Instant;
 
 /// Free memory of up to this many bytes is kept: releasing it is not worth a system call.
@@ -20,6 +25,25 @@ impl Arena {
         debug_assert!(known, "{block:?} is not in use");
     }
 
+    /// Frees a block that may be offered. A block that an evictor has claimed is freed when the evictor has finished.
+    pub(super) fn free_offered(&mut self, block: Block, entry: Option<OwnEntry>) {
+        let Some(entry) = entry else { return self.free(block) };
+        match entry.get().map_or(TakenBack::Claimed, Entry::take_back::<Full>) {
+            TakenBack::Claimed => return self.claimed.push((block, entry)),
+            TakenBack::Whole => self.free(block),
+            TakenBack::Empty => {
+                self.free(block);
+                let page = page_size() as u64;
+                let pages =
+                    Range { start: block.offset.next_multiple_of(page), end: (block.offset + block.len) / page * page };
+                if pages.start < pages.end {
+                    self.pool.punched(block.segment, pages);
+                }
+            }
+        }
+        self.entries.give(entry);
+    }
+
     /// Frees a block after a delay: its content stays intact for one second. The first call to the arena after that
     /// second frees the block.
     ///
@@ -28,20 +52,39 @@ impl Arena {
     /// it. If its pages had gone back to the file system by then, the read would take a new page, and on a full file
     /// system it would end in SIGBUS.
     pub fn free_later(&mut self, block: Block) {
+        self.free_offered_later(block, None);
+    }
+
+    /// Like [`free_later`](Self::free_later). After the delay other processes may evict the block, because an idle
+    /// owner makes no further call.
+    pub(super) fn free_offered_later(&mut self, block: Block, entry: Option<OwnEntry>) {
         self.free_due();
-        self.leaving.push_back((Instant::now(), block));
+        if let Some(entry) = entry.as_ref().and_then(OwnEntry::get) {
+            entry.offer_spare::<Full>(Some(Deadline::after(self.grace).nanos()));
+        }
+        self.leaving.push_back((Instant::now(), block, entry));
     }
 
     /// How many bytes are in blocks that were passed to [`free_later`](Self::free_later) and are not freed yet.
     pub fn leaving(&self) -> u64 {
-        self.leaving.iter().map(|(_, block)| block.len).sum()
+        self.leaving.iter().map(|(_, block, _)| block.len).sum()
     }
 
-    /// Frees the blocks from [`free_later`](Self::free_later) whose delay has passed.
+    /// Frees the blocks from [`free_later`](Self::free_later) whose delay has passed, and those with which an evictor
+    /// has finished.
     pub(super) fn free_due(&mut self) {
-        while let Some(&(_, block)) = self.leaving.front().filter(|(since, _)| since.elapsed() >= self.grace) {
-            self.leaving.pop_front();
-            self.free(block);
+        for (block, entry) in std::mem::take(&mut self.claimed) {
+            self.free_offered(block, Some(entry));
+        }
+        let due = self.leaving.iter().take_while(|(since, ..)| since.elapsed() >= self.grace).count();
+        // An evictor may be about to retire a sample in the old region of a ring.
+        if due == 0 || self.entries.may_touch_a_ring() {
+            return;
+        }
+        for _ in 0..due {
+            if let Some((_, block, entry)) = self.leaving.pop_front() {
+                self.free_offered(block, entry);
+            }
         }
     }
 
@@ -51,6 +94,11 @@ impl Arena {
         if self.pool.idle() > KEEP && self.usable().is_ok() {
             self.give_back(KEEP / 2);
         }
+    }
+
+    /// How many free bytes still have their pages.
+    pub fn idle(&self) -> u64 {
+        self.pool.idle()
     }
 
     /// Releases all free memory to the file system: unlinks the entirely free segments except the first, and releases

@@ -14,11 +14,12 @@
 //! # Invariants
 //! - The free extents of a segment are disjoint, start at multiples of 64, and never touch: freeing merges neighbours.
 //! - Holes consist of whole pages. They are disjoint, never touch, and are inside free extents.
-//! - A block has no hole. All its pages are reserved in the file system, so writing to it cannot fail.
+//! - A block has no hole, unless it was [offered](crate::offer) and evicted. So writing to a block that is not offered
+//!   cannot fail.
 //!
 //! # Files, lowest first
 //! `block` and `error` (what callers see), `ranges` and `pool` (which bytes are free), `backing` (where segments come
-//! from), `allocator` (the [`Arena`] itself), `give_back` (freeing), `allocate`; `spares` and `cache` (the blocks of
+//! from), `entries` (which let other processes free large blocks), `allocator` (the [`Arena`] itself), `give_back` (freeing), `allocate`; `spares` and `cache` (the blocks of
 //! one endpoint).
 
 mod allocate;
@@ -26,6 +27,7 @@ mod allocator;
 mod backing;
 mod block;
 mod cache;
+mod entries;
 mod error;
 mod give_back;
 mod pool;

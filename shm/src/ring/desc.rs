@@ -144,6 +144,11 @@ impl ChunkRef {
         u64::from(owner_ctx) << 48 | self.0 & CHUNK
     }
 
+    /// Whether a hazard word has the [`id`](Self::id) of a chunk of this context.
+    pub fn is_id_of(id: u64, owner_ctx: u16) -> bool {
+        ChunkRef::checked(id).is_some_and(|chunk| chunk.id(owner_ctx) == id)
+    }
+
     /// Whether a hazard word has the [`id`](Self::id) of a chunk in this segment of this context.
     pub fn is_id_in(id: u64, owner_ctx: u16, segment: u16) -> bool {
         ChunkRef::checked(id).is_some_and(|chunk| chunk.segment() == segment && chunk.id(owner_ctx) == id)

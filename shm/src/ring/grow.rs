@@ -29,6 +29,18 @@ impl<S: Strength> Writer<S> {
         self.next_log2().map_or(0, |log2_capacity| (self.stride as u64) << log2_capacity)
     }
 
+    /// Moves the ring to the smallest region with room for the kept samples and the next one, if that is smaller.
+    ///
+    /// # Errors
+    /// There is no memory for the smaller region. Nothing has changed.
+    pub fn shrink(&mut self, arena: &mut impl Memory, desc: &AtomicU64) -> Result<(), AllocError> {
+        let log2_capacity = (self.chunks.len() + 1).next_power_of_two().ilog2().max(FIRST_LOG2);
+        if self.region.is_some_and(|region| log2_capacity < region.log2_capacity) {
+            self.grow_slow(arena, desc, log2_capacity)?;
+        }
+        Ok(())
+    }
+
     /// The base-2 logarithm of the capacity that the ring needs for the next sample. `None` if the ring has a free
     /// slot.
     #[inline]
@@ -49,6 +61,7 @@ impl<S: Strength> Writer<S> {
             arena.free(block);
             return Err(too_large(self.stride << log2_capacity, 1 << 34));
         };
+        self.withdraw_offers(arena);
         self.prepare(arena, block, log2_capacity);
         crash_point!("ring.region_prepared");
         // ORDERING(ring.move): Release: a reader that sees the descriptor sees the copied slots. Pairs with

@@ -1,6 +1,7 @@
 //! How the writer of a ring or of a table gets memory.
 
 use crate::arena::{AllocError, Arena, Block, Cache};
+use crate::offer::Sample;
 use crate::segment::Segment;
 use crate::sync::AtomicU64;
 use std::sync::Arc;
@@ -16,6 +17,14 @@ pub trait Memory {
     /// the block at once, which is enough for heap memory.
     fn free_later(&mut self, block: Block) {
         self.free(block);
+    }
+    /// Lets other processes [evict](crate::offer) a block that holds a sample. The default offers nothing.
+    fn offer(&self, _block: Block, _sample: Sample, _sent_at: u64) {}
+    /// Notes that the sample in a block is retired, although the block cannot be freed yet.
+    fn retired(&self, _block: Block) {}
+    /// Ends the offer of a block. Returns false if another process has evicted the block.
+    fn withdraw(&self, _block: Block) -> bool {
+        true
     }
     /// The words of a block that [`alloc`](Memory::alloc) gave.
     fn words(&self, block: Block) -> &[AtomicU64];
@@ -61,6 +70,19 @@ impl Memory for Cache {
 
     fn free_later(&mut self, block: Block) {
         Cache::free_later(self, block);
+    }
+
+    #[inline]
+    fn offer(&self, block: Block, sample: Sample, sent_at: u64) {
+        Cache::offer(self, block, sample, sent_at);
+    }
+
+    fn retired(&self, block: Block) {
+        Cache::retired(self, block);
+    }
+
+    fn withdraw(&self, block: Block) -> bool {
+        Cache::withdraw(self, block)
     }
 
     #[inline]

@@ -80,7 +80,8 @@
 //!    chunk waits in the writer's *limbo* list. No reader can validate it any more.
 //! 7. To grow, the writer prepares the new region completely: it copies the slots of kept samples and marks the others
 //!    as retired or never used. Then it stores the descriptor, executes a fence, and frees the old region. A reader
-//!    that was reading the old region finds the descriptor changed, and checks again.
+//!    that was reading the old region finds the descriptor changed, and checks again. A ring shrinks in the same way.
+//! 8. The one exception to rule 1: another process may retire a sample that the writer has [offered](crate::offer).
 //!
 //! # When the writer's process dies
 //! - Before the state is even: the slot stays odd forever. The head says n - 1, so nobody asks for n.
@@ -98,7 +99,7 @@
 //!
 //! # Files, lowest first
 //! `desc` and `slot` (the words), `memory` and `segments` (the traits through which writer and reader get memory),
-//! `strength` (the fences); the writer: `writer` (its state), `reservation`, `grow`, `retire`, `commit`; the reader:
+//! `strength` (the fences); the writer: `writer` (its state), `reservation`, `offering`, `grow`, `retire`, `commit`; the reader:
 //! `edge` (heads), `payload`, `reader`.
 
 mod commit;
@@ -106,6 +107,7 @@ mod desc;
 mod edge;
 mod grow;
 mod memory;
+mod offering;
 mod payload;
 mod reader;
 mod reservation;
@@ -118,6 +120,7 @@ mod writer;
 pub use desc::{ChunkRef, RingDesc, MAX_STRIDE};
 pub use edge::{generation_after_commit, head_after_registering, heads_at_once, newest, plausible};
 pub use memory::Memory;
+pub(crate) use offering::retire_for_owner;
 pub use payload::{InlineBuf, Loan, Payload};
 pub use reader::{preview, read, read_loan, read_meta, read_size, Preview, ReadError};
 pub use reservation::{Body, Reservation};

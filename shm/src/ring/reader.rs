@@ -14,7 +14,7 @@ use crate::hazard::{Announcement, HazardSlot};
 use crate::sync::{AtomicU64, Ordering};
 
 /// How often a reader retries because the ring has moved. No ring moves that often: each move doubles the capacity,
-/// which is at most 2^31.
+/// which is at most 2^31, or follows a shortage of memory.
 const MAX_MOVES: usize = 32;
 
 /// Why a sample was not read.

@@ -57,9 +57,11 @@ impl<S: Strength> Writer<S> {
     }
 
     fn free_or_keep(&mut self, arena: &mut impl Memory, block: Block, hazard_held: &mut dyn FnMut(u64) -> bool) {
-        match self.is_held(block, hazard_held) {
-            true => self.limbo.push(block),
-            false => arena.free(block),
+        if self.is_held(block, hazard_held) {
+            arena.retired(block);
+            self.limbo.push(block);
+        } else {
+            arena.free(block);
         }
     }
 

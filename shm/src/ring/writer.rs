@@ -35,6 +35,10 @@ pub struct Writer<S = Full> {
     pub(super) kept_bytes: u64,
     /// Chunks of retired samples that a reader may still be reading.
     pub(super) limbo: Vec<Block>,
+    /// The samples up to this one need no further call of [`offer`](Writer::offer).
+    pub(super) offered: u64,
+    /// When the last sample was sent, in ns of CLOCK_MONOTONIC.
+    pub(super) last_sent_at: u64,
     strength: PhantomData<S>,
 }
 
@@ -60,6 +64,8 @@ impl<S: Strength> Writer<S> {
             chunks: VecDeque::new(),
             kept_bytes: 0,
             limbo: Vec::new(),
+            offered: 0,
+            last_sent_at: 0,
             strength: PhantomData,
         }
     }
@@ -82,6 +88,16 @@ impl<S: Strength> Writer<S> {
     /// How many bytes the chunks of the samples that are not retired take.
     pub fn kept_bytes(&self) -> u64 {
         self.kept_bytes
+    }
+
+    /// The chunk of each sample that is not retired, oldest first. `None` for an inline sample.
+    pub fn chunks(&self) -> impl Iterator<Item = Option<Block>> + '_ {
+        self.chunks.iter().copied()
+    }
+
+    /// How many bytes the slots take.
+    pub fn region_bytes(&self) -> u64 {
+        self.region.map_or(0, |region| region.block.len)
     }
 
     /// The last committed sequence number. 0 before the first one.

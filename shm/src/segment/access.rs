@@ -80,7 +80,7 @@ impl Access {
             (Access::Owner | Access::User(_), Sharing::Written) => 0o600,
             (Access::Group(_), Sharing::Written) => 0o660,
             (Access::Owner | Access::User(_), Sharing::Read) => 0o400,
-            (Access::Group(_), Sharing::Read) => 0o440,
+            (Access::Group(_), Sharing::Read) => 0o460,
         }
     }
 
@@ -104,8 +104,8 @@ fn overflow(setting: &str) -> u32 {
 /// What other processes of a domain do with a file.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Sharing {
-    /// Other processes only read the file. Its mode has no write permission, so even its owner cannot open it for
-    /// writing again (root can).
+    /// Other processes only read the file, unless they have to free its pages. Its user can then add the write
+    /// permission. The other members of a group cannot, so they have it from the start.
     Read,
     /// Other processes read and write the file.
     Written,

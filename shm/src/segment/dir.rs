@@ -159,7 +159,7 @@ impl DomainDir {
     }
 
     /// Gives the pages of the large files that `is_wanted` picks back to the file system. Removing a file does that
-    /// only when no process maps it any more. The files of another member of a group keep their pages.
+    /// only when no process maps it any more.
     pub fn empty_files(&self, is_wanted: impl Fn(&str) -> bool) {
         // If a step fails, the kernel frees the pages when the last process unmaps the file.
         let _ = sys::each_name(&self.dir, &mut |name| {
@@ -171,12 +171,20 @@ impl DomainDir {
 
     fn empty_file(&self, name: &str) -> Option<()> {
         sys::stat_at(&self.dir, name).ok().filter(|found| found.st_blocks > SMALL_FILE_BLOCKS)?;
-        let (file, found) = self.open_file(name, libc::O_RDONLY).ok()?;
-        // Segment files have no write permission, so add it before opening the file for writing.
-        file.set_permissions(Permissions::from_mode(self.access.file_mode(Sharing::Written))).ok()?;
+        let (file, found) = self.open_segment_to_write(name)?;
         // Punch a hole instead of truncating the file: truncation would cause SIGBUS in a reader that is reading a
         // slot.
-        sys::punch(&self.open_file(name, libc::O_WRONLY).ok()?.0, 0, found.len()).ok()
+        sys::punch(&file, 0, found.len()).ok()
+    }
+
+    /// Opens a segment in order to free its pages. The user who owns the file has no write permission, and adds it.
+    pub(crate) fn open_segment_to_write(&self, name: &str) -> Option<(File, Metadata)> {
+        if let Ok(opened) = self.open_file(name, libc::O_RDWR) {
+            return Some(opened);
+        }
+        let (file, _) = self.open_file(name, libc::O_RDONLY).ok()?;
+        file.set_permissions(Permissions::from_mode(self.access.file_mode(Sharing::Written))).ok()?;
+        self.open_file(name, libc::O_RDWR).ok()
     }
 
     /// Removes the directory if it is empty, and then the user's directory above it if that is empty. Also removes the

@@ -41,6 +41,20 @@ impl Segment {
         Segment::create_with(dir, name, len, len, Sharing::Read)
     }
 
+    /// Like [`create`](Self::create), for a file to which other processes may write.
+    pub(crate) fn create_shared(dir: &DomainDir, name: &str, len: usize) -> Result<Segment, CreateError> {
+        Segment::create_with(dir, name, len, len, Sharing::Written)
+    }
+
+    /// Maps all of another context's segment for writing, in order to evict a block. `None` if that fails.
+    pub(crate) fn open_to_evict(dir: &DomainDir, name: &str) -> Option<Segment> {
+        let (file, found) = dir.open_segment_to_write(name)?;
+        let len = usize::try_from(found.len()).ok()?;
+        let map = Mapping::with_holes(&file, len, Protection::ReadWrite).ok()?;
+        let memory = Memory::Mapped { map, file, path: dir.path_of(name) };
+        Some(Segment { memory, len, file_len: AtomicUsize::new(len) })
+    }
+
     /// Creates an empty file that may grow to `len` bytes: [`commit`](Self::commit) makes it longer. Other processes
     /// may write to it ([`open_rw`](Self::open_rw), [`open_growing`](Self::open_growing)).
     ///

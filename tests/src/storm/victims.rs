@@ -19,13 +19,14 @@ use std::time::Duration;
 pub type Victim = (&'static str, fn(&VictimProcess));
 
 /// All kinds of victims.
-pub const VICTIMS: [Victim; 27] = [
+pub const VICTIMS: [Victim; 28] = [
     ("publisher", |v| v.publish("/v/flow", Qos::default(), 64, |_| 100)),
     ("latched publisher", |v| v.publish("/v/latched", super::talk::deep_latched(), 64, |_| 100)),
     ("large chunks", |v| v.publish("/v/flow", Qos::default(), 64, |random| 300 + random as usize % 100_000)),
     ("KEEP_ALL publisher", |v| v.publish("/v/all", keep_all(), 256, |random| 24 + random as usize % 1000)),
     ("growing ring", |v| v.publish("/v/latched", Qos { depth: 400, ..super::talk::deep_latched() }, 500, |_| 24)),
     ("bursts that nobody reads", VictimProcess::burst),
+    ("evictor", VictimProcess::evict),
     ("blocked publisher", VictimProcess::block),
     ("lender", VictimProcess::lend),
     ("worker", VictimProcess::work),
@@ -110,13 +111,23 @@ impl VictimProcess {
         }
     }
 
+    /// Frees the memory that nobody will read, its own and that of all other processes.
+    fn evict(&self) {
+        let (context, node) = self.talk.start();
+        let publisher = self.talk.publisher(&node, "/nobody", Qos::default());
+        for number in 1..=40 {
+            self.talk.send(&publisher, Mark { life: self.number, number }, 64 << 10);
+            context.free_unneeded_memory(Duration::ZERO);
+        }
+    }
+
     /// Publishes until there is no more room, then lets the reader make room.
     fn block(&self) {
         let (_context, node) = self.talk.start();
         let topic = format!("/blocked{}", self.home());
         let reader = self.talk.subscription(&node, &topic, keep_all());
         let publisher = self.talk.publisher(&node, &topic, keep_all());
-        // Use large messages, because a publisher blocks only when 256 MiB are in flight.
+        // Use large messages, because a publisher may block only when 256 MiB are in flight.
         let message = Message::new(Mark { life: self.number, number: 1 }, 4 << 20);
         let mut row = 0;
         while publisher.publish(&message).is_ok() {

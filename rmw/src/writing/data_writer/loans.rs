@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::ptr::NonNull;
+use std::time::Duration;
 
 use shoal_shm::ring::ChunkRef;
 
@@ -9,19 +10,30 @@ use super::{Content, DataWriter, WriterState};
 use crate::values::error::{Error, Result};
 use crate::values::loanable::not_on_loan;
 use crate::values::message::Stamp;
-use crate::writing::budget::RingMemory;
+use crate::values::space;
 use crate::writing::lent::Lent;
 use crate::writing::sample::no_memory;
+
+/// A publisher lends this many messages at a time even from the file system's reserve.
+const LOANS_IN_RESERVE: usize = 3;
 
 impl DataWriter {
     /// Lends memory for a body of `size` bytes, which starts on a cache line. The memory is not cleared.
     pub(crate) fn borrow_loan(&self, size: usize) -> Result<Lent> {
         let _using = self.context.using()?;
         let state = &mut *self.state.lock();
-        let (offer, promise) = (&self.offer, self.promise(&state.mode));
-        let WriterState { writer, cache, budget, readers, loans, .. } = state;
-        let mut memory = RingMemory { context: &self.context, offer, promise, writer, cache, readers, budget };
-        let mut reserved = memory.reserve_chunk(size).map_err(|source| no_memory(size, source))?;
+        let (owned, lent) = (state.cache.bytes(), state.loans.len() + state.readers.read_by_user.len());
+        let mut reserved = self.memory(state, size).0.reserve_chunk().map_err(|source| no_memory(size, source))?;
+        let WriterState { writer, cache, loans, .. } = state;
+        if lent >= LOANS_IN_RESERVE && cache.bytes() > owned && !self.has_reserve() {
+            writer.abandon(cache, reserved);
+            cache.shrink(0);
+            return Err(Error::Other(format!(
+                "no room to lend {size} bytes: this publisher has lent {lent} messages already, and less than a quarter \
+                 of the file system of {} is free; publish or return them, or make it larger (docker run --shm-size)",
+                self.context.registry().dir().path().display()
+            )));
+        }
         let at = reserved.body(cache).and_then(|mut body| NonNull::new(body.as_mut_ptr()));
         match at {
             Some(at) => Ok(loans.begin(at, reserved)),
@@ -30,6 +42,16 @@ impl DataWriter {
                 Err(Error::Other(format!("the memory for a message of {size} bytes is not mapped")))
             }
         }
+    }
+
+    /// Whether the file system's reserve is free, at least after evicting what nobody will read.
+    #[cold]
+    fn has_reserve(&self) -> bool {
+        let is_short = || self.context.registry().dir().space().is_some_and(space::is_short);
+        if is_short() {
+            self.context.free_unneeded_memory(Duration::ZERO);
+        }
+        !is_short()
     }
 
     /// The loan of the memory at this address.
@@ -89,10 +111,18 @@ impl DataWriter {
         if self.context.registry().is_forked() {
             return;
         }
+        let using = self.context.using();
         let state = &mut *self.state.lock();
+        let kept = state.readers.read_by_user.iter().find(|(loan, _)| *loan == lent.number()).map(|(_, chunk)| *chunk);
         state.readers.read_by_user.retain(|(loan, _)| *loan != lent.number());
         if let Some(reserved) = state.loans.end(lent) {
             state.writer.abandon(&mut state.cache, reserved);
+        } else if let (Some(chunk), Ok(_using)) = (kept, using) {
+            // The publisher may stay idle from now on, so the chunk is offered at once.
+            state.writer.offer_again(chunk);
+            let (mut memory, _) = self.memory(state, 0);
+            memory.reclaim();
+            memory.offer_samples();
         }
     }
 }

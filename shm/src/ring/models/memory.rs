@@ -3,8 +3,8 @@
 
 use super::super::edge::newest;
 use super::super::grow::FIRST_LOG2;
-use super::super::testing::{body, Bench, Cell, OWNER};
-use super::super::{Full, Memory, Payload, ReadError, Segments, SlotMeta, Strength, Writer};
+use super::super::testing::{body, id_of, Bench, Cell, OWNER};
+use super::super::{retire_for_owner, Full, Memory, Payload, ReadError, Segments, SlotMeta, Strength, Writer};
 use super::{ModelReader, Unpublished, WeakAnnounced, WeakRetired, NOT_THERE};
 use crate::arena::{AllocError, Arena, Block};
 use crate::model;
@@ -46,6 +46,38 @@ model! {
             "the reader's full fence": || payload_reuse::<Full, WeakAnnounced>(Ordering::Acquire) => Witness::RACE,
             "the writer's full fence": || payload_reuse::<WeakRetired, Full>(Ordering::Acquire) => Witness::RACE,
         ],
+    }
+}
+
+/// Another process evicts a sample while a reader reads its chunk, and while the writer may retire it too.
+fn eviction<E: Strength>() {
+    const SIZE: usize = 56;
+    let mut bench: Bench = Bench::on_heap((64 << FIRST_LOG2) + 64, 64, 1);
+    bench.publish(1, SIZE).expect("room");
+    let reader = ModelReader::of(&bench);
+    let (pages, ring) = (Arc::new(Witness::default()), bench.writer.region.expect("a region").block);
+    let (theirs, cell, segment) = (pages.clone(), bench.cell.clone(), bench.pool.segment.clone());
+    let chunk = id_of(bench.writer.chunks().flatten().next().expect("a chunk"));
+    let evictor = thread::spawn(move || {
+        let slot = segment.words(ring.offset as usize + 64, 1).expect("the slot of sample 1");
+        retire_for_owner::<E>(slot.first(), 1);
+        if !cell.held(chunk, Ordering::Acquire) {
+            theirs.write();
+        }
+    });
+    let writer = thread::spawn(move || bench.writer.retire_all(&mut bench.pool, &mut |_| true));
+    let found = reader.read::<Full, _>(1, |_, _| pages.read());
+    assert!(matches!(found, Ok(()) | Err(ReadError::Lapped)), "{found:?}");
+    evictor.join().expect("the evictor");
+    writer.join().expect("the writer");
+}
+
+model! {
+    an_announced_payload_is_not_evicted {
+        edges: ["hazard.reuse"],
+        claim: "no other process frees the pages of a chunk under a reader",
+        scenes: [eviction::<Full>],
+        twins: ["the evictor's full fence": eviction::<WeakRetired> => Witness::RACE],
     }
 }
 

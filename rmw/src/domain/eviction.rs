@@ -1,0 +1,132 @@
+//! Taking memory from the contexts of a domain, whether they work, are idle, are stopped or have ended.
+//!
+//! Each context [offers](shoal_shm::offer) its large blocks. This module chooses among them: first the blocks that
+//! nobody will read, the longest unused first; then unread samples, always the oldest one of the longest queue.
+
+use std::collections::{HashMap, VecDeque};
+use std::rc::Rc;
+
+use shoal_registry::{Registry, SlotId};
+use shoal_shm::eviction::Offers;
+use shoal_shm::offer::{Offer, Route};
+
+use crate::domain::interest::{Interest, Interests};
+use crate::domain::peers::Peers;
+use crate::values::clock::mono_ns;
+
+/// A block that may be evicted.
+struct Candidate {
+    offers: Rc<Offers>,
+    entry: usize,
+    offer: Offer,
+}
+
+/// The unread samples of one route, oldest first.
+#[derive(Default)]
+struct Queue {
+    samples: VecDeque<Candidate>,
+    bytes: u64,
+}
+
+/// The blocks that could be evicted at one moment.
+pub(super) struct Evictable<'a> {
+    registry: &'a Registry,
+    /// The blocks that nobody will read, the longest unused first.
+    unneeded: Vec<Candidate>,
+    unread: HashMap<Route, Queue>,
+    /// The bytes of the blocks that readers hold or that other processes are evicting, which may be free soon.
+    busy: u64,
+}
+
+impl<'a> Evictable<'a> {
+    /// Finds the blocks that were last used at least `unused_for` nanoseconds ago.
+    pub(super) fn find(registry: &'a Registry, peers: &Peers, unused_for: u64) -> Self {
+        let mut all = Vec::new();
+        for offers in registry.owners().flat_map(|(index, id)| Offers::of(registry.dir(), index, id)).map(Rc::new) {
+            all.extend(offers.read().map(|(entry, offer)| Candidate { offers: offers.clone(), entry, offer }));
+        }
+        let latest = mono_ns().saturating_sub(unused_for);
+        all.retain(|candidate| candidate.offer.used_at <= latest);
+        all.sort_by_key(|Candidate { offer, .. }| (offer.used_at, offer.sample.map(|sample| sample.sequence)));
+        let mut found = Self { registry, unneeded: Vec::new(), unread: HashMap::new(), busy: 0 };
+        let mut interests = Interests::new(registry, peers);
+        for candidate in all {
+            found.add(candidate, &mut interests);
+        }
+        found
+    }
+
+    fn add(&mut self, candidate: Candidate, interests: &mut Interests<'_>) {
+        let Offer { len, sample, .. } = candidate.offer;
+        let evictor = candidate.offer.evictor();
+        // A dead evictor has made the decision already.
+        let interest = sample.filter(|_| evictor.is_none()).map_or(Interest::None, |sample| interests.of(&sample));
+        if interest == Interest::Promised {
+            return;
+        }
+        let is_held =
+            candidate.offers.chunk_id(&candidate.offer).is_some_and(|id| self.registry.hazard_held_by_any(id));
+        if is_held || evictor.is_some_and(|evictor| self.registry.is_evictor_alive(evictor)) {
+            self.busy = self.busy.saturating_add(len);
+        } else if let Some(sample) = sample.filter(|_| interest == Interest::Unread) {
+            let queue = self.unread.entry(sample.route).or_default();
+            queue.bytes = queue.bytes.saturating_add(len);
+            queue.samples.push_back(candidate);
+        } else {
+            self.unneeded.push(candidate);
+        }
+    }
+
+    /// The bytes of the unread samples.
+    pub(super) fn unread_bytes(&self) -> u64 {
+        self.unread.values().fold(0, |sum, queue| sum.saturating_add(queue.bytes))
+    }
+
+    /// The bytes that may be free soon.
+    pub(super) fn busy_bytes(&self) -> u64 {
+        self.busy
+    }
+
+    /// Evicts blocks that nobody will read, until the file system has `wanted` free bytes.
+    pub(super) fn evict_unneeded(&mut self, wanted: u64) {
+        for candidate in std::mem::take(&mut self.unneeded) {
+            if free_bytes(self.registry) >= wanted {
+                return;
+            }
+            self.evict(&candidate);
+        }
+    }
+
+    /// Evicts unread samples, until the file system has `wanted` free bytes.
+    pub(super) fn evict_unread(&mut self, wanted: u64) {
+        while free_bytes(self.registry) < wanted {
+            let Some((&route, longest)) = self.unread.iter_mut().max_by_key(|(_, queue)| queue.bytes) else { return };
+            let Some(oldest) = longest.samples.pop_front() else {
+                self.unread.remove(&route);
+                continue;
+            };
+            longest.bytes = longest.bytes.saturating_sub(oldest.offer.len);
+            if self.evict(&oldest) {
+                self.count_drop(route);
+            }
+        }
+    }
+
+    fn evict(&self, Candidate { offers, entry, offer }: &Candidate) -> bool {
+        let registry = self.registry;
+        offers.evict(registry.dir(), *entry, offer, registry.evictor(), |id| registry.hazard_held_by_any(id))
+    }
+
+    /// Shows the drop to `shoal why` at once. The readers count their losses when they take.
+    fn count_drop(&self, route: Route) {
+        let sender = SlotId::of_word(route.sender).filter(|slot| self.registry.slot_state(*slot).is_some());
+        if let Some(record) = sender.and_then(|slot| self.registry.record(slot)) {
+            record.dropped();
+        }
+    }
+}
+
+/// How many bytes the domain's file system has left.
+pub(super) fn free_bytes(registry: &Registry) -> u64 {
+    registry.dir().space().map_or(u64::MAX, |space| space.free)
+}

@@ -1,0 +1,112 @@
+//! Who still wants a sample of any endpoint in the domain. A process asks this before it evicts the sample.
+
+use std::collections::HashMap;
+
+use shoal_registry::{Durability, Found, History, Kind, Registry, Reliability, SlotId, SlotState, TopicHash};
+use shoal_shm::credit::read_by;
+use shoal_shm::offer::{Route, Sample};
+use shoal_shm::ring;
+
+use crate::domain::marks::{class_bit, is_drained};
+use crate::domain::matching::{is_lossless, kept};
+use crate::domain::peers::{PeerViews, Peers};
+
+/// How much a sample is wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Interest {
+    /// Every reader has read the sample, or is gone.
+    None,
+    /// A reader may not have read the sample, and would count it as lost.
+    Unread,
+    /// The sample is history, or a reliable KEEP_ALL subscription has not read it.
+    Promised,
+}
+
+/// What the readers of one route want.
+#[derive(Clone, Copy)]
+struct Wanted {
+    /// The samples after this one are promised. The number never has to be lowered: history only moves on, and a
+    /// subscription that joins later starts at the history or at the head.
+    promised_after: u64,
+    is_unread: bool,
+}
+
+const UNWANTED: Wanted = Wanted { promised_after: u64::MAX, is_unread: false };
+
+/// Answers for samples whose offers were read before this value was created. Their writers had marked all readers by
+/// then.
+pub(super) struct Interests<'a> {
+    registry: &'a Registry,
+    peers: &'a Peers,
+    known: HashMap<Route, Wanted>,
+}
+
+impl<'a> Interests<'a> {
+    pub(super) fn new(registry: &'a Registry, peers: &'a Peers) -> Self {
+        Self { registry, peers, known: HashMap::new() }
+    }
+
+    pub(super) fn of(&mut self, sample: &Sample) -> Interest {
+        let wanted = self.known.get(&sample.route).copied().unwrap_or_else(|| self.find(sample.route));
+        self.known.insert(sample.route, wanted);
+        if sample.sequence > wanted.promised_after {
+            Interest::Promised
+        } else if wanted.is_unread {
+            Interest::Unread
+        } else {
+            Interest::None
+        }
+    }
+
+    fn find(&self, route: Route) -> Wanted {
+        let Some(sender) = SlotId::of_word(route.sender).filter(|slot| self.registry.slot_state(*slot).is_some())
+        else {
+            return UNWANTED;
+        };
+        match SlotId::of_word(route.addressee) {
+            Some(client) => self.by_client(sender, client),
+            // A sender that cannot be read keeps everything.
+            None => self.by_all_readers(sender).unwrap_or(Wanted { promised_after: 0, is_unread: true }),
+        }
+    }
+
+    fn by_client(&self, service: SlotId, client: SlotId) -> Wanted {
+        let is_behind = self.registry.hot(client.index).is_some_and(|cell| !is_drained(cell, class_bit(service)));
+        Wanted { is_unread: is_behind && self.registry.slot_state(client).is_some(), ..UNWANTED }
+    }
+
+    fn by_all_readers(&self, sender: SlotId) -> Option<Wanted> {
+        let (detail, cell) = (self.registry.detail(sender)?, self.registry.hot(sender.index)?);
+        let readers = if detail.kind == Kind::Client { Kind::Service } else { Kind::Subscription };
+        // A journal has the promised samples on disk.
+        let makes_promises = readers == Kind::Subscription && !cell.qos().is_journaled();
+        let mut wanted = UNWANTED;
+        // History ends with its publisher.
+        let is_closed = self.registry.slot_state(sender) == Some(SlotState::Closed);
+        if makes_promises && !is_closed && detail.qos.durability == Durability::TransientLocal {
+            let history = kept(detail.qos.history, detail.qos.depth);
+            wanted.promised_after = ring::newest(cell.head()).saturating_sub(history.into());
+        }
+        // As for the writer after a commit: a reader that this search does not find starts after the offered samples.
+        let topic = TopicHash::of(&detail.name);
+        self.registry.readers_after_commit(topic);
+        self.registry.for_each_matching(&[readers], topic, cell.match_key(), &mut |reader| {
+            if is_drained(reader.hot, class_bit(sender)) {
+                return;
+            }
+            let requested = reader.hot.qos();
+            let keeps_all = requested.reliability() == Reliability::Reliable && requested.history() == History::KeepAll;
+            if makes_promises && keeps_all && is_lossless(&detail.qos) {
+                wanted.promised_after = wanted.promised_after.min(self.acknowledged(sender, &reader));
+            } else {
+                wanted.is_unread = true;
+            }
+        });
+        Some(wanted)
+    }
+
+    fn acknowledged(&self, publisher: SlotId, reader: &Found<'_>) -> u64 {
+        let mut views = PeerViews::new(reader.hot.ctx_id());
+        read_by(&views.memory(self.peers), reader.hot.ack_table(), publisher.word()).unwrap_or(0)
+    }
+}

@@ -1,0 +1,107 @@
+//! Making room in a full file system, at the least cost to readers.
+
+use std::time::Duration;
+
+use shoal_registry::{JoinOptions, Registry, Unread};
+
+use crate::domain::closed::ClosedWriters;
+use crate::domain::eviction::{free_bytes, Evictable};
+use crate::domain::peers::Peers;
+
+/// Each attempt asks for this many bytes more than the one before, because blocks are rounded up to whole pages.
+const MARGIN: u64 = 16 << 10;
+
+/// How often a call makes room, although others keep taking that room or holding the blocks.
+const ATTEMPTS: u64 = 50;
+
+/// How long a call sleeps before it checks again for blocks that others are reading or evicting.
+const PAUSE: Duration = Duration::from_millis(2);
+
+/// The search of one call for shared memory.
+pub(crate) struct RoomSearch<'a> {
+    registry: &'a Registry,
+    peers: &'a Peers,
+    closed: &'a ClosedWriters,
+    /// The options with which the context has joined its domain.
+    joined: &'a JoinOptions,
+    size: u64,
+    attempts: u64,
+    is_hopeless: bool,
+}
+
+impl<'a> RoomSearch<'a> {
+    pub(super) fn new(
+        registry: &'a Registry,
+        peers: &'a Peers,
+        closed: &'a ClosedWriters,
+        joined: &'a JoinOptions,
+        size: u64,
+    ) -> Self {
+        Self { registry, peers, closed, joined, size, attempts: 0, is_hopeless: false }
+    }
+
+    /// Frees memory after an allocation has failed. Returns whether the caller should try the allocation again.
+    #[cold]
+    pub(crate) fn make_room(&mut self) -> bool {
+        if self.is_hopeless || self.attempts == ATTEMPTS {
+            return false;
+        }
+        self.attempts += 1;
+        self.registry.report_shortage();
+        self.free_ended(Unread::Keep);
+        // Without a size limit, the file system has refused for another reason, such as a quota.
+        let can_fit = self.registry.dir().space().is_some_and(|space| self.size < space.total);
+        self.is_hopeless = !can_fit || !self.evict(self.size + self.attempts * MARGIN);
+        // The last try finds the room that is there without the margin.
+        true
+    }
+
+    /// Evicts until `wanted` bytes are free. Returns false if that cannot succeed.
+    fn evict(&self, wanted: u64) -> bool {
+        let fits_with = |more: u64| free_bytes(self.registry).saturating_add(more) >= wanted;
+        if fits_with(0) {
+            return true;
+        }
+        let mut evictable = Evictable::find(self.registry, self.peers, 0);
+        evictable.evict_unneeded(wanted);
+        if self.attempts == 1 && !fits_with(0) {
+            self.evict_in_other_domains(wanted);
+        }
+        let unread = evictable.unread_bytes();
+        if !fits_with(unread) {
+            self.free_ended(Unread::Evict);
+        }
+        // No unread sample is evicted for a message that would not fit anyway.
+        if fits_with(unread) {
+            evictable.evict_unread(wanted);
+            return true;
+        }
+        if !fits_with(unread.saturating_add(evictable.busy_bytes())) {
+            return false;
+        }
+        std::thread::sleep(PAUSE);
+        true
+    }
+
+    /// Evicts what nobody will read in the other domains of this user or group, which share the file system. Joining a
+    /// domain whose processes were all killed removes its files.
+    fn evict_in_other_domains(&self, wanted: u64) {
+        let Some(Ok(entries)) = self.registry.dir().path().parent().map(std::fs::read_dir) else { return };
+        let names = entries.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+        for domain in names.filter(|name| *name != self.joined.domain) {
+            if free_bytes(self.registry) >= wanted {
+                return;
+            }
+            // Nothing can be done about a domain that cannot be joined.
+            let Ok(other) = Registry::join(&JoinOptions { domain, ..self.joined.clone() }) else { continue };
+            other.sweep_now();
+            Evictable::find(&other, &Peers::new(other.dir().clone()), 0).evict_unneeded(wanted);
+        }
+    }
+
+    /// Frees the memory of dead processes, and of this context's destroyed endpoints.
+    fn free_ended(&self, unread: Unread) {
+        self.registry.sweep_with(unread);
+        self.closed.collect(unread);
+    }
+}

@@ -1,0 +1,78 @@
+//! The owner's files of [offers](crate::offer): which entries are free, and a handle to the entry of one block.
+
+use super::backing::Backing;
+use super::block::Block;
+use crate::lock::fork_generation;
+use crate::offer::{entry_at, Entry, Full, Location, ENTRY_WORDS, MAX_FILES};
+use crate::segment::Segment;
+use std::sync::Arc;
+
+/// The entry of one block. Using it needs no lock of the arena.
+#[derive(Debug)]
+pub(super) struct OwnEntry {
+    file: Arc<Segment>,
+    index: usize,
+    generation: u32,
+}
+
+impl OwnEntry {
+    /// `None` in a forked child, whose parent still uses the block.
+    #[inline]
+    pub(super) fn get(&self) -> Option<Entry<'_>> {
+        if self.generation != fork_generation() {
+            return None;
+        }
+        entry_in(&self.file, self.index)
+    }
+}
+
+fn entry_in(file: &Segment, index: usize) -> Option<Entry<'_>> {
+    entry_at(file.words(0, file.len() / 8)?, index)
+}
+
+fn count_in(file: &Segment) -> usize {
+    file.len() / 8 / ENTRY_WORDS
+}
+
+/// All entries of an arena.
+#[derive(Debug, Default)]
+pub(super) struct Entries {
+    files: Vec<Arc<Segment>>,
+    /// The file and the index of each entry that no block has.
+    free: Vec<(Arc<Segment>, usize)>,
+}
+
+impl Entries {
+    /// Makes sure that an entry is free, if the file system allows that.
+    pub(super) fn reserve(&mut self, backing: &Backing) {
+        if !self.free.is_empty() || self.files.len() == MAX_FILES {
+            return;
+        }
+        let Some(file) = backing.create_offers(self.files.len()).map(Arc::new) else { return };
+        self.free.extend((0..count_in(&file)).rev().map(|index| (file.clone(), index)));
+        self.files.push(file);
+    }
+
+    /// Gives a free entry to a block. `None`: the block cannot be offered.
+    pub(super) fn take(&mut self, block: Block) -> Option<OwnEntry> {
+        let (file, index) = self.free.pop()?;
+        entry_in(&file, index)?.describe(Location { segment: block.segment, offset: block.offset }, block.len);
+        Some(OwnEntry { file, index, generation: fork_generation() })
+    }
+
+    /// Frees an entry that the owner has taken back.
+    pub(super) fn give(&mut self, entry: OwnEntry) {
+        self.free.push((entry.file, entry.index));
+    }
+
+    /// Whether an evictor may still store into a slot of one of the arena's rings.
+    pub(super) fn may_touch_a_ring(&self) -> bool {
+        let mut all = self.files.iter().flat_map(|file| (0..count_in(file)).filter_map(|index| entry_in(file, index)));
+        all.any(Entry::may_touch_a_ring::<Full>)
+    }
+
+    /// How many files the entries take.
+    pub(super) fn files(&self) -> usize {
+        self.files.len()
+    }
+}

@@ -1,0 +1,85 @@
+//! The evictor's side of [offers](crate::offer): reading the offers of a context, and freeing one of its blocks.
+
+use crate::crash_point;
+use crate::offer::{self, entry_at, Entry, Full, Offer, MAX_FILES};
+use crate::ring::{self, ChunkRef};
+use crate::segment::{DomainDir, Segment};
+
+/// One file of a context's offers.
+pub struct Offers {
+    /// The context's id, as it is written in the names of its files.
+    context: String,
+    /// The context's index, by which hazards name its chunks.
+    index: u16,
+    file: Segment,
+}
+
+impl Offers {
+    /// Opens the files of the context with this index and id. Most contexts have none.
+    pub fn of(dir: &DomainDir, index: u16, id: u64) -> impl Iterator<Item = Offers> + '_ {
+        (0..MAX_FILES).map_while(move |number| {
+            let context = format!("{id:016x}");
+            let file = Segment::open_rw(dir, &offer::file_name(&context, number), offer::file_len(number)).ok()?;
+            Some(Offers { context, index, file })
+        })
+    }
+
+    fn entry(&self, number: usize) -> Option<Entry<'_>> {
+        entry_at(self.file.words(0, self.file.len() / 8)?, number)
+    }
+
+    /// The blocks that are offered or claimed, each with the number of its entry.
+    pub fn read(&self) -> impl Iterator<Item = (usize, Offer)> + '_ {
+        let entries = (0..).map_while(|number| self.entry(number)).enumerate();
+        entries.filter_map(|(number, entry)| Some((number, entry.read::<Full>()?)))
+    }
+
+    /// The id by which a hazard names the block of an offer.
+    pub fn chunk_id(&self, offer: &Offer) -> Option<u64> {
+        ChunkRef::pack(offer.block.segment, offer.block.offset).map(|chunk| chunk.id(self.index))
+    }
+
+    /// Gives the pages of a block back to the file system, unless its entry has changed since `offer` was read.
+    /// `evictor` identifies the caller. `is_held` gets a chunk's id, and returns whether any reader announces it.
+    ///
+    /// Returns whether the block's content is gone. If a reader has just announced the block, the sample is retired,
+    /// but its pages stay.
+    pub fn evict(
+        &self,
+        dir: &DomainDir,
+        number: usize,
+        offer: &Offer,
+        evictor: u32,
+        is_held: impl Fn(u64) -> bool,
+    ) -> bool {
+        self.try_evict(dir, number, offer, evictor, is_held).is_some()
+    }
+
+    fn try_evict(
+        &self,
+        dir: &DomainDir,
+        number: usize,
+        offer: &Offer,
+        evictor: u32,
+        is_held: impl Fn(u64) -> bool,
+    ) -> Option<()> {
+        // Everything that can fail comes before the claim.
+        let open = |segment: u16| Segment::open_to_evict(dir, &format!("{}.{segment}", self.context));
+        let (entry, chunk, pages) = (self.entry(number)?, self.chunk_id(offer)?, open(offer.block.segment)?);
+        let region;
+        let mut slot = None;
+        if let Some(sample) = offer.sample {
+            region = open(sample.slot.segment)?;
+            slot = Some(region.words(usize::try_from(sample.slot.offset).ok()?, 1)?.first()?);
+        }
+        if !entry.claim::<Full>(offer, evictor) {
+            return None;
+        }
+        crash_point!("eviction.claimed");
+        ring::retire_for_owner::<ring::Full>(slot, offer.sample.map_or(0, |sample| sample.sequence));
+        let is_empty = !is_held(chunk) && pages.punch(offer.block.offset as usize, offer.len as usize);
+        crash_point!("eviction.emptied");
+        entry.finish::<Full>(offer, is_empty);
+        Some(())
+    }
+}
