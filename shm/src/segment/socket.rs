@@ -69,7 +69,7 @@ pub fn receive_files<const N: usize>(socket: impl AsFd) -> io::Result<Option<[Fi
     if rights.header.cmsg_level != libc::SOL_SOCKET || rights.header.cmsg_type != libc::SCM_RIGHTS {
         return Ok(None);
     }
-    let count = (0..=N).find(|count| rights.header.cmsg_len == Rights::<N>::len(*count) as _).unwrap_or(0);
+    let count = (0..=N).find(|count| rights.header.cmsg_len as u64 == Rights::<N>::len(*count) as u64).unwrap_or(0);
     // SAFETY: the kernel has opened this many descriptors for this process, and nothing else owns them.
     let files: Vec<File> = rights.descriptors[..count].iter().map(|fd| unsafe { File::from_raw_fd(*fd) }).collect();
     Ok(files.try_into().ok())
