@@ -8,6 +8,9 @@ use shoal_rmw::Qos;
 use std::fs::File;
 use std::path::Path;
 
+/// Whether a filter keeps a message, by the number of its file and its topic.
+type Keeps = fn(usize, &str) -> bool;
+
 /// Copies a file with its metadata records and the messages that `keeps`, as `mcap filter` does.
 fn filter(from: &Path, to: &Path, options: WriteOptions, keeps: impl Fn(&mcap::Message<'_>) -> bool) {
     let bytes = std::fs::read(from).expect("the file");
@@ -37,8 +40,7 @@ fn each_message_of_a_filtered_split_bag_is_read_once() {
         recorder.ask("split");
     }
     recorder.finish();
-    // What each filter keeps, by the number of the file and the topic.
-    let filters: [(fn(usize, &str) -> bool, _); 4] = [
+    let filters: [(Keeps, _); 4] = [
         (|_, _| true, [0..3, 0..9]),
         (|_, topic| topic == "/odom", [0..0, 0..9]),
         (|_, topic| topic != "/frames", [0..3, 0..9]),
