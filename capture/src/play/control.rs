@@ -50,7 +50,7 @@ pub(super) enum Item {
     Topic(Box<Topic>),
     /// Playback begins at this log time, at the start or in a loop. `None`: at the first message.
     Begin(Option<u64>),
-    /// Playback continues at this log time, after a seek.
+    /// Playback continues at this log time, after a seek or in the next episode of the recording.
     Jump(u64),
     Message {
         topic: usize,

@@ -9,10 +9,14 @@ use crate::read::bag::Bag;
 use crate::read::merge::Merge;
 use crate::read::message::Message;
 use crate::read::topics::Topics;
+use crate::record::report::CLOCK_RESETS;
 use crate::topic::overrides;
 
 /// The most damage reports that the user sees. Further ones are only counted.
 const MOST_TROUBLES: usize = 10;
+
+/// A step back of more than this many nanoseconds begins another episode. Files of one episode may overlap a little.
+const MAX_OVERLAP_NS: u64 = 50_000_000;
 
 /// Reads the messages of bags in time order, and queues them for the player.
 pub(super) struct Prefetcher {
@@ -29,6 +33,10 @@ pub(super) struct Prefetcher {
     messages: u64,
     /// No round has reached the end of the bag yet. Damage is reported only in the first round.
     is_first_round: bool,
+    /// The recorder's clock was set back, so the log times begin again in a later file.
+    has_episodes: bool,
+    /// The log time of the last message that this round has queued.
+    queued_time: u64,
 }
 
 /// The player has ended, or the user has sought another time.
@@ -53,8 +61,21 @@ impl Prefetcher {
         }
         checks::spares_journals(&bags, &merge.topics, options)?;
         let ((start, until), options) = (checks::span(options, times)?, options.clone());
-        let (topics, troubles, messages, is_first_round) = (0, 0, 0, true);
-        Ok((Prefetcher { options, merge, control, start, until, topics, troubles, messages, is_first_round }, times))
+        let mut metadata = bags.iter().filter_map(|bag| bag.metadata.as_ref());
+        let prefetcher = Prefetcher {
+            options,
+            merge,
+            control,
+            start,
+            until,
+            topics: 0,
+            troubles: 0,
+            messages: 0,
+            is_first_round: true,
+            has_episodes: metadata.any(|found| !found.at("custom_data").at(CLOCK_RESETS).text().is_empty()),
+            queued_time: 0,
+        };
+        Ok((prefetcher, times))
     }
 
     /// Reads until the player has ended.
@@ -97,6 +118,7 @@ impl Prefetcher {
     fn round(&mut self, start: u64) -> Queued {
         self.merge.topics.start = start;
         self.merge.rewind();
+        self.queued_time = 0;
         let mut latched = Latched::default();
         loop {
             let next = self.merge.next().filter(|message| message.time <= self.until);
@@ -120,7 +142,12 @@ impl Prefetcher {
     fn play(&mut self, messages: impl IntoIterator<Item = Message>, start: u64) -> Queued {
         for Message { topic, time, data, .. } in messages {
             self.messages += 1;
-            self.push(Item::Message { topic, time: time.max(start), data })?;
+            let time = time.max(start);
+            let step_back = std::mem::replace(&mut self.queued_time, time).saturating_sub(time);
+            if self.has_episodes && step_back > MAX_OVERLAP_NS {
+                self.push(Item::Jump(time))?;
+            }
+            self.push(Item::Message { topic, time, data })?;
         }
         Ok(())
     }

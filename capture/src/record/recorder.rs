@@ -12,7 +12,7 @@ use super::disk::answer;
 use super::intake::Intake;
 use super::options::RecordOptions;
 use super::output::Output;
-use super::report::{End, Event, Losses, OnEvent, Progress, Report};
+use super::report::{End, Event, Losses, OnEvent, Progress, Report, CLOCK_RESETS};
 use super::services::{self, RecorderHandle};
 use crate::error::Result;
 use crate::file::chunk::Chunk;
@@ -41,6 +41,8 @@ pub struct Recorder {
     /// The losses that the bag lists, and when they were counted.
     losses: Losses,
     counted: Instant,
+    /// How many resets of the clock the bag lists.
+    resets: u64,
     begun: Instant,
     reported: Instant,
     // Dropped last, because the subscriptions belong to the node and its context.
@@ -74,6 +76,7 @@ impl Recorder {
             black_box,
             losses: Losses::default(),
             counted: now,
+            resets: 0,
             begun: now,
             reported: now,
             options,
@@ -263,11 +266,13 @@ impl Recorder {
         Ok(())
     }
 
-    /// Counts the losses, and stores them in the bag at once, so that the bag has them even if the recorder is killed.
+    /// Counts the losses and the resets of the clock, and stores them in the bag at once, so that the bag has them even
+    /// if the recorder is killed.
     fn count_losses(&mut self, on_event: OnEvent<'_>) -> Result<()> {
         self.counted = Instant::now();
         let losses = self.intake.losses();
-        if losses == self.losses {
+        let resets = self.intake.clock.episode();
+        if losses == self.losses && resets == self.resets {
             return Ok(());
         }
         for topic in losses.dropped.keys().filter(|topic| !self.losses.dropped.contains_key(*topic)) {
@@ -275,6 +280,8 @@ impl Recorder {
         }
         let mut notes = self.options.custom_data.clone();
         notes.extend(losses.notes());
+        notes.extend((resets > 0).then(|| (CLOCK_RESETS.into(), resets.to_string())));
+        self.resets = resets;
         self.control.set_losses(losses.clone());
         self.losses = losses;
         self.output.bag.set_notes(notes.into_iter().collect())

@@ -9,6 +9,9 @@ use std::time::Duration;
 const DROPPED: &str = "dropped ";
 const FAILED: &str = "not recorded ";
 
+/// The key under which `custom_data` says how often the recorder's clock was set back.
+pub(crate) const CLOCK_RESETS: &str = "clock resets";
+
 /// The callback that receives the recorder's events.
 pub(super) type OnEvent<'a> = &'a mut dyn FnMut(Event);
 

@@ -27,8 +27,8 @@ impl Reporter {
                 let clock = if *is_simulated { "/clock" } else { "the wall clock" };
                 self.print(&format!("{clock} went back, so later messages go to another file"));
             }
-            _ if self.quiet => {}
             Event::Saved { path, reason } => self.print(&format!("saved {} because {reason}", path.display())),
+            _ if self.quiet => {}
             Event::Joined { topic, type_name, is_defined } => {
                 let note = if *is_defined { "" } else { ", whose definition is not installed here" };
                 self.print(&format!("records {topic} ({type_name}{note})"));

@@ -185,6 +185,23 @@ fn a_snapshot_begins_with_the_latched_values_of_its_start_also_after_a_reset() {
 }
 
 #[test]
+fn the_player_sets_its_clock_back_for_each_episode() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let scan = robot.publisher("/scan", Qos::default());
+    let mut recorder = robot.record_on_command(&["/scan", "--use-sim-time"]);
+    let seconds = [5, 6, 7, 5, 6];
+    for (number, second) in (0..).zip(seconds) {
+        publish(&time, second..second + 1);
+        publish(&scan, number..number + 1);
+    }
+    recorder.finish();
+    let ticks = robot.clock();
+    assert_eq!(robot.played("/scan", &["bag", "--lock-step", "--clock", "1"]), [0, 1, 2, 3, 4]);
+    assert_eq!(std::iter::from_fn(|| ticks.take()).collect::<Vec<_>>(), seconds);
+}
+
+#[test]
 fn a_latched_message_of_a_pause_is_played_although_the_file_was_split_meanwhile() {
     let robot = Robot::new();
     let mode = robot.publisher("/mode", latched(1));
