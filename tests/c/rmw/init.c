@@ -197,8 +197,8 @@ static void both_warn(
   expected_words = words;
   warnings = 0;
   rcutils_logging_set_output_handler(count_warnings);
-  rmw_publisher_t * publisher = rmw_create_publisher(world->node, TEXT, "/t", &profile, &offered);
-  rmw_subscription_t * subscription = rmw_create_subscription(world->node, TEXT, "/t", &profile, &requested);
+  rmw_publisher_t * publisher = rmw_create_publisher(world->node, type_of(TEXT), "/t", &profile, &offered);
+  rmw_subscription_t * subscription = rmw_create_subscription(world->node, type_of(TEXT), "/t", &profile, &requested);
   rcutils_logging_set_output_handler(usual);
   CHECK(warnings == 2);
   OK(rmw_destroy_subscription(world->node, subscription));
