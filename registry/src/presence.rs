@@ -71,7 +71,7 @@ pub(crate) fn enter(o: &JoinOptions) -> Result<Entered, JoinError> {
     let mut is_out_of_reach = false;
     loop {
         let path = match try_enter(o, is_out_of_reach)? {
-            Attempt::In(entered) => return Ok(entered),
+            Attempt::In(entered) => return Ok(*entered),
             Attempt::Again(path) => path,
             Attempt::OutOfReach(path) if is_out_of_reach => return Err(JoinError::Removed { path }),
             Attempt::OutOfReach(_) => {
@@ -90,7 +90,7 @@ pub(crate) fn enter(o: &JoinOptions) -> Result<Entered, JoinError> {
 }
 
 enum Attempt {
-    In(Entered),
+    In(Box<Entered>),
     /// Another process is creating or removing the domain with this directory.
     Again(PathBuf),
     /// The domain with this directory has survivors, which this process cannot join.
@@ -135,7 +135,7 @@ fn try_enter(o: &JoinOptions, may_split: bool) -> Result<Attempt, JoinError> {
     match found {
         Ok(Some((map, beacon))) => {
             beacon.light();
-            Ok(Attempt::In(Entered { dir, lock, map, beacon, arrival }))
+            Ok(Attempt::In(Box::new(Entered { dir, lock, map, beacon, arrival })))
         }
         Ok(None) => again(),
         Err(e) => {
@@ -165,7 +165,7 @@ fn join_survivors(dir: DomainDir) -> Result<Attempt, JoinError> {
     }
     let segment = Segment::reopen(&registry, dir.path_of(FILE), HEADER_LEN, REGISTRY_LEN)?;
     Ok(match check(&dir, &lock, segment)? {
-        Some(map) => Attempt::In(Entered { dir, lock, map, beacon, arrival: Arrival::Joined }),
+        Some(map) => Attempt::In(Box::new(Entered { dir, lock, map, beacon, arrival: Arrival::Joined })),
         None => Attempt::Again(path),
     })
 }
