@@ -91,8 +91,10 @@ def _duty_of_history(combination: Combination, later: int) -> Duty:
     if not combination.has_lasting_publisher:
         return Duty.OPTIONAL
     if later >= qos_depth(combination):
-        # The tools ask for all history, and a journal has more than the publisher's depth.
-        return Duty.OPTIONAL if combination.is_tool or combination.reader == "filtered" else Duty.FORBIDDEN
+        # The reader's depth has room for an older message if a newer one is rejected or lost. A tool has no depth.
+        may_lose = bool(combination.bridges) and _duty_of_kept(combination, Phase.TROUBLE, later) is not Duty.REQUIRED
+        has_room = combination.is_tool or combination.reader == "filtered" or may_lose
+        return Duty.OPTIONAL if has_room else Duty.FORBIDDEN
     if not combination.bridges:
         return Duty.REQUIRED
     return _duty_of_kept(combination, Phase.BEFORE, later)
