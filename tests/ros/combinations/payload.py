@@ -21,7 +21,8 @@ def _head(number: int, size: int) -> bytes:
 def make(number: int, size: int) -> bytes:
     # The length of the pattern is a prime, so a block that is moved by a power of two does not look right.
     pattern = random.Random(number).randbytes(4099)
-    return (_head(number, size) + pattern * (size // len(pattern) + 1))[:size]
+    repeats, rest = divmod(size - SMALLEST, len(pattern))
+    return b"".join([_head(number, size), *[pattern] * repeats, pattern[:rest]])
 
 
 def has_intact_head(number: int, data: bytes) -> bool:

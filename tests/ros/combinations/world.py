@@ -21,6 +21,9 @@ LINK_TIMEOUT = 2
 
 ZENOH_PORT = 7447
 
+#: Makes a program reuse the memory of large messages, which saves most of its page faults.
+KEEP_HEAP = "GLIBC_TUNABLES=glibc.malloc.mmap_threshold=33554432:glibc.malloc.trim_threshold=268435456"
+
 
 class World:
     def __init__(self, combination: Combination, options: argparse.Namespace, folder: Path) -> None:
@@ -107,8 +110,8 @@ class World:
     def stock_library(self, function: str, *arguments: Any) -> Any:
         """Calls a function of `bags.py`, which has the stock MCAP library."""
         if not self.bag_tool:
-            line = ["env", "-C", str(Path(__file__).parents[1]), self.options.readers, "-m", "combinations.bags"]
-            self.bag_tool = self.start(self.robot, "mcap", line)
+            line = ["env", "-C", str(Path(__file__).parents[1]), KEEP_HEAP, self.options.readers]
+            self.bag_tool = self.start(self.robot, "mcap", [*line, "-m", "combinations.bags"])
         return self.bag_tool.ask(json.dumps([function, *arguments]))
 
     def kill_bridge(self) -> Callable[[], None]:
