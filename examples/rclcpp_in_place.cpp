@@ -21,15 +21,17 @@ constexpr uint32_t kPoints = 500000;
 void scan(const rclcpp::Node::SharedPtr & node)
 {
   auto publisher = node->create_publisher<PointCloud2>("points", rclcpp::SensorDataQoS());
-  auto cloud = shoal::in_place_message<PointCloud2>(publisher, 0);
+  PointCloud2 layout;
+  sensor_msgs::PointCloud2Modifier(layout).setPointCloud2FieldsByString(1, "xyz");
+  auto cloud = shoal::zero_copy_message(publisher);
+  cloud.assign(layout);
   cloud->header.frame_id = "lidar";
-  sensor_msgs::PointCloud2Modifier(*cloud.operator->()).setPointCloud2FieldsByString(1, "xyz");
   cloud->height = 1;
   cloud->width = kPoints;
   cloud->row_step = kPoints * cloud->point_step;
   rclcpp::WallRate rate(std::chrono::milliseconds(100));
   for (float turn = 0; rclcpp::ok(); turn += 1, rate.sleep()) {
-    cloud.resize(cloud->row_step);
+    cloud.next_frame(cloud->row_step);
     for (auto x = cloud.iterator<sensor_msgs::PointCloud2Iterator<float>>("x"); x != x.end(); ++x) {
       x[0] = x[1] = x[2] = turn;
     }

@@ -1,6 +1,5 @@
 /// \file shoal_message.hpp
-/// A message whose array `data` is written directly into shared memory, for a publisher of the RMW API. Nodes of rclcpp
-/// get such a message from shoal::in_place_message() of shoal_rclcpp.hpp.
+/// LentMessage, the zero-copy message of earlier releases. New programs use ZeroCopyMessage of shoal_zero_copy.hpp.
 #ifndef SHOAL_MESSAGE_HPP_
 #define SHOAL_MESSAGE_HPP_
 
@@ -16,6 +15,7 @@
 #include <utility>
 
 #include "shoal.hpp"
+#include "shoal_zero_copy.hpp"
 
 namespace shoal
 {
@@ -23,94 +23,56 @@ namespace shoal
 namespace detail
 {
 
-/// A message whose array `data` may be lent by a publisher. Such a vector must never grow beyond its capacity or be
-/// destroyed, because either would free shared memory. So users get this message only as a constant.
+/// How many elements the array has according to the other fields of a point cloud, an image or a grid. Empty if these
+/// fields are not set, and for other types.
 template <typename MessageT>
-class Frame
+auto described_size(const MessageT & cloud, int) -> decltype(void(cloud.point_step), std::optional<size_t>())
 {
-public:
-  using Array = decltype(MessageT::data);
-
-  // A message type may have default elements.
-  Frame() { message_.data.clear(); }
-  Frame(const Frame &) = delete;
-  Frame & operator=(const Frame &) = delete;
-  ~Frame() { static_cast<void>(shoal_message_release(&message_)); }
-
-  Array & array() { return message_.data; }
-
-  /// Replaces the array by `size` arbitrary elements in shared memory. Returns false if the RMW cannot lend any.
-  bool borrow(const rmw_publisher_t * publisher, size_t size)
-  {
-    assign(Array());
-    rmw_ret_t code = shoal_publisher_lend_array(publisher, &message_, "data", size);
-    code = code == RMW_RET_OK ? shoal_message_keep_array(&message_) : code;
-    if (code == RMW_RET_INCORRECT_RMW_IMPLEMENTATION || code == RMW_RET_UNSUPPORTED) {
-      rcutils_reset_error();
-      assign(Array());
-      return false;
-    }
-    check(code);
-    lent_ = size;
-    return true;
+  if (cloud.point_step == 0) {
+    return std::nullopt;
   }
+  const size_t row = size_t{cloud.width} * cloud.point_step;
+  return row == 0 ? 0 : cloud.height * std::max<size_t>(row, cloud.row_step);
+}
 
-  /// Whether a failed publish has taken the lent array away.
-  bool is_lost() const { return lent_ > 0 && message_.data.data() == nullptr; }
-
-  /// Whether the array is lent, and has room for so many elements.
-  bool has_room_for(size_t size) const { return lent_ > 0 && size <= lent_ && !is_lost(); }
-
-  /// Whether subscriptions may be reading the array.
-  bool is_sent() const
-  {
-    bool sent = false;
-    check(lent_ > 0 ? shoal_message_array_is_sent(&message_, &sent) : RMW_RET_OK);
-    return sent;
+template <typename MessageT>
+auto described_size(const MessageT & image, int) -> decltype(void(image.step + image.width), std::optional<size_t>())
+{
+  if (image.step == 0) {
+    return std::nullopt;
   }
+  return size_t{image.height} * image.step;
+}
 
-  /// Replaces the array by one on the heap.
-  void assign(Array elements)
-  {
-    check(shoal_message_release(&message_));
-    lent_ = 0;
-    message_.data = std::move(elements);
+template <typename MessageT>
+auto described_size(const MessageT & grid, int) -> decltype(void(grid.info.resolution), std::optional<size_t>())
+{
+  if (grid.info.resolution == 0) {
+    return std::nullopt;
   }
+  return size_t{grid.info.width} * grid.info.height;
+}
 
-  /// Returns the message, with all other fields copied from `fields`, whose array is empty.
-  const MessageT & with(const MessageT & fields)
-  {
-    // No swap: the plugin knows the address of the vector inside a rosidl::Buffer, which only a move keeps.
-    struct Parked
-    {
-      explicit Parked(Array & from) : home(from), array(std::move(from)) {}
-      ~Parked() { home = std::move(array); }
-      Array & home;
-      Array array;
-    };
-    const Parked parked(message_.data);
-    message_ = fields;
-    return message_;
-  }
-
-private:
-  MessageT message_;
-  size_t lent_ = 0;
-};
+template <typename MessageT>
+std::optional<size_t> described_size(const MessageT &, long)
+{
+  return std::nullopt;
+}
 
 }  // namespace detail
 
 /// A message whose array `data` is written where subscriptions read it. On another RMW the array is on the heap.
 ///
-/// data() and size() access the array, and `->` accesses all other fields. `*message` is the whole message, to publish
-/// it any number of times. After the first publish the array cannot be changed. resize() provides the next one, and the
-/// other fields stay as they are.
+/// data() and size() access the array, the *frame*, and `->` accesses all other fields. `*message` is the whole
+/// message, to publish it any number of times. After the first publish the frame cannot be changed. resize() provides
+/// the next one, and the other fields stay as they are.
 ///
-/// Functions that take a `MessageT &`, such as pcl::toROSMsg(), fill an ordinary array. Then that one is published, and
-/// copied. So is a message whose other fields have grown by more than SHOAL_IN_PLACE_MARGIN bytes since the last one.
+/// `message->data` is a second array: an ordinary vector, which starts empty. Once it is filled, for example by
+/// pcl::toROSMsg(), it is the array of the message until the next resize(), and is copied.
 ///
-/// `message->data.resize(n)` does not shorten what was written through data(): it makes an ordinary array of zeros. If
-/// such an array would replace elements that were written but never published, `*` throws std::logic_error.
+/// This class cannot see what the user does to that vector. So `*` throws std::logic_error where the user may mean
+/// either array: the vector was filled while the frame has unpublished elements, or the vector may have been emptied in
+/// order to publish no elements. docs/in-place.md has the rules. In a ZeroCopyMessage, `->data` does not compile.
 template <typename MessageT>
 class LentMessage
 {
@@ -128,26 +90,27 @@ public:
   /// The fields, of which `data` is empty until the user fills it.
   MessageT * operator->()
   {
-    // A vector that the user has filled with other values has replaced the frame, and may be resized from now on.
-    if (!ordinary().empty() && !is_vector_checked_) {
-      has_pointer_ = zeros_hide_frame();
-    }
-    is_vector_checked_ = !ordinary().empty();
+    observe();
+    is_exposed_ = true;
     return fields_.get();
   }
 
   /// The whole message. The reference is valid until the next call of a function of this object.
   const MessageT & operator*()
   {
-    if (!ordinary().empty()) {
-      accept_ordinary();
-      warn_of_copy();
+    observe();
+    if (uses_vector_) {
+      check_vector();
     } else if (frame_->is_lost()) {
       throw std::runtime_error("the array of a zero-copy message was lost in a failed publish: resize() and write it");
     } else {
+      check_frame();
       fill();
+      *shown_fields_ = *fields_;
     }
-    is_shown_ = true;
+    shown_ = uses_vector_ ? Shown::Vector : Shown::Frame;
+    is_written_ = false;
+    is_exposed_ = false;
     return whole();
   }
 
@@ -156,7 +119,9 @@ public:
   template <typename IteratorT>
   IteratorT iterator(const std::string & field)
   {
-    if (ordinary().empty() && is_sent()) {
+    observe();
+    if (!uses_vector_ && is_sent()) {
+      check_frame_is_not_emptied();
       move_to_new_frame(frame_->array().size());
       fill();
     }
@@ -169,22 +134,27 @@ public:
   /// its publisher got only a copy or an ordinary array, or runs on another RMW.
   Element * data()
   {
-    if (!ordinary().empty()) {
-      return ordinary().data();
-    }
     if (size() == 0) {
       return nullptr;
     }
-    forget_previous();
-    if (!has_pointer_ && !is_shown_) {
-      clear_markers();
+    if (uses_vector_) {
+      return ordinary().data();
     }
-    has_pointer_ = true;
+    forget_previous();
+    if (!is_written_) {
+      watch_vector();
+    }
+    is_written_ = true;
+    is_exposed_ = false;
     return frame_->array().data();
   }
 
   /// The number of elements at data().
-  size_t size() { return ordinary().empty() && !is_sent() ? frame_->array().size() : ordinary().size(); }
+  size_t size()
+  {
+    observe();
+    return uses_vector_ || is_sent() ? ordinary().size() : frame_->array().size();
+  }
 
   /// Changes the number of elements. Those that were written stay, so a filter can ask for the most that it may need
   /// and then shorten the array, which copies nothing.
@@ -193,105 +163,68 @@ public:
   /// message is published without a call of data() or iterator(), it has the elements of the last frame.
   void resize(size_t size)
   {
-    take_ordinary(size);
+    observe();
+    const bool has_new_vector = uses_vector_ && is_exposed_;
+    if (uses_vector_) {
+      take_ordinary(size);
+    }
     const bool must_move = is_sent() || (can_borrow_ && !frame_->has_room_for(size));
-    has_pointer_ = has_pointer_ && !is_shown_ && size > 0;
-    is_shown_ = false;
+    is_written_ = is_written_ && size > 0;
+    is_exposed_ = is_exposed_ && !frame_->array().empty();
+    shown_ = Shown::Nothing;
+    was_described_ = false;
+    watch_vector();
     if (must_move) {
       move_to_new_frame(size);
     }
     set_size(size);
-    if (has_pointer_) {
+    if (is_written_ || (has_new_vector && inherited_ > size_t{0})) {
       fill();
     }
   }
 
 private:
+  enum class Shown { Nothing, Frame, Vector };
+
   Array & ordinary() { return fields_->data; }
 
-  const MessageT & whole() { return ordinary().empty() ? frame_->with(*fields_) : *fields_; }
+  const MessageT & whole() { return uses_vector_ ? *fields_ : frame_->with(*fields_); }
 
-  bool is_sent() const { return is_shown_ && frame_->is_sent(); }
+  bool is_sent() const { return shown_ != Shown::Nothing && frame_->is_sent(); }
 
-  static bool is_zero(const Element & element)
+  std::optional<size_t> described_size() const { return detail::described_size(*fields_, 0); }
+
+  bool vector_has_only_zeros()
   {
     const Element zero{};
-    return std::memcmp(&element, &zero, sizeof(Element)) == 0;
+    return std::all_of(ordinary().begin(), ordinary().end(), [&zero](const Element & element) {
+      return std::memcmp(&element, &zero, sizeof(Element)) == 0;
+    });
   }
 
-  /// Markers are a few elements of a new frame that start as zeros. They show whether the user has written the frame,
-  /// or has only asked for its address. About 70 markers cover 8 MiB, and most are near the start.
-  static size_t next_marker(size_t index) { return index + 1 + index / 4; }
-
-  void clear_markers()
+  /// Notes what the user has done through `->` since the last call of a function of this object.
+  void observe()
   {
-    Array & array = frame_->array();
-    for (size_t index = 0; index < array.size(); index = next_marker(index)) {
-      array[index] = Element();
+    uses_vector_ = uses_vector_ || !ordinary().empty();
+    was_described_ = was_described_ || described_size() > size_t{0};
+  }
+
+  /// Gives the empty vector some memory. A swap or a move then shows in its capacity, even if the vector stays empty.
+  void watch_vector()
+  {
+    ordinary().reserve(1);
+    capacity_ = ordinary().capacity();
+  }
+
+  /// Throws if the user may have filled the vector in order to resize the frame, or to append to it.
+  void check_vector()
+  {
+    if (ordinary().empty()) {
+      return;
     }
-  }
-
-  bool has_written_marker()
-  {
-    const Array & array = frame_->array();
-    size_t index = 0;
-    while (index < array.size() && is_zero(array[index])) {
-      index = next_marker(index);
+    if (is_written_ || (shown_ == Shown::Frame && !frame_->array().empty() && vector_has_only_zeros())) {
+      refuse_vector();
     }
-    return index < array.size();
-  }
-
-  /// Whether the ordinary vector has zeros in place of most of the frame's other values. That is the result of
-  /// `message->data.resize(n)`, even if the user changes some elements afterwards.
-  bool zeros_hide_frame()
-  {
-    if (!has_pointer_) {
-      return false;
-    }
-    const Element * frame = frame_->array().data();
-    const Element * vector = ordinary().data();
-    size_t values = 0, hidden = 0;
-    for (size_t left = std::min<size_t>(frame_->array().size(), ordinary().size()); left > 0; --left) {
-      const bool is_value = !is_zero(frame[left - 1]);
-      values += is_value;
-      hidden += is_value && is_zero(vector[left - 1]);
-    }
-    return hidden > 0 && 2 * hidden >= values;
-  }
-
-  /// Whether the user has tried to shorten or grow a written, unpublished frame through the ordinary vector. A vector
-  /// of the frame's own length is taken as a replacement, such as a black image.
-  bool is_resized_by_vector()
-  {
-    return !is_shown_ && ordinary().size() != frame_->array().size() && has_written_marker() && zeros_hide_frame();
-  }
-
-  [[noreturn]] static void refuse_zeros()
-  {
-    throw std::logic_error(
-      "message->data has zeros in place of the elements that were written at message.data(): write message.resize(n) "
-      "instead of message->data.resize(n), and use a PointCloud2Modifier before message.data(). To discard the written "
-      "elements, call message.resize(0) before you fill message->data");
-  }
-
-  /// Makes the ordinary vector the array of the message.
-  void accept_ordinary()
-  {
-    if (is_resized_by_vector()) {
-      refuse_zeros();
-    }
-    if (zeros_hide_frame()) {
-      RCUTILS_LOG_WARN_ONCE_NAMED(
-        "rmw_shoal",
-        "a zero-copy message for %s is sent with the zeros of message->data, not with the elements at message.data(): "
-        "if you meant to keep those, write message.resize(n) instead of message->data.resize(n)",
-        publisher_->topic_name);
-    }
-    has_pointer_ = false;
-  }
-
-  void warn_of_copy() const
-  {
     if (can_borrow_) {
       RCUTILS_LOG_WARN_ONCE_NAMED(
         "rmw_shoal",
@@ -301,22 +234,73 @@ private:
     }
   }
 
+  /// Throws if the user may have emptied the vector in order to publish no elements, except in the one case that looks
+  /// like every ordinary use: the user has written the frame, and then used `->`.
+  void check_frame()
+  {
+    check_frame_is_not_emptied();
+    if (!is_exposed_ || frame_->array().empty()) {
+      return;
+    }
+    const bool is_described = described_size() == frame_->array().size();
+    if (!is_written_ && (!is_described || *fields_ == *shown_fields_)) {
+      refuse_frame();
+    }
+    if (!is_described) {
+      RCUTILS_LOG_WARN_ONCE_NAMED(
+        "rmw_shoal",
+        "a zero-copy message for %s is sent with the elements at message.data(), even if message->data was cleared: "
+        "use shoal::ZeroCopyMessage, in which that mistake does not compile",
+        publisher_->topic_name);
+    }
+  }
+
+  /// Throws if the vector was replaced by an empty one, or if the other fields now describe an empty array.
+  void check_frame_is_not_emptied()
+  {
+    const std::optional<size_t> described = described_size();
+    const bool is_described_as_empty = described.value_or(0) == 0 && (was_described_ || (described && is_exposed_));
+    if (!frame_->array().empty() && (is_described_as_empty || ordinary().capacity() != capacity_)) {
+      refuse_frame();
+    }
+  }
+
+  [[noreturn]] static void refuse_vector()
+  {
+    throw std::logic_error(
+      "message->data was filled or resized, but the message has other elements at message.data(): write "
+      "message.resize(n) instead of message->data.resize(n), and use a PointCloud2Modifier before message.data(). To "
+      "discard those elements, call message.resize(0) before you fill message->data. shoal::ZeroCopyMessage has only "
+      "one array");
+  }
+
+  [[noreturn]] static void refuse_frame()
+  {
+    throw std::logic_error(
+      "message->data may have been emptied, but the message still has elements at message.data(): write "
+      "message.resize(n) instead of changing message->data, with 0 for an empty message. To publish the last frame "
+      "again with other fields, use shoal::ZeroCopyMessage, which has only one array");
+  }
+
   /// Empties the ordinary vector, and gives the frame the elements that the user expects there.
   void take_ordinary(size_t size)
   {
     Array & array = ordinary();
-    if (!std::all_of(array.begin(), array.end(), is_zero)) {
+    if (!vector_has_only_zeros()) {
       // The changed elements cannot be merged into the frame, because a zero may be a change, too.
-      if (size > 0 && is_resized_by_vector()) {
-        refuse_zeros();
+      if (size > 0 && is_written_) {
+        refuse_vector();
       }
       forget_previous();
       frame_->assign(std::exchange(array, Array()));
-      has_pointer_ = true;
+      is_written_ = shown_ != Shown::Vector;
+    } else if (!is_written_) {
+      set_size(0);
     } else if (!array.empty()) {
-      set_size(has_pointer_ ? std::min<size_t>(array.size(), frame_->array().size()) : 0);
-      array.clear();
+      set_size(std::min<size_t>(array.size(), frame_->array().size()));
     }
+    array.clear();
+    uses_vector_ = false;
   }
 
   void set_size(size_t size)
@@ -371,13 +355,21 @@ private:
   std::optional<size_t> inherited_;
   bool can_borrow_ = true;
 
-  // Another RMW does not report a publish. These flags follow the user's calls, so every RMW refuses the same calls.
-  /// The user has got a pointer to the elements of this frame.
-  bool has_pointer_ = false;
-  /// The user has got the whole message since the last resize().
-  bool is_shown_ = false;
-  /// `->` has compared the vector with the frame. It does so only once, because users call it for each element.
-  bool is_vector_checked_ = false;
+  // Another RMW does not report a publish. This state follows the user's calls, so every RMW refuses the same calls.
+  /// Which array `*` has returned last, since the last resize().
+  Shown shown_ = Shown::Nothing;
+  /// The other fields when `*` has last returned the frame.
+  std::unique_ptr<MessageT> shown_fields_ = std::make_unique<MessageT>();
+  /// The user has got a pointer to the elements of the frame since the last `*`.
+  bool is_written_ = false;
+  /// The user has called `->` since the last `*` or data(), and so may have cleared the empty vector.
+  bool is_exposed_ = false;
+  /// The vector has had elements since the last resize().
+  bool uses_vector_ = false;
+  /// The other fields have described an array with elements since the last resize().
+  bool was_described_ = false;
+  /// The capacity that watch_vector() has left.
+  size_t capacity_ = 0;
 };
 
 }  // namespace shoal

@@ -8,7 +8,7 @@
 /// \endcode
 /// The callback may keep the message as long as it likes. A publisher sends its message from where the driver wrote it:
 /// \code
-/// auto cloud = shoal::in_place_message<PointCloud2>(publisher, bytes);
+/// auto cloud = shoal::zero_copy_message(publisher, bytes);
 /// cloud->header.frame_id = "lidar";
 /// read_from_device(cloud.data(), cloud.size());
 /// publisher->publish(*cloud);
@@ -27,6 +27,7 @@
 
 #include "shoal.hpp"
 #include "shoal_message.hpp"
+#include "shoal_zero_copy.hpp"
 
 namespace shoal
 {
@@ -108,7 +109,17 @@ std::shared_ptr<rclcpp::Subscription<MessageT, AllocatorT>> create_subscription(
   return rclcpp::create_subscription<MessageT>(node, topic, qos, std::forward<CallbackT>(callback), options, strategy);
 }
 
-/// A LentMessage for a publisher of rclcpp, which it keeps alive.
+/// Returns a message whose array `data` has `size` arbitrary elements in shared memory. `publisher` is an
+/// rclcpp::Publisher or derived from one, such as rclcpp_lifecycle::LifecyclePublisher. The message keeps it alive.
+template <typename PublisherT>
+ZeroCopyMessage<typename PublisherT::ROSMessageType> zero_copy_message(
+  const std::shared_ptr<PublisherT> & publisher, size_t size = 0)
+{
+  const rmw_publisher_t * handle = rcl_publisher_get_rmw_handle(publisher->get_publisher_handle().get());
+  return ZeroCopyMessage<typename PublisherT::ROSMessageType>({publisher, handle}, size);
+}
+
+/// A LentMessage for a publisher of rclcpp, which it keeps alive. New programs use zero_copy_message().
 template <typename MessageT, typename AllocatorT = std::allocator<void>>
 class InPlaceMessage : public LentMessage<MessageT>
 {
@@ -122,7 +133,8 @@ public:
   }
 };
 
-/// Returns a message whose array `data` has `size` elements in shared memory, for this publisher.
+/// Returns a message whose array `data` has `size` elements in shared memory, for this publisher. New programs use
+/// zero_copy_message().
 template <typename MessageT, typename AllocatorT>
 InPlaceMessage<MessageT, AllocatorT> in_place_message(
   std::shared_ptr<rclcpp::Publisher<MessageT, AllocatorT>> publisher, size_t size)

@@ -1,102 +1,30 @@
-// Changes a zero-copy message and an ordinary one in the same way, publishes both, and compares what arrives.
+// Changes a LentMessage and an ordinary message in the same way, publishes both, and compares what arrives.
 //
 // usage: shoal_in_place_edits random SEED COUNT | shoal_in_place_edits scenes
+#include <functional>
 #include <random>
-#include <rosidl_typesupport_cpp/message_type_support.hpp>
+#include <sensor_msgs/msg/point_cloud2.hpp>
+#include <sensor_msgs/point_cloud2_iterator.hpp>
 #include <shoal_message.hpp>
 #include <std_msgs/msg/u_int8_multi_array.hpp>
 #include <string>
 #include <type_traits>
 #include <vector>
 
-#include "shoal_test.h"
+#include "in_place_topic.hpp"
 
 namespace
 {
 
 using Message = std_msgs::msg::UInt8MultiArray;
 using Lent = shoal::LentMessage<Message>;
+using Topic = TopicOf<Message>;
 using Bytes = std::vector<uint8_t>;
 
 constexpr size_t kSize = 20000;
 
-// A publisher and its subscription.
-class Topic
-{
-public:
-  Topic(world_t & world, const char * name) : node_(world.node), wait_set_(rmw_create_wait_set(&world.context, 1))
-  {
-    const auto * type = rosidl_typesupport_cpp::get_message_type_support_handle<Message>();
-    rmw_qos_profile_t profile = rmw_qos_profile_default;
-    profile.depth = 1;
-    const rmw_publisher_options_t sending = rmw_get_default_publisher_options();
-    const rmw_subscription_options_t taking = rmw_get_default_subscription_options();
-    subscription_ = rmw_create_subscription(node_, type, name, &profile, &taking);
-    publisher_ = {rmw_create_publisher(node_, type, name, &profile, &sending), [node = node_](rmw_publisher_t * made) {
-                    CHECK(rmw_destroy_publisher(node, made) == RMW_RET_OK);
-                  }};
-    CHECK(publisher_ && subscription_ && wait_set_);
-  }
-
-  ~Topic()
-  {
-    CHECK(rmw_destroy_subscription(node_, subscription_) == RMW_RET_OK);
-    CHECK(rmw_destroy_wait_set(wait_set_) == RMW_RET_OK);
-  }
-
-  const rmw_publisher_t * publisher() const { return publisher_.get(); }
-
-  Lent lend(size_t size) const { return Lent(publisher_, size); }
-
-  // Publishes a message, and returns what arrives.
-  Message send(const Message & message) const
-  {
-    Message taken;
-    send_into(message, taken);
-    Message copy = taken;
-    CHECK(shoal_message_release(&taken) == RMW_RET_OK);
-    return copy;
-  }
-
-  // Whether the subscription reads the very memory that the user wrote. It then sees a change after the publish.
-  bool sends_zero_copy(Lent & message) const
-  {
-    uint8_t * first = message.data();
-    Message taken;
-    send_into(*message, taken);
-    const bool is_same = ++*first == taken.data.at(0);
-    --*first;
-    CHECK(shoal_message_release(&taken) == RMW_RET_OK);
-    return is_same;
-  }
-
-  void send_into(const Message & message, Message & taken) const
-  {
-    CHECK(rmw_publish(publisher_.get(), &message, nullptr) == RMW_RET_OK);
-    void * entry = subscription_->data;
-    rmw_subscriptions_t subscriptions{1, &entry};
-    const rmw_time_t patience{60, 0};
-    CHECK(rmw_wait(&subscriptions, nullptr, nullptr, nullptr, nullptr, wait_set_, &patience) == RMW_RET_OK);
-    rmw_message_info_t info;
-    bool was_taken = false;
-    CHECK(shoal_subscription_take_in_place(subscription_, &taken, &info, &was_taken) == RMW_RET_OK && was_taken);
-  }
-
-private:
-  rmw_node_t * node_;
-  rmw_wait_set_t * wait_set_;
-  rmw_subscription_t * subscription_;
-  std::shared_ptr<rmw_publisher_t> publisher_;
-};
-
-// Is made like a PointCloud2Iterator.
-struct First
-{
-  First(Message & message, const std::string &) : at(message.data.data()) {}
-  uint8_t * at;
-};
-
-bool is_refused(Lent & message)
+template <typename Class>
+bool is_refused(Class & message)
 {
   try {
     *message;
@@ -128,7 +56,7 @@ public:
   void play()
   {
     const size_t size = some_size();
-    switch (below(14)) {
+    switch (below(15)) {
       case 0:
         return begin_frame();
       case 1:
@@ -144,20 +72,23 @@ public:
       case 5:
         return change_one(size);
       case 6:
-        // What pcl::toROSMsg() does.
-        return void(lent_->data = plain_.data = some_bytes(2 + size));
+        return swap_into_the_vector(some_bytes(size));
       case 7:
         // Up to 3,000 bytes before the array, which is more than the margin.
         plain_.layout.dim.resize(size % 2 * below(256));
         lent_->layout = plain_.layout;
+        may_be_refused_ = !is_written_;
         return;
       case 8:
         // The lender uses its memory for other messages meanwhile.
         return void(own_.send(Message().set__data(some_bytes(size))));
       case 9:
-        is_shown_ = true;
-        CHECK(other_.send(Message(*lent_)) == plain_);
+        if (show()) {
+          CHECK(other_.send(Message(*lent_)) == plain_);
+        }
         return;
+      case 10:
+        return clear_the_vector();
       default:
         return publish();
     }
@@ -187,6 +118,8 @@ private:
     plain_.data = some_bytes(plain_.data.size());
     std::copy(plain_.data.begin(), plain_.data.end(), lent_.data());
     is_shown_ = false;
+    is_written_ = !plain_.data.empty();
+    may_be_refused_ = false;
   }
 
   void resize(size_t size)
@@ -195,6 +128,7 @@ private:
     const bool begins_frame = is_shown_ || plain_.data.empty();
     lent_.resize(size);
     plain_.data.resize(size);
+    is_written_ = is_written_ && size > 0;
     if (begins_frame) {
       publish();
     }
@@ -223,9 +157,51 @@ private:
     lent_.resize(size);
   }
 
+  // What pcl::toROSMsg() does. If the frame has unpublished elements, the user follows the advice of the exception.
+  void swap_into_the_vector(const Bytes & bytes)
+  {
+    Lent::Array swapped(bytes.begin(), bytes.end());
+    lent_->data.swap(swapped);
+    plain_.data = bytes;
+    if (is_refused(lent_)) {
+      CHECK(is_written_ || bytes.empty());
+      lent_.resize(0);
+      swapped.assign(bytes.begin(), bytes.end());
+      lent_->data.swap(swapped);
+    }
+    may_be_refused_ = false;
+    publish();
+  }
+
+  // After a written frame, this would leave no trace.
+  void clear_the_vector()
+  {
+    if (!is_written_) {
+      lent_->data.clear();
+      plain_.data.clear();
+      may_be_refused_ = true;
+      publish();
+    }
+  }
+
+  // Whether the message can be published. If it is refused, the user begins a new frame.
+  bool show()
+  {
+    if (is_refused(lent_)) {
+      CHECK(may_be_refused_);
+      begin_frame();
+      return false;
+    }
+    is_shown_ = true;
+    is_written_ = false;
+    return true;
+  }
+
   void change_one(size_t index)
   {
     if (!plain_.data.empty()) {
+      is_written_ = lent_->data.empty();
+      may_be_refused_ = !is_written_;
       index %= plain_.data.size();
       lent_.iterator<First>("").at[index] = plain_.data[index] = static_cast<uint8_t>(1 + below(255));
     }
@@ -233,12 +209,14 @@ private:
 
   void publish()
   {
+    if (!show()) {
+      return;
+    }
     const Message expected = control_.send(plain_);
     const Message & message = *lent_;
     for (size_t times = 1 + below(3); times > 0; --times) {
       CHECK((below(3) == 0 ? other_ : own_).send(message) == expected);
     }
-    is_shown_ = true;
   }
 
   Topic own_, other_, control_;
@@ -246,6 +224,10 @@ private:
   Lent lent_;
   Message plain_;
   bool is_shown_ = false;
+  // The frame has elements that were not published.
+  bool is_written_ = false;
+  // The vector may have been cleared, for all that the message can know.
+  bool may_be_refused_ = false;
 };
 
 Lent written(const Topic & topic, size_t size = kSize)
@@ -306,37 +288,109 @@ void a_resized_vector_is_refused_if_it_hides_written_elements(const Topic & topi
   }
 }
 
-void zeros_that_fill_the_vector_are_sent(const Topic & topic)
+using Edit = std::function<void(Message &)>;
+
+// Every way to change the array of a message through its vector.
+const std::vector<Edit> kEdits = {
+  [](Message & message) { message.data.resize(kSize / 2); },
+  [](Message & message) { message.data.resize(kSize); },
+  [](Message & message) { message.data.resize(kSize * 2); },
+  [](Message & message) { message.data.assign(kSize, 0); },
+  [](Message & message) { message.data.assign(kSize / 2, 3); },
+  [](Message & message) { message.data = Lent::Array(); },
+  [](Message & message) { Lent::Array().swap(message.data); },
+  [](Message & message) { const Lent::Array taken = std::move(message.data); },
+  [](Message & message) { message = Message(); },
+  [](Message & message) {
+    message.data.resize(kSize / 2);
+    message.data.clear();
+  },
+};
+
+const std::vector<Edit> kEditsWithoutTrace = {
+  [](Message & message) { message.data.clear(); },
+  [](Message & message) { message.data.resize(0); },
+  [](Message & message) { message.data.assign(0, 0); },
+};
+
+void arrives_or_is_refused(const Topic & topic, Lent message, Message plain, const Edit & edit)
 {
-  for (const size_t size : {kSize / 2, kSize, kSize * 2}) {
-    // After a frame that was sent.
-    Lent message = written(topic);
+  edit(*message.operator->());
+  edit(plain);
+  CHECK(is_refused(message) || topic.send(*message) == plain);
+}
+
+void an_edit_of_the_vector_arrives_or_is_refused(const Topic & topic)
+{
+  // One element that is not zero is enough.
+  Message plain;
+  plain.data.resize(kSize);
+  plain.data[kSize / 2 - 7] = 1;
+  const auto unpublished = [&] {
+    Lent message = topic.lend(kSize);
+    std::copy(plain.data.begin(), plain.data.end(), message.data());
+    return message;
+  };
+  const auto published = [&] {
+    Lent message = unpublished();
     topic.send(*message);
-    message->data.assign(size, 0);
-    CHECK(topic.send(*message).data == Bytes(size));
-    // Instead of a frame of which the user has only got the address. Its memory has had other frames.
-    for (size_t frame = 0; frame < 4; ++frame) {
-      message.resize(kSize);
-      CHECK(message.data() != nullptr);
-      message->data.assign(size, 0);
-      CHECK(message.data() != nullptr && topic.send(*message).data == Bytes(size));
-      topic.send(*written(topic));
-    }
-    // Instead of a written frame that the user has discarded.
-    message = written(topic);
-    message.resize(0);
+    return message;
+  };
+  for (const Edit & edit : kEdits) {
+    arrives_or_is_refused(topic, unpublished(), plain, edit);
+    arrives_or_is_refused(topic, published(), plain, edit);
+  }
+  arrives_or_is_refused(topic, unpublished(), plain, [](Message & message) { message.data.push_back(1); });
+  for (const Edit & edit : kEditsWithoutTrace) {
+    arrives_or_is_refused(topic, published(), plain, edit);
+    Lent next = published();
+    next.resize(kSize);
+    arrives_or_is_refused(topic, std::move(next), plain, edit);
+    arrives_or_is_refused(topic, topic.lend(kSize), plain, edit);
+  }
+}
+
+void a_vector_that_was_filled_stays_the_array_when_it_is_emptied(const Topic & topic)
+{
+  Lent message = topic.lend(kSize);
+  for (const size_t size : {kSize, size_t{0}, kSize / 2, size_t{0}}) {
     message->data.assign(size, 0);
     CHECK(topic.send(*message).data == Bytes(size));
   }
-  // A black image replaces the written one.
-  Lent message = written(topic);
-  message->data.assign(kSize, 0);
-  CHECK(topic.send(*message).data == Bytes(kSize));
-  // The vector is resized first, and filled afterwards.
-  message = written(topic);
-  message->data.resize(kSize / 2);
-  std::fill_n(message.data(), message.size(), 3);
-  CHECK(topic.send(*message).data == Bytes(kSize / 2, 3));
+  // The elements of the second vector get into the frame, too.
+  for (const uint8_t value : {1, 2}) {
+    message->data.assign(kSize, value);
+    topic.send(*message);
+  }
+  message->data.assign(kSize, 3);
+  message.resize(kSize);
+  CHECK(message.data()[kSize - 1] == 3 && topic.sends_zero_copy(message));
+}
+
+void an_empty_cloud_never_has_the_points_of_another(world_t & world)
+{
+  using Cloud = sensor_msgs::msg::PointCloud2;
+  const TopicOf<Cloud> topic(world, "/clouds");
+  const auto describe = [](Cloud & cloud, size_t points) {
+    sensor_msgs::PointCloud2Modifier modifier(cloud);
+    modifier.setPointCloud2FieldsByString(1, "xyz");
+    modifier.resize(points);
+  };
+  for (const bool is_published : {false, true}) {
+    auto cloud = topic.lend(0);
+    describe(*cloud.operator->(), 1000);
+    cloud.resize(cloud->row_step);
+    std::fill_n(cloud.data(), cloud.size(), 7);
+    // A frame can be published again with another stamp.
+    for (int32_t stamp = 1; is_published && stamp < 3; ++stamp) {
+      cloud->header.stamp.sec = stamp;
+      CHECK(topic.send(*cloud).data == Bytes(16000, 7));
+    }
+    describe(*cloud.operator->(), 0);
+    CHECK(is_refused(cloud));
+    cloud.resize(0);
+    CHECK(topic.send(*cloud).data.empty());
+  }
 }
 
 void the_arrow_leads_to_an_ordinary_message(const Topic & topic)
@@ -345,12 +399,11 @@ void the_arrow_leads_to_an_ordinary_message(const Topic & topic)
   Lent message = written(topic);
   auto * fields = message.operator->();
   CHECK(fields->data.empty() && message.size() == kSize);
+  message.resize(0);
   Lent::Array other(kSize, 1);
   std::swap(message->data, other);
   CHECK(other.empty() && message.data() == fields->data.data() && topic.send(*message).data == Bytes(kSize, 1));
-  // A pointer that was only looked at has nothing to lose.
   message = topic.lend(kSize);
-  CHECK(message.data() != nullptr);
   message->data.resize(2);
   message.data()[1] = 5;
   CHECK(topic.send(*message).data == Bytes({0, 5}));
@@ -441,7 +494,9 @@ int main(int argc, char ** argv)
     shortened_messages_and_next_frames_are_not_copied(topic);
     the_memory_of_old_frames_is_used_again(topic);
     a_resized_vector_is_refused_if_it_hides_written_elements(topic);
-    zeros_that_fill_the_vector_are_sent(topic);
+    an_edit_of_the_vector_arrives_or_is_refused(topic);
+    a_vector_that_was_filled_stays_the_array_when_it_is_emptied(topic);
+    an_empty_cloud_never_has_the_points_of_another(world);
     a_message_can_be_used_after_its_publisher_had_no_memory(topic);
     the_arrow_leads_to_an_ordinary_message(topic);
     a_publish_takes_the_pointer_away(topic);

@@ -17,6 +17,7 @@ pub const LANGUAGES: [&str; 2] = ["c", "cpp"];
 #[derive(Clone, Copy)]
 pub struct Type {
     support: *const Support,
+    is_cpp: bool,
 }
 
 impl Type {
@@ -30,7 +31,7 @@ impl Type {
         );
         // SAFETY: the signature that rosidl gives this symbol.
         let support = unsafe { std::mem::transmute::<*mut c_void, extern "C" fn() -> *const Support>(get)() };
-        Type { support }
+        Type { support, is_cpp: language == "cpp" }
     }
 
     pub fn members(&self) -> &'static Members {
@@ -73,6 +74,27 @@ impl Message {
         let resize = member.resize_function.expect("a resize function");
         // SAFETY: the member's function, called with its field. The one of C++ returns nothing.
         unsafe { resize(self.at().cast::<u8>().add(member.offset_ as usize).cast(), size) };
+    }
+
+    /// Shortens a sequence of bytes and keeps its memory. The resize function of C would free the memory.
+    pub fn shorten(&mut self, field: &str, size: usize) {
+        if self.ty.is_cpp {
+            return self.resize(field, size);
+        }
+        let offset = self.ty.member(field).offset_ as usize;
+        // SAFETY: a sequence of C begins with the address of its elements, and their number.
+        unsafe { self.at().byte_add(offset).cast::<usize>().add(1).write(size) };
+    }
+
+    /// The elements of a sequence of bytes, wherever they are.
+    pub fn bytes(&mut self, field: &str) -> Vec<u8> {
+        let member = self.ty.member(field);
+        let (size, get) = member.size_function.zip(member.get_const_function).expect("the functions of a sequence");
+        // SAFETY: the member's functions, called with its field and with the indices of its elements.
+        unsafe {
+            let sequence = self.at().byte_add(member.offset_ as usize);
+            (0..size(sequence)).map(|index| get(sequence, index).cast::<u8>().read()).collect()
+        }
     }
 
     /// The arrays that are in place: path, type and elements as bytes.

@@ -75,7 +75,7 @@ pub fn compile(language: Language, source: &str, program: &Path) {
     command.arg(format!("-L{}", plugin_folder().display())).arg(format!("-L{LIBRARIES}"));
     command.args(["-lrmw_shoal", "-lrmw", "-lrcutils", "-lrosidl_runtime_c", "-pthread"]);
     command.args(["-lstd_msgs__rosidl_generator_c", "-lstd_msgs__rosidl_typesupport_c"]);
-    command.arg("-lstd_msgs__rosidl_typesupport_cpp");
+    command.args(["-lstd_msgs__rosidl_typesupport_cpp", "-lsensor_msgs__rosidl_typesupport_cpp"]);
     command.arg("-Wl,--allow-shlib-undefined");
     run(&mut command);
 }

@@ -65,6 +65,28 @@ fn a_lent_array_is_copied_when_the_other_fields_have_grown_or_another_publisher_
 }
 
 #[test]
+fn a_lent_array_that_is_shortened_or_emptied_arrives_without_the_other_elements() {
+    let world = World::new();
+    for language in LANGUAGES {
+        let pair = Pair::new(&world, Type::new(language, "PointCloud2"));
+        let mut message = Message::new(pair.ty);
+        let sent = bytes(5, 50_000);
+        for size in [sent.len(), 0, 20_000, 1, 0] {
+            ok(pair.lend(&mut message, c"data", sent.len()));
+            // SAFETY: memory that was lent for as many bytes.
+            unsafe { first(&mut message).copy_from_nonoverlapping(sent.as_ptr(), sent.len()) };
+            message.shorten("data", size);
+            // The second publish finds the array empty.
+            for expected in [&sent[..size], &[]] {
+                // SAFETY: a handle, and a message of its type.
+                ok(unsafe { sys::rmw_publish(pair.publisher, message.at(), null_mut()) });
+                assert_eq!(pair.take().bytes("data"), expected, "{language}, {size} bytes");
+            }
+        }
+    }
+}
+
+#[test]
 fn fields_behind_a_lent_array_may_grow_by_the_margin_before_it_is_copied() {
     let world = World::new();
     for language in LANGUAGES {

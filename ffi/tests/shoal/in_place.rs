@@ -68,20 +68,25 @@ fn messages_are_copied_when_too_many_are_held() {
     }
 }
 
-fn edits(arguments: &[&str]) {
+fn edits(source: &str, arguments: &[&str]) {
     watchdog();
     let stage = Stage::new();
-    let mut program = stage.start("shoal_in_place_edits.cpp", arguments);
+    let mut program = stage.start(source, arguments);
     program.expect("done");
     assert_eq!(program.end(), Some(0));
 }
 
 #[test]
 fn random_edits_of_a_lent_message_arrive_as_those_of_an_ordinary_one() {
-    edits(&["random", "1", "4000"]);
+    edits("shoal_in_place_edits.cpp", &["random", "1", "4000"]);
 }
 
 #[test]
 fn a_lent_message_is_shortened_without_a_copy_and_refuses_changes_that_it_cannot_follow() {
-    edits(&["scenes"]);
+    edits("shoal_in_place_edits.cpp", &["scenes"]);
+}
+
+#[test]
+fn a_zero_copy_message_has_one_array_that_behaves_like_that_of_an_ordinary_message() {
+    edits("shoal_in_place_one_array.cpp", &[]);
 }

@@ -11,7 +11,7 @@ public:
   explicit Lidar(const rclcpp::NodeOptions & options) : Node("lidar", options)
   {
     timer_ = create_wall_timer(std::chrono::milliseconds(1), [publisher = create_publisher<Cloud>("points", 10)] {
-      auto sent = shoal::in_place_message<Cloud>(publisher, kBytes);
+      auto sent = shoal::zero_copy_message(publisher, kBytes);
       sent->header.frame_id = place_of(sent.data());
       publisher->publish(*sent);
     });

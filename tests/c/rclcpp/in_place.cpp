@@ -233,7 +233,7 @@ void composed_nodes_get_each_message_once()
   Scene outer;
   inner.subscribe();
   outer.subscribe();
-  auto sent = shoal::in_place_message<Cloud>(inner.publisher, kBytes);
+  auto sent = shoal::zero_copy_message(inner.publisher, kBytes);
   sent->is_dense = true;
   std::fill_n(sent.data(), sent.size(), 1);
   inner.publisher->publish(*sent);

@@ -40,6 +40,27 @@ def arrays_of_every_kind_can_be_published(t: Trial) -> None:
 
 
 @case(limit=60)
+def a_shorter_or_empty_array_has_nothing_of_the_frame_before_it(t: Trial) -> None:
+    plugin_only()
+
+    def node(me: Me) -> Any:
+        ros.start("node")
+        inbox = ros.Inbox(Image, "image", ros.qos(100), value=lambda message: bytes(message.data))
+        publisher = ros.publisher(Image, "image", ros.qos(100))
+        pixels, message, want = frame(3), picture(3), []
+        for value in (pixels[:0], pixels[:2], b"", array.array("B"), pixels * 0):
+            message.data = array.array("B", pixels.tobytes())
+            package().publish(publisher, message)
+            package().publish(publisher, message, data=value)
+            del message.data[len(bytes(value)):]
+            package().publish(publisher, message)
+            want += [pixels.tobytes(), bytes(value), pixels.tobytes()[:len(bytes(value))]]
+        got = inbox.collect(len(want))
+        return len(got), [index for index, (one, other) in enumerate(zip(got, want)) if one != other]
+    t.equal(t.fork(node).result(), (15, []), "how many images arrived, and which are wrong")
+
+
+@case(limit=60)
 def a_received_image_can_be_published_again(t: Trial) -> None:
     plugin_only()
 
