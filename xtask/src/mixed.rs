@@ -26,6 +26,11 @@ const LEFT_OUT: &[(&str, &str, &str)] = &[(
     "it expects the old wording of an error",
 )];
 
+/// A short run leaves out the cases with these words. They take long and are about files or conversions, where the two
+/// plugins do not meet, or they need a speed that an unoptimized plugin on a busy machine misses.
+const NOT_IN_SHORT_RUNS: &str = "other_programs,every_type,every_message_is_the_same,random_edits,tutorial,\
+    ten_processes,a_flood_of_log_messages,the_age_rate_and_cpu_time,many_joiners,create_and_destroy_while";
+
 /// Which cases to run.
 #[derive(clap::Args)]
 pub struct Choice {
@@ -34,13 +39,13 @@ pub struct Choice {
     only: String,
 }
 
-/// How often each case of an old release runs.
+/// How much of the cases runs.
 #[derive(Copy, Clone, PartialEq)]
-enum Runs {
-    /// Every other case starts with the old plugin.
-    Once,
-    /// Each process of a case runs once on each plugin.
-    Twice,
+enum Length {
+    /// Each case runs once, with a quarter of its rounds. Every other case starts with the old plugin.
+    Short,
+    /// Each case runs twice, so that each of its processes runs once on each plugin.
+    Full,
 }
 
 /// Builds all releases, and runs each case twice. The logs are in target/mixed.
@@ -49,14 +54,14 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     if let Some(why) = obstacle(&prefix) {
         return Err(Failure::Advice(why));
     }
-    jobs::run(chosen(&prefix, &choice.only, Runs::Twice)?)?.close()
+    jobs::run(chosen(&prefix, &choice.only, Length::Full)?)?.close()
 }
 
-/// Builds all releases, and returns one run of each case, as a stage of `cargo xtask test`.
+/// Builds all releases, and returns a short run, as a stage of `cargo xtask test`.
 pub fn jobs(prefix: &Prefix) -> Result<Vec<Job<'static>>, Failure> {
     match obstacle(prefix) {
         Some(why) => Ok(vec![Job::skip("mixed", &why)]),
-        None => chosen(prefix, "", Runs::Once),
+        None => chosen(prefix, "", Length::Short),
     }
 }
 
@@ -69,19 +74,19 @@ fn obstacle(prefix: &Prefix) -> Option<String> {
     Some(format!("mixing releases needs a clone with commit {missing}: `git fetch --unshallow`"))
 }
 
-fn chosen(prefix: &Prefix, only: &str, runs: Runs) -> Result<Vec<Job<'static>>, Failure> {
+fn chosen(prefix: &Prefix, only: &str, length: Length) -> Result<Vec<Job<'static>>, Failure> {
     let (new, old) = release::build_all(&RELEASES, prefix)?;
     let mut jobs = Vec::new();
     for old in &old {
-        let mix = Mix::new(prefix, old, &new)?;
+        let mix = Mix::new(prefix, old, &new, length)?;
         for case in mix.cases(&new, "releases.py", only)? {
             jobs.push(mix.job(&new, "releases.py", &case, [old, &new]));
         }
         for (index, case) in mix.cases(old, "run.py", only)?.iter().enumerate() {
-            if runs == Runs::Twice || index % 2 == 0 {
+            if length == Length::Full || index % 2 == 0 {
                 jobs.push(mix.job(old, "run.py", case, [old, &new]));
             }
-            if runs == Runs::Twice || index % 2 == 1 {
+            if length == Length::Full || index % 2 == 1 {
                 jobs.push(mix.job(old, "run.py", case, [&new, old]));
             }
         }
@@ -93,6 +98,7 @@ fn chosen(prefix: &Prefix, only: &str, runs: Runs) -> Result<Vec<Job<'static>>, 
 struct Mix<'a> {
     prefix: &'a Prefix,
     old: &'a Release,
+    length: Length,
     folder: PathBuf,
     switch: PathBuf,
     readers: PathBuf,
@@ -101,18 +107,19 @@ struct Mix<'a> {
 }
 
 impl<'a> Mix<'a> {
-    fn new(prefix: &'a Prefix, old: &'a Release, new: &Release) -> Result<Mix<'a>, Failure> {
+    fn new(prefix: &'a Prefix, old: &'a Release, new: &Release, length: Length) -> Result<Mix<'a>, Failure> {
         let folder = home().join(old.name);
         let usage = Usage { file: folder.join("used.txt"), old: old.clone(), new: new.clone() };
         at(&usage.file, std::fs::write(&usage.file, ""))?;
         let switch = build_switch(old, &folder)?;
-        Ok(Mix { prefix, old, folder, switch, readers: cases::readers()?, usage: Arc::new(usage) })
+        Ok(Mix { prefix, old, length, folder, switch, readers: cases::readers()?, usage: Arc::new(usage) })
     }
 
     /// The cases of a script of the release `of`, those with the longest time limit first.
     fn cases(&self, of: &Release, script: &str, only: &str) -> Result<Vec<cases::Case>, Failure> {
         let mut table = cases::table(self.python(of, script, [self.old, self.old]))?;
         table.retain(|case| cases::is_chosen(&case.name, only));
+        table.retain(|case| self.length == Length::Full || !cases::is_chosen(&case.name, NOT_IN_SHORT_RUNS));
         table.sort_by_key(|case| std::cmp::Reverse(case.limit));
         Ok(table)
     }
@@ -145,6 +152,9 @@ impl<'a> Mix<'a> {
         python.env("SHOAL_TEST_PLUGIN_0", plugins[0].plugin()).env("SHOAL_TEST_PLUGIN_1", plugins[1].plugin());
         python.env("SHOAL_TEST_PLUGINS_USED", &self.usage.file).env("SHOAL_TEST_RELEASE", self.old.name);
         python.env("SHOAL_READERS", &self.readers).env_remove("SHOAL_BRIDGE");
+        if self.length == Length::Short {
+            python.env("SHOAL_TEST_SCALE", "0.25");
+        }
         python
     }
 }

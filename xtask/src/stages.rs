@@ -111,7 +111,11 @@ fn kilted(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     }
     let (kilted, plugin) = (built.kilted()?, built.kilted_plugin()?);
     let mut jobs = capi::chosen(kilted, plugin, "")?;
-    jobs.extend(cases::chosen(kilted, Some((plugin, built.shoal()?)), "smoke,a_filtered_subscription,a_wrong_filter")?);
+    jobs.extend(cases::chosen(
+        kilted,
+        Some((plugin, built.shoal()?)),
+        "smoke,a_filtered_subscription,a_wrong_filter,a_content_filter",
+    )?);
     jobs.extend(cases::mixed(&built.prefix, kilted));
     Ok(jobs)
 }

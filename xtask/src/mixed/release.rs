@@ -55,12 +55,13 @@ pub fn build_all(commits: &[&'static str], prefix: &Prefix) -> Result<(Release, 
 
 impl Release {
     fn at(name: &'static str, source: PathBuf, prefix: &Prefix) -> Release {
-        Release { name, source, programs: home().join(name).join(prefix.distro.name()) }
+        Release { name, source, programs: home().join(name).join(prefix.distro.name()).join("programs") }
     }
 
-    /// The plugin, under a name that the Python package `shoal` does not take for the loaded plugin.
+    /// The plugin, under a name that the Python package `shoal` does not take for the loaded plugin. It is outside of
+    /// `programs`, because a case replaces that folder in all environment variables.
     pub fn plugin(&self) -> PathBuf {
-        self.programs.join("plugin.so")
+        self.programs.with_file_name("plugin.so")
     }
 
     fn check_out(&self) -> Result<(), Failure> {
