@@ -536,7 +536,7 @@ rmw_ret_t shoal_publisher_make_queue(const rmw_publisher_t * publisher, size_t w
 rmw_ret_t shoal_subscription_share_work(const rmw_subscription_t * subscription);
 
 /// Claims the oldest item that is free, and writes its message to `ros_message`. `claimed` is false when there is none.
-/// When the message cannot be deserialized, the function fails, and the item is acknowledged.
+/// An item that cannot be deserialized is acknowledged and counts as lost, and the function goes on to the next one.
 rmw_ret_t shoal_subscription_claim(
   const rmw_subscription_t * subscription, void * ros_message, shoal_work_item_t * item, bool * claimed);
 

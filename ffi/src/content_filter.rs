@@ -97,7 +97,7 @@ impl SampleFilter for ContentFilter {
         let scratch = &mut *self.scratch.lock();
         match scratch.fill(sample) {
             Ok(()) => self.filter.accepts(scratch),
-            // A sample that cannot be deserialized passes the filter, so that the take reports the error.
+            // A sample that cannot be deserialized passes the filter, so that the take counts it as lost.
             Err(_) => true,
         }
     }

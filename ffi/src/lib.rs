@@ -12,6 +12,7 @@ mod log;
 mod message;
 mod names;
 mod python;
+mod python_thread;
 mod qos;
 mod strings;
 pub mod sys;

@@ -14,7 +14,6 @@ mod interrupt;
 mod late_loans;
 mod node;
 mod publisher;
-mod python_thread;
 mod service;
 mod stream;
 mod subscription;

@@ -5,8 +5,8 @@ use std::sync::{Arc, Weak};
 use shoal_rmw::{Context, Mutex, MutexGuard, Outcome};
 
 use super::c_struct::{expose, handle, IDENTIFIER};
-use super::python_thread::is_python_thread;
 use crate::boundary::Failure;
+use crate::python_thread::is_python_thread;
 use crate::sys;
 
 /// The Rust value that the `data` field of a `rmw_wait_set_t` points to.

@@ -17,6 +17,7 @@ use super::heap;
 use super::introspection::{broken, layout, type_name, Binding, Introspection, Members};
 use super::lookup::find_introspection;
 use super::types::{MessageType, ServiceType, TypeHash};
+use crate::python_thread::is_python_thread;
 use crate::sys;
 
 type ServiceMembers = sys::rosidl_typesupport_introspection_c__ServiceMembers;
@@ -106,7 +107,11 @@ unsafe fn compile(
         };
         (layout(binding, members)?, hash(handle.map_or(std::ptr::null(), get)))
     };
-    let plan = Plan::compile(&layout)?;
+    let mut plan = Plan::compile(&layout)?;
+    if binding.identifier == super::c::BINDING.identifier && is_python_thread() {
+        // rclpy would raise an exception after the take, which ends the node.
+        plan.check_utf16();
+    }
     heap::prepare();
     // SAFETY: the members are for the language of `binding`, and a compiled type lives no longer than its library.
     let introspection = unsafe { Introspection::new(binding, members) };

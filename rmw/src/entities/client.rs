@@ -48,7 +48,7 @@ impl Client {
         let gid = gid(context.registry().context_id(), Kind::Client, entered.endpoint);
         let offer = Offer { slot: entered.slot, channel: entered.channel, qos, readers: Kind::Service };
         let reader = Mutex::new(ResponseReader::new(entered.slot, entered.channel, gid, unread_per_peer(&qos)));
-        let inbox = Arc::new(Inbox { context: context.clone(), reader });
+        let inbox = Arc::new(Inbox { context: context.clone(), reader, undecodable: Default::default() });
         let (on_new, data_writer) =
             (Watch::new(context, entered.slot, CallbackKind::Messages), DataWriter::new(context, offer, None));
         let client = Self {
@@ -89,13 +89,15 @@ impl Client {
     /// Takes the next response to a request of this client; `Ok(None)` when there is none.
     ///
     /// # Errors
-    /// The error of `sink`, the function that receives the response. The response is consumed anyway.
+    /// The error of `sink`, the function that receives the response. The response is consumed anyway. A response
+    /// that `sink` cannot deserialize is no error: it counts as lost, and `sink` gets the next one.
     pub fn take(&self, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
         let using = self.context().using()?;
         self.context().note_take(self.slot());
-        let taken = self.inbox.reader.lock().take(self.context(), sink);
+        let taken = self.inbox.reader.lock().take(self.context(), sink, &self.inbox.undecodable);
         drop(using);
-        self.lost_responses.check(self.registry(), self.slot());
+        self.inbox.undecodable.log_once("response", self.registry(), self.slot());
+        self.lost_responses.check_beyond(self.inbox.undecodable.count(), self.registry(), self.slot());
         taken
     }
 

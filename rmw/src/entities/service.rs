@@ -65,10 +65,11 @@ impl Service {
     /// Takes the oldest request; `Ok(None)`: there is none.
     ///
     /// # Errors
-    /// The error of `sink`, the function that receives the request. The request is consumed anyway.
+    /// The error of `sink`, the function that receives the request. The request is consumed anyway. A request that
+    /// `sink` cannot deserialize is no error: it counts as lost, and `sink` gets the next one.
     pub fn take(&self, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
         let taken = self.data_reader.take(sink)?;
-        self.lost_requests.check(self.registry(), self.slot());
+        self.lost_requests.check_beyond(self.data_reader.undecodable(), self.registry(), self.slot());
         let Some(taken) = taken else { return Ok(None) };
         let client = gid(taken.context_id, Kind::Client, taken.endpoint);
         taken.source.slot().inspect(|slot| self.responses.lock().remember(self.context(), client, *slot));

@@ -74,7 +74,13 @@ impl Warning {
     /// Logs the warning if it is due. The caller holds no lock of the endpoint, because the logger may publish.
     #[inline]
     pub(crate) fn check(&self, registry: &Registry, endpoint: SlotId) {
-        if registry.record(endpoint).is_some_and(|record| (self.count)(record) > 0) {
+        self.check_beyond(0, registry, endpoint);
+    }
+
+    /// Like [`check`](Self::check), but another warning has `explained` a part of the count.
+    #[inline]
+    pub(crate) fn check_beyond(&self, explained: u64, registry: &Registry, endpoint: SlotId) {
+        if registry.record(endpoint).is_some_and(|record| (self.count)(record) > explained) {
             self.log_once(registry, endpoint);
         }
     }

@@ -114,7 +114,8 @@ impl DataReader {
         Ok(Self { setup: setup.clone(), state: Arc::new(Mutex::new(state)) })
     }
 
-    /// Takes the oldest unread sample, if there is one. If the sink fails, the sample is used up all the same.
+    /// Takes the oldest unread sample, if there is one. If the sink fails, the sample is used up all the same. If it
+    /// cannot deserialize the sample, that counts as lost, and the sink gets the next sample.
     pub(crate) fn take(&self, sink: Sink<'_>) -> Result<Option<Taken>> {
         self.take_with(&mut |samples, sources, source, sequence| samples.read(sources, source, sequence, sink))
     }
@@ -127,6 +128,22 @@ impl DataReader {
     }
 
     fn take_with(&self, read: ReadOne<'_>) -> Result<Option<Taken>> {
+        let taken = self.take_under_lock(read);
+        self.log_undecodable();
+        taken
+    }
+
+    fn log_undecodable(&self) {
+        let what = if self.setup.data_writers == Kind::Client { "request" } else { "message" };
+        self.setup.undecodable.log_once(what, self.context().registry(), self.slot());
+    }
+
+    /// How many of the lost samples could not be deserialized.
+    pub(crate) fn undecodable(&self) -> u64 {
+        self.setup.undecodable.count()
+    }
+
+    fn take_under_lock(&self, read: ReadOne<'_>) -> Result<Option<Taken>> {
         let _using = self.setup.context.using()?;
         self.setup.context.note_take(self.setup.slot);
         let state = &mut *self.state.lock();
@@ -376,10 +393,12 @@ impl DataReader {
 
     /// Claims the oldest free item, and reads it.
     pub(crate) fn claim(&self, sink: Sink<'_>) -> Result<Option<(Taken, WorkItem)>> {
-        self.locked(|state| match &mut state.delivery {
+        let claimed = self.locked(|state| match &mut state.delivery {
             Delivery::Work(work) => work.claim(&mut state.queue, sink),
             _ => invalid("this subscription takes messages; have it share work first"),
-        })
+        });
+        self.log_undecodable();
+        claimed
     }
 
     /// Ends a claim. Returns false if another consumer has the item by now, or if the claim was ended before.

@@ -7,3 +7,4 @@ pub(crate) mod newest;
 pub mod observe;
 pub(crate) mod response_reader;
 pub(crate) mod send_times;
+pub(crate) mod undecodable;

@@ -16,8 +16,9 @@ use crate::domain::matching::Channel;
 use crate::domain::peers::PeerViews;
 use crate::reading::data_reader::sources::bits;
 use crate::reading::hazard::hazard;
+use crate::reading::undecodable::Undecodable;
 use crate::values::clock::wall_at;
-use crate::values::error::Result;
+use crate::values::error::{Error, Result};
 use crate::values::marked_response::unmark;
 use crate::values::message::{Incoming, ServiceInfo, Sink};
 use crate::values::relayed::Related;
@@ -26,6 +27,7 @@ use crate::values::relayed::Related;
 pub(crate) struct Inbox {
     pub(crate) context: Arc<Context>,
     pub(crate) reader: Mutex<ResponseReader>,
+    pub(crate) undecodable: Undecodable,
 }
 
 impl Inbox {
@@ -119,16 +121,26 @@ impl ResponseReader {
         self.active != 0
     }
 
-    /// Takes the next response.
-    pub(crate) fn take(&mut self, context: &Context, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
+    /// Takes the next response. Responses that `sink` cannot deserialize are noted in `undecodable`, and count as lost.
+    pub(crate) fn take(
+        &mut self,
+        context: &Context,
+        sink: Sink<'_>,
+        undecodable: &Undecodable,
+    ) -> Result<Option<ServiceInfo>> {
         self.poll(context);
         let mut misses = 0;
         let outcome = loop {
             let mut unread = (0..self.services.len()).map(|index| (index, self.unread(context, index)));
             let Some((index, found)) = unread.find(|(_, found)| !matches!(found, Ok(None))) else { break Ok(None) };
             found?;
-            if let Some(taken) = self.read(context, index, sink)? {
-                break taken.map(|meta| Some(self.info(&meta)));
+            match self.read(context, index, sink)? {
+                Some(Err(Error::Decode(reason))) => {
+                    undecodable.note(reason);
+                    count_lost(context, self.client, 1);
+                }
+                Some(taken) => break taken.map(|meta| Some(self.info(&meta))),
+                None => {}
             }
             // The loop is bounded, because a broken service may keep raising its newest sequence number for ever. The
             // remaining responses stay unread.

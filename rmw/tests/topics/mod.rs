@@ -10,3 +10,4 @@ mod progress;
 mod relays;
 mod remote;
 mod samples;
+mod undecodable;

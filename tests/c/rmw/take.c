@@ -206,23 +206,24 @@ static void send_noise(const rmw_publisher_t * publisher)
   OK(rmw_publish_serialized_message(publisher, &bytes, NULL));
 }
 
-// The bytes of a sample are no message of the type. Taking it must fail, and the next message must still arrive.
-static void what_is_no_message_is_an_error(const world_t * world)
+// The bytes of a sample are no message of the type. The take drops it, and goes on to the next message.
+static void what_is_no_message_is_dropped(const world_t * world)
 {
   pair_t pair = pair_open(world);
   void * message = message_new(NUMBER);
   bool taken = true;
   send_noise(pair.publisher);
-  send_number(pair.publisher, 8);
-  FAILS(RMW_RET_ERROR, rmw_take(pair.subscription, message, &taken, NULL));
+  OK(rmw_take(pair.subscription, message, &taken, NULL));
   CHECK(!taken);
+  send_noise(pair.publisher);
+  send_number(pair.publisher, 8);
   take_number(pair.subscription, 8);
   message_free(NUMBER, message);
   pair_close(world, pair);
 }
 
-// A sample that is no message ends a sequence. The messages that were taken before it must not be lost.
-static void a_sequence_keeps_what_came_before_noise(const world_t * world)
+// A sequence has the messages before and after samples that are no messages.
+static void a_sequence_leaves_out_noise(const world_t * world)
 {
   pair_t pair = pair_open(world);
   rcutils_allocator_t allocator = rcutils_get_default_allocator();
@@ -239,13 +240,10 @@ static void a_sequence_keeps_what_came_before_noise(const world_t * world)
   send_number(pair.publisher, 2);
   size_t taken = 77;
   OK(rmw_take_sequence(pair.subscription, 4, &messages, &infos, &taken, NULL));
-  CHECK(taken == 1 && messages.size == 1 && infos.size == 1 && number_of(messages.data[0]) == 1);
+  CHECK(taken == 2 && messages.size == 2 && infos.size == 2);
+  CHECK(number_of(messages.data[0]) == 1 && number_of(messages.data[1]) == 2);
   is_the_info_of(&infos.data[0], pair.publisher, 1);
-  FAILS(RMW_RET_ERROR, rmw_take_sequence(pair.subscription, 4, &messages, &infos, &taken, NULL));
-  CHECK(taken == 0);
-  OK(rmw_take_sequence(pair.subscription, 4, &messages, &infos, &taken, NULL));
-  CHECK(taken == 1 && number_of(messages.data[0]) == 2);
-  is_the_info_of(&infos.data[0], pair.publisher, 4);
+  is_the_info_of(&infos.data[1], pair.publisher, 4);
   for (size_t i = 0; i < 4; i++) {
     message_free(NUMBER, messages.data[i]);
   }
@@ -263,7 +261,7 @@ void group_take(void)
   messages_are_taken_in_sequence(&world);
   a_message_is_taken_as_bytes(&world);
   no_memory_for_bytes(&world);
-  what_is_no_message_is_an_error(&world);
-  a_sequence_keeps_what_came_before_noise(&world);
+  what_is_no_message_is_dropped(&world);
+  a_sequence_leaves_out_noise(&world);
   world_close(&world);
 }

@@ -18,7 +18,7 @@ use shoal_registry::KEEP_ALL_DEPTH;
 use super::sources::{SourceId, SourceStatus, Sources};
 use super::take::{ReadOne, SampleQueue, Taken};
 use crate::values::clock::mono_ns;
-use crate::values::error::Result;
+use crate::values::error::{Error, Result};
 use crate::values::filter::SampleFilter;
 
 /// A filtered reader has its publishers keep this many times its depth, and at least [`LEAST_WINDOW`] samples.
@@ -94,6 +94,7 @@ impl Filtered {
             let taken = read.map(|read| read.map(|meta| queue.deliver(index, sequence, meta)));
             self.pop_front(&mut queue.sources);
             match taken {
+                Some(Err(Error::Decode(reason))) => queue.sources.count_undecodable(reason),
                 Some(taken) => return taken.map(Some),
                 None => queue.sources.count_unreadable(index, sequence),
             }

@@ -7,6 +7,7 @@ use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
 
 use crate::domain::context::Context;
 use crate::domain::matching::{kept, Channel};
+use crate::reading::undecodable::Undecodable;
 use crate::values::clock::mono_ns;
 use crate::values::start::Start;
 
@@ -39,6 +40,7 @@ pub(crate) struct ReaderSetup {
     /// Dropping the reader must not free its registry slot. The context frees the slot later, because the responses of
     /// a service may have to outlive the service.
     pub(crate) is_retired: AtomicBool,
+    pub(crate) undecodable: Undecodable,
 }
 
 /// How the subscription of a [`Tap`](crate::Tap) differs from others in the publishers that it reads.
@@ -72,6 +74,7 @@ impl ReaderSetup {
             shares_work: AtomicBool::new(false),
             must_retry: AtomicBool::new(false),
             is_retired: AtomicBool::new(false),
+            undecodable: Undecodable::default(),
         }
     }
 

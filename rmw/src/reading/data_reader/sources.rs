@@ -25,6 +25,7 @@ use shoal_shm::{ring, unread};
 use super::setup::ReaderSetup;
 use crate::domain::marks::arrived_key;
 use crate::domain::matching::{is_lossless, Channel};
+use crate::values::cdr::DecodeError;
 
 pub(super) const ALL_CLASSES: u64 = u64::MAX;
 
@@ -567,6 +568,12 @@ impl Sources {
             Some(head) if head.saturating_sub(self.window) >= sequence => self.count_skipped(1),
             _ => self.count_missed(1, true),
         }
+    }
+
+    /// Counts a sample that is no message of the reader's type.
+    pub(super) fn count_undecodable(&mut self, reason: DecodeError) {
+        self.setup.undecodable.note(reason);
+        self.count_missed(1, true);
     }
 
     /// Counts the messages that the bridges' data writers in these classes have lost since the last call.

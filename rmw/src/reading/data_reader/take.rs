@@ -22,7 +22,7 @@ use super::samples::{ReadResult, Samples};
 use super::sources::{bits, JournalLink, SendTime, Source, SourceId, Sources};
 use super::streams::Streams;
 use crate::values::clock::{mono_ns, wall_at};
-use crate::values::error::Result;
+use crate::values::error::{Error, Result};
 use crate::values::relayed::Related;
 
 /// A take gives up after this many unreadable samples, plus as many as the reader keeps of one source.
@@ -93,7 +93,9 @@ impl SampleQueue {
             if let Some(read) = read(&mut self.samples, &self.sources, &self.sources[index], sequence)? {
                 let taken = read.map(|meta| self.deliver(index, sequence, meta));
                 self.sources.advance(index, sequence);
-                return taken.map(Some);
+                let Err(Error::Decode(reason)) = taken else { return taken.map(Some) };
+                self.sources.count_undecodable(reason);
+                continue;
             }
             if self.pass_unreadable(index, sequence)? {
                 bounds::count_unreadable(&mut self.sources, &mut self.streams, index, sequence);

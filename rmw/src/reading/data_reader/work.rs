@@ -236,10 +236,14 @@ impl Work {
                 self.turn = index + 1;
                 Ok(Some((queue.deliver(index, sequence, meta), item)))
             }
-            // The item is gone, or is no message of the type. Another consumer could not read it either.
-            Ok(None) | Err(Error::Decode(_)) => {
+            // The item is no message of the type, or is gone. Another consumer could not read it either.
+            Err(Error::Decode(reason)) => {
                 acknowledge(sources, table, &item);
-                read?;
+                queue.sources.count_undecodable(reason);
+                Ok(None)
+            }
+            Ok(None) => {
+                acknowledge(sources, table, &item);
                 queue.sources.count_unreadable(index, sequence);
                 Ok(None)
             }

@@ -29,7 +29,7 @@ impl Plan {
         msg: *mut u8,
     ) -> Result<(), DecodeError> {
         // SAFETY: the caller promises that the body is readable during this call.
-        let decoder = &mut unsafe { Decoder::new(body, len) };
+        let decoder = &mut unsafe { Decoder::new(self, body, len) };
         // SAFETY: the caller's promise, and each byte order has the program compiled for it.
         let read = unsafe {
             match encapsulation {
@@ -75,13 +75,14 @@ pub(super) struct Decoder {
     body: *const u8,
     len: usize,
     at: usize,
+    checks_utf16: bool,
 }
 
 impl Decoder {
     /// # Safety
     /// `body` is readable for `len` bytes as long as the decoder is used.
-    pub(super) unsafe fn new(body: *const u8, len: usize) -> Decoder {
-        Decoder { body, len, at: 0 }
+    pub(super) unsafe fn new(plan: &Plan, body: *const u8, len: usize) -> Decoder {
+        Decoder { body, len, at: 0, checks_utf16: plan.checks_utf16 }
     }
 
     fn left(&self) -> usize {
@@ -289,6 +290,12 @@ unsafe fn wstring<const SWAP: bool>(
             let wide = if SWAP { wide.swap_bytes() } else { wide };
             let unit = u16::try_from(wide).map_err(|_| Failure { field, cause: Cause::Value(wide) })?;
             to.add(i).write_unaligned(unit);
+        }
+        if decoder.checks_utf16 {
+            let units = (0..len).map(|i| to.add(i).read_unaligned());
+            if let Some(error) = char::decode_utf16(units).find_map(Result::err) {
+                return Err(Failure { field, cause: Cause::Value(error.unpaired_surrogate().into()) });
+            }
         }
     }
     Ok(())

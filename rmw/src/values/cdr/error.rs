@@ -154,7 +154,8 @@ pub enum DecodeError {
         /// The path of the field.
         field: String,
     },
-    /// A value is not one of its type: a boolean that is neither 0 nor 1, or a wide character of more than 16 bits.
+    /// A value is not one of its type: a boolean that is neither 0 nor 1, a wide character of more than 16 bits, or
+    /// half of a surrogate pair.
     #[error("field '{field}': {value} is not a value of its type")]
     Value {
         /// The path of the field.

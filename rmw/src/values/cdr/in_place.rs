@@ -53,7 +53,7 @@ impl Plan {
         }
         let mut long = LongArrays { least: least.max(1), placed: Vec::new() };
         // SAFETY: the caller's promise, and this program is for the native byte order.
-        let read = unsafe { walk::<false, _>(&self.native, &mut Decoder::new(body, len), msg, &mut long) };
+        let read = unsafe { walk::<false, _>(&self.native, &mut Decoder::new(self, body, len), msg, &mut long) };
         match read {
             Ok(()) => Ok(long.placed),
             Err(failure) => {

@@ -54,6 +54,7 @@ pub struct Plan {
     memory_is_cdr: bool,
     lies_as_cdr: bool,
     readable_in_place: bool,
+    checks_utf16: bool,
 }
 
 impl Plan {
@@ -69,7 +70,21 @@ impl Plan {
         let memory_is_cdr = native.as_run(layout.size_of).is_some();
         let lies_as_cdr = native.end_in_place(0, 0) == Some(layout.size_of);
         let readable_in_place = lies_as_cdr && !native.has_booleans();
-        Ok(Plan { native, swapped, names, fixed_size, memory_is_cdr, lies_as_cdr, readable_in_place })
+        Ok(Plan {
+            native,
+            swapped,
+            names,
+            fixed_size,
+            memory_is_cdr,
+            lies_as_cdr,
+            readable_in_place,
+            checks_utf16: false,
+        })
+    }
+
+    /// Makes decoding fail if a wide string has half of a surrogate pair.
+    pub fn check_utf16(&mut self) {
+        self.checks_utf16 = true;
     }
 
     /// The length of the body, if it is the same for every message of the type.

@@ -76,7 +76,7 @@ impl<F> Filter<F> {
 
 /// Decides for each sample whether a filtered subscription gets it.
 pub trait SampleFilter: Debug + Send + Sync {
-    /// Whether the sample passes. A sample that cannot be decoded must pass, so that the subscription gets the error.
+    /// Whether the sample passes. A sample that cannot be decoded must pass, so that the take counts it as lost.
     fn accepts(&self, sample: Incoming) -> bool;
 
     /// The filter in a form that bridges on other computers can apply. With `None`, those bridges send every sample.

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 type ThreadState = unsafe extern "C" fn() -> *mut c_void;
 
 /// Whether the process has a Python interpreter, and that interpreter knows the calling thread.
-pub(super) fn is_python_thread() -> bool {
+pub fn is_python_thread() -> bool {
     // Only a successful lookup is cached, because a program may load the interpreter later.
     static FOUND: OnceLock<ThreadState> = OnceLock::new();
     let thread_state = FOUND.get().copied().or_else(|| look_up().map(|found| *FOUND.get_or_init(|| found)));
