@@ -15,6 +15,7 @@ FILES = (
     "include/rmw_shoal/shoal_captures.h",
     "include/rmw_shoal/shoal_captures.hpp",
     "include/rmw_shoal/shoal_rclcpp.hpp",
+    "include/rmw_shoal/shoal_zero_copy.hpp",
     "lib/libshoal_extensions.a",
     "share/bash-completion/completions/shoal",
     "share/man/man1/shoal.1",
