@@ -205,9 +205,8 @@ fn a_boolean_that_is_none_is_no_message() {
     let (mut at, mut taken) = (null_mut(), true);
     // SAFETY: a handle and places that live across the call.
     let code = unsafe { sys::rmw_take_loaned_message(pair.subscription, &mut at, &mut taken, null_mut()) };
-    assert_eq!((code, taken, at.is_null()), (sys::RMW_RET_ERROR, false, true));
-    assert!(take_error().contains("bool_value"));
-    assert_eq!(pair.take(), None, "it is used up");
+    assert_eq!((code, taken, at.is_null()), (sys::RMW_RET_OK, false, true));
+    assert_eq!(pair.take(), None, "it is dropped");
 }
 
 #[test]

@@ -69,7 +69,8 @@ fn messages_are_copied_when_too_many_are_held() {
 }
 
 fn edits(source: &str, arguments: &[&str]) {
-    watchdog();
+    // This includes the compiler, which takes long for templates under the address sanitizer.
+    shoal_test_support::watchdog(600);
     let stage = Stage::new();
     let mut program = stage.start(source, arguments);
     program.expect("done");
