@@ -31,6 +31,9 @@ pub(crate) const STEP: u64 = 64 << 10;
 /// nanoseconds, unless a new shortage of memory was reported in the domain.
 const RECHECK: u64 = 100_000_000;
 
+/// A data writer does not wait for its readers while it uses at most this many bytes, however small its share is.
+const LEAST_IN_FLIGHT: u64 = 256 << 10;
+
 /// A data writer that wants a larger share takes only blocks that their owners have not used for this long. So it
 /// leaves a steady publisher its buffers.
 const UNUSED: Duration = Duration::from_secs(1);
@@ -137,16 +140,17 @@ impl RingMemory<'_> {
     /// needs `more` bytes. That is at least one. `None`: no sample has to go.
     pub(crate) fn affordable_window(&mut self, more: u64) -> Option<u32> {
         let growth = self.writer.growth();
-        if self.cache.in_use() + more + growth <= self.budget.granted {
+        if self.cache.in_use() + more + growth <= self.budget.granted.max(LEAST_IN_FLIGHT) {
             return None;
         }
         self.update_share(more + growth);
+        let share = self.budget.share.max(LEAST_IN_FLIGHT);
         let needed = self.cache.in_use() + more;
-        let mut excess = needed.saturating_sub(self.budget.share).min(self.writer.kept_bytes());
+        let mut excess = needed.saturating_sub(share).min(self.writer.kept_bytes());
         let mut surplus = 0;
         for chunk in self.writer.chunks() {
             // One sample less also saves the growth of the ring.
-            if excess == 0 && (surplus > 0 || needed + growth <= self.budget.share || growth == 0) {
+            if excess == 0 && (surplus > 0 || needed + growth <= share || growth == 0) {
                 break;
             }
             excess = excess.saturating_sub(chunk.map_or(0, |block| block.len));
