@@ -1,4 +1,4 @@
-//! Generates bindings for the RMW API of the installed ROS 2, and compiles the type supports.
+//! Generates bindings for the RMW API of the installed ROS 2, and compiles the C++ files.
 //!
 //! The program links no ROS library. It loads `librmw_fastrtps_cpp.so` when it starts.
 
@@ -19,11 +19,12 @@ const HEADERS: &str = "
 /// The functions that the program looks up in the plugin, or in the libraries on which the plugin depends.
 const FUNCTIONS: &[&str] = &[
     "rcutils_(get_default_allocator|get_error_string|reset_error)",
-    "rmw_(init|init_options_init|get_zero_initialized_(context|init_options))",
+    "rmw_(init|init_options_init|get_zero_initialized_context)",
     "rmw_(create|destroy)_(node|publisher|subscription|service|client|wait_set)",
     "rmw_get_default_(publisher|subscription)_options",
     "rmw_(publish|publisher_assert_liveliness|publisher_wait_for_all_acked|take_with_info)",
     "rmw_(send|take)_(request|response)",
+    "rmw_(publisher_event_init|event_set_callback)",
     "rmw_(subscription_event_init|take_event|wait|node_get_graph_guard_condition|get_gid_for_publisher)",
     "rmw_(subscription_set_on_new_message|service_set_on_new_request|client_set_on_new_response)_callback",
     "rmw_get_(topic_names_and_types|publishers_info_by_topic|subscriptions_info_by_topic)",
@@ -42,7 +43,7 @@ fn run() -> Result<(), String> {
     let includes = ros_install::include_dirs(&ros_install::find_prefixes(workspace)?);
     ros_install::select_libclang(workspace);
     generate_bindings(&includes)?;
-    compile_type_supports(&includes)
+    compile_cpp(&includes)
 }
 
 fn generate_bindings(includes: &[PathBuf]) -> Result<(), String> {
@@ -66,15 +67,17 @@ fn generate_bindings(includes: &[PathBuf]) -> Result<(), String> {
     bindings.write_to_file(&out).map_err(|reason| format!("{}: {reason}", out.display()))
 }
 
-fn compile_type_supports(includes: &[PathBuf]) -> Result<(), String> {
-    for extension in ["rs", "cc", "h"] {
-        println!("cargo::rerun-if-changed=src/fast_dds/type_support.{extension}");
+fn compile_cpp(includes: &[PathBuf]) -> Result<(), String> {
+    let modules = ["src/fast_dds/type_support", "src/fast_dds/sockets"];
+    for module in modules {
+        println!("cargo::rerun-if-changed={module}.rs\ncargo::rerun-if-changed={module}.cc");
+        println!("cargo::rerun-if-changed={module}.h");
     }
-    let mut build = cxx_build::bridge("src/fast_dds/type_support.rs");
+    let mut build = cxx_build::bridges(modules.map(|module| format!("{module}.rs")));
     // The comment on `remaining_bytes` in type_support.cc explains the flag.
-    build.file("src/fast_dds/type_support.cc").std("c++17").flag("-fno-access-control");
+    build.files(modules.map(|module| format!("{module}.cc"))).std("c++17").flag("-fno-access-control");
     for dir in includes {
         build.flag(format!("-isystem{}", dir.display()));
     }
-    build.try_compile("shoal_type_support").map_err(|reason| format!("src/fast_dds/type_support.cc: {reason}"))
+    build.try_compile("shoal_fast_dds").map_err(|reason| format!("the C++ files in src/fast_dds: {reason}"))
 }

@@ -6,7 +6,7 @@ use crate::rules::Refusal;
 use crate::time::wall;
 use crate::traffic::{Counters, Traffic};
 use shoal_rmw::{graph, read_note, Context, Result};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Instant;
 
 /// The names of the two JSON notes. The refusals have their own note, because the list is long and rarely changes.
@@ -67,6 +67,10 @@ pub struct DdsStatus {
     pub participants: usize,
     /// How many of these participants announce their nodes in the form of ROS 2 Humble.
     pub humble_participants: usize,
+    /// The topics and services that do not cross although no rule forbids it, or that have lost messages recently. Each
+    /// has its name in the domain, and a sentence that explains the trouble.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub troubles: BTreeMap<String, String>,
 }
 
 impl DdsStatus {
@@ -261,6 +265,9 @@ impl std::fmt::Display for Status {
             for (topic, length) in topics {
                 writeln!(f, "    {}: up to {length} bytes", topic.escape_debug())?;
             }
+        }
+        for (name, trouble) in self.dds.iter().flat_map(|dds| &dds.troubles) {
+            writeln!(f, "  {}: {}", name.escape_debug(), trouble.escape_debug())?;
         }
         self.refused.iter().try_for_each(|refusal| writeln!(f, "  {refusal}"))
     }

@@ -78,9 +78,10 @@ impl Counters {
 
     /// The totals of the topics with messages that have crossed or were dropped.
     pub fn totals(&mut self) -> impl Iterator<Item = (&str, Traffic)> {
-        if self.0.len() > TOPICS {
-            self.0.retain(|_, counter| Arc::strong_count(&counter.0) > 1);
-        }
+        let has_room = self.0.len() <= TOPICS;
+        self.0.retain(|_, counter| {
+            Arc::strong_count(&counter.0) > 1 || (has_room && counter.total() != Traffic::default())
+        });
         let totals = self.0.iter().map(|(name, counter)| (name.as_str(), counter.total()));
         totals.filter(|(_, total)| *total != Traffic::default())
     }

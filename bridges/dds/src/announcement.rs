@@ -8,7 +8,9 @@
 //! are zero. So a newer node reads Humble's form as a participant without nodes, which is harmless. Humble reads the
 //! newer form as huge counts, and can run out of memory.
 
-use crate::entity::Guid;
+use crate::entity::{Guid, ParticipantId};
+use shoal_bridge_core::time::Time;
+use std::collections::{HashMap, HashSet};
 
 const GID: usize = 16;
 const HUMBLE_GID: usize = 24;
@@ -23,6 +25,8 @@ pub(crate) struct AnnouncedNode {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Announcement {
+    /// The participant that has the nodes. A micro-ROS agent announces each board from a participant of its own.
+    pub(crate) participant: ParticipantId,
     pub(crate) nodes: Vec<AnnouncedNode>,
     /// The message had GIDs of 24 bytes.
     pub(crate) is_humble: bool,
@@ -33,8 +37,59 @@ impl Announcement {
     pub(crate) fn parse(body: &[u8], is_little_endian: bool) -> Option<Self> {
         [GID, HUMBLE_GID].into_iter().find_map(|gid_size| {
             let nodes = Parser::new(body, gid_size, is_little_endian).nodes()?;
-            Some(Self { nodes, is_humble: gid_size == HUMBLE_GID })
+            let participant = ParticipantId(*body.first_chunk()?);
+            Some(Self { participant, nodes, is_humble: gid_size == HUMBLE_GID })
         })
+    }
+}
+
+/// The announcements of at most this many participants that are out of reach are kept.
+const MAX_ABSENT: usize = 256;
+
+struct Received {
+    arrived: Time,
+    writer: Guid,
+    announcement: Announcement,
+}
+
+/// The latest announcement about each participant.
+#[derive(Default)]
+pub(crate) struct Announcements(HashMap<ParticipantId, Received>);
+
+impl Announcements {
+    pub(crate) fn insert(&mut self, arrived: Time, writer: Guid, announcement: Announcement) {
+        self.0.insert(announcement.participant, Received { arrived, writer, announcement });
+    }
+
+    pub(crate) fn has_news(&self, since: Time) -> bool {
+        self.0.values().any(|received| received.arrived >= since)
+    }
+
+    /// The participants that use ROS, each with its announcement if that has arrived. `endpoints` are the readers and
+    /// writers of announcements that DDS has listed at the time `listed`.
+    pub(crate) fn current(
+        &mut self,
+        listed: Time,
+        endpoints: &HashSet<Guid>,
+    ) -> HashMap<ParticipantId, Option<Announcement>> {
+        let mut current: HashMap<_, _> = endpoints.iter().map(|guid| (guid.participant(), None)).collect();
+        let mut absent = Vec::new();
+        for (id, received) in &self.0 {
+            if current.contains_key(id) || endpoints.contains(&received.writer) {
+                current.insert(*id, Some(received.announcement.clone()));
+            } else if received.arrived < listed {
+                absent.push((received.arrived, *id));
+            }
+        }
+        // DDS does not repeat an announcement for a participant that returns after an outage. So the announcements of
+        // absent participants are kept, unless the participant has ended its nodes.
+        absent.sort_unstable_by(|one, other| other.cmp(one));
+        for (place, (_, id)) in absent.into_iter().enumerate() {
+            if place >= MAX_ABSENT || self.0[&id].announcement.nodes.is_empty() {
+                self.0.remove(&id);
+            }
+        }
+        current
     }
 }
 
@@ -121,17 +176,47 @@ mod tests {
 
     #[test]
     fn both_forms_give_the_same_nodes() {
+        let participant = ParticipantId([7; 12]);
         let node =
             AnnouncedNode { namespace: "/r".into(), name: "arm".into(), endpoints: vec![Guid([8; 16]), Guid([9; 16])] };
         for (padding, is_humble) in [(&[0; 0][..], false), (&[0; 8], true)] {
             let nodes = vec![node.clone()];
-            assert_eq!(Announcement::parse(&body(padding), true), Some(Announcement { nodes, is_humble }));
+            assert_eq!(Announcement::parse(&body(padding), true), Some(Announcement { participant, nodes, is_humble }));
         }
         let without_nodes = [&[7; 16][..], &[0; 12]].concat();
         assert_eq!(
             Announcement::parse(&without_nodes, true),
-            Some(Announcement { nodes: Vec::new(), is_humble: true })
+            Some(Announcement { participant, nodes: Vec::new(), is_humble: true })
         );
+    }
+
+    fn about(participant: u8) -> Announcement {
+        let announcement = Announcement::parse(&body(&[]), true).expect("valid");
+        Announcement { participant: ParticipantId([participant; 12]), ..announcement }
+    }
+
+    #[test]
+    fn each_board_of_an_agent_is_a_participant_for_as_long_as_the_agent_announces_it() {
+        let (agent, mut announcements) = (ParticipantId([9; 12]), Announcements::default());
+        let writers = [1, 2].map(|board| agent.guid([0, 0, board, 3]));
+        announcements.insert(Time(1), writers[0], about(1));
+        announcements.insert(Time(1), writers[1], about(2));
+        let board = |number| (ParticipantId([number; 12]), Some(about(number)));
+        assert_eq!(announcements.current(Time(2), &writers.into()), [(agent, None), board(1), board(2)].into());
+        assert_eq!(announcements.current(Time(3), &[writers[1]].into()), [(agent, None), board(2)].into());
+    }
+
+    #[test]
+    fn a_participant_that_returns_has_its_nodes_and_those_that_stay_away_are_forgotten() {
+        let mut announcements = Announcements::default();
+        let writer = |number: u64| Guid(u128::from(number).to_le_bytes());
+        for number in 0..1000 {
+            let participant = writer(number).participant();
+            announcements.insert(Time(number), writer(number), Announcement { participant, ..about(0) });
+            assert!(announcements.current(Time(number + 1), &HashSet::new()).is_empty());
+        }
+        assert_eq!(announcements.0.len(), MAX_ABSENT);
+        assert!(announcements.current(Time(2000), &[writer(900)].into())[&writer(900).participant()].is_some());
     }
 
     #[test]

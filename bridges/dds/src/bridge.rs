@@ -4,6 +4,7 @@ use crate::environment::Environment;
 use crate::error::Result;
 use crate::fast_dds::{addresses, Participant, Plugin};
 use crate::imports::DDS_NODE;
+use crate::ledger::Ledger;
 use crate::session::Session;
 use nix::fcntl::{Flock, FlockArg};
 use shoal_bridge_core::member::{Member, Stop};
@@ -11,14 +12,14 @@ use shoal_bridge_core::options::Options;
 use shoal_bridge_core::program::{Exit, Failure, Program};
 use shoal_bridge_core::settings::Settings;
 use shoal_bridge_core::status::{DdsStatus, Status, StatusWriter};
-use shoal_bridge_core::time::least;
+use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{wait, Waitable};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::ErrorKind;
 use std::net::Ipv4Addr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How often the bridge writes its status, and a bridge on standby tries to take over.
 const TICK: Duration = Duration::from_secs(1);
@@ -34,8 +35,11 @@ pub(crate) struct Bridge {
     participant: Participant,
     member: Member,
     status: StatusWriter,
-    /// The addresses that the participant uses, and those that the bridge has warned about.
+    /// The addresses that this computer had at the last check.
     known_addresses: BTreeSet<Ipv4Addr>,
+    /// When the graphs have to be compared again, and the end of the pause after the last time.
+    sync_due: Option<Time>,
+    earliest_sync: Time,
 }
 
 impl Program for Bridge {
@@ -58,6 +62,8 @@ impl Program for Bridge {
             member,
             status: StatusWriter::default(),
             known_addresses: BTreeSet::new(),
+            sync_due: None,
+            earliest_sync: Time::default(),
         };
         if !bridge.try_to_take_over()? {
             log::info!("another bridge connects these two domains; this one takes over when that one ends");
@@ -83,13 +89,16 @@ impl Bridge {
     /// The kernel releases the lock when its holder dies. The file is removed with the domain.
     fn try_to_take_over(&mut self) -> Result<bool> {
         let (dir, name) = (self.member.context.dir(), format!("dds-bridge.{}", self.options.view.domain_id));
-        let file = match dir.create_new(&name) {
-            Err(reason) if reason.kind() == ErrorKind::AlreadyExists => File::open(dir.path_of(&name)),
-            created => created,
-        };
+        let created = dir.create_new(&name);
+        let had_predecessor = created.as_ref().is_err_and(|reason| reason.kind() == ErrorKind::AlreadyExists);
+        let file =
+            if had_predecessor { File::options().read(true).write(true).open(dir.path_of(&name)) } else { created };
         let Ok(lock) = Flock::lock(file?, FlockArg::LockExclusiveNonblock) else { return Ok(false) };
         self.known_addresses = addresses();
-        self.active = Some((Session::open(self.participant.clone(), &self.options, &self.member)?, lock));
+        self.sync_due = Some(now());
+        let ledger = Ledger::new(lock.try_clone()?);
+        let session = Session::open(self.participant.clone(), &self.options, &self.member, ledger, had_predecessor)?;
+        self.active = Some((session, lock));
         log::info!(
             "domain {} is connected with the DDS domain {}",
             self.options.domain_id,
@@ -99,59 +108,81 @@ impl Bridge {
     }
 
     fn work(&mut self, heartbeat: fn()) -> Result<Exit> {
-        let (mut next_tick, mut sync_due, mut earliest_sync) = (Instant::now(), Some(Instant::now()), Instant::now());
+        let mut next_tick = now();
         while !self.member.stop.is_requested() {
-            if next_tick <= Instant::now() {
-                if self.member.context.dir().is_removed() {
-                    return Ok(Exit::Restart("the files of the domain were removed"));
+            if next_tick <= now() {
+                if let Some(reason) = self.tick()? {
+                    return Ok(Exit::Restart(reason));
                 }
-                if self.needs_new_participant() {
-                    return Ok(Exit::Restart("this computer has a new network address"));
-                }
-                if self.active.is_none() && self.try_to_take_over()? {
-                    sync_due = Some(Instant::now());
-                }
-                self.write_status();
                 heartbeat();
-                next_tick = Instant::now() + TICK;
+                next_tick = now() + TICK;
             }
-            let mut due = None;
-            if let Some((session, _)) = &mut self.active {
-                let begun = Instant::now();
-                if sync_due.is_some_and(|due| due.max(earliest_sync) <= begun) {
-                    sync_due = session.sync(&self.options, &self.member)?;
-                    earliest_sync = Instant::now() + LONGEST_PAUSE.min(begun.elapsed());
-                }
-                let (has_new_graph, events_due) = session.handle_events();
-                sync_due = least([sync_due, has_new_graph.then_some(begun)]);
-                due = least([events_due, sync_due.map(|due| due.max(earliest_sync))]);
-            }
-            if self.sleep(due.map_or(next_tick, |due| due.min(next_tick)))? {
-                sync_due = Some(Instant::now());
-            }
+            let due = self.serve()?;
+            self.sleep(due.map_or(next_tick, |due| due.min(next_tick)))?;
         }
         Ok(Exit::Stopped)
     }
 
-    /// Whether to restart, because Fast DDS ignores an address that has appeared since it started. A restart would
-    /// interrupt the traffic with peers on other addresses, so in that case the bridge only warns.
-    fn needs_new_participant(&mut self) -> bool {
-        let Some((session, _)) = &self.active else { return false };
-        for address in addresses().into_iter().filter(|address| self.known_addresses.insert(*address)) {
-            if session.participants() == 0 {
-                return true;
-            }
-            log::warn!("Fast DDS does not use the new address {address}: restart the bridge if DDS nodes are there");
+    /// Returns a reason if the worker has to restart.
+    fn tick(&mut self) -> Result<Option<&'static str>> {
+        if self.member.context.dir().is_removed() {
+            return Ok(Some("the files of the domain were removed"));
         }
-        false
+        if self.active.is_none() {
+            self.try_to_take_over()?;
+        }
+        if let Some((session, _)) = &mut self.active {
+            let before = std::mem::replace(&mut self.known_addresses, addresses());
+            if let Some(address) = self.known_addresses.difference(&before).next() {
+                // Only a new participant uses an address that an XML profile allows by name. A restart would interrupt
+                // the traffic with peers.
+                if session.participants() == 0 {
+                    return Ok(Some("this computer has a new network address"));
+                }
+                match session.use_new_addresses() {
+                    Ok(()) => log::info!("DDS now also uses the address {address}"),
+                    Err(reason) => {
+                        log::warn!("DDS does not use the new address {address}, so restart the bridge: {reason}")
+                    }
+                }
+            }
+            session.tick();
+            if session.has_client_without_mirror() {
+                self.sync_due = Some(now());
+            }
+        }
+        self.write_status();
+        Ok(None)
     }
 
-    /// Waits until there is something to do. Returns whether the graph of the domain has changed.
-    fn sleep(&self, until: Instant) -> Result<bool> {
+    /// Handles events and changes of the graphs. Returns when there is more to do.
+    fn serve(&mut self) -> Result<Option<Time>> {
+        let Some((session, _)) = &mut self.active else { return Ok(None) };
+        let (has_new_graph, events_due) = session.handle_events();
+        // A node may subscribe, and then ask a service to publish. So the mirrors come before the requests.
+        let has_requests = session.has_unsent_requests();
+        if has_new_graph || (has_requests && has_graph_changed(&self.member)?) {
+            self.sync_due = Some(now());
+        }
+        let begun = now();
+        if self.sync_due.is_some_and(|due| due <= begun && (has_requests || self.earliest_sync <= begun)) {
+            self.sync_due = session.sync(&self.options, &self.member)?;
+            self.earliest_sync = now() + LONGEST_PAUSE.min(now() - begun);
+            // The update may have added leases, or completed the start.
+            return Ok(least([session.send_requests(), Some(begun)]));
+        }
+        Ok(least([events_due, session.send_requests(), self.sync_due.map(|due| due.max(self.earliest_sync))]))
+    }
+
+    /// Waits until there is something to do.
+    fn sleep(&mut self, until: Time) -> Result<()> {
         let items = [Waitable::Guard(self.member.node.graph_guard()), Waitable::Guard(&self.member.wake_up)];
         let mut ready = [false; 2];
-        wait(&self.member.context, &items, &mut ready, Some(until.saturating_duration_since(Instant::now())))?;
-        Ok(ready[0])
+        wait(&self.member.context, &items, &mut ready, Some(until - now()))?;
+        if ready[0] {
+            self.sync_due = Some(now());
+        }
+        Ok(())
     }
 
     fn write_status(&mut self) {
@@ -167,4 +198,11 @@ impl Bridge {
         };
         self.status.write(&self.member.context, status);
     }
+}
+
+/// Whether the graph of the domain has changed since the last wait for it.
+fn has_graph_changed(member: &Member) -> Result<bool> {
+    let mut ready = [false];
+    wait(&member.context, &[Waitable::Guard(member.node.graph_guard())], &mut ready, Some(Duration::ZERO))?;
+    Ok(ready[0])
 }

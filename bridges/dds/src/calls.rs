@@ -1,223 +1,254 @@
 //! Forwards the requests of local clients to DDS services.
 //!
-//! Each local client has a mirror on DDS, and each DDS service has a stand-in service in the domain. Fast DDS and Cyclone
-//! DDS identify calls in different ways, so the mirror is created for the vendor of the service.
+//! Each local client has a mirror on DDS, and each DDS service has a stand-in service in the domain. A request is written
+//! once, and DDS repeats it until the service has it. So it is executed at most once.
 
-use crate::entity::{Endpoint, Gid, Guid, CYCLONE_DISCOVERY};
+use crate::entity::Guid;
 use crate::error::Result;
 use crate::events::{Event, Inbox};
-use crate::fast_dds::{DdsClient, DdsNode, DdsReader, DdsWriter};
 use crate::payload::Payload;
-use crate::requests::{unlist, UNANSWERED};
-use shoal_rmw::{Node, Service, ServiceInfo};
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::local::client::MAX_UNANSWERED;
+use shoal_bridge_core::local::services::{Attempt, CallId, ProxyServices};
+use shoal_bridge_core::time::{least, Time};
+use shoal_rmw::{Error, Node};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// At most this many requests wait for the mirror of their client, and for at most this long.
-const EARLY: usize = 4096;
+/// A request waits for the mirror of its client for at most this long.
 const LONGEST_EARLY: Duration = Duration::from_secs(10);
 
-enum Caller {
-    FastDds(DdsClient),
-    /// A plain writer and reader. The bridge writes the header of `rmw_cyclonedds_cpp` itself.
-    Cyclone {
-        requests: DdsWriter,
-        _replies: DdsReader,
-        client_id: [u8; 8],
-        sequence: i64,
-    },
-}
+/// The mirror of a client that has left with open calls stays for this long, so that DDS can deliver the requests.
+const LINGER: Duration = Duration::from_secs(2);
 
-impl Caller {
-    fn for_cyclone(gid: Gid, node: &Arc<DdsNode>, client: &Endpoint, inbox: Inbox) -> Result<Self> {
-        let half = |prefix: &str, suffix: &str, type_suffix: &str| Endpoint {
-            name: format!("{prefix}{}{suffix}", client.name),
-            type_name: format!("{}_{type_suffix}", client.type_name),
-            ..client.clone()
-        };
-        // The process ID keeps a restarted bridge from taking the replies to its predecessor's requests.
-        let client_id = xxhash_rust::xxh3::xxh3_64_with_seed(&gid, std::process::id().into()).to_le_bytes();
-        let _replies = DdsReader::new(node, &half("rr", "Reply", "Response"), move |_, mut reply| {
-            let Some(header) = reply.remove_cyclone_header().filter(|header| header.starts_with(&client_id)) else {
-                return;
-            };
-            let sequence = std::array::from_fn(|index| header[client_id.len() + index]);
-            inbox.send(Event::DdsResponse(gid, i64::from_le_bytes(sequence), reply));
-        })?;
-        let requests = DdsWriter::new(node, &half("rq", "Request", "Request"))?;
-        Ok(Self::Cyclone { requests, _replies, client_id, sequence: 0 })
-    }
+/// The pause before a response that has found no shared memory is tried again.
+const RETRY: Duration = Duration::from_millis(100);
 
-    /// The time before which a request could be lost. `None`: the caller is ready.
-    fn ready_at(&self) -> Option<Instant> {
-        let Self::Cyclone { requests, .. } = self else { return None };
-        Some(requests.created + CYCLONE_DISCOVERY).filter(|ready| *ready > Instant::now())
-    }
-
+/// A client on DDS. It reports each response as [`Event::DdsResponse`].
+pub(crate) trait Caller {
+    /// The time before which a request could be lost.
+    fn ready_at(&self) -> Time;
     /// Returns the number of the request.
-    fn send(&mut self, mut request: Payload) -> Result<i64> {
-        match self {
-            Self::FastDds(client) => client.send(&request),
-            Self::Cyclone { requests, client_id, sequence, .. } => {
-                *sequence += 1;
-                let parts = [*client_id, sequence.to_le_bytes()];
-                request.insert_cyclone_header(std::array::from_fn(|index| parts.as_flattened()[index]));
-                requests.write(&request).map(|()| *sequence)
-            }
-        }
-    }
-}
-
-/// A request that a stand-in has taken.
-struct Request {
-    taken: Instant,
-    /// The name of the service in the domain. The request reaches all DDS services of this name, and any may respond.
-    service: Arc<str>,
-    info: ServiceInfo,
+    fn send(&mut self, request: Payload) -> Result<i64>;
 }
 
 struct Mirror {
-    caller: Caller,
-    /// By the numbers that the requests have on DDS.
-    unanswered: BTreeMap<i64, Request>,
+    caller: Box<dyn Caller>,
+    /// The client's numbers for its requests, by their numbers on DDS.
+    unanswered: BTreeMap<i64, i64>,
+    /// When the mirror is removed. `None`: its client is in the graph.
+    leaves_at: Option<Time>,
 }
 
 pub(crate) struct Calls {
     /// By the GIDs of the local clients.
     mirrors: HashMap<Gid, Mirror>,
-    /// Each with its name in the domain.
-    stand_ins: HashMap<Guid, (Arc<str>, Arc<Service>)>,
-    /// The DDS services of each name. A request on DDS reaches all of them, so only the first stand-in forwards.
-    by_name: HashMap<Arc<str>, Vec<Guid>>,
-    /// The requests that are not sent yet, oldest first.
-    waiting: VecDeque<(Request, Payload)>,
+    /// Grouped by their names in the domain.
+    stand_ins: ProxyServices<Guid>,
+    /// The responses for which there was no shared memory, and when they were last tried.
+    undelivered: Vec<(CallId, Payload, Time)>,
     inbox: Inbox,
 }
 
 impl Calls {
     pub(crate) fn new(inbox: Inbox) -> Self {
-        let (mirrors, stand_ins, by_name, waiting) = Default::default();
-        Self { mirrors, stand_ins, by_name, waiting, inbox }
+        Self { mirrors: HashMap::new(), stand_ins: ProxyServices::default(), undelivered: Vec::new(), inbox }
     }
 
-    /// Whether the DDS service with this name in the domain runs on Cyclone DDS. `None`: there is no such service.
-    pub(crate) fn is_on_cyclone(&self, name: &str) -> Option<bool> {
-        Some(self.by_name.get(name)?.first()?.participant().is_cyclone())
+    /// The DDS service that gets the requests to this name in the domain.
+    pub(crate) fn service(&self, name: &str) -> Option<Guid> {
+        self.stand_ins.members(name).next().copied()
     }
 
-    /// `endpoint` has the name on DDS.
-    pub(crate) fn add_client(
-        &mut self,
-        gid: Gid,
-        node: &Arc<DdsNode>,
-        endpoint: &Endpoint,
-        for_cyclone: bool,
-    ) -> Result<()> {
-        let inbox = self.inbox.clone();
-        let caller = if for_cyclone {
-            Caller::for_cyclone(gid, node, endpoint, inbox)?
-        } else {
-            let on_response = move |sequence, response| inbox.send(Event::DdsResponse(gid, sequence, response));
-            Caller::FastDds(DdsClient::new(node, endpoint, on_response)?)
-        };
-        self.mirrors.insert(gid, Mirror { caller, unanswered: BTreeMap::new() });
-        Ok(())
+    pub(crate) fn add_client(&mut self, gid: Gid, caller: Box<dyn Caller>) {
+        self.mirrors.insert(gid, Mirror { caller, unanswered: BTreeMap::new(), leaves_at: None });
     }
 
-    pub(crate) fn remove_client(&mut self, gid: &Gid) {
-        self.mirrors.remove(gid);
+    pub(crate) fn remove_client(&mut self, now: Time, gid: &Gid) {
+        if self.stand_ins.oldest_of(*gid).is_none() {
+            self.mirrors.remove(gid);
+        } else if let Some(mirror) = self.mirrors.get_mut(gid) {
+            mirror.leaves_at = Some(now + LINGER);
+        }
     }
 
     /// `endpoint` has the name in the domain.
     pub(crate) fn add_service(&mut self, guid: Guid, node: &Arc<Node>, endpoint: &Endpoint) -> Result<()> {
-        let service = Service::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
-        service.on_new_request(self.inbox.callback(move || Event::LocalRequests(guid)))?;
         let name = Arc::<str>::from(&*endpoint.name);
-        self.stand_ins.insert(guid, (name.clone(), service));
-        self.by_name.entry(name).or_default().push(guid);
-        Ok(())
+        let on_request = self.inbox.callback(move || Event::LocalRequests(name.clone()));
+        Ok(self.stand_ins.add(&endpoint.name, guid, node, endpoint, on_request)?)
     }
 
     /// The caller has handled the responses that arrived before the service left.
-    pub(crate) fn remove_service(&mut self, guid: Guid) {
-        let Some((name, _)) = self.stand_ins.get(&guid).cloned() else { return };
-        // Each stand-in has a copy of a request that is not taken yet. The next one must not forward its copy, too.
-        self.by_name[&name].clone().into_iter().for_each(|stand_in| self.take_requests(stand_in));
-        self.stand_ins.remove(&guid);
-        unlist(&mut self.by_name, &name, &guid);
-        if let Some(heir) = self.first_stand_in(&name) {
-            let sent = self.mirrors.values().flat_map(|mirror| mirror.unanswered.values());
-            let open = sent.chain(self.waiting.iter().map(|(request, _)| request)).filter(|it| it.service == name);
-            let clients: HashSet<_> = open.map(|request| request.info.client).collect();
-            clients.into_iter().for_each(|client| heir.take_over(client));
-        } else {
-            self.waiting.retain(|(request, _)| request.service != name);
-            self.mirrors.values_mut().for_each(|mirror| mirror.unanswered.retain(|_, request| request.service != name));
+    pub(crate) fn remove_service(&mut self, now: Time, guid: Guid, name: &str) {
+        let unanswered = self.stand_ins.remove(now, name, &guid).len();
+        if unanswered > 0 {
+            log::warn!("the DDS service {name:?} has left or is out of reach, so {unanswered} calls get no response");
         }
     }
 
-    /// The stand-in that forwards the requests to this name, and passes on the responses.
-    fn first_stand_in(&self, name: &str) -> Option<&Arc<Service>> {
-        Some(&self.stand_ins.get(self.by_name.get(name)?.first()?)?.1)
+    /// Takes the requests that the stand-ins with this name have received.
+    pub(crate) fn take_requests(&mut self, now: Time, name: &str) {
+        self.stand_ins.take_requests(now, name);
     }
 
-    /// Takes the requests that the stand-in of a DDS service has received.
-    pub(crate) fn take_requests(&mut self, guid: Guid) {
-        let Some((name, service)) = self.stand_ins.get(&guid) else { return };
-        let is_first = self.by_name.get(name).and_then(|all| all.first()) == Some(&guid);
-        loop {
-            let mut body = Payload::default();
-            let taken = service.take_serialized(&mut body.0);
-            let Ok(Some(info)) = taken.inspect_err(|reason| log::warn!("cannot read a request to {name:?}: {reason}"))
-            else {
-                return;
-            };
-            if is_first {
-                self.waiting.drain(..(self.waiting.len() + 1).saturating_sub(EARLY));
-                self.waiting.push_back((Request { taken: Instant::now(), service: name.clone(), info }, body));
-            }
-        }
+    pub(crate) fn has_unsent(&self) -> bool {
+        self.stand_ins.has_unsent()
+    }
+
+    /// The clients that have requests but no mirror, each with the name of its service.
+    pub(crate) fn clients_without_mirror(&self) -> HashMap<Gid, Arc<str>> {
+        let unsent = self.stand_ins.open_calls().filter(|call| call.first_sent.is_none());
+        let waiting = unsent.filter(|call| !self.mirrors.contains_key(&call.info.client));
+        waiting.map(|call| (call.info.client, call.group.clone())).collect()
     }
 
     /// Sends the requests whose clients have a mirror. Returns when there is more to do without an event.
-    pub(crate) fn send_requests(&mut self) -> Option<Instant> {
-        let mut unready = HashMap::new();
-        for (request, body) in std::mem::take(&mut self.waiting) {
-            let client = request.info.client;
-            let mirror = self.mirrors.get_mut(&client);
-            // A mirror's readiness is checked once, so that the requests of a client stay in order.
-            let ready_at =
-                *unready.entry(client).or_insert_with(|| mirror.as_ref().and_then(|it| it.caller.ready_at()));
-            match mirror.filter(|_| ready_at.is_none()) {
-                Some(mirror) => mirror.send(request, body),
-                None if request.taken.elapsed() < LONGEST_EARLY => self.waiting.push_back((request, body)),
-                None => {}
+    pub(crate) fn send_requests(&mut self, now: Time) -> Option<Time> {
+        let mut due = None;
+        self.stand_ins.send(now, |_, call| {
+            let Some(mirror) = self.mirrors.get_mut(&call.info.client) else {
+                if now - call.taken < LONGEST_EARLY {
+                    return Attempt::Later;
+                }
+                log::warn!("a request to {:?} is lost, because its client is not on DDS", call.group);
+                return Attempt::GivenUp;
+            };
+            if mirror.caller.ready_at() > now {
+                due = least([due, Some(mirror.caller.ready_at())]);
+                return Attempt::Later;
             }
-        }
-        unready.into_values().flatten().min()
+            match mirror.caller.send(Payload(call.request.to_vec())) {
+                Ok(sequence) => {
+                    mirror.unanswered.insert(sequence, call.info.sequence);
+                    if mirror.unanswered.len() > MAX_UNANSWERED {
+                        mirror.unanswered.pop_first();
+                    }
+                    Attempt::Sent
+                }
+                Err(reason) => {
+                    log::warn!("a request to {:?} is lost: {reason}", call.group);
+                    Attempt::GivenUp
+                }
+            }
+        });
+        due
     }
 
-    pub(crate) fn forward_response(&mut self, client: Gid, sequence: i64, response: &Payload) {
-        let request = self.mirrors.get_mut(&client).and_then(|mirror| mirror.unanswered.remove(&sequence));
-        let Some(Request { service, info, .. }) = request else { return };
-        let Some(service) = self.first_stand_in(&service) else { return };
-        if let Err(reason) = service.respond(info.client, info.sequence, &response.outgoing(None)) {
-            log::warn!("a response from DDS is lost: {reason}");
+    pub(crate) fn forward_response(&mut self, now: Time, client: Gid, sequence: i64, response: Payload) {
+        let Some(sequence) = self.mirrors.get_mut(&client).and_then(|it| it.unanswered.remove(&sequence)) else {
+            return;
+        };
+        if !self.deliver((client, sequence), &response) {
+            if self.undelivered.is_empty() {
+                log::warn!("shared memory is full, so a response from DDS waits until there is room");
+            }
+            self.undelivered.push(((client, sequence), response, now));
         }
+    }
+
+    /// Returns false if the response has to wait for shared memory.
+    fn deliver(&mut self, call: CallId, response: &Payload) -> bool {
+        match self.stand_ins.respond(call, &response.outgoing(None)) {
+            Ok(()) => {}
+            Err(Error::Alloc { .. }) => return false,
+            Err(reason) => {
+                log::warn!("a response from DDS is lost: {reason}");
+                self.stand_ins.close(call);
+            }
+        }
+        true
+    }
+
+    /// Delivers the responses that have waited for shared memory. Returns when to try again.
+    pub(crate) fn retry_responses(&mut self, now: Time) -> Option<Time> {
+        for (call, response, tried) in std::mem::take(&mut self.undelivered) {
+            if now < tried + RETRY {
+                self.undelivered.push((call, response, tried));
+            } else if !self.deliver(call, &response) {
+                self.undelivered.push((call, response, now));
+            }
+        }
+        self.undelivered.iter().map(|(_, _, tried)| *tried + RETRY).min()
+    }
+
+    /// Removes the mirrors and the calls of clients that have left.
+    pub(crate) fn expire(&mut self, now: Time) {
+        self.mirrors.retain(|_, mirror| mirror.leaves_at.is_none_or(|end| now < end));
+        self.stand_ins.tidy(|client| self.mirrors.contains_key(client));
     }
 }
 
-impl Mirror {
-    fn send(&mut self, request: Request, body: Payload) {
-        match self.caller.send(body) {
-            Ok(sequence) => {
-                if self.unanswered.len() == UNANSWERED {
-                    self.unanswered.pop_first();
-                }
-                self.unanswered.insert(sequence, request);
-            }
-            Err(reason) => log::warn!("a request to DDS is lost: {reason}"),
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{at, endpoint, nodes, payload};
+    use shoal_rmw::{GuardCondition, Kind, Qos};
+    use shoal_test_fixtures::services::response;
+    use shoal_test_fixtures::{client, Bytes};
+    use std::cell::RefCell;
+    use std::rc::Rc;
+
+    /// The bodies of the requests that were sent.
+    type Sent = Rc<RefCell<Vec<Vec<u8>>>>;
+
+    struct FakeCaller(Sent, Time);
+
+    impl Caller for FakeCaller {
+        fn ready_at(&self) -> Time {
+            self.1
         }
+
+        fn send(&mut self, request: Payload) -> Result<i64> {
+            self.0.borrow_mut().push(request.body().to_vec());
+            Ok(100 + self.0.borrow().len() as i64)
+        }
+    }
+
+    fn calls_with_services(remote: &Arc<Node>, count: u8) -> Calls {
+        let mut calls = Calls::new(Inbox::new(GuardCondition::new(remote.context())).0);
+        for number in 0..count {
+            calls.add_service(Guid([number; 16]), remote, &endpoint(Kind::Service, Qos::DEFAULT)).expect("a stand-in");
+        }
+        calls
+    }
+
+    #[test]
+    fn a_request_waits_for_its_mirror_is_sent_once_and_is_answered_after_the_first_service_has_left() {
+        let (local, remote) = nodes();
+        let (mut calls, client, sent) = (calls_with_services(&remote, 2), client(&local, "/t"), Sent::default());
+        let sequence = client.send(&Bytes(vec![1])).expect("sent");
+        calls.take_requests(at(0), "/t");
+        assert_eq!(calls.send_requests(at(0)), None);
+        calls.add_client(client.gid(), Box::new(FakeCaller(sent.clone(), at(200))));
+        assert_eq!(calls.send_requests(at(100)), Some(at(200)));
+        assert!(sent.borrow().is_empty());
+        calls.send_requests(at(200));
+        calls.remove_service(at(300), Guid([0; 16]), "/t");
+        calls.take_requests(at(300), "/t");
+        calls.send_requests(at(300));
+        assert_eq!(*sent.borrow(), [[1]]);
+        calls.forward_response(at(400), client.gid(), 101, payload(2));
+        calls.forward_response(at(400), client.gid(), 101, payload(3));
+        assert_eq!([response(&client), response(&client)], [Some((vec![2], sequence)), None]);
+    }
+
+    #[test]
+    fn the_request_of_a_client_that_has_left_is_sent_and_its_mirror_goes_later() {
+        let (local, remote) = nodes();
+        let (mut calls, client, sent) = (calls_with_services(&remote, 1), client(&local, "/t"), Sent::default());
+        let gid = client.gid();
+        client.send(&Bytes(vec![1])).expect("sent");
+        calls.take_requests(at(0), "/t");
+        drop(client);
+        assert_eq!(Vec::from_iter(calls.clients_without_mirror()), [(gid, "/t".into())]);
+        calls.add_client(gid, Box::new(FakeCaller(sent.clone(), at(200))));
+        calls.remove_client(at(0), &gid);
+        calls.expire(at(200));
+        calls.send_requests(at(200));
+        assert_eq!(*sent.borrow(), [[1]]);
+        calls.expire(at(0) + LINGER);
+        assert_eq!((calls.mirrors.len(), calls.stand_ins.open_calls().count()), (0, 0));
     }
 }

@@ -4,18 +4,20 @@
 //! client is the opposite pair. The bridge parses the announcements of nodes itself, because the plugin cannot read
 //! those of ROS 2 Humble.
 
-use crate::announcement::Announcement;
-use crate::entity::{Endpoint, Guid, ParticipantId, TypeHash};
+use crate::announcement::{Announcement, Announcements};
+use crate::entity::{Guid, ParticipantId};
 use crate::error::Result;
 use crate::fast_dds::{DdsNode, DdsReader, DdsWriter, Discovered, GraphWatcher};
 use parking_lot::Mutex;
+use shoal_bridge_core::endpoint::{Endpoint, TypeHash};
 use shoal_bridge_core::names::from_dds;
+use shoal_bridge_core::time::{now, Time};
 use shoal_rmw::{Durability, History, Kind, Qos};
 use std::collections::{HashMap, HashSet};
 use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const ANNOUNCEMENTS: &str = "ros_discovery_info";
 
@@ -26,13 +28,10 @@ const POLL: Duration = Duration::from_millis(50);
 const PAUSE_FACTOR: u32 = 4;
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// The announcements of at most this many participants that have left are kept.
-const MOST_ABSENT: usize = 1024;
-
 /// The participants and endpoints on DDS, without those of this bridge.
 pub(crate) struct Graph {
     /// When the thread began to read this graph.
-    pub(crate) read_at: Instant,
+    pub(crate) read_at: Time,
     /// The participants that use ROS. `None`: the participant's announcement has not arrived yet.
     pub(crate) announcements: HashMap<ParticipantId, Option<Announcement>>,
     /// A service is identified by its request reader, and a client by its request writer.
@@ -41,12 +40,9 @@ pub(crate) struct Graph {
 
 impl Graph {
     pub(crate) fn empty() -> Self {
-        Self { read_at: Instant::now(), announcements: HashMap::new(), endpoints: Vec::new() }
+        Self { read_at: now(), announcements: HashMap::new(), endpoints: Vec::new() }
     }
 }
-
-/// The latest announcement of each participant, and when it arrived.
-type Announcements = Mutex<HashMap<ParticipantId, (Instant, Announcement)>>;
 
 /// Runs the thread until it is dropped.
 pub(crate) struct Discovery {
@@ -61,11 +57,11 @@ impl Discovery {
         own: ParticipantId,
         on_graph: impl Fn(Graph) + Send + 'static,
     ) -> Result<Self> {
-        let announcements = Arc::<Announcements>::default();
+        let announcements = Arc::<Mutex<Announcements>>::default();
         let received = announcements.clone();
         let reader = DdsReader::new(node, &announcement_endpoint(node)?, move |info, message| {
             if let Some(announcement) = Announcement::parse(message.body(), message.is_little_endian()) {
-                received.lock().insert(info.writer.participant(), (Instant::now(), announcement));
+                received.lock().insert(now(), info.writer, announcement);
             }
         })?;
         let (watcher, (stop, stopped)) = (GraphWatcher::new(node)?, channel());
@@ -104,28 +100,29 @@ pub(crate) fn own_participant(node: &Arc<DdsNode>) -> Result<ParticipantId> {
 struct GraphReader {
     node: Arc<DdsNode>,
     own: ParticipantId,
-    announcements: Arc<Announcements>,
+    announcements: Arc<Mutex<Announcements>>,
     _reader: DdsReader,
 }
 
 impl GraphReader {
     fn run(&self, mut watcher: GraphWatcher, stopped: &Receiver<()>, on_graph: impl Fn(Graph)) {
-        let (mut last_read, mut pause) = (None, Duration::ZERO);
+        let (mut last_read, mut pause) = (Time::default(), Duration::ZERO);
         while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
-            let has_news = || self.announcements.lock().values().any(|(arrived, _)| Some(*arrived) >= last_read);
+            let has_news = || self.announcements.lock().has_news(last_read);
             pause = Duration::ZERO;
             if has_news() || watcher.wait(POLL) {
-                let begun = Instant::now();
+                let begun = now();
                 match self.read(begun) {
                     Ok(graph) => on_graph(graph),
                     Err(reason) => log::warn!("cannot read the DDS graph: {reason}"),
                 }
-                (last_read, pause) = (Some(begun), LONGEST_PAUSE.min(begun.elapsed() * PAUSE_FACTOR));
+                last_read = begun;
+                pause = LONGEST_PAUSE.min((now() - begun) * PAUSE_FACTOR);
             }
         }
     }
 
-    fn read(&self, read_at: Instant) -> Result<Graph> {
+    fn read(&self, read_at: Time) -> Result<Graph> {
         let mut endpoints = Vec::new();
         for topic in self.node.topics()? {
             if let Some(name) = topic.strip_prefix("rt") {
@@ -142,15 +139,9 @@ impl GraphReader {
         // A ROS participant creates these two endpoints before all others. They are read last, so that the participant
         // of each endpoint above is recognized as one that will announce its nodes.
         let announcers = [self.node.writers(ANNOUNCEMENTS)?, self.node.readers(ANNOUNCEMENTS)?];
-        let announcers: HashSet<_> = announcers.iter().flatten().map(|found| found.guid.participant()).collect();
-        let received = &mut *self.announcements.lock();
-        // DDS does not repeat an announcement for a participant that returns after an outage. So the announcements of
-        // absent participants are kept, until there are too many of them.
-        if received.len() > announcers.len() + MOST_ABSENT {
-            received.retain(|id, (arrived, _)| announcers.contains(id) || *arrived >= read_at);
-        }
-        let announcers = announcers.into_iter().filter(|id| *id != self.own);
-        let announcements = announcers.map(|id| (id, received.get(&id).map(|(_, latest)| latest.clone()))).collect();
+        let announcers = announcers.iter().flatten().map(|found| found.guid).collect();
+        let mut announcements = self.announcements.lock().current(read_at, &announcers);
+        announcements.remove(&self.own);
         endpoints.retain(|(guid, _)| !is_deleted(guid, &announcements));
         Ok(Graph { read_at, announcements, endpoints })
     }

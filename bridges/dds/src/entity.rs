@@ -1,17 +1,14 @@
-//! The identities and descriptions of nodes and endpoints, on both sides of the bridge.
+//! The identities of endpoints, messages and requests on DDS.
 
-use shoal_rmw::{Kind, Qos, TypeInfo};
 use std::time::Duration;
 
-/// A volatile Cyclone DDS reader skips the messages that a writer has sent before the reader discovered it, and DDS does
-/// not report when that has happened. So a new writer waits this long before it sends to Cyclone DDS.
-pub(crate) const CYCLONE_DISCOVERY: Duration = Duration::from_millis(200);
+/// A best-effort reader, and a volatile reader of Cyclone DDS, miss the messages that a writer has sent before the reader
+/// discovered it. DDS does not report when that has happened. So a new writer waits this long before it sends to them.
+pub(crate) const WRITER_DISCOVERY: Duration = Duration::from_millis(200);
 
-/// The identity of an entity in the domain.
-pub(crate) type Gid = [u8; 16];
-
-/// The version and value of a type hash. Version 0: there is no hash.
-pub(crate) type TypeHash = (u8, [u8; 32]);
+/// A participant announces a new endpoint's node shortly after the endpoint itself. The endpoint waits this long for
+/// that, and then gets its stand-in without its node.
+pub(crate) const ANNOUNCEMENT_DELAY: Duration = Duration::from_secs(2);
 
 /// The identity of a DDS reader or writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,6 +17,13 @@ pub(crate) struct Guid(pub(crate) [u8; 16]);
 impl Guid {
     pub(crate) fn participant(&self) -> ParticipantId {
         ParticipantId(std::array::from_fn(|index| self.0[index]))
+    }
+
+    /// Whether the endpoint's type has a key, which the last byte of a GUID shows.
+    pub(crate) fn has_key(&self) -> bool {
+        const WRITER_WITH_KEY: u8 = 0x02;
+        const READER_WITH_KEY: u8 = 0x07;
+        matches!(self.0[15], WRITER_WITH_KEY | READER_WITH_KEY)
     }
 }
 
@@ -31,6 +35,10 @@ impl ParticipantId {
     pub(crate) fn is_cyclone(&self) -> bool {
         self.0[..2] == [0x01, 0x10]
     }
+
+    pub(crate) fn guid(&self, entity: [u8; 4]) -> Guid {
+        Guid(std::array::from_fn(|index| self.0.get(index).copied().unwrap_or(entity[index % 4])))
+    }
 }
 
 impl std::fmt::Display for ParticipantId {
@@ -39,20 +47,25 @@ impl std::fmt::Display for ParticipantId {
     }
 }
 
-/// A publisher, subscription, service or client.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Endpoint {
-    pub(crate) kind: Kind,
-    /// The name of the topic or service, such as `/chatter`.
-    pub(crate) name: String,
-    /// Such as `std_msgs/msg/String`.
-    pub(crate) type_name: String,
-    pub(crate) type_hash: TypeHash,
-    pub(crate) qos: Qos,
+/// The name of a participant in the log and the status.
+pub(crate) fn peer_name(participant: ParticipantId) -> String {
+    format!("the DDS participant {participant}")
 }
 
-impl Endpoint {
-    pub(crate) fn type_info(&self) -> TypeInfo {
-        TypeInfo { name: self.type_name.clone(), hash: self.type_hash, fixed_size: None, loanable_size: None }
-    }
+/// The origin of a received message.
+#[derive(Clone, Copy)]
+pub(crate) struct SampleInfo {
+    pub(crate) writer: Guid,
+    /// The writer's number for the message, from 1.
+    pub(crate) sequence: u64,
+    /// Nanoseconds since 1970, by the writer's clock.
+    pub(crate) source_timestamp: i64,
+}
+
+/// Identifies a request that a DDS service has received.
+#[derive(Clone, Copy)]
+pub(crate) struct RequestId {
+    /// The client's reader or writer.
+    pub(crate) client: Guid,
+    pub(crate) sequence: i64,
 }

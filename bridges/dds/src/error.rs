@@ -12,6 +12,13 @@ pub(crate) enum Error {
          `pip install ros-rmw-fastrtps-cpp`, and build rmw_shoal again"
     )]
     BuiltWithoutFastDds,
+    #[error(
+        "this program was built for another distribution of ROS 2 than the one whose Fast DDS it has loaded ({0}). \
+         Source the setup file of the distribution for which rmw_shoal was built, or build rmw_shoal for this one"
+    )]
+    OtherDistribution(String),
+    #[error("the linker has not exported this program's sendto and sendmsg: build it again without own linker flags")]
+    Linked,
     /// An environment variable is invalid.
     #[error("{0}")]
     Setting(String),

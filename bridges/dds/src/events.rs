@@ -1,19 +1,22 @@
 //! The events that other threads send to the main loop.
 
 use crate::discovery::Graph;
-use crate::entity::{Gid, Guid};
-use crate::fast_dds::RequestId;
+use crate::entity::{Guid, RequestId};
 use crate::payload::Payload;
+use shoal_bridge_core::endpoint::Gid;
+use std::sync::Arc;
 
 pub(crate) enum Event {
     /// The graph on DDS has changed.
     Graph(Graph),
+    /// The remote readers of this local publisher's writer have changed.
+    Matched(Gid),
     /// A DDS client calls the mirror of this local service.
     DdsRequest(Gid, RequestId, Payload),
     /// The stand-in of this DDS client has responses.
     LocalResponses(Guid),
-    /// The stand-in of this DDS service has requests.
-    LocalRequests(Guid),
+    /// The stand-ins of the DDS services with this name have requests.
+    LocalRequests(Arc<str>),
     /// A DDS service answers the request with this number, which the mirror of this local client has sent.
     DdsResponse(Gid, i64, Payload),
 }

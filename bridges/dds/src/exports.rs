@@ -1,18 +1,19 @@
 //! Decides which entries of the domain get a mirror on DDS.
 
-use crate::entity::{Endpoint, Gid, TypeHash};
-use shoal_bridge_core::member::{Site, ZENOH_NODE};
+use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::local::graph::{is_bridge_node, slots_for_proxies, TypeHashes};
+use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rules::Refusal;
 use shoal_rmw::{remote_identity, Detail, Kind};
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 /// The registry stores only these bits of a site.
 pub(crate) const SITE_BITS: Site = Site::MAX >> 2;
 
 /// The history depth of the mirrors of services and clients, which has to hold a burst of calls on a link that loses
 /// packets. DDS does not announce a depth, and frees a request or response when it is acknowledged.
-const CALL_DEPTH: u32 = 1000;
+pub(crate) const CALL_DEPTH: u32 = 1000;
 
 /// A local node or endpoint that crosses.
 #[derive(Clone)]
@@ -23,6 +24,18 @@ pub(crate) enum Export {
     Endpoint { node: Gid, name: String, endpoint: Endpoint },
 }
 
+impl Export {
+    /// The name of a node, or the name that an endpoint has in the domain.
+    pub(crate) fn name(&self) -> &str {
+        let (Self::Node { name, .. } | Self::Endpoint { name, .. }) = self;
+        name
+    }
+
+    pub(crate) fn is_of(&self, kind: Kind) -> bool {
+        matches!(self, Self::Endpoint { endpoint, .. } if endpoint.kind == kind)
+    }
+}
+
 /// What the bridge needs to know about the domain.
 #[derive(Default)]
 pub(crate) struct Exports {
@@ -31,8 +44,10 @@ pub(crate) struct Exports {
     pub(crate) refused: Vec<Refusal>,
     /// The publishers that do not cross.
     pub(crate) hidden: HashSet<Gid>,
-    /// The hash that the crossing endpoints use, by the name of the topic or service and the name of the type.
-    pub(crate) hashes: HashMap<(String, String), TypeHash>,
+    /// The hashes that the crossing endpoints use.
+    pub(crate) hashes: TypeHashes,
+    /// How many slots of the registry the stand-ins may use.
+    pub(crate) slots: usize,
     /// The sites whose nodes another bridge shows in the domain.
     pub(crate) shown_sites: HashSet<Site>,
     /// The topics and services that keep their names in spite of a namespace.
@@ -45,10 +60,10 @@ impl Exports {
         let (view, mut exports) = (&options.view, Self::default());
         let others = entries.iter().filter(|entry| entry.ctx_id != own_context);
         exports.shown_sites = others.clone().filter_map(remote_identity).collect();
-        // The nodes of all bridges have names that begin with that of the Zenoh bridge's node.
-        let is_bridge = |entry: &Detail| entry.kind == Kind::Node && entry.name.starts_with(ZENOH_NODE);
+        exports.slots = slots_for_proxies(entries, own_context);
         let is_forwarded = |identity| options.dds.forward && !dds_sites.contains(&identity);
-        let candidates = others.filter(|entry| !is_bridge(entry) && remote_identity(entry).is_none_or(is_forwarded));
+        let candidates =
+            others.filter(|entry| !is_bridge_node(entry) && remote_identity(entry).is_none_or(is_forwarded));
         exports.hidden = entries.iter().filter(|entry| entry.kind == Kind::Publisher).map(|entry| entry.gid).collect();
         for (entry, node) in view.outwards(candidates, &mut exports.refused) {
             let Detail { kind, name, type_name, type_hash, mut qos, gid, .. } = entry.clone();
@@ -66,9 +81,7 @@ impl Exports {
             if view.namespace.as_str().is_some() && endpoint.name == name {
                 exports.not_namespaced.insert(name.clone());
             }
-            if type_hash.0 != 0 {
-                exports.hashes.entry((name.clone(), endpoint.type_name.clone())).or_insert(type_hash);
-            }
+            exports.hashes.note(entry);
             exports.hidden.remove(&gid);
             exports.wanted.push((gid, Export::Endpoint { node: node.gid, name, endpoint }));
         }

@@ -2,16 +2,17 @@
 
 use crate::announcement::AnnouncedNode;
 use crate::discovery::{is_ros_name, Graph};
-use crate::entity::{Endpoint, Guid, ParticipantId};
+use crate::entity::{Guid, ParticipantId, ANNOUNCEMENT_DELAY};
 use crate::exports::{Exports, SITE_BITS};
+use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::rules::Refusal;
+use shoal_bridge_core::time::Time;
 use shoal_bridge_core::view::full_name;
 use shoal_rmw::Kind;
-use std::collections::{HashMap, HashSet};
-use std::time::{Duration, Instant};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// The name of a DDS bridge's own node. On DDS the bridge's site follows, in hexadecimal.
 pub(crate) const DDS_NODE: &str = "_shoal_bridge_dds";
@@ -19,12 +20,9 @@ pub(crate) const DDS_NODE: &str = "_shoal_bridge_dds";
 /// The node of the endpoints that belong to no ROS node. ROS uses the same name for them.
 const BARE_NODE: &str = "_CREATED_BY_BARE_DDS_APP_";
 
-/// A participant announces a new endpoint's node shortly after the endpoint itself. The endpoint waits this long for
-/// that, and then gets its stand-in in [`BARE_NODE`].
-pub(crate) const ANNOUNCEMENT_DELAY: Duration = Duration::from_secs(2);
-
-/// All participants together may use at most this many of the domain's 65,536 slots for nodes and endpoints.
-const MOST: usize = 49_152;
+const KEYED: &str = "its type has a key on DDS, and such topics do not cross. Use a type without @key";
+const TWO_VENDORS: &str =
+    "both Fast DDS and Cyclone DDS offer it, and only one of them can read the requests. Rename one of the services";
 
 /// Identifies the stand-in of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -56,7 +54,7 @@ pub(crate) struct Imports {
     /// The participants that another bridge shows.
     pub(crate) left_to_others: HashSet<ParticipantId>,
     /// The endpoints whose nodes are not announced, and since when.
-    pub(crate) unannounced: HashMap<Guid, Instant>,
+    pub(crate) unannounced: HashMap<Guid, Time>,
     pub(crate) excesses: HashSet<(ParticipantId, Excess)>,
     /// How many nodes and endpoints each participant has in the domain.
     counts: HashMap<ParticipantId, usize>,
@@ -73,6 +71,7 @@ pub(crate) fn bridges(graph: &Graph) -> HashMap<ParticipantId, Site> {
 
 /// The inputs of one decision.
 pub(crate) struct Situation<'a> {
+    pub(crate) now: Time,
     pub(crate) options: &'a Options,
     pub(crate) site: Site,
     pub(crate) graph: &'a Graph,
@@ -86,7 +85,7 @@ type NodeVerdict = Result<NodeKey, Refusal>;
 
 impl Imports {
     pub(crate) fn of(situation: &Situation<'_>) -> Self {
-        let Situation { options, site, graph, exports, before } = *situation;
+        let Situation { options, site, graph, exports, before, .. } = *situation;
         let (bridges, mut imports) = (bridges(graph), Self::default());
         // A robot that a Zenoh bridge reaches would otherwise appear twice. The DDS bridges of both robots give way.
         let is_shown = |other: &Site| exports.shown_sites.contains(other) || *other == site & SITE_BITS;
@@ -129,7 +128,7 @@ impl Imports {
         for node in nodes {
             match node {
                 Ok(node) if options.view.rules.show_bare_nodes() && !node.name.starts_with(DDS_NODE) => {
-                    imports.add_node(node, options);
+                    imports.add_node(node, situation);
                 }
                 Ok(_) => {}
                 Err(refusal) => imports.refused.push(refusal),
@@ -138,13 +137,13 @@ impl Imports {
         imports
     }
 
-    fn waits_for_announcement(&mut self, guid: Guid, Situation { graph, before, .. }: &Situation<'_>) -> bool {
+    fn waits_for_announcement(&mut self, guid: Guid, Situation { now, graph, before, .. }: &Situation<'_>) -> bool {
         if !graph.announcements.contains_key(&guid.participant()) {
             return false;
         }
-        let since = before.unannounced.get(&guid).copied().unwrap_or_else(Instant::now);
+        let since = before.unannounced.get(&guid).copied().unwrap_or(*now);
         self.unannounced.insert(guid, since);
-        since.elapsed() < ANNOUNCEMENT_DELAY
+        *now - since < ANNOUNCEMENT_DELAY
     }
 
     /// Returns whether the endpoint crosses.
@@ -163,32 +162,46 @@ impl Imports {
         let mut endpoint = Endpoint { name, ..remote.clone() };
         if endpoint.type_hash.0 == 0 {
             // The domain matches by the hash, so an endpoint without one gets the hash that the local endpoints use.
-            let local = exports.hashes.get(&(endpoint.name.clone(), endpoint.type_name.clone())).copied();
+            let local = exports.hashes.get(&endpoint.name, &endpoint.type_name);
             let earlier = before.endpoints.get(&guid).map(|import| import.endpoint.type_hash);
             endpoint.type_hash = local.or(earlier).unwrap_or_default();
         }
-        let crosses = self.add_node(node.clone(), options) && self.count(node.participant, options);
+        let crosses = self.add_node(node.clone(), situation) && self.count(node.participant, situation);
         self.endpoints.extend(crosses.then_some((guid, Import { node, endpoint })));
         crosses
     }
 
-    fn add_node(&mut self, node: NodeKey, options: &Options) -> bool {
-        self.nodes.contains(&node) || self.count(node.participant, options) && self.nodes.insert(node)
+    fn add_node(&mut self, node: NodeKey, situation: &Situation<'_>) -> bool {
+        self.nodes.contains(&node) || self.count(node.participant, situation) && self.nodes.insert(node)
     }
 
     /// Counts one more entity of a participant. Returns false if that would exceed a quota.
-    fn count(&mut self, participant: ParticipantId, options: &Options) -> bool {
+    fn count(&mut self, participant: ParticipantId, situation: &Situation<'_>) -> bool {
         let (total, count) = (self.nodes.len() + self.endpoints.len(), self.counts.entry(participant).or_default());
-        let fits = *count < options.link.quotas.entities && total < MOST;
+        let fits = *count < situation.options.link.quotas.entities && total < situation.exports.slots;
         *count += usize::from(fits);
         self.excesses.extend((!fits).then_some((participant, Excess::Entities)));
         fits
     }
 
-    /// The node for the last messages of a writer that has left before the bridge saw it. `None`: another bridge
+    /// The topics and services that appear in the domain but do not work, each with the reason.
+    pub(crate) fn troubles(&self) -> BTreeMap<&str, &'static str> {
+        let (mut troubles, mut vendors) = (BTreeMap::new(), HashMap::new());
+        for (guid, Import { endpoint, .. }) in &self.endpoints {
+            let (name, is_cyclone) = (&*endpoint.name, guid.participant().is_cyclone());
+            if guid.has_key() {
+                troubles.insert(name, KEYED);
+            } else if endpoint.kind == Kind::Service && *vendors.entry(name).or_insert(is_cyclone) != is_cyclone {
+                troubles.insert(name, TWO_VENDORS);
+            }
+        }
+        troubles
+    }
+
+    /// The node for the last messages or requests of an endpoint that has left before the bridge saw it. `None`: another bridge
     /// passes them on.
-    pub(crate) fn fallback_node(&self, writer: Guid) -> Option<NodeKey> {
-        let (participant, namespace, name) = (writer.participant(), "/".into(), BARE_NODE.into());
+    pub(crate) fn fallback_node(&self, participant: ParticipantId) -> Option<NodeKey> {
+        let (namespace, name) = ("/".into(), BARE_NODE.into());
         let may_cross = !self.left_to_others.contains(&participant);
         may_cross.then_some(NodeKey { participant, namespace, name, twin: 0, is_forwarded: false })
     }
@@ -196,4 +209,30 @@ impl Imports {
 
 fn has_valid_name(AnnouncedNode { namespace, name, .. }: &AnnouncedNode) -> bool {
     !name.contains('/') && !namespace.is_empty() && is_ros_name(&full_name(namespace, name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::endpoint;
+    use shoal_rmw::Qos;
+
+    /// Each endpoint is given by its kind, and the second and the last byte of its GUID.
+    fn troubles(endpoints: &[(Kind, u8, u8)]) -> Vec<&'static str> {
+        let mut imports = Imports::default();
+        for &(kind, vendor, entity_kind) in endpoints {
+            let participant = ParticipantId([1, vendor, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
+            let node = imports.fallback_node(participant).expect("a node");
+            let import = Import { node, endpoint: endpoint(kind, Qos::DEFAULT) };
+            imports.endpoints.insert(participant.guid([0, 0, 1, entity_kind]), import);
+        }
+        imports.troubles().into_values().collect()
+    }
+
+    #[test]
+    fn a_keyed_topic_and_a_service_of_two_vendors_are_reported() {
+        assert!(troubles(&[(Kind::Publisher, 0x0f, 3), (Kind::Subscription, 0x10, 4)]).is_empty());
+        assert_eq!(troubles(&[(Kind::Publisher, 0x0f, 2)]), [KEYED]);
+        assert_eq!(troubles(&[(Kind::Service, 0x0f, 4), (Kind::Service, 0x10, 4)]), [TWO_VENDORS]);
+    }
 }

@@ -2,21 +2,24 @@
 //!
 //! Each local node and endpoint gets a *mirror* on DDS, and each node and endpoint on DDS gets a *stand-in* in the
 //! domain. A module imports only from the modules that come earlier in this list.
-//! - `entity`, `payload`, `announcement`, `environment`: plain data
-//! - `fast_dds`: the installed `rmw_fastrtps_cpp`
+//! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `losses`: plain data
+//! - `send_queue`: the order in which datagrams leave
+//! - `writer`, `fast_dds`: what the bridge needs from DDS, and the installed `rmw_fastrtps_cpp`
 //! - `discovery`: the graph on DDS
 //! - `events`: what other threads send to the main loop
 //! - `outward`, `inward`: topics, to DDS and from DDS
-//! - `requests`, `calls`: services, called from DDS and called from the domain
+//! - `requests`, `calls`, `callers`: services, called from DDS and called from the domain
 //! - `exports`, `imports`: which mirrors and which stand-ins should exist
-//! - `session`: creates and removes the mirrors and stand-ins
+//! - `interrupted`: the calls that a restart of the bridge may have cost
+//! - `routes`, `mirrors`, `stand_ins`, `session`: create and remove them
 //! - `bridge`: the main loop
 //!
-//! Rules, quotas, settings, the status and the supervisor are in the crate `shoal-bridge-core`.
+//! The local side, rules, quotas, settings, the status and the supervisor are in the crate `shoal-bridge-core`.
 #![deny(unsafe_code)]
 
 mod announcement;
 mod bridge;
+mod callers;
 mod calls;
 mod discovery;
 mod entity;
@@ -26,11 +29,21 @@ mod events;
 mod exports;
 mod fast_dds;
 mod imports;
+mod interrupted;
 mod inward;
+mod ledger;
+mod losses;
+mod mirrors;
 mod outward;
 mod payload;
 mod requests;
+mod routes;
+mod send_queue;
 mod session;
+mod stand_ins;
+#[cfg(test)]
+mod testing;
+mod writer;
 
 fn main() -> std::process::ExitCode {
     fast_dds::prepare_environment();

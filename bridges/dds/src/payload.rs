@@ -1,8 +1,7 @@
 //! Serialized messages, as the bridge passes them between DDS and the domain.
 
-use shoal_rmw::{Encapsulation, Outgoing, Relayed, Result};
-
-const HEADER: usize = size_of::<Encapsulation>();
+use shoal_bridge_core::endpoint::{Serialized, HEADER};
+use shoal_rmw::Relayed;
 
 /// `rmw_cyclonedds_cpp` puts a client ID and a sequence number before the body of each request and response.
 pub(crate) type CycloneHeader = [u8; 16];
@@ -42,28 +41,7 @@ impl Payload {
     }
 
     /// The message in the form that the domain's endpoints send.
-    pub(crate) fn outgoing(&self, relayed: Option<Relayed>) -> impl Outgoing + '_ {
-        Forwarded(self, relayed)
-    }
-}
-
-struct Forwarded<'a>(&'a Payload, Option<Relayed>);
-
-impl Outgoing for Forwarded<'_> {
-    fn size(&self) -> Result<usize> {
-        Ok(self.0.body().len())
-    }
-
-    fn encapsulation(&self) -> Encapsulation {
-        self.0.bytes().first_chunk().copied().unwrap_or_default()
-    }
-
-    fn write(&self, out: &mut [u8]) -> Result<usize> {
-        out.copy_from_slice(self.0.body());
-        Ok(out.len())
-    }
-
-    fn relayed(&self) -> Option<Relayed> {
-        self.1
+    pub(crate) fn outgoing(&self, relayed: Option<Relayed>) -> Serialized<'_> {
+        Serialized { bytes: &self.0, relayed }
     }
 }

@@ -4,55 +4,71 @@
 //! names either the reader or the writer of its client, and DDS does not say which reader belongs to which writer. So any
 //! stand-in of the same participant and service sends the request.
 
-use crate::entity::{Endpoint, Gid, Guid, ParticipantId};
+use crate::entity::{peer_name, Guid, ParticipantId, RequestId};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
-use crate::fast_dds::{DdsNode, DdsService, RequestId};
-use crate::inward::peer_name;
 use crate::payload::{CycloneHeader, Payload};
+use crate::writer::Responder;
+use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient, Response};
 use shoal_bridge_core::rejections::{Excess, Rejections};
-use shoal_rmw::{Client, Node};
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use shoal_bridge_core::time::Time;
+use shoal_rmw::{Kind, Node};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// At most this many requests wait for the stand-in of their client, and for at most this long.
-const EARLY: usize = 1024;
-const LONGEST_EARLY: Duration = Duration::from_secs(10);
+/// If a request has waited for this long and its client is not in the graph, the client has left.
+const UNDISCOVERED: Duration = Duration::from_millis(500);
 
-/// At most this many unanswered requests are kept for one client. The oldest one is given up first.
-pub(crate) const UNANSWERED: usize = 4096;
+/// The stand-in of a client that has left stays for this long, because a service cannot take its requests afterwards.
+const TEMPORARY: Duration = Duration::from_secs(5);
 
 struct Mirror {
-    service: DdsService,
-    /// The name in the domain.
-    name: String,
+    responder: Box<dyn Responder>,
+    /// With the name in the domain.
+    endpoint: Endpoint,
 }
 
 /// What is needed to answer a request.
-struct Unanswered {
+#[derive(Clone, Copy)]
+struct Reply {
     id: RequestId,
     cyclone_header: Option<CycloneHeader>,
 }
 
-struct StandIn {
-    client: Arc<Client>,
-    /// The name of the service in the domain. A request reaches all local services of this name, and any may respond.
+struct Request {
+    /// The name of the service in the domain.
     service: String,
-    /// By the numbers that the stand-in has given to the requests.
-    unanswered: BTreeMap<i64, Unanswered>,
+    reply: Reply,
+    body: Payload,
+}
+
+impl Request {
+    fn sender(&self) -> (ParticipantId, String) {
+        (self.reply.id.client.participant(), self.service.clone())
+    }
 }
 
 pub(crate) struct Requests {
     /// By the GIDs of the local services.
     mirrors: HashMap<Gid, Mirror>,
+    /// The mirrors of services that have left, while their last responses wait for a link.
+    leaving: Vec<Box<dyn Responder>>,
     /// The local services of each name. A stand-in's request reaches all of them, so only the first mirror forwards.
     by_name: HashMap<String, Vec<Gid>>,
-    stand_ins: HashMap<Guid, StandIn>,
+    stand_ins: HashMap<Guid, ProxyClient<Reply>>,
     /// The stand-ins of each participant for each service.
-    by_participant: HashMap<(ParticipantId, String), Vec<Guid>>,
-    early: VecDeque<(Instant, Gid, RequestId, Payload)>,
-    own: ParticipantId,
+    by_sender: HashMap<(ParticipantId, String), Vec<Guid>>,
+    /// The stand-ins of clients that were never discovered, each with its service and its end.
+    temporary: Vec<(Guid, String, Time)>,
+    temporary_count: u32,
+    /// The stand-ins of clients that have left with open calls, each with its end.
+    departed: Vec<(ProxyClient<Reply>, Time)>,
+    /// The requests that wait for the stand-in of their client, or for shared memory.
+    waiting: EarlyRequests<Request>,
+    /// The senders of these requests, and since when.
+    waiting_senders: HashMap<(ParticipantId, String), Time>,
     inbox: Inbox,
     /// The quota for one message, in bytes.
     longest: usize,
@@ -60,118 +76,244 @@ pub(crate) struct Requests {
 }
 
 /// Removes `value` from the list under `key`, and the list if it is empty then.
-pub(crate) fn unlist<K: Eq + std::hash::Hash, V: PartialEq>(lists: &mut HashMap<K, Vec<V>>, key: &K, value: &V) {
-    lists.get_mut(key).into_iter().for_each(|list| list.retain(|other| other != value));
-    if lists.get(key).is_some_and(Vec::is_empty) {
+fn unlist<K: Eq + std::hash::Hash, V: PartialEq>(lists: &mut HashMap<K, Vec<V>>, key: &K, value: &V) {
+    let Some(list) = lists.get_mut(key) else { return };
+    list.retain(|other| other != value);
+    if list.is_empty() {
         lists.remove(key);
     }
 }
 
 impl Requests {
-    pub(crate) fn new(own: ParticipantId, inbox: Inbox, longest: usize, rejections: Arc<Rejections>) -> Self {
-        let (mirrors, by_name, stand_ins, by_participant, early) = Default::default();
-        Self { mirrors, by_name, stand_ins, by_participant, early, own, inbox, longest, rejections }
+    pub(crate) fn new(inbox: Inbox, longest: usize, rejections: Arc<Rejections>) -> Self {
+        Self {
+            mirrors: HashMap::new(),
+            leaving: Vec::new(),
+            by_name: HashMap::new(),
+            stand_ins: HashMap::new(),
+            by_sender: HashMap::new(),
+            temporary: Vec::new(),
+            temporary_count: 0,
+            departed: Vec::new(),
+            waiting: EarlyRequests::default(),
+            waiting_senders: HashMap::new(),
+            inbox,
+            longest,
+            rejections,
+        }
     }
 
-    /// `name` is the name in the domain, and `endpoint` has the name on DDS.
-    pub(crate) fn add_service(&mut self, gid: Gid, name: &str, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<()> {
-        let (inbox, own) = (self.inbox.clone(), self.own);
-        let service = DdsService::new(node, endpoint, move |id, request| {
-            // The mirror of a local client also reaches this mirror, but the local service has that request already.
-            if id.client.participant() != own {
-                inbox.send(Event::DdsRequest(gid, id, request));
-            }
-        })?;
-        self.mirrors.insert(gid, Mirror { service, name: name.to_owned() });
-        self.by_name.entry(name.to_owned()).or_default().push(gid);
-        Ok(())
+    /// `endpoint` has the name in the domain.
+    pub(crate) fn add_service(&mut self, gid: Gid, endpoint: Endpoint, responder: Box<dyn Responder>) {
+        self.by_name.entry(endpoint.name.clone()).or_default().push(gid);
+        self.mirrors.insert(gid, Mirror { responder, endpoint });
     }
 
     pub(crate) fn remove_service(&mut self, gid: &Gid) {
-        let Some(name) = self.mirrors.get(gid).map(|mirror| mirror.name.clone()) else { return };
+        let Some(name) = self.mirrors.get(gid).map(|mirror| mirror.endpoint.name.clone()) else { return };
         // A local service may leave right after its last response.
-        let waiting = self.stand_ins.iter().filter(|(_, it)| it.service == name && !it.unanswered.is_empty());
-        waiting.map(|(guid, _)| *guid).collect::<Vec<_>>().into_iter().for_each(|guid| self.forward_responses(guid));
-        self.mirrors.remove(gid);
+        let waiting = self.stand_ins.iter().filter(|(_, it)| it.service() == name && it.is_waiting());
+        let waiting: Vec<_> = waiting.map(|(guid, _)| *guid).collect();
+        for guid in &waiting {
+            self.forward_responses(*guid);
+        }
+        self.leaving.extend(self.mirrors.remove(gid).map(|mirror| mirror.responder).filter(|it| it.is_sending()));
         unlist(&mut self.by_name, &name, gid);
         if !self.by_name.contains_key(&name) {
-            self.stand_ins.values_mut().filter(|it| it.service == name).for_each(|it| it.unanswered.clear());
+            for stand_in in self.stand_ins.values_mut().filter(|it| it.service() == name) {
+                stand_in.give_up();
+            }
         }
     }
 
     /// `endpoint` has the name in the domain.
     pub(crate) fn add_client(&mut self, guid: Guid, node: &Arc<Node>, endpoint: &Endpoint) -> Result<()> {
-        let client = Client::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
-        client.on_new_response(self.inbox.callback(move || Event::LocalResponses(guid)))?;
-        self.stand_ins.insert(guid, StandIn { client, service: endpoint.name.clone(), unanswered: BTreeMap::new() });
-        self.by_participant.entry((guid.participant(), endpoint.name.clone())).or_default().push(guid);
-        for (arrived, service, id, request) in std::mem::take(&mut self.early) {
-            self.forward_request(arrived, service, id, request);
-        }
+        let stand_in = ProxyClient::new(node, endpoint)?;
+        stand_in.client().on_new_response(self.inbox.callback(move || Event::LocalResponses(guid)))?;
+        self.stand_ins.insert(guid, stand_in);
+        self.by_sender.entry((guid.participant(), endpoint.name.clone())).or_default().push(guid);
+        self.send_waiting();
         Ok(())
     }
 
-    pub(crate) fn remove_client(&mut self, guid: Guid, name: &str) {
-        let key = (guid.participant(), name.to_owned());
-        unlist(&mut self.by_participant, &key, &guid);
+    pub(crate) fn remove_client(&mut self, now: Time, guid: Guid, name: &str) {
+        let sender = (guid.participant(), name.to_owned());
+        unlist(&mut self.by_sender, &sender, &guid);
+        let Some(removed) = self.stand_ins.remove(&guid).filter(ProxyClient::is_waiting) else { return };
         // The stand-in may have sent the requests of another client of its participant. So it is kept for those.
-        let heir = self.by_participant.get(&key).and_then(|others| others.first().copied());
-        if let (Some(removed), Some(heir)) = (self.stand_ins.remove(&guid), heir) {
-            if !removed.unanswered.is_empty()
-                && removed.client.on_new_response(self.inbox.callback(move || Event::LocalResponses(heir))).is_ok()
-            {
-                self.stand_ins.insert(heir, removed);
-                self.forward_responses(heir);
-            }
+        let Some(heir) = self.by_sender.get(&sender).and_then(|others| others.first().copied()) else {
+            return self.departed.push((removed, now + TEMPORARY));
+        };
+        if removed.client().on_new_response(self.inbox.callback(move || Event::LocalResponses(heir))).is_ok() {
+            self.stand_ins.insert(heir, removed);
+            self.forward_responses(heir);
         }
     }
 
-    /// Forwards a request that the mirror of `service` has received at the time `arrived`.
-    pub(crate) fn forward_request(&mut self, arrived: Instant, service: Gid, id: RequestId, mut request: Payload) {
-        let is_first = |mirror: &&Mirror| self.by_name.get(&mirror.name).and_then(|all| all.first()) == Some(&service);
-        let (Some(mirror), participant) = (self.mirrors.get(&service).filter(is_first), id.client.participant()) else {
+    /// The participants whose requests have no stand-in to send them, each with the client that it needs.
+    pub(crate) fn undiscovered_clients(&self, now: Time) -> Vec<(ParticipantId, Endpoint)> {
+        let overdue = self.waiting_senders.iter().filter(|(_, since)| now - **since >= UNDISCOVERED);
+        let undiscovered = overdue.map(|(sender, _)| sender).filter(|sender| !self.by_sender.contains_key(sender));
+        let client = |(participant, name): &(ParticipantId, String)| {
+            let service = &first_mirror(&self.by_name, &self.mirrors, name)?.endpoint;
+            Some((*participant, Endpoint { kind: Kind::Client, ..service.clone() }))
+        };
+        undiscovered.filter_map(client).collect()
+    }
+
+    /// Sends the waiting requests of a client that has left before the bridge discovered it.
+    pub(crate) fn add_temporary_client(
+        &mut self,
+        now: Time,
+        participant: ParticipantId,
+        node: &Arc<Node>,
+        endpoint: &Endpoint,
+    ) -> Result<()> {
+        // No reader or writer has an entity ID whose last byte is zero.
+        self.temporary_count = self.temporary_count.wrapping_add(1);
+        let guid = participant.guid((self.temporary_count << 8).to_be_bytes());
+        self.add_client(guid, node, endpoint)?;
+        self.temporary.push((guid, endpoint.name.clone(), now + TEMPORARY));
+        Ok(())
+    }
+
+    /// Forwards a request that the mirror of `service` has received.
+    pub(crate) fn forward_request(&mut self, now: Time, service: Gid, id: RequestId, mut body: Payload) {
+        let Some(name) = self.mirrors.get(&service).map(|mirror| &mirror.endpoint.name) else { return };
+        if self.by_name.get(name).and_then(|all| all.first()) != Some(&service) {
             return;
-        };
-        if request.0.len() > self.longest {
-            return self.rejections.exceed(&peer_name(participant), Excess::Message);
         }
-        let sender = self.by_participant.get(&(participant, mirror.name.clone())).and_then(|all| all.first());
-        let Some(stand_in) = sender.and_then(|guid| self.stand_ins.get_mut(guid)) else {
-            self.early.drain(..(self.early.len() + 1).saturating_sub(EARLY));
-            return self.early.push_back((arrived, service, id, request));
-        };
-        let cyclone_header = participant.is_cyclone().then(|| request.remove_cyclone_header()).flatten();
-        match stand_in.client.send(&request.outgoing(None)) {
-            Ok(sequence) => {
-                if stand_in.unanswered.len() == UNANSWERED {
-                    stand_in.unanswered.pop_first();
-                }
-                stand_in.unanswered.insert(sequence, Unanswered { id, cyclone_header });
-            }
-            Err(reason) => log::warn!("a request to {:?} is lost: {reason}", mirror.name),
-        };
+        let participant = id.client.participant();
+        if body.0.len() > self.longest {
+            return self.rejections.exceed_with_message(&peer_name(participant), Excess::Message, name, body.0.len());
+        }
+        let cyclone_header = participant.is_cyclone().then(|| body.remove_cyclone_header()).flatten();
+        self.send(now, Request { service: name.clone(), reply: Reply { id, cyclone_header }, body });
+    }
+
+    /// Sends a request, or keeps it. It never overtakes a waiting request of the same sender.
+    fn send(&mut self, arrived: Time, request: Request) {
+        let sender = request.sender();
+        let guid = self.by_sender.get(&sender).and_then(|all| all.first());
+        let stand_in = guid.and_then(|guid| self.stand_ins.get_mut(guid));
+        let stand_in = stand_in.filter(|_| !self.waiting_senders.contains_key(&sender));
+        if stand_in.is_none_or(|stand_in| stand_in.send(&request.body.outgoing(None), request.reply).is_err()) {
+            self.waiting_senders.entry(sender).or_insert(arrived);
+            self.waiting.push(arrived, request);
+        }
+    }
+
+    fn send_waiting(&mut self) {
+        self.waiting_senders.clear();
+        for (arrived, request) in self.waiting.take() {
+            self.send(arrived, request);
+        }
     }
 
     /// Forwards the responses that the stand-in of a DDS client has received.
     pub(crate) fn forward_responses(&mut self, guid: Guid) {
-        let Some(StandIn { client, service, unanswered }) = self.stand_ins.get_mut(&guid) else { return };
-        let first = self.by_name.get(service).and_then(|all| self.mirrors.get(all.first()?));
-        let mut forward_one = || -> Result<bool> {
-            let mut response = Payload::default();
-            let Some(info) = client.take_serialized(&mut response.0)? else { return Ok(false) };
-            if let Some((Unanswered { id, cyclone_header }, mirror)) = unanswered.remove(&info.sequence).zip(first) {
-                cyclone_header.into_iter().for_each(|header| response.insert_cyclone_header(header));
-                if let Err(reason) = mirror.service.respond(id, &mut response) {
-                    log::warn!("a response to {} is lost: {reason}", peer_name(guid.participant()));
-                }
+        let Some(stand_in) = self.stand_ins.get_mut(&guid) else { return };
+        let mirror = first_mirror(&self.by_name, &self.mirrors, stand_in.service());
+        while let Some(Response { reply, bytes, .. }) = stand_in.take_response() {
+            let mut response = Payload(bytes);
+            if let Some(header) = reply.cyclone_header {
+                response.insert_cyclone_header(header);
             }
-            Ok(true)
-        };
-        while forward_one().inspect_err(|reason| log::warn!("cannot read a response: {reason}")).unwrap_or(false) {}
+            if let Some(Err(reason)) = mirror.map(|mirror| mirror.responder.respond(reply.id, &mut response)) {
+                log::warn!(
+                    "a response of {:?} to {} is lost: {reason}",
+                    stand_in.service(),
+                    peer_name(guid.participant())
+                );
+            }
+        }
     }
 
-    /// Drops the requests whose client has got no stand-in.
-    pub(crate) fn expire(&mut self) {
-        self.early.retain(|(arrived, ..)| arrived.elapsed() < LONGEST_EARLY);
+    /// Tries the waiting requests again, and drops what has outlived its time.
+    pub(crate) fn expire(&mut self, now: Time) {
+        self.waiting.expire(now);
+        self.send_waiting();
+        self.leaving.retain(|responder| responder.is_sending());
+        let ended = self.temporary.iter().filter(|(_, _, end)| *end <= now);
+        for (guid, name) in ended.map(|(guid, name, _)| (*guid, name.clone())).collect::<HashSet<_>>() {
+            self.remove_client(now, guid, &name);
+        }
+        self.departed.retain(|(_, end)| *end > now);
+        self.temporary.retain(|(_, _, end)| *end > now);
+    }
+}
+
+fn first_mirror<'a>(
+    by_name: &HashMap<String, Vec<Gid>>,
+    mirrors: &'a HashMap<Gid, Mirror>,
+    name: &str,
+) -> Option<&'a Mirror> {
+    mirrors.get(by_name.get(name)?.first()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{at, endpoint, nodes, payload};
+    use shoal_rmw::{GuardCondition, Qos};
+    use shoal_test_fixtures::service;
+    use shoal_test_fixtures::services::{echo, request};
+    use std::cell::RefCell;
+    use std::rc::Rc;
+
+    const CLIENT: Guid = Guid([5; 16]);
+
+    /// The number of each answered request, and the body of its response.
+    type Responses = Rc<RefCell<Vec<(i64, Vec<u8>)>>>;
+
+    impl Responder for Responses {
+        fn respond(&self, request: RequestId, response: &mut Payload) -> Result<()> {
+            self.borrow_mut().push((request.sequence, response.body().to_vec()));
+            Ok(())
+        }
+
+        fn is_sending(&self) -> bool {
+            false
+        }
+    }
+
+    /// Two mirrors of the same name, which both receive two requests.
+    fn with_two_requests(remote: &Arc<Node>, responses: &Responses) -> Requests {
+        let mut requests = Requests::new(Inbox::new(GuardCondition::new(remote.context())).0, 100, Arc::default());
+        for gid in [[1; 16], [2; 16]] {
+            requests.add_service(gid, endpoint(Kind::Service, Qos::DEFAULT), Box::new(responses.clone()));
+            for number in [7, 8] {
+                let id = RequestId { client: CLIENT, sequence: number.into() };
+                requests.forward_request(at(0), gid, id, payload(number));
+            }
+        }
+        requests
+    }
+
+    #[test]
+    fn requests_that_come_before_their_client_are_executed_once_and_in_order() {
+        let (local, remote) = nodes();
+        let (service, responses) = (service(&local, "/t"), Responses::default());
+        let mut requests = with_two_requests(&remote, &responses);
+        requests.add_client(CLIENT, &remote, &endpoint(Kind::Client, Qos::DEFAULT)).expect("a stand-in");
+        assert_eq!(echo(&service), 2);
+        requests.forward_responses(CLIENT);
+        assert_eq!(*responses.borrow(), [(7, vec![7]), (8, vec![8])]);
+    }
+
+    #[test]
+    fn the_requests_of_a_client_that_was_never_discovered_are_executed() {
+        let (local, remote) = nodes();
+        let service = service(&local, "/t");
+        let mut requests = with_two_requests(&remote, &Responses::default());
+        assert!(requests.undiscovered_clients(at(1)).is_empty());
+        for (participant, client) in requests.undiscovered_clients(at(1000)) {
+            requests.add_temporary_client(at(1000), participant, &remote, &client).expect("a stand-in");
+        }
+        requests.expire(at(1000) + TEMPORARY);
+        let executed: Vec<_> = std::iter::from_fn(|| request(&service)).map(|(body, _)| body).collect();
+        assert_eq!(executed, [[7], [8]]);
+        requests.expire(at(60_000));
+        assert!(requests.stand_ins.is_empty() && requests.by_sender.is_empty() && requests.departed.is_empty());
     }
 }

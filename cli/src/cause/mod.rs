@@ -6,6 +6,7 @@
 //! - `apart`: nodes of other users and of services, which this shell does not see
 //! - `removed`: somebody has removed files of a domain
 //! - `bridge`: a bridge blocks or renames the topic
+//! - `dds`: a DDS bridge cannot carry the topic, or has lost messages
 //! - `delivery`: the endpoints match, but not every message arrives
 //! - `clock`: messages have a wrong time stamp
 //! - `logging`: a node floods `/rosout`
@@ -17,6 +18,7 @@ pub mod alike;
 pub mod apart;
 pub mod bridge;
 pub mod clock;
+pub mod dds;
 pub mod delivery;
 pub mod logging;
 pub mod pair;

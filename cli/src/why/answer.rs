@@ -6,6 +6,7 @@ use super::question::Question;
 use crate::cause::absent::other_shm;
 use crate::cause::apart;
 use crate::cause::bridge::obstacles;
+use crate::cause::dds::bridge_troubles;
 use crate::cause::delivery::Pairing;
 use crate::cause::topic::{Topic, TopicKind};
 use crate::finding::{joined, note, Finding, Level};
@@ -62,6 +63,7 @@ impl Answer {
             );
         };
         let mut findings: Vec<Finding> = full.into_iter().chain(topic.troubles(true)).collect();
+        findings.extend(question.home.into_iter().flat_map(|home| bridge_troubles(home, &question.name)));
         if findings.is_empty() {
             findings.extend(silence(&topic));
         }

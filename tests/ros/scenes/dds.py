@@ -24,9 +24,9 @@ HISTORY = re.compile(r"\s*History \(Depth\)")
 class Agent:
     """The scene's side of a node from nodes/agent.py."""
 
-    def __init__(self, stage: Stage, host: Host, name: str) -> None:
+    def __init__(self, stage: Stage, host: Host, name: str, variables: dict[str, str] | None = None) -> None:
         self.stage, self.host, self.name = stage, host, name
-        self.program = stage.node(host, "agent.obey", name)
+        self.program = stage.node(host, "agent.obey", name, more=variables)
 
     def do(self, *request: Any) -> Any:
         return self.program.ask(request)

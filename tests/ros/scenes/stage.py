@@ -117,13 +117,14 @@ class Stage:
         self.programs.append(Program(host.inside(*line), variables, log, self.options.patience, descriptors))
         return self.programs[-1]
 
-    def start_on_rmw(self, host: Host, name: str, line: list[str]) -> Program:
+    def start_on_rmw(self, host: Host, name: str, line: list[str], more: dict[str, str] | None = None) -> Program:
         preload = ["env", f"LD_PRELOAD={self.library(host)}"] if self.preloads else []
-        return self.start(host, name, preload + line)
+        return self.start(host, name, preload + line, more)
 
-    def node(self, host: Host, role: str, *arguments: Any) -> Program:
+    def node(self, host: Host, role: str, *arguments: Any, more: dict[str, str] | None = None) -> Program:
         """Calls a function of scenes/nodes, such as `load.talk`, in a new process."""
-        return self.start_on_rmw(host, role, [sys.executable, "-m", "scenes.nodes", role, json.dumps(arguments)])
+        line = [sys.executable, "-m", "scenes.nodes", role, json.dumps(arguments)]
+        return self.start_on_rmw(host, role, line, more)
 
     def address(self, link: Link, host: Host) -> str:
         """Where the bridge or router of a host listens."""

@@ -1,4 +1,4 @@
-//! The network addresses of this computer. Fast DDS uses only those that exist when it creates a participant.
+//! The network addresses of this computer. Fast DDS does not notice a new one by itself.
 
 use nix::libc;
 use std::collections::BTreeSet;

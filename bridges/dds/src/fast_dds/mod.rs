@@ -1,6 +1,7 @@
 //! A safe interface to the installed `rmw_fastrtps_cpp`. All unsafe code of the bridge is in this folder.
 //!
 //! - `type_support`: made-up types that carry opaque bytes
+//! - `sockets`: takes over the datagrams that Fast DDS sends
 //! - `plugin`: loads the plugin, and reports its errors
 //! - `interfaces`: the network addresses that Fast DDS can use
 //! - `qos`: converts QoS profiles
@@ -15,6 +16,7 @@ mod participant;
 mod plugin;
 mod qos;
 mod services;
+mod sockets;
 mod topics;
 mod type_support;
 
@@ -27,5 +29,6 @@ mod sys {
 pub(crate) use interfaces::addresses;
 pub(crate) use participant::{DdsNode, Discovered, GraphWatcher, Participant};
 pub(crate) use plugin::{prepare_environment, Plugin};
-pub(crate) use services::{DdsClient, DdsService, RequestId};
-pub(crate) use topics::{DdsReader, DdsWriter, SampleInfo};
+pub(crate) use services::{DdsClient, DdsService};
+pub(crate) use sockets::Silence;
+pub(crate) use topics::{DdsReader, DdsWriter};

@@ -1,12 +1,13 @@
 //! The bridge's DDS participant, its nodes, and its view of the DDS graph.
 
-use super::plugin::{c_string, string, Handle, Plugin};
+use super::plugin::{c_string, function, other_distribution, string, Handle, Plugin};
 use super::{qos, sys};
-use crate::entity::{Guid, TypeHash};
+use crate::entity::Guid;
 use crate::environment::{DiscoveryRange, Environment};
-use crate::error::Result;
+use crate::error::{Error, Result};
+use shoal_bridge_core::endpoint::TypeHash;
 use shoal_rmw::Qos;
-use std::ffi::c_char;
+use std::ffi::{c_char, c_void};
 use std::ptr::null_mut;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,9 +32,9 @@ impl Participant {
         // SAFETY: all pointers refer to initialized values, and each address ends with a NUL because `Environment` limits
         // its length. `rmw_init` copies the options with all that they point to. They own nothing that has to be freed.
         unsafe {
-            let mut options = rmw.rmw_get_zero_initialized_init_options();
-            plugin.check(rmw.rmw_init_options_init(&mut options, rmw.rcutils_get_default_allocator()))?;
-            (options.domain_id, options.enclave) = (domain_id, enclave.as_ptr() as _);
+            let mut options = default_options(plugin)?;
+            options.domain_id = domain_id;
+            options.enclave = enclave.as_ptr() as _;
             let (discovery, security) = (&mut options.discovery_options, &mut options.security_options);
             (discovery.static_peers, discovery.static_peers_count) = (peers.as_mut_ptr(), peers.len());
             discovery.automatic_discovery_range = match environment.range {
@@ -61,6 +62,28 @@ impl Participant {
     }
 }
 
+/// Fails if the plugin belongs to another distribution of ROS 2, in which the options have another layout.
+fn default_options(plugin: &Plugin) -> Result<sys::rmw_init_options_t> {
+    // The plugin may write more than the options of this distribution hold.
+    let mut room = [sys::rmw_init_options_t::default(); 4];
+    // SAFETY: the options are zeroed, as the plugin requires.
+    let allocator = unsafe {
+        let allocator = plugin.0.rcutils_get_default_allocator();
+        plugin.check(plugin.0.rmw_init_options_init(room.as_mut_ptr(), allocator))?;
+        allocator
+    };
+    let address = |allocator: sys::rcutils_allocator_t| allocator.allocate.map(|function| function as usize);
+    if address(room[0].allocator) != address(allocator) {
+        return Err(other_distribution());
+    }
+    Ok(room[0])
+}
+
+/// The C++ names of `get_domain_participant` in the plugin, and of `get_qos` and `set_qos` of a `DomainParticipant`.
+const GET_PARTICIPANT: &str = "_ZN16rmw_fastrtps_cpp22get_domain_participantEP10rmw_node_s";
+const GET_QOS: &str = "_ZNK8eprosima7fastdds3dds17DomainParticipant7get_qosEv";
+const SET_QOS: &str = "_ZNK8eprosima7fastdds3dds17DomainParticipant7set_qosERKNS1_20DomainParticipantQosE";
+
 /// A node that DDS peers see. Each of its endpoints keeps it alive.
 pub(crate) struct DdsNode {
     pub(super) plugin: &'static Plugin,
@@ -77,6 +100,25 @@ pub(crate) struct Discovered {
 }
 
 impl DdsNode {
+    /// Makes the participant use the network interfaces that exist now. Fast DDS does that when its QoS is set, even to
+    /// the same value. Its endpoints stay matched.
+    pub(crate) fn update_interfaces(&self) -> Result<()> {
+        type Object = *const c_void;
+        // SAFETY: the mangled names fix the parameters. The results are a pointer, a reference and a 32-bit code in all
+        // versions. The node is valid, so its participant is too, and no other thread changes the participant's QoS.
+        let code = unsafe {
+            let get_participant: unsafe extern "C" fn(*mut sys::rmw_node_t) -> Object = function(GET_PARTICIPANT)?;
+            let get_qos: unsafe extern "C" fn(Object) -> Object = function(GET_QOS)?;
+            let set_qos: unsafe extern "C" fn(Object, Object) -> u32 = function(SET_QOS)?;
+            let participant = get_participant(self.handle.get());
+            set_qos(participant, get_qos(participant))
+        };
+        if code != 0 {
+            return Err(Error::Dds(format!("Fast DDS has returned the error {code}")));
+        }
+        Ok(())
+    }
+
     /// The DDS names of all topics, such as `rt/chatter`.
     pub(crate) fn topics(&self) -> Result<Vec<String>> {
         let (rmw, mut found) = (&self.plugin.0, sys::rmw_names_and_types_t::default());

@@ -1,6 +1,6 @@
 //! Loads `librmw_fastrtps_cpp.so`, and turns its return codes into errors.
 
-use super::{sys, type_support};
+use super::{sockets, sys, type_support};
 use crate::error::{Error, Result};
 use libloading::Library;
 use std::ffi::{c_char, CStr, CString, OsString};
@@ -17,8 +17,12 @@ const ANNOUNCEMENT_TYPE: &str =
 /// The functions of the plugin. The plugin is never unloaded.
 pub(crate) struct Plugin(pub(super) sys::Functions);
 
-/// Sets the variables of the dynamic loader for the worker process. Call it before any thread is started.
+/// Sets the variables of the dynamic loader and of Fast DDS for the worker process. Call it before any thread is started.
 pub(crate) fn prepare_environment() {
+    // A discovery server tells a plain client only of matching endpoints, but the bridge has to show the whole graph.
+    if std::env::var_os("ROS_SUPER_CLIENT").is_none_or(|value| value.is_empty()) {
+        std::env::set_var("ROS_SUPER_CLIENT", "TRUE");
+    }
     // The plugin's calls of its own `rmw_` functions would go to a preloaded RMW.
     if let Ok(preloaded) = std::env::var("LD_PRELOAD") {
         let others: Vec<_> = preloaded.split([':', ' ']).filter(|library| !library.contains("librmw_")).collect();
@@ -39,6 +43,20 @@ pub(crate) fn prepare_environment() {
 fn load(name: &str) -> Result<&'static Library> {
     // SAFETY: the libraries of ROS 2 are made to be loaded at run time, and this one is never unloaded.
     Ok(Box::leak(Box::new(unsafe { Library::new(name) }?)))
+}
+
+pub(super) fn other_distribution() -> Error {
+    let sourced = std::env::var("ROS_DISTRO").map(|name| format!("ROS_DISTRO is {name:?}"));
+    Error::OtherDistribution(sourced.unwrap_or_else(|_| "ROS_DISTRO is not set".into()))
+}
+
+/// Looks up a function in the plugin, or in a library on which the plugin depends.
+///
+/// # Safety
+/// `F` is a pointer to a function with the signature that `name` has.
+pub(super) unsafe fn function<F: Copy>(name: &str) -> Result<F> {
+    // SAFETY: the plugin is loaded already and is never unloaded, so the pointer outlives this second handle.
+    unsafe { Ok(*Library::new(PLUGIN)?.get(name.as_bytes()).map_err(|reason| Error::Dds(reason.to_string()))?) }
 }
 
 pub(super) fn c_string(text: &str) -> Result<CString> {
@@ -62,7 +80,11 @@ impl Plugin {
             return Err(Error::BuiltWithoutFastDds);
         }
         // SAFETY: the plugin is made to be loaded at run time, and its functions have the signatures in the RMW headers.
-        let functions = unsafe { sys::Functions::new(PLUGIN) }?;
+        let functions = unsafe { sys::Functions::new(PLUGIN) }.map_err(|reason| match reason {
+            libloading::Error::DlSym { .. } => other_distribution(),
+            reason => reason.into(),
+        })?;
+        sockets::start()?;
         if for_humble {
             // SAFETY: rosidl generates this function with this signature, and it returns the type support that
             // `announce_for_humble` needs. No participant exists yet.

@@ -1,7 +1,7 @@
 //! Converts QoS profiles between the domain and the RMW API.
 
 use super::sys;
-use crate::entity::Endpoint;
+use shoal_bridge_core::endpoint::Endpoint;
 use shoal_rmw::{Durability, History, Liveliness, Qos, Reliability};
 
 const SECOND: u64 = 1_000_000_000;

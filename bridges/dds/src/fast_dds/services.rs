@@ -3,25 +3,22 @@
 use super::listener::Listener;
 use super::participant::DdsNode;
 use super::plugin::{c_string, Handle};
-use super::{qos, sys, type_support};
-use crate::entity::{Endpoint, Guid};
+use super::{qos, sockets, sys, type_support};
+use crate::entity::{Guid, RequestId};
 use crate::error::Result;
 use crate::payload::Payload;
+use crate::send_queue::Receipt;
+use crate::writer::Responder;
+use shoal_bridge_core::endpoint::Endpoint;
+use std::cell::RefCell;
 use std::ptr::{from_mut, from_ref};
 use std::sync::Arc;
-
-/// Identifies a request that a [`DdsService`] has received.
-#[derive(Clone, Copy)]
-pub(crate) struct RequestId {
-    /// The client's reader or writer.
-    pub(crate) client: Guid,
-    sequence: i64,
-}
 
 pub(crate) struct DdsService {
     node: Arc<DdsNode>,
     handle: Handle<sys::rmw_service_t>,
     listener: Box<Listener>,
+    last_response: RefCell<Receipt>,
 }
 
 impl DdsService {
@@ -48,20 +45,28 @@ impl DdsService {
             }
             has_request
         });
-        let service = Self { node: node.clone(), handle, listener };
+        let service = Self { node: node.clone(), handle, listener, last_response: RefCell::default() };
         // SAFETY: the service is valid, and is destroyed before the listener is dropped.
         plugin.check(service.listener.start(|callback, argument| unsafe {
             rmw.rmw_service_set_on_new_request_callback(service.handle.get(), callback, argument)
         }))?;
         Ok(service)
     }
+}
 
-    /// Blocks for up to 100 ms if the client's reader is not matched yet.
-    pub(crate) fn respond(&self, request: RequestId, response: &mut Payload) -> Result<()> {
+impl Responder for DdsService {
+    fn respond(&self, request: RequestId, response: &mut Payload) -> Result<()> {
         let plugin = self.node.plugin;
         let mut id = sys::rmw_request_id_t { writer_guid: request.client.0, sequence_number: request.sequence };
         // SAFETY: the service is valid, and its responses are `Payload`s.
-        plugin.check(unsafe { plugin.0.rmw_send_response(self.handle.get(), &mut id, from_mut(response).cast()) })
+        let send = || unsafe { plugin.0.rmw_send_response(self.handle.get(), &mut id, from_mut(response).cast()) };
+        let (code, receipt) = sockets::with_receipt(Receipt::default(), send);
+        self.last_response.replace(receipt);
+        plugin.check(code)
+    }
+
+    fn is_sending(&self) -> bool {
+        sockets::is_queued(&self.last_response.borrow())
     }
 }
 
@@ -112,7 +117,7 @@ impl DdsClient {
     }
 
     /// Returns the number of the request.
-    pub(crate) fn send(&self, request: &Payload) -> Result<i64> {
+    pub(crate) fn send_request(&self, request: &Payload) -> Result<i64> {
         let (plugin, mut sequence) = (self.node.plugin, 0);
         // SAFETY: the client is valid, and its requests are `Payload`s.
         let code = unsafe { plugin.0.rmw_send_request(self.handle.get(), from_ref(request).cast(), &mut sequence) };

@@ -3,18 +3,30 @@
 use super::listener::Listener;
 use super::participant::DdsNode;
 use super::plugin::{c_string, Handle};
-use super::{qos, sys, type_support};
-use crate::entity::{Endpoint, Guid};
+use super::{qos, sockets, sys, type_support};
+use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
 use crate::payload::Payload;
+use crate::send_queue::Receipt;
+use crate::writer::Writer;
+use shoal_bridge_core::endpoint::Endpoint;
+use std::ffi::c_void;
+use std::net::IpAddr;
 use std::ptr::{from_mut, from_ref, null_mut};
 use std::sync::Arc;
-use std::time::Instant;
+
+type Callback = Box<dyn Fn() + Send + Sync>;
+
+unsafe extern "C" fn call_back(callback: *const c_void, _count: usize) {
+    // SAFETY: `on_matches` has registered this address, and the callback outlives its writer.
+    unsafe { (*callback.cast::<Callback>())() };
+}
 
 pub(crate) struct DdsWriter {
     node: Arc<DdsNode>,
     handle: Handle<sys::rmw_publisher_t>,
-    pub(crate) created: Instant,
+    last_message: Receipt,
+    on_matches: Option<Box<Callback>>,
 }
 
 impl DdsWriter {
@@ -31,7 +43,20 @@ impl DdsWriter {
                 &rmw.rmw_get_default_publisher_options(),
             )
         };
-        Ok(Self { node: node.clone(), handle: node.plugin.created(handle)?, created: Instant::now() })
+        let handle = node.plugin.created(handle)?;
+        Ok(Self { node: node.clone(), handle, last_message: Receipt::default(), on_matches: None })
+    }
+
+    /// Sets the function that is called when a reader has matched or left. It must not call into DDS.
+    pub(crate) fn on_matches(&mut self, callback: impl Fn() + Send + Sync + 'static) -> Result<()> {
+        let (plugin, mut event) = (self.node.plugin, sys::rmw_event_t::default());
+        let callback: &Callback = self.on_matches.get_or_insert(Box::new(Box::new(callback)));
+        // SAFETY: the publisher is valid, and is destroyed before the callback is dropped. The event owns no resources.
+        unsafe {
+            let kind = sys::RMW_EVENT_PUBLICATION_MATCHED;
+            plugin.check(plugin.0.rmw_publisher_event_init(&mut event, self.handle.get(), kind))?;
+            plugin.check(plugin.0.rmw_event_set_callback(&mut event, Some(call_back), from_ref(callback).cast()))
+        }
     }
 
     pub(crate) fn guid(&self) -> Result<Guid> {
@@ -40,21 +65,33 @@ impl DdsWriter {
         plugin.check(unsafe { plugin.0.rmw_get_gid_for_publisher(self.handle.get(), &mut gid) })?;
         Ok(Guid(gid.data))
     }
+}
 
-    /// A reliable KEEP_ALL writer whose history is full blocks for up to 100 ms, and then fails.
-    pub(crate) fn write(&self, message: &Payload) -> Result<()> {
+impl Writer for DdsWriter {
+    fn write(&mut self, message: &Payload) -> Result<Option<IpAddr>> {
         let plugin = self.node.plugin;
         // SAFETY: the publisher is valid, and the messages of its type support are `Payload`s.
-        plugin.check(unsafe { plugin.0.rmw_publish(self.handle.get(), from_ref(message).cast(), null_mut()) })
+        let publish = || unsafe { plugin.0.rmw_publish(self.handle.get(), from_ref(message).cast(), null_mut()) };
+        let (code, receipt) = sockets::with_receipt(Receipt::for_topic(), publish);
+        plugin.check(code)?;
+        self.last_message = receipt;
+        Ok(self.last_message.skipped_host())
     }
 
-    pub(crate) fn assert_liveliness(&self) -> Result<()> {
+    fn is_congested(&self) -> bool {
+        sockets::is_congested(&self.last_message)
+    }
+
+    fn is_sending(&self) -> bool {
+        sockets::is_queued(&self.last_message)
+    }
+
+    fn assert_liveliness(&self) -> Result<()> {
         // SAFETY: the publisher is valid.
         self.node.plugin.check(unsafe { self.node.plugin.0.rmw_publisher_assert_liveliness(self.handle.get()) })
     }
 
-    /// Whether all reliable readers have acknowledged all messages.
-    pub(crate) fn is_acknowledged(&self) -> bool {
+    fn is_acknowledged(&self) -> bool {
         let no_wait = sys::rmw_time_t { sec: 0, nsec: 1 };
         // SAFETY: the publisher is valid.
         unsafe { self.node.plugin.0.rmw_publisher_wait_for_all_acked(self.handle.get(), no_wait) == 0 }
@@ -67,16 +104,6 @@ impl Drop for DdsWriter {
         // SAFETY: the publisher is valid, and belongs to this node.
         plugin.destroyed(unsafe { plugin.0.rmw_destroy_publisher(self.node.handle.get(), self.handle.get()) });
     }
-}
-
-/// The origin of a received message.
-#[derive(Clone, Copy)]
-pub(crate) struct SampleInfo {
-    pub(crate) writer: Guid,
-    /// The writer's number for the message, from 1.
-    pub(crate) sequence: u64,
-    /// Nanoseconds since 1970, by the writer's clock.
-    pub(crate) source_timestamp: i64,
 }
 
 /// A reader that ignores the writers of the bridge itself.

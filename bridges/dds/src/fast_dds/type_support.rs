@@ -5,9 +5,9 @@
 
 use super::sys;
 use crate::announcement::widen_gids;
-use crate::entity::TypeHash;
 use crate::payload::Payload;
 use parking_lot::Mutex;
+use shoal_bridge_core::endpoint::TypeHash;
 use std::collections::BTreeMap;
 
 pub(super) use ffi::{announce_for_humble, has_fast_dds_headers};

@@ -4,7 +4,7 @@
 //! each message whose number is not above the last one that it has taken. So a new message is published only from a
 //! *carrier*: a reader that skips no message which another reader will still get.
 
-use crate::entity::Gid;
+use shoal_bridge_core::endpoint::Gid;
 use shoal_rmw::{Durability, Qos, Reliability};
 use std::collections::HashMap;
 
@@ -40,6 +40,10 @@ pub(super) struct Carriers {
     last_live: u64,
     /// For each latched reader that joined late: the last message that was published before.
     late_joiners: HashMap<Gid, u64>,
+    /// The last message that each reader has received.
+    received: HashMap<Gid, u64>,
+    /// A carrier has existed ever since the last message, so a gap after that message is a loss.
+    is_following: bool,
 }
 
 impl Carriers {
@@ -58,6 +62,19 @@ impl Carriers {
         (self.volatile, self.latched) = (volatile.first().copied(), latched);
         self.is_volatile_lossy = is_latched_reliable && !is_volatile_reliable;
         self.late_joiners.retain(|joiner, _| readers.iter().any(|(gid, _)| gid == joiner));
+        self.received.retain(|reader, _| readers.iter().any(|(gid, _)| gid == reader));
+        self.is_following &= !self.is_empty();
+    }
+
+    /// Whether a reader has already received this or a later message.
+    pub(super) fn has_gone_back(&self, reader: Gid, sequence: u64) -> bool {
+        self.received.get(&reader).is_some_and(|last| sequence <= *last)
+    }
+
+    /// Forgets all messages, because the writer numbers them from 1 again.
+    pub(super) fn restart(&mut self) {
+        let latched = std::mem::take(&mut self.latched);
+        *self = Self { volatile: self.volatile, latched, is_volatile_lossy: self.is_volatile_lossy, ..Self::default() };
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -76,6 +93,7 @@ impl Carriers {
 
     /// Records that a reader has received a message. `None`: this copy is not published.
     pub(super) fn receive(&mut self, reader: Gid, sequence: u64) -> Option<Delivery> {
+        self.received.insert(reader, sequence);
         let is_volatile = self.volatile == Some(reader);
         if is_volatile && self.is_volatile_lossy && sequence.saturating_sub(self.last) > 1 {
             self.live_from.get_or_insert(sequence);
@@ -90,7 +108,8 @@ impl Carriers {
             return None;
         }
         let is_live = is_volatile || is_new && self.live_from.is_some_and(|first| sequence >= first);
-        let lost = if is_new && self.last > 0 { sequence - self.last - 1 } else { 0 };
+        let lost = if is_new && self.is_following { sequence - self.last - 1 } else { 0 };
+        self.is_following |= is_new;
         (self.last, self.last_live) = (self.last.max(sequence), if is_live { sequence } else { self.last_live });
         Some(Delivery { is_new, is_live, lost })
     }

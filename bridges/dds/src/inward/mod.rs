@@ -8,32 +8,35 @@
 //! joins later is a *follower*: its mirror asks for no history, and it gets its messages through an earlier mirror.
 //!
 //! - `carriers`: decides which copy of a message is published
+//! - `incarnation`: notices that a writer has restarted under the same GUID
 //! - `stand_in`: publishes the messages of one writer
 //! - `topic`: the stand-ins of one topic, and the messages that wait for a stand-in
 
 mod carriers;
+mod incarnation;
 mod stand_in;
+#[cfg(test)]
+mod tests;
 mod topic;
 
-use crate::entity::{Endpoint, Gid, Guid, ParticipantId};
+use crate::entity::{peer_name, Guid};
 use crate::error::Result;
 use crate::fast_dds::{DdsNode, DdsReader};
+use crate::ledger::Ledger;
 use carriers::is_latched;
+use incarnation::Incarnation;
 use parking_lot::Mutex;
+use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::memory::{Account, Memory};
-use shoal_bridge_core::options::Options;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
-use shoal_bridge_core::time::span;
+use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_core::traffic::Counters;
-use shoal_rmw::{qos_compatible, Durability, History, Kind, Liveliness, Node, Publisher, Qos, Reliability};
+use shoal_rmw::{qos_compatible, Durability, History, Kind, Liveliness, Node, Qos, Reliability};
 use stand_in::{Admission, StandIn};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 use topic::Topic;
-
-/// The shortest and the longest interval at which the lease of a stand-in is renewed.
-const RENEWAL_PERIOD: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 
 struct Mirror {
     reader: DdsReader,
@@ -51,36 +54,50 @@ struct Follower {
     endpoint: Endpoint,
 }
 
-/// The liveliness lease of a stand-in.
-struct Lease {
-    publisher: Arc<Publisher>,
-    topic: String,
-    duration: Duration,
-    due: Instant,
-}
-
 pub(crate) struct Inward {
     /// By the GIDs of the local subscriptions.
     mirrors: HashMap<Gid, Mirror>,
     followers: HashMap<Gid, Follower>,
     /// By their names in the domain.
     topics: HashMap<String, Arc<Mutex<Topic>>>,
-    leases: HashMap<Guid, Lease>,
+    /// By the writers and the names of their topics.
+    leases: Leases<(Guid, String)>,
+    ledger: Ledger,
     memory: Arc<Memory>,
     settings: Vec<TopicSetting>,
     pub(crate) counters: Counters,
 }
 
 impl Inward {
-    pub(crate) fn new(options: &Options, memory: Arc<Memory>) -> Self {
-        let (mirrors, followers, topics, leases, counters) = Default::default();
-        Self { mirrors, followers, topics, leases, memory, settings: options.topics.clone(), counters }
+    pub(crate) fn new(settings: Vec<TopicSetting>, memory: Arc<Memory>, ledger: Ledger) -> Self {
+        Self {
+            mirrors: HashMap::new(),
+            followers: HashMap::new(),
+            topics: HashMap::new(),
+            leases: Leases::default(),
+            ledger,
+            memory,
+            settings,
+            counters: Counters::default(),
+        }
+    }
+
+    fn topic(&mut self, name: &str) -> Arc<Mutex<Topic>> {
+        let new = || Arc::new(Mutex::new(Topic::new(name, self.counters.of(name))));
+        self.topics.entry(name.to_owned()).or_insert_with(new).clone()
     }
 
     /// `topic` is the name in the domain, and `endpoint` has the name on DDS.
-    pub(crate) fn add_reader(&mut self, gid: Gid, topic: &str, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<()> {
+    pub(crate) fn add_reader(
+        &mut self,
+        now: Time,
+        gid: Gid,
+        topic: &str,
+        node: &Arc<DdsNode>,
+        endpoint: &Endpoint,
+    ) -> Result<()> {
         let shared = self.topics.get(topic).filter(|_| is_latched(&endpoint.qos) && self.can_follow(topic, endpoint));
-        if !shared.is_some_and(|shared| shared.lock().repeat_large_history(&endpoint.qos)) {
+        if !shared.is_some_and(|shared| shared.lock().repeat_large_history(now, &endpoint.qos)) {
             return self.add_mirror(gid, topic, node, endpoint);
         }
         // Cyclone DDS sends its history to each reliable reader of Fast DDS, even to a volatile one.
@@ -99,9 +116,10 @@ impl Inward {
 
     fn add_mirror(&mut self, gid: Gid, topic: &str, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<()> {
         let endpoint = Endpoint { qos: reader_qos(endpoint.qos), ..endpoint.clone() };
-        let shared = self.topics.entry(topic.to_owned()).or_default().clone();
+        let shared = self.topic(topic);
         shared.lock().add_reader(gid, endpoint.qos);
-        let reader = DdsReader::new(node, &endpoint, move |info, message| shared.lock().receive(gid, info, message));
+        let reader =
+            DdsReader::new(node, &endpoint, move |info, message| shared.lock().receive(now(), gid, info, message));
         let reader = reader.inspect_err(|_| self.change(topic, |topic| topic.remove_reader(&gid)))?;
         self.mirrors.insert(gid, Mirror { reader, endpoint: Endpoint { name: topic.to_owned(), ..endpoint } });
         Ok(())
@@ -125,30 +143,26 @@ impl Inward {
     /// `endpoint` has the name in the domain. `is_forwarded`: `node` counts as a local node.
     pub(crate) fn add_writer(
         &mut self,
+        now: Time,
         guid: Guid,
         node: &Arc<Node>,
         endpoint: &Endpoint,
         is_forwarded: bool,
     ) -> Result<()> {
         let Endpoint { name, qos, .. } = endpoint;
-        let admission = Admission {
-            account: Account::new(&self.memory, &peer_name(guid.participant()), &Qos { depth: 1, ..*qos }),
-            counter: self.counters.of(name),
-            max_age: Policy::of(&self.settings, name, None).max_age,
-            is_forwarded,
-        };
-        let stand_in = StandIn::new(guid, node, endpoint, admission)?;
-        if let Some(duration) = span(qos.lease) {
-            let publisher = stand_in.publisher.clone();
-            self.leases.insert(guid, Lease { publisher, topic: name.clone(), duration, due: Instant::now() });
-        }
-        self.topics.entry(name.clone()).or_default().lock().add_stand_in(guid, stand_in);
+        let account = Account::new(&self.memory, &peer_name(guid.participant()), &Qos { depth: 1, ..*qos });
+        let max_age = Policy::of(&self.settings, name, None).max_age;
+        let admission = Admission { counter: self.counters.of(name), max_age, is_forwarded };
+        let incarnation = Incarnation::new(guid, is_latched(qos), &self.ledger, now.0);
+        let stand_in = StandIn::new(node, endpoint, incarnation, account, admission)?;
+        self.leases.add((guid, name.clone()), qos);
+        self.topic(name).lock().add_stand_in(now, guid, stand_in);
         Ok(())
     }
 
     pub(crate) fn remove_writer(&mut self, guid: Guid, topic: &str) {
-        self.leases.remove(&guid);
-        self.change(topic, |topic| topic.remove_stand_in(&guid));
+        self.leases.remove(&(guid, topic.to_owned()));
+        self.change(topic, |topic| drop(topic.stand_ins.remove(&guid)));
     }
 
     fn change(&mut self, name: &str, change: impl FnOnce(&mut Topic)) {
@@ -164,15 +178,20 @@ impl Inward {
     /// Sets the writers that get no stand-in, by the names of their topics in the domain. Their messages are dropped.
     pub(crate) fn ignore(&mut self, mut writers: HashMap<String, HashSet<Guid>>) {
         for (name, topic) in &self.topics {
-            let mut topic = topic.lock();
-            topic.ignored = writers.remove(name).unwrap_or_default();
-            topic.expire();
+            topic.lock().ignore(writers.remove(name).unwrap_or_default());
+        }
+    }
+
+    /// Publishes the messages that have waited for room, and drops those that have waited too long for a stand-in.
+    pub(crate) fn expire(&mut self, now: Time) {
+        for topic in self.topics.values() {
+            topic.lock().expire(now);
         }
     }
 
     /// The writers whose messages have been waiting for a stand-in since before `time`. Each is described with the type
     /// and the QoS of a subscription that it has matched.
-    pub(crate) fn waiting_writers(&self, time: Instant) -> Vec<(Guid, Endpoint)> {
+    pub(crate) fn waiting_writers(&self, time: Time) -> Vec<(Guid, Endpoint)> {
         let waiting = self.topics.values().flat_map(|topic| topic.lock().waiting_writers(time));
         let describe = |reader: &Mirror| Endpoint { kind: Kind::Publisher, ..reader.endpoint.clone() };
         waiting.filter_map(|(writer, reader)| Some((writer, describe(self.mirrors.get(&reader)?)))).collect()
@@ -184,25 +203,25 @@ impl Inward {
     }
 
     /// Renews the leases of the stand-ins whose writers are alive, and returns when the next renewal is due.
-    pub(crate) fn renew_leases(&mut self) -> Option<Instant> {
-        for lease in self.leases.values_mut().filter(|lease| lease.due <= Instant::now()) {
-            let (qos, period) =
-                (lease.publisher.qos(), (lease.duration / 4).clamp(RENEWAL_PERIOD[0], RENEWAL_PERIOD[1]));
+    pub(crate) fn renew_leases(&mut self, now: Time) -> Option<Time> {
+        self.leases.poll(now, |(writer, name), lease| {
+            let Some(topic) = self.topics.get(name) else { return };
+            let Some(qos) = topic.lock().stand_ins.get(writer).map(|stand_in| *stand_in.qos()) else { return };
             let watches = |Mirror { endpoint, .. }: &&Mirror| {
-                endpoint.name == lease.topic
+                endpoint.name == *name
                     && span(endpoint.qos.lease).is_some()
-                    && qos_compatible(qos, &endpoint.qos).is_ok()
+                    && qos_compatible(&qos, &endpoint.qos).is_ok()
             };
             // Without a reader that has a lease, Fast DDS reports only whether the writer exists.
             let watcher = self.mirrors.values().filter(watches).min_by_key(|mirror| mirror.endpoint.qos.lease);
-            if watcher.map_or(qos.liveliness == Liveliness::Automatic, |mirror| mirror.reader.are_writers_alive()) {
-                // DDS has already waited for one lease when it reports a loss, so the stand-in gets only half a lease
-                // more. This fails only after the bridge has left the domain.
-                let _ = lease.publisher.stand_in().was_alive(lease.duration / 2);
+            if !watcher.map_or(qos.liveliness == Liveliness::Automatic, |mirror| mirror.reader.are_writers_alive()) {
+                return;
             }
-            lease.due = Instant::now() + period;
-        }
-        self.leases.values().map(|lease| lease.due).min()
+            if let Some(stand_in) = topic.lock().stand_ins.get(writer) {
+                // DDS has already waited for one lease when it reports a loss, so the stand-in gets only half a lease more.
+                stand_in.proxy.was_alive(lease / 2);
+            }
+        })
     }
 }
 
@@ -213,9 +232,4 @@ fn reader_qos(subscription: Qos) -> Qos {
         Reliability::Reliable => Qos { history: History::KeepAll, depth: 0, ..subscription },
         _ => subscription,
     }
-}
-
-/// The name of a participant in the log and the status.
-pub(crate) fn peer_name(participant: ParticipantId) -> String {
-    format!("the DDS participant {participant}")
 }

@@ -6,21 +6,25 @@
 //! joiner would get, the stand-in can repeat that message without the writer.
 
 use super::carriers::{is_latched, Carriers, Delivery};
-use crate::entity::{Endpoint, Gid, Guid};
+use super::incarnation::Incarnation;
+use crate::entity::SampleInfo;
 use crate::error::Result;
-use crate::fast_dds::SampleInfo;
+use crate::losses::Losses;
 use crate::payload::Payload;
+use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::local::publisher::ProxyPublisher;
 use shoal_bridge_core::memory::Account;
-use shoal_bridge_core::time::{now, span, wall};
+use shoal_bridge_core::time::{span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_bridge_core::transit::Transit;
-use shoal_rmw::{kept, qos_compatible, Liveliness, Node, Publisher, Qos, Relayed};
+use shoal_rmw::{kept, qos_compatible, Node, Qos, Relayed};
 use std::sync::Arc;
 use std::time::Duration;
 
+const UNPUBLISHED: &str = "they exceeded a quota, or found no room in shared memory or in a KEEP_ALL subscription";
+
 /// The settings and counters for the messages of one writer.
 pub(super) struct Admission {
-    pub(super) account: Account,
     pub(super) counter: Counter,
     pub(super) max_age: Option<Duration>,
     /// The stand-in counts as a local publisher, so that other bridges forward it. Subscriptions do not check the
@@ -29,41 +33,54 @@ pub(super) struct Admission {
 }
 
 pub(super) struct StandIn {
-    pub(super) publisher: Arc<Publisher>,
+    pub(super) proxy: ProxyPublisher,
     admission: Admission,
     transit: Transit,
-    /// Subscriptions recognize the writer by this number, also after a restart of the bridge.
-    origin: u32,
+    incarnation: Incarnation,
     pub(super) carriers: Carriers,
     /// The newest message of a latched writer.
     newest: Option<(Relayed, Payload)>,
-    has_warned: bool,
+    has_received: bool,
+    losses: Losses,
 }
 
 impl StandIn {
-    pub(super) fn new(writer: Guid, node: &Arc<Node>, endpoint: &Endpoint, admission: Admission) -> Result<Self> {
-        let depth = if is_latched(&endpoint.qos) { admission.is_forwarded.into() } else { endpoint.qos.depth };
-        // As a lifespan, the age limit also holds while a message waits in the domain.
-        let max_age = admission.max_age.and_then(|age| i64::try_from(age.as_nanos()).ok());
-        let qos = Qos { depth, lifespan: endpoint.qos.lifespan.min(max_age.unwrap_or(Qos::INFINITE)), ..endpoint.qos };
-        let publisher = Publisher::new(node, &endpoint.name, endpoint.type_info(), qos)?;
-        if endpoint.qos.liveliness == Liveliness::Automatic {
-            publisher.assert_liveliness()?;
-        }
-        let origin = xxhash_rust::xxh3::xxh3_64(&writer.0) as u32;
-        let (transit, carriers, newest, has_warned) = Default::default();
-        Ok(Self { publisher, admission, transit, origin, carriers, newest, has_warned })
+    pub(super) fn new(
+        node: &Arc<Node>,
+        writer: &Endpoint,
+        incarnation: Incarnation,
+        account: Account,
+        admission: Admission,
+    ) -> Result<Self> {
+        let depth = if is_latched(&writer.qos) { admission.is_forwarded.into() } else { writer.qos.depth };
+        let endpoint = Endpoint { qos: Qos { depth, ..writer.qos }, ..writer.clone() };
+        Ok(Self {
+            proxy: ProxyPublisher::new(node, endpoint, account, admission.max_age)?,
+            admission,
+            transit: Transit::default(),
+            incarnation,
+            carriers: Carriers::default(),
+            newest: None,
+            has_received: false,
+            losses: Losses::default(),
+        })
+    }
+
+    pub(super) fn qos(&self) -> &Qos {
+        self.proxy.publisher().qos()
     }
 
     pub(super) fn matches(&self, reader: &Qos) -> bool {
-        qos_compatible(self.publisher.qos(), reader).is_ok()
+        qos_compatible(self.qos(), reader).is_ok()
     }
 
     /// `readers` are all readers of the topic, sorted by age.
     pub(super) fn choose_carriers(&mut self, readers: &[(Gid, Qos)]) {
         let matching: Vec<_> = readers.iter().filter(|(_, qos)| self.matches(qos)).copied().collect();
+        let had_carriers = !self.carriers.is_empty();
         self.carriers.choose(&matching);
-        if self.carriers.is_empty() {
+        if had_carriers && self.carriers.is_empty() {
+            self.incarnation.set_unwanted();
             // The stand-in will not learn of newer messages.
             self.newest = None;
         }
@@ -71,82 +88,74 @@ impl StandIn {
 
     /// Whether the stand-in keeps a message for late joiners, but no longer learns of newer ones.
     pub(super) fn is_outdated(&self) -> bool {
-        self.admission.is_forwarded
-            && is_latched(self.publisher.qos())
-            && self.carriers.last > 0
-            && self.carriers.is_empty()
+        self.admission.is_forwarded && is_latched(self.qos()) && self.carriers.last > 0 && self.carriers.is_empty()
     }
 
     /// The bytes of the history that the writer would send to a late joiner. `None`: only the writer knows that history.
     pub(super) fn known_history(&self, joiner: &Qos) -> Option<usize> {
-        let (_, message) = self.newest.as_ref().filter(|_| span(self.publisher.qos().lifespan).is_none())?;
+        let (_, message) = self.newest.as_ref().filter(|_| span(self.qos().lifespan).is_none())?;
         (self.carriers.last == 1 || kept(joiner.history, joiner.depth) == 1).then_some(message.0.len())
     }
 
     /// Publishes the [known history](Self::known_history) for a late joiner.
-    pub(super) fn repeat_history(&mut self) {
-        if let Some((relayed, message)) = self.newest.take() {
-            if !self.admission.is_forwarded {
-                self.publish(&message, Relayed { is_history: true, ..relayed });
-            }
-            self.newest = Some((relayed, message));
+    pub(super) fn repeat_history(&mut self, now: Time) {
+        // A message that still waits for room is the newest one, and the late joiner will get it.
+        let is_needed = !self.admission.is_forwarded && !self.proxy.has_waiting();
+        if let Some((relayed, message)) = self.newest.as_ref().filter(|_| is_needed) {
+            self.proxy.publish_or_keep(now, &message.outgoing(Some(Relayed { is_history: true, ..*relayed })));
         }
     }
 
     /// Publishes a message that the DDS reader of the subscription `reader` has received, unless it is a duplicate.
-    pub(super) fn receive(&mut self, reader: Gid, info: SampleInfo, message: Payload) {
+    pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
         let SampleInfo { sequence, source_timestamp, .. } = info;
+        if !self.has_received {
+            self.has_received = true;
+            let missed = self.incarnation.missed_before(sequence);
+            self.count_lost(now, missed, "they were published while no bridge ran, or during a long outage");
+        }
+        if self.incarnation.observe(&info, self.carriers.has_gone_back(reader, sequence)) {
+            self.carriers.restart();
+            self.transit = Transit::default();
+        }
         let delivery = self.carriers.receive(reader, sequence).filter(|it| it.is_new || !self.admission.is_forwarded);
         let Some(Delivery { is_new, is_live, lost }) = delivery else { return };
-        let is_late = |max_age| match is_new {
-            true => self.transit.may_be_too_late(now(), wall(), source_timestamp, max_age),
-            false => self.transit.is_old(now(), wall(), source_timestamp, max_age),
+        self.count_lost(now, lost, "DDS has not delivered them. The link loses packets, or is too slow for the topic");
+        let is_late = self.admission.max_age.is_some_and(|max_age| {
+            if is_new {
+                self.transit.may_be_too_late(now, wall(), source_timestamp, max_age)
+            } else {
+                self.transit.is_old(now, wall(), source_timestamp, max_age)
+            }
+        });
+        let origin = self.incarnation.origin();
+        let relayed = Relayed { origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
+        let traffic = if is_late {
+            Traffic::dropped(1)
+        } else {
+            self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)))
         };
-        let relayed =
-            Relayed { origin: self.origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
-        let has_crossed = !self.admission.max_age.is_some_and(is_late) && self.publish(&message, relayed);
-        let traffic = if has_crossed { Traffic::message(message.0.len()) } else { Traffic::dropped(1) };
-        self.admission.counter.add(Traffic { dropped: traffic.dropped.saturating_add(lost), ..traffic });
-        if sequence == self.carriers.last && is_latched(self.publisher.qos()) {
-            self.newest = has_crossed.then_some((relayed, message));
+        self.count(now, traffic, if is_late { "they were older than max-age" } else { UNPUBLISHED });
+        if sequence == self.carriers.last && is_latched(self.qos()) {
+            self.newest = (traffic.dropped == 0).then_some((relayed, message));
         }
     }
 
-    fn publish(&mut self, message: &Payload, relayed: Relayed) -> bool {
-        if !self.admission.account.add(message.0.len()) {
-            return false;
+    /// Reports messages that will never be published: in the log, in the status, and to the subscriptions.
+    pub(super) fn count_lost(&mut self, now: Time, count: u64, reason: &str) {
+        if count > 0 {
+            self.count(now, self.proxy.count_lost(count), reason);
         }
-        let published = self.publisher.publish(&message.outgoing(Some(relayed)));
-        if let (Err(reason), false) = (&published, std::mem::replace(&mut self.has_warned, published.is_err())) {
-            log::warn!("cannot publish a message from DDS: {reason}");
-        }
-        published.is_ok()
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use shoal_bridge_core::memory::Memory;
-    use shoal_test_fixtures::{context, domain, latched, node};
+    fn count(&mut self, now: Time, traffic: Traffic, reason: &str) {
+        self.admission.counter.add(traffic);
+        self.losses.report(now, &self.proxy.endpoint().name, traffic.dropped, reason);
+    }
 
-    #[test]
-    fn the_newest_message_is_known_only_while_a_reader_would_bring_a_newer_one() {
-        let (writer, qos) = (Guid([9; 16]), latched(1));
-        let account = Account::new(&Memory::new(1000, None, 1000, Arc::default()), "peer", &qos);
-        let admission = Admission { account, counter: Counter::default(), max_age: None, is_forwarded: false };
-        let (kind, name, type_name) = (shoal_rmw::Kind::Publisher, "/map".into(), "test/msg/Bytes".into());
-        let endpoint = Endpoint { kind, name, type_name, type_hash: (1, [7; 32]), qos };
-        let mut stand_in =
-            StandIn::new(writer, &node(&context(domain()), "n"), &endpoint, admission).expect("a stand-in");
-        for reader in [[1; 16], [2; 16]] {
-            stand_in.carriers.add_reader(reader, &qos);
-            stand_in.choose_carriers(&[(reader, qos)]);
-            assert_eq!(stand_in.known_history(&qos), None);
-            let info = SampleInfo { writer, sequence: 1, source_timestamp: 0 };
-            stand_in.receive(reader, info, Payload(vec![0, 1, 0, 0, 5]));
-            assert_eq!(stand_in.known_history(&qos), Some(5));
-            stand_in.choose_carriers(&[]);
-        }
+    /// Publishes the messages that have waited for shared memory, or for a KEEP_ALL subscription.
+    pub(super) fn retry(&mut self, now: Time) {
+        let traffic = self.proxy.retry(now);
+        self.count(now, traffic, UNPUBLISHED);
     }
 }

@@ -1,41 +1,64 @@
 //! The state of one topic that the main loop shares with the threads of Fast DDS.
 
 use super::stand_in::StandIn;
-use crate::entity::{Gid, Guid};
-use crate::fast_dds::SampleInfo;
+use crate::entity::{Guid, SampleInfo};
+use crate::losses::Losses;
 use crate::payload::Payload;
+use shoal_bridge_core::endpoint::Gid;
+use shoal_bridge_core::time::Time;
+use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_rmw::Qos;
 use std::collections::{HashMap, HashSet, VecDeque};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Limits for the messages that arrive before their writer has a stand-in: their number, their bytes and their age. A
 /// single message may be larger.
-const EARLY: usize = 16_384;
-const EARLY_BYTES: usize = 256 << 20;
+pub(super) const MAX_EARLY: usize = 16_384;
+const MAX_EARLY_BYTES: usize = 256 << 20;
 const LONGEST_EARLY: Duration = Duration::from_secs(30);
 
 /// A history of this many bytes is large: it is not fetched again for a late joiner, if the stand-ins can repeat it.
 const LARGE_HISTORY: usize = 1 << 20;
 
+const TOO_EARLY: &str = "they have arrived long before the bridge could show their DDS publisher";
+
 struct Early {
-    arrived: Instant,
+    arrived: Time,
     reader: Gid,
     info: SampleInfo,
     message: Payload,
 }
 
-#[derive(Default)]
 pub(super) struct Topic {
-    stand_ins: HashMap<Guid, StandIn>,
+    name: String,
+    counter: Counter,
+    pub(super) stand_ins: HashMap<Guid, StandIn>,
     /// The local subscriptions, oldest first.
     readers: Vec<(Gid, Qos)>,
     /// The writers that get no stand-in.
-    pub(super) ignored: HashSet<Guid>,
+    ignored: HashSet<Guid>,
     early: VecDeque<Early>,
     early_bytes: usize,
+    /// How many messages of each writer had no room in `early`, counted for each reader.
+    overflow: HashMap<(Guid, Gid), u64>,
+    losses: Losses,
 }
 
 impl Topic {
+    pub(super) fn new(name: &str, counter: Counter) -> Self {
+        Self {
+            name: name.to_owned(),
+            counter,
+            stand_ins: HashMap::new(),
+            readers: Vec::new(),
+            ignored: HashSet::new(),
+            early: VecDeque::new(),
+            early_bytes: 0,
+            overflow: HashMap::new(),
+            losses: Losses::default(),
+        }
+    }
+
     pub(super) fn is_unused(&self) -> bool {
         self.stand_ins.is_empty() && self.readers.is_empty()
     }
@@ -50,12 +73,16 @@ impl Topic {
 
     /// Publishes the history again for a latched subscription, if the history is large and the stand-ins know all of
     /// it. Returns whether they have.
-    pub(super) fn repeat_large_history(&mut self, joiner: &Qos) -> bool {
-        let mut matching: Vec<_> = self.stand_ins.values_mut().filter(|stand_in| stand_in.matches(joiner)).collect();
+    pub(super) fn repeat_large_history(&mut self, now: Time, joiner: &Qos) -> bool {
+        let matching: Vec<_> = self.stand_ins.values_mut().filter(|stand_in| stand_in.matches(joiner)).collect();
         let bytes: Option<usize> = matching.iter().map(|stand_in| stand_in.known_history(joiner)).sum();
-        let is_repeated = self.early.is_empty() && bytes.is_some_and(|bytes| bytes >= LARGE_HISTORY);
-        matching.iter_mut().filter(|_| is_repeated).for_each(|stand_in| stand_in.repeat_history());
-        is_repeated
+        if !self.early.is_empty() || bytes.is_none_or(|bytes| bytes < LARGE_HISTORY) {
+            return false;
+        }
+        for stand_in in matching {
+            stand_in.repeat_history(now);
+        }
+        true
     }
 
     pub(super) fn remove_reader(&mut self, reader: &Gid) {
@@ -64,10 +91,13 @@ impl Topic {
     }
 
     /// Adds a stand-in, and publishes the messages that have waited for it.
-    pub(super) fn add_stand_in(&mut self, writer: Guid, mut stand_in: StandIn) {
+    pub(super) fn add_stand_in(&mut self, now: Time, writer: Guid, mut stand_in: StandIn) {
         stand_in.choose_carriers(&self.readers);
+        let overflows = self.overflow.iter().filter(|((other, _), _)| *other == writer);
+        stand_in.count_lost(now, overflows.map(|(_, count)| *count).max().unwrap_or(0), TOO_EARLY);
+        self.overflow.retain(|(other, _), _| *other != writer);
         for Early { reader, info, message, .. } in self.take_early(|early| early.info.writer == writer) {
-            stand_in.receive(reader, info, message);
+            stand_in.receive(now, reader, info, message);
         }
         self.stand_ins.insert(writer, stand_in);
     }
@@ -76,33 +106,43 @@ impl Topic {
         self.stand_ins.iter().filter(|(_, stand_in)| stand_in.is_outdated()).map(|(writer, _)| *writer).collect()
     }
 
-    pub(super) fn remove_stand_in(&mut self, writer: &Guid) {
-        self.stand_ins.remove(writer);
-    }
-
-    pub(super) fn receive(&mut self, reader: Gid, info: SampleInfo, message: Payload) {
+    pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
         if let Some(stand_in) = self.stand_ins.get_mut(&info.writer) {
-            return stand_in.receive(reader, info, message);
+            return stand_in.receive(now, reader, info, message);
         }
-        if !self.ignored.contains(&info.writer) {
-            while self.early.len() >= EARLY || self.early_bytes > EARLY_BYTES {
-                self.early_bytes -= self.early.pop_front().map_or(self.early_bytes, |oldest| oldest.message.0.len());
-            }
-            self.early_bytes += message.0.len();
-            self.early.push_back(Early { arrived: Instant::now(), reader, info, message });
+        if self.ignored.contains(&info.writer) {
+            return;
         }
+        while self.early.len() >= MAX_EARLY || self.early_bytes > MAX_EARLY_BYTES {
+            let Some(oldest) = self.early.pop_front() else { break };
+            self.early_bytes -= oldest.message.0.len();
+            *self.overflow.entry((oldest.info.writer, oldest.reader)).or_default() += 1;
+        }
+        self.early_bytes += message.0.len();
+        self.early.push_back(Early { arrived: now, reader, info, message });
     }
 
     /// The writers of the messages that have been waiting since before `time`, each with a reader that got one.
-    pub(super) fn waiting_writers(&self, time: Instant) -> HashMap<Guid, Gid> {
+    pub(super) fn waiting_writers(&self, time: Time) -> HashMap<Guid, Gid> {
         self.early.iter().filter(|early| early.arrived < time).map(|early| (early.info.writer, early.reader)).collect()
     }
 
-    /// Drops the waiting messages that will get no stand-in.
-    pub(super) fn expire(&mut self) {
-        let ignored = std::mem::take(&mut self.ignored);
-        self.take_early(|early| ignored.contains(&early.info.writer) || early.arrived.elapsed() > LONGEST_EARLY);
-        self.ignored = ignored;
+    /// Sets the writers that get no stand-in, and drops their messages.
+    pub(super) fn ignore(&mut self, writers: HashSet<Guid>) {
+        self.take_early(|early| writers.contains(&early.info.writer));
+        self.overflow.retain(|(writer, _), _| !writers.contains(writer));
+        self.ignored = writers;
+    }
+
+    /// Publishes the messages that have waited for room, and drops those that have waited too long for a stand-in.
+    pub(super) fn expire(&mut self, now: Time) {
+        self.stand_ins.values_mut().for_each(|stand_in| stand_in.retry(now));
+        let mut lost = self.take_early(|early| now - early.arrived > LONGEST_EARLY).len() as u64;
+        if self.early.is_empty() {
+            lost += self.overflow.drain().map(|(_, count)| count).sum::<u64>();
+        }
+        self.counter.add(Traffic::dropped(lost));
+        self.losses.report(now, &self.name, lost, TOO_EARLY);
     }
 
     fn take_early(&mut self, is_wanted: impl Fn(&Early) -> bool) -> VecDeque<Early> {

@@ -1,37 +1,45 @@
 //! The DDS writers of local publishers. The main loop creates them, and the threads of the topics write to them.
 
-use crate::entity::{Endpoint, Gid};
 use crate::error::Result;
-use crate::fast_dds::{DdsNode, DdsWriter};
+use crate::writer::{Writer, WriterFactory};
 use parking_lot::Mutex;
+use shoal_bridge_core::endpoint::{Endpoint, Gid};
 use shoal_bridge_core::policy::{Congestion, Policy};
+use shoal_bridge_core::time::Time;
 use shoal_rmw::History;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 pub(super) struct Mirror {
-    node: Arc<DdsNode>,
+    factory: WriterFactory,
+    /// With the name on DDS.
     pub(super) endpoint: Endpoint,
-    pub(super) writer: Mutex<DdsWriter>,
+    pub(super) writer: Mutex<Box<dyn Writer>>,
+    pub(super) created: Time,
 }
 
 impl Mirror {
     /// The user's settings for the topic become QoS policies of the writer, so that they also hold for retransmissions.
-    pub(super) fn new(node: &Arc<DdsNode>, mut endpoint: Endpoint, policy: &Policy) -> Result<Arc<Self>> {
+    pub(super) fn new(
+        factory: &WriterFactory,
+        mut endpoint: Endpoint,
+        policy: &Policy,
+        now: Time,
+    ) -> Result<Arc<Self>> {
         let qos = &mut endpoint.qos;
         let max_age = policy.max_age.and_then(|age| i64::try_from(age.as_nanos()).ok());
         qos.lifespan = qos.lifespan.min(max_age.unwrap_or(i64::MAX));
         if policy.congestion == Some(Congestion::Block) {
             qos.history = History::KeepAll;
         }
-        let writer = Mutex::new(DdsWriter::new(node, &endpoint)?);
-        Ok(Arc::new(Self { node: node.clone(), endpoint, writer }))
+        let writer = Mutex::new(factory(&endpoint)?);
+        Ok(Arc::new(Self { factory: factory.clone(), endpoint, writer, created: now }))
     }
 
-    /// Replaces the writer with an empty one. The bridge does not follow a publisher without DDS readers, so the old
-    /// writer's history would be outdated for the next reader.
+    /// Replaces the writer with an empty one. The bridge cannot follow a forwarded publisher without DDS readers, so the
+    /// old writer's history would be outdated for the next reader.
     pub(super) fn clear_history(&self) {
-        match DdsWriter::new(&self.node, &self.endpoint) {
+        match (self.factory)(&self.endpoint) {
             Ok(empty) => *self.writer.lock() = empty,
             Err(reason) => log::warn!("{:?}: old latched messages stay on DDS: {reason}", self.endpoint.name),
         }
@@ -66,9 +74,9 @@ impl Mirrors {
         self.writers.lock().insert(gid, mirror);
     }
 
-    pub(super) fn remove(&self, gid: &Gid) {
-        // Destroying the writer takes a while, so that happens after the lock is released.
-        let _removed = self.writers.lock().remove(gid);
+    /// Destroying the writer takes a while, so the caller does that after the lock is released.
+    pub(super) fn remove(&self, gid: &Gid) -> Option<Arc<Mirror>> {
+        self.writers.lock().remove(gid).flatten()
     }
 
     pub(super) fn hide(&self, publishers: HashSet<Gid>) {

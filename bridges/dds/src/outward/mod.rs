@@ -1,61 +1,128 @@
 //! Topics from the domain to DDS.
 //!
 //! Each local publisher has a DDS writer as its mirror, and each DDS reader has a relay as its stand-in. The bridge reads
-//! a message through one of the matching relays and writes it once, and DDS delivers it to all readers. A topic without
-//! DDS readers has no relay, and costs nothing.
+//! a message through one of the matching relays and writes it once, and DDS delivers it to all readers. A volatile topic
+//! without DDS readers has no relay, and costs nothing.
 //!
 //! - `mirror`: the writers
+//! - `watchers`: the relays that stand for no DDS reader
 //! - `publication`: sends the messages of one publisher
-//! - `topic`: the thread of one topic
+//! - `topic`: the relays and publishers of one topic
+//! - `threads`: which thread serves a topic
 
 mod mirror;
 mod publication;
+#[cfg(test)]
+mod tests;
+mod threads;
 mod topic;
+mod watchers;
 
-use crate::entity::{Endpoint, Gid, Guid};
+use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
 use crate::error::Result;
-use crate::fast_dds::DdsNode;
-use mirror::{Mirror, Mirrors};
-use shoal_bridge_core::options::Options;
+use crate::ledger::Ledger;
+use crate::writer::WriterFactory;
+use mirror::{Lookup, Mirror, Mirrors};
+use publication::ReaderId;
+use shoal_bridge_core::endpoint::{Endpoint, Gid};
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::rules::Rules;
+use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{Node, Qos, Relay};
-use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
-use topic::{RemoteReader, TopicThread};
+use std::sync::{Arc, Weak};
+use threads::Threads;
+use topic::{Fallback, Topic, TopicHandle};
+use watchers::{is_latched, Watchers, RELAY_DEPTH};
 
+/// The fields are dropped in this order: the topics end before their threads are awaited.
 pub(crate) struct Outward {
-    /// The topics that have DDS readers, by their names in the domain.
-    topics: HashMap<String, TopicThread>,
+    /// The topics that have relays, by their names in the domain.
+    topics: HashMap<String, TopicHandle>,
+    threads: Threads,
     mirrors: Arc<Mirrors>,
-    own_node: Arc<DdsNode>,
+    watchers: Watchers,
+    /// The bridge's own node in the domain, and the writers of its own node on DDS.
+    own_node: Arc<Node>,
+    own_writers: WriterFactory,
     rules: Rules,
     settings: Vec<TopicSetting>,
+    ledger: Ledger,
     pub(crate) counters: Counters,
 }
 
 impl Outward {
-    /// `node` is the bridge's own node on DDS, and `context` the ID of its context in the domain.
-    pub(crate) fn new(options: &Options, node: &Arc<DdsNode>, context: u64) -> Self {
-        let (mirrors, rules, settings) =
-            (Arc::new(Mirrors::new(context)), options.view.rules.clone(), options.topics.clone());
-        Self { topics: HashMap::new(), mirrors, own_node: node.clone(), rules, settings, counters: Counters::default() }
+    pub(crate) fn new(
+        own_node: &Arc<Node>,
+        own_writers: WriterFactory,
+        rules: Rules,
+        settings: Vec<TopicSetting>,
+        ledger: Ledger,
+    ) -> Result<Self> {
+        Ok(Self {
+            topics: HashMap::new(),
+            threads: Threads::start(own_node.context())?,
+            mirrors: Arc::new(Mirrors::new(own_node.context().id())),
+            watchers: Watchers::default(),
+            own_node: own_node.clone(),
+            own_writers,
+            rules,
+            settings,
+            ledger,
+            counters: Counters::default(),
+        })
     }
 
     /// `topic` is the name in the domain, and `endpoint` has the name on DDS.
-    pub(crate) fn add_writer(&mut self, gid: Gid, topic: &str, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<()> {
-        let mirror = Mirror::new(node, endpoint.clone(), &Policy::of(&self.settings, topic, None));
+    pub(crate) fn add_writer(
+        &mut self,
+        now: Time,
+        gid: Gid,
+        topic: &str,
+        factory: &WriterFactory,
+        endpoint: &Endpoint,
+    ) -> Result<()> {
+        let mut mirror = Mirror::new(factory, endpoint.clone(), &Policy::of(&self.settings, topic, None), now);
+        if mirror.is_ok() && is_latched(endpoint) {
+            mirror = self.watch(gid, &in_domain(endpoint, topic), None).and(mirror);
+        }
         self.mirrors.insert(gid, mirror.as_ref().ok().cloned());
-        self.topics.get(topic).into_iter().for_each(TopicThread::wake);
+        self.wake(topic);
         mirror.map(drop)
     }
 
-    /// The writer stays until the thread of its topic has sent the publisher's last messages.
+    /// The writer stays until its topic has sent the publisher's last messages.
     pub(crate) fn remove_writer(&mut self, gid: &Gid, topic: &str) {
-        self.mirrors.remove(gid);
-        self.topics.get(topic).into_iter().for_each(TopicThread::wake);
+        if let Some(mirror) = self.mirrors.remove(gid) {
+            self.unwatch(gid, &in_domain(&mirror.endpoint, topic));
+        }
+        self.wake(topic);
+    }
+
+    /// Sends a publisher's messages from now on, because its writer has matched a reader that may have no stand-in yet.
+    pub(crate) fn expect_reader(&mut self, now: Time, gid: Gid, topic: &str) {
+        let Lookup::Mirrored(mirror) = self.mirrors.find(&gid) else { return };
+        if !is_latched(&mirror.endpoint) {
+            // Without a watcher, the messages cross as soon as the reader has its stand-in.
+            let _ = self.watch(gid, &in_domain(&mirror.endpoint, topic), Some(now + 2 * ANNOUNCEMENT_DELAY));
+        }
+    }
+
+    /// Stops watching the publishers whose readers have had enough time to get their stand-ins.
+    pub(crate) fn expire(&mut self, now: Time) {
+        for (gid, publisher) in self.watchers.expired(now) {
+            self.unwatch(&gid, &publisher);
+        }
+    }
+
+    /// Returns a token that lives until the writers have all messages so far.
+    pub(crate) fn catch_up(&self) -> Weak<()> {
+        let token = Arc::new(());
+        for topic in self.topics.values() {
+            topic.catch_up(token.clone());
+        }
+        Arc::downgrade(&token)
     }
 
     /// Sets the publishers of the domain that must not cross.
@@ -72,30 +139,56 @@ impl Outward {
         dds_name: String,
     ) -> Result<()> {
         let name = &endpoint.name;
-        // DDS does not announce a reader's depth. The publisher has to keep a burst until the bridge has written it.
-        let qos = Qos { depth: RELAY_DEPTH, ..endpoint.qos };
-        let relay = Relay::new(node, name, &endpoint.type_info(), qos)?;
-        let thread = match self.topics.entry(name.clone()) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => {
-                let (policy, counter) = (Policy::of(&self.settings, name, None), self.counters.of(name));
-                new.insert(TopicThread::start(node.context(), self.mirrors.clone(), policy, counter)?)
-            }
-        };
-        let fallback_node = (!self.rules.depend_on_node(name)).then(|| self.own_node.clone());
-        thread.add(
-            guid,
-            RemoteReader { relay, endpoint: Endpoint { name: dds_name, ..endpoint.clone() }, fallback_node },
-        );
+        let relay = Relay::new(node, name, &endpoint.type_info(), Qos { depth: RELAY_DEPTH, ..endpoint.qos })?;
+        let reader = Endpoint { name: dds_name, ..endpoint.clone() };
+        let fallback = Box::new(Fallback { factory: self.own_writers.clone(), reader });
+        let fallback = Some(fallback).filter(|_| !self.rules.depend_on_node(name));
+        self.topic(name).add(ReaderId::Dds(guid), relay, fallback);
         Ok(())
     }
 
     pub(crate) fn remove_reader(&mut self, guid: Guid, topic: &str) {
-        if self.topics.get_mut(topic).is_some_and(|thread| !thread.remove(guid)) {
+        self.remove_relay(ReaderId::Dds(guid), topic);
+    }
+
+    fn watch(&mut self, gid: Gid, publisher: &Endpoint, until: Option<Time>) -> Result<()> {
+        let Some(number) = self.watchers.watch(gid, publisher, until) else { return Ok(()) };
+        let relay =
+            Relay::hidden(&self.own_node, &publisher.name, &publisher.type_info(), watchers::qos_for(publisher));
+        let relay = relay.inspect_err(|_| self.unwatch(&gid, publisher))?;
+        self.topic(&publisher.name).add(ReaderId::Watcher(number), relay, None);
+        Ok(())
+    }
+
+    fn unwatch(&mut self, gid: &Gid, publisher: &Endpoint) {
+        if let Some(number) = self.watchers.unwatch(gid, publisher) {
+            self.remove_relay(ReaderId::Watcher(number), &publisher.name);
+        }
+    }
+
+    fn topic(&mut self, name: &str) -> &mut TopicHandle {
+        self.topics.entry(name.to_owned()).or_insert_with(|| {
+            let (policy, counter) = (Policy::of(&self.settings, name, None), self.counters.of(name));
+            let (handle, topic) =
+                Topic::new(name, self.own_node.context(), self.mirrors.clone(), policy, counter, self.ledger.clone());
+            self.threads.add(topic);
+            handle
+        })
+    }
+
+    fn remove_relay(&mut self, id: ReaderId, topic: &str) {
+        if self.topics.get_mut(topic).is_some_and(|handle| !handle.remove(id)) {
             self.topics.remove(topic);
+        }
+    }
+
+    fn wake(&self, topic: &str) {
+        if let Some(handle) = self.topics.get(topic) {
+            handle.wake();
         }
     }
 }
 
-/// The history depth of a relay.
-const RELAY_DEPTH: u32 = 100;
+fn in_domain(endpoint: &Endpoint, topic: &str) -> Endpoint {
+    Endpoint { name: topic.to_owned(), ..endpoint.clone() }
+}

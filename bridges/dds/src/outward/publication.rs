@@ -1,17 +1,22 @@
 //! Sends the messages of one local publisher to its DDS writer.
 
 use super::mirror::Mirror;
-use crate::entity::{Guid, CYCLONE_DISCOVERY};
+use crate::entity::{Guid, WRITER_DISCOVERY};
 use crate::error::Result;
+use crate::ledger::{Ledger, Section};
+use crate::losses::Losses;
 use crate::payload::Payload;
+use shoal_bridge_core::local::cursor::{Cursor, Limits};
+use shoal_bridge_core::local::leases::Heartbeat;
+use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending};
+use shoal_bridge_core::local::stream::Ring;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
-use shoal_bridge_core::time::{least, now, span};
+use shoal_bridge_core::time::{least, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
-use shoal_rmw::{is_lossless, kept, Durability, Liveliness, PublisherProgress, Qos, Relay};
-use std::collections::BTreeSet;
+use shoal_rmw::{is_lossless, kept, Durability, Liveliness, Qos, Relay, Reliability};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// At most this many messages of one publisher are sent before the other publishers of the topic get their turn.
 const BATCH: usize = 64;
@@ -20,147 +25,242 @@ const BATCH: usize = 64;
 /// skipped if newer messages have replaced it in the publisher's history.
 const STALE: Duration = Duration::from_millis(500);
 
+/// The same for a new writer, whose first messages have waited for it. Otherwise they would arrive late and all at once.
+const STALE_AT_START: Duration = Duration::from_millis(50);
+
 /// The pause after a lossless writer has refused a message because its history is full.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// The shortest and the longest interval at which a manual publisher's assertions are passed on.
-const ASSERTION_PERIOD: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
+/// How often a writer checks whether its links have room again.
+const CONGESTION_POLL: Duration = Duration::from_millis(1);
+
+/// Identifies a relay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum ReaderId {
+    /// The stand-in of a DDS reader.
+    Dds(Guid),
+    /// A hidden relay: see [`watchers`](super::watchers).
+    Watcher(u64),
+}
 
 /// The state that all publishers of a topic share.
-pub(super) struct TopicLimits {
+pub(super) struct Shared {
+    /// The name in the domain.
+    pub(super) topic: String,
     pub(super) budget: Budget,
     pub(super) counter: Counter,
+    pub(super) buffer: Payload,
+    pub(super) ledger: Ledger,
 }
 
 pub(super) struct Publication {
-    pub(super) progress: PublisherProgress,
-    /// The DDS readers whose relays match the publisher.
-    pub(super) readers: BTreeSet<Guid>,
+    pub(super) publisher: LocalPublisher<ReaderId>,
     /// `None`: the main loop has not created the writer yet.
     pub(super) mirror: Option<Arc<Mirror>>,
-    pub(super) qos: Qos,
-    /// The last message that was written or skipped.
-    pub(super) sent: u64,
+    pub(super) cursor: Cursor,
     pub(super) has_written: bool,
-    has_warned: bool,
-    /// When the publisher's liveliness was last checked.
-    liveliness_checked: Option<Instant>,
+    /// `None`: the publisher's liveliness is automatic.
+    heartbeat: Option<Heartbeat>,
+    /// When the first message began to wait for the readers, and the last message of the burst that it belongs to.
+    first_burst: Option<(Time, u64)>,
+    /// What the ledger has: see [`record_progress`](Self::record_progress). `None`: the ledger was not read yet.
+    recorded: Option<u64>,
+    losses: Losses,
+}
+
+impl Sending<ReaderId> for Publication {
+    fn new(publisher: LocalPublisher<ReaderId>) -> Self {
+        Self {
+            mirror: None,
+            cursor: Cursor::without_days(publisher.progress.bound),
+            has_written: false,
+            heartbeat: Heartbeat::new(&publisher.qos).filter(|_| publisher.qos.liveliness != Liveliness::Automatic),
+            first_burst: None,
+            recorded: None,
+            losses: Losses::default(),
+            publisher,
+        }
+    }
+
+    fn publisher(&mut self) -> &mut LocalPublisher<ReaderId> {
+        &mut self.publisher
+    }
+}
+
+fn depth(qos: &Qos) -> u64 {
+    kept(qos.history, qos.depth).max(1).into()
 }
 
 impl Publication {
-    pub(super) fn new(progress: PublisherProgress, qos: Qos) -> Self {
-        let (readers, mirror, has_written, has_warned, liveliness_checked) = Default::default();
-        Self { progress, readers, mirror, qos, sent: progress.bound, has_written, has_warned, liveliness_checked }
+    /// Records that a relay has matched the publisher.
+    pub(super) fn add_relay(&mut self, relay: &Relay) {
+        // From its first message on, the DDS writer has the history for later readers.
+        if relay.qos().durability == Durability::TransientLocal && !self.has_written {
+            self.cursor.add_history(self.publisher.progress.head, history(&self.publisher.qos));
+        }
     }
 
-    /// Records the publisher's progress, as the relay of one reader reports it.
-    pub(super) fn update(&mut self, reader: Guid, relay: &Relay, progress: PublisherProgress) {
-        if progress.journal != self.progress.journal && !self.has_written {
-            // The publisher has started a journal before its first message, which changes all sequence numbers.
-            (self.progress, self.sent) = (progress, progress.bound);
-        }
-        self.progress.update(progress);
-        // From its first message on, the DDS writer has the history for later readers.
-        if self.readers.insert(reader) && relay.qos().durability == Durability::TransientLocal && !self.has_written {
-            self.sent = self.sent.min(self.progress.head.saturating_sub(history(&self.qos)));
-        }
+    /// The DDS readers whose stand-ins match the publisher.
+    pub(super) fn dds_readers(&self) -> impl Iterator<Item = &Guid> {
+        self.publisher.join_points.keys().filter_map(|reader| match reader {
+            ReaderId::Dds(guid) => Some(guid),
+            ReaderId::Watcher(_) => None,
+        })
+    }
+
+    /// Whether the writer lacks messages that the publisher has sent.
+    pub(super) fn is_behind(&self) -> bool {
+        self.mirror.is_some() && self.cursor.sequence < self.publisher.progress.head
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        self.progress.has_left && self.sent >= self.progress.head
-    }
-
-    /// Sends the next messages, and returns when there is more to do without a new message.
-    pub(super) fn send(
-        &mut self,
-        relay: &Relay,
-        limits: &mut TopicLimits,
-        buffer: &mut Payload,
-    ) -> Result<Option<Instant>> {
-        let Some(mirror) = self.mirror.clone() else { return Ok(None) };
-        let ready = mirror.writer.lock().created + CYCLONE_DISCOVERY;
-        if ready > Instant::now() && self.readers.iter().any(|reader| reader.participant().is_cyclone()) {
-            return Ok(Some(ready));
-        }
-        let mut due = None;
-        for _ in 0..BATCH {
-            if self.sent >= self.progress.head || due.is_some() {
-                break;
-            }
-            due = match limits.budget.spent_until(now()) {
-                Some(free) => Some(Instant::now() + (free - now())),
-                None => self.send_next(&mirror, relay, limits, buffer)?,
-            };
-        }
-        let more = (self.sent < self.progress.head).then(|| due.unwrap_or_else(Instant::now));
-        Ok(least([more, self.forward_liveliness(&mirror, relay)?]))
-    }
-
-    /// Writes or skips the next message. Returns when to try again if the writer has no room for it.
-    fn send_next(
-        &mut self,
-        mirror: &Mirror,
-        relay: &Relay,
-        TopicLimits { budget, counter }: &mut TopicLimits,
-        buffer: &mut Payload,
-    ) -> Result<Option<Instant>> {
-        let (head, policy, writer_qos) = (self.progress.head, budget.policy, &mirror.endpoint.qos);
-        if policy.drops() && policy.is_limited() {
-            self.skip_to(head.saturating_sub(history(&self.qos).max(1)), counter);
-        }
-        buffer.0.clear();
-        let found = relay.peek(self.progress.slot, self.sent + 1..=head, &mut buffer.0)?;
-        self.skip_to(found.map_or(head, |found| found.sequence - 1), counter);
-        let Some(found) = found else { return Ok(None) };
-        let replaced = head.saturating_sub(kept(writer_qos.history, writer_qos.depth).max(1).into());
-        if found.age > STALE && found.sequence <= replaced && !is_lossless(writer_qos) {
-            self.skip_to(replaced, counter);
-        } else if policy.max_age.is_some_and(|max_age| found.age > max_age) {
-            self.skip_to(found.sequence, counter);
-        } else if let Err(reason) = mirror.writer.lock().write(buffer) {
-            if is_lossless(writer_qos) && !self.progress.has_left {
-                return Ok(Some(Instant::now() + RETRY));
-            }
-            if !std::mem::replace(&mut self.has_warned, true) {
-                log::warn!("cannot send a message of {:?} to DDS: {reason}", mirror.endpoint.name);
-            }
-            // A full writer would block for each remaining message of a publisher that has left.
-            self.skip_to(if self.progress.has_left { head } else { found.sequence }, counter);
-        } else {
-            (self.sent, self.has_written) = (found.sequence, true);
-            budget.spend(now(), buffer.0.len());
-            counter.add(Traffic::message(buffer.0.len()));
-        }
-        Ok(None)
+        self.publisher.progress.has_left && self.cursor.sequence >= self.publisher.progress.head
     }
 
     /// Drops the messages that would be stale by the time that the publisher gets a writer.
     pub(super) fn skip_all_but_history(&mut self, counter: &Counter) {
-        self.skip_to(self.progress.head.saturating_sub(history(&self.qos)), counter);
+        self.cursor.drop_to(self.publisher.progress.head.saturating_sub(history(&self.publisher.qos)));
+        self.count_dropped(counter);
     }
 
-    /// Skips the messages up to this one. Those from before the first reader joined do not count as dropped.
-    fn skip_to(&mut self, sequence: u64, counter: &Counter) {
-        if sequence > self.sent {
-            counter.add(Traffic::dropped(sequence.saturating_sub(self.sent.max(self.progress.bound))));
-            self.sent = sequence;
+    /// Sends the next messages, and returns when there is more to do without a new message.
+    pub(super) fn send(&mut self, now: Time, relays: &Relays<ReaderId>, shared: &mut Shared) -> Result<Option<Time>> {
+        let progress = self.publisher.progress;
+        let (Some(mirror), Some(relay)) = (self.mirror.clone(), self.publisher.relays(relays).next()) else {
+            return Ok(None);
+        };
+        let ring = Ring { progress: &progress, relay };
+        if self.recorded.is_none() {
+            self.count_missed_without_bridge(now, shared);
+        }
+        let mut pause = self.wait_for_discovery(now, &mirror, relays);
+        for _ in 0..BATCH {
+            if !self.is_behind() || pause.is_some() {
+                break;
+            }
+            pause = self.send_next(now, &mirror, &ring, shared)?;
+        }
+        self.record_progress(&shared.ledger);
+        let dropped = self.count_dropped(&shared.counter);
+        let policy = shared.budget.policy;
+        if !policy.is_limited() && policy.max_age.is_none() {
+            let reason = "they were replaced or had expired before the network could carry them to DDS";
+            self.losses.report(now, &shared.topic, dropped, reason);
+        }
+        if self.heartbeat.as_mut().is_some_and(|heartbeat| heartbeat.has_asserted(now, &ring)) {
+            mirror.writer.lock().assert_liveliness()?;
+        }
+        Ok(least([self.is_behind().then(|| pause.unwrap_or(now)), self.heartbeat.as_ref().map(Heartbeat::due)]))
+    }
+
+    /// Records the next message that the DDS readers expect, or zero if there are no readers.
+    pub(super) fn record_progress(&mut self, ledger: &Ledger) {
+        let expected = if self.dds_readers().next().is_some() { self.cursor.sequence + 1 } else { 0 };
+        if self.recorded.is_some_and(|recorded| recorded != expected) {
+            self.recorded = Some(expected);
+            ledger.entry(Section::LocalPublishers, &self.publisher.progress.gid).store([expected, 0, 0, 0, 0, 0, 0]);
         }
     }
 
-    /// Passes the assertions of a manual publisher on to its writer. Returns when to check again.
-    fn forward_liveliness(&mut self, mirror: &Mirror, relay: &Relay) -> Result<Option<Instant>> {
-        if self.qos.liveliness == Liveliness::Automatic {
+    /// Reports the messages that the readers of the previous bridge have expected, but that no bridge has sent.
+    fn count_missed_without_bridge(&mut self, now: Time, shared: &Shared) {
+        let [expected, ..] = shared.ledger.entry(Section::LocalPublishers, &self.publisher.progress.gid).load();
+        self.recorded = Some(expected);
+        if expected > 0 {
+            let missed = (self.publisher.progress.bound + 1).saturating_sub(expected);
+            shared.counter.add(Traffic::dropped(missed));
+            let reason = "they were published while no bridge ran. Only latched DDS readers get those in the history";
+            self.losses.report(now, &shared.topic, missed, reason);
+        }
+    }
+
+    /// Counts what the cursor has left out, and returns that number. Nothing counts while no reader could miss it.
+    fn count_dropped(&mut self, counter: &Counter) -> u64 {
+        let dropped = std::mem::take(&mut self.cursor.dropped);
+        if self.dds_readers().next().is_none() {
+            return 0;
+        }
+        counter.add(Traffic::dropped(dropped));
+        dropped
+    }
+
+    /// Returns until when the first messages of a new writer wait for [its discovery](WRITER_DISCOVERY). That is for
+    /// messages which are sent once. A publisher that keeps sending needs its newest message to arrive in time.
+    fn wait_for_discovery(&mut self, now: Time, mirror: &Mirror, relays: &Relays<ReaderId>) -> Option<Time> {
+        let ready = mirror.created + WRITER_DISCOVERY;
+        let would_miss = |reader: &Guid| {
+            let relay = relays.get(&ReaderId::Dds(*reader));
+            reader.participant().is_cyclone() || relay.is_some_and(|it| it.qos().reliability == Reliability::BestEffort)
+        };
+        if now >= ready || self.has_written || !self.is_behind() || !self.dds_readers().any(would_miss) {
+            return None;
+        }
+        let head = self.publisher.progress.head;
+        let (begun, last) = self.first_burst.get_or_insert((now, head));
+        if now - *begun <= STALE_AT_START {
+            *last = head;
+        }
+        let keeps_sending = head > *last || head - self.cursor.sequence > depth(&mirror.endpoint.qos);
+        (!keeps_sending).then_some(ready)
+    }
+
+    fn limits(&self, now: Time, mirror: &Mirror, budget: &Budget) -> Limits {
+        let (policy, writer_qos) = (budget.policy, &mirror.endpoint.qos);
+        let limits = Limits { max_age: policy.max_age, ..Limits::default() };
+        if policy.drops() && policy.is_limited() {
+            return Limits { newest: Some(history(&self.publisher.qos).max(1)), ..limits };
+        }
+        if is_lossless(writer_qos) {
+            return limits;
+        }
+        let stale = if now - mirror.created < STALE && !self.has_written { STALE_AT_START } else { STALE };
+        Limits { newest: Some(depth(writer_qos)), burst: Some(stale), ..limits }
+    }
+
+    /// Writes or skips the next message. Returns when to try again if that is not possible now.
+    fn send_next(&mut self, now: Time, mirror: &Mirror, ring: &Ring<'_>, shared: &mut Shared) -> Result<Option<Time>> {
+        let mut writer = mirror.writer.lock();
+        let has_readers = self.dds_readers().next().is_some();
+        // Without readers, a latched message only goes into the writer's history.
+        let uses_network = has_readers || history(&self.publisher.qos) == 0;
+        if let Some(free) = shared.budget.spent_until(now).filter(|_| uses_network) {
+            return Ok(Some(free));
+        }
+        if writer.is_congested() {
+            return Ok(Some(now + CONGESTION_POLL));
+        }
+        shared.buffer.0.clear();
+        let limits = self.limits(now, mirror, &shared.budget);
+        if self.cursor.message(ring, &limits, &mut shared.buffer.0)?.is_none() {
             return Ok(None);
         }
-        let lease = span(self.qos.lease).unwrap_or(Duration::MAX);
-        let period = (lease / 4).clamp(ASSERTION_PERIOD[0], ASSERTION_PERIOD[1]);
-        let unchecked = self.liveliness_checked.map_or(lease, |checked| checked.elapsed());
-        if self.liveliness_checked.is_none() || unchecked >= period {
-            self.liveliness_checked = Some(Instant::now());
-            if relay.asserted_ago(self.progress.slot).is_some_and(|age| age <= unchecked.min(lease)) {
-                mirror.writer.lock().assert_liveliness()?;
+        let (topic, length) = (&shared.topic, shared.buffer.0.len());
+        match writer.write(&shared.buffer) {
+            Ok(skipped_host) => {
+                self.has_written = true;
+                if uses_network {
+                    shared.budget.spend(now, length);
+                }
+                if has_readers {
+                    shared.counter.add(Traffic { dropped: skipped_host.is_some().into(), ..Traffic::message(length) });
+                }
+                if let Some(host) = skipped_host {
+                    self.losses.report(now, topic, 1, format_args!("the link to {host} is too slow for them"));
+                }
+            }
+            Err(_) if is_lossless(&mirror.endpoint.qos) && !ring.progress.has_left => {
+                self.cursor.put_back();
+                return Ok(Some(now + RETRY));
+            }
+            Err(reason) => {
+                // A full writer would block for each remaining message of a publisher that has left.
+                let last = if ring.progress.has_left { ring.progress.head } else { self.cursor.sequence };
+                self.cursor.put_back();
+                self.cursor.drop_to(last);
+                let dropped = self.count_dropped(&shared.counter);
+                self.losses.report(now, topic, dropped, format_args!("DDS has refused them: {reason}"));
             }
         }
-        Ok(self.liveliness_checked.map(|checked| checked + period))
+        Ok(None)
     }
 }

@@ -1,82 +1,73 @@
-//! The thread that sends one topic to DDS.
-//!
-//! A DDS writer sends in the caller's thread, and a lossless one blocks while a reader is stalled. So each topic that has
-//! DDS readers has a thread, and neither a camera nor a stalled reader delays another topic.
+//! One topic on its way to DDS: its relays, and the publishers that match them.
 
 use super::mirror::{Lookup, Mirror, Mirrors};
-use super::publication::{Publication, TopicLimits};
-use crate::entity::{Endpoint, Gid, Guid};
+use super::publication::{Publication, ReaderId, Shared};
+use crate::entity::Guid;
 use crate::error::Result;
-use crate::fast_dds::DdsNode;
+use crate::ledger::Ledger;
 use crate::payload::Payload;
+use crate::writer::WriterFactory;
+use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::local::outbound::Outbound;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::{Budget, Policy};
-use shoal_bridge_core::time::least;
+use shoal_bridge_core::time::{least, Time};
 use shoal_bridge_core::traffic::Counter;
-use shoal_rmw::{wait, Context, GuardCondition, Kind, Relay, Waitable};
-use std::collections::{BTreeMap, HashMap, HashSet};
+use shoal_rmw::{Context, GuardCondition, Kind, Relay, Waitable};
+use std::collections::{HashMap, HashSet};
 use std::sync::mpsc::{channel, Receiver, Sender, TryRecvError};
 use std::sync::Arc;
-use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// The writer of a publisher that has left stays until its messages are acknowledged, but at most for this long.
+/// The writer of a publisher that has left stays until its messages are acknowledged, but at most for this long after
+/// they were sent.
 const LINGER: Duration = Duration::from_secs(2);
 
-/// How often the thread checks what does not wake it: acknowledgements, and the main loop's verdict on a publisher.
+/// A best-effort reader acknowledges nothing, and drops a message that it handles after the news of its writer's end.
+const SHORTEST_LINGER: Duration = Duration::from_millis(200);
+
+/// How often a topic checks what does not wake it: acknowledgements, and the main loop's verdict on a publisher.
 const POLL: Duration = Duration::from_millis(20);
 
-/// The pause after an error.
-const AFTER_ERROR: Duration = Duration::from_secs(1);
-
-/// A DDS reader and its stand-in.
-pub(super) struct RemoteReader {
-    pub(super) relay: Relay,
-    /// With the name that the topic has on DDS.
-    pub(super) endpoint: Endpoint,
-    /// The node for publishers that have left before the bridge saw their nodes. `None`: a rule might deny such a node.
-    pub(super) fallback_node: Option<Arc<DdsNode>>,
+/// What is needed to give a writer to a publisher that has left before the bridge saw its node.
+pub(super) struct Fallback {
+    pub(super) factory: WriterFactory,
+    /// A DDS reader, with the name that the topic has on DDS.
+    pub(super) reader: Endpoint,
 }
 
-/// Adds a reader, or with `None` removes it.
-type Change = (Guid, Option<RemoteReader>);
+enum Change {
+    /// The fallback is `None` if a rule might deny the node of such a publisher.
+    Add(ReaderId, Relay, Option<Box<Fallback>>),
+    Remove(ReaderId),
+    /// The topic keeps this token until its writers have all messages so far.
+    CatchUp(Arc<()>),
+}
 
-/// The main loop's handle of the thread. Dropping it ends the thread.
-pub(super) struct TopicThread {
-    readers: HashSet<Guid>,
-    /// `None`: the thread has to end.
+/// The main loop's handle of a topic. Dropping it ends the topic.
+pub(super) struct TopicHandle {
+    readers: HashSet<ReaderId>,
+    /// `None`: the topic has to end.
     changes: Option<Sender<Change>>,
     wake_up: Arc<GuardCondition>,
-    thread: Option<JoinHandle<()>>,
 }
 
-impl TopicThread {
-    pub(super) fn start(
-        context: &Arc<Context>,
-        mirrors: Arc<Mirrors>,
-        policy: Policy,
-        counter: Counter,
-    ) -> Result<Self> {
-        let ((changes, received), wake_up) = (channel(), GuardCondition::new(context));
-        let (readers, publications, lingering, buffer) = Default::default();
-        let limits = TopicLimits { budget: Budget::new(policy), counter };
-        let topic = Topic { mirrors, limits, readers, publications, lingering, buffer };
-        let (context, guard) = (context.clone(), wake_up.clone());
-        let thread =
-            std::thread::Builder::new().name("topic".into()).spawn(move || topic.run(&context, &guard, &received))?;
-        Ok(Self { readers: HashSet::new(), changes: Some(changes), wake_up, thread: Some(thread) })
+impl TopicHandle {
+    pub(super) fn add(&mut self, id: ReaderId, relay: Relay, fallback: Option<Box<Fallback>>) {
+        self.readers.insert(id);
+        self.send(Change::Add(id, relay, fallback));
     }
 
-    pub(super) fn add(&mut self, guid: Guid, reader: RemoteReader) {
-        self.readers.insert(guid);
-        self.send((guid, Some(reader)));
-    }
-
-    /// Returns false if that was the last reader.
-    pub(super) fn remove(&mut self, guid: Guid) -> bool {
-        self.readers.remove(&guid);
-        self.send((guid, None));
+    /// Returns false if that was the last relay.
+    pub(super) fn remove(&mut self, id: ReaderId) -> bool {
+        self.readers.remove(&id);
+        self.send(Change::Remove(id));
         !self.readers.is_empty()
+    }
+
+    /// The topic drops the token when its writers have all messages so far.
+    pub(super) fn catch_up(&self, token: Arc<()>) {
+        self.send(Change::CatchUp(token));
     }
 
     pub(super) fn wake(&self) {
@@ -84,124 +75,221 @@ impl TopicThread {
     }
 
     fn send(&self, change: Change) {
-        // This fails only if the thread has panicked, which ends the process.
-        self.changes.iter().zip([change]).for_each(|(changes, change)| drop(changes.send(change)));
+        if let Some(changes) = &self.changes {
+            // This fails only if the topic's thread has panicked, which ends the process.
+            let _ = changes.send(change);
+        }
         self.wake();
     }
 }
 
-impl Drop for TopicThread {
+impl Drop for TopicHandle {
     fn drop(&mut self) {
         self.changes = None;
         self.wake();
-        // A later thread for this topic must find the histories of the writers cleared.
-        let _ = self.thread.take().map(JoinHandle::join);
     }
 }
 
-struct Topic {
+pub(super) struct Topic {
+    /// The handle was dropped.
+    pub(super) has_ended: bool,
+    changes: Receiver<Change>,
+    wake_up: Arc<GuardCondition>,
     mirrors: Arc<Mirrors>,
-    limits: TopicLimits,
-    readers: HashMap<Guid, RemoteReader>,
-    publications: BTreeMap<Gid, Publication>,
-    /// The writers of publishers that have left, and since when.
-    lingering: Vec<(Arc<Mirror>, Instant)>,
-    buffer: Payload,
+    outbound: Outbound<ReaderId, Publication>,
+    fallbacks: HashMap<Guid, Box<Fallback>>,
+    shared: Shared,
+    /// The writers of publishers that have left, and when each was last seen sending.
+    lingering: Vec<(Arc<Mirror>, Time)>,
+    tokens: Vec<Arc<()>>,
 }
 
 impl Topic {
-    fn run(mut self, context: &Arc<Context>, wake_up: &GuardCondition, changes: &Receiver<Change>) {
+    pub(super) fn new(
+        name: &str,
+        context: &Arc<Context>,
+        mirrors: Arc<Mirrors>,
+        policy: Policy,
+        counter: Counter,
+        ledger: Ledger,
+    ) -> (TopicHandle, Self) {
+        let (sender, changes) = channel();
+        let wake_up = GuardCondition::new(context);
+        let handle = TopicHandle { readers: HashSet::new(), changes: Some(sender), wake_up: wake_up.clone() };
+        let topic = Self {
+            has_ended: false,
+            changes,
+            wake_up,
+            mirrors,
+            outbound: Outbound::default(),
+            fallbacks: HashMap::new(),
+            shared: Shared {
+                topic: name.to_owned(),
+                ledger,
+                budget: Budget::new(policy),
+                counter,
+                buffer: Payload::default(),
+            },
+            lingering: Vec::new(),
+            tokens: Vec::new(),
+        };
+        (handle, topic)
+    }
+
+    /// The name in the domain.
+    pub(super) fn name(&self) -> &str {
+        &self.shared.topic
+    }
+
+    /// When one of these is ready, the topic needs an [`update`](Self::update).
+    pub(super) fn waitables(&self) -> impl Iterator<Item = Waitable<'_>> {
+        self.outbound.relays.values().map(Waitable::Relay).chain([Waitable::Guard(&self.wake_up)])
+    }
+
+    /// Applies the main loop's changes, and reads how far the publishers have come.
+    pub(super) fn update(&mut self, now: Time) -> Result<()> {
+        self.apply_changes()?;
+        let Outbound { relays, publications } = &mut self.outbound;
+        publications.retain(|_, publication| {
+            let crosses = attach_mirror(now, publication, &self.mirrors, &self.fallbacks, &self.shared);
+            if !crosses {
+                publication.publisher.forget(relays);
+            }
+            crosses
+        });
+        // A writer that was just found may have come with a watcher, whose history has to be written first.
+        self.apply_changes()
+    }
+
+    fn apply_changes(&mut self) -> Result<()> {
         loop {
-            match changes.try_recv() {
-                Ok((guid, Some(reader))) => drop(self.readers.insert(guid, reader)),
-                Ok((guid, None)) => self.remove_reader(guid),
-                Err(TryRecvError::Disconnected) => return,
-                Err(TryRecvError::Empty) => {
-                    if let Err(reason) = self.forward().and_then(|due| self.sleep(context, wake_up, due)) {
-                        let name = self.readers.values().next().map(|reader| &reader.endpoint.name);
-                        log::warn!("cannot send {:?} to DDS: {reason}", name.cloned().unwrap_or_default());
-                        std::thread::sleep(AFTER_ERROR);
+            match self.changes.try_recv() {
+                Ok(Change::Add(id, relay, fallback)) => {
+                    self.outbound.relays.insert(id, relay);
+                    if let (ReaderId::Dds(guid), Some(fallback)) = (id, fallback) {
+                        self.fallbacks.insert(guid, fallback);
                     }
+                    // A publisher is read from where its oldest relay has joined.
+                    self.poll()?;
+                }
+                Ok(Change::Remove(id)) => self.remove_relay(id),
+                Ok(Change::CatchUp(token)) => self.tokens.push(token),
+                Err(reason) => {
+                    self.has_ended = reason == TryRecvError::Disconnected;
+                    return self.poll();
                 }
             }
         }
     }
 
-    fn sleep(&self, context: &Arc<Context>, wake_up: &GuardCondition, due: Option<Instant>) -> Result<()> {
-        let relays = self.readers.values().map(|reader| Waitable::Relay(&reader.relay));
-        let items: Vec<_> = relays.chain([Waitable::Guard(wake_up)]).collect();
-        let timeout = due.map(|due| due.saturating_duration_since(Instant::now()));
-        Ok(wait(context, &items, &mut vec![false; items.len()], timeout).map(drop)?)
+    fn poll(&mut self) -> Result<()> {
+        self.outbound.poll(|_, relay, publication| publication.add_relay(relay))?;
+        Ok(())
     }
 
-    fn remove_reader(&mut self, guid: Guid) {
-        self.readers.remove(&guid);
-        self.publications.retain(|_, publication| {
-            publication.readers.remove(&guid);
-            let is_outdated =
-                publication.readers.is_empty() && publication.has_written && history(&publication.qos) > 0;
-            publication.mirror.iter().filter(|_| is_outdated).for_each(|mirror| mirror.clear_history());
-            !publication.readers.is_empty()
-        });
+    fn remove_relay(&mut self, id: ReaderId) {
+        if let ReaderId::Dds(guid) = id {
+            self.fallbacks.remove(&guid);
+        }
+        for mut publication in self.outbound.remove(id) {
+            publication.record_progress(&self.shared.ledger);
+            let Publication { publisher, mirror, has_written, .. } = publication;
+            let is_wanted = matches!(self.mirrors.find(&publisher.progress.gid), Lookup::Mirrored(_));
+            if let Some(mirror) = mirror.filter(|_| is_wanted && has_written && history(&publisher.qos) > 0) {
+                mirror.clear_history();
+            }
+        }
+    }
+
+    /// Whether [`send`](Self::send) has messages to write.
+    pub(super) fn is_behind(&self) -> bool {
+        self.outbound.publications.values().any(Publication::is_behind)
+    }
+
+    /// Whether a writer lacks messages, even if the topic has not found that writer yet.
+    fn lacks_history(&self) -> bool {
+        self.outbound.publications.values().any(|publication| {
+            let is_mirrored = matches!(self.mirrors.find(&publication.publisher.progress.gid), Lookup::Mirrored(_));
+            is_mirrored && publication.cursor.sequence < publication.publisher.progress.head
+        })
     }
 
     /// Sends the new messages of all publishers, and returns when there is more to do without a new message.
-    fn forward(&mut self) -> Result<Option<Instant>> {
-        for (guid, RemoteReader { relay, .. }) in self.readers.iter_mut().filter(|(_, reader)| reader.relay.has_news())
-        {
-            for progress in relay.poll()? {
-                let new = || Publication::new(progress, relay.qos_of(progress.slot).unwrap_or(*relay.qos()));
-                self.publications.entry(progress.gid).or_insert_with(new).update(*guid, relay, progress);
-            }
+    pub(super) fn send(&mut self, now: Time) -> Result<Option<Time>> {
+        let Outbound { relays, publications } = &mut self.outbound;
+        let mut due = None;
+        for publication in publications.values_mut() {
+            let next = publication.send(now, relays, &mut self.shared)?;
+            due = least([due, next, publication.mirror.is_none().then(|| now + POLL)]);
+            let sent = publication.cursor.sequence;
+            publication.publisher.confirm(relays, |_| Some((sent, sent)));
         }
-        let (mut due, mut finished) = (None, Vec::new());
-        for (gid, publication) in &mut self.publications {
-            let Some(reader) = publication.readers.first().and_then(|guid| self.readers.get(guid)) else { continue };
-            let may_cross = attach_mirror(publication, &self.mirrors, reader, &self.limits);
-            let waits_for_mirror = may_cross && publication.mirror.is_none();
-            let next = publication.send(&reader.relay, &mut self.limits, &mut self.buffer)?;
-            due = least([due, next, waits_for_mirror.then(|| Instant::now() + POLL)]);
-            let (slot, sent, is_finished) =
-                (publication.progress.slot, publication.sent, !may_cross || publication.is_complete());
-            for RemoteReader { relay, .. } in publication.readers.iter().filter_map(|guid| self.readers.get(guid)) {
-                if is_finished {
-                    relay.forget(slot);
-                } else {
-                    relay.confirm(slot, sent, sent);
-                }
+        publications.retain(|_, publication| {
+            if !publication.is_complete() {
+                return true;
             }
-            finished.extend(is_finished.then_some(*gid));
+            publication.publisher.forget(relays);
+            if let Some(mirror) = publication.mirror.take().filter(|_| publication.has_written) {
+                self.lingering.push((mirror, now));
+            }
+            false
+        });
+        self.lingering.retain_mut(|(mirror, last_sending)| {
+            let writer = mirror.writer.lock();
+            if writer.is_sending() {
+                *last_sending = now;
+                return true;
+            }
+            let idle = now - *last_sending;
+            idle < SHORTEST_LINGER || (idle < LINGER && !writer.is_acknowledged())
+        });
+        if !self.tokens.is_empty() && !self.lacks_history() {
+            self.tokens.clear();
         }
-        let written = finished.iter().filter_map(|gid| self.publications.remove(gid)).filter(|done| done.has_written);
-        self.lingering.extend(written.filter_map(|done| Some((done.mirror?, Instant::now()))));
-        self.lingering.retain(|(mirror, since)| since.elapsed() < LINGER && !mirror.writer.lock().is_acknowledged());
-        Ok(least([due, (!self.lingering.is_empty()).then(|| Instant::now() + POLL)]))
+        Ok(least([due, (!self.lingering.is_empty()).then(|| now + POLL)]))
+    }
+
+    /// Frees the memory of the last message.
+    pub(super) fn shrink(&mut self) {
+        self.shared.buffer = Payload::default();
     }
 }
 
 /// Gives a publication its writer as soon as there is one. Returns false if the publisher does not cross.
 fn attach_mirror(
+    now: Time,
     publication: &mut Publication,
     mirrors: &Mirrors,
-    reader: &RemoteReader,
-    limits: &TopicLimits,
+    fallbacks: &HashMap<Guid, Box<Fallback>>,
+    shared: &Shared,
 ) -> bool {
-    if publication.mirror.is_none() {
-        match mirrors.find(&publication.progress.gid) {
-            Lookup::Mirrored(mirror) => publication.mirror = Some(mirror),
-            Lookup::Hidden => return false,
-            Lookup::Failed if publication.progress.has_left => return false,
-            Lookup::Failed => publication.skip_all_but_history(&limits.counter),
-            // The publisher has left before the main loop saw it. Its messages cross through a writer of the bridge's node.
-            Lookup::Unknown if publication.progress.has_left && !publication.is_complete() => {
-                let endpoint = Endpoint { kind: Kind::Publisher, qos: publication.qos, ..reader.endpoint.clone() };
-                let mirror =
-                    reader.fallback_node.as_ref().map(|node| Mirror::new(node, endpoint, &limits.budget.policy));
-                publication.mirror = mirror.and_then(Result::ok);
-                return publication.mirror.is_some();
-            }
-            Lookup::Unknown => {}
+    if publication.mirror.is_some() {
+        return true;
+    }
+    let has_left = publication.publisher.progress.has_left;
+    match mirrors.find(&publication.publisher.progress.gid) {
+        Lookup::Mirrored(mirror) => publication.mirror = Some(mirror),
+        Lookup::Hidden => return false,
+        Lookup::Failed => {
+            publication.skip_all_but_history(&shared.counter);
+            return !has_left;
         }
+        // The publisher has left before the main loop saw it. Its messages cross through a writer of the bridge's node.
+        Lookup::Unknown if has_left && !publication.is_complete() => {
+            let Some(fallback) = publication.dds_readers().find_map(|reader| fallbacks.get(reader)) else {
+                return false;
+            };
+            let endpoint =
+                Endpoint { kind: Kind::Publisher, qos: publication.publisher.qos, ..fallback.reader.clone() };
+            match Mirror::new(&fallback.factory, endpoint, &shared.budget.policy, now) {
+                Ok(mirror) => publication.mirror = Some(mirror),
+                Err(reason) => {
+                    log::warn!("the last messages of a publisher of {:?} are lost: {reason}", fallback.reader.name);
+                    return false;
+                }
+            }
+        }
+        Lookup::Unknown => {}
     }
     true
 }

@@ -34,10 +34,20 @@ impl Relay {
     /// # Errors
     /// A name is over-long, or the registry is full.
     pub fn new(node: &Arc<Node>, topic: &str, ty: &TypeInfo, qos: Qos) -> Result<Self> {
+        let relay = Self::hidden(node, topic, ty, qos)?;
+        node.context().registry().publish(relay.data_reader().slot());
+        Ok(relay)
+    }
+
+    /// Joins a topic without entering the graph. Publishers keep samples for this relay and wake it, but do not count it
+    /// as a subscription. `qos` should be best effort, so that no publisher waits for it.
+    ///
+    /// # Errors
+    /// A name is over-long, or the registry is full.
+    pub fn hidden(node: &Arc<Node>, topic: &str, ty: &TypeInfo, qos: Qos) -> Result<Self> {
         let entered = enter(node, Entry { kind: Kind::Subscription, name: topic, ty, qos: &qos, flags: 0 })?;
         let setup = ReaderSetup::new(node.context(), entered.slot, entered.channel, qos);
         let reader = RelayReader::new(DataReader::join(setup, None, None)?)?;
-        node.context().registry().publish(entered.slot);
         Ok(Self { reader, _node: node.clone() })
     }
 

@@ -159,6 +159,12 @@ class Agent:
         response = client.service_is_ready() and ros.call(client, BasicTypes.Request(int32_value=number), seconds)
         return int(response.int32_value) if response else None
 
+    def call_and_leave(self, name: str, number: int) -> None:
+        """Sends a request through a client of its own, which waits for nothing."""
+        client = self.node.create_client(BasicTypes, name)
+        client.call_async(BasicTypes.Request(int32_value=number))
+        self.node.destroy_client(client)
+
     def nodes(self) -> list[str]:
         names = self.node.get_node_names_and_namespaces()
         return sorted(f"{namespace.rstrip('/')}/{name}" for name, namespace in names if not name.startswith("_"))

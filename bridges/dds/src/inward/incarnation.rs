@@ -1,0 +1,105 @@
+//! Tells apart the runs of a device whose writers have the same GUIDs after each restart.
+//!
+//! A subscription skips a message of an *origin* unless its number is above the last one that it has taken. A restarted
+//! device numbers its messages from 1 again, so each *incarnation* of a writer needs another origin. But a latched writer
+//! that only sends its history again, after an outage or to a restarted bridge, has to keep its origin. The source
+//! timestamps show which of the two has happened.
+
+use crate::entity::{Guid, SampleInfo};
+use crate::ledger::{Entry, Ledger, Section};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// What is known about the current incarnation of a writer.
+#[derive(Clone, Copy, Default, PartialEq)]
+struct Record {
+    number: u64,
+    /// The highest sequence number so far, and the timestamp of that message. Zero: no message has arrived.
+    last: u64,
+    last_timestamp: i64,
+    /// The timestamp of message 1. Zero: that message has not arrived.
+    first_timestamp: i64,
+    /// The highest timestamp so far. The writer's clock may have been set back since.
+    highest_timestamp: i64,
+    /// A local subscription wants the messages after `last`.
+    is_wanted: bool,
+}
+
+/// The record outlasts the stand-in and the bridge.
+pub(super) struct Incarnation {
+    writer: Guid,
+    is_latched: bool,
+    record: Record,
+    entry: Entry,
+}
+
+impl Incarnation {
+    /// A volatile writer repeats no message, so each of its stand-ins may have a new origin. `unique` ensures that.
+    pub(super) fn new(writer: Guid, is_latched: bool, ledger: &Ledger, unique: u64) -> Self {
+        let section = if is_latched { Section::LatchedWriters } else { Section::VolatileWriters };
+        let entry = ledger.entry(section, &writer.0);
+        let [number, last, last_timestamp, first_timestamp, highest_timestamp, is_wanted, _] = entry.load();
+        let record = Record {
+            number: if is_latched { number } else { unique },
+            last,
+            last_timestamp: last_timestamp as i64,
+            first_timestamp: first_timestamp as i64,
+            highest_timestamp: highest_timestamp as i64,
+            is_wanted: is_wanted != 0,
+        };
+        Self { writer, is_latched, record, entry }
+    }
+
+    /// How many messages before this one a subscription has wanted, although no stand-in of the writer has got them.
+    /// Call this for the first message of a stand-in, before that message is [observed](Self::observe).
+    pub(super) fn missed_before(&self, sequence: u64) -> u64 {
+        if self.record.is_wanted {
+            sequence.saturating_sub(self.record.last).saturating_sub(1)
+        } else {
+            0
+        }
+    }
+
+    /// Records that the last subscription has left.
+    pub(super) fn set_unwanted(&mut self) {
+        self.record.is_wanted = false;
+        self.store();
+    }
+
+    pub(super) fn origin(&self) -> u32 {
+        xxh3_64_with_seed(&self.writer.0, self.record.number) as u32
+    }
+
+    /// Records a message, and returns whether it is the first one of a new incarnation. `has_gone_back`: the same DDS
+    /// reader has already received this or a later message.
+    pub(super) fn observe(&mut self, info: &SampleInfo, has_gone_back: bool) -> bool {
+        let (before, sequence, timestamp) = (self.record, info.sequence, info.source_timestamp);
+        let is_other_message = (sequence == before.last && timestamp != before.last_timestamp)
+            || (sequence < before.last && timestamp > before.highest_timestamp)
+            || (sequence == 1 && before.first_timestamp != 0 && timestamp != before.first_timestamp);
+        let has_restarted = is_other_message || (has_gone_back && !self.is_latched);
+        if has_restarted {
+            self.record = Record { number: before.number.wrapping_add(1), ..Record::default() };
+        }
+        if sequence > self.record.last {
+            self.record.last = sequence;
+            self.record.last_timestamp = timestamp;
+            self.record.highest_timestamp = self.record.highest_timestamp.max(timestamp);
+        }
+        if sequence == 1 {
+            self.record.first_timestamp = timestamp;
+        }
+        self.record.is_wanted = true;
+        if self.record != before {
+            self.store();
+        }
+        has_restarted
+    }
+
+    /// The message is published after this. If the bridge dies in between, the next bridge finds that message in the
+    /// record, keeps the origin, and publishes it.
+    fn store(&self) {
+        let Record { number, last, last_timestamp, first_timestamp, highest_timestamp, is_wanted } = self.record;
+        let [at_last, at_first, highest] = [last_timestamp, first_timestamp, highest_timestamp].map(|time| time as u64);
+        self.entry.store([number, last, at_last, at_first, highest, u64::from(is_wanted), 0]);
+    }
+}

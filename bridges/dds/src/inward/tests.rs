@@ -1,0 +1,150 @@
+//! One topic in a real domain. The tests play the DDS readers.
+
+use super::topic::MAX_EARLY;
+use super::*;
+use crate::entity::SampleInfo;
+use crate::payload::Payload;
+use crate::testing::{at, endpoint, ledger, nodes, payload};
+use shoal_rmw::{EventKind, Subscription};
+use shoal_test_fixtures::{depth, latched, subscription, take_all};
+
+const WRITER: Guid = Guid([9; 16]);
+const READER: Gid = [1; 16];
+
+/// The quota for one message, in bytes.
+const LONGEST: usize = 100;
+
+struct Bridge {
+    inward: Inward,
+    remote: Arc<Node>,
+    subscription: Arc<Subscription>,
+    ledger: Ledger,
+    millis: u64,
+}
+
+fn new_inward(ledger: &Ledger, qos: Qos) -> Inward {
+    let memory = Memory::new(1 << 20, None, LONGEST, Arc::default());
+    let mut inward = Inward::new(Vec::new(), memory, ledger.clone());
+    inward.topic("/t").lock().add_reader(READER, qos);
+    inward
+}
+
+impl Bridge {
+    fn new(qos: Qos) -> Self {
+        let (local, remote) = nodes();
+        let ledger = ledger(&remote);
+        Self {
+            inward: new_inward(&ledger, qos),
+            subscription: subscription(&local, "/t", qos),
+            remote,
+            ledger,
+            millis: 0,
+        }
+    }
+
+    fn restart(&mut self) {
+        self.inward = new_inward(&self.ledger, *self.subscription.qos());
+        self.discover_writer();
+    }
+
+    fn discover_writer(&mut self) {
+        self.millis += 1;
+        self.inward.remove_writer(WRITER, "/t");
+        let writer = endpoint(Kind::Publisher, *self.subscription.qos());
+        self.inward.add_writer(at(self.millis), WRITER, &self.remote, &writer, false).expect("a stand-in");
+    }
+
+    fn receive_one(&mut self, sequence: u64, source_timestamp: i64, message: Payload) {
+        let info = SampleInfo { writer: WRITER, sequence, source_timestamp };
+        self.inward.topic("/t").lock().receive(at(self.millis), READER, info, message);
+    }
+
+    /// Each message is a sequence number and a timestamp. Returns the timestamps of those that the subscription takes.
+    fn receive(&mut self, messages: &[(u64, u8)]) -> Vec<u8> {
+        for &(sequence, timestamp) in messages {
+            self.receive_one(sequence, timestamp.into(), payload(timestamp));
+        }
+        take_all(&self.subscription).concat()
+    }
+
+    /// The lost messages by the subscription's event, and by the status.
+    fn lost(&mut self) -> [u64; 2] {
+        self.subscription.has_data();
+        let counted = self.inward.counters.totals().map(|(_, traffic)| traffic.dropped).sum();
+        [self.subscription.event(EventKind::MessageLost).happened(), counted]
+    }
+}
+
+#[test]
+fn a_device_with_a_fixed_guid_is_heard_after_each_restart() {
+    for qos in [depth(10), latched(10)] {
+        let mut bridge = Bridge::new(qos);
+        bridge.discover_writer();
+        assert_eq!(bridge.receive(&[(1, 11), (2, 12), (3, 13)]), [11, 12, 13]);
+        bridge.discover_writer();
+        assert_eq!(bridge.receive(&[(2, 22), (3, 23)]), [22, 23]);
+        assert_eq!(bridge.receive(&[(1, 31), (2, 32)]), [31, 32], "the bridge has not seen the writer leave");
+        assert_eq!(bridge.receive(&[(1, 1), (2, 2)]), [1, 2], "the device's clock starts at zero");
+        bridge.restart();
+        assert_eq!(bridge.receive(&[(1, 51)]), [51], "the device has restarted while the bridge was dead");
+    }
+}
+
+#[test]
+fn a_history_that_is_sent_again_is_not_taken_again() {
+    let mut bridge = Bridge::new(latched(10));
+    bridge.discover_writer();
+    assert_eq!(bridge.receive(&[(1, 11), (2, 12)]), [11, 12]);
+    let second_run = [(1, 21), (2, 25), (3, 23)];
+    assert_eq!(bridge.receive(&second_run), [21, 25, 23]);
+    bridge.discover_writer();
+    assert!(bridge.receive(&second_run).is_empty());
+    bridge.restart();
+    assert!(bridge.receive(&second_run).is_empty());
+    assert_eq!(bridge.receive(&[(4, 24)]), [24]);
+}
+
+#[test]
+fn what_dds_skips_and_what_exceeds_a_quota_is_lost_for_the_subscription_and_in_the_status() {
+    let mut bridge = Bridge::new(depth(10));
+    bridge.discover_writer();
+    assert_eq!(bridge.receive(&[(5, 5), (6, 6), (9, 9)]), [5, 6, 9]);
+    assert_eq!(bridge.lost(), [2, 2]);
+    bridge.receive_one(10, 10, Payload(vec![0; LONGEST + 1]));
+    assert_eq!(bridge.lost(), [3, 3]);
+}
+
+#[test]
+fn what_was_published_while_no_bridge_ran_is_lost() {
+    let mut bridge = Bridge::new(depth(10));
+    bridge.discover_writer();
+    assert_eq!(bridge.receive(&[(1, 1)]), [1]);
+    bridge.restart();
+    assert_eq!(bridge.receive(&[(5, 5), (6, 6)]), [5, 6]);
+    assert_eq!(bridge.lost(), [3, 3]);
+}
+
+#[test]
+fn what_was_published_while_no_subscription_existed_is_not_lost() {
+    let mut bridge = Bridge::new(depth(10));
+    bridge.discover_writer();
+    assert_eq!(bridge.receive(&[(1, 1)]), [1]);
+    bridge.inward.remove_reader(&READER, "/t");
+    bridge.inward.topic("/t").lock().add_reader(READER, depth(10));
+    assert_eq!(bridge.receive(&[(50, 50)]), [50]);
+    assert_eq!(bridge.lost(), [0, 0]);
+}
+
+#[test]
+fn early_messages_that_find_no_room_or_no_stand_in_are_counted() {
+    let mut bridge = Bridge::new(depth(1));
+    for sequence in 1..=MAX_EARLY as u64 + 3 {
+        bridge.receive_one(sequence, 1, payload(0));
+    }
+    bridge.discover_writer();
+    assert_eq!(bridge.lost(), [3, 3]);
+    bridge.inward.remove_writer(WRITER, "/t");
+    bridge.receive_one(20_000, 1, payload(0));
+    bridge.inward.expire(at(60_000));
+    assert_eq!(bridge.lost()[1], 4);
+}

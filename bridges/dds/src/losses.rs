@@ -1,0 +1,63 @@
+//! Reports lost messages, in the log and for `shoal why`.
+
+use parking_lot::Mutex;
+use shoal_bridge_core::time::Time;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The shortest time between two lines about the same losses.
+const LOG_PERIOD: Duration = Duration::from_secs(60);
+
+/// The status names a loss for this long.
+const RECENT: Duration = Duration::from_secs(300);
+
+/// The last loss of each topic, and its time. Like the log, this belongs to the process.
+static LAST_LOSSES: Mutex<BTreeMap<String, (Time, String)>> = Mutex::new(BTreeMap::new());
+
+/// The losses of one publisher or one topic.
+#[derive(Default)]
+pub(crate) struct Losses {
+    total: u64,
+    logged: Option<Time>,
+}
+
+impl Losses {
+    /// Logs the first loss at once, and later ones with the total. `topic` is the name in the domain.
+    pub(crate) fn report(&mut self, now: Time, topic: &str, count: u64, reason: impl std::fmt::Display) {
+        if count == 0 {
+            return;
+        }
+        self.total = self.total.saturating_add(count);
+        let text = format!("lost messages ({} so far): {reason}", self.total);
+        if self.logged.is_none_or(|logged| now - logged >= LOG_PERIOD) {
+            self.logged = Some(now);
+            log::warn!("{topic:?}: {text}");
+        }
+        LAST_LOSSES.lock().insert(topic.to_owned(), (now, text));
+    }
+}
+
+/// The recent losses, by the names of their topics.
+pub(crate) fn recent(now: Time) -> BTreeMap<String, String> {
+    let mut losses = LAST_LOSSES.lock();
+    losses.retain(|_, (time, _)| now - *time < RECENT);
+    losses.iter().map(|(topic, (_, text))| (topic.clone(), text.clone())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::at;
+
+    #[test]
+    fn a_loss_is_logged_once_a_minute_and_named_in_the_status_for_a_while() {
+        let mut losses = Losses::default();
+        let logged = [(0, 0), (1000, 2), (30_000, 5), (80_000, 1)].map(|(millis, count)| {
+            losses.report(at(millis), "/lossy", count, "a reason");
+            losses.logged
+        });
+        assert_eq!(logged, [None, Some(at(1000)), Some(at(1000)), Some(at(80_000))]);
+        assert_eq!(recent(at(90_000))["/lossy"], "lost messages (8 so far): a reason");
+        assert!(!recent(at(80_000) + RECENT).contains_key("/lossy"));
+    }
+}

@@ -1,0 +1,207 @@
+//! Creates and removes the mirrors on DDS, until they match the graph of the domain.
+
+use crate::callers::new_caller;
+use crate::entity::ParticipantId;
+use crate::error::{Error, Result};
+use crate::events::{Event, Inbox};
+use crate::exports::Export;
+use crate::fast_dds::{DdsNode, DdsService, DdsWriter, Participant};
+use crate::routes::Routes;
+use crate::writer::WriterFactory;
+use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::time::{now, Time};
+use shoal_rmw::{Durability, Kind};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Creating a DDS endpoint is slow. After this time of creating or removing mirrors, calls get their turn.
+const SLICE: Duration = Duration::from_millis(100);
+
+/// The pause before the bridge tries again to create a mirror. DDS refuses an endpoint, for example, as long as another
+/// mirror uses the same topic with another type.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// A mirror that exists, or that could not be created.
+struct Mirrored {
+    export: Export,
+    /// The mirror is a client that calls in the way of Cyclone DDS.
+    is_for_cyclone: bool,
+    /// `None`: the mirror exists.
+    failure: Option<Failure>,
+}
+
+struct Failure {
+    reason: String,
+    retry: Time,
+}
+
+pub(crate) struct Mirrors {
+    mirrored: HashMap<Gid, Mirrored>,
+    nodes: HashMap<Gid, Arc<DdsNode>>,
+    participant: Participant,
+    own: ParticipantId,
+    inbox: Inbox,
+    /// All latched publishers had their writers at the end of the last update.
+    pub(crate) has_latched_writers: bool,
+    /// When a reader was last created for a topic that DDS nodes use.
+    pub(crate) newest_reader: Time,
+}
+
+/// Writers that report nothing to the main loop.
+pub(crate) fn plain_writers(node: &Arc<DdsNode>) -> WriterFactory {
+    let node = node.clone();
+    Arc::new(move |endpoint| Ok(Box::new(DdsWriter::new(&node, endpoint)?)))
+}
+
+fn is_latched_publisher(export: &Export) -> bool {
+    let Export::Endpoint { endpoint, .. } = export else { return false };
+    endpoint.kind == Kind::Publisher && endpoint.qos.durability == Durability::TransientLocal
+}
+
+impl Mirrors {
+    pub(crate) fn new(participant: Participant, own: ParticipantId, inbox: Inbox) -> Self {
+        Self {
+            mirrored: HashMap::new(),
+            nodes: HashMap::new(),
+            participant,
+            own,
+            inbox,
+            has_latched_writers: false,
+            newest_reader: Time::default(),
+        }
+    }
+
+    /// The name in the domain of a mirrored endpoint.
+    pub(crate) fn name_of(&self, gid: &Gid) -> Option<&str> {
+        self.mirrored.get(gid).map(|mirrored| mirrored.export.name())
+    }
+
+    /// The names in the domain of the endpoints that are not on DDS, each with the reason.
+    pub(crate) fn troubles(&self) -> impl Iterator<Item = (String, String)> + '_ {
+        self.mirrored.values().filter_map(|Mirrored { export, failure, .. }| {
+            Some((export.name().to_owned(), format!("a local endpoint is not on DDS: {}", failure.as_ref()?.reason)))
+        })
+    }
+
+    /// `in_use` are the names that DDS nodes use. Returns when to update again even if no graph changes.
+    pub(crate) fn update(
+        &mut self,
+        mut wanted: Vec<(Gid, Export)>,
+        in_use: &HashSet<&str>,
+        routes: &mut Routes,
+    ) -> Option<Time> {
+        let end = now() + SLICE;
+        // A large system takes a while to appear on DDS. The endpoints that DDS nodes are waiting for come first. Latched
+        // writers are next, because whatever is published before they exist reaches all readers as a new message.
+        wanted.sort_by_key(|(_, export)| match export {
+            Export::Node { .. } => 0,
+            Export::Endpoint { name, .. } if in_use.contains(&**name) => 1,
+            _ if is_latched_publisher(export) => 2,
+            Export::Endpoint { .. } => 3,
+        });
+        for (gid, export) in &wanted {
+            let service = export.is_of(Kind::Client).then(|| routes.calls.service(export.name())).flatten();
+            let is_for_cyclone = service.map(|service| service.participant().is_cyclone());
+            let is_needed = match self.mirrored.get(gid) {
+                // The mirror of a client for the wrong vendor must not send, so it is replaced even if the time is up.
+                Some(mirrored) if is_for_cyclone.is_some_and(|wanted| wanted != mirrored.is_for_cyclone) => true,
+                Some(mirrored) => {
+                    mirrored.failure.as_ref().is_some_and(|failure| (failure.retry..end).contains(&now()))
+                }
+                None => now() < end,
+            };
+            if is_needed {
+                self.replace(*gid, export, is_for_cyclone == Some(true), routes);
+                if export.is_of(Kind::Subscription) && in_use.contains(export.name()) {
+                    self.newest_reader = now();
+                }
+            }
+        }
+        let mut latched = wanted.iter().filter(|(_, export)| is_latched_publisher(export));
+        self.has_latched_writers = latched.all(|(gid, _)| self.mirrored.contains_key(gid));
+        let living: HashSet<_> = wanted.iter().map(|(gid, _)| gid).collect();
+        let gone: Vec<_> = self.mirrored.keys().filter(|gid| !living.contains(gid)).copied().collect();
+        for gid in gone.iter().take_while(|_| now() < end + SLICE) {
+            self.remove(gid, routes);
+        }
+        if now() >= end {
+            return Some(end);
+        }
+        self.mirrored.values().filter_map(|mirrored| Some(mirrored.failure.as_ref()?.retry)).min()
+    }
+
+    fn replace(&mut self, gid: Gid, export: &Export, is_for_cyclone: bool, routes: &mut Routes) {
+        let has_warned = self.mirrored.get(&gid).is_some_and(|mirrored| mirrored.failure.is_some());
+        self.remove(&gid, routes);
+        let created = self.create(gid, export, is_for_cyclone, routes);
+        if let Some(reason) = created.as_ref().err().filter(|_| !has_warned) {
+            log::warn!("cannot show {:?} on DDS for now: {}", export.name(), reason.to_string().escape_debug());
+        }
+        let failure = created.err().map(|reason| Failure { reason: reason.to_string(), retry: now() + RETRY });
+        self.mirrored.insert(gid, Mirrored { export: export.clone(), is_for_cyclone, failure });
+    }
+
+    fn create(&mut self, gid: Gid, export: &Export, is_for_cyclone: bool, routes: &mut Routes) -> Result<()> {
+        let (node, name, endpoint) = match export {
+            Export::Node { namespace, name } => {
+                self.nodes.insert(gid, self.participant.create_node(namespace, name)?);
+                return Ok(());
+            }
+            Export::Endpoint { node, name, endpoint } => (node, name, endpoint),
+        };
+        let node = self.nodes.get(node).ok_or_else(|| Error::Dds("its node is not on DDS".into()))?;
+        match endpoint.kind {
+            Kind::Publisher => routes.outward.add_writer(now(), gid, name, &self.writers(gid, node), endpoint)?,
+            Kind::Subscription => routes.inward.add_reader(now(), gid, name, node, endpoint)?,
+            Kind::Service => {
+                let service = Box::new(self.service(gid, node, endpoint)?);
+                routes.requests.add_service(gid, Endpoint { name: name.clone(), ..endpoint.clone() }, service);
+            }
+            Kind::Client => {
+                routes.calls.add_client(gid, new_caller(gid, node, endpoint, is_for_cyclone, self.inbox.clone())?)
+            }
+            Kind::Node => {}
+        }
+        Ok(())
+    }
+
+    /// The writers for a local publisher, which report when a remote reader matches.
+    fn writers(&self, gid: Gid, node: &Arc<DdsNode>) -> WriterFactory {
+        let (node, inbox, main_loop) = (node.clone(), self.inbox.clone(), std::thread::current().id());
+        Arc::new(move |endpoint| {
+            let mut writer = DdsWriter::new(&node, endpoint)?;
+            let inbox = inbox.clone();
+            writer.on_matches(move || {
+                // The bridge's own readers match while the main loop creates them.
+                if std::thread::current().id() != main_loop {
+                    inbox.send(Event::Matched(gid));
+                }
+            })?;
+            Ok(Box::new(writer))
+        })
+    }
+
+    fn service(&self, gid: Gid, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<DdsService> {
+        let (inbox, own) = (self.inbox.clone(), self.own);
+        DdsService::new(node, endpoint, move |id, request| {
+            // The mirror of a local client also reaches this mirror, but the local service has that request already.
+            if id.client.participant() != own {
+                inbox.send(Event::DdsRequest(gid, id, request));
+            }
+        })
+    }
+
+    fn remove(&mut self, gid: &Gid, routes: &mut Routes) {
+        match self.mirrored.remove(gid).map(|mirrored| mirrored.export) {
+            Some(Export::Endpoint { name, endpoint, .. }) => match endpoint.kind {
+                Kind::Publisher => routes.outward.remove_writer(gid, &name),
+                Kind::Subscription => routes.inward.remove_reader(gid, &name),
+                Kind::Service => routes.requests.remove_service(gid),
+                Kind::Client | Kind::Node => routes.calls.remove_client(now(), gid),
+            },
+            Some(Export::Node { .. }) => drop(self.nodes.remove(gid)),
+            None => {}
+        }
+    }
+}

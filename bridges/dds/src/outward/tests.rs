@@ -1,0 +1,244 @@
+//! Local publishers in a real domain, and writers that only record what they get.
+
+use super::*;
+use crate::entity::{ParticipantId, WRITER_DISCOVERY};
+use crate::payload::Payload;
+use crate::testing::{at, endpoint, ledger, nodes};
+use crate::writer::Writer;
+use parking_lot::Mutex;
+use shoal_bridge_core::time::now;
+use shoal_bridge_core::traffic::Counter;
+use shoal_rmw::{Kind, Publisher, Reliability};
+use shoal_test_fixtures::callbacks::until;
+use shoal_test_fixtures::{bytes_type, depth, latched, publisher, send};
+use std::net::IpAddr;
+
+const READER: Guid = Guid([3; 16]);
+
+#[derive(Default)]
+struct Network {
+    /// The first byte of each message.
+    written: Vec<u8>,
+    is_congested: bool,
+    /// The name of the thread that has written last.
+    thread: Option<String>,
+}
+
+type Recorder = Arc<Mutex<Network>>;
+
+impl Writer for Recorder {
+    fn write(&mut self, message: &Payload) -> Result<Option<IpAddr>> {
+        let mut network = self.lock();
+        network.written.push(message.body()[0]);
+        network.thread = std::thread::current().name().map(str::to_owned);
+        Ok(None)
+    }
+
+    fn assert_liveliness(&self) -> Result<()> {
+        Ok(())
+    }
+
+    fn is_congested(&self) -> bool {
+        self.lock().is_congested
+    }
+
+    fn is_sending(&self) -> bool {
+        false
+    }
+
+    fn is_acknowledged(&self) -> bool {
+        true
+    }
+}
+
+fn factory(network: &Recorder) -> WriterFactory {
+    let network = network.clone();
+    Arc::new(move |_| Ok(Box::new(network.clone())))
+}
+
+fn send_all(publisher: &Publisher, bodies: impl IntoIterator<Item = u8>) {
+    for body in bodies {
+        send(publisher, [body]);
+    }
+}
+
+/// The outward side with its threads, and one publisher of `/t`.
+struct Running {
+    outward: Outward,
+    ledger: Ledger,
+    remote: Arc<Node>,
+    publisher: Arc<Publisher>,
+    network: Recorder,
+}
+
+impl Running {
+    fn new(qos: Qos) -> Self {
+        let ((local, remote), network) = (nodes(), Recorder::default());
+        let ledger = ledger(&remote);
+        let outward =
+            Outward::new(&remote, factory(&network), Rules::default(), Vec::new(), ledger.clone()).expect("threads");
+        Self { outward, ledger, remote, publisher: publisher(&local, "/t", qos), network }
+    }
+
+    fn add_writer(&mut self) {
+        let endpoint = endpoint(Kind::Publisher, *self.publisher.qos());
+        self.outward.add_writer(now(), self.publisher.gid(), "/t", &factory(&self.network), &endpoint).expect("added");
+    }
+
+    fn add_reader(&mut self, guid: Guid, qos: Qos) {
+        self.outward.add_reader(guid, &self.remote, &endpoint(Kind::Subscription, qos), "/t".into()).expect("added");
+    }
+
+    /// What the writer has once it has caught up.
+    fn written(&self) -> Vec<u8> {
+        let token = self.outward.catch_up();
+        until("the writer has caught up", || token.strong_count() == 0);
+        self.network.lock().written.clone()
+    }
+}
+
+#[test]
+fn a_latched_history_is_written_before_any_reader_comes_and_never_again() {
+    let mut running = Running::new(latched(2));
+    send_all(&running.publisher, [1, 2, 3]);
+    running.add_writer();
+    assert_eq!(running.written(), [2, 3]);
+    assert_eq!(running.publisher.matched_subscriptions().expect("a count"), 0);
+    running.add_reader(READER, Qos::DEFAULT);
+    running.add_reader(Guid([4; 16]), latched(10));
+    assert_eq!(running.written(), [2, 3]);
+    running.outward.remove_reader(READER, "/t");
+    running.outward.remove_reader(Guid([4; 16]), "/t");
+    send_all(&running.publisher, [4]);
+    assert_eq!(running.written(), [2, 3, 4]);
+    running.add_reader(READER, latched(10));
+    assert_eq!(running.written(), [2, 3, 4]);
+}
+
+#[test]
+fn a_reader_that_has_matched_gets_messages_before_it_has_a_stand_in() {
+    let mut running = Running::new(depth(10));
+    running.add_writer();
+    send_all(&running.publisher, [1]);
+    running.outward.expect_reader(at(0), running.publisher.gid(), "/t");
+    send_all(&running.publisher, [2, 3]);
+    running.add_reader(READER, Qos::DEFAULT);
+    running.outward.expire(at(60_000));
+    send_all(&running.publisher, [4]);
+    assert_eq!(running.written(), [2, 3, 4]);
+    running.outward.remove_reader(READER, "/t");
+    assert!(running.outward.topics.is_empty());
+}
+
+#[test]
+fn a_topic_has_a_thread_only_while_it_carries_messages() {
+    let mut running = Running::new(depth(10));
+    let threads = || std::fs::read_dir("/proc/self/task").expect("the threads").count();
+    for number in 0..500_u16 {
+        let reader = Endpoint { name: format!("/idle{number}"), ..endpoint(Kind::Subscription, Qos::DEFAULT) };
+        let guid = Guid(u128::from(number).to_le_bytes());
+        running.outward.add_reader(guid, &running.remote, &reader, reader.name.clone()).expect("added");
+    }
+    running.add_writer();
+    running.add_reader(READER, Qos::DEFAULT);
+    send_all(&running.publisher, [1]);
+    assert_eq!(running.written(), [1]);
+    assert_eq!(running.network.lock().thread.as_deref(), Some("topic"));
+    assert!(threads() < 500);
+}
+
+#[test]
+fn the_message_of_a_publisher_that_has_left_unseen_is_written() {
+    let mut running = Running::new(depth(10));
+    running.add_reader(READER, Qos::DEFAULT);
+    send_all(&running.publisher, [1]);
+    drop(running.publisher);
+    until("the message is written", || running.network.lock().written == [1]);
+}
+
+#[test]
+fn what_was_published_while_no_bridge_ran_is_counted_and_not_sent() {
+    let mut running = Running::new(depth(10));
+    running.add_writer();
+    running.add_reader(READER, Qos::DEFAULT);
+    send_all(&running.publisher, [1]);
+    assert_eq!(running.written(), [1]);
+    let (writers, ledger) = (factory(&running.network), running.ledger.clone());
+    running.outward = Outward::new(&running.remote, writers, Rules::default(), Vec::new(), ledger).expect("threads");
+    send_all(&running.publisher, [2, 3]);
+    running.add_writer();
+    running.add_reader(READER, Qos::DEFAULT);
+    send_all(&running.publisher, [4]);
+    assert_eq!(running.written(), [1, 4]);
+    assert_eq!(running.outward.counters.totals().map(|(_, traffic)| traffic.dropped).sum::<u64>(), 2);
+}
+
+/// One topic without threads, whose writer was created at the time zero.
+struct Stepped {
+    _handle: TopicHandle,
+    topic: Topic,
+    publisher: Arc<Publisher>,
+    network: Recorder,
+}
+
+impl Stepped {
+    fn new(reader: Guid, qos: Qos) -> Self {
+        let ((local, remote), network) = (nodes(), Recorder::default());
+        let (publisher, policy) = (publisher(&local, "/t", qos), Policy::default());
+        let mirrors = Arc::new(Mirrors::new(remote.context().id()));
+        let mirror = Mirror::new(&factory(&network), endpoint(Kind::Publisher, qos), &policy, at(0));
+        mirrors.insert(publisher.gid(), mirror.ok());
+        let (mut handle, topic) =
+            Topic::new("/t", remote.context(), mirrors, policy, Counter::default(), ledger(&remote));
+        let relay = Relay::new(&remote, "/t", &bytes_type(), Qos { depth: RELAY_DEPTH, ..qos }).expect("a relay");
+        handle.add(ReaderId::Dds(reader), relay, None);
+        Self { _handle: handle, topic, publisher, network }
+    }
+
+    /// Publishes, and returns all that was written after a step at the given millisecond.
+    fn step(&mut self, millis: u64, bodies: &[u8]) -> Vec<u8> {
+        send_all(&self.publisher, bodies.iter().copied());
+        self.topic.update(at(millis)).expect("updated");
+        self.topic.send(at(millis)).expect("sent");
+        self.network.lock().written.clone()
+    }
+}
+
+fn cyclone_reader() -> Guid {
+    ParticipantId([1, 0x10, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1]).guid([0, 0, 1, 4])
+}
+
+#[test]
+fn messages_that_are_sent_once_wait_until_cyclone_knows_the_new_writer() {
+    let mut stepped = Stepped::new(cyclone_reader(), depth(10));
+    assert!(stepped.step(0, &[1]).is_empty());
+    assert!(stepped.step(10, &[2]).is_empty());
+    assert!(stepped.step(150, &[]).is_empty());
+    assert_eq!(stepped.step(WRITER_DISCOVERY.as_millis() as u64, &[]), [1, 2]);
+}
+
+#[test]
+fn the_first_message_waits_for_a_best_effort_reader_but_not_for_a_reliable_one() {
+    let mut best_effort = Stepped::new(READER, Qos { reliability: Reliability::BestEffort, ..depth(10) });
+    assert!(best_effort.step(0, &[1]).is_empty());
+    assert_eq!(Stepped::new(READER, depth(10)).step(0, &[1]), [1]);
+}
+
+#[test]
+fn a_stream_of_commands_does_not_wait_for_cyclone() {
+    let mut shallow = Stepped::new(cyclone_reader(), depth(1));
+    assert!(shallow.step(0, &[1]).is_empty());
+    assert_eq!(shallow.step(2, &[2]).last(), Some(&2));
+    let mut deep = Stepped::new(cyclone_reader(), depth(10));
+    assert!(deep.step(0, &[1]).is_empty());
+    assert_eq!(deep.step(60, &[2]), [1, 2]);
+}
+
+#[test]
+fn messages_wait_in_the_publisher_while_the_links_are_busy() {
+    let mut stepped = Stepped::new(READER, depth(10));
+    stepped.network.lock().is_congested = true;
+    assert!(stepped.step(0, &[1, 2]).is_empty());
+    stepped.network.lock().is_congested = false;
+    assert_eq!(stepped.step(1, &[]), [1, 2]);
+}

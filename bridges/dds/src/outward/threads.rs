@@ -1,0 +1,154 @@
+//! The threads that send topics to DDS.
+//!
+//! A large message takes milliseconds to write, and a lossless writer blocks while a reader is stalled. So each topic
+//! that carries messages has its own thread. One more thread waits for all the *quiet* topics.
+
+use super::topic::Topic;
+use crate::error::{Error, Result};
+use shoal_bridge_core::inbox::Inbox;
+use shoal_bridge_core::time::{least, now, Time};
+use shoal_rmw::{wait, Context, GuardCondition, Waitable};
+use std::sync::mpsc::{sync_channel, Receiver};
+use std::sync::Arc;
+use std::thread::{Builder, JoinHandle, Scope};
+use std::time::Duration;
+
+/// A topic's thread ends after this time without messages.
+const QUIET: Duration = Duration::from_secs(3);
+
+/// The pause after an error.
+const AFTER_ERROR: Duration = Duration::from_secs(1);
+
+enum Order {
+    Add(Box<Topic>),
+    Stop,
+}
+
+/// Dropping this waits for all threads. Drop the handles of the topics first.
+pub(super) struct Threads {
+    orders: Inbox<Order>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Threads {
+    pub(super) fn start(context: &Arc<Context>) -> Result<Self> {
+        let wake_up = GuardCondition::new(context);
+        let (orders, received) = Inbox::new(wake_up.clone());
+        let quiet = QuietTopics { context: context.clone(), wake_up, orders: orders.clone(), topics: Vec::new() };
+        let thread = Builder::new().name("quiet-topics".into());
+        let thread = thread.spawn(move || std::thread::scope(|scope| quiet.run(scope, received)))?;
+        Ok(Self { orders, thread: Some(thread) })
+    }
+
+    pub(super) fn add(&self, topic: Topic) {
+        self.orders.send(Order::Add(Box::new(topic)));
+    }
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        self.orders.send(Order::Stop);
+        // This fails only if the thread has panicked, which ends the process.
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+struct QuietTopics {
+    context: Arc<Context>,
+    wake_up: Arc<GuardCondition>,
+    orders: Inbox<Order>,
+    /// Each with the time at which it has something to do.
+    topics: Vec<(Box<Topic>, Option<Time>)>,
+}
+
+impl QuietTopics {
+    fn run<'scope>(mut self, scope: &'scope Scope<'scope, '_>, orders: Receiver<Order>) {
+        loop {
+            for order in orders.try_iter() {
+                let Order::Add(topic) = order else { return };
+                self.topics.push((topic, Some(Time::default())));
+            }
+            let start = now();
+            for (topic, due) in std::mem::take(&mut self.topics) {
+                if due.is_some_and(|due| due <= start) {
+                    self.serve(topic, scope);
+                } else {
+                    self.topics.push((topic, due));
+                }
+            }
+            if let Err(reason) = self.sleep() {
+                log::warn!("cannot wait for local publishers: {reason}");
+                std::thread::sleep(AFTER_ERROR);
+            }
+        }
+    }
+
+    fn serve<'scope>(&mut self, mut topic: Box<Topic>, scope: &'scope Scope<'scope, '_>) {
+        let updated = topic.update(now());
+        if topic.has_ended {
+            return;
+        }
+        if updated.is_ok() && topic.is_behind() {
+            // The topic is handed over once the thread exists. Without a thread, this one sends the messages.
+            let (hand_over, received) = sync_channel(1);
+            let (context, orders) = (self.context.clone(), self.orders.clone());
+            let work = move || received.into_iter().for_each(|topic| serve_until_quiet(topic, &context, &orders));
+            if Builder::new().name("topic".into()).spawn_scoped(scope, work).is_ok() {
+                let _ = hand_over.send(topic);
+                return;
+            }
+        }
+        let due = updated.and_then(|()| topic.send(now())).unwrap_or_else(|reason| {
+            warn(&topic, &reason);
+            Some(now() + AFTER_ERROR)
+        });
+        self.topics.push((topic, due));
+    }
+
+    /// Waits until a topic has something to do, and makes each such topic due.
+    fn sleep(&mut self) -> Result<()> {
+        let of_topics = self.topics.iter().flat_map(|(topic, _)| topic.waitables());
+        let items: Vec<_> = of_topics.chain([Waitable::Guard(&self.wake_up)]).collect();
+        let mut ready = vec![false; items.len()];
+        let due = self.topics.iter().filter_map(|(_, due)| *due).min();
+        wait(&self.context, &items, &mut ready, due.map(|due| due - now()))?;
+        let mut rest = &ready[..];
+        for (topic, due) in &mut self.topics {
+            let (own, others) = rest.split_at(topic.waitables().count());
+            if own.contains(&true) {
+                *due = Some(Time::default());
+            }
+            rest = others;
+        }
+        Ok(())
+    }
+}
+
+fn warn(topic: &Topic, reason: &Error) {
+    log::warn!("cannot send {:?} to DDS: {reason}", topic.name());
+}
+
+fn serve_until_quiet(mut topic: Box<Topic>, context: &Arc<Context>, orders: &Inbox<Order>) {
+    let mut quiet_at = now() + QUIET;
+    while !topic.has_ended {
+        if topic.is_behind() {
+            quiet_at = now() + QUIET;
+        } else if now() >= quiet_at {
+            topic.shrink();
+            return orders.send(Order::Add(topic));
+        }
+        if let Err(reason) = send_and_wait(&mut topic, context, quiet_at) {
+            warn(&topic, &reason);
+            std::thread::sleep(AFTER_ERROR);
+            // Only an update notices that the topic has ended.
+            let _ = topic.update(now());
+        }
+    }
+}
+
+fn send_and_wait(topic: &mut Topic, context: &Arc<Context>, latest: Time) -> Result<()> {
+    let due = least([topic.send(now())?, Some(latest)]);
+    let items: Vec<_> = topic.waitables().collect();
+    wait(context, &items, &mut vec![false; items.len()], due.map(|due| due - now()))?;
+    topic.update(now())
+}

@@ -1,0 +1,93 @@
+//! Decides which topics need a *watcher*: a hidden relay, which publishers do not count as a subscription.
+//!
+//! - A latched publisher is always watched, so that its writer has the history before a reader matches. DDS then gives
+//!   that history only to the readers that ask for it. Written later, it would reach all readers as new messages.
+//! - A publisher is watched for a while when its writer has matched a reader. That reader already expects messages, but
+//!   gets its stand-in only after its node was announced.
+
+use shoal_bridge_core::endpoint::{Endpoint, Gid, TypeHash};
+use shoal_bridge_core::time::Time;
+use shoal_rmw::{Durability, Qos, Reliability};
+use std::collections::{HashMap, HashSet};
+
+/// The history depth of a relay. DDS does not announce the depth of a reader, and a publisher has to keep a burst until
+/// the bridge has written it.
+pub(super) const RELAY_DEPTH: u32 = 100;
+
+/// One watcher reads all publishers with these properties.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Key {
+    topic: String,
+    type_name: String,
+    type_hash: TypeHash,
+    is_latched: bool,
+}
+
+impl Key {
+    fn of(publisher: &Endpoint) -> Self {
+        Self {
+            topic: publisher.name.clone(),
+            type_name: publisher.type_name.clone(),
+            type_hash: publisher.type_hash,
+            is_latched: is_latched(publisher),
+        }
+    }
+}
+
+pub(super) fn is_latched(publisher: &Endpoint) -> bool {
+    publisher.qos.durability == Durability::TransientLocal
+}
+
+/// The QoS of the watcher for a publisher. It matches every publisher of that durability, and makes none wait.
+pub(super) fn qos_for(publisher: &Endpoint) -> Qos {
+    Qos {
+        reliability: Reliability::BestEffort,
+        durability: publisher.qos.durability,
+        depth: RELAY_DEPTH,
+        ..Qos::DEFAULT
+    }
+}
+
+/// The endpoints here have their names in the domain.
+#[derive(Default)]
+pub(super) struct Watchers {
+    /// The number of each watcher, and the publishers that need it.
+    all: HashMap<Key, (u64, HashSet<Gid>)>,
+    last_number: u64,
+    /// The publishers that are watched only until a time.
+    temporary: HashMap<Gid, (Endpoint, Time)>,
+}
+
+impl Watchers {
+    /// Returns the number of the watcher if the caller has to create it.
+    pub(super) fn watch(&mut self, gid: Gid, publisher: &Endpoint, until: Option<Time>) -> Option<u64> {
+        if let Some(until) = until {
+            self.temporary.insert(gid, (publisher.clone(), until));
+        }
+        let (number, publishers) = self.all.entry(Key::of(publisher)).or_insert_with(|| {
+            self.last_number += 1;
+            (self.last_number, HashSet::new())
+        });
+        let is_new = publishers.is_empty();
+        publishers.insert(gid);
+        is_new.then_some(*number)
+    }
+
+    /// Returns the number of the watcher if the caller has to remove it.
+    pub(super) fn unwatch(&mut self, gid: &Gid, publisher: &Endpoint) -> Option<u64> {
+        self.temporary.remove(gid);
+        let key = Key::of(publisher);
+        let (_, publishers) = self.all.get_mut(&key)?;
+        publishers.remove(gid);
+        if !publishers.is_empty() {
+            return None;
+        }
+        self.all.remove(&key).map(|(number, _)| number)
+    }
+
+    /// The publishers whose time is over.
+    pub(super) fn expired(&self, now: Time) -> Vec<(Gid, Endpoint)> {
+        let expired = self.temporary.iter().filter(|(_, (_, until))| *until <= now);
+        expired.map(|(gid, (publisher, _))| (*gid, publisher.clone())).collect()
+    }
+}

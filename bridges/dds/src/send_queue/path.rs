@@ -1,0 +1,185 @@
+//! The datagrams on their way to one host.
+//!
+//! The kernel sends in order, so a command cannot overtake what the socket already holds. A path therefore gives the
+//! socket only what the link carries in [`WINDOW_TIME`], and queues the rest. The writers share the link equally, by
+//! bytes, so the few bytes of a command come before the next datagram of a camera.
+
+use super::rtps::{self, Part};
+use crate::entity::Guid;
+use shoal_bridge_core::time::Time;
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::time::Duration;
+
+const WINDOW_TIME: Duration = Duration::from_millis(10);
+
+/// The socket may always hold this many bytes, and one more datagram.
+const MIN_WINDOW: usize = 8 << 10;
+
+/// If the socket has sent nothing for this long, the path lets the kernel queue or drop the datagrams.
+const STALL: Duration = Duration::from_secs(1);
+
+/// A short datagram should not wait for longer than this.
+const LONG_WAIT: Duration = Duration::from_millis(150);
+const SHORT_DATAGRAM: usize = 1500;
+
+/// A path drops what exceeds this, as a network would.
+const MAX_QUEUED_BYTES: usize = 1 << 30;
+
+/// A UDP socket that sends to one host.
+pub(crate) trait Socket {
+    /// Never blocks. Returns false if the socket's buffer is full.
+    fn send(&self, port: u16, datagram: &[u8]) -> bool;
+    /// The bytes that the kernel has not yet handed to the link.
+    fn unsent(&self) -> usize;
+}
+
+struct Queued {
+    writer: Guid,
+    port: u16,
+    datagram: Vec<u8>,
+}
+
+/// The queued datagrams of one writer.
+#[derive(Default)]
+struct Flow {
+    /// The turn of the newest datagram.
+    last_turn: u64,
+    bytes: usize,
+    /// When each datagram was queued, oldest first.
+    times: VecDeque<Time>,
+    /// With the port to which each is sent.
+    parts: HashSet<(u16, Part)>,
+}
+
+/// What waits for one writer.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Backlog {
+    pub(super) bytes: usize,
+    /// How long the oldest datagram has waited.
+    pub(super) age: Duration,
+}
+
+pub(super) struct Path<S> {
+    pub(super) socket: S,
+    /// By turn and writer. A datagram's turn is that of its writer's previous datagram, plus its own length.
+    queue: BTreeMap<(u64, Guid), Queued>,
+    flows: HashMap<Guid, Flow>,
+    queued_bytes: usize,
+    /// The turn of the last datagram that has left the queue.
+    turn: u64,
+    /// How many bytes the link has recently carried in [`WINDOW_TIME`].
+    window: usize,
+    /// When the socket was last filled, and its unsent bytes after that.
+    filled: (Time, usize),
+    last_progress: Time,
+    pub(super) last_used: Time,
+    /// The socket has refused a datagram that was within the window.
+    pub(super) is_socket_full: bool,
+    /// A short datagram has waited too long behind a long one of another writer.
+    pub(super) has_delayed: bool,
+    last_long_writer: Option<Guid>,
+}
+
+impl<S: Socket> Path<S> {
+    pub(super) fn new(socket: S, now: Time) -> Self {
+        Self {
+            socket,
+            queue: BTreeMap::new(),
+            flows: HashMap::new(),
+            queued_bytes: 0,
+            turn: 0,
+            window: 0,
+            filled: (now, 0),
+            last_progress: now,
+            last_used: now,
+            is_socket_full: false,
+            has_delayed: false,
+            last_long_writer: None,
+        }
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    pub(super) fn backlog(&self, writer: &Guid, now: Time) -> Backlog {
+        let Some(flow) = self.flows.get(writer) else { return Backlog::default() };
+        Backlog { bytes: flow.bytes, age: flow.times.front().map_or(Duration::ZERO, |oldest| now - *oldest) }
+    }
+
+    /// Sends a datagram, or queues it.
+    pub(super) fn send(&mut self, writer: Guid, port: u16, datagram: &[u8], now: Time) {
+        self.last_used = now;
+        if self.is_idle() {
+            let unsent = self.socket.unsent();
+            if unsent < MIN_WINDOW + self.window && self.socket.send(port, datagram) {
+                return;
+            }
+            self.filled = (now, unsent);
+            self.last_progress = now;
+        }
+        if self.queued_bytes + datagram.len() > MAX_QUEUED_BYTES {
+            return;
+        }
+        let flow = self.flows.entry(writer).or_default();
+        // A heartbeat makes a reader ask for all that it lacks, which includes what is still queued here.
+        let parts: Vec<_> = rtps::parts(datagram).into_iter().map(|part| (port, part)).collect();
+        if !parts.is_empty() && parts.iter().all(|part| flow.parts.contains(part)) {
+            return;
+        }
+        flow.parts.extend(parts);
+        flow.last_turn = flow.last_turn.max(self.turn) + datagram.len() as u64;
+        flow.bytes += datagram.len();
+        flow.times.push_back(now);
+        self.queued_bytes += datagram.len();
+        self.queue.insert((flow.last_turn, writer), Queued { writer, port, datagram: datagram.to_vec() });
+    }
+
+    /// Moves datagrams from the queue into the socket. Call this each millisecond while the path is not idle.
+    pub(super) fn fill_socket(&mut self, now: Time) {
+        let mut unsent = self.socket.unsent();
+        self.measure_link(unsent, now);
+        let is_stalled = now - self.last_progress > STALL;
+        self.is_socket_full = false;
+        while let Some(next) = self.queue.first_entry().filter(|_| is_stalled || unsent < MIN_WINDOW + self.window) {
+            if !self.socket.send(next.get().port, &next.get().datagram) {
+                self.is_socket_full = true;
+                break;
+            }
+            self.turn = next.key().0;
+            let sent = next.remove();
+            if sent.datagram.len() > SHORT_DATAGRAM {
+                self.last_long_writer = Some(sent.writer);
+            } else if self.last_long_writer.take().is_some_and(|writer| writer != sent.writer) && !is_stalled {
+                self.has_delayed |= self.backlog(&sent.writer, now).age > LONG_WAIT;
+            }
+            self.forget(&sent);
+            unsent = self.socket.unsent();
+        }
+        self.filled = (now, unsent);
+    }
+
+    /// Updates the window, as a moving average over [`WINDOW_TIME`].
+    fn measure_link(&mut self, unsent: usize, now: Time) {
+        let (filled_at, unsent_then) = self.filled;
+        let carried = unsent_then.saturating_sub(unsent);
+        if carried > 0 || unsent == 0 {
+            self.last_progress = now;
+        }
+        let windows = (now - filled_at).div_duration_f64(WINDOW_TIME);
+        self.window = (self.window as f64 * (1.0 - windows).max(0.0) + carried as f64 / windows.max(1.0)) as usize;
+    }
+
+    fn forget(&mut self, sent: &Queued) {
+        self.queued_bytes -= sent.datagram.len();
+        let Some(flow) = self.flows.get_mut(&sent.writer) else { return };
+        flow.bytes -= sent.datagram.len();
+        flow.times.pop_front();
+        for part in rtps::parts(&sent.datagram) {
+            flow.parts.remove(&(sent.port, part));
+        }
+        if flow.times.is_empty() {
+            self.flows.remove(&sent.writer);
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! Simulated links. Time passes in steps of a millisecond.
+
+use super::rtps::tests::{fragment, heartbeat};
+use super::*;
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::rc::Rc;
+
+const CAMERA: u8 = 1;
+const COMMANDS: u8 = 2;
+const SOCKET_BUFFER: usize = 212_992;
+
+#[derive(Default)]
+struct Link {
+    bytes_per_step: usize,
+    /// Each datagram in the socket, with its unsent bytes.
+    buffer: VecDeque<(Vec<u8>, usize)>,
+    arrived: Vec<Vec<u8>>,
+}
+
+impl Socket for Rc<RefCell<Link>> {
+    fn send(&self, _: u16, datagram: &[u8]) -> bool {
+        let has_room = self.unsent() < SOCKET_BUFFER;
+        if has_room {
+            self.borrow_mut().buffer.push_back((datagram.to_vec(), datagram.len()));
+        }
+        has_room
+    }
+
+    fn unsent(&self) -> usize {
+        self.borrow().buffer.iter().map(|(_, unsent)| unsent).sum()
+    }
+}
+
+impl Link {
+    fn step(&mut self) {
+        let mut left = self.bytes_per_step;
+        while let Some((_, unsent)) = self.buffer.front_mut() {
+            if *unsent > left {
+                *unsent -= left;
+                return;
+            }
+            left -= *unsent;
+            self.arrived.extend(self.buffer.pop_front().map(|(datagram, _)| datagram));
+        }
+    }
+}
+
+struct Network {
+    queues: SendQueues<Rc<RefCell<Link>>>,
+    links: Vec<Rc<RefCell<Link>>>,
+    now: Time,
+}
+
+impl Network {
+    fn new(megabits: &[usize]) -> Self {
+        let link = |megabits: &usize| Rc::new(RefCell::new(Link { bytes_per_step: megabits * 125, ..Link::default() }));
+        Self { queues: SendQueues::default(), links: megabits.iter().map(link).collect(), now: Time::default() }
+    }
+
+    fn send(&mut self, host: usize, bytes: &[u8], receipt: Option<&mut Receipt>) {
+        let datagram = Datagram { socket: 3, to: ([10, 0, 0, host as u8], 7400).into(), bytes };
+        assert!(self.queues.send(datagram, receipt, self.now, || self
+            .links
+            .get(host)
+            .cloned()
+            .or(self.links.first().cloned())));
+    }
+
+    fn write_image(&mut self, hosts: &[usize], sequence: u8, fragments: u8) -> Receipt {
+        let mut receipt = Receipt::for_topic();
+        for number in 1..=fragments {
+            for host in hosts {
+                self.send(*host, &fragment(CAMERA, sequence, number, 64_000), Some(&mut receipt));
+            }
+        }
+        receipt
+    }
+
+    fn step(&mut self) {
+        self.now = self.now + Duration::from_millis(1);
+        self.links.iter().for_each(|link| link.borrow_mut().step());
+        self.queues.fill_sockets(self.now);
+    }
+
+    fn steps_until(&mut self, is_done: impl Fn(&Self) -> bool) -> usize {
+        for steps in 0..100_000 {
+            if is_done(self) {
+                return steps;
+            }
+            self.step();
+        }
+        panic!("the simulation does not end");
+    }
+
+    fn arrived(&self, host: usize) -> usize {
+        self.links[host].borrow().arrived.len()
+    }
+
+    fn steps_of_command(&mut self, host: usize, sequence: u8) -> usize {
+        let command = fragment(COMMANDS, sequence, 1, 100);
+        self.send(host, &command, None);
+        self.steps_until(|network| network.links[host].borrow().arrived.contains(&command))
+    }
+}
+
+#[test]
+fn a_command_waits_for_nothing_on_another_link_and_for_one_datagram_on_the_same_link() {
+    let mut network = Network::new(&[5, 100]);
+    network.write_image(&[0], 1, 100);
+    for sequence in 1..=20 {
+        assert_eq!(network.steps_of_command(1, sequence), 1);
+        assert!(network.steps_of_command(0, sequence) < 150);
+    }
+    assert!(!network.queues.is_idle());
+    assert_eq!(network.queues.delayed_host(), None);
+}
+
+#[test]
+fn a_link_on_which_one_datagram_delays_a_command_too_long_is_reported() {
+    let mut network = Network::new(&[1]);
+    network.write_image(&[0], 1, 10);
+    for sequence in 1..=3 {
+        network.steps_of_command(0, sequence);
+    }
+    assert_eq!(network.queues.delayed_host(), Some([10, 0, 0, 0].into()));
+}
+
+#[test]
+fn a_large_message_uses_the_whole_link_whatever_its_rate() {
+    for megabits in [1, 50, 1000] {
+        let mut network = Network::new(&[megabits]);
+        network.write_image(&[0], 1, 125);
+        let steps = network.steps_until(|network| network.arrived(0) == 125);
+        assert!(steps <= 64_000 / megabits + 3, "{steps} steps at {megabits} Mbit/s");
+    }
+}
+
+#[test]
+fn a_heartbeat_stays_behind_its_data_and_a_queued_fragment_is_not_queued_again() {
+    let mut network = Network::new(&[5]);
+    network.write_image(&[0], 1, 3);
+    network.send(0, &heartbeat(CAMERA), None);
+    let [first, second, third] = [1, 2, 3].map(|number| fragment(CAMERA, 1, number, 64_000));
+    network.send(0, &third, None);
+    network.send(0, &first, None);
+    network.steps_until(|network| network.arrived(0) == 5);
+    assert!(network.links[0].borrow().arrived == [first.clone(), second, third, heartbeat(CAMERA), first]);
+}
+
+#[test]
+fn a_writer_pauses_until_its_only_link_has_caught_up() {
+    let mut network = Network::new(&[5]);
+    let receipt = network.write_image(&[0], 1, 10);
+    assert!(network.queues.is_congested(&receipt, network.now));
+    network.steps_until(|network| !network.queues.is_congested(&receipt, network.now));
+    assert!(!network.queues.is_queued(&receipt, network.now));
+    assert_eq!(network.write_image(&[0], 2, 10).skipped_host(), None);
+}
+
+#[test]
+fn a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() {
+    let mut network = Network::new(&[1, 1000]);
+    let mut skipped = 0;
+    for sequence in 1..=50 {
+        let receipt = network.write_image(&[0, 1], sequence, 4);
+        skipped += usize::from(receipt.skipped_host() == Some([10, 0, 0, 0].into()));
+        (0..100).for_each(|_| network.step());
+        assert!(!network.queues.is_congested(&receipt, network.now));
+    }
+    network.steps_until(|network| network.queues.is_idle() && network.links[0].unsent() == 0);
+    assert!(skipped > 25);
+    assert_eq!([network.arrived(0), network.arrived(1)], [4 * (50 - skipped), 4 * 50]);
+}
+
+#[test]
+fn the_sockets_of_hosts_that_have_gone_are_closed() {
+    let mut network = Network::new(&[100]);
+    for host in 0..250 {
+        network.send(host, &heartbeat(CAMERA), None);
+        network.now = network.now + IDLE_PATH / 2;
+        network.step();
+        assert!(network.queues.paths.len() <= 3);
+    }
+}

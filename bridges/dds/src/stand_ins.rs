@@ -1,0 +1,160 @@
+//! Creates and removes the stand-ins in the domain, until they match the graph on DDS.
+
+use crate::discovery::Graph;
+use crate::entity::Guid;
+use crate::error::Result;
+use crate::imports::{Import, Imports, NodeKey};
+use crate::routes::Routes;
+use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::view::View;
+use shoal_rmw::{Context, Kind, Node};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+pub(crate) struct StandIns {
+    context: Arc<Context>,
+    view: View,
+    pub(crate) imports: Imports,
+    nodes: HashMap<NodeKey, Arc<Node>>,
+    /// The imports that could not be created, usually because the registry or shared memory was full.
+    failed: HashSet<Guid>,
+}
+
+impl StandIns {
+    pub(crate) fn new(context: &Arc<Context>, view: View) -> Self {
+        Self {
+            context: context.clone(),
+            view,
+            imports: Imports::default(),
+            nodes: HashMap::new(),
+            failed: HashSet::new(),
+        }
+    }
+
+    pub(crate) fn node_count(&self) -> usize {
+        self.nodes.len()
+    }
+
+    pub(crate) fn update(&mut self, mut imports: Imports, routes: &mut Routes) {
+        routes.inward.ignore(std::mem::take(&mut imports.ignored));
+        let before = std::mem::take(&mut self.imports);
+        for key in imports.nodes.difference(&before.nodes) {
+            if let Err(reason) = self.node(key) {
+                log::warn!("cannot show the node {:?} in the domain: {reason}", key.name);
+            }
+        }
+        // An endpoint that changes is removed first. Otherwise new readers come before old ones go, so that a forwarded
+        // latched writer keeps its history when one reader replaces another.
+        let (changed, gone): (Vec<_>, Vec<_>) = (before.endpoints.iter())
+            .filter(|(guid, import)| imports.endpoints.get(guid) != Some(import))
+            .partition(|(guid, _)| imports.endpoints.contains_key(guid));
+        for (guid, import) in changed {
+            self.remove(*guid, &import.endpoint, routes);
+        }
+        for (guid, import) in &imports.endpoints {
+            if before.endpoints.get(guid) != Some(import) {
+                self.add(*guid, import, routes);
+            }
+        }
+        for (guid, import) in gone {
+            self.remove(*guid, &import.endpoint, routes);
+        }
+        self.nodes.retain(|node, _| imports.nodes.contains(node));
+        self.imports = imports;
+    }
+
+    /// Tries again to create the stand-ins that have failed.
+    pub(crate) fn retry(&mut self, routes: &mut Routes) {
+        for guid in self.failed.clone() {
+            if let Some(import) = self.imports.endpoints.get(&guid).cloned() {
+                self.add(guid, &import, routes);
+            }
+        }
+    }
+
+    /// Replaces the stand-ins that keep a latched message which may be outdated.
+    pub(crate) fn replace_outdated(&mut self, routes: &mut Routes) {
+        for writer in routes.inward.outdated_writers() {
+            let Some(import) = self.imports.endpoints.get(&writer).cloned() else { continue };
+            self.remove(writer, &import.endpoint, routes);
+            self.add(writer, &import, routes);
+        }
+    }
+
+    /// Publishes the messages of writers that have left again before they got a stand-in.
+    pub(crate) fn deliver_last_messages(&self, graph: &Graph, routes: &mut Routes) {
+        for (writer, endpoint) in routes.inward.waiting_writers(graph.read_at) {
+            let has_left = graph.endpoints.iter().all(|(guid, _)| *guid != writer);
+            let Some(key) = self.imports.fallback_node(writer.participant()).filter(|_| has_left) else { continue };
+            let node = new_node(&self.context, &key);
+            if let Err(reason) = node.and_then(|node| routes.inward.add_writer(now(), writer, &node, &endpoint, false))
+            {
+                log::warn!("the last messages of a publisher of {:?} are lost: {reason}", endpoint.name);
+            }
+            routes.inward.remove_writer(writer, &endpoint.name);
+        }
+    }
+
+    /// Sends the requests of clients that have left again before they got a stand-in.
+    pub(crate) fn deliver_last_requests(&self, now: Time, graph: &Graph, routes: &mut Routes) {
+        for (participant, client) in routes.requests.undiscovered_clients(now) {
+            let dds_name = self.view.to_network(Kind::Client, &client.name);
+            let is_listed = graph.endpoints.iter().any(|(guid, endpoint)| {
+                guid.participant() == participant && endpoint.kind == Kind::Client && endpoint.name == dds_name
+            });
+            let Some(key) = self.imports.fallback_node(participant).filter(|_| !is_listed) else { continue };
+            let node = new_node(&self.context, &key);
+            if let Err(reason) =
+                node.and_then(|node| routes.requests.add_temporary_client(now, participant, &node, &client))
+            {
+                log::warn!("cannot pass on a request to {:?}: {reason}", client.name);
+            }
+        }
+    }
+
+    fn node(&mut self, key: &NodeKey) -> Result<Arc<Node>> {
+        if !self.nodes.contains_key(key) {
+            self.nodes.insert(key.clone(), new_node(&self.context, key)?);
+        }
+        Ok(self.nodes[key].clone())
+    }
+
+    fn add(&mut self, guid: Guid, Import { node: key, endpoint }: &Import, routes: &mut Routes) {
+        let added = self.node(key).and_then(|node| match endpoint.kind {
+            Kind::Publisher => routes.inward.add_writer(now(), guid, &node, endpoint, key.is_forwarded),
+            Kind::Subscription => {
+                routes.outward.add_reader(guid, &node, endpoint, self.view.to_network(endpoint.kind, &endpoint.name))
+            }
+            Kind::Service => routes.calls.add_service(guid, &node, endpoint),
+            Kind::Client => routes.requests.add_client(guid, &node, endpoint),
+            Kind::Node => Ok(()),
+        });
+        let Err(reason) = added else {
+            self.failed.remove(&guid);
+            return;
+        };
+        if self.failed.insert(guid) {
+            log::warn!("cannot show {:?} in the domain for now: {}", endpoint.name, reason.to_string().escape_debug());
+        }
+    }
+
+    fn remove(&mut self, guid: Guid, Endpoint { kind, name, .. }: &Endpoint, routes: &mut Routes) {
+        self.failed.remove(&guid);
+        match kind {
+            Kind::Publisher => routes.inward.remove_writer(guid, name),
+            Kind::Subscription => routes.outward.remove_reader(guid, name),
+            Kind::Service => routes.calls.remove_service(now(), guid, name),
+            Kind::Client => routes.requests.remove_client(now(), guid, name),
+            Kind::Node => {}
+        }
+    }
+}
+
+fn new_node(context: &Arc<Context>, key: &NodeKey) -> Result<Arc<Node>> {
+    let NodeKey { participant, namespace, name, is_forwarded, .. } = key;
+    if *is_forwarded {
+        return Ok(Node::new(context, name, namespace)?);
+    }
+    Ok(Node::new_remote(context, name, namespace, xxhash_rust::xxh3::xxh3_64(&participant.0))?)
+}

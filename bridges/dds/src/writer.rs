@@ -1,0 +1,32 @@
+//! What the bridge needs from the writers and services of DDS. Unit tests implement these traits without DDS.
+
+use crate::entity::RequestId;
+use crate::error::Result;
+use crate::payload::Payload;
+use shoal_bridge_core::endpoint::Endpoint;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+pub(crate) trait Writer: Send {
+    /// Returns a host that does not get the message, because its link is much slower than those of the other readers.
+    /// A reliable KEEP_ALL writer whose history is full blocks for up to 100 ms, and then fails.
+    fn write(&mut self, message: &Payload) -> Result<Option<IpAddr>>;
+    fn assert_liveliness(&self) -> Result<()>;
+    /// Whether the next message should wait, because the links to all readers are still busy with earlier ones.
+    fn is_congested(&self) -> bool;
+    /// Whether datagrams of this writer wait for a link.
+    fn is_sending(&self) -> bool;
+    /// Whether all reliable readers have acknowledged all messages.
+    fn is_acknowledged(&self) -> bool;
+}
+
+/// A service on DDS.
+pub(crate) trait Responder {
+    /// Blocks for up to 100 ms if the client's reader is not matched yet.
+    fn respond(&self, request: RequestId, response: &mut Payload) -> Result<()>;
+    /// Whether the last response waits for a link.
+    fn is_sending(&self) -> bool;
+}
+
+/// Creates writers in one DDS node.
+pub(crate) type WriterFactory = Arc<dyn Fn(&Endpoint) -> Result<Box<dyn Writer>> + Send + Sync>;
