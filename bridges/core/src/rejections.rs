@@ -64,24 +64,40 @@ impl Rejections {
         }
     }
 
-    /// Counts a message that exceeds a quota on its way from or to a peer, and logs the first one of each topic.
+    /// Counts a message of a peer that exceeds a quota, and logs the first one of each topic.
     pub fn exceed_with_message(&self, peer: &str, excess: Excess, topic: &str, length: usize) {
-        let quota = excess.word();
-        self.count(peer, quota);
-        let mut rejections = self.0.lock();
-        let Some(known) = rejections.iter_mut().find(|known| known.peer == peer && known.reason == quota) else {
-            return;
-        };
-        if let Some(largest) = known.topics.get_mut(topic) {
-            *largest = length.max(*largest);
-        } else if known.topics.len() < MAX_TOPICS {
-            known.topics.insert(topic.to_owned(), length);
+        if self.count_message(peer, excess, topic, length) {
+            let (peer, quota) = (peer.escape_debug(), excess.word());
             log::warn!(
-                "a message of {topic:?} with {length} bytes exceeds the quota '{quota}' on the link with {}. To get every \
-                 message, start the receiving bridge with a larger --quota {quota}=...",
-                peer.escape_debug()
+                "{peer} exceeds its quota '{quota}' with a message of {topic:?} that has {length} bytes, so messages are \
+                 lost. If the peer needs that much, raise the quota with --quota {quota}=..."
             );
         }
+    }
+
+    /// Counts a message that is not sent because the bridge `peer` accepts only `longest` bytes, and logs the first one
+    /// of each topic.
+    pub fn withhold_message(&self, peer: &str, longest: u64, topic: &str, length: usize) {
+        if self.count_message(peer, Excess::Message, topic, length) {
+            let peer = peer.escape_debug();
+            log::warn!(
+                "a message of {topic:?} with {length} bytes is lost, because the quota 'message' of {peer} is {longest} bytes. \
+                 Start that bridge with a larger --quota message=..."
+            );
+        }
+    }
+
+    /// Returns true for the first message of a topic.
+    fn count_message(&self, peer: &str, excess: Excess, topic: &str, length: usize) -> bool {
+        self.count(peer, excess.word());
+        let mut rejections = self.0.lock();
+        let known = rejections.iter_mut().find(|known| known.peer == peer && known.reason == excess.word());
+        let Some(Rejection { topics, .. }) = known else { return false };
+        if let Some(largest) = topics.get_mut(topic) {
+            *largest = length.max(*largest);
+            return false;
+        }
+        topics.len() < MAX_TOPICS && topics.insert(topic.to_owned(), length).is_none()
     }
 
     /// Counts an entity for which the domain has no room, and logs the first one.

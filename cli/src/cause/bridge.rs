@@ -1,7 +1,8 @@
-//! Findings for a bridge that hides a topic or service from other computers, by a rule or by its namespace.
+//! Findings for a bridge that hides a topic or service from other computers, by a rule or by its namespace, or that
+//! drops messages because of a quota.
 
-use crate::finding::{note, Finding};
-use crate::format::{distinct, list};
+use crate::finding::{note, wrong, Finding};
+use crate::format::{bytes, distinct, list};
 use crate::observe::Domain;
 use serde_json::Value;
 use shoal_registry::Kind;
@@ -18,6 +19,23 @@ pub fn obstacles(domain: &Domain, name: &str) -> Vec<Finding> {
         by_rule(&status, &refused, name, &nodes).or_else(|| by_namespace(&status, name))
     });
     of_each.map(|finding| finding.cause("bridge").on(name)).collect()
+}
+
+/// A finding for each quota that messages of the topic `name` have exceeded at a bridge of the domain.
+pub fn quotas(domain: &Domain, name: &str) -> Vec<Finding> {
+    domain.bridges().iter().flat_map(|(status, _)| by_quota(status, name)).collect()
+}
+
+fn by_quota(status: &Value, name: &str) -> Vec<Finding> {
+    let describe = |rejection: &Value| {
+        let size = bytes(rejection["topics"][name].as_u64()?);
+        let (bridge, peer, quota) = (text(&status["name"]), text(&rejection["peer"]), text(&rejection["reason"]));
+        let what =
+            format!("messages of {name} with up to {size} have exceeded the quota '{quota}' between the bridge {bridge} and {peer}");
+        let advice = format!("start the receiving bridge with a larger --quota {quota}=..., or send smaller messages");
+        Some(wrong(what, advice).cause("quota").on(name))
+    };
+    status["rejections"].as_array().into_iter().flatten().filter_map(describe).collect()
 }
 
 /// A finding if an `--allow` or `--deny` rule blocks the name. `nodes` are the local nodes that use the name.
@@ -75,6 +93,20 @@ fn by_namespace(status: &Value, name: &str) -> Option<Finding> {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn a_quota_is_named_for_the_topics_that_have_exceeded_it() {
+        let rejections = json!([
+            {"peer": "r2", "reason": "entities", "count": 1},
+            {"peer": "r2", "reason": "message", "count": 1, "topics": {"/map": 500}},
+        ]);
+        let status = json!({"name": "r1", "rejections": rejections});
+        let said = |name| Vec::from_iter(by_quota(&status, name).into_iter().map(|finding| finding.what));
+        let expected =
+            "messages of /map with up to 500B have exceeded the quota 'message' between the bridge r1 and r2";
+        assert_eq!(said("/map"), [expected]);
+        assert!(said("/scan").is_empty());
+    }
 
     #[test]
     fn the_rule_is_named_for_a_topic_a_part_of_an_action_and_a_node() {

@@ -5,7 +5,7 @@ use super::nothing::nothing;
 use super::question::Question;
 use crate::cause::absent::other_shm;
 use crate::cause::apart;
-use crate::cause::bridge::obstacles;
+use crate::cause::bridge::{obstacles, quotas};
 use crate::cause::dds::bridge_troubles;
 use crate::cause::delivery::Pairing;
 use crate::cause::topic::{Topic, TopicKind};
@@ -62,7 +62,8 @@ impl Answer {
                 false,
             );
         };
-        let mut findings: Vec<Finding> = full.into_iter().chain(topic.troubles(true)).collect();
+        let quotas = question.home.into_iter().flat_map(|home| quotas(home, &question.name));
+        let mut findings: Vec<Finding> = full.into_iter().chain(quotas).chain(topic.troubles(true)).collect();
         findings.extend(question.home.into_iter().flat_map(|home| bridge_troubles(home, &question.name)));
         if findings.is_empty() {
             findings.extend(silence(&topic));

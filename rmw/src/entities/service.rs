@@ -19,6 +19,7 @@ use crate::reading::data_reader::setup::ReaderSetup;
 use crate::reading::data_reader::DataReader;
 use crate::values::error::Result;
 use crate::values::message::{Outgoing, ServiceInfo, Sink, TypeInfo};
+use crate::values::start::Start;
 use crate::writing::responses::Responses;
 
 /// Answers the requests of one service.
@@ -39,10 +40,25 @@ impl Service {
     /// # Errors
     /// A name is over-long, or the registry is full.
     pub fn new(node: &Arc<Node>, name: &str, ty: TypeInfo, qos: Qos) -> Result<Arc<Self>> {
+        Self::starting_at(node, name, ty, qos, Start::of(&qos))
+    }
+
+    /// Creates a service that also gets the earlier requests that its clients still have, whether or not another service
+    /// has taken them. A client has at least its last request, and while no service exists as many as its depth. A bridge
+    /// continues the calls of its predecessor this way.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn with_earlier_requests(node: &Arc<Node>, name: &str, ty: TypeInfo, qos: Qos) -> Result<Arc<Self>> {
+        Self::starting_at(node, name, ty, qos, Start::Oldest)
+    }
+
+    fn starting_at(node: &Arc<Node>, name: &str, ty: TypeInfo, qos: Qos, start: Start) -> Result<Arc<Self>> {
         let entered = enter(node, Entry { kind: Kind::Service, name, ty: &ty, qos: &qos, flags: 0 })?;
         let context = node.context();
         let setup = ReaderSetup {
             data_writers: Kind::Client,
+            start,
             depth: u32::MAX,
             depth_per_writer: unread_per_peer(&qos),
             ..ReaderSetup::new(context, entered.slot, entered.channel, qos)

@@ -111,6 +111,14 @@ pub enum ErrorKind {
 }
 
 impl Error {
+    /// Whether shared memory or the registry is full, so that the same call may succeed later.
+    pub fn is_out_of_room(&self) -> bool {
+        matches!(
+            self,
+            Error::Alloc { .. } | Error::Claim { source: ClaimError::Full { .. } | ClaimError::NoSpace { .. }, .. }
+        )
+    }
+
     /// The class of this error.
     pub fn kind(&self) -> ErrorKind {
         match self {

@@ -264,13 +264,17 @@ impl DataWriter {
         let backlog = backlog.max(early.kept(readers, writer.head(), size));
         let depth = readers.deepest_unread(self.context.registry(), self.offer.bit());
         let unread = match self.offer.readers {
+            // A bridge that restarts reads the requests that were sent while it was gone.
+            Kind::Service if readers.deepest() == 0 => kept(self.offer.qos.history, self.offer.qos.depth),
             _ if depth == 0 => 0,
             Kind::Service => depth.max(SERVICE_DEPTH),
             _ => mode.limit(depth),
         };
         let window = unread.max(backlog).max(self.history).max(1);
         let last_chunk = match content {
-            _ if depth > 0 || backlog > 1 || self.history > 0 || !writer.last_is_chunk() => LastChunk::Keep,
+            _ if depth > 0 || unread > 1 || backlog > 1 || self.history > 0 || !writer.last_is_chunk() => {
+                LastChunk::Keep
+            }
             Content::Message(_) => LastChunk::Reuse,
             Content::OnLoan(..) => LastChunk::FreeAfterwards,
         };

@@ -2,6 +2,7 @@
 
 use crate::endpoint::{Endpoint, Gid, Serialized, HEADER};
 use crate::memory::{history, Account};
+use crate::rejections::Excess;
 use crate::time::{span, Time};
 use crate::traffic::Traffic;
 use shoal_rmw::{kept, Error, History, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result};
@@ -104,6 +105,11 @@ impl ProxyPublisher {
         if self.max_age.take().is_some() {
             self.renew();
         }
+    }
+
+    /// Logs and records a message whose bytes have not come, because it exceeds the quota `message`.
+    pub fn report_too_long(&self, length: usize) {
+        self.account.report(Excess::Message, &self.endpoint.name, length);
     }
 
     /// Whether a message of `length` bytes is within the quotas. If not, logs that and records it for the status. With

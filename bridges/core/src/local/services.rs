@@ -66,6 +66,14 @@ fn calls_of(calls: &BTreeMap<CallId, Call>, client: Gid) -> impl Iterator<Item =
     calls.range((client, i64::MIN)..=(client, i64::MAX)).map(|(_, call)| call)
 }
 
+/// Takes the next request of a proxy.
+fn take(now: Time, group: &Arc<str>, service: &Service) -> Option<Call> {
+    let mut request = Vec::new();
+    let taken = service.take_serialized(&mut request);
+    let info = taken.inspect_err(|reason| log::warn!("cannot read a request to {group:?}: {reason}")).ok()??;
+    Some(Call { group: group.clone(), info, request: request.into(), taken: now, first_sent: None })
+}
+
 impl<Id: PartialEq> ProxyServices<Id> {
     /// Creates the proxy of a remote service. `endpoint` has its name in the domain. `on_request` has to make the bridge
     /// call [`take_requests`](Self::take_requests).
@@ -84,6 +92,37 @@ impl<Id: PartialEq> ProxyServices<Id> {
         service.on_new_request(on_request)?;
         self.groups.entry(group.into()).or_default().push((id, service));
         Ok(())
+    }
+
+    /// Works like [`add`](Self::add) for the first proxy of a group that an earlier bridge has offered. Returns the
+    /// requests that the clients still have, which that bridge may or may not have taken. The caller
+    /// [reopens](Self::reopen) those that it wants.
+    ///
+    /// # Errors
+    /// A name is over-long, or the registry is full.
+    pub fn resume(
+        &mut self,
+        now: Time,
+        group: &str,
+        id: Id,
+        node: &Arc<Node>,
+        endpoint: &Endpoint,
+        on_request: Option<Callback>,
+    ) -> Result<Vec<Call>> {
+        let service = Service::with_earlier_requests(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
+        let group = Arc::from(group);
+        let earlier = std::iter::from_fn(|| take(now, &group, &service)).collect();
+        service.on_new_request(on_request)?;
+        self.groups.entry(group).or_default().push((id, service));
+        Ok(earlier)
+    }
+
+    /// Opens a call that an earlier proxy has taken, unless it is open. Before its response, the caller lets the
+    /// [forwarder](Self::forwarder) [take the client over](Service::take_over).
+    pub fn reopen(&mut self, call: Call) {
+        if !self.sent.contains_key(&call.id()) {
+            self.unsent.entry(call.id()).or_insert(call);
+        }
     }
 
     /// Removes the proxy of a remote service. Another proxy of the group takes over the open calls. Without one the calls
@@ -115,23 +154,18 @@ impl<Id: PartialEq> ProxyServices<Id> {
         self.groups.get(group)?.first().map(|(_, service)| service)
     }
 
-    /// Opens a call for each request that the proxies of a group have received.
-    pub fn take_requests(&mut self, now: Time, group: &str) {
-        let Some((group, proxies)) = self.groups.get_key_value(group) else { return };
+    /// Opens a call for each request that the proxies of a group have received. Returns the new calls.
+    pub fn take_requests(&mut self, now: Time, group: &str) -> Vec<CallId> {
+        let Some((group, proxies)) = self.groups.get_key_value(group) else { return Vec::new() };
+        let mut calls = Vec::new();
         for (place, (_, service)) in proxies.iter().enumerate() {
-            loop {
-                let mut request = Vec::new();
-                let taken = service.take_serialized(&mut request);
-                let taken = taken.inspect_err(|reason| log::warn!("cannot read a request to {group:?}: {reason}"));
-                let Ok(Some(info)) = taken else { break };
-                let id = (info.client, info.sequence);
-                if place == 0 && !self.sent.contains_key(&id) {
-                    let call =
-                        Call { group: group.clone(), info, request: request.into(), taken: now, first_sent: None };
-                    self.unsent.entry(id).or_insert(call);
-                }
-            }
+            calls.extend(std::iter::from_fn(|| take(now, group, service)).filter(|_| place == 0));
         }
+        let ids = calls.iter().map(Call::id).collect();
+        for call in calls {
+            self.reopen(call);
+        }
+        ids
     }
 
     /// Whether a call waits to be sent.

@@ -251,6 +251,17 @@ fn a_request_that_has_to_wait_holds_back_only_the_later_ones_of_its_client() {
 }
 
 #[test]
+fn the_next_bridge_finds_the_requests_that_were_sent_while_there_was_no_proxy() {
+    let (near, far) = nodes();
+    let caller = client(&near, "/t");
+    for number in 1..=3 {
+        caller.send(&Bytes(vec![number; 10_000])).expect("it is sent");
+    }
+    let resumed = ProxyServices::default().resume(at(0), "key", 0, &far, &endpoint(Kind::Service, depth(10)), None);
+    assert_eq!(Vec::from_iter(resumed.expect("a proxy").iter().map(|call| call.request[4])), [1, 2, 3]);
+}
+
+#[test]
 fn the_bridges_of_a_domain_share_one_limit_on_slots() {
     let domain = domain();
     let contexts = [(); 3].map(|()| context(domain));

@@ -564,6 +564,10 @@ impl Sources {
 
     /// Counts a sample that could not be read. The sample is lost if it is still within the window.
     pub(super) fn count_unreadable(&mut self, index: usize, sequence: u64) {
+        if self.setup.data_writers == Kind::Client && sequence <= self.list[index].bound {
+            // A service that asks for earlier requests has no claim to those that their client no longer has.
+            return;
+        }
         match self.head(&self.list[index]) {
             Some(head) if head.saturating_sub(self.window) >= sequence => self.count_skipped(1),
             _ => self.count_missed(1, true),
