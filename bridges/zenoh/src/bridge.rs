@@ -4,7 +4,6 @@
 
 mod entities;
 mod events;
-mod leases;
 
 use crate::error::{link, Error, Result};
 use crate::format::{frame, token};
@@ -26,16 +25,17 @@ use crate::routes::nodes::Nodes;
 use crate::routes::peer_rules::filters;
 use crate::routes::sites::Sites;
 use crate::routes::tokens;
-use leases::Leases;
+use shoal_bridge_core::local::graph::slots_for_proxies;
+use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::member::{Member, Stop, ZENOH_NODE};
 use shoal_bridge_core::memory::Memory;
 use shoal_bridge_core::options::{LinkOptions, Options};
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::status::{Status, StatusWriter};
-use shoal_bridge_core::time::now;
+use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{wait, Waitable};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::mpsc::Receiver;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -62,6 +62,12 @@ struct Network {
     refused: HashMap<String, Refusal>,
     /// The entities whose tokens have been withdrawn, and when that happened.
     absent: HashMap<String, Instant>,
+    /// The tokens of the absent entities whose bridges were asked whether the link works.
+    probed: HashMap<frame::Id, String>,
+    /// The entities that could not be shown because shared memory or the registry was full.
+    unshown: HashSet<String>,
+    /// How many slots of the registry the other bridges of the domain leave to this one.
+    slots: usize,
     /// How many of the entities belong to each site.
     of_site: HashMap<frame::Site, usize>,
     /// Events that wait until Zenoh has computed its routes. `since` is the time at which the wait began.
@@ -92,13 +98,17 @@ pub struct Bridge {
     outbox: Outbox,
     callers: Callers,
     memory: Arc<Memory>,
-    leases: Leases,
+    /// The remote publishers with AUTOMATIC liveliness, by token. `rmw_zenoh_cpp` and bridges without heartbeats report
+    /// only that such a publisher exists, so this bridge renews the lease while the token exists.
+    leases: Leases<String>,
     clocks: Clocks,
     status: StatusWriter,
     /// The graph of the domain has changed since the bridge last read it.
     is_due: bool,
     /// The earliest time at which the bridge reads the graph again.
     next_sync: Instant,
+    /// The same, if a request or response waits for that.
+    next_urgent_sync: Instant,
     next_tick: Instant,
     _token: zenoh::liveliness::LivelinessToken,
     router: Router,
@@ -129,11 +139,15 @@ impl Bridge {
             exports: Exports::new(site, &options.view),
             hidden: Vec::new(),
             senders: Senders::new(member.context.clone(), options.topics.clone()),
-            calls: Calls::default(),
+            calls: Calls::new(member.context.clone(), options.patience),
             samples: SampleReceivers::default(),
             feeds,
             arrived: Counters::default(),
-            requests: Requests::default(),
+            requests: Requests::new(
+                member.context.clone(),
+                now(),
+                options.patience.saturating_add(options.link.timeout),
+            ),
             events,
             inbox,
             member,
@@ -145,6 +159,7 @@ impl Bridge {
             status: StatusWriter::default(),
             is_due: true,
             next_sync: Instant::now(),
+            next_urgent_sync: Instant::now(),
             next_tick: Instant::now(),
             _token: session.liveliness().declare_token(own).wait().map_err(link("cannot show the bridge to others"))?,
             options,
@@ -166,6 +181,7 @@ impl Bridge {
             self.callers.close();
             self.router.close();
         });
+        self.calls.save();
         self.cut_off_publishers();
         // This fails only in a forked child.
         let _ = self.member.context.shutdown();
@@ -194,16 +210,49 @@ impl Bridge {
                 self.tick()?;
                 is_alive();
             }
-            let calling = self.calls.forward((&self.outbox, &mut self.callers), &self.exports, &self.inbox);
-            self.is_due |= self.calls.are_early() && self.outbox.has_room_for_calls();
-            self.requests.answer();
+            let calling = self.forward_calls()?;
             let receiving = self.feeds.poll(&self.outbox, &self.network.sites);
-            let feeds = sending.into_iter().chain(receiving).min().map(|due| Instant::now() + TICK.min(due - now()));
-            let leases = self.renew_leases();
-            let moments =
-                [routes, feeds, calling, leases, self.network.deferred, self.is_due.then_some(self.next_sync)];
+            let timers = least([sending, calling, receiving, self.renew_leases(), self.samples.retry(now())]);
+            let timers = timers.map(|due| Instant::now() + TICK.min(due - now()));
+            let moments = [routes, timers, self.network.deferred, self.is_due.then_some(self.next_sync)];
             self.sleep(moments.into_iter().flatten().fold(self.next_tick, Instant::min))?;
         }
+        Ok(())
+    }
+
+    /// Forwards requests and responses, and returns the time at which to call again.
+    ///
+    /// They follow the tokens of all entities that were created before them. So a node that subscribes and then calls a
+    /// service gets the message that the service publishes: the remote bridge has the subscription before the request.
+    fn forward_calls(&mut self) -> Result<Option<Time>> {
+        let taken = now();
+        let has_requests = self.calls.take(taken);
+        if self.requests.take_responses(taken) || has_requests {
+            self.notice_graph()?;
+            if self.is_due && self.next_urgent_sync > Instant::now() {
+                let pause = self.next_urgent_sync.saturating_duration_since(Instant::now());
+                return Ok(Some(now() + pause));
+            } else if self.is_due {
+                self.sync_graph()?;
+            }
+            self.requests.send_responses();
+        }
+        if has_requests {
+            self.calls.send(taken, self.outbox.has_room_for_calls(), &mut self.callers, &self.exports, &self.inbox);
+        }
+        Ok(self.calls.due())
+    }
+
+    /// Checks without waiting whether the graph of the domain has changed.
+    fn notice_graph(&mut self) -> Result<()> {
+        let mut ready = [false];
+        wait(
+            &self.member.context,
+            &[Waitable::Guard(self.member.node.graph_guard())],
+            &mut ready,
+            Some(Duration::ZERO),
+        )?;
+        self.is_due |= ready[0];
         Ok(())
     }
 
@@ -216,8 +265,11 @@ impl Bridge {
             return Err(Error::Outlived("Zenoh no longer tries to connect"));
         }
         self.expire();
+        self.show_again();
         self.senders.write_ledgers();
         self.senders.tidy();
+        self.calls.tidy(now(), &self.exports);
+        self.requests.tidy(now());
         self.write_status();
         Ok(())
     }
@@ -238,16 +290,19 @@ impl Bridge {
         let begun = Instant::now();
         self.is_due = false;
         let (entries, session) = (self.member.entries()?, &self.outbox.session);
+        self.network.slots = slots_for_proxies(&entries, self.member.context.id());
         self.hidden.clear();
         let own = tokens::outwards(&self.options.view, self.member.site, &entries, &mut self.hidden);
         self.exports.survey(&self.options.view, &entries, &own, &self.member.context.demands());
         // Listen before the tokens are declared: a remote client or publisher may send as soon as it sees a token.
-        self.requests.follow(session, &self.exports.served, &self.inbox);
+        self.requests.follow(now(), session, &self.exports.served, &self.inbox);
         let fed = self.feeds.follow(&self.exports);
         self.samples.follow(session, &self.exports, &fed, &self.inbox);
         self.exports.show(session, &own);
         self.network.nodes.refresh(self.member.context.id(), &entries);
+        self.calls.inherit(now(), &entries);
         self.settle();
+        self.next_urgent_sync = Instant::now() + TICK.min(begun.elapsed());
         self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SHARE);
         Ok(())
     }

@@ -1,22 +1,21 @@
 //! Connects a domain in shared memory with other computers, over Eclipse Zenoh and in the format of `rmw_zenoh_cpp`.
 //!
 //! A file imports only from its own folder and from the folders that come earlier in this list.
-//! - `format`: keys, tokens, attachments and frames
+//! - `format`: keys, tokens and attachments
 //! - `gateway`: the connections, with their TLS, queues and quotas
 //! - `routes`: what crosses, and why
-//! - `feed`: the protocol between two bridges, without I/O
 //! - `link`: the Zenoh session
 //! - `domain`: the side in shared memory
 //! - `outward`, `inward`: messages and requests on their way
 //! - `bridge`: the loop
 //!
-//! Rules, quotas, settings, the status and the supervisor are in the crate `shoal-bridge-core`.
-#![forbid(unsafe_code)]
+//! Proxies, rules, quotas, settings, the status and the supervisor are in the crate `shoal-bridge-core`. The protocol
+//! between two bridges is in `shoal-bridge-feed`.
+#![deny(unsafe_code)]
 
 mod bridge;
 mod domain;
 mod error;
-mod feed;
 pub mod format;
 mod gateway;
 mod inward;

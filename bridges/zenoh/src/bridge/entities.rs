@@ -3,22 +3,24 @@
 
 use super::{Bridge, TICK};
 use crate::domain::stand_in::{RemovalCause, StandIn};
-use crate::error::Result;
-use crate::feed::receiver::{FeedReceiver, ReceiveLimits};
-use crate::format::frame::{FrameBody, Id, Site};
+use crate::error::{Error, Result};
+use crate::format::frame::{self, FrameBody, Id, Site};
 use crate::format::token::{self, EndpointToken, Token};
 use crate::inward::sample_receiver::Target;
 use crate::routes::entity::Entity;
 use crate::routes::tokens;
+use shoal_bridge_core::local::graph::MAX_PROXIES;
+use shoal_bridge_core::local::publisher::ProxyPublisher;
 use shoal_bridge_core::memory::Account;
 use shoal_bridge_core::policy::Policy;
-use shoal_bridge_core::time::{least, span};
-use shoal_rmw::{Kind, Node, Relay};
+use shoal_bridge_core::time::{least, now, span, Time};
+use shoal_bridge_feed::receiver::{FeedReceiver, ReceiveLimits};
+use shoal_rmw::{Kind, Liveliness, Node, Relay};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The withdrawal of a token can overtake the publisher's last messages, or the news that the link is lost. So the
-/// stand-in of a publisher or subscription stays for this long after its token is withdrawn.
+/// stand-in of an endpoint stays for this long after its token is withdrawn.
 const LINGER: Duration = Duration::from_secs(1);
 
 /// After a remote bridge has appeared, the next of its tokens may take this long to arrive, or as long as the link
@@ -28,14 +30,13 @@ const RETURN: Duration = Duration::from_secs(6);
 /// If the domain has another bridge with a lower context ID, this bridge waits this long for it to show a new node.
 const DEFER: Duration = Duration::from_secs(3);
 
-/// All peers together may use at most this many of the domain's 65,536 slots for nodes and endpoints.
-const MOST: usize = 49_152;
-
 impl Bridge {
     /// Handles a token that has appeared. Tokens of this domain's own entities are ignored.
     pub(super) fn on_token_added(&mut self, key: &str) {
         if let Some(entity) = self.network.entities.get(key) {
             self.network.absent.remove(key);
+            self.network.probed.remove(&entity.id());
+            self.calls.note_absence(entity.gid, false);
             entity.site().inspect(|site| self.network.sites.note_declaration(*site, Instant::now()));
             return self.senders.note(entity, false);
         }
@@ -46,8 +47,8 @@ impl Bridge {
             Ok(None) => return,
             Err(refusal) => return drop(self.network.refused.insert(key.to_owned(), refusal)),
         };
-        if self.network.entities.len() >= MOST {
-            return self.outbox.links.rejections.refuse_entity(MOST);
+        if self.network.entities.len() >= self.network.slots {
+            return self.outbox.links.rejections.refuse_entity(MAX_PROXIES);
         }
         let topic = original.endpoint.as_ref().map(|endpoint| tokens::key(view, endpoint)).unwrap_or_default();
         let entity = Entity { gid: token::gid(key), topic, original, token, node: None, came: Instant::now() };
@@ -63,29 +64,31 @@ impl Bridge {
 
     pub(super) fn on_token_removed(&mut self, key: &str) {
         self.network.refused.remove(key);
+        self.network.unshown.remove(key);
         match self.network.entities.get(key).filter(|entity| entity.lingers()) {
             Some(entity) => {
                 self.network.absent.insert(key.to_owned(), Instant::now());
                 self.senders.note(entity, true);
+                self.calls.note_absence(entity.gid, entity.kind() == Kind::Service);
                 let site = entity.site().filter(|site| self.network.sites.name(*site).is_some());
-                if let (Some(site), Kind::Subscription) = (site, entity.kind()) {
+                if let Some(site) = site.filter(|_| entity.kind() != Kind::Publisher) {
                     // Probe the link: no feed (a publisher's stream to another bridge) has this ID, so the remote
                     // bridge answers `Closed` if the link works.
                     self.outbox.answer(site, entity.id(), 0, FrameBody::Ask);
+                    self.network.probed.insert(entity.id(), key.to_owned());
                 }
             }
             None => self.remove(key, RemovalCause::Left),
         }
     }
 
-    /// Handles the answer to the probe that follows the withdrawal of a subscription's token. The link works, so the
-    /// subscription was deleted. Its stand-in is removed at once: otherwise a publisher would mistake the stand-in for
-    /// a new subscription, and publish too early.
+    /// Handles the answer to the probe that follows the withdrawal of a token. The link works, so the subscription, service
+    /// or client was deleted. Its stand-in is removed at once: otherwise a publisher or client would mistake the stand-in
+    /// for a new endpoint, and send too early.
     pub(super) fn confirm_gone(&mut self, site: Site, id: Id) {
-        let is_meant = |entity: &Entity| entity.id() == id && entity.kind() == Kind::Subscription;
-        let found = self.network.absent.iter().find(|(key, _)| self.network.entities.get(*key).is_some_and(is_meant));
-        if let Some((key, _)) = found.filter(|(_, since)| !self.may_return(site, **since)) {
-            self.remove(&key.clone(), RemovalCause::Left);
+        let Some(key) = self.network.probed.remove(&id) else { return };
+        if self.network.absent.get(&key).is_some_and(|since| !self.may_return(site, *since)) {
+            self.remove(&key, RemovalCause::Left);
         }
     }
 
@@ -98,7 +101,12 @@ impl Bridge {
 
     fn remove(&mut self, key: &str, cause: RemovalCause) {
         self.hide(key, cause);
-        self.requests.remove(&token::gid(key));
+        let gid = token::gid(key);
+        self.requests.remove(&gid);
+        if cause == RemovalCause::Left {
+            self.requests.note_left(now(), &gid);
+        }
+        self.network.probed.remove(&frame::id(&gid));
         if let Some(site) = self.network.entities.remove(key).and_then(|entity| entity.site()) {
             self.network.of_site.entry(site).and_modify(|count| *count -= 1);
         }
@@ -183,8 +191,25 @@ impl Bridge {
         } else if let Err(reason) = self.stand_for(key) {
             // Forget the entity, or the bridge would retry forever: each attempt to show it changes the graph, and each
             // change of the graph would cause another attempt.
-            log::warn!("cannot show {key:?} in the domain: {}", reason.to_string().escape_debug());
+            if !self.network.unshown.contains(key) {
+                log::warn!("cannot show {key:?} in the domain: {}", reason.to_string().escape_debug());
+            }
+            let may_succeed_later = matches!(&reason, Error::Domain(reason) if reason.is_out_of_room());
+            if may_succeed_later && !self.network.absent.contains_key(key) {
+                self.network.unshown.insert(key.to_owned());
+            }
             self.remove(key, RemovalCause::Left);
+        }
+    }
+
+    /// Tries again to show the entities that have found no room.
+    pub(super) fn show_again(&mut self) {
+        for key in self.network.unshown.clone() {
+            self.on_token_added(&key);
+            if !self.network.entities.contains_key(&key) {
+                return;
+            }
+            self.network.unshown.remove(&key);
         }
     }
 
@@ -201,10 +226,13 @@ impl Bridge {
         match endpoint.kind {
             Kind::Publisher => self.stand_for_publisher(key, &node)?,
             Kind::Subscription => {
-                let relay = Relay::new(&node, &endpoint.name, &endpoint.type_info(), endpoint.qos)?;
+                let relay = Relay::new(&node, &endpoint.name, &endpoint.endpoint().type_info(), endpoint.qos)?;
                 self.senders.add(entity, &endpoint.name, relay, &self.network.sites);
             }
-            Kind::Service => self.calls.add(&entity.topic, entity.gid, &node, endpoint, &self.inbox)?,
+            Kind::Service => {
+                self.calls.add(now(), entity, &node, &endpoint.endpoint(), &self.inbox)?;
+                self.calls.note_absence(entity.gid, self.network.absent.contains_key(key));
+            }
             Kind::Client => self.requests.add(&entity.topic, entity.gid, &node, endpoint)?,
             Kind::Node => {}
         }
@@ -216,14 +244,14 @@ impl Bridge {
         let Some(endpoint) = &entity.token.endpoint else { return Ok(()) };
         let (site, session) = (entity.site(), &entity.token.node.session);
         let bridge = site.and_then(|site| self.network.sites.name(site));
-        let peer = site.map_or_else(
-            || format!("the process {session:.32}"),
-            |site| format!("{} ({site:x})", bridge.unwrap_or("?")),
-        );
+        let peer = site.map_or_else(|| format!("the process {session:.32}"), |site| self.network.sites.describe(site));
         let (counter, max_age) =
             (self.arrived.of(&endpoint.name), Policy::of(&self.options.topics, &endpoint.name, bridge).max_age);
-        let stand_in = StandIn::new(node, endpoint, Account::new(&self.memory, &peer, &endpoint.qos), max_age)?;
-        self.leases.add(key, &endpoint.qos);
+        let account = Account::new(&self.memory, &peer, &endpoint.qos);
+        let stand_in = StandIn(ProxyPublisher::new(node, endpoint.endpoint(), account, max_age)?);
+        if endpoint.qos.liveliness == Liveliness::Automatic {
+            self.leases.add(key.to_owned(), &endpoint.qos);
+        }
         if let Some(site) = site {
             let limits = ReceiveLimits { longest: self.options.link.quotas.message as u64, max_age };
             self.feeds.add((site, entity), FeedReceiver::new(stand_in, endpoint.qos, limits), counter, &self.exports);
@@ -237,8 +265,8 @@ impl Bridge {
     }
 
     /// Renews the liveliness leases that are due, and returns when the next one is due.
-    pub(super) fn renew_leases(&mut self) -> Option<Instant> {
-        self.leases.poll(|key| {
+    pub(super) fn renew_leases(&mut self) -> Option<Time> {
+        self.leases.poll(now(), |key, _| {
             match self.network.entities.get(key).filter(|_| !self.network.absent.contains_key(key)) {
                 Some(entity) if entity.site().is_some() => self.feeds.is_present(entity.id()),
                 Some(entity) => self.samples.is_present(&entity.topic, &entity.gid),
@@ -250,12 +278,12 @@ impl Bridge {
     fn hide(&mut self, key: &str, cause: RemovalCause) {
         let Some(entity) = self.network.entities.get_mut(key) else { return };
         let Some(_node) = entity.node.take() else { return };
-        self.leases.remove(key);
+        self.leases.remove(&key.to_owned());
         match (entity.kind(), entity.site()) {
             (Kind::Publisher, Some(_)) => self.feeds.remove(entity.id(), cause),
             (Kind::Publisher, None) => self.samples.remove(&entity.topic, &entity.gid, cause),
             (Kind::Subscription, _) => self.senders.remove(entity),
-            (Kind::Service, _) => self.calls.remove(&entity.topic, &entity.gid),
+            (Kind::Service, _) => self.calls.remove(now(), entity, cause),
             (Kind::Client, _) => self.requests.remove(&entity.gid),
             (Kind::Node, _) => {}
         }

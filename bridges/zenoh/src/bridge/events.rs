@@ -49,9 +49,10 @@ impl Bridge {
             Event::Frame(frame) => self.hear(frame),
             Event::Received(feed) => self.feeds.note(feed),
             Event::History { topic, place } => self.samples.fetch(&self.outbox.session, &topic, &place),
-            Event::Request(query) => self.requests.ask(query),
+            Event::NoRoom => self.samples.retry_soon(),
+            Event::Request(query) => self.requests.ask(now(), query),
             Event::Asked(key) => self.calls.note(key),
-            Event::Unanswered(request) => self.calls.repeat(request),
+            Event::QueryEnded { call, is_settled } => self.calls.end_query(now(), call, is_settled),
         }
     }
 
@@ -113,8 +114,7 @@ impl Bridge {
             return false;
         }
         if self.outbox.links.sum_behind(site, &self.network.of_site) >= self.options.link.quotas.entities {
-            let name = self.network.sites.name(site).unwrap_or_default();
-            self.outbox.links.rejections.exceed(&format!("{name} ({site:x})"), Excess::Entities);
+            self.outbox.links.rejections.exceed(&self.network.sites.describe(site), Excess::Entities);
             return false;
         }
         self.on_token_added(key);

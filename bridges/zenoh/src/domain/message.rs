@@ -1,11 +1,9 @@
 //! A message that came from the network, on its way into the domain.
 
+use shoal_bridge_core::endpoint::HEADER;
 use shoal_rmw::{Encapsulation, Error, Outgoing, Relayed, Result};
 use std::io::{Read, Seek, SeekFrom};
 use zenoh::bytes::ZBytes;
-
-/// The size of the encapsulation header.
-const HEADER: usize = size_of::<Encapsulation>();
 
 /// A serialized message with its header. It is copied once, into shared memory.
 pub(crate) struct Arrived<'a> {

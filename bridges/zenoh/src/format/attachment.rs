@@ -1,9 +1,7 @@
 //! The 33 bytes that `rmw_zenoh_cpp` attaches to each message, request and response.
 
+pub use shoal_bridge_core::endpoint::Gid;
 use zenoh::bytes::ZBytes;
-
-/// A GID as `rmw_zenoh_cpp` makes it.
-pub type Gid = [u8; 16];
 
 /// The sequence number, timestamp and sender of a message. A response repeats the number and the GID of its request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,7 +14,7 @@ pub struct Attachment {
     pub gid: Gid,
 }
 
-const LENGTH: usize = 33;
+pub(super) const LENGTH: usize = 33;
 
 impl Attachment {
     /// Encodes both numbers in little endian, followed by the length of the GID and the GID.

@@ -3,8 +3,7 @@
 use shoal_bridge_core::names::to_dds;
 use shoal_rmw::type_hash_text;
 
-/// Version and value of a type hash; version 0: there is none.
-pub type TypeHash = (u8, [u8; 32]);
+pub use shoal_bridge_core::endpoint::TypeHash;
 
 /// What ROS 2 Humble writes, which has no type hashes.
 const NO_HASH: &str = "TypeHashNotSupported";

@@ -13,8 +13,9 @@ use super::attachment::Gid;
 use super::frame::{Site, VERSION};
 use super::names::{hash_text, parse_hash, TypeHash};
 use super::profile;
+use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::names::{from_dds, to_dds};
-use shoal_rmw::{Kind, Qos, TypeInfo};
+use shoal_rmw::{Kind, Qos};
 use xxhash_rust::xxh3::xxh3_128;
 
 const SPACE: &str = "@ros2_lv";
@@ -67,9 +68,10 @@ pub struct EndpointToken {
 }
 
 impl EndpointToken {
-    /// The endpoint's type, in the form that `shoal_rmw` takes.
-    pub fn type_info(&self) -> TypeInfo {
-        TypeInfo { name: self.type_name.clone(), hash: self.type_hash, fixed_size: None, loanable_size: None }
+    /// The endpoint without its ID.
+    pub fn endpoint(&self) -> Endpoint {
+        let Self { kind, name, type_name, type_hash, qos, .. } = self.clone();
+        Endpoint { kind, name, type_name, type_hash, qos }
     }
 }
 

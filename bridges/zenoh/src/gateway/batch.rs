@@ -60,7 +60,8 @@ impl Batch {
         Self::of([&bytes[..], message])
     }
 
-    pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
+    /// Reads the next batch. Calls `on_progress` whenever a part of it has arrived, and more is to come.
+    pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), on_progress: impl Fn()) -> io::Result<Self> {
         let length = stream.read_u16_le().await?;
         let mut bytes = Vec::with_capacity(PREFIX + usize::from(length));
         bytes.extend(length.to_le_bytes());
@@ -68,6 +69,9 @@ impl Batch {
         while rest.limit() > 0 {
             if rest.read_buf(&mut bytes).await? == 0 {
                 return Err(ErrorKind::UnexpectedEof.into());
+            }
+            if rest.limit() > 0 {
+                on_progress();
             }
         }
         Ok(Self(bytes.into()))
@@ -81,6 +85,11 @@ impl Batch {
     /// The batch without its length prefix.
     pub(super) fn content(&self) -> &[u8] {
         &self.0[PREFIX..]
+    }
+
+    /// Works like [`content`](Self::content), in the form that Zenoh's decoders read.
+    pub(super) fn shared_content(&self) -> Option<ZSlice> {
+        self.0.subslice(PREFIX..)
     }
 
     pub(super) fn piece(&self, at: Range<usize>) -> Cow<'_, [u8]> {
@@ -98,7 +107,7 @@ impl Batch {
 
     /// Splits the batch into its transport messages. `None`: the bytes are not valid Zenoh.
     pub(super) fn parts(&self) -> Option<Vec<Part>> {
-        let (mut rest, mut parts) = (self.0.subslice(PREFIX..)?, Vec::new());
+        let (mut rest, mut parts) = (self.shared_content()?, Vec::new());
         while !rest.is_empty() {
             parts.push(match self.next(&mut rest, |bytes| Zenoh080::new().read(bytes).ok()) {
                 Some((header @ FrameHeader { reliability, .. }, at)) => {

@@ -9,8 +9,11 @@ use super::datagrams::{Datagrams, Port, Received};
 use super::failure::{because, closed, explain};
 use super::handshake::Handshake;
 use super::links::{Link, Links};
-use super::queue::{Packet, Queue};
+use super::pacer::Pacer;
+use super::pieces::mask_of;
+use super::queue::{Packet, Popped, Queue};
 use super::screen::{Filter, Screen};
+use super::unacknowledged;
 use parking_lot::Mutex;
 use shoal_bridge_core::options::{LinkOptions, Quotas};
 use shoal_bridge_core::rejections::Excess;
@@ -18,7 +21,8 @@ use shoal_bridge_core::rule::Direction;
 use std::convert::Infallible;
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::SocketAddr;
-use std::sync::atomic::Ordering;
+use std::os::fd::OwnedFd;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
@@ -56,6 +60,8 @@ pub(super) struct Peer {
     /// This side has opened the stream.
     pub(super) was_dialed: bool,
     pub(super) proof: Option<Proof>,
+    /// The TCP socket below the stream.
+    pub(super) socket: Option<OwnedFd>,
 }
 
 /// What TLS has established.
@@ -98,6 +104,8 @@ struct Connection<'a> {
     state: Mutex<State<'a>>,
     queue: Arc<Mutex<Queue>>,
     queued: Notify,
+    /// A part of a batch has arrived, and Zenoh has got nothing since.
+    is_receiving: AtomicBool,
     received: mpsc::Sender<Received>,
 }
 
@@ -119,6 +127,7 @@ pub(super) async fn run(
         end = connection.outward(from_zenoh, to_network) => end,
         end = connection.inward(from_network, &to_zenoh) => end,
         end = connection.datagrams(datagrams, &to_zenoh) => end,
+        end = connection.show_progress(&to_zenoh) => end,
         end = connection.watch() => end,
     };
     let outcome = connection.end(end);
@@ -147,7 +156,15 @@ impl<'a> Connection<'a> {
             has_declared,
             recount_at,
         };
-        Self { setup, begun, state: Mutex::new(state), queue: Arc::default(), queued: Notify::new(), received }
+        Self {
+            setup,
+            begun,
+            state: Mutex::new(state),
+            queue: Arc::default(),
+            queued: Notify::new(),
+            is_receiving: false.into(),
+            received,
+        }
     }
 
     fn end(&self, reason: io::Error) -> io::Result<()> {
@@ -159,10 +176,10 @@ impl<'a> Connection<'a> {
     }
 
     async fn outward(&self, zenoh: impl AsyncRead + Unpin, mut network: impl AsyncWrite + Unpin) -> End {
-        let has_closed = std::sync::atomic::AtomicBool::new(false);
+        let has_closed = AtomicBool::new(false);
         let take = async {
             let mut zenoh = BufReader::new(zenoh);
-            while let Ok(batch) = Batch::read(&mut zenoh).await {
+            while let Ok(batch) = Batch::read(&mut zenoh, || ()).await {
                 self.enqueue(&batch)?;
             }
             has_closed.store(true, Ordering::Relaxed);
@@ -171,8 +188,11 @@ impl<'a> Connection<'a> {
             Err(ErrorKind::TimedOut.into())
         };
         let send = async {
+            let mut pacer = Pacer::new(Instant::now());
             loop {
-                match &self.dequeue()[..] {
+                let (batches, has_bulk) = self.dequeue(&mut pacer);
+                match &batches[..] {
+                    [] if has_bulk => _ = timeout(pacer.pause(Instant::now()), self.queued.notified()).await,
                     [] if has_closed.load(Ordering::Relaxed) => return Err(because("Zenoh has closed it")),
                     [] => self.queued.notified().await,
                     batches => write_all(&mut network, batches).await?,
@@ -207,21 +227,31 @@ impl<'a> Connection<'a> {
         self.queued.notify_one();
     }
 
-    fn dequeue(&self) -> Vec<Batch> {
+    /// Takes the batches for one write. Also returns whether bulk (long messages) is left in the queue.
+    fn dequeue(&self, pacer: &mut Pacer) -> (Vec<Batch>, bool) {
         let full = |queue: &Queue| {
             let priorities = (0..Priority::NUM as u8).filter_map(|priority| Priority::try_from(priority).ok());
             priorities.filter(|priority| Links::is_full(queue.backlog(*priority))).count()
         };
         let (mut queue, mut batches, mut bytes) = (self.queue.lock(), Vec::new(), 0);
         let before = full(&queue);
-        while let Some(batch) = (bytes < WRITE && batches.len() < 64).then(|| queue.pop()).flatten() {
+        let now = Instant::now();
+        if queue.has_bulk() {
+            // Without the kernel's count, nothing holds bulk back.
+            pacer.observe(now, self.setup.peer.socket.as_ref().and_then(unacknowledged::bytes).unwrap_or(0));
+        }
+        let mut bulk = 0;
+        while bytes < WRITE && batches.len() < 64 {
+            let Some(Popped { batch, is_bulk }) = queue.pop(pacer.piece(bulk)) else { break };
             bytes += batch.bytes().len();
+            bulk += if is_bulk { batch.bytes().len() } else { 0 };
             batches.push(batch);
         }
+        pacer.note_write(now, bytes, bulk, queue.has_bulk());
         if full(&queue) < before {
             (self.setup.links.wake)();
         }
-        batches
+        (batches, queue.has_bulk())
     }
 
     async fn inward(
@@ -231,8 +261,30 @@ impl<'a> Connection<'a> {
     ) -> End {
         let mut network = BufReader::new(network);
         loop {
-            self.deliver(&Batch::read(&mut network).await?, zenoh).await?;
+            let batch = Batch::read(&mut network, || self.is_receiving.store(true, Ordering::Relaxed)).await?;
+            self.is_receiving.store(false, Ordering::Relaxed);
+            self.deliver(&batch, zenoh).await?;
         }
+    }
+
+    /// Sends Zenoh keep-alives while a batch is arriving. On a slow link one batch may take longer than the link timeout.
+    async fn show_progress(&self, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> End {
+        loop {
+            tokio::time::sleep(TICK).await;
+            if self.is_receiving.swap(false, Ordering::Relaxed) && self.note_progress() {
+                write_all(&mut *zenoh.lock().await, &[Batch::keep_alive()]).await?;
+            }
+        }
+    }
+
+    /// Returns whether the handshake is done.
+    fn note_progress(&self) -> bool {
+        let state = &mut *self.state.lock();
+        if state.has_declared.is_none() {
+            // The batch may have the peer's first declarations.
+            state.last_declared = Instant::now();
+        }
+        state.link.is_some()
     }
 
     async fn datagrams(
@@ -308,6 +360,7 @@ impl<'a> Connection<'a> {
         let (Some((session, _)), Setup { peer, links, port, .. }) = (state.handshake.remote, &self.setup) else {
             return;
         };
+        self.queue.lock().number_mask = state.handshake.resolution.and_then(mask_of);
         let link = Arc::new(Link {
             address: peer.endpoint.clone(),
             certificate: peer.proof.as_ref().and_then(|proof| proof.name.clone()),

@@ -6,7 +6,7 @@
 
 use super::links::{Links, Reservation};
 use shoal_bridge_core::rule::Direction;
-use zenoh_protocol::core::{WhatAmI, ZenohIdProto};
+use zenoh_protocol::core::{Bits, Field, WhatAmI, ZenohIdProto};
 use zenoh_protocol::transport::close::reason;
 use zenoh_protocol::transport::{InitAck, InitSyn, TransportBody};
 
@@ -21,6 +21,8 @@ pub(super) struct Handshake<'a> {
     /// The gateway itself has refused the connection.
     pub(super) is_refused: bool,
     pub(super) is_done: bool,
+    /// The size of the numbers of frames and fragments.
+    pub(super) resolution: Option<Bits>,
     reservation: Option<Reservation<'a>>,
 }
 
@@ -33,6 +35,9 @@ impl<'a> Handshake<'a> {
     /// mark the first fragment of a long message. Rules can be enforced only if Zenoh and the gateway agree where a
     /// message begins.
     pub(super) fn follow(&mut self, direction: Direction, step: TransportBody, links: &'a Links, has_rules: bool) {
+        if let TransportBody::InitAck(InitAck { resolution, .. }) = &step {
+            self.resolution = Some(resolution.get(Field::FrameSN));
+        }
         match step {
             TransportBody::InitSyn(InitSyn { zid, whatami, ext_patch, .. })
             | TransportBody::InitAck(InitAck { zid, whatami, ext_patch, .. })

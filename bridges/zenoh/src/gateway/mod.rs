@@ -6,6 +6,7 @@
 //! - `failure`: error messages for connections
 //! - `batch`: Zenoh's messages on the wire
 //! - `keys`, `screen`: quotas and rules for one link
+//! - `unacknowledged`, `pacer`, `pieces`: long messages go out in pieces, and only as fast as the link takes them
 //! - `queue`: what waits for one link
 //! - `datagrams`: short best-effort messages over UDP
 //! - `links`: what the rest of the bridge knows of the links
@@ -20,7 +21,10 @@ mod handshake;
 mod keys;
 pub(crate) mod links;
 mod local;
+mod pacer;
+mod pieces;
 mod queue;
 pub(crate) mod screen;
 pub(crate) mod sockets;
 mod tls;
+mod unacknowledged;

@@ -1,6 +1,8 @@
 //! The send queue of one link. It accepts every packet at once, and hands out higher priorities first.
 
 use super::batch::Batch;
+use super::pacer::WHOLE_BATCH;
+use super::pieces::Splitter;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 use zenoh_protocol::core::Priority;
@@ -9,8 +11,13 @@ use zenoh_protocol::core::Priority;
 /// dropped.
 const CONGESTED: Duration = Duration::from_millis(250);
 
-/// A waiting priority may send one packet after higher priorities have sent this many bytes, so it never starves.
-const TURN: usize = 512 << 10;
+/// A waiting priority may send one piece after higher priorities have sent this many, so it never starves.
+const TURN: usize = 8;
+
+/// The priority of services. Its packets are *bulk* if they have more than [`SHORT_CALL`] bytes, and so are all packets of
+/// lower priorities. Bulk goes out in pieces, and only as fast as the link takes it.
+const SERVICES: usize = Priority::Data as usize;
+const SHORT_CALL: usize = 1024;
 
 /// Whether a packet may be dropped on a congested link.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,11 +58,33 @@ impl Packet {
 #[derive(Default)]
 struct Line {
     packets: VecDeque<(Instant, Packet)>,
+    /// What is left of the last packet that was split.
+    pieces: VecDeque<Batch>,
+    splitter: Splitter,
     /// The bytes of the packets that belong to no feed.
     backlog: usize,
     /// The bytes that higher priorities have sent while this one waited.
     passed_by: usize,
     is_dropping: bool,
+}
+
+impl Line {
+    fn is_empty(&self) -> bool {
+        self.pieces.is_empty() && self.packets.is_empty()
+    }
+
+    /// Whether the next batch of this line, which has this priority, is bulk.
+    fn has_bulk(&self, priority: usize) -> bool {
+        let is_bulk =
+            |packet: &Packet| priority > SERVICES || priority == SERVICES && packet.batch.bytes().len() > SHORT_CALL;
+        !self.pieces.is_empty() || self.packets.front().is_some_and(|(_, packet)| is_bulk(packet))
+    }
+}
+
+/// The next batch for the network.
+pub(super) struct Popped {
+    pub(super) batch: Batch,
+    pub(super) is_bulk: bool,
 }
 
 #[derive(Default)]
@@ -64,6 +93,8 @@ pub(super) struct Queue {
     pub(super) bytes: usize,
     /// How many packets or long messages were dropped.
     pub(super) dropped: u64,
+    /// The mask of Zenoh's numbers on this link. `None`: packets cannot be split.
+    pub(super) number_mask: Option<u32>,
 }
 
 impl Queue {
@@ -82,22 +113,38 @@ impl Queue {
         }
     }
 
-    pub(super) fn pop(&mut self) -> Option<Batch> {
-        let first = self.lines.iter().position(|line| !line.packets.is_empty())?;
+    /// Whether any priority would send bulk next.
+    pub(super) fn has_bulk(&self) -> bool {
+        self.lines.iter().enumerate().any(|(priority, line)| line.has_bulk(priority))
+    }
+
+    /// Takes the next batch. `piece` is the size to which bulk is split. `None`: bulk has to wait.
+    pub(super) fn pop(&mut self, piece: Option<usize>) -> Option<Popped> {
+        let lines = self.lines.iter().enumerate();
+        let mut ready =
+            lines.filter(|(priority, line)| !line.is_empty() && (piece.is_some() || !line.has_bulk(*priority)));
+        let size = piece.unwrap_or(WHOLE_BATCH);
+        let (first, _) = ready.next()?;
         // A starved priority never overtakes control messages: those declare the keys to which later messages refer.
-        let starved = self.lines.iter().position(|line| line.passed_by >= TURN);
-        let chosen = starved.filter(|_| first != Priority::Control as usize).unwrap_or(first);
+        let starved = ready.find(|(_, line)| line.passed_by >= TURN * size && first != Priority::Control as usize);
+        let chosen = starved.map_or(first, |(priority, _)| priority);
         let line = &mut self.lines[chosen];
-        let (_, Packet { batch, is_feed, .. }) = line.packets.pop_front()?;
-        let bytes = batch.bytes().len();
-        self.bytes -= bytes;
-        line.backlog -= if is_feed { 0 } else { bytes };
+        let is_bulk = line.has_bulk(chosen);
+        if line.pieces.is_empty() {
+            let (_, Packet { batch, is_feed, .. }) = line.packets.pop_front()?;
+            self.bytes -= batch.bytes().len();
+            line.backlog -= if is_feed { 0 } else { batch.bytes().len() };
+            match self.number_mask.filter(|_| chosen >= SERVICES) {
+                Some(mask) => line.pieces.extend(line.splitter.split(batch, size, mask)),
+                None => line.pieces.push_back(batch),
+            }
+        }
+        let batch = line.pieces.pop_front()?;
         line.passed_by = 0;
-        self.lines[chosen + 1..]
-            .iter_mut()
-            .filter(|line| !line.packets.is_empty())
-            .for_each(|line| line.passed_by += bytes);
-        Some(batch)
+        for lower in self.lines[chosen + 1..].iter_mut().filter(|line| !line.is_empty()) {
+            lower.passed_by += batch.bytes().len();
+        }
+        Some(Popped { batch, is_bulk })
     }
 
     /// The bytes of a priority that wait, and belong to no feed.
@@ -115,7 +162,7 @@ mod tests {
     }
 
     fn drained(queue: &mut Queue) -> Vec<u8> {
-        std::iter::from_fn(|| queue.pop()).map(|batch| batch.content()[0]).collect()
+        std::iter::from_fn(|| queue.pop(Some(WHOLE_BATCH))).map(|next| next.batch.content()[0]).collect()
     }
 
     #[test]
@@ -127,6 +174,19 @@ mod tests {
         assert_eq!(queue.backlog(Priority::DataHigh), 600_020);
         assert_eq!(drained(&mut queue), [0, 4, 4, 4, 4, 4, 4, 4, 4, 4, 7, 4]);
         assert_eq!((queue.bytes, queue.backlog(Priority::DataHigh)), (0, 0));
+    }
+
+    #[test]
+    fn short_messages_and_calls_pass_while_bulk_waits() {
+        let (mut queue, now) = (Queue::default(), Instant::now());
+        for (priority, length) in
+            [(Priority::DataLow, 10), (Priority::Data, 10), (Priority::Data, 5000), (Priority::DataHigh, 10)]
+        {
+            queue.push(now, packet(priority, Loss::Never, priority as u8, length));
+        }
+        assert_eq!(Vec::from_iter(std::iter::from_fn(|| queue.pop(None)).map(|next| next.batch.content()[0])), [4, 5]);
+        assert!(queue.has_bulk());
+        assert_eq!(drained(&mut queue), [5, 6]);
     }
 
     #[test]

@@ -14,6 +14,7 @@ use socket2::SockRef;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
+use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -226,7 +227,8 @@ impl Shared {
     ) {
         let (shown, ip) = (Arc::new(Mutex::new(None)), address.ip().to_canonical());
         let text = format!("{}/{}", endpoint.protocol(), SocketAddr::new(ip, address.port()));
-        let peer = |proof| Peer { address, endpoint: text, was_dialed: false, proof };
+        let socket = stream.as_fd().try_clone_to_owned().ok();
+        let peer = |proof| Peer { address, endpoint: text, was_dialed: false, proof, socket };
         let outcome = async {
             self.tune(&stream)?;
             let Some(files) = self.options.tls.as_ref().filter(|_| endpoint.is_tls) else {
@@ -293,8 +295,14 @@ impl Shared {
         let mut own = stream.local_addr()?;
         own.set_port(0);
         let port = Port::bind(own).await;
-        let peer =
-            |proof| Peer { address, endpoint: format!("{}/{address}", endpoint.protocol()), was_dialed: true, proof };
+        let socket = stream.as_fd().try_clone_to_owned().ok();
+        let peer = |proof| Peer {
+            address,
+            endpoint: format!("{}/{address}", endpoint.protocol()),
+            was_dialed: true,
+            proof,
+            socket,
+        };
         let carry = async {
             let Some(files) = self.options.tls.as_ref().filter(|_| endpoint.is_tls) else {
                 return self.carry(stream, zenoh, peer(None), port.clone()).await;

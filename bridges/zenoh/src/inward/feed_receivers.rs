@@ -6,8 +6,6 @@
 
 use crate::domain::stand_in::{RemovalCause, StandIn};
 use crate::error::{link, Result};
-use crate::feed::ends::{Sink, Transmit};
-use crate::feed::receiver::FeedReceiver;
 use crate::format::frame::{Extension, Frame, FrameBody, Id, Site};
 use crate::link::outbox::Outbox;
 use crate::routes::entity::Entity;
@@ -17,6 +15,8 @@ use crate::routes::sites::Sites;
 use parking_lot::Mutex;
 use shoal_bridge_core::time::{now, Time};
 use shoal_bridge_core::traffic::Counter;
+use shoal_bridge_feed::ends::{Sink, Transmit};
+use shoal_bridge_feed::receiver::FeedReceiver;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use zenoh::pubsub::Subscriber;

@@ -2,8 +2,9 @@
 //!
 //! - `order`, `sample_receiver`, `sample_receivers`: topics from `rmw_zenoh_cpp`
 //! - `feed_receivers`: the streams of publishers that other bridges send
-//! - `requests`: requests to services of the domain
+//! - `executed`, `requests`: requests to services of the domain, each at most once
 
+mod executed;
 pub(crate) mod feed_receivers;
 mod order;
 pub(crate) mod requests;

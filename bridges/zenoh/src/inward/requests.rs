@@ -1,93 +1,92 @@
-//! Forwards the requests of remote clients to local services. Each remote client has a *stand-in*: a local client that
+//! Forwards the requests of remote clients to local services. Each remote client has a *proxy*: a local client that
 //! represents it.
 
+use super::executed::{Answer, Executed, Verdict};
 use crate::domain::message::Arrived;
 use crate::error::Result;
 use crate::format::attachment::{Attachment, Gid};
+use crate::format::call::{CallHeader, ALREADY_ANSWERED};
 use crate::format::token::EndpointToken;
 use crate::routes::inbox::{Event, Inbox};
-use shoal_rmw::{Client, Node, Waitable};
-use std::collections::{HashMap, HashSet, VecDeque};
+use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient, Response};
+use shoal_bridge_core::time::Time;
+use shoal_rmw::{Context, Node, Waitable};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use zenoh::query::{Query, Queryable};
 use zenoh::sample::Locality;
 use zenoh::{Session, Wait};
 
-/// At most this many requests are kept while the Zenoh liveliness token that announces their client has not arrived.
-const EARLY: usize = 256;
-
-/// A request waits at most this long for the token of its client.
-const LONGEST_EARLY: Duration = Duration::from_secs(10);
-
-/// How many unanswered requests are kept of one client. The oldest is given up first.
-const UNANSWERED: usize = 4096;
-
-/// A remote client and its stand-in.
-struct Remote {
-    key: String,
-    client: Arc<Client>,
-    /// The unanswered requests, each with the sequence number that the stand-in has given it.
-    unanswered: VecDeque<(i64, Query, Attachment)>,
+/// A request that a local service has not answered yet.
+struct Pending {
+    header: CallHeader,
+    /// The last query that has brought the request. The earlier ones have ended with their links.
+    query: Query,
 }
 
-impl Remote {
-    fn ask(&mut self, query: Query, attachment: Attachment) {
-        let Some(request) = query.payload().and_then(|payload| Arrived::new(payload, None)) else { return };
-        match self.client.send(&request) {
-            Ok(sequence) => {
-                if self.unanswered.len() == UNANSWERED {
-                    self.unanswered.pop_front();
-                }
-                self.unanswered.push_back((sequence, query, attachment));
-            }
-            Err(reason) => log::warn!("a request to {:?} is lost: {reason}", self.key),
-        }
-    }
+/// A remote client and its proxy.
+struct Remote {
+    key: String,
+    proxy: ProxyClient<Pending>,
+}
 
-    fn answer(&mut self) {
-        loop {
-            let mut response = Vec::new();
-            let info = match self.client.take_serialized(&mut response) {
-                Ok(Some(info)) => info,
-                Ok(None) => break,
-                Err(reason) => {
-                    log::warn!("cannot read a response of {:?}: {reason}", self.key);
-                    break;
-                }
-            };
-            let asked = self.unanswered.iter().position(|(sequence, ..)| *sequence == info.sequence);
-            let Some((_, query, attachment)) = asked.and_then(|at| self.unanswered.remove(at)) else { continue };
-            let attachment = Attachment { source_timestamp: info.source_timestamp, ..attachment };
-            if let Err(reason) = query.reply(&self.key, response).attachment(attachment.to_bytes()).wait() {
-                log::warn!("a response of {:?} is lost: {reason}", self.key);
-            }
-        }
+fn reply(Pending { header, query }: &Pending, Answer { payload, source_timestamp }: Answer) {
+    let attachment = Attachment { source_timestamp, ..header.attachment };
+    if let Err(reason) = query.reply(query.key_expr(), payload).attachment(attachment.to_bytes()).wait() {
+        log::warn!("a response of {:?} is lost: {reason}", query.key_expr().as_str());
+    }
+}
+
+/// Tells the caller's bridge why no response will come, so that it does not repeat the request. For other callers it is
+/// enough that the query ends.
+fn refuse(Pending { header, query }: Pending, reason: &str) {
+    if header.oldest_open.is_some() {
+        // If this fails, the request comes again.
+        let _ = query.reply_err(reason).wait();
     }
 }
 
 /// The local services that are offered to the network, and the remote clients.
-#[derive(Default)]
 pub(crate) struct Requests {
     /// The queryable of each local service, by Zenoh key.
     services: HashMap<String, Queryable<()>>,
     clients: HashMap<Gid, Remote>,
-    /// The clients that another bridge of this domain represents with a stand-in. That bridge receives their requests,
-    /// too.
+    /// The clients that another bridge of this domain represents. That bridge receives their requests, too.
     elsewhere: HashSet<Gid>,
     /// Requests that came before the token of their client.
-    early: VecDeque<(Instant, Query, Attachment)>,
+    early: EarlyRequests<Pending>,
+    executed: Executed,
+    /// The responses that were taken, and are not sent yet.
+    responses: Vec<(Pending, Answer)>,
 }
 
 impl Requests {
+    /// `longest_outage` is how long the bridges wait for a link.
+    pub(crate) fn new(context: Arc<Context>, now: Time, longest_outage: Duration) -> Self {
+        Self {
+            services: HashMap::new(),
+            clients: HashMap::new(),
+            elsewhere: HashSet::new(),
+            early: EarlyRequests::default(),
+            // The other bridge may wait longer than this one.
+            executed: Executed::new(context, now, longest_outage.saturating_mul(2)),
+            responses: Vec::new(),
+        }
+    }
+
     /// Listens for requests to exactly these services.
-    pub(crate) fn follow(&mut self, session: &Session, served: &HashSet<String>, inbox: &Inbox) {
-        self.services.retain(|key, _| served.contains(key));
-        for client in self.clients.values_mut().filter(|it| !it.unanswered.is_empty() && !served.contains(&it.key)) {
-            // The service may have responded just before it left. Dropping the other queries tells the remote client at
-            // once that no response will come.
-            client.answer();
-            client.unanswered.clear();
+    pub(crate) fn follow(&mut self, now: Time, session: &Session, served: &HashSet<String>, inbox: &Inbox) {
+        if self.services.keys().any(|key| !served.contains(key)) {
+            // A service may have responded just before it left.
+            self.take_responses(now);
+            self.send_responses();
+            self.services.retain(|key, _| served.contains(key));
+        }
+        for remote in self.clients.values_mut().filter(|it| it.proxy.is_waiting() && !served.contains(&it.key)) {
+            for pending in remote.proxy.give_up() {
+                refuse(pending, "the service has left");
+            }
         }
         for key in served {
             if !self.services.contains_key(key) {
@@ -106,12 +105,12 @@ impl Requests {
         }
     }
 
-    /// Creates the stand-in of a remote client.
+    /// Creates the proxy of a remote client.
     pub(crate) fn add(&mut self, key: &str, gid: Gid, node: &Arc<Node>, endpoint: &EndpointToken) -> Result<()> {
-        let client = Client::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
-        self.clients.insert(gid, Remote { key: key.to_owned(), client, unanswered: VecDeque::new() });
+        let proxy = ProxyClient::new(node, &endpoint.endpoint())?;
+        self.clients.insert(gid, Remote { key: key.to_owned(), proxy });
         self.elsewhere.remove(&gid);
-        self.ask_again();
+        self.forward_early();
         Ok(())
     }
 
@@ -120,54 +119,98 @@ impl Requests {
         self.elsewhere.remove(gid);
     }
 
+    /// Records that a client was destroyed, and so will repeat no request.
+    pub(crate) fn note_left(&mut self, now: Time, gid: &Gid) {
+        self.executed.note_left(now, gid);
+    }
+
     /// Records that another bridge of this domain serves this client. This bridge drops the client's requests without a
     /// response.
     pub(crate) fn leave(&mut self, gid: Gid) {
         if self.elsewhere.insert(gid) {
-            self.ask_again();
+            self.executed.hand_over(&gid);
+            self.forward_early();
         }
     }
 
-    fn ask_again(&mut self) {
-        let early = std::mem::take(&mut self.early);
-        early.into_iter().for_each(|(at, query, attachment)| self.ask_as(at, query, attachment));
+    fn forward_early(&mut self) {
+        for (arrived, request) in self.early.take() {
+            self.forward(arrived, request);
+        }
     }
 
     /// Forwards a request to the local service.
-    pub(crate) fn ask(&mut self, query: Query) {
-        match Attachment::of(query.attachment()) {
-            Some(attachment) => self.ask_as(Instant::now(), query, attachment),
+    pub(crate) fn ask(&mut self, now: Time, query: Query) {
+        match CallHeader::of(&query) {
+            Some(header) => self.forward(now, Pending { header, query }),
             None => log::debug!("a request to {} says nothing of its client", query.key_expr()),
         }
+        self.early.expire(now);
     }
 
-    fn ask_as(&mut self, at: Instant, query: Query, attachment: Attachment) {
-        match self.clients.get_mut(&attachment.gid) {
-            Some(client) if *query.key_expr().as_str() == client.key => client.ask(query, attachment),
-            // Drop a query whose key is not that of its client's service. The access rules have checked only the
-            // query's key, so it must not reach another service.
-            Some(_) => {}
-            None if self.elsewhere.contains(&attachment.gid) => {}
-            None => {
-                if self.early.len() == EARLY {
-                    self.early.pop_front();
-                }
-                self.early.push_back((at, query, attachment));
+    fn forward(&mut self, arrived: Time, request: Pending) {
+        let header = request.header;
+        let Some(Remote { key, proxy }) = self.clients.get_mut(&header.attachment.gid) else {
+            if !self.elsewhere.contains(&header.attachment.gid) {
+                self.early.push(arrived, request);
             }
+            return;
+        };
+        // Drop a query whose key is not that of its client's service. The access rules have checked only the query's key,
+        // so it must not reach another service.
+        if request.query.key_expr().as_str() != key {
+            return;
+        }
+        match self.executed.judge(arrived, &header) {
+            Verdict::Execute => {
+                let Some(payload) = request.query.payload().cloned() else { return };
+                let Some(message) = Arrived::new(&payload, None) else { return };
+                self.executed.record(&header);
+                if proxy.send(&message, request).is_err() {
+                    // The query ends without a reply, so the caller's bridge repeats the request.
+                    self.executed.withdraw(&header);
+                }
+            }
+            Verdict::Executed => {
+                let is_same = |it: &&mut Pending| it.header.attachment.sequence == header.attachment.sequence;
+                match proxy.unanswered().find(is_same) {
+                    Some(pending) => *pending = request,
+                    None => refuse(request, "it may have been executed, but the bridge there has lost the response"),
+                }
+            }
+            Verdict::Answered(answer) => reply(&request, answer),
+            Verdict::Closed => refuse(request, ALREADY_ANSWERED),
         }
     }
 
-    /// Forwards the responses of local services to the network.
-    pub(crate) fn answer(&mut self) {
-        self.clients.values_mut().filter(|remote| !remote.unanswered.is_empty()).for_each(Remote::answer);
-        self.early.retain(|(at, ..)| at.elapsed() < LONGEST_EARLY);
+    /// Takes the responses of local services. Returns whether any wait for [`send_responses`](Self::send_responses).
+    pub(crate) fn take_responses(&mut self, now: Time) -> bool {
+        for remote in self.clients.values_mut().filter(|remote| remote.proxy.is_waiting()) {
+            while let Some(Response { reply, bytes, source_timestamp }) = remote.proxy.take_response() {
+                let answer = Answer { payload: bytes.into(), source_timestamp };
+                self.executed.keep(now, &reply.header, &answer);
+                self.responses.push((reply, answer));
+            }
+        }
+        !self.responses.is_empty()
     }
 
-    /// The stand-in clients that wait for a response. A response wakes the main loop.
+    /// Forwards the responses that were taken.
+    pub(crate) fn send_responses(&mut self) {
+        for (pending, answer) in self.responses.drain(..) {
+            reply(&pending, answer);
+        }
+    }
+
+    /// Drops what has been kept for long enough.
+    pub(crate) fn tidy(&mut self, now: Time) {
+        self.early.expire(now);
+        self.executed.tidy(now);
+    }
+
+    /// The proxies that wait for a response. A response wakes the main loop.
     pub(crate) fn waitables(&self) -> impl Iterator<Item = Waitable<'_>> {
-        self.clients
-            .values()
-            .filter(|remote| !remote.unanswered.is_empty())
-            .map(|remote| Waitable::Client(&remote.client))
+        let waiting = self.clients.values().filter(|remote| remote.proxy.is_waiting());
+        waiting.map(|remote| Waitable::Client(remote.proxy.client()))
     }
 }

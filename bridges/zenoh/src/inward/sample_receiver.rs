@@ -4,9 +4,8 @@
 //! Zenoh's threads publish into the domain themselves, so no message waits for the loop of the bridge.
 
 use super::order::{Next, Order};
+use crate::domain::message::Arrived;
 use crate::domain::stand_in::StandIn;
-use crate::feed::cursor;
-use crate::feed::ends::Sink;
 use crate::format::attachment::{Attachment, Gid};
 use crate::format::history;
 use crate::format::names::buffer_key;
@@ -14,8 +13,9 @@ use crate::link::ask::ask;
 use crate::link::clocks::warn_of_skew;
 use crate::routes::inbox::{Event, Inbox};
 use parking_lot::{Mutex, MutexGuard};
+use shoal_bridge_core::memory;
 use shoal_bridge_core::time::{now, wall};
-use shoal_bridge_core::traffic::{Counter, Traffic};
+use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_core::transit::Transit;
 use shoal_rmw::Relayed;
 use std::collections::{HashMap, VecDeque};
@@ -75,9 +75,11 @@ impl RemotePublisher {
         self.place = self.place.take().or_else(|| place_of(key, message));
     }
 
-    fn publish(&mut self, next: Vec<Next<Message>>) {
+    fn publish(&mut self, next: Vec<Next<Message>>, inbox: &Inbox) {
         let Target { stand_in, counter, max_age, is_strict } = &mut self.target;
-        counter.add(Traffic::dropped(self.order.take_missing()));
+        let StandIn(proxy) = &mut *stand_in.lock();
+        let was_waiting = proxy.has_waiting();
+        counter.add(proxy.count_lost(self.order.take_missing()));
         for Next { sequence, is_history, message: Message { source_timestamp, payload } } in next {
             let relayed = Relayed { origin: self.origin, sequence: sequence as u32, is_history, source_timestamp };
             let is_late = |max_age| match (is_history, *is_strict) {
@@ -85,9 +87,14 @@ impl RemotePublisher {
                 (false, true) => self.transit.may_be_too_late(now(), wall(), source_timestamp, max_age),
                 (false, false) => self.transit.is_too_late(now(), source_timestamp, max_age),
             };
-            let has_crossed =
-                !max_age.is_some_and(is_late) && stand_in.lock().publish(&payload, 0..payload.len(), relayed).is_ok();
-            counter.add(if has_crossed { Traffic::message(payload.len()) } else { Traffic::dropped(1) });
+            let is_late = max_age.is_some_and(is_late);
+            counter.add(match Arrived::new(&payload, Some(relayed)) {
+                Some(message) if !is_late => proxy.publish_or_keep(now(), &message),
+                _ => proxy.count_lost(1),
+            });
+        }
+        if proxy.has_waiting() && !was_waiting {
+            inbox.send(Event::NoRoom);
         }
     }
 }
@@ -157,7 +164,7 @@ impl SampleReceiver {
 
     /// From now on the messages of this publisher go to the domain.
     pub(super) fn add(&mut self, session: &Session, gid: Gid, target: &Target) {
-        let (latched, key) = (cursor::history(&target.stand_in.lock().endpoint.qos) as usize, &self.shared.key);
+        let (latched, key) = (memory::history(&target.stand_in.lock().0.endpoint().qos) as usize, &self.shared.key);
         if latched > 0 && self.sources.is_none() {
             let sources = self.watch_sources(session);
             self.sources =
@@ -248,7 +255,7 @@ impl Shared {
         let Some(stream) = state.streams.get_mut(&gid) else { return };
         stream.note_place(&self.key, &message);
         let next = stream.order.live(sequence, Message { source_timestamp, payload: message.payload().clone() });
-        stream.publish(next);
+        stream.publish(next, &self.inbox);
     }
 
     /// Handles the answers to a request for history. There may be none.
@@ -268,7 +275,7 @@ impl Shared {
         if state.asking == 0 {
             for stream in state.streams.values_mut() {
                 let next = stream.order.release();
-                stream.publish(next);
+                stream.publish(next, &self.inbox);
             }
         }
     }

@@ -2,14 +2,18 @@
 
 use super::sample_receiver::{SampleReceiver, Target};
 use crate::domain::stand_in::RemovalCause;
-use crate::feed::ends::Sink;
 use crate::format::attachment::Gid;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::Inbox;
+use shoal_bridge_core::time::Time;
+use shoal_bridge_feed::ends::Sink;
 use shoal_rmw::Durability;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use zenoh::Session;
+
+/// How often the bridge tries to publish a message that has found no room.
+const RETRY: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
 struct Topic {
@@ -18,19 +22,23 @@ struct Topic {
     receiver: Option<SampleReceiver>,
 }
 
-/// The topics, by Zenoh key.
 #[derive(Default)]
-pub(crate) struct SampleReceivers(HashMap<String, Topic>);
+pub(crate) struct SampleReceivers {
+    /// By Zenoh key.
+    topics: HashMap<String, Topic>,
+    /// When to try again to publish the messages that wait for room.
+    retry_at: Option<Time>,
+}
 
 impl SampleReceivers {
     pub(crate) fn add(&mut self, session: &Session, key: &str, gid: Gid, target: Target) {
-        let topic = self.0.entry(key.to_owned()).or_default();
+        let topic = self.topics.entry(key.to_owned()).or_default();
         topic.receiver.iter_mut().for_each(|receiver| receiver.add(session, gid, &target));
         topic.publishers.insert(gid, target);
     }
 
     pub(crate) fn remove(&mut self, key: &str, gid: &Gid, cause: RemovalCause) {
-        let Some(topic) = self.0.get_mut(key) else { return };
+        let Some(topic) = self.topics.get_mut(key) else { return };
         topic.receiver.iter().for_each(|receiver| receiver.remove(gid));
         if let (Some(target), RemovalCause::CutOff) = (topic.publishers.remove(gid), cause) {
             target.stand_in.lock().break_off();
@@ -39,7 +47,7 @@ impl SampleReceivers {
 
     /// Renews the liveliness of a publisher whose Zenoh liveliness token is still present.
     pub(crate) fn is_present(&mut self, key: &str, gid: &Gid) {
-        if let Some(target) = self.0.get_mut(key).and_then(|topic| topic.publishers.get_mut(gid)) {
+        if let Some(target) = self.topics.get_mut(key).and_then(|topic| topic.publishers.get_mut(gid)) {
             target.stand_in.lock().was_alive(Duration::ZERO);
         }
     }
@@ -50,9 +58,9 @@ impl SampleReceivers {
     /// `rmw_zenoh_cpp` would arrive, as duplicates.
     pub(crate) fn follow(&mut self, session: &Session, exports: &Exports, fed: &HashSet<String>, inbox: &Inbox) {
         for key in exports.read.keys() {
-            self.0.entry(key.clone()).or_default();
+            self.topics.entry(key.clone()).or_default();
         }
-        self.0.retain(|key, topic| {
+        self.topics.retain(|key, topic| {
             let is_wanted = exports.read.contains_key(key) && (!topic.publishers.is_empty() || !fed.contains(key));
             match (is_wanted, topic.receiver.is_some()) {
                 (true, false) => topic.open(session, key, inbox),
@@ -63,9 +71,28 @@ impl SampleReceivers {
         });
     }
 
+    /// Records that a message waits for room.
+    pub(crate) fn retry_soon(&mut self) {
+        self.retry_at.get_or_insert_default();
+    }
+
+    /// Publishes the messages that wait for room, and returns the time at which to call again.
+    pub(crate) fn retry(&mut self, now: Time) -> Option<Time> {
+        if self.retry_at.take_if(|at| *at <= now).is_some() {
+            for target in self.topics.values().flat_map(|topic| topic.publishers.values()) {
+                let proxy = &mut target.stand_in.lock().0;
+                target.counter.add(proxy.retry(now));
+                if proxy.has_waiting() {
+                    self.retry_at = Some(now + RETRY);
+                }
+            }
+        }
+        self.retry_at
+    }
+
     /// Requests the history of a topic under the key `place`.
     pub(crate) fn fetch(&self, session: &Session, key: &str, place: &str) {
-        if let Some(receiver) = self.0.get(key).and_then(|topic| topic.receiver.as_ref()) {
+        if let Some(receiver) = self.topics.get(key).and_then(|topic| topic.receiver.as_ref()) {
             receiver.fetch(session, place);
         }
     }
@@ -87,7 +114,7 @@ impl Topic {
         self.receiver = None;
         let stand_ins = self.publishers.values().map(|target| target.stand_in.lock());
         stand_ins
-            .filter(|stand_in| stand_in.endpoint.qos.durability == Durability::TransientLocal)
+            .filter(|stand_in| stand_in.0.endpoint().qos.durability == Durability::TransientLocal)
             .for_each(|mut stand_in| stand_in.renew());
     }
 }

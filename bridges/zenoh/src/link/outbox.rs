@@ -1,10 +1,10 @@
 //! Hands frames (the protocol messages between two bridges) to Zenoh. That never waits for a link, because the gateway,
 //! which owns the connections, queues what a link cannot take.
 
-use crate::feed::ends::{Lane, Transmit};
 use crate::format::frame::{self, Frame, FrameBody, Id, Site};
 use crate::gateway::links::Links;
 use shoal_bridge_core::policy::{self, Policy};
+use shoal_bridge_feed::ends::{Lane, Transmit};
 use std::sync::Arc;
 use zenoh::qos::{CongestionControl, Priority, Reliability};
 use zenoh::sample::Locality;

@@ -1,80 +1,189 @@
-//! Forwards the requests of local clients to remote services. Each remote service has a *stand-in*: a local service
-//! that represents it.
+//! Forwards the requests of local clients to remote services, and sends them again until they are answered. Each remote
+//! service has a *proxy*: a local service that represents it.
 
-use crate::domain::message::Arrived;
+use super::checkpoint::{self, group_id, inherit, timestamp, Checkpoints, Progress};
+use super::query;
+use crate::domain::stand_in::RemovalCause;
 use crate::error::Result;
 use crate::format::attachment::{Attachment, Gid};
-use crate::format::token::EndpointToken;
+use crate::format::call::{CallHeader, GET_RESULT, LONGEST_CALL};
 use crate::link::callers::Callers;
-use crate::link::outbox::Outbox;
+use crate::routes::entity::Entity;
 use crate::routes::exports::Exports;
-use crate::routes::inbox::{Event, Inbox, Request};
-use shoal_rmw::{Node, Service, ServiceInfo};
-use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
-use std::thread::ThreadId;
-use std::time::{Duration, Instant};
-use zenoh::query::{ConsolidationMode, QueryTarget, Reply};
-use zenoh::sample::{Locality, SourceInfo};
-use zenoh::{Session, Wait};
+use crate::routes::inbox::{Event, Inbox};
+use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::local::services::{Attempt, Call, CallId, ProxyServices};
+use shoal_bridge_core::time::{least, Time};
+use shoal_rmw::{Context, Detail, Node};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
 
-/// How long a service may take to answer.
-const LONGEST: Duration = Duration::from_secs(600);
+/// How often the bridge tries to send a request that has no route. After a query has ended without a reply, the pause
+/// starts at zero and grows by this time.
+const PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// After this time the result of an action is asked for again.
-const RESULT: Duration = Duration::from_secs(6 * 3600);
+/// A request is given up when so many queries have ended without a reply although its service was reachable. A long one
+/// is given up sooner, because it may exceed a quota of the other side.
+const MAX_FAILURES: u32 = 30;
+const MAX_FAILURES_OF_LONG: u32 = 3;
+const LONG_REQUEST: usize = 64 << 10;
 
-/// This text in a key identifies the service that returns the result of an action.
-const GET_RESULT: &str = "/_action/get_result/";
+/// The checkpoint is written this long after a call was opened. Most calls are closed again by then.
+const SAVE_DELAY: Duration = Duration::from_millis(20);
 
-/// The pause before requests are sent again: the first value while any request is younger than [`NO_ROUTE`], and the
-/// second value otherwise.
-const AGAIN: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(1)];
+#[derive(Clone, Copy, PartialEq)]
+struct RemoteService {
+    gid: Gid,
+    /// The service is behind a bridge, which recognizes a repeated request.
+    has_bridge: bool,
+}
 
-/// Zenoh computes its routes shortly after a router has connected. A request that finds no route is retried for this
-/// long.
-const NO_ROUTE: Duration = Duration::from_secs(5);
+impl RemoteService {
+    fn of(entity: &Entity) -> Self {
+        Self { gid: entity.gid, has_bridge: entity.site().is_some() }
+    }
+}
 
-/// The services on the network.
+/// The queries of a call that have ended without a reply.
 #[derive(Default)]
+struct Failures {
+    count: u32,
+    /// When to send the request again. `None`: that has been arranged.
+    retry_at: Option<Time>,
+}
+
+/// The services on the network, and the open calls.
 pub(crate) struct Calls {
-    /// The stand-in services, by Zenoh key and then by GID, because several remote services may have the same key.
-    services: HashMap<String, BTreeMap<Gid, Arc<Service>>>,
-    /// The keys of the services with pending requests.
+    context: Arc<Context>,
+    /// Grouped by Zenoh key.
+    services: ProxyServices<RemoteService>,
+    /// The services that the network no longer announces. They may return when their link is up again.
+    absent: HashSet<Gid>,
+    /// The keys of the services with requests that are not taken yet.
     asked: HashSet<String>,
-    /// Requests that were taken and not sent yet. A request stays here until the bridge has read the graph and
-    /// announced its client, because a remote bridge drops the requests of unknown clients.
-    early: Vec<Request>,
-    /// Requests that have to be sent again. `again` is the time for that.
-    unanswered: Vec<Request>,
-    again: Option<Instant>,
+    failures: HashMap<CallId, Failures>,
+    /// When to try to send the calls that wait.
+    send_at: Option<Time>,
+    progress: Progress,
+    save_at: Option<Time>,
+    inherited: Checkpoints,
+    /// How long the calls of an earlier bridge wait for their services.
+    patience: Duration,
+}
+
+fn is_result(call: &Call) -> bool {
+    call.group.contains(GET_RESULT)
+}
+
+fn give_up(call: &Call, reason: &str) -> Attempt {
+    log::warn!("a request to {:?} gets no response: {reason}", call.group);
+    Attempt::GivenUp
 }
 
 impl Calls {
-    /// Creates the stand-in of a remote service.
+    pub(crate) fn new(context: Arc<Context>, patience: Duration) -> Self {
+        Self {
+            context,
+            services: ProxyServices::default(),
+            absent: HashSet::new(),
+            asked: HashSet::new(),
+            failures: HashMap::new(),
+            send_at: None,
+            progress: Progress::default(),
+            save_at: None,
+            inherited: Checkpoints::default(),
+            patience,
+        }
+    }
+
+    /// Reads the checkpoints of bridges that are no longer in the graph. A client waits for the result of an action
+    /// without limit, so those calls are opened at once.
+    pub(crate) fn inherit(&mut self, now: Time, entries: &[Detail]) {
+        self.inherited.find(&self.context, now, &entries.iter().map(|entry| entry.ctx_id).collect());
+        for call in self.inherited.take_calls(is_result) {
+            self.reopen(now, call);
+        }
+        self.expire_inherited(now);
+    }
+
+    fn expire_inherited(&mut self, now: Time) {
+        for call in self.inherited.expire(&self.context, now - self.patience) {
+            give_up(&call, "the bridge has restarted, and has not reached the service again within --patience");
+        }
+    }
+
+    fn reopen(&mut self, now: Time, call: Call) {
+        if call.request.is_empty() {
+            give_up(&call, "the bridge has restarted, and the request was too long to be kept for that");
+            return;
+        }
+        self.services.reopen(call);
+        self.send_at = Some(now);
+        self.save_at.get_or_insert(now + SAVE_DELAY);
+    }
+
+    /// Creates the proxy of a remote service.
     pub(crate) fn add(
         &mut self,
-        key: &str,
-        gid: Gid,
+        now: Time,
+        entity: &Entity,
         node: &Arc<Node>,
-        endpoint: &EndpointToken,
+        endpoint: &Endpoint,
         inbox: &Inbox,
     ) -> Result<()> {
-        let service = Service::new(node, &endpoint.name, endpoint.type_info(), endpoint.qos)?;
-        let asked = key.to_owned();
-        service.on_new_request(inbox.callback(move || Event::Asked(asked.clone())))?;
-        self.take(key);
-        self.services.entry(key.to_owned()).or_default().insert(gid, service);
+        let (key, id) = (entity.topic.clone(), RemoteService::of(entity));
+        let on_request = inbox.callback(move || Event::Asked(key.clone()));
+        let (key, created) = (&*entity.topic, timestamp());
+        self.save_at.get_or_insert(now + SAVE_DELAY);
+        let is_first = self.services.forwarder(key).is_none();
+        let Some((since, taken)) = self.inherited.take_group(key).filter(|_| is_first) else {
+            self.services.add(key, id, node, endpoint, on_request)?;
+            self.progress.offered.entry(group_id(key)).or_insert(created);
+            return Ok(());
+        };
+        let mut calls = self.services.resume(now, key, id, node, endpoint, on_request)?;
+        for (client, sequence) in calls.iter().map(Call::id) {
+            self.progress.taken.insert(client, sequence);
+        }
+        calls.retain(|Call { info, .. }| {
+            info.source_timestamp >= since && taken.get(&info.client).is_none_or(|last| info.sequence > *last)
+        });
+        let calls =
+            calls.into_iter().map(|call| if call.info.source_timestamp < created { inherit(now, call) } else { call });
+        for call in self.inherited.take_calls(|call| *call.group == *key).into_iter().chain(calls) {
+            self.reopen(now, call);
+        }
+        self.progress.offered.insert(group_id(key), since);
         Ok(())
     }
 
-    pub(crate) fn remove(&mut self, key: &str, gid: &Gid) {
-        self.take(key);
-        let Some(services) = self.services.get_mut(key) else { return };
-        services.remove(gid);
-        if services.is_empty() {
-            self.services.remove(key);
+    /// Removes the proxy of a remote service.
+    pub(crate) fn remove(&mut self, now: Time, entity: &Entity, cause: RemovalCause) {
+        self.absent.remove(&entity.gid);
+        self.take_of(now, &entity.topic);
+        for call in self.services.remove(now, &entity.topic, &RemoteService::of(entity)) {
+            if is_result(&call) || cause == RemovalCause::Replaced && call.first_sent.is_none() {
+                self.reopen(now, call);
+            } else if cause == RemovalCause::CutOff {
+                give_up(&call, "its link has not come back within --patience");
+            } else if call.first_sent.is_none() {
+                give_up(&call, "the service has left");
+            }
+        }
+        if self.services.forwarder(&entity.topic).is_none() {
+            self.progress.offered.remove(&group_id(&entity.topic));
+            self.save_at.get_or_insert(now + SAVE_DELAY);
+        }
+    }
+
+    /// Records whether the Zenoh liveliness token of a service is absent. Requests wait while it is.
+    pub(crate) fn note_absence(&mut self, gid: Gid, is_absent: bool) {
+        if is_absent {
+            self.absent.insert(gid);
+        } else {
+            self.absent.remove(&gid);
         }
     }
 
@@ -83,160 +192,110 @@ impl Calls {
         self.asked.insert(key);
     }
 
-    pub(crate) fn repeat(&mut self, request: Request) {
-        self.unanswered.push(Request { is_repeated: true, ..request });
+    /// Closes a call whose query has ended, or arranges that its request is sent again.
+    pub(crate) fn end_query(&mut self, now: Time, call: CallId, is_settled: bool) {
+        if is_settled {
+            self.services.close(call);
+            self.failures.remove(&call);
+        } else {
+            let failures = self.failures.entry(call).or_default();
+            failures.retry_at = Some(now + LONGEST_PAUSE.min(PAUSE * failures.count));
+            failures.count = failures.count.saturating_add(1);
+        }
     }
 
-    /// Whether any request waits until the bridge has read the graph again.
-    pub(crate) fn are_early(&self) -> bool {
-        !self.early.is_empty()
+    fn take_of(&mut self, now: Time, key: &str) {
+        for (client, sequence) in self.services.take_requests(now, key) {
+            self.progress.taken.insert(client, sequence);
+            self.send_at = Some(now);
+            self.save_at.get_or_insert(now + SAVE_DELAY);
+        }
     }
 
-    /// Forwards the pending requests, and returns the time at which to call again.
-    pub(crate) fn forward(
-        &mut self,
-        (outbox, callers): (&Outbox, &mut Callers),
-        exports: &Exports,
-        inbox: &Inbox,
-    ) -> Option<Instant> {
-        if self.asked.is_empty() && self.early.is_empty() && self.unanswered.is_empty() || !outbox.has_room_for_calls()
-        {
-            return None;
+    /// Takes the new requests. Returns whether any call is due for [`send`](Self::send).
+    pub(crate) fn take(&mut self, now: Time) -> bool {
+        for key in std::mem::take(&mut self.asked) {
+            self.take_of(now, &key);
         }
-        std::mem::take(&mut self.asked).iter().for_each(|key| self.take(key));
-        self.unanswered
-            .retain(|request| exports.knows(&request.info.client) && (is_result(request) || is_young(request)));
-        if self.again.take_if(|at| *at <= Instant::now()).is_some() {
-            self.early.splice(..0, self.unanswered.drain(..));
-        }
-        for request in std::mem::take(&mut self.early) {
-            let client = request.info.client;
-            // The requests of a client stay in order.
-            let waits = self.unanswered.iter().any(|earlier| earlier.info.client == client && !is_result(earlier));
-            match (exports.client(&client), self.services.get(&request.key).and_then(|all| all.values().next())) {
-                _ if !exports.knows(&client) && exports.surveyed < Some(request.taken) => self.early.push(request),
-                (Some(gid), Some(service)) if !waits => {
-                    self.unanswered.extend(call(callers, inbox, gid, service, request))
-                }
-                (Some(_), _) if waits || request.is_repeated => self.unanswered.push(request),
-                _ => {}
+        for (call, failures) in &mut self.failures {
+            if failures.retry_at.take_if(|at| *at <= now).is_some() {
+                self.services.repeat(*call);
+                self.send_at = Some(now);
             }
         }
-        let pause = AGAIN[usize::from(!self.unanswered.iter().any(is_young))];
-        self.again = (!self.unanswered.is_empty()).then(|| self.again.unwrap_or(Instant::now() + pause));
-        self.again
-    }
-
-    fn take(&mut self, key: &str) {
-        for (place, service) in self.services.get(key).into_iter().flat_map(BTreeMap::values).enumerate() {
-            let requests = std::iter::from_fn(|| {
-                let mut body = Vec::new();
-                let taken = service.take_serialized(&mut body);
-                let info =
-                    taken.inspect_err(|reason| log::warn!("cannot read a request to {key:?}: {reason}")).ok()??;
-                Some(Request {
-                    key: key.to_owned(),
-                    info,
-                    body: body.into(),
-                    taken: Instant::now(),
-                    is_repeated: false,
-                })
-            });
-            // A query reaches all remote services with this key, so only the first stand-in forwards its requests.
-            self.early.extend(requests.filter(|_| place == 0));
+        if self.save_at.is_some_and(|at| at <= now) {
+            self.save();
         }
+        self.send_at.is_some_and(|at| at <= now)
     }
-}
 
-fn is_result(request: &Request) -> bool {
-    request.key.contains(GET_RESULT)
-}
-
-fn is_young(request: &Request) -> bool {
-    request.taken.elapsed() < NO_ROUTE
-}
-
-/// A request that was sent to the network. Zenoh drops the `Call` when no more responses can come.
-struct Call {
-    request: Request,
-    /// Keeps the stand-in alive, because the news that the remote service has gone can arrive before its last response.
-    service: Arc<Service>,
-    is_answered: AtomicBool,
-    /// The thread that is currently passing the request to Zenoh. If that thread drops the `Call`, Zenoh had no route
-    /// and sent nothing, and the flag is set.
-    sender: Weak<(ThreadId, AtomicBool)>,
-    inbox: Inbox,
-    _session: Arc<Session>,
-}
-
-/// Sends a request. Returns the request if Zenoh has no route for it.
-fn call(
-    callers: &mut Callers,
-    inbox: &Inbox,
-    client: Gid,
-    service: &Arc<Service>,
-    request: Request,
-) -> Option<Request> {
-    let Request { key, info: ServiceInfo { sequence, source_timestamp, .. }, body, .. } = request.clone();
-    if request.is_repeated {
-        service.take_over(request.info.client);
-    }
-    let thread = Arc::new((std::thread::current().id(), AtomicBool::new(false)));
-    let asked = callers.next().and_then(|session| {
-        let (service, inbox, sender) = (service.clone(), inbox.clone(), Arc::downgrade(&thread));
-        let call = Call {
-            request: request.clone(),
-            service,
-            is_answered: false.into(),
-            sender,
-            inbox,
-            _session: session.clone(),
-        };
-        session
-            .get(&key)
-            .payload(body)
-            .attachment(Attachment { sequence, source_timestamp, gid: client }.to_bytes())
-            // Marks the query, so that the bridge recognizes its own requests.
-            .source_info(SourceInfo::new(session.id(), 0))
-            .target(QueryTarget::AllComplete)
-            .consolidation(ConsolidationMode::None)
-            .allowed_destination(Locality::Remote)
-            .timeout(if key.contains(GET_RESULT) { RESULT } else { LONGEST })
-            .callback(move |reply| call.answer(reply))
-            .wait()
-    });
-    if let Err(reason) = asked {
-        log::warn!("cannot pass on a request to {key:?}: {reason}");
-    }
-    thread.1.load(Ordering::Relaxed).then_some(Request { is_repeated: true, ..request })
-}
-
-impl Call {
-    /// Gives a response to the client that asked.
-    fn answer(&self, reply: Reply) {
-        let Request { key, info, .. } = &self.request;
-        match reply.into_result() {
-            Ok(response) => {
-                let Some(response) = Arrived::new(response.payload(), None) else { return };
-                self.is_answered.store(true, Ordering::Relaxed);
-                if let Err(reason) = self.service.respond(info.client, info.sequence, &response) {
-                    log::warn!("a response of {key:?} is lost: {reason}");
+    /// Sends the calls that wait. The bridge has announced the graph as it was when they were taken, because a remote
+    /// bridge needs to know their clients. With `has_room` false, the links are too busy.
+    pub(crate) fn send(&mut self, now: Time, has_room: bool, callers: &mut Callers, exports: &Exports, inbox: &Inbox) {
+        self.services.send(now, |services, call| {
+            let client = call.info.client;
+            let is_repeated = call.first_sent.is_some();
+            let is_wanted = exports.knows(&client) || !is_repeated && !is_result(call);
+            let Some(gid) = exports.client(&client).filter(|_| is_wanted) else {
+                return Attempt::GivenUp;
+            };
+            let is_tracked = !is_result(call) && services.members(&call.group).all(|service| service.has_bridge);
+            let limit = if call.request.len() > LONG_REQUEST { MAX_FAILURES_OF_LONG } else { MAX_FAILURES };
+            if !is_result(call) {
+                if is_repeated && !is_tracked {
+                    return give_up(call, "it was lost, or its response was, and rmw_zenoh_cpp would execute it twice");
+                } else if self.failures.get(&call.id()).is_some_and(|failures| failures.count >= limit) {
+                    return give_up(call, "the other side refuses it, or its bridge is too old to take it again");
+                } else if now - call.taken > LONGEST_CALL {
+                    return give_up(call, "its service cannot be reached");
                 }
             }
-            Err(reason) => {
-                log::warn!("{key:?} does not answer: {:?}", reason.payload().try_to_string().unwrap_or_default())
+            let is_present = services.members(&call.group).any(|service| !self.absent.contains(&service.gid));
+            let Some(service) = services.forwarder(&call.group).filter(|_| is_present && has_room) else {
+                return Attempt::Later;
+            };
+            if call.taken < now {
+                // Another proxy may have taken the request.
+                service.take_over(client);
             }
-        }
+            let sequence = call.info.sequence;
+            let header = CallHeader {
+                attachment: Attachment { sequence, source_timestamp: call.info.source_timestamp, gid },
+                oldest_open: is_tracked.then(|| services.oldest_of(client).map_or(sequence, |it| it.min(sequence))),
+                repeated_after: call.first_sent.filter(|_| is_tracked).map(|sent| now - sent),
+            };
+            if query::send(callers, inbox, service, call, header) {
+                Attempt::Sent
+            } else {
+                Attempt::Later
+            }
+        });
+        self.send_at = self.services.has_unsent().then(|| now + PAUSE);
     }
-}
 
-impl Drop for Call {
-    fn drop(&mut self) {
-        match self.sender.upgrade().filter(|sender| sender.0 == std::thread::current().id()) {
-            _ if *self.is_answered.get_mut() => {}
-            Some(sender) => sender.1.store(true, Ordering::Relaxed),
-            None if is_result(&self.request) => self.inbox.send(Event::Unanswered(self.request.clone())),
-            None => {}
+    /// When [`take`](Self::take) has something to do without a new request.
+    pub(crate) fn due(&self) -> Option<Time> {
+        let retry_at = self.failures.values().filter_map(|failures| failures.retry_at).min();
+        least([retry_at, self.save_at, self.send_at])
+    }
+
+    /// Forgets the clients that have left, and writes the checkpoint so that its age shows that this bridge is alive.
+    pub(crate) fn tidy(&mut self, now: Time, exports: &Exports) {
+        self.expire_inherited(now);
+        // The client of a call that waits may be newer than the bridge's view of the graph.
+        let waiting: HashSet<_> = self.services.open_calls().map(|call| call.info.client).collect();
+        self.services.tidy(|client| exports.knows(client));
+        self.progress.taken.retain(|client, _| exports.knows(client) || waiting.contains(client));
+        if !self.failures.is_empty() {
+            let open: HashSet<_> = self.services.open_calls().map(Call::id).collect();
+            self.failures.retain(|call, _| open.contains(call));
         }
+        self.save();
+    }
+
+    /// Writes the checkpoint, from which the next bridge continues the calls.
+    pub(crate) fn save(&mut self) {
+        self.save_at = None;
+        checkpoint::write(&self.context, &self.progress, self.services.open_calls());
     }
 }

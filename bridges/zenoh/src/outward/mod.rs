@@ -4,11 +4,14 @@
 //! - `publication`: one local publisher, and the remote subscriptions that match it
 //! - `ledger`: the file in which a bridge records for its successor how far its messages have arrived
 //! - `route`, `senders`: the publishers of a topic, and all topics
-//! - `calls`: requests to services on the network
+//! - `query`, `calls`: requests to services on the network
+//! - `checkpoint`: the file in which a bridge records its open calls for its successor
 
 pub(crate) mod calls;
+mod checkpoint;
 mod ledger;
 mod publication;
+mod query;
 mod route;
 mod sample_sender;
 pub(crate) mod senders;

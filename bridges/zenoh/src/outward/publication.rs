@@ -3,40 +3,39 @@
 //! represents one remote subscription.
 
 use super::sample_sender::{SampleSender, Turn};
-use crate::domain::ring::Ring;
 use crate::error::Result;
-use crate::feed::cursor::{history, Limits};
-use crate::feed::path::Path;
-use crate::feed::sender::{FeedSender, JoinPoints, Step};
 use crate::format::frame::{self, Extension, Frame, FrameBody, Id, Offer, Position, Site};
 use crate::format::token::{self, Token};
 use crate::link::outbox::priorities;
 use crate::routes::exports::Exports;
+use shoal_bridge_core::local::cursor::Limits;
+use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending};
+use shoal_bridge_core::local::stream::Ring;
+use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::{Congestion, Policy};
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::Traffic;
-use shoal_rmw::{is_lossless, kept, History, PublisherProgress, Qos, Relay, Reliability};
-use std::collections::HashMap;
+use shoal_bridge_feed::path::Path;
+use shoal_bridge_feed::sender::{FeedSender, Step, TooLong};
+use shoal_rmw::{is_lossless, kept, History, Relay, Reliability};
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
 /// After this time a publisher that was refused is offered again.
 const REFUSAL: Duration = Duration::from_secs(10);
 
-/// The subscriptions of one site on one topic.
-pub(super) struct RemoteSubscriptions {
+/// One topic at one site.
+pub(super) struct Destination {
     /// The site. `None`: the subscriptions run on `rmw_zenoh_cpp`.
     pub(super) site: Option<Site>,
-    /// The Zenoh key of the topic. `token` is the liveliness token of one of the subscriptions.
+    /// The name of the site in the log.
+    pub(super) peer: String,
+    /// The name of the topic in the domain.
+    pub(super) name: String,
+    /// The Zenoh key of the topic.
     pub(super) key: String,
+    /// The liveliness token of one of the subscriptions.
     pub(super) token: Token,
-    pub(super) relays: HashMap<Id, Relay>,
-}
-
-impl RemoteSubscriptions {
-    fn of<'a, 'b>(&'a self, bounds: &'b JoinPoints) -> impl Iterator<Item = &'a Relay> + use<'a, 'b> {
-        bounds.keys().filter_map(|reader| self.relays.get(reader))
-    }
 }
 
 enum Transport {
@@ -51,11 +50,9 @@ enum Transport {
 }
 
 pub(super) struct Publication {
-    progress: PublisherProgress,
+    local: LocalPublisher<Id>,
     /// How many days (sessions within its stream) the publisher had ended before the subscriptions joined.
     days: u64,
-    qos: Qos,
-    bounds: JoinPoints,
     limits: Limits,
     transport: Transport,
     /// The relays have new progress to confirm to the publisher.
@@ -64,43 +61,32 @@ pub(super) struct Publication {
     released: u64,
 }
 
-impl Publication {
-    pub(super) fn new(progress: PublisherProgress, qos: Qos) -> Self {
-        let (bounds, limits, must_confirm, released) = Default::default();
-        Self {
-            progress,
-            days: progress.days_before,
-            qos,
-            bounds,
-            limits,
-            transport: Transport::Unknown,
-            must_confirm,
-            released,
-        }
+impl Sending<Id> for Publication {
+    fn new(local: LocalPublisher<Id>) -> Self {
+        let days = local.progress.days_before;
+        Self { local, days, limits: Limits::default(), transport: Transport::Unknown, must_confirm: false, released: 0 }
     }
 
-    /// Records the publisher's progress, as one subscription's relay reports it. `arrived` is how far an earlier bridge
-    /// had delivered the publisher's messages, if it recorded that.
-    pub(super) fn see(&mut self, reader: Id, progress: PublisherProgress, arrived: Option<Position>) {
-        if progress.journal.is_some() && self.progress.journal.is_none() {
-            // The publisher has started a journal (its messages on disk) before its first message, which changes all
-            // sequence numbers.
-            let bounds = self.bounds.keys().map(|reader| (*reader, progress.bound)).collect();
-            *self = Self { bounds, must_confirm: true, ..Self::new(progress, self.qos) };
-        }
-        self.progress.update(progress);
-        self.must_confirm |= !self.bounds.contains_key(&reader);
-        self.bounds.entry(reader).or_insert(arrived.map_or(progress.bound, |arrived| arrived.sequence));
-        if let (Transport::Unknown, Some(arrived)) = (&self.transport, arrived) {
+    fn publisher(&mut self) -> &mut LocalPublisher<Id> {
+        &mut self.local
+    }
+}
+
+impl Publication {
+    /// Records that a subscription has matched the publisher. `arrived` is how far an earlier bridge had delivered the
+    /// publisher's messages, if it recorded that.
+    pub(super) fn join(&mut self, reader: Id, arrived: Option<Position>) {
+        self.must_confirm = true;
+        let Some(arrived) = arrived else { return };
+        self.local.join_points.insert(reader, arrived.sequence);
+        if matches!(self.transport, Transport::Unknown) {
             self.days = arrived.days;
         }
     }
 
-    /// Removes a subscription. Returns false if it was the last one.
-    pub(super) fn remove(&mut self, reader: Id) -> bool {
-        self.bounds.remove(&reader);
+    /// Records that a subscription has left.
+    pub(super) fn confirm_again(&mut self) {
         self.must_confirm = true;
-        !self.bounds.is_empty()
     }
 
     /// Resumes sending after the site has become reachable again.
@@ -109,7 +95,7 @@ impl Publication {
         match &mut self.transport {
             Transport::Feed(_, feed) => feed.offer_again(),
             Transport::Refused(_) => {
-                self.bounds.values_mut().for_each(|bound| *bound = self.progress.head);
+                self.local.join_points.values_mut().for_each(|bound| *bound = self.local.progress.head);
                 self.transport = Transport::Unknown;
             }
             Transport::Unknown | Transport::Hidden | Transport::Samples(_) => {}
@@ -118,7 +104,7 @@ impl Publication {
 
     /// The position up to which the site needs no more messages.
     pub(super) fn arrived(&self) -> Option<Position> {
-        let start = Position { number: 0, sequence: *self.bounds.values().min()?, days: self.days };
+        let start = Position { number: 0, sequence: *self.local.join_points.values().min()?, days: self.days };
         match &self.transport {
             Transport::Feed(_, feed) => feed.arrived().or(Some(start)),
             Transport::Unknown => Some(start),
@@ -129,13 +115,13 @@ impl Publication {
     /// The ID of the journal that keeps the publisher's messages on disk, and the last sequence number that earlier
     /// publishers wrote to that journal. `None`: the publisher has no journal.
     pub(super) fn journal(&self) -> Option<(u64, u64)> {
-        Some((self.progress.journal?, self.progress.base))
+        Some((self.local.progress.journal?, self.local.progress.base))
     }
 
     /// Drops the messages that wait for `rmw_zenoh_cpp`, except for the latched history.
     pub(super) fn drop_backlog(&mut self) {
         if let Transport::Samples(sender) = &mut self.transport {
-            sender.cursor.drop_to(self.progress.head.saturating_sub(history(&self.qos)));
+            sender.cursor.drop_to(self.local.progress.head.saturating_sub(history(&self.local.qos)));
         }
     }
 
@@ -147,24 +133,18 @@ impl Publication {
     }
 
     /// Handles a frame from the receiver of the feed. Returns the message and byte counts that it confirms.
-    pub(super) fn hear(
-        &mut self,
-        now: Time,
-        frame: Frame,
-        subscriptions: &RemoteSubscriptions,
-        path: &mut Path,
-    ) -> Traffic {
+    pub(super) fn hear(&mut self, now: Time, frame: Frame, relays: &Relays<Id>, path: &mut Path) -> Traffic {
         self.must_confirm = true;
         let terms = match frame.extension {
             Some(Extension::Receiver(terms)) => Some(terms),
             _ => None,
         };
-        let relay = subscriptions.of(&self.bounds).next();
+        let relay = self.local.relays(relays).next();
         match (&mut self.transport, frame.says, relay) {
             (transport, FrameBody::Refuse, _) => *transport = Transport::Refused(now + REFUSAL),
             (Transport::Feed(_, feed), says, Some(relay)) => {
-                let stream = &Ring { progress: &self.progress, relay };
-                let step = Step { now, stream, bounds: &mut self.bounds, path, limits: self.limits };
+                let stream = &Ring { progress: &self.local.progress, relay };
+                let step = Step { now, stream, join_points: &mut self.local.join_points, path, limits: self.limits };
                 return feed.hear(step, frame.round, says, terms);
             }
             _ => {}
@@ -177,7 +157,7 @@ impl Publication {
     pub(super) fn is_held_up(&self) -> bool {
         match &self.transport {
             Transport::Unknown => true,
-            Transport::Samples(sender) => sender.cursor.sequence < self.progress.head,
+            Transport::Samples(sender) => sender.cursor.sequence < self.local.progress.head,
             Transport::Hidden | Transport::Refused(_) | Transport::Feed(..) => false,
         }
     }
@@ -186,26 +166,42 @@ impl Publication {
     pub(super) fn send(
         &mut self,
         turn: &mut Turn<'_>,
-        subscriptions: &RemoteSubscriptions,
+        destination: &Destination,
         exports: &Exports,
     ) -> Result<Option<Time>> {
-        let Some(relay) = subscriptions.of(&self.bounds).next() else { return Ok(None) };
+        let relays = turn.relays;
+        let Some(relay) = self.local.relays(relays).next() else { return Ok(None) };
         if matches!(self.transport, Transport::Refused(until) if until <= turn.now) {
             self.resume();
         }
-        self.limits = self.limits(&turn.budget.policy, subscriptions);
-        if matches!(self.transport, Transport::Unknown) && (exports.knows(&self.progress.gid) || self.progress.has_left)
+        self.limits = self.limits(&turn.budget.policy, relays);
+        if matches!(self.transport, Transport::Unknown)
+            && (exports.knows(&self.local.progress.gid) || self.local.progress.has_left)
         {
-            (self.transport, self.must_confirm) = (self.find_transport(turn, subscriptions, exports, relay)?, true);
+            (self.transport, self.must_confirm) = (self.find_transport(turn, destination, exports, relay)?, true);
         }
-        let stream = &Ring { progress: &self.progress, relay };
-        match (&mut self.transport, subscriptions.site) {
+        let stream = &Ring { progress: &self.local.progress, relay };
+        match (&mut self.transport, destination.site) {
             (Transport::Feed(id, feed), Some(site)) => {
-                let step =
-                    Step { now: turn.now, stream, bounds: &mut self.bounds, path: turn.path, limits: self.limits };
-                let (mut frames, priorities) = (Vec::new(), priorities(&turn.budget.policy, history(&self.qos) > 0));
+                let step = Step {
+                    now: turn.now,
+                    stream,
+                    join_points: &mut self.local.join_points,
+                    path: turn.path,
+                    limits: self.limits,
+                };
+                let (mut frames, priorities) =
+                    (Vec::new(), priorities(&turn.budget.policy, history(&self.local.qos) > 0));
                 let next = feed.poll(step, turn.budget, &mut frames);
                 frames.into_iter().for_each(|frame| turn.outbox.send(site, *id, frame, priorities));
+                for TooLong { length, longest } in feed.take_too_long() {
+                    turn.outbox.links.rejections.withhold_message(
+                        &destination.peer,
+                        longest,
+                        &destination.name,
+                        length,
+                    );
+                }
                 self.must_confirm |= feed.shares_work();
                 Ok(next?)
             }
@@ -224,21 +220,22 @@ impl Publication {
     }
 
     /// Which messages have to be sent. As with DDS, KEEP_LAST lets only the newest messages wait.
-    fn limits(&self, policy: &Policy, subscriptions: &RemoteSubscriptions) -> Limits {
-        let requested = || subscriptions.of(&self.bounds).map(Relay::qos);
+    fn limits(&self, policy: &Policy, relays: &Relays<Id>) -> Limits {
+        let requested = || self.local.relays(relays).map(Relay::qos);
         let is_reliable = requested().any(|qos| qos.reliability == Reliability::Reliable);
-        let keeps_all =
-            self.qos.history == History::KeepAll || self.progress.journal.is_some() || requested().any(is_lossless);
+        let keeps_all = self.local.qos.history == History::KeepAll
+            || self.local.progress.journal.is_some()
+            || requested().any(is_lossless);
         let is_complete = policy.congestion == Some(Congestion::Block)
             || is_reliable && keeps_all && !policy.drops()
-            || is_lossless(&self.qos) && requested().any(is_lossless);
-        let offered = Some(&self.qos).filter(|_| is_reliable && !policy.drops());
+            || is_lossless(&self.local.qos) && requested().any(is_lossless);
+        let offered = Some(&self.local.qos).filter(|_| is_reliable && !policy.drops());
         let deepest = requested().chain(offered).map(|qos| kept(qos.history, qos.depth)).max();
-        let newest = history(&self.qos).max(deepest.filter(|_| !policy.is_limited()).unwrap_or(1).into());
+        let newest = history(&self.local.qos).max(deepest.filter(|_| !policy.is_limited()).unwrap_or(1).into());
         Limits {
             newest: (!is_complete).then_some(newest),
             max_age: policy.max_age,
-            longest: None,
+            burst: None,
             is_best_effort: !is_reliable,
         }
     }
@@ -246,25 +243,27 @@ impl Publication {
     fn find_transport(
         &self,
         turn: &Turn<'_>,
-        subscriptions: &RemoteSubscriptions,
+        destination: &Destination,
         exports: &Exports,
         relay: &Relay,
     ) -> Result<Transport> {
-        let Some(sender) = exports.sender(&self.progress.gid, &subscriptions.token, self.qos) else {
+        let Some(sender) = exports.sender(&self.local.progress.gid, &destination.token, self.local.qos) else {
             return Ok(Transport::Hidden);
         };
-        if subscriptions.site.is_some() {
+        if destination.site.is_some() {
             let id = frame::id(&token::gid(&sender.token));
-            let origin = self.progress.journal.unwrap_or(id) as u32;
+            let origin = self.local.progress.journal.unwrap_or(id) as u32;
             let (offer, round) = (Offer { token: sender.token, origin, lease: None }, RandomState::new().hash_one(()));
-            return Ok(Transport::Feed(id, Box::new(FeedSender::new(offer, self.qos, self.days, round as u32))));
+            return Ok(Transport::Feed(id, Box::new(FeedSender::new(offer, self.local.qos, self.days, round as u32))));
         }
-        let (stream, bound) =
-            (Ring { progress: &self.progress, relay }, self.bounds.values().copied().min().unwrap_or(0));
-        let is_awaited = subscriptions.of(&self.bounds).any(|relay| history(relay.qos()) > 0);
+        let (stream, bound) = (
+            Ring { progress: &self.local.progress, relay },
+            self.local.join_points.values().copied().min().unwrap_or(0),
+        );
+        let is_awaited = self.local.relays(turn.relays).any(|relay| history(relay.qos()) > 0);
         Ok(Transport::Samples(Box::new(SampleSender::new(
             turn,
-            (&subscriptions.key, sender),
+            (&destination.key, sender),
             &stream,
             bound,
             is_awaited,
@@ -272,8 +271,8 @@ impl Publication {
     }
 
     /// Confirms the progress of the remote subscriptions to the publisher. Returns false if nothing more will be sent.
-    pub(super) fn confirm(&mut self, subscriptions: &RemoteSubscriptions) -> bool {
-        let PublisherProgress { slot, head, has_left, .. } = self.progress;
+    pub(super) fn confirm(&mut self, relays: &Relays<Id>) -> bool {
+        let (head, has_left) = (self.local.progress.head, self.local.progress.has_left);
         let is_over = match &self.transport {
             Transport::Unknown => false,
             Transport::Hidden => true,
@@ -284,21 +283,18 @@ impl Publication {
         // The publisher need not keep the messages that KEEP_LAST would drop anyway, even while the link is down.
         let replaced = self.limits.newest.map_or(0, |newest| head.saturating_sub(newest));
         if is_over {
-            subscriptions.of(&self.bounds).for_each(|relay| relay.forget(slot));
+            self.local.forget(relays);
         } else if std::mem::take(&mut self.must_confirm) || replaced > self.released {
-            for (reader, relay) in
-                self.bounds.keys().filter_map(|reader| Some((reader, subscriptions.relays.get(reader)?)))
-            {
-                let delivered = match &self.transport {
-                    Transport::Unknown | Transport::Hidden => None,
-                    Transport::Feed(_, feed) => feed.progress(*reader),
-                    Transport::Refused(_) => Some((head, head)),
-                    Transport::Samples(sender) => Some((sender.cursor.sequence, sender.cursor.sequence)),
+            self.local.confirm(relays, |reader| {
+                let (taken, arrived) = match &self.transport {
+                    Transport::Unknown | Transport::Hidden => return None,
+                    Transport::Feed(_, feed) => feed.progress(reader)?,
+                    Transport::Refused(_) => (head, head),
+                    Transport::Samples(sender) => (sender.cursor.sequence, sender.cursor.sequence),
                 };
-                let Some((taken, arrived)) = delivered else { continue };
                 self.released = arrived.max(replaced);
-                relay.confirm(slot, taken, self.released);
-            }
+                Some((taken, self.released))
+            });
         }
         !is_over
     }

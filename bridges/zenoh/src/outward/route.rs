@@ -2,18 +2,19 @@
 //! that represents it, but each message crosses the network only once.
 
 use super::ledger::Page;
-use super::publication::{Publication, RemoteSubscriptions};
+use super::publication::{Destination, Publication};
 use super::sample_sender::Turn;
-use crate::feed::path::Path;
 use crate::format::attachment::Gid;
 use crate::format::frame::{Frame, Id, Site};
 use crate::link::outbox::Outbox;
 use crate::routes::exports::Exports;
+use shoal_bridge_core::local::outbound::{Outbound, Sending};
 use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counter;
+use shoal_bridge_feed::path::Path;
 use shoal_rmw::{Relay, Result};
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 /// When to try again after an error.
@@ -27,11 +28,8 @@ const SUCCESSOR: Duration = Duration::from_millis(20);
 pub(super) type Paths = HashMap<Option<Site>, Path>;
 
 pub(super) struct Route {
-    /// The name of the topic in the domain.
-    pub(super) name: String,
-    pub(super) subscriptions: RemoteSubscriptions,
-    /// The local publishers of the topic, by GID.
-    publications: BTreeMap<Gid, Publication>,
+    pub(super) destination: Destination,
+    outbound: Outbound<Id, Publication>,
     /// The publisher that last used up the rate limits in `budget`. The one after it goes first in the next `send`.
     last: Gid,
     /// The subscriptions that the network no longer announces. They may return when their link is up again.
@@ -46,14 +44,12 @@ pub(super) struct Route {
 }
 
 impl Route {
-    pub(super) fn new(name: String, subscriptions: RemoteSubscriptions, inherited: Page, counter: Counter) -> Self {
-        let (publications, last, absent) = Default::default();
+    pub(super) fn new(destination: Destination, inherited: Page, counter: Counter) -> Self {
         Self {
-            name,
-            subscriptions,
-            publications,
-            last,
-            absent,
+            destination,
+            outbound: Outbound::default(),
+            last: Gid::default(),
+            absent: HashSet::new(),
             budget: None,
             inherited,
             counter,
@@ -62,38 +58,43 @@ impl Route {
         }
     }
 
+    /// The readers that represent the remote subscriptions.
+    pub(super) fn relays(&self) -> impl Iterator<Item = &Relay> {
+        self.outbound.relays.values()
+    }
+
     /// Sets the rate limits and other settings of the topic for the site. `None`: the site is not reachable.
     pub(super) fn set_policy(&mut self, policy: Option<Policy>) {
         self.budget = policy.map(Budget::new);
-        self.publications.values_mut().for_each(Publication::resume);
+        self.outbound.publications.values_mut().for_each(Publication::resume);
         self.due = Some(Time::default());
     }
 
     /// Whether this route serves `rmw_zenoh_cpp`, and all of its subscriptions are absent.
     fn has_no_receiver(&self) -> bool {
-        self.subscriptions.site.is_none() && self.absent.len() == self.subscriptions.relays.len()
+        self.destination.site.is_none() && self.absent.len() == self.outbound.relays.len()
     }
 
     pub(super) fn add(&mut self, reader: Id, relay: Relay) {
         if self.has_no_receiver() {
             // The unsent messages were kept for the absent subscriptions. The new subscription must not get them: they
             // may be outdated commands.
-            self.publications.values_mut().for_each(Publication::drop_backlog);
+            self.outbound.publications.values_mut().for_each(Publication::drop_backlog);
         }
-        self.subscriptions.relays.insert(reader, relay);
+        self.outbound.relays.insert(reader, relay);
     }
 
     /// Removes a subscription. Returns false if it was the last one.
     pub(super) fn remove(&mut self, reader: Id) -> bool {
-        self.publications.retain(|_, publication| publication.remove(reader));
-        self.subscriptions.relays.remove(&reader);
+        self.outbound.remove(reader);
+        self.outbound.publications.values_mut().for_each(Publication::confirm_again);
         self.note(reader, false);
-        !self.subscriptions.relays.is_empty()
+        !self.outbound.relays.is_empty()
     }
 
     /// Records whether a subscription is `absent`.
     pub(super) fn note(&mut self, reader: Id, is_absent: bool) {
-        match is_absent && self.subscriptions.relays.contains_key(&reader) {
+        match is_absent && self.outbound.relays.contains_key(&reader) {
             true => self.absent.insert(reader),
             false => self.absent.remove(&reader),
         };
@@ -102,17 +103,17 @@ impl Route {
 
     /// Whether no message waits to be read, or to be sent to `rmw_zenoh_cpp`.
     pub(super) fn is_drained(&self) -> bool {
-        !self.subscriptions.relays.values().any(|relay| relay.has_news())
-            && !self.publications.values().any(Publication::is_held_up)
+        !self.outbound.has_news() && !self.outbound.publications.values().any(Publication::is_held_up)
     }
 
     pub(super) fn page(&self) -> Page {
-        let arrived = self.publications.iter().filter_map(|(gid, publication)| Some((*gid, publication.arrived()?)));
-        Page { readers: self.subscriptions.relays.keys().copied().collect(), arrived: arrived.collect() }
+        let arrived =
+            self.outbound.publications.iter().filter_map(|(gid, publication)| Some((*gid, publication.arrived()?)));
+        Page { readers: self.outbound.relays.keys().copied().collect(), arrived: arrived.collect() }
     }
 
     pub(super) fn feeds(&self) -> impl Iterator<Item = Id> + '_ {
-        self.publications.values().filter_map(Publication::feed)
+        self.outbound.publications.values().filter_map(Publication::feed)
     }
 
     pub(super) fn has_feed(&self, feed: Id) -> bool {
@@ -122,9 +123,9 @@ impl Route {
     /// Handles a protocol message from the bridge that receives a publisher's stream (its *feed*).
     pub(super) fn hear(&mut self, now: Time, frame: Frame, path: &mut Path) {
         if let Some(publication) =
-            self.publications.values_mut().find(|publication| publication.feed() == Some(frame.feed))
+            self.outbound.publications.values_mut().find(|publication| publication.feed() == Some(frame.feed))
         {
-            self.counter.add(publication.hear(now, frame, &self.subscriptions, path));
+            self.counter.add(publication.hear(now, frame, &self.outbound.relays, path));
             self.due = Some(now);
         }
     }
@@ -136,29 +137,32 @@ impl Route {
         }
         (self.due, self.is_held_up) = (None, false);
         if !self.has_no_receiver() {
-            self.send(now(), outbox, exports, paths.entry(self.subscriptions.site).or_default());
+            self.send(now(), outbox, exports, paths.entry(self.destination.site).or_default());
         }
-        self.publications.retain(|_, publication| publication.confirm(&self.subscriptions));
+        self.outbound.publications.retain(|_, publication| publication.confirm(&self.outbound.relays));
         Ok(self.due)
     }
 
     fn send(&mut self, now: Time, outbox: &Outbox, exports: &Exports, path: &mut Path) {
         let Some(budget) = &mut self.budget else { return };
-        let (mut turn, last) = (Turn { now, outbox, path, budget, counter: &self.counter }, self.last);
+        let (mut turn, last) =
+            (Turn { now, outbox, path, budget, counter: &self.counter, relays: &self.outbound.relays }, self.last);
         // Publishers of one journal are sent in order. Subscriptions would discard an earlier publisher's messages as
         // duplicates if they came later.
-        let journals: Vec<_> = self.publications.values().filter_map(Publication::journal).collect();
+        let journals: Vec<_> = self.outbound.publications.values().filter_map(Publication::journal).collect();
         let is_successor = |(journal, base)| journals.iter().any(|earlier| earlier.0 == journal && earlier.1 < base);
         for is_after_last in [true, false] {
-            for (gid, publication) in self.publications.iter_mut().filter(|(gid, _)| (**gid > last) == is_after_last) {
+            for (gid, publication) in
+                self.outbound.publications.iter_mut().filter(|(gid, _)| (**gid > last) == is_after_last)
+            {
                 if publication.journal().is_some_and(is_successor) {
                     self.due = least([self.due, Some(now + SUCCESSOR)]);
                     continue;
                 }
                 let spent = turn.budget.spent_until(now);
-                let next = publication.send(&mut turn, &self.subscriptions, exports);
+                let next = publication.send(&mut turn, &self.destination, exports);
                 self.is_held_up |= next.is_ok() && publication.is_held_up();
-                let next = next.inspect_err(|reason| log::warn!("cannot send {:?}: {reason}", self.name));
+                let next = next.inspect_err(|reason| log::warn!("cannot send {:?}: {reason}", self.destination.name));
                 self.due = least([self.due, next.unwrap_or(Some(now + AGAIN))]);
                 if turn.budget.spent_until(now) != spent {
                     self.last = *gid;
@@ -169,16 +173,9 @@ impl Route {
 
     /// Reads the progress of the local publishers. Returns false if nothing has changed.
     fn read_progress(&mut self) -> Result<bool> {
-        let mut any = false;
-        for (reader, relay) in self.subscriptions.relays.iter_mut().filter(|(_, relay)| relay.has_news()) {
-            for progress in relay.poll()? {
-                let new = || Publication::new(progress, relay.qos_of(progress.slot).unwrap_or(*relay.qos()));
-                let arrived =
-                    self.inherited.arrived.get(&progress.gid).filter(|_| self.inherited.readers.contains(reader));
-                self.publications.entry(progress.gid).or_insert_with(new).see(*reader, progress, arrived.copied());
-                any = true;
-            }
-        }
-        Ok(any)
+        self.outbound.poll(|reader, _, publication| {
+            let arrived = self.inherited.arrived.get(&publication.publisher().progress.gid);
+            publication.join(reader, arrived.filter(|_| self.inherited.readers.contains(&reader)).copied());
+        })
     }
 }

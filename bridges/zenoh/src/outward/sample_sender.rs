@@ -2,16 +2,20 @@
 //! streams.
 
 use crate::error::{link, Result};
-use crate::feed::cursor::{history, Cursor, Limits, AT_ONCE, SHORT};
-use crate::feed::ends::Stream;
-use crate::feed::path::Path;
 use crate::format::attachment::Attachment;
 use crate::link::latched::{Latched, Message};
 use crate::link::outbox::{priorities, Outbox};
 use crate::routes::exports::ExportedPublisher;
+use shoal_bridge_core::local::cursor::{Cursor, Limits};
+use shoal_bridge_core::local::outbound::Relays;
+use shoal_bridge_core::local::stream::Stream;
+use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::{least, now, span, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
+use shoal_bridge_feed::ends::SHORT;
+use shoal_bridge_feed::frame::Id;
+use shoal_bridge_feed::path::Path;
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
 use zenoh::key_expr::KeyExpr;
@@ -25,6 +29,10 @@ const LONGEST_WAIT: Duration = Duration::from_secs(2);
 /// A request for the history does not wake the loop, so the loop polls at this interval while it waits for one.
 const POLL: Duration = Duration::from_millis(10);
 
+/// At most this many messages or bytes of one publisher are sent before the other publishers get their turn.
+const MAX_MESSAGES_PER_TURN: usize = 256;
+const MAX_BYTES_PER_TURN: usize = 60_000;
+
 /// What a sender may use during its turn.
 pub(super) struct Turn<'a> {
     pub(super) now: Time,
@@ -33,6 +41,7 @@ pub(super) struct Turn<'a> {
     /// The rate limits, which all publishers of the topic share.
     pub(super) budget: &'a mut Budget,
     pub(super) counter: &'a Counter,
+    pub(super) relays: &'a Relays<Id>,
 }
 
 pub(super) struct SampleSender {
@@ -57,9 +66,7 @@ impl SampleSender {
         is_awaited: bool,
     ) -> Result<Self> {
         let key = KeyExpr::try_from(key.to_owned()).map_err(link("its name is no key of Zenoh"))?;
-        // The format of `rmw_zenoh_cpp` has no ends of days (sessions within a stream), so the cursor starts after all
-        // of them.
-        let (cursor, priorities) = (Cursor::new(bound, u64::MAX), priorities(&turn.budget.policy, false));
+        let (cursor, priorities) = (Cursor::without_days(bound), priorities(&turn.budget.policy, false));
         let mut new = Self { cursor, sender, key, priorities, latched: None, until: None };
         if let depth @ 1.. = history(&new.sender.qos) {
             let kept = new.read_history(stream, depth, turn.budget.policy.max_age)?;
@@ -97,8 +104,11 @@ impl SampleSender {
         let may_drop = limits.newest.is_some() && (limits.is_best_effort || turn.budget.policy.drops());
         let has_room = self.cursor.sequence < stream.head() && turn.outbox.has_room(self.priorities[0], may_drop);
         let mut bytes = 0;
-        for _ in (0..AT_ONCE).filter(|_| has_room) {
-            if self.cursor.sequence >= stream.head() || bytes >= SHORT || turn.budget.spent_until(now).is_some() {
+        for _ in (0..MAX_MESSAGES_PER_TURN).filter(|_| has_room) {
+            if self.cursor.sequence >= stream.head()
+                || bytes >= MAX_BYTES_PER_TURN
+                || turn.budget.spent_until(now).is_some()
+            {
                 break;
             }
             let Some(message) = self.read(stream, limits)? else { continue };

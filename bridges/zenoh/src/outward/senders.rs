@@ -2,7 +2,7 @@
 //! *feed* is the stream of one publisher on a route.
 
 use super::ledger::{self, Ledger};
-use super::publication::RemoteSubscriptions;
+use super::publication::Destination;
 use super::route::{Paths, Route};
 use crate::format::frame::{Frame, FrameBody, Id, Site};
 use crate::link::outbox::Outbox;
@@ -39,8 +39,9 @@ fn place(subscription: &Entity) -> (Option<Site>, String) {
 /// Applies the user's topic settings for the name of the route's site, or pauses the route if the site is not
 /// reachable.
 fn update_policy(route: &mut Route, settings: &[TopicSetting], sites: &Sites) {
-    let to = route.subscriptions.site.map_or(Some(None), |site| sites.name(site).map(Some));
-    route.set_policy(to.map(|to| Policy::of(settings, &route.name, to)));
+    let to = route.destination.site.map_or(Some(None), |site| sites.name(site).map(Some));
+    route.destination.peer = route.destination.site.map(|site| sites.describe(site)).unwrap_or_default();
+    route.set_policy(to.map(|to| Policy::of(settings, &route.destination.name, to)));
 }
 
 impl Senders {
@@ -55,10 +56,9 @@ impl Senders {
             let (site, key) = place(subscription);
             let read = |site: &Site| (ledger::read(&self.context, *site).unwrap_or_default(), Instant::now());
             let page = site.and_then(|site| self.inherited.entry(site).or_insert_with_key(read).0.remove(&key));
-            let subscriptions =
-                RemoteSubscriptions { site, key, token: subscription.original.clone(), relays: HashMap::new() };
-            let mut route =
-                Route::new(name.to_owned(), subscriptions, page.unwrap_or_default(), self.counters.of(name));
+            let token = subscription.original.clone();
+            let destination = Destination { site, peer: String::new(), name: name.to_owned(), key, token };
+            let mut route = Route::new(destination, page.unwrap_or_default(), self.counters.of(name));
             update_policy(&mut route, &self.settings, sites);
             route
         });
@@ -85,7 +85,7 @@ impl Senders {
     /// Updates the routes to a site after one of its bridges has appeared or disappeared.
     pub(crate) fn update_site(&mut self, site: Site, sites: &Sites) {
         self.paths.remove(&Some(site));
-        let routes = self.routes.values_mut().filter(|route| route.subscriptions.site == Some(site));
+        let routes = self.routes.values_mut().filter(|route| route.destination.site == Some(site));
         routes.for_each(|route| update_policy(route, &self.settings, sites));
     }
 
@@ -96,7 +96,7 @@ impl Senders {
         let key = self.feeds.get(&feed).or_else(|| places.next().map(|((_, key), _)| key)).cloned();
         let route = key.and_then(|key| self.routes.get_mut(&(site, key))).filter(|route| route.has_feed(feed));
         let Some(route) = route else { return outbox.answer(frame.from, feed, frame.round, FrameBody::Closed) };
-        self.feeds.entry(feed).or_insert_with(|| route.subscriptions.key.clone());
+        self.feeds.entry(feed).or_insert_with(|| route.destination.key.clone());
         route.hear(now, frame, self.paths.entry(site).or_default());
     }
 
@@ -128,6 +128,6 @@ impl Senders {
     /// The relays: the local readers that represent remote subscriptions. They wake the main loop when a local
     /// publisher has sent a message.
     pub(crate) fn waitables(&self) -> impl Iterator<Item = Waitable<'_>> {
-        self.routes.values().flat_map(|route| route.subscriptions.relays.values()).map(Waitable::Relay)
+        self.routes.values().flat_map(Route::relays).map(Waitable::Relay)
     }
 }

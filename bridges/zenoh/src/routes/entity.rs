@@ -58,9 +58,10 @@ impl Entity {
     pub(crate) fn lingers(&self) -> bool {
         let endpoint = self.token.endpoint.as_ref().filter(|_| self.node.is_some());
         endpoint.is_some_and(|endpoint| match endpoint.kind {
-            Kind::Publisher => true,
+            Kind::Publisher | Kind::Service => true,
             Kind::Subscription => self.site().is_some() || endpoint.qos.reliability == Reliability::Reliable,
-            Kind::Node | Kind::Service | Kind::Client => false,
+            Kind::Client => self.site().is_some(),
+            Kind::Node => false,
         })
     }
 }

@@ -5,13 +5,14 @@
 
 use super::tokens::{self, session_name};
 use crate::format::attachment::Gid;
-use crate::format::frame::{self, Id, Site};
+use crate::format::frame::{self, Site};
 use crate::format::names::TypeHash;
 use crate::format::token::{self, EndpointToken, NodeToken, Token};
+use shoal_bridge_core::local::graph::TypeHashes;
 use shoal_bridge_core::view::View;
+use shoal_bridge_feed::ends::LocalSubscription;
 use shoal_rmw::{qos_compatible, Demand, Detail, Kind, PolicyKind, Qos};
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::time::Instant;
 use zenoh::liveliness::LivelinessToken;
 use zenoh::session::{EntityGlobalId, ZenohId};
 use zenoh::{Session, Wait};
@@ -28,16 +29,6 @@ pub(crate) struct ExportedPublisher {
     pub(crate) qos: Qos,
 }
 
-/// A subscription of the domain.
-#[derive(Clone, PartialEq)]
-pub(crate) struct LocalSubscription {
-    /// `gid` identifies the subscription in the domain, and `id` identifies it on the network.
-    pub(crate) gid: Gid,
-    pub(crate) id: Id,
-    pub(crate) qos: Qos,
-    pub(crate) wish: Option<Demand>,
-}
-
 /// The local entities that the bridge announces to the network.
 #[derive(Default)]
 pub(crate) struct Exports {
@@ -46,11 +37,8 @@ pub(crate) struct Exports {
     shown: HashMap<Gid, (String, Option<LivelinessToken>)>,
     /// The GIDs of all entities in the domain, including those that the rules hide.
     known: HashSet<Gid>,
-    /// When the graph was last read.
-    pub(crate) surveyed: Option<Instant>,
     view: View,
-    /// The type hashes that local endpoints use, keyed by the name of the topic or service and the name of the type.
-    hashes: HashMap<(String, String), TypeHash>,
+    hashes: TypeHashes,
     /// The network has endpoints without type hashes, so each topic and service also gets a key without a hash.
     pub(crate) meets_humble: bool,
     /// The subscriptions of the domain, by the keys of their topics.
@@ -77,7 +65,6 @@ impl Exports {
         own: &[(&Detail, Token)],
         wishes: &HashMap<Gid, Demand>,
     ) {
-        self.surveyed = Some(Instant::now());
         self.known = entries.iter().map(|entry| entry.gid).collect();
         (self.read, self.served, self.hashes, self.offers, self.not_namespaced) = Default::default();
         for (entity, token) in own {
@@ -99,7 +86,7 @@ impl Exports {
                 self.not_namespaced.insert(entity.name.clone());
             }
             if self.meets_humble {
-                self.hashes.insert((entity.name.clone(), entity.type_name.clone()), entity.type_hash);
+                self.hashes.note(entity);
             }
         }
     }
@@ -128,7 +115,7 @@ impl Exports {
     /// The type hash that an endpoint of ROS 2 Humble, which has no type hashes, needs to match the local endpoints.
     /// `endpoint` has its name in the domain.
     pub(crate) fn hash_for(&self, endpoint: &EndpointToken) -> Option<TypeHash> {
-        self.hashes.get(&(endpoint.name.clone(), endpoint.type_name.clone())).copied()
+        self.hashes.get(&endpoint.name, &endpoint.type_name)
     }
 
     /// A remote subscription's QoS, weakened until it matches every exported publisher of its topic. In

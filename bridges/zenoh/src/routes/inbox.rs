@@ -2,23 +2,8 @@
 //! bridge, node or endpoint on the network.
 
 use crate::format::frame::{Frame, Id};
-use shoal_rmw::ServiceInfo;
-use std::time::Instant;
-use zenoh::bytes::ZBytes;
+use shoal_bridge_core::local::services::CallId;
 use zenoh::query::Query;
-
-/// A local client's request on its way to a remote service.
-#[derive(Clone)]
-pub(crate) struct Request {
-    /// The Zenoh key of the service.
-    pub(crate) key: String,
-    pub(crate) info: ServiceInfo,
-    pub(crate) body: ZBytes,
-    /// When the bridge took the request from the domain.
-    pub(crate) taken: Instant,
-    /// The request was sent before, perhaps through a local proxy of the remote service that has been replaced since.
-    pub(crate) is_repeated: bool,
-}
 
 /// Something for the loop to do.
 pub(crate) enum Event {
@@ -41,12 +26,18 @@ pub(crate) enum Event {
         /// The key under which the publisher answers queries for its latched messages.
         place: String,
     },
+    /// A message from `rmw_zenoh_cpp` waits for room in the domain.
+    NoRoom,
     /// A remote client calls a local service.
     Request(Query),
     /// A local client calls the remote service with this key.
     Asked(String),
-    /// A request for the result of an action has ended without a response.
-    Unanswered(Request),
+    /// The query that carried a local client's request has ended.
+    QueryEnded {
+        call: CallId,
+        /// The client has its response, or the remote side has said that none will come.
+        is_settled: bool,
+    },
 }
 
 /// Sends events to the main loop, from any thread.

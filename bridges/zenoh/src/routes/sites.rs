@@ -59,6 +59,11 @@ impl Sites {
         self.0.retain(|_, known| !known.bridges.is_empty() || known.changed.elapsed() < after);
     }
 
+    /// The name of a site in the log and the status.
+    pub(crate) fn describe(&self, site: Site) -> String {
+        format!("{} ({site:x})", self.name(site).unwrap_or("?"))
+    }
+
     /// The name of the site's bridge. `None`: the site is not reachable.
     pub(crate) fn name(&self, site: Site) -> Option<&str> {
         self.0.get(&site)?.bridges.values().next().map(String::as_str)

@@ -3,6 +3,7 @@
 mod ages;
 mod bad_links;
 mod cable;
+mod calls;
 mod commands;
 mod distributions;
 mod domains;

@@ -4,7 +4,7 @@ use crate::common::*;
 use crate::pair::{pair, until_matched, until_taken, Computer};
 use crate::peer::Peer;
 use crate::running::{endpoint, until};
-use shoal_rmw::{graph, Kind};
+use shoal_rmw::{graph, EventKind, Kind};
 use zenoh::Wait;
 
 /// Waits until the status counts so many refusals for a quota, and checks that the log has it once.
@@ -93,6 +93,12 @@ fn a_message_beyond_the_quota_is_dropped_and_the_topic_goes_on() {
     [vec![1; 1 << 20], vec![2]].into_iter().for_each(|body| _ = send(&publisher, body));
     assert_eq!(until_taken(&subscription, 1), [[2]]);
     assert_eq!(pair.laptop.until_counted("/t", 2).dropped, 1);
+    assert_eq!(subscription.event(EventKind::MessageLost).happened(), 1);
+    for computer in [&pair.robot, &pair.laptop] {
+        let rejection = until("the refusal", || computer.status().rejections.pop());
+        assert_eq!((&*rejection.reason, rejection.topics.get("/t")), ("message", Some(&((1 << 20) + 4))));
+        assert_eq!(computer.bridge.as_ref().expect("it runs").until_said("--quota message="), 1);
+    }
 
     // A peer without feeds does not know the quota.
     let endpoint = endpoint();

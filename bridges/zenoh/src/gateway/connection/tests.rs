@@ -12,7 +12,13 @@ use zenoh_protocol::zenoh::{PushBody, Put};
 fn with_link(kind: WhatAmI, test: impl FnOnce(&Connection<'_>)) {
     let quotas = Quotas { entities: 1, message: 1000, ..Quotas::default() };
     let (options, links) = (LinkOptions { quotas, ..LinkOptions::default() }, Links::new(|| ()));
-    let peer = Peer { address: ([127, 0, 0, 1], 1).into(), endpoint: String::new(), was_dialed: true, proof: None };
+    let peer = Peer {
+        address: ([127, 0, 0, 1], 1).into(),
+        endpoint: String::new(),
+        was_dialed: true,
+        proof: None,
+        socket: None,
+    };
     let setup = Setup { peer, options: &options, links: &links, filter: None, port: None };
     let connection = Connection::new(Screen::new(quotas, None), setup, Datagrams::channel().0);
     {

@@ -1,7 +1,9 @@
 //! A simulated publisher and subscription, with only what a feed (a publisher's stream to another bridge) uses of them.
 
-use crate::feed::ends::{Queue, Sink, Stream, Unpublished};
-use crate::format::attachment::Gid;
+use crate::ends::Sink;
+use shoal_bridge_core::endpoint::Gid;
+use shoal_bridge_core::local::publisher::Unpublished;
+use shoal_bridge_core::local::stream::{Queue, Stream};
 use shoal_bridge_core::time::{span, Time};
 use shoal_rmw::{Ending, Peeked, Qos, Relayed, Result};
 use std::cell::RefCell;
@@ -97,6 +99,10 @@ pub(super) struct Subscription {
     /// The last message before each end of a day.
     pub(super) days: Vec<u64>,
     last: u64,
+    /// The total of its lost event.
+    pub(super) lost: u64,
+    /// The shared memory of its computer has no room for a message.
+    pub(super) is_memory_full: bool,
     /// True: finished. False: broken.
     pub(super) end: Option<bool>,
 }
@@ -109,7 +115,11 @@ pub(super) struct StandIn {
 }
 
 impl Sink for StandIn {
-    type Payload = [u8];
+    type Payload = Vec<u8>;
+
+    fn length(payload: &Vec<u8>) -> usize {
+        payload.len()
+    }
 
     fn renew(&mut self) {
         (self.published, self.last) = (0, 0);
@@ -123,8 +133,17 @@ impl Sink for StandIn {
         0
     }
 
-    fn publish(&mut self, payload: &[u8], at: Range<usize>, relayed: Relayed) -> std::result::Result<u64, Unpublished> {
-        let sequence = u64::from_le_bytes(*payload[at].first_chunk().expect("a number"));
+    fn publish(
+        &mut self,
+        payload: &Vec<u8>,
+        at: Range<usize>,
+        relayed: Relayed,
+    ) -> std::result::Result<u64, Unpublished> {
+        let message = payload.get(at).ok_or(Unpublished::Refused)?;
+        if self.subscription.borrow().is_memory_full {
+            return Err(Unpublished::NoRoom);
+        }
+        let sequence = u64::from_le_bytes(*message.first_chunk().expect("a number"));
         assert_eq!(u64::from(relayed.sequence), sequence, "the entry is not that of its bytes");
         assert!(std::mem::replace(&mut self.last, sequence) < sequence, "one stand-in has published {sequence} twice");
         let subscription = &mut *self.subscription.borrow_mut();
@@ -135,6 +154,10 @@ impl Sink for StandIn {
         }
         self.published += 1;
         Ok(self.published)
+    }
+
+    fn count_lost(&mut self, count: u64) {
+        self.subscription.borrow_mut().lost += count;
     }
 
     fn end_day(&mut self) {

@@ -1,7 +1,7 @@
 //! One direction of a simulated link between two bridges. A *frame* is one message of their protocol.
 
 use super::millis;
-use crate::feed::ends::{Lane, Transmit};
+use crate::ends::{Lane, Transmit};
 use shoal_bridge_core::time::Time;
 use shoal_test_support::Rng;
 use std::collections::BTreeMap;
@@ -47,13 +47,15 @@ pub(super) struct Wire {
     frames: BTreeMap<(Time, u64), Transmit>,
     sent: u64,
     pub(super) datagrams: u64,
+    /// The bytes of all messages so far.
+    pub(super) carried: usize,
     /// When the last byte has left.
     free: Time,
 }
 
 impl Wire {
     pub(super) fn new(link_faults: LinkFaults, rng: Rng) -> Self {
-        Self { link_faults, rng, frames: BTreeMap::new(), sent: 0, datagrams: 0, free: Time(0) }
+        Self { link_faults, rng, frames: BTreeMap::new(), sent: 0, datagrams: 0, carried: 0, free: Time(0) }
     }
 
     pub(super) fn send(&mut self, now: Time, frame: Transmit) {
@@ -65,6 +67,7 @@ impl Wire {
         let bytes = (frame.payload.len() + OVERHEAD) as f64;
         self.free = self.free.max(outage.unwrap_or(now)) + Duration::from_secs_f64(bytes / bytes_per_second);
         self.sent += 1;
+        self.carried += frame.payload.len();
         self.datagrams += u64::from(frame.lane == Lane::Datagram);
         let late = if now < calm { millis(&mut self.rng, jitter) } else { Duration::ZERO };
         self.frames.insert((self.free + delay + late, self.sent), frame);

@@ -5,30 +5,30 @@
 //! item's lease (how long a claim lasts) has to cover the work and one round trip. If the link is lost, the item passes
 //! to another consumer.
 
-use super::cursor::Cursor;
-use super::ends::{Queue, Stream};
-use crate::format::frame::Receipt;
+use crate::frame::Receipt;
+use shoal_bridge_core::local::cursor::Cursor;
+use shoal_bridge_core::local::stream::{Queue, Stream};
 use shoal_rmw::{Peeked, Result};
 use std::time::Duration;
 
 /// Local consumers do not wake the bridge, so the bridge polls at this interval while an item is unacknowledged.
-pub(super) const POLL: Duration = Duration::from_millis(20);
+pub(crate) const POLL: Duration = Duration::from_millis(20);
 
-pub(super) struct Work {
-    pub(super) queue: Box<dyn Queue>,
+pub(crate) struct Work {
+    pub(crate) queue: Box<dyn Queue>,
     /// How many subscriptions of the site share the work.
-    pub(super) consumers: usize,
+    pub(crate) consumers: usize,
     /// The claimed items, each with the number of its entry in the feed, which is the numbered stream to the site.
     sent: Vec<(u64, u64)>,
 }
 
 impl Work {
-    pub(super) fn new(queue: Box<dyn Queue>) -> Self {
+    pub(crate) fn new(queue: Box<dyn Queue>) -> Self {
         Self { queue, consumers: 0, sent: Vec::new() }
     }
 
     /// Claims an item for entry `number`, and appends it to `out`. `Ok(None)`: no consumer or no item is free.
-    pub(super) fn next(
+    pub(crate) fn next(
         &mut self,
         cursor: &mut Cursor,
         stream: &impl Stream,
@@ -52,7 +52,7 @@ impl Work {
     }
 
     /// Acknowledges what the site has acknowledged.
-    pub(super) fn confirm(&mut self, receipt: &Receipt) {
+    pub(crate) fn confirm(&mut self, receipt: &Receipt) {
         self.sent.retain(|(item, number)| {
             let is_done = *number <= receipt.position.number && !receipt.open.contains(item);
             if is_done {
@@ -63,13 +63,13 @@ impl Work {
     }
 
     /// Returns to the queue the items that were sent after entry `number`, because they have not arrived.
-    pub(super) fn go_back(&mut self, number: u64) {
+    pub(crate) fn go_back(&mut self, number: u64) {
         let lost = self.sent.split_off(self.sent.partition_point(|(_, sent)| *sent <= number));
         lost.into_iter().for_each(|(item, _)| self.queue.give_back(item));
     }
 
     /// Whether the site has unacknowledged items.
-    pub(super) fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         !self.sent.is_empty()
     }
 }

@@ -101,7 +101,11 @@ fn feeds_keep_the_promises_of_their_qos_through_any_faults() {
 
 /// Sends so many messages at 30 Hz over a link without faults.
 fn steady_run(qos: Qos, (count, length): (u64, usize), link_faults: LinkFaults) -> Site {
-    let (mut publisher, mut sites) = (Publisher::new(qos, Time(0)), [Site::new(qos, link_faults, Rng::with_seed(1))]);
+    run_at(Site::new(qos, link_faults, Rng::with_seed(1)), qos, (count, length))
+}
+
+fn run_at(site: Site, qos: Qos, (count, length): (u64, usize)) -> Site {
+    let (mut publisher, mut sites) = (Publisher::new(qos, Time(0)), [site]);
     simulate(&mut publisher, &mut sites, Time(0) + Duration::from_secs(400), |publisher| {
         publisher.publish(length);
         publisher.is_finished = publisher.sent() == count;
@@ -119,10 +123,33 @@ fn camera(depth: u32, length: usize, link_faults: LinkFaults) -> (usize, Duratio
 }
 
 #[test]
-fn a_message_crosses_a_link_that_is_slower_than_any_working_link_was_taken_to_be() {
-    let site = steady_run(Qos::DEFAULT, (10, 300_000), LinkFaults::steady(Duration::from_millis(5), 20e3));
-    // Each message takes 15 s, and only the first message is sent again.
-    assert!(site.taken().len() == 10 && site.taken()[9].1 < Duration::from_secs(185), "{:?}", site.taken());
+fn long_messages_cross_a_link_of_any_rate_once() {
+    for (count, bytes_per_second) in [(10, 20e3), (1, 6e3), (1, 500.0)] {
+        let site =
+            steady_run(Qos::DEFAULT, (count, 150_000), LinkFaults::steady(Duration::from_millis(5), bytes_per_second));
+        assert_eq!(
+            (site.taken().len() as u64, site.carried() as u64),
+            (count, count * 150_000),
+            "at {bytes_per_second}"
+        );
+    }
+}
+
+#[test]
+fn a_reliable_or_latched_message_that_meets_a_full_memory_arrives_when_there_is_room() {
+    let best_effort = Qos { reliability: Reliability::BestEffort, ..Qos::DEFAULT };
+    let latched = Qos { durability: Durability::TransientLocal, ..best_effort };
+    for (qos, taken) in [(Qos::DEFAULT, 3), (latched, 3), (best_effort, 0)] {
+        let site = Site::new(qos, LinkFaults::steady(Duration::from_millis(5), 1e8), Rng::with_seed(1));
+        let site = run_at(site.with_full_memory(Time(0)..Time(0) + Duration::from_secs(20)), qos, (3, 100_000));
+        assert_eq!((site.taken().len() as u64, site.lost(), site.carried()), (taken, 3 - taken, 300_000), "{qos:?}");
+    }
+}
+
+#[test]
+fn a_message_beyond_the_quota_of_the_receiver_is_counted_there_without_crossing() {
+    let site = steady_run(Qos::DEFAULT, (3, (1 << 20) + 1), LinkFaults::steady(Duration::from_millis(5), 1e8));
+    assert_eq!((site.taken().len(), site.lost(), site.carried()), (0, 3, 0));
 }
 
 #[test]

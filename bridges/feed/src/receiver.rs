@@ -2,14 +2,15 @@
 //! *stand-in* publisher publishes. Each *offer* of the sender begins a *round*: one attempt to run the feed. The
 //! receiver reports its progress in *receipts*.
 
-use super::delivery::{Arrival, Delivery, Purpose};
-use super::ends::{Lane, Sink, Transmit};
-use crate::format::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Receipt, Terms, Timing, READERS};
-use crate::routes::exports::LocalSubscription;
+use crate::delivery::{Arrival, Delivery, Purpose};
+use crate::ends::{Lane, LocalSubscription, Sink, Transmit};
+use crate::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Receipt, Terms, Timing, READERS};
+use crate::held::Held;
+use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::{least, span, Time};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_core::transit::Transit;
-use shoal_rmw::{is_lossless, qos_compatible, Demand, Qos};
+use shoal_rmw::{is_lossless, qos_compatible, Demand, Qos, Reliability};
 use std::time::Duration;
 
 /// A receipt is delayed by this time, so that it can cover more entries. A lossless stream gets its receipt sooner,
@@ -27,6 +28,10 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 /// The interval at which the receiver repeats its request for an offer.
 const ASK: Duration = Duration::from_secs(1);
 
+/// A message that has found no room is asked for again after this time, which doubles up to the second one.
+const FIRST_RETRY: Duration = Duration::from_millis(50);
+const LONGEST_RETRY: Duration = Duration::from_secs(1);
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
     /// No subscription matches, or the sender has no feed.
@@ -37,14 +42,15 @@ enum State {
 
 /// The limits for the messages that this bridge accepts from a publisher.
 #[derive(Clone, Copy)]
-pub(crate) struct ReceiveLimits {
+pub struct ReceiveLimits {
     /// The largest size in bytes.
-    pub(crate) longest: u64,
+    pub longest: u64,
     /// The greatest age.
-    pub(crate) max_age: Option<Duration>,
+    pub max_age: Option<Duration>,
 }
 
-pub(crate) struct FeedReceiver<S> {
+/// Receives the stream of one remote publisher.
+pub struct FeedReceiver<S: Sink> {
     round: u32,
     due: Option<Time>,
     /// The stand-in. `None`: the remote publisher has left.
@@ -55,6 +61,8 @@ pub(crate) struct FeedReceiver<S> {
     readers: Vec<LocalSubscription>,
     state: State,
     delivery: Delivery,
+    held: Held<S>,
+    retry: Duration,
     /// Estimates the age of messages if the sender does not know this computer's clock.
     transit: Transit,
     /// The sender reports the liveliness of the publisher.
@@ -72,7 +80,7 @@ fn wishes(readers: &[LocalSubscription]) -> impl Iterator<Item = (Id, &Demand)> 
 
 impl<S: Sink> FeedReceiver<S> {
     /// `qos` is the QoS profile of the remote publisher.
-    pub(crate) fn new(sink: S, qos: Qos, limits: ReceiveLimits) -> Self {
+    pub fn new(sink: S, qos: Qos, limits: ReceiveLimits) -> Self {
         Self {
             round: 0,
             due: None,
@@ -82,6 +90,8 @@ impl<S: Sink> FeedReceiver<S> {
             readers: Vec::new(),
             state: State::Idle,
             delivery: Delivery::default(),
+            held: Held::new(),
+            retry: FIRST_RETRY,
             transit: Transit::default(),
             gets_heartbeats: false,
             was_late: false,
@@ -93,12 +103,12 @@ impl<S: Sink> FeedReceiver<S> {
     }
 
     /// When [`poll`](Self::poll) has something to do.
-    pub(crate) fn due(&self) -> Option<Time> {
+    pub fn due(&self) -> Option<Time> {
         self.due
     }
 
     /// Updates the list of the topic's local subscriptions.
-    pub(crate) fn follow(&mut self, all: &[LocalSubscription]) {
+    pub fn follow(&mut self, all: &[LocalSubscription]) {
         let matching = all.iter().filter(|reader| qos_compatible(&self.qos, &reader.qos).is_ok());
         if self.sink.is_none() || matching.clone().eq(&self.readers) {
             return;
@@ -118,6 +128,7 @@ impl<S: Sink> FeedReceiver<S> {
 
     fn renew(&mut self, purpose: Purpose) {
         let before = std::mem::replace(&mut self.delivery, Delivery::new(purpose));
+        self.held = Held::new();
         let Some(sink) = &mut self.sink else { return };
         if before.position.is_some() || before.purpose.lease.is_some() {
             sink.renew();
@@ -136,7 +147,7 @@ impl<S: Sink> FeedReceiver<S> {
     }
 
     /// Returns the answer to an offer. `None`: no subscription matches, or the stand-in could not become a work queue.
-    pub(crate) fn accept(&mut self, now: Time, round: u32, offer: &Offer, is_extended: bool) -> Option<Transmit> {
+    pub fn accept(&mut self, now: Time, round: u32, offer: &Offer, is_extended: bool) -> Option<Transmit> {
         let is_repeated = std::mem::replace(&mut self.round, round) == round;
         if self.readers.is_empty() {
             return None;
@@ -158,13 +169,30 @@ impl<S: Sink> FeedReceiver<S> {
         self.confirm_soon(now);
         let readers = self.readers.iter().map(|reader| reader.id).take(READERS).collect();
         let wishes = wishes(&self.readers).map(|(reader, wish)| (reader, wish.clone())).collect();
-        let accept = Accept { receipt: self.confirmed.clone(), readers, wishes };
+        let accept = Accept { receipt: self.confirmed.clone(), readers, wishes, held: self.held.sequences() };
         Some(self.transmit(now, FrameBody::Accept(accept), Lane::Urgent))
     }
 
     /// Publishes the entries if they are next in order and were not delayed by an outage. Returns the counts of
     /// published and dropped messages.
-    pub(crate) fn take(
+    pub fn take(
+        &mut self,
+        now: Time,
+        round: u32,
+        (entries, timing): (&[Entry], Option<&Timing>),
+        payload: &S::Payload,
+    ) -> Traffic {
+        let traffic = self.publish(now, round, (entries, timing), payload);
+        if self.state == State::Asking {
+            self.held.keep(entries, payload);
+        }
+        if let Some(position) = self.delivery.position {
+            self.held.drop_to(position.sequence);
+        }
+        traffic
+    }
+
+    fn publish(
         &mut self,
         now: Time,
         round: u32,
@@ -186,6 +214,8 @@ impl<S: Sink> FeedReceiver<S> {
         self.receipt_lane = if may_skip { Lane::Datagram } else { Lane::Urgent };
         let max_age = least([span(self.qos.lifespan), self.limits.max_age, timing.and_then(|timing| timing.max_age)]);
         let is_lossless = is_lossless(&self.qos) && self.readers.iter().any(|reader| is_lossless(&reader.qos));
+        let is_reliable = self.readers.iter().any(|reader| reader.qos.reliability == Reliability::Reliable);
+        let must_arrive = is_reliable || history(&self.qos) > 0;
         for entry in entries {
             let Some(dropped) = self.missing_before(entry, may_skip) else { break };
             let mut at = None;
@@ -199,7 +229,10 @@ impl<S: Sink> FeedReceiver<S> {
                 end = start.saturating_add(length);
                 at = (!is_old).then_some(start..end);
             }
-            let arrival = Arrival { entry, payload, at, dropped, is_lossless, expires: max_age.is_some() };
+            let is_left_out = at.as_ref().is_some_and(|at| at.end > S::length(payload));
+            let held = if is_left_out { self.held.get(entry.position.sequence) } else { None };
+            let (payload, at) = held.as_ref().map_or((payload, at), |(payload, at)| (payload, Some(at.clone())));
+            let arrival = Arrival { entry, payload, at, dropped, must_arrive, is_lossless, expires: max_age.is_some() };
             let Some(more) = self.deliver(now, arrival) else { return traffic };
             traffic += more;
         }
@@ -235,7 +268,11 @@ impl<S: Sink> FeedReceiver<S> {
         };
         let traffic = self.delivery.deliver(sink, arrival);
         if traffic.is_none() {
-            (self.state, self.due) = (State::Asking, Some(now + ASK));
+            self.state = State::Asking;
+            self.due = Some(now + self.retry);
+            self.retry = LONGEST_RETRY.min(2 * self.retry);
+        } else if matches!(item, Item::Message { .. }) {
+            self.retry = FIRST_RETRY;
         }
         self.sink.take_if(|_| item == Item::Left);
         traffic
@@ -248,18 +285,18 @@ impl<S: Sink> FeedReceiver<S> {
     }
 
     /// The sender reports that the publisher was alive at this time.
-    pub(crate) fn was_alive(&mut self, now: Time, at: Time) {
+    pub fn was_alive(&mut self, now: Time, at: Time) {
         self.sink.iter_mut().for_each(|sink| sink.was_alive(now - at));
     }
 
     /// Records that the publisher's Zenoh liveliness token is present. That renews its liveliness, unless the sender
     /// sends heartbeats.
-    pub(crate) fn is_present(&mut self) {
+    pub fn is_present(&mut self) {
         self.sink.iter_mut().filter(|_| !self.gets_heartbeats).for_each(|sink| sink.was_alive(Duration::ZERO));
     }
 
     /// Handles the sender's answer that it has no such feed.
-    pub(crate) fn close(&mut self, round: u32) {
+    pub fn close(&mut self, round: u32) {
         if round == self.round {
             self.state = State::Idle;
         }
@@ -267,7 +304,7 @@ impl<S: Sink> FeedReceiver<S> {
 
     /// Whether the sender may still have entries, or may still wait for a receipt. A sender that is done answers the
     /// next frame with `Closed`.
-    pub(crate) fn expects_more(&mut self) -> bool {
+    pub fn expects_more(&mut self) -> bool {
         (self.confirmed, self.due) = (None, Some(Time::default()));
         if self.state == State::Open && self.delivery.position.is_none() {
             self.ask();
@@ -276,12 +313,12 @@ impl<S: Sink> FeedReceiver<S> {
     }
 
     /// Whether any entry has arrived. If so, a feed that stops without an end-of-stream entry counts as broken.
-    pub(crate) fn has_begun(&self) -> bool {
+    pub fn has_begun(&self) -> bool {
         self.delivery.position.is_some()
     }
 
     /// Stops accepting entries. Returns the stand-in, unless the publisher has left.
-    pub(crate) fn end(&mut self) -> Option<S> {
+    pub fn end(&mut self) -> Option<S> {
         self.state = State::Idle;
         self.sink.take()
     }
@@ -297,7 +334,7 @@ impl<S: Sink> FeedReceiver<S> {
     }
 
     /// Returns the frame that has to be sent now, if there is one.
-    pub(crate) fn poll(&mut self, now: Time) -> Option<Transmit> {
+    pub fn poll(&mut self, now: Time) -> Option<Transmit> {
         self.due.take_if(|due| *due <= now)?;
         if self.state == State::Asking {
             self.due = Some(now + ASK);

@@ -25,8 +25,9 @@ const LONGEST_WAY_BACK: Duration = Duration::from_millis(50);
 /// After this time without a report of the remote clock, the drift may have become significant.
 const FRESH: Duration = Duration::from_secs(10);
 
+/// The measurements of the way to one remote computer.
 #[derive(Default)]
-pub(crate) struct Path {
+pub struct Path {
     /// A local time, and a lower bound for the remote clock at that time.
     bound: Option<(Time, Time)>,
     /// When the receiver last reported its clock.
@@ -43,7 +44,7 @@ impl Path {
 
     /// Records a frame that the receiver sent at the remote time `there`. If it answers a frame of this bridge, `asked`
     /// is the local time at which that frame was sent.
-    pub(super) fn note_clock(&mut self, now: Time, there: Time, asked: Option<Time>) {
+    pub(crate) fn note_clock(&mut self, now: Time, there: Time, asked: Option<Time>) {
         let at_most = asked.map_or(Time(u64::MAX), |asked| there + (now - asked));
         if self.at_least(now).is_none_or(|known| known < there || known > at_most) {
             self.bound = Some((now, there));
@@ -52,7 +53,7 @@ impl Path {
     }
 
     /// Records the round trip of a short frame that was not queued after other frames of the same publisher.
-    pub(super) fn note_round_trip(&mut self, now: Time, round_trip: Duration) {
+    pub(crate) fn note_round_trip(&mut self, now: Time, round_trip: Duration) {
         if now - self.period > PERIOD {
             (self.round_trips, self.period) = ([None, self.round_trips[0]], now);
         }
@@ -60,17 +61,17 @@ impl Path {
     }
 
     /// The round trip of the idle link.
-    pub(super) fn round_trip(&self) -> Duration {
+    pub(crate) fn round_trip(&self) -> Duration {
         least(self.round_trips).unwrap_or_default()
     }
 
     /// The estimate of the receiver's clock. `None`: the receiver has not reported its clock.
-    pub(super) fn clock(&self, now: Time) -> Option<Time> {
+    pub(crate) fn clock(&self, now: Time) -> Option<Time> {
         self.at_least(now).map(|there| there + (self.round_trip() / 2).min(LONGEST_WAY_BACK))
     }
 
     /// When the receiver should report its clock again.
-    pub(super) fn stale_at(&self) -> Option<Time> {
+    pub(crate) fn stale_at(&self) -> Option<Time> {
         self.bound.map(|_| self.heard + FRESH)
     }
 }

@@ -2,9 +2,9 @@
 //! brings one remote publisher's stream here, as numbered *entries*. The *stand-in* is the local publisher that
 //! represents the remote one.
 
-use super::ends::{Sink, Unpublished};
-use crate::format::frame::{Entry, Id, Item, Position, Receipt};
-use crate::routes::exports::LocalSubscription;
+use crate::ends::{LocalSubscription, Sink};
+use crate::frame::{Entry, Id, Item, Position, Receipt};
+use shoal_bridge_core::local::publisher::Unpublished;
 use shoal_bridge_core::traffic::Traffic;
 use shoal_rmw::{Demand, Relayed};
 use std::collections::VecDeque;
@@ -16,33 +16,35 @@ const JUMPS: usize = 4096;
 
 /// The stream that a stand-in publishes. A different stream needs a new stand-in.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Purpose {
+pub(crate) struct Purpose {
     /// Identifies the original stream, so that subscriptions recognize duplicates. See [`Relayed::origin`].
-    pub(super) origin: u32,
+    pub(crate) origin: u32,
     /// How long a consumer's claim of an item lasts, if the stream is a work queue.
-    pub(super) lease: Option<Duration>,
+    pub(crate) lease: Option<Duration>,
 }
 
 /// An entry, and what the receiver knows of it.
-pub(super) struct Arrival<'a, P: ?Sized> {
-    pub(super) entry: &'a Entry,
-    pub(super) payload: &'a P,
+pub(crate) struct Arrival<'a, P> {
+    pub(crate) entry: &'a Entry,
+    pub(crate) payload: &'a P,
     /// The position of the entry's message in the payload. `None`: the entry has no message, or the message is too old.
-    pub(super) at: Option<Range<usize>>,
+    pub(crate) at: Option<Range<usize>>,
     /// How many messages directly before this entry were lost.
-    pub(super) dropped: u64,
+    pub(crate) dropped: u64,
+    /// A message that finds no room has to come again, because it is reliable or latched.
+    pub(crate) must_arrive: bool,
     /// Some subscription must get every message of this publisher.
-    pub(super) is_lossless: bool,
+    pub(crate) is_lossless: bool,
     /// The messages have an age limit, so a missing message does not break a lossless stream.
-    pub(super) expires: bool,
+    pub(crate) expires: bool,
 }
 
 /// What one stand-in has published.
 #[derive(Default)]
-pub(super) struct Delivery {
-    pub(super) purpose: Purpose,
+pub(crate) struct Delivery {
+    pub(crate) purpose: Purpose,
     /// The position of the last entry. `None`: no entry has arrived yet.
-    pub(super) position: Option<Position>,
+    pub(crate) position: Option<Position>,
     /// Translates sequence numbers. Each pair has a number of the stand-in, and the offset to the remote publisher's
     /// numbers from there on.
     jumps: VecDeque<(u64, u64)>,
@@ -53,14 +55,14 @@ pub(super) struct Delivery {
 }
 
 impl Delivery {
-    pub(super) fn new(purpose: Purpose) -> Self {
+    pub(crate) fn new(purpose: Purpose) -> Self {
         Self { purpose, ..Self::default() }
     }
 
-    /// Publishes an entry. `None`: a lossless message found no room, or a work queue item could not be published. The
+    /// Publishes an entry. `None`: a reliable message found no room, or a work queue item could not be published. The
     /// caller has to retry.
-    pub(super) fn deliver<S: Sink>(&mut self, sink: &mut S, arrival: Arrival<'_, S::Payload>) -> Option<Traffic> {
-        let Arrival { entry, payload, at, dropped, is_lossless, expires } = arrival;
+    pub(crate) fn deliver<S: Sink>(&mut self, sink: &mut S, arrival: Arrival<'_, S::Payload>) -> Option<Traffic> {
+        let Arrival { entry, payload, at, dropped, must_arrive, is_lossless, expires } = arrival;
         let mut traffic = Traffic::dropped(dropped);
         match entry.item {
             // Skip a work queue item that is here already: after the sending bridge was killed, its successor sends the
@@ -74,13 +76,14 @@ impl Delivery {
                         self.note_numbers(own, entry.position.sequence);
                         Traffic::message(length)
                     }
-                    Some(Err(Unpublished::NoRoom)) if is_lossless => return None,
+                    Some(Err(Unpublished::NoRoom)) if must_arrive => return None,
                     Some(Err(_)) if self.purpose.lease.is_some() => return None,
                     Some(Err(_)) | None => Traffic::dropped(1),
                 };
             }
             _ => {}
         }
+        sink.count_lost(traffic.dropped);
         self.has_hole |= traffic.dropped > 0 && is_lossless && !expires;
         // The sender repeats the end of a stream when it starts the feed again. Ending a stream twice has no effect.
         match entry.item {
@@ -119,7 +122,7 @@ impl Delivery {
 
     /// The receipt, which reports to the sender what has arrived and what was taken. `None`: no entry has arrived yet.
     /// `sink` is `None` after the publisher has left, and then no subscription is reported as behind.
-    pub(super) fn receipt(&mut self, sink: Option<&impl Sink>, readers: &[LocalSubscription]) -> Option<Receipt> {
+    pub(crate) fn receipt(&mut self, sink: Option<&impl Sink>, readers: &[LocalSubscription]) -> Option<Receipt> {
         let position = self.position?;
         self.open.retain(|(own, _)| sink.is_some_and(|sink| !sink.is_acknowledged(*own)));
         let behind = sink.filter(|_| !self.jumps.is_empty()).map(Sink::behind);

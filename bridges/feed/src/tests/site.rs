@@ -5,18 +5,19 @@ use super::allowance::Allowance;
 use super::domain::{Publisher, StandIn, Subscription};
 use super::millis;
 use super::network::{LinkFaults, Wire};
-use crate::feed::cursor::Limits;
-use crate::feed::ends::Transmit;
-use crate::feed::path::Path;
-use crate::feed::receiver::{FeedReceiver, ReceiveLimits};
-use crate::feed::sender::{FeedSender, JoinPoints, Step};
-use crate::format::frame::{Accept, Entry, Extension, FrameBody, Item, Offer, Position, Receipt};
-use crate::routes::exports::LocalSubscription;
+use crate::ends::{LocalSubscription, Transmit};
+use crate::frame::{Accept, Entry, Extension, FrameBody, Item, Offer, Position, Receipt};
+use crate::path::Path;
+use crate::receiver::{FeedReceiver, ReceiveLimits};
+use crate::sender::{FeedSender, Step};
+use shoal_bridge_core::local::cursor::Limits;
+use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, span, Time};
 use shoal_rmw::{is_lossless, Qos, Reliability};
 use shoal_test_support::Rng;
 use std::cell::RefCell;
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -40,6 +41,8 @@ enum Fault {
     ReceiverRestarts,
     /// Either end gets a frame of the current round (attempt to run the feed) with numbers that cannot be right.
     WrongNumbers,
+    MemoryFills,
+    MemoryIsFreed,
 }
 
 pub(super) struct Site {
@@ -48,7 +51,7 @@ pub(super) struct Site {
     /// How far the site's clock is ahead of the true time.
     ahead: Duration,
     sender: FeedSender,
-    bounds: JoinPoints,
+    join_points: JoinPoints<u64>,
     path: Path,
     receiver: FeedReceiver<StandIn>,
     subscription: Rc<RefCell<Subscription>>,
@@ -81,7 +84,7 @@ impl Site {
             qos,
             ahead: millis(&mut rng, 1 << 32),
             sender: sender(qos, 0, &mut rng),
-            bounds: JoinPoints::from([(READER, 0)]),
+            join_points: JoinPoints::from([(READER, 0)]),
             path: Path::default(),
             receiver: receiver(qos, &subscription),
             subscription,
@@ -108,8 +111,28 @@ impl Site {
             let at = begun + millis(&mut self.rng, (calm - begun).as_millis() as u64 - 1);
             self.faults.push((at, kinds[self.rng.usize(..kinds.len())]));
         }
+        let at = begun + millis(&mut self.rng, 4 * (calm - begun).as_millis() as u64);
+        let end = at + millis(&mut self.rng, 3000);
+        self.with_full_memory(if end < calm { at..end } else { begun..begun })
+    }
+
+    /// During this time the receiver has no room for a message.
+    pub(super) fn with_full_memory(mut self, time: Range<Time>) -> Self {
+        if !time.is_empty() {
+            self.faults.extend([(time.start, Fault::MemoryFills), (time.end, Fault::MemoryIsFreed)]);
+        }
         self.faults.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
         self
+    }
+
+    /// The total of the subscription's lost event.
+    pub(super) fn lost(&self) -> u64 {
+        self.subscription.borrow().lost
+    }
+
+    /// The bytes of messages that the link has carried.
+    pub(super) fn carried(&self) -> usize {
+        self.there.carried
     }
 
     pub(super) fn is_done(&self) -> bool {
@@ -150,11 +173,16 @@ impl Site {
     fn suffer(&mut self, now: Time, fault: Fault) {
         self.happened.push(fault);
         match fault {
+            Fault::MemoryFills => self.subscription.borrow_mut().is_memory_full = true,
+            Fault::MemoryIsFreed => self.subscription.borrow_mut().is_memory_full = false,
             Fault::SenderRestarts => {
+                self.allowance.note_restart();
                 // Start from the position that a real bridge would have saved in its ledger file.
-                let arrived =
-                    self.sender.arrived().unwrap_or(Position { sequence: self.bounds[&READER], ..Position::default() });
-                self.bounds = JoinPoints::from([(READER, arrived.sequence)]);
+                let arrived = self
+                    .sender
+                    .arrived()
+                    .unwrap_or(Position { sequence: self.join_points[&READER], ..Position::default() });
+                self.join_points = JoinPoints::from([(READER, arrived.sequence)]);
                 (self.sender, self.path) = (sender(self.qos, arrived.days, &mut self.rng), Path::default());
             }
             Fault::ReceiverRestarts => self.receiver = receiver(self.qos, &self.subscription),
@@ -164,7 +192,12 @@ impl Site {
                 let position = Position { number: wrong(), sequence: wrong().max(1 << 40), days: wrong() };
                 let receipt = Receipt { position, behind: vec![(READER, wrong())], open: Vec::new() };
                 let entry = Entry { position, dropped: 0, item: Item::Nothing };
-                let accept = Accept { receipt: Some(receipt.clone()), readers: vec![READER], wishes: Vec::new() };
+                let accept = Accept {
+                    receipt: Some(receipt.clone()),
+                    readers: vec![READER],
+                    wishes: Vec::new(),
+                    held: Vec::new(),
+                };
                 self.there.send(now, Transmit::urgent(self.round, FrameBody::Entries(vec![entry])));
                 self.back.send(
                     now,
@@ -201,25 +234,25 @@ impl Site {
         let limits =
             Limits { newest, is_best_effort: self.qos.reliability == Reliability::BestEffort, ..Limits::default() };
         while let Some(frame) = self.back.receive(now) {
-            self.allowance.note_heard(&frame);
+            self.allowance.note_heard(now, stream.sent(), &frame);
             let Transmit { round, says, extension, .. } = frame;
             let terms = extension.map(|extension| match extension {
                 Extension::Receiver(terms) => terms,
                 other => panic!("a receiver has sent {other:?}"),
             });
             self.sender.hear(
-                Step { now, stream, bounds: &mut self.bounds, path: &mut self.path, limits },
+                Step { now, stream, join_points: &mut self.join_points, path: &mut self.path, limits },
                 round,
                 says,
                 terms,
             );
         }
         let (step, mut frames) =
-            (Step { now, stream, bounds: &mut self.bounds, path: &mut self.path, limits }, Vec::new());
+            (Step { now, stream, join_points: &mut self.join_points, path: &mut self.path, limits }, Vec::new());
         let next = self.sender.poll(step, &mut Budget::new(Policy::default()), &mut frames).expect("it can be read");
         for frame in frames {
             self.round = frame.round;
-            self.allowance.note_sent(&frame);
+            self.allowance.note_sent(now, &frame);
             self.there.send(now, frame);
         }
         next
@@ -261,7 +294,10 @@ impl Site {
             );
         }
         // After a restart of the receiver, the last end of a day (a session within the stream) may come again.
-        if self.happened.iter().all(|fault| *fault == Fault::SenderRestarts) {
+        if !self.happened.iter().any(|fault| matches!(fault, Fault::ReceiverRestarts | Fault::WrongNumbers)) {
+            let first = self.taken.first().map_or(0, |(first, _)| *first);
+            let accounted = self.taken.len() as u64 + subscription.lost;
+            assert_eq!(accounted, publisher.sent(), "a message is neither taken nor lost; the first is {first}");
             let last_taken = |end: &u64| self.taken.iter().map(|(taken, _)| *taken).filter(|taken| taken <= end).max();
             let expected: Vec<_> = publisher.days.iter().map(|end| last_taken(end).unwrap_or(0)).collect();
             assert_eq!(subscription.days, expected, "an end of a day is not between its messages");

@@ -5,8 +5,7 @@
 //! is filled whatever its round trip is. On a slow link, even one beyond a bridge that forwards the frames, messages
 //! wait in the publisher's ring, where newer ones replace them, and not in a queue on the way.
 
-use super::cursor::SHORT;
-use super::path::Path;
+use crate::path::Path;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::Traffic;
 use std::collections::VecDeque;
@@ -15,7 +14,10 @@ use std::time::Duration;
 /// The minimum, initial and maximum window, in bytes. One frame may always be sent.
 const LEAST: usize = 16 << 10;
 const FIRST: usize = 256 << 10;
-pub(super) const LARGEST: usize = 32 << 20;
+pub(crate) const LARGEST: usize = 32 << 20;
+
+/// This many bytes fit into one of Zenoh's batches.
+pub(crate) const BATCH: usize = 60_000;
 
 /// What a frame costs besides its messages, in bytes.
 const OVERHEAD: usize = 100;
@@ -24,7 +26,8 @@ const OVERHEAD: usize = 100;
 const QUEUEING: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(300)];
 
 /// A frame counts as delayed by an outage if it takes longer than this time, plus two recent round trips, plus the time
-/// to transfer all bytes in flight at `BYTES_PER_SECOND`.
+/// to transfer all bytes in flight at `BYTES_PER_SECOND`. A slower link works too: the receiver holds the long messages
+/// of such a frame, and publishes them when the sender confirms that they are not replaced.
 const OUTAGE: Duration = Duration::from_millis(500);
 const BYTES_PER_SECOND: f64 = 50_000.0;
 const LONGEST_USUAL: Duration = Duration::from_secs(1);
@@ -33,14 +36,16 @@ const LONGEST_USUAL: Duration = Duration::from_secs(1);
 const QUIET: Duration = Duration::from_secs(10);
 
 /// A frame that has not arrived.
-pub(super) struct Sent {
+pub(crate) struct Sent {
     /// The number of the frame's last entry. A feed numbers its messages and events as *entries*.
-    pub(super) number: u64,
-    pub(super) traffic: Traffic,
+    pub(crate) number: u64,
+    pub(crate) traffic: Traffic,
+    /// The bytes of the frame's payload.
+    pub(crate) bytes: usize,
     /// The receiver may accept later frames even if this one is lost.
-    pub(super) may_be_lost: bool,
+    pub(crate) may_be_lost: bool,
     /// The frame is too long for a UDP datagram, or has the priority of long messages.
-    pub(super) is_long: bool,
+    pub(crate) is_long: bool,
 }
 
 struct InFlight {
@@ -51,7 +56,7 @@ struct InFlight {
     ahead: usize,
 }
 
-pub(super) struct Window {
+pub(crate) struct Window {
     frames: VecDeque<InFlight>,
     bytes: usize,
     size: usize,
@@ -70,53 +75,53 @@ pub(super) struct Window {
 
 impl Sent {
     fn cost(&self) -> usize {
-        self.traffic.bytes as usize + OVERHEAD
+        self.bytes + OVERHEAD
     }
 }
 
 impl Window {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let (frames, bytes, shrunk, firm, long, round_trips) = Default::default();
         Self { frames, bytes, size: FIRST, shrunk, firm, long, round_trips, leniency: 1, active: Time::default() }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.frames.is_empty()
     }
 
-    pub(super) fn has_room(&self, now: Time) -> bool {
+    pub(crate) fn has_room(&self, now: Time) -> bool {
         self.bytes < self.size && !self.is_overdue(now, Duration::ZERO)
     }
 
     /// Whether a receipt has been missing for longer than a working link needs, plus the time `more`.
-    pub(super) fn is_overdue(&self, now: Time, more: Duration) -> bool {
+    pub(crate) fn is_overdue(&self, now: Time, more: Duration) -> bool {
         self.frames.front().is_some_and(|oldest| now > oldest.overdue_at + more)
     }
 
     /// Whether the receiver may accept the next frame even if all frames in flight are lost.
-    pub(super) fn may_skip(&self) -> bool {
+    pub(crate) fn may_skip(&self) -> bool {
         self.firm == 0
     }
 
     /// Whether long frames are in flight. A datagram would overtake them, and the receiver would then discard them.
-    pub(super) fn has_long_frames(&self) -> bool {
+    pub(crate) fn has_long_frames(&self) -> bool {
         self.long > 0
     }
 
     /// How long a frame of so many bytes may take on a link that works.
-    pub(super) fn longest_delay(&self, bytes: usize) -> Duration {
+    pub(crate) fn longest_delay(&self, bytes: usize) -> Duration {
         let usual = self.round_trips.into_iter().fold(LONGEST_USUAL, Duration::min);
         (OUTAGE + 2 * usual + Duration::from_secs_f64((self.bytes + bytes) as f64 / BYTES_PER_SECOND)) * self.leniency
     }
 
     /// Discards the measurements of a slow link after a long pause.
-    pub(super) fn age(&mut self, now: Time) {
+    pub(crate) fn age(&mut self, now: Time) {
         if self.frames.is_empty() && now - self.active > QUIET {
             (self.leniency, self.round_trips) = (1, Default::default());
         }
     }
 
-    pub(super) fn add(&mut self, now: Time, sent: Sent) {
+    pub(crate) fn add(&mut self, now: Time, sent: Sent) {
         let overdue_at = now + self.longest_delay(sent.cost());
         self.bytes += sent.cost();
         self.firm += usize::from(!sent.may_be_lost);
@@ -125,13 +130,13 @@ impl Window {
     }
 
     /// The send time of the frame in flight whose last entry is `number`.
-    pub(super) fn sent_at(&self, number: u64) -> Option<Time> {
+    pub(crate) fn sent_at(&self, number: u64) -> Option<Time> {
         let at = self.frames.binary_search_by_key(&number, |frame| frame.sent.number).ok()?;
         Some(self.frames[at].at)
     }
 
     /// Records that the entries up to `number` have arrived. Returns their counts of messages and bytes.
-    pub(super) fn confirm(&mut self, now: Time, number: u64, path: &mut Path) -> Traffic {
+    pub(crate) fn confirm(&mut self, now: Time, number: u64, path: &mut Path) -> Traffic {
         let (before, mut traffic, mut last) = (self.bytes, Traffic::default(), None);
         let arrived = self.frames.partition_point(|frame| frame.sent.number <= number);
         for frame in self.frames.drain(..arrived) {
@@ -144,7 +149,7 @@ impl Window {
         let Some(last) = last else { return traffic };
         let round_trip = now - last.at;
         self.active = now;
-        if last.ahead == last.sent.cost() && last.ahead < SHORT {
+        if last.ahead == last.sent.cost() && last.ahead < BATCH {
             path.note_round_trip(now, round_trip);
         }
         self.round_trips = [round_trip, self.round_trips[0], self.round_trips[1]];
@@ -167,7 +172,7 @@ impl Window {
 
     /// Forgets the frames in flight. `was_late` says that the receiver has refused a frame as late. Then frames get
     /// more time, so that a retry succeeds on a link that is merely slow.
-    pub(super) fn begin_round(&mut self, now: Time, was_late: bool) {
+    pub(crate) fn begin_round(&mut self, now: Time, was_late: bool) {
         self.active = now;
         self.leniency = (self.leniency << u32::from(was_late)).min(1 << 10);
         self.frames.clear();

@@ -13,8 +13,8 @@
 //! A frame is the attachment of a Zenoh sample, in the encoding of `postcard`. The payload has its messages.
 //! An [`Extension`] may follow the frame. Bridges that know no extensions ignore it, and send none.
 
-use super::attachment::Gid;
 use serde::{Deserialize, Serialize};
+use shoal_bridge_core::endpoint::Gid;
 pub use shoal_bridge_core::member::Site;
 use shoal_bridge_core::time::Time;
 use shoal_rmw::Demand;
@@ -159,6 +159,9 @@ pub struct Accept {
     pub readers: Vec<Id>,
     /// The subscriptions that do not want every message.
     pub wishes: Vec<(Id, Demand)>,
+    /// The sequence numbers of the messages whose bytes the receiver has already. They follow the frame's extension.
+    #[serde(skip)]
+    pub held: Vec<u64>,
 }
 
 /// A place in a feed.
@@ -190,7 +193,8 @@ pub enum Item {
     Nothing,
     /// The publisher has sent a message.
     Message {
-        /// The size of the message in the payload, in bytes.
+        /// The size of the message in bytes. The payload may lack the last message of a frame, if the receiver
+        /// [holds](Accept::held) the message or its quota refuses it.
         length: usize,
         /// Nanoseconds since 1970.
         source_timestamp: i64,
@@ -223,14 +227,27 @@ impl Frame {
     /// Encodes the frame as the attachment of a Zenoh sample.
     pub fn to_bytes(&self) -> Vec<u8> {
         // Nothing in a frame can fail to be written to a vector.
-        let bytes = postcard::to_extend(self, Vec::new()).unwrap_or_default();
-        self.extension.iter().try_fold(bytes, |bytes, more| postcard::to_extend(more, bytes)).unwrap_or_default()
+        let mut bytes = postcard::to_extend(self, Vec::new()).unwrap_or_default();
+        let Some(extension) = &self.extension else { return bytes };
+        bytes = postcard::to_extend(extension, bytes).unwrap_or_default();
+        match &self.says {
+            FrameBody::Accept(Accept { held, .. }) if !held.is_empty() => {
+                postcard::to_extend(held, bytes).unwrap_or_default()
+            }
+            _ => bytes,
+        }
     }
 
     /// The opposite of [`to_bytes`](Self::to_bytes). `None`: it is no frame.
     pub fn parse(bytes: &[u8]) -> Option<Self> {
-        let (frame, rest) = postcard::take_from_bytes(bytes).ok()?;
-        Some(Self { extension: postcard::from_bytes(rest).ok(), ..frame })
+        let (mut frame, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
+        if let Ok((extension, rest)) = postcard::take_from_bytes(rest) {
+            frame.extension = Some(extension);
+            if let FrameBody::Accept(accept) = &mut frame.says {
+                accept.held = postcard::from_bytes(rest).unwrap_or_default();
+            }
+        }
+        Some(frame)
     }
 }
 
@@ -252,6 +269,10 @@ mod tests {
         let terms = Terms { now: Time(8), longest: 9, max_age: None, was_late: true };
         let extended = Frame { extension: Some(Extension::Receiver(terms)), ..frame.clone() };
         assert_eq!(extended.to_bytes(), [&bytes[..], &[2, 8, 9, 0, 1]].concat());
+        let accept = Accept { receipt: None, readers: Vec::new(), wishes: Vec::new(), held: vec![7] };
+        let holding = Frame { says: FrameBody::Accept(accept), ..extended.clone() };
+        assert_eq!(holding.to_bytes(), [1, 2, 3, 4, 0, 0, 0, 2, 8, 9, 0, 1, 1, 7]);
+        assert_eq!(Frame::parse(&holding.to_bytes()), Some(holding));
         assert_eq!(Frame::parse(&extended.to_bytes()), Some(extended));
         assert_eq!(Frame::parse(&[&bytes[..], &[99]].concat()), Some(frame), "an extension of a later release");
         assert_eq!(parse_bridge_token(&bridge_token(3, 0xab, 9, "laptop")), Some((3, 0xab, "laptop")));

@@ -2,15 +2,16 @@
 //! *entries*. Each *offer* of the sender begins a *round*: one attempt to run the feed. The receiver answers with
 //! *receipts*.
 
-use super::cursor::{history, Cursor, Limits, AT_ONCE, SHORT};
-use super::ends::{Lane, Stream, Transmit};
-use super::heartbeat::Heartbeat;
-use super::path::Path;
-use super::window::{Sent, Window};
-use super::work::{Work, POLL};
-use crate::format::frame::{
-    Accept, Entry, Extension, FrameBody, Id, Item, Offer, Position, Receipt, Terms, Timing, READERS,
-};
+use crate::ends::{Lane, Transmit, SHORT};
+use crate::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Position, Receipt, Terms, Timing, READERS};
+use crate::path::Path;
+use crate::window::{Sent, Window, BATCH};
+use crate::work::{Work, POLL};
+use shoal_bridge_core::local::cursor::{Cursor, End, Limits};
+use shoal_bridge_core::local::leases::Heartbeat;
+use shoal_bridge_core::local::outbound::JoinPoints;
+use shoal_bridge_core::local::stream::Stream;
+use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::{least, span, Time};
 use shoal_bridge_core::traffic::Traffic;
@@ -23,19 +24,29 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 
-/// A frame with at most so many bytes of messages may be a datagram.
-const DATAGRAM: usize = 8000;
-
-/// The subscriptions of a site that match a publisher, each with the last message before it joined.
-pub(crate) type JoinPoints = HashMap<Id, u64>;
+/// At most this many messages of one publisher are read before the other publishers get their turn.
+const MAX_MESSAGES_PER_TURN: usize = 256;
 
 /// What the sender works with in one step.
-pub(crate) struct Step<'a, S> {
-    pub(crate) now: Time,
-    pub(crate) stream: &'a S,
-    pub(crate) bounds: &'a mut JoinPoints,
-    pub(crate) path: &'a mut Path,
-    pub(crate) limits: Limits,
+pub struct Step<'a, S> {
+    /// The current time.
+    pub now: Time,
+    /// The publisher's messages.
+    pub stream: &'a S,
+    /// The subscriptions of the site that match the publisher.
+    pub join_points: &'a mut JoinPoints<Id>,
+    /// What is known of the way to the site.
+    pub path: &'a mut Path,
+    /// Which messages have to cross.
+    pub limits: Limits,
+}
+
+/// A message that was not sent, because it exceeds the receiver's quota.
+pub struct TooLong {
+    /// The bytes of the message.
+    pub length: usize,
+    /// The most bytes that the receiver accepts.
+    pub longest: u64,
 }
 
 /// Entries that go in one frame.
@@ -49,7 +60,8 @@ struct Batch {
     is_firm: bool,
 }
 
-pub(crate) struct FeedSender {
+/// Sends the stream of one publisher to one site.
+pub struct FeedSender {
     offer: Offer,
     qos: Qos,
     cursor: Cursor,
@@ -71,6 +83,9 @@ pub(crate) struct FeedSender {
     filters: HashMap<Id, SerializedFilter>,
     /// The receiver's limits and clock. `None`: the receiver runs a release that does not report them.
     terms: Option<Terms>,
+    /// The messages whose bytes the receiver has from an earlier round.
+    held: Vec<u64>,
+    too_long: Vec<TooLong>,
     heartbeat: Option<Heartbeat>,
     work: Option<Work>,
     /// The publisher has sent nothing yet, so it may still become a work queue.
@@ -83,7 +98,7 @@ pub(crate) struct FeedSender {
 impl FeedSender {
     /// `days` is the number of days (sessions within the stream) that the publisher had ended. `round` has to be
     /// random, so that it differs from the rounds of other bridges.
-    pub(crate) fn new(offer: Offer, qos: Qos, days: u64, round: u32) -> Self {
+    pub fn new(offer: Offer, qos: Qos, days: u64, round: u32) -> Self {
         Self {
             offer,
             qos,
@@ -99,6 +114,8 @@ impl FeedSender {
             behind: HashMap::new(),
             filters: HashMap::new(),
             terms: None,
+            held: Vec::new(),
+            too_long: Vec::new(),
             heartbeat: Heartbeat::new(&qos),
             work: None,
             is_unused: true,
@@ -108,18 +125,23 @@ impl FeedSender {
     }
 
     /// Begins a new round.
-    pub(crate) fn offer_again(&mut self) {
+    pub fn offer_again(&mut self) {
         (self.round, self.is_open, self.offered) = (self.round.wrapping_add(1), false, None);
         (self.reminder, self.pause) = (Some(Time::default()), PAUSE);
     }
 
     /// What the receiver has confirmed. `None` before the first round.
-    pub(crate) fn arrived(&self) -> Option<Position> {
+    pub fn arrived(&self) -> Option<Position> {
         self.arrived
     }
 
+    /// The messages that have exceeded the receiver's quota since the last call.
+    pub fn take_too_long(&mut self) -> Vec<TooLong> {
+        std::mem::take(&mut self.too_long)
+    }
+
     /// How far a subscription has taken the messages, and how far they have arrived. `None`: that is not known yet.
-    pub(crate) fn progress(&self, reader: Id) -> Option<(u64, u64)> {
+    pub fn progress(&self, reader: Id) -> Option<(u64, u64)> {
         let arrived = self.arrived?.sequence;
         Some(match self.shares_work() {
             true => (self.cursor.sequence, self.cursor.sequence),
@@ -128,24 +150,18 @@ impl FeedSender {
     }
 
     /// Whether the publisher has left, and the receiver has everything.
-    pub(crate) fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         self.cursor.is_over() && self.is_open && self.window.is_empty()
     }
 
     /// Whether the publisher is a work queue (each message, or *item*, goes to one consumer) with consumers at the
     /// site. If so, the cursor is after the last item up to which all items are acknowledged.
-    pub(crate) fn shares_work(&self) -> bool {
+    pub fn shares_work(&self) -> bool {
         self.work.as_ref().is_some_and(|work| work.consumers > 0)
     }
 
     /// Handles a frame from the receiver. Returns the counts of the messages and bytes that the frame confirms.
-    pub(crate) fn hear(
-        &mut self,
-        step: Step<'_, impl Stream>,
-        round: u32,
-        says: FrameBody,
-        terms: Option<Terms>,
-    ) -> Traffic {
+    pub fn hear(&mut self, step: Step<'_, impl Stream>, round: u32, says: FrameBody, terms: Option<Terms>) -> Traffic {
         match (says, self.is_open, round == self.round) {
             (FrameBody::Ask, true, _) | (FrameBody::Ask, false, true) => self.offer_again(),
             // The offer is on its way, or was lost: repeat it soon.
@@ -171,7 +187,7 @@ impl FeedSender {
         Traffic::default()
     }
 
-    fn open(&mut self, step: Step<'_, impl Stream>, Accept { receipt, readers, wishes }: Accept) -> Traffic {
+    fn open(&mut self, step: Step<'_, impl Stream>, Accept { receipt, readers, wishes, held }: Accept) -> Traffic {
         let mut traffic = Traffic::default();
         if let Some(receipt) = receipt {
             let Position { number, sequence, days } = receipt.position;
@@ -185,17 +201,19 @@ impl FeedSender {
             self.cursor.go_to(sequence, days);
             // The subscriptions may have joined under an earlier bridge, and then need all messages after `sequence`.
             // So lower their join points to `sequence`.
-            step.bounds.values_mut().for_each(|bound| *bound = sequence.min(*bound));
+            step.join_points.values_mut().for_each(|bound| *bound = sequence.min(*bound));
         } else {
             // Messages that were kept for a subscription which has left since must not go to a newer subscription.
-            let present = step.bounds.iter().filter(|(reader, _)| readers.len() >= READERS || readers.contains(reader));
+            let present =
+                step.join_points.iter().filter(|(reader, _)| readers.len() >= READERS || readers.contains(reader));
             let Some(bound) = present.map(|(_, bound)| *bound).min() else { return traffic };
             self.begin_at(bound, step.stream);
-            self.behind = step.bounds.keys().map(|reader| (*reader, self.cursor.sequence)).collect();
+            self.behind = step.join_points.keys().map(|reader| (*reader, self.cursor.sequence)).collect();
         }
         self.window.begin_round(step.now, self.terms.is_some_and(|terms| terms.was_late));
         self.heartbeat.iter_mut().for_each(Heartbeat::restart);
         (self.is_open, self.has_doubt, self.reminder, self.pause) = (true, false, Some(step.now), PAUSE);
+        self.held = held;
         self.follow(wishes);
         traffic
     }
@@ -254,7 +272,7 @@ impl FeedSender {
 
     /// Adds the frames that are due to `out`, and returns the time of the next call. The caller also calls this after a
     /// frame from the receiver, and after a new message.
-    pub(crate) fn poll(
+    pub fn poll(
         &mut self,
         mut step: Step<'_, impl Stream>,
         budget: &mut Budget,
@@ -272,7 +290,11 @@ impl FeedSender {
             out.extend(reminds.then(|| self.offer(step.now)));
             return Ok(least([self.beat(&step, out), Some(*self.reminder.get_or_insert(step.now + self.pause))]));
         }
-        step.limits = step.limits.with(self.terms, self.work.is_some());
+        step.limits.max_age = least([step.limits.max_age, self.terms.and_then(|terms| terms.max_age)]);
+        if self.work.is_some() {
+            // Every item of a work queue has to cross.
+            step.limits.newest = None;
+        }
         self.window.age(step.now);
         let mut batch = Batch::default();
         let filled = self.fill(&mut batch, &step, budget);
@@ -294,7 +316,7 @@ impl FeedSender {
         let alive =
             |age| Transmit { lane: Lane::Datagram, ..Transmit::urgent(self.round, FrameBody::Alive(clock - age)) };
         out.extend(heartbeat.poll(step.now, step.stream).map(alive));
-        Some(heartbeat.due)
+        Some(heartbeat.due())
     }
 
     fn check_for_a_queue(&mut self, stream: &impl Stream) -> Result<()> {
@@ -327,16 +349,16 @@ impl FeedSender {
         if let Some(work) = self.work.as_mut().filter(|work| work.consumers > 0) {
             self.cursor.sequence = work.queue.floor(stream.head());
         }
-        for _ in 0..AT_ONCE {
+        for _ in 0..MAX_MESSAGES_PER_TURN {
             if let Some(end) = self.cursor.end(stream) {
                 batch.is_firm = true;
-                self.add(batch, self.cursor.sequence, end);
+                self.add(batch, self.cursor.sequence, item_of(end));
                 continue;
             }
             if self.cursor.sequence >= stream.head() || !self.window.has_room(now) {
                 return Ok(None);
             }
-            if budget.spent_until(now).is_some() || batch.payload.len() >= SHORT / 2 {
+            if budget.spent_until(now).is_some() || batch.payload.len() >= BATCH / 2 {
                 return Ok(budget.spent_until(now).or(Some(now)));
             }
             let before = batch.payload.len();
@@ -347,10 +369,15 @@ impl FeedSender {
                 },
                 None => self.wanted(step, &mut batch.payload)?,
             };
-            if let Some(message) = message {
-                budget.spend(now, batch.payload.len() - before);
-                self.add_message(batch, message, batch.payload.len() - before);
+            let Some(message) = message else { continue };
+            let length = batch.payload.len() - before;
+            if !self.add_message(batch, message, length) {
+                // Only the last message of a frame can go without its bytes.
+                batch.payload.truncate(before);
+                batch.payload.shrink_to_fit();
+                return Ok(Some(now));
             }
+            budget.spend(now, length);
         }
         Ok(Some(now))
     }
@@ -360,19 +387,30 @@ impl FeedSender {
         let before = out.len();
         let message = self.cursor.message(step.stream, &step.limits, out)?;
         let accepts = |reader| self.filters.get(reader).is_none_or(|filter| filter.accepts(&out[before..]));
-        let wanted = message.filter(|_| step.bounds.keys().any(accepts));
+        let wanted = message.filter(|_| step.join_points.keys().any(accepts));
         out.truncate(if wanted.is_some() { out.len() } else { before });
         Ok(wanted)
     }
 
-    fn add_message(&mut self, batch: &mut Batch, Peeked { sequence, source_timestamp, age }: Peeked, length: usize) {
+    /// Adds the entry of a message. Returns whether the receiver needs the bytes. The entry of a message that exceeds the
+    /// receiver's quota goes without them, so that the receiver can tell its user.
+    fn add_message(&mut self, batch: &mut Batch, message: Peeked, length: usize) -> bool {
+        let Peeked { sequence, source_timestamp, age } = message;
         let is_history = sequence <= self.cursor.bound && !self.shares_work();
-        // After one long message the feed keeps the priority for long messages, so no frame overtakes an earlier one.
-        self.lane = if length > SHORT { Lane::Long } else { self.lane };
-        batch.traffic += Traffic::message(length);
         batch.ages.push(age);
         batch.is_firm |= is_history;
         self.add(batch, sequence, Item::Message { length, source_timestamp, is_history });
+        if let Some(Terms { longest, .. }) = self.terms.filter(|terms| length as u64 > terms.longest) {
+            self.too_long.push(TooLong { length, longest });
+            batch.traffic += Traffic::dropped(1);
+            return false;
+        }
+        if length > SHORT {
+            // After one long message the feed keeps the priority for long messages, so no frame overtakes an earlier one.
+            self.lane = Lane::Long;
+        }
+        batch.traffic += Traffic::message(length);
+        self.work.is_some() || !self.held.contains(&sequence)
     }
 
     fn add(&mut self, batch: &mut Batch, sequence: u64, item: Item) {
@@ -392,13 +430,22 @@ impl FeedSender {
         let is_plain = self.filters.is_empty() && history(&self.qos) == 0;
         let is_lossy = clock.is_some() && limits.is_best_effort && limits.newest.is_some() && is_plain;
         let (may_skip, may_be_lost) = (is_lossy && self.window.may_skip(), is_lossy && !is_firm);
-        let is_long = self.lane == Lane::Long || payload.len() > DATAGRAM;
+        let is_long = self.lane == Lane::Long || payload.len() > SHORT;
         let is_datagram = may_skip && may_be_lost && !is_long && !self.window.has_long_frames();
         let longest_delay =
             limits.newest.filter(|_| !ages.is_empty()).map(|_| self.window.longest_delay(payload.len()));
         let timing = clock.map(|sent| Timing { sent, longest_delay, max_age: limits.max_age, ages, may_skip });
-        self.window.add(step.now, Sent { number: self.number, traffic, may_be_lost, is_long });
+        self.window.add(step.now, Sent { number: self.number, traffic, bytes: payload.len(), may_be_lost, is_long });
         let (says, lane) = (FrameBody::Entries(entries), if is_datagram { Lane::Datagram } else { self.lane });
         Transmit { round: self.round, says, extension: timing.map(Extension::Entries), payload, lane }
+    }
+}
+
+fn item_of(end: End) -> Item {
+    match end {
+        End::Day => Item::EndOfDay,
+        End::Finished => Item::Finished,
+        End::Broken => Item::Broken,
+        End::Left => Item::Left,
     }
 }

@@ -1,0 +1,92 @@
+//! The interfaces between a feed and the domain, and the frames that a feed hands to the network. A *feed* brings one
+//! publisher's stream to another bridge. A *frame* is one protocol message of a feed.
+
+use crate::frame::{Extension, FrameBody, Id};
+use shoal_bridge_core::endpoint::Gid;
+use shoal_bridge_core::local::publisher::Unpublished;
+use shoal_rmw::{Demand, Qos, Relayed};
+use std::ops::Range;
+use std::time::Duration;
+
+/// A message with more bytes counts as long. It fits no datagram, and would delay short messages on a slow link.
+pub const SHORT: usize = 8000;
+
+/// A subscription of the domain.
+#[derive(Clone, PartialEq)]
+pub struct LocalSubscription {
+    /// Identifies the subscription in the domain.
+    pub gid: Gid,
+    /// Identifies the subscription on the network.
+    pub id: Id,
+    /// The requested QoS profile.
+    pub qos: Qos,
+    /// `None`: the subscription wants every message.
+    pub wish: Option<Demand>,
+}
+
+/// The *stand-in*: the local publisher that represents a remote publisher.
+pub trait Sink {
+    /// What carries the messages of a frame.
+    type Payload: Clone;
+
+    /// The bytes of a payload.
+    fn length(payload: &Self::Payload) -> usize;
+    /// Replaces the stand-in with a new publisher that has sent nothing, which drops its latched messages.
+    fn renew(&mut self);
+    /// Prepares for the first message. With a `lease` (how long a consumer's claim of a message lasts), the stand-in
+    /// becomes a work queue. Returns false if that fails.
+    fn prepare(&mut self, lease: Option<Duration>) -> bool;
+    /// A number that changes with each call of [`renew`](Self::renew).
+    fn identity(&self) -> u32;
+    /// Publishes these bytes of the payload, and returns the stand-in's sequence number for the message.
+    fn publish(&mut self, payload: &Self::Payload, at: Range<usize>, relayed: Relayed) -> Result<u64, Unpublished>;
+    /// Tells the subscriptions that so many messages will never come.
+    fn count_lost(&mut self, count: u64);
+    /// Ends a day (a session within the stream).
+    fn end_day(&mut self);
+    /// Ends the stream as finished.
+    fn finish(&mut self);
+    /// Ends the stream as broken, unless it is already finished.
+    fn break_off(&mut self);
+    /// The remote publisher was alive `age` ago.
+    fn was_alive(&mut self, age: Duration);
+    /// The reliable subscriptions that have not taken everything, each with the last message that it has taken.
+    fn behind(&self) -> Vec<(Gid, u64)>;
+    /// Whether an item of the stand-in's work queue is acknowledged.
+    fn is_acknowledged(&self, item: u64) -> bool;
+}
+
+/// How a frame travels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lane {
+    /// With the priority of the publisher's short messages.
+    Short,
+    /// With the priority of a publisher that has sent a long message.
+    Long,
+    /// Before all messages.
+    Urgent,
+    /// Before all messages, and best effort: the link does not resend the frame if it is lost.
+    Datagram,
+}
+
+/// A frame for the other end.
+#[derive(Clone, Debug)]
+pub struct Transmit {
+    /// The attempt to run the feed that the frame belongs to.
+    pub round: u32,
+    /// The content of the frame.
+    pub says: FrameBody,
+    /// What follows the content.
+    pub extension: Option<Extension>,
+    /// The bytes of the messages.
+    pub payload: Vec<u8>,
+    /// How the frame travels.
+    pub lane: Lane,
+}
+
+impl Transmit {
+    /// A frame without messages.
+    pub fn urgent(round: u32, says: FrameBody) -> Self {
+        Self { round, says, extension: None, payload: Vec::new(), lane: Lane::Urgent }
+    }
+}

@@ -1,0 +1,25 @@
+//! The two ends of a feed (the stream of one publisher to another bridge), as state machines without I/O.
+//!
+//! They take the time and frames, and return frames. They reach the domain only through traits.
+//!
+//! - `frame`: the protocol
+//! - `ends`: the publisher that represents a remote one, and the frames for the network
+//! - `work`: what comes next in a work queue
+//! - `path`, `window`: the receiver's clock, and how much may be on its way
+//! - `sender`: [`FeedSender`](sender::FeedSender)
+//! - `delivery`: publishes the entries in the domain
+//! - `held`: long messages that have arrived, and could not be published yet
+//! - `receiver`: [`FeedReceiver`](receiver::FeedReceiver)
+#![forbid(unsafe_code)]
+
+mod delivery;
+pub mod ends;
+pub mod frame;
+mod held;
+pub mod path;
+pub mod receiver;
+pub mod sender;
+#[cfg(test)]
+mod tests;
+mod window;
+mod work;

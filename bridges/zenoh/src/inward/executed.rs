@@ -1,0 +1,255 @@
+//! Which requests of remote clients were passed to the local services, so that none is executed twice.
+//!
+//! Before the bridge passes a request on, it writes the request's number into a file of the domain, one for each client.
+//! A bridge that starts later refuses to repeat a request up to that number. If the bridge dies between the two steps,
+//! the request is refused although it was not executed, and the caller's bridge logs that.
+//!
+//! One more file marks since when these files are complete. It is removed when a number cannot be written.
+
+use crate::format::attachment::Gid;
+use crate::format::call::{CallHeader, LONGEST_CALL};
+use shoal_bridge_core::time::Time;
+use shoal_rmw::Context;
+use std::collections::{BTreeMap, HashMap};
+use std::io::Read;
+use std::sync::Arc;
+use std::time::Duration;
+use zenoh::bytes::ZBytes;
+
+const PREFIX: &str = "executed.";
+const COMPLETE_SINCE: &str = "executed";
+
+/// A client is remembered for this long after its last request. A request is repeated for half as long at most.
+const MEMORY: Duration = LONGEST_CALL.saturating_mul(2);
+
+/// At most this many calls of one client are remembered one by one.
+const MAX_CALLS: usize = 1 << 16;
+
+/// The responses that may have to be sent again have at most this many bytes. The oldest are dropped first.
+const MAX_RESPONSE_BYTES: usize = 256 << 20;
+
+/// A response, as it goes to the network.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Answer {
+    pub(super) payload: ZBytes,
+    pub(super) source_timestamp: i64,
+}
+
+/// What to do with a request.
+#[derive(Debug, PartialEq)]
+pub(super) enum Verdict {
+    Execute,
+    /// The request was executed, or may have been, and the bridge has no response to it.
+    Executed,
+    Answered(Answer),
+    /// The caller has the response, or has given the call up.
+    Closed,
+}
+
+/// The calls of one client.
+struct History {
+    /// A request that was first sent earlier may have been executed without a record.
+    complete_since: Time,
+    /// The requests up to this number that are not in `calls` may have been executed.
+    unsure: i64,
+    /// The number in the client's file.
+    recorded: i64,
+    oldest_open: i64,
+    /// The executed requests, with their responses and the times of these.
+    calls: BTreeMap<i64, Option<(Time, Answer)>>,
+    forget_at: Time,
+}
+
+pub(super) struct Executed {
+    context: Arc<Context>,
+    clients: HashMap<Gid, History>,
+    /// How long a response is kept, and a client after it has left.
+    keep: Duration,
+    /// When to look for the files of clients that an earlier bridge has served.
+    next_cleaning: Time,
+}
+
+fn file_of(client: &Gid) -> String {
+    format!("{PREFIX}{:032x}", u128::from_be_bytes(*client))
+}
+
+/// `None`: there is no such file.
+fn age_of(context: &Context, name: &str) -> Option<Duration> {
+    let written = context.dir().open_to_read(name).ok()?.metadata().ok()?.modified().ok()?;
+    Some(written.elapsed().unwrap_or_default())
+}
+
+impl History {
+    fn read(context: &Context, now: Time, client: &Gid) -> Self {
+        let mut bytes = [0; 8];
+        if let Ok(mut file) = context.dir().open_to_read(&file_of(client)) {
+            if file.read_exact(&mut bytes).is_err() {
+                bytes = i64::MAX.to_le_bytes();
+            }
+        }
+        let recorded = i64::from_le_bytes(bytes);
+        let complete_since = now - age_of(context, COMPLETE_SINCE).unwrap_or_default();
+        Self { complete_since, unsure: recorded, recorded, oldest_open: 0, calls: BTreeMap::new(), forget_at: now }
+    }
+}
+
+impl Executed {
+    /// `keep` is how long an outage may last.
+    pub(super) fn new(context: Arc<Context>, now: Time, keep: Duration) -> Self {
+        let mut executed = Self { context, clients: HashMap::new(), keep, next_cleaning: now + MEMORY };
+        executed.tidy(now);
+        executed
+    }
+
+    /// Decides about a request. The caller [records](Self::record) a request before it executes it.
+    pub(super) fn judge(&mut self, now: Time, header: &CallHeader) -> Verdict {
+        let Some(oldest_open) = header.oldest_open else { return Verdict::Execute };
+        let (client, sequence) = (header.attachment.gid, header.attachment.sequence);
+        let history = self.clients.entry(client).or_insert_with(|| History::read(&self.context, now, &client));
+        history.forget_at = now + MEMORY;
+        history.oldest_open = history.oldest_open.max(oldest_open.min(sequence));
+        history.calls = history.calls.split_off(&history.oldest_open);
+        match (history.calls.get(&sequence), header.repeated_after) {
+            (Some(Some((_, answer))), _) => Verdict::Answered(answer.clone()),
+            (Some(None), _) => Verdict::Executed,
+            (None, _) if sequence < history.oldest_open => Verdict::Closed,
+            (None, Some(age)) if sequence <= history.unsure || now - age < history.complete_since => Verdict::Executed,
+            (None, _) => Verdict::Execute,
+        }
+    }
+
+    /// Records that a request is about to be executed.
+    pub(super) fn record(&mut self, header: &CallHeader) {
+        let (client, sequence) = (&header.attachment.gid, header.attachment.sequence);
+        let Some(history) = self.clients.get_mut(client).filter(|_| header.oldest_open.is_some()) else { return };
+        history.calls.insert(sequence, None);
+        if history.calls.len() > MAX_CALLS {
+            history.unsure = history.calls.pop_first().map_or(0, |(oldest, _)| oldest).max(history.unsure);
+        }
+        if sequence > history.recorded {
+            history.recorded = sequence;
+            if self.context.dir().replace(&file_of(client), &sequence.to_le_bytes()).is_err() {
+                let _ = self.context.dir().unlink(COMPLETE_SINCE);
+            }
+        }
+    }
+
+    /// Records that a request was not executed after all.
+    pub(super) fn withdraw(&mut self, header: &CallHeader) {
+        if let Some(history) = self.clients.get_mut(&header.attachment.gid) {
+            history.calls.remove(&header.attachment.sequence);
+        }
+    }
+
+    /// Keeps the response to a request, in case that it gets lost.
+    pub(super) fn keep(&mut self, now: Time, header: &CallHeader, answer: &Answer) {
+        let history = self.clients.get_mut(&header.attachment.gid);
+        if let Some(call) = history.and_then(|history| history.calls.get_mut(&header.attachment.sequence)) {
+            *call = Some((now, answer.clone()));
+        }
+    }
+
+    /// Records that a client has left the network.
+    pub(super) fn note_left(&mut self, now: Time, client: &Gid) {
+        if let Some(history) = self.clients.get_mut(client) {
+            history.forget_at = now + self.keep;
+        }
+    }
+
+    /// Records that another bridge of the domain serves a client from now on, and writes its file.
+    pub(super) fn hand_over(&mut self, client: &Gid) {
+        self.clients.remove(client);
+    }
+
+    /// Drops the responses and the clients that no request will ask for.
+    pub(super) fn tidy(&mut self, now: Time) {
+        let dir = self.context.dir();
+        if age_of(&self.context, COMPLETE_SINCE).is_none() {
+            // If this fails, the next call tries again.
+            let _ = dir.replace(COMPLETE_SINCE, &[]);
+        }
+        self.clients.retain(|client, history| {
+            if history.forget_at <= now {
+                let _ = dir.unlink(&file_of(client));
+            }
+            history.forget_at > now
+        });
+        let calls = self.clients.values_mut().flat_map(|history| history.calls.values_mut());
+        let mut answered: Vec<_> = calls.filter(|call| call.is_some()).collect();
+        answered.sort_by_key(|call| call.as_ref().map(|(at, _)| std::cmp::Reverse(*at)));
+        let mut bytes = 0;
+        for call in answered {
+            call.take_if(|(at, answer)| {
+                bytes += answer.payload.len();
+                bytes > MAX_RESPONSE_BYTES || now - *at > self.keep
+            });
+        }
+        if self.next_cleaning <= now {
+            self.next_cleaning = now + MEMORY;
+            dir.remove_files(|name| name.starts_with(PREFIX) && age_of(&self.context, name) > Some(MEMORY));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::format::attachment::Attachment;
+    use shoal_test_fixtures::{context, domain};
+
+    const KEEP: Duration = Duration::from_secs(80);
+    const NOW: Time = Time(1 << 50);
+
+    fn first(sequence: i64, oldest_open: i64) -> CallHeader {
+        let attachment = Attachment { sequence, source_timestamp: 0, gid: [1; 16] };
+        CallHeader { attachment, oldest_open: Some(oldest_open), repeated_after: None }
+    }
+
+    fn repeated(sequence: i64) -> CallHeader {
+        CallHeader { repeated_after: Some(Duration::ZERO), ..first(sequence, 1) }
+    }
+
+    fn execute(executed: &mut Executed, header: &CallHeader) {
+        assert_eq!(executed.judge(NOW, header), Verdict::Execute);
+        executed.record(header);
+    }
+
+    #[test]
+    fn a_repeated_request_is_executed_only_if_it_has_never_arrived() {
+        let mut executed = Executed::new(context(domain()), NOW, KEEP);
+        let answer = Answer { payload: vec![1].into(), source_timestamp: 2 };
+        execute(&mut executed, &first(2, 1));
+        assert_eq!(executed.judge(NOW, &repeated(2)), Verdict::Executed);
+        execute(&mut executed, &repeated(1));
+        executed.keep(NOW, &first(2, 1), &answer);
+        assert_eq!(executed.judge(NOW, &repeated(2)), Verdict::Answered(answer));
+        executed.tidy(NOW + 2 * KEEP);
+        assert_eq!(executed.judge(NOW + 2 * KEEP, &repeated(2)), Verdict::Executed);
+        execute(&mut executed, &first(3, 3));
+        assert_eq!(executed.judge(NOW, &repeated(2)), Verdict::Closed);
+    }
+
+    #[test]
+    fn the_next_bridge_repeats_nothing_that_may_have_been_executed() {
+        let context = context(domain());
+        execute(&mut Executed::new(context.clone(), NOW, KEEP), &first(1, 1));
+        let mut successor = Executed::new(context, NOW, KEEP);
+        assert_eq!(successor.judge(NOW, &repeated(1)), Verdict::Executed);
+        let before_the_records = CallHeader { repeated_after: Some(LONGEST_CALL), ..repeated(2) };
+        assert_eq!(successor.judge(NOW, &before_the_records), Verdict::Executed);
+        execute(&mut successor, &repeated(2));
+    }
+
+    #[test]
+    fn the_file_of_a_client_is_removed_after_it_has_left() {
+        let context = context(domain());
+        let mut executed = Executed::new(context.clone(), NOW, KEEP);
+        execute(&mut executed, &first(1, 1));
+        executed.note_left(NOW, &[1; 16]);
+        let exists = [NOW, NOW + KEEP].map(|now| {
+            executed.tidy(now);
+            age_of(&context, &file_of(&[1; 16])).is_some()
+        });
+        assert_eq!(exists, [true, false]);
+    }
+}

@@ -1,0 +1,118 @@
+//! One attempt to call a remote service: a Zenoh query, and its replies.
+
+use crate::domain::message::Arrived;
+use crate::format::call::{CallHeader, ALREADY_ANSWERED, GET_RESULT, LONGEST_CALL};
+use crate::link::callers::Callers;
+use crate::routes::inbox::{Event, Inbox};
+use shoal_bridge_core::local::services::{Call, CallId};
+use shoal_rmw::{ErrorKind, Service};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+use std::thread::ThreadId;
+use std::time::Duration;
+use zenoh::qos::Priority;
+use zenoh::query::{ConsolidationMode, QueryTarget, Reply};
+use zenoh::sample::{Locality, SourceInfo};
+use zenoh::{Session, Wait};
+use zenoh_buffers::{ZBuf, ZSlice};
+
+/// After this time the result of an action is asked for again.
+const RESULT: Duration = Duration::from_secs(6 * 3600);
+
+/// This text in a key identifies the service that cancels the goals of an action.
+const CANCEL: &str = "/_action/cancel_goal/";
+
+/// The thread that is passing a request to Zenoh. If that thread ends the query, Zenoh had no route and sent nothing.
+struct Sender {
+    thread: ThreadId,
+    has_no_route: AtomicBool,
+}
+
+/// A request that was sent to the network. Zenoh drops this value when no more replies can come.
+struct Query {
+    call: CallId,
+    key: Arc<str>,
+    /// Keeps the proxy alive, because the news that the remote service has gone can arrive before its last response.
+    service: Arc<Service>,
+    /// The client has its response, or the remote side has said that none will come.
+    is_settled: AtomicBool,
+    sender: Weak<Sender>,
+    inbox: Inbox,
+    _session: Arc<Session>,
+}
+
+/// Sends a request. The main loop gets an [`Event::QueryEnded`] for it. Returns false, and sends no event, if nothing was
+/// sent.
+pub(super) fn send(
+    callers: &mut Callers,
+    inbox: &Inbox,
+    service: &Arc<Service>,
+    call: &Call,
+    header: CallHeader,
+) -> bool {
+    let key = &call.group;
+    let sender = Arc::new(Sender { thread: std::thread::current().id(), has_no_route: false.into() });
+    let asked = callers.next().and_then(|session| {
+        let query = Query {
+            call: call.id(),
+            key: key.clone(),
+            service: service.clone(),
+            is_settled: false.into(),
+            sender: Arc::downgrade(&sender),
+            inbox: inbox.clone(),
+            _session: session.clone(),
+        };
+        session
+            .get(header.selector(key))
+            .payload(ZBuf::from(ZSlice::from(call.request.clone())))
+            .attachment(header.to_bytes())
+            // Marks the query, so that the bridge recognizes its own requests.
+            .source_info(SourceInfo::new(session.id(), 0))
+            .target(QueryTarget::AllComplete)
+            .consolidation(ConsolidationMode::None)
+            .allowed_destination(Locality::Remote)
+            // A cancel is always short, and must not wait for the long request or response of another call.
+            .priority(if key.contains(CANCEL) { Priority::DataHigh } else { Priority::Data })
+            .timeout(if key.contains(GET_RESULT) { RESULT } else { LONGEST_CALL })
+            .callback(move |reply| query.answer(reply))
+            .wait()
+    });
+    if let Err(reason) = &asked {
+        log::warn!("cannot pass on a request to {key:?}: {reason}");
+    }
+    asked.is_ok() && !sender.has_no_route.load(Ordering::Relaxed)
+}
+
+impl Query {
+    /// Gives a response to the client that asked.
+    fn answer(&self, reply: Reply) {
+        let (key, (client, sequence)) = (&self.key, self.call);
+        let is_settled = match reply.into_result() {
+            Ok(response) => {
+                let Some(response) = Arrived::new(response.payload(), None) else { return };
+                let sent = self.service.respond(client, sequence, &response);
+                let sent = sent.inspect_err(|reason| log::warn!("cannot pass on a response of {key:?}: {reason}"));
+                // A response that has found no room is asked for again.
+                !sent.is_err_and(|reason| reason.kind() == ErrorKind::BadAlloc)
+            }
+            Err(error) => {
+                let reason = error.payload().try_to_string().unwrap_or_default();
+                if reason != ALREADY_ANSWERED {
+                    log::warn!("a request to {key:?} gets no response: {reason:?}");
+                }
+                !key.contains(GET_RESULT)
+            }
+        };
+        self.is_settled.fetch_or(is_settled, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Query {
+    fn drop(&mut self) {
+        let is_settled = *self.is_settled.get_mut();
+        match self.sender.upgrade().filter(|sender| sender.thread == std::thread::current().id()) {
+            Some(sender) if !is_settled => sender.has_no_route.store(true, Ordering::Relaxed),
+            _ => self.inbox.send(Event::QueryEnded { call: self.call, is_settled }),
+        }
+    }
+}
