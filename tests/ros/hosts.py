@@ -10,6 +10,7 @@ from typing import Callable
 
 from scenes import (
     answers,
+    commands,
     dds,
     dds_changes,
     dds_commands,
@@ -31,6 +32,8 @@ SCENES: dict[str, Callable[[Stage], None]] = {
     "killed": faults.killed,
     "two-bridges": faults.two_bridges,
     "ring": faults.ring,
+    "goals": commands.goals,
+    "slow-link": commands.beside_a_camera,
     "slow-history": history.does_not_hold_live_data,
     "crowded": fleet.crowded,
     "robots": fleet.robots,
@@ -57,6 +60,8 @@ SIZES = [
     ("--turns", 6, 1, "two-bridges: how often each of them is killed; ring: how often a link is cut"),
     ("--rate", 100, 50, "the load: messages a second on each topic"),
     ("--depth", 10_000, 10_000, "the load: the history depth of its reliable publishers"),
+    ("--goals", 200, 30, "goals: how many are sent; a fault follows after every ten"),
+    ("--longest-outage", 30, 15, "goals: for how many seconds the link is cut at most"),
     ("--history", 24, 6, "slow-history: its size in MB"),
     ("--nodes", 200, 20, "discovery, crowded, dds-nodes: the nodes on each host"),
     ("--robots", 10, 2, "robots: how many there are"),

@@ -15,7 +15,7 @@ use std::time::Duration;
 #[derive(clap::Args, Default)]
 pub struct Choice {
     /// Run only scenes whose name contains one of these words, separated by commas: answers, link-down, killed,
-    /// two-bridges, ring, slow-history, crowded, robots, discovery, speed, dds (default: all)
+    /// two-bridges, ring, goals, slow-link, slow-history, crowded, robots, discovery, speed, dds (default: all)
     #[arg(long, default_value = "")]
     only: String,
     /// Use small sizes, as the tests do
@@ -56,7 +56,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 }
 
 /// `cargo xtask test` leaves out the scenes with these words, because they measure something or need the whole machine.
-const NOT_IN_TESTS: &str = "crowded,discovery,speed,dds-nodes";
+const NOT_IN_TESTS: &str = "crowded,discovery,slow-link,speed,dds-nodes";
 
 /// A short run of the scenes, as a stage of `cargo xtask test`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {

@@ -1,0 +1,71 @@
+"""Commands cross `shoal bridge`: goals while links and bridges fail, and a control topic next to a camera."""
+import time
+from pathlib import Path
+
+from .stage import Stage
+
+GOALS_PER_FAULT = 10
+
+#: The rate of the commands in Hz, and the target for the 99th percentile of their age in seconds.
+RATE = 50
+TARGET = 0.15
+
+
+def goals(stage: Stage) -> None:
+    """Every second goal runs until it is canceled. A goal without a result needs a warning of the client's bridge."""
+    robot, laptop = stage.host("robot"), stage.host("laptop")
+    link = stage.link(robot, laptop)
+    starts = [lambda: stage.bridge(robot, listen=link), lambda: stage.bridge(laptop, connect=link)]
+    bridges = [start() for start in starts]
+    logs = [bridges[1].log]
+    server, client = stage.node(robot, "commands.drive"), stage.node(laptop, "commands.order")
+    sent = 0
+
+    def warnings() -> int:
+        return sum(Path(log).read_text(errors="replace").count("gets no response") for log in logs)
+
+    def missing() -> str:
+        open_goals = sorted(set(range(sent)) - set(map(int, client.ask("results"))))
+        return f"the goals {open_goals} have no result" if len(open_goals) > warnings() else ""
+
+    for fault in range(stage.options.goals // GOALS_PER_FAULT):
+        client.ask(GOALS_PER_FAULT)
+        sent += GOALS_PER_FAULT
+        time.sleep(stage.random.uniform(0, 0.5))
+        if (victim := fault % 3) < len(bridges):
+            stage.kill_bridge(bridges[victim])
+            time.sleep(stage.random.uniform(0, 2))
+            bridges[victim] = starts[victim]()
+            logs += [bridges[victim].log] if victim == 1 else []
+        else:
+            link.cut()
+            time.sleep(stage.random.uniform(0, stage.options.longest_outage))
+            link.mend()
+        stage.wait(missing)
+        stage.wait_for_links(laptop, [1])
+
+    started, results = server.ask("started"), client.ask("results")
+    stage.check(len(started) == len(set(started)), f"goals have run twice: {sorted(started)}")
+    wrong = [goal for goal, was_canceled in results.items() if was_canceled != (int(goal) % 2 == 1)]
+    stage.check(not wrong, f"the goals {wrong} have the wrong result")
+    stage.note(f"{len(results)} of {sent} goals have their result; the bridge has given up {warnings()} calls")
+
+
+def beside_a_camera(stage: Stage) -> None:
+    """The link has a queue of a second, as Wi-Fi often has."""
+    for megabits in (1, 5):
+        robot, laptop = stage.host("robot"), stage.host("laptop")
+        link = stage.link(robot, laptop)
+        robot.configure(f"tc qdisc add dev {link.device} root tbf rate {megabits}mbit burst 4k latency 1s")
+        stage.join(link)
+        count = 20 * RATE
+        viewer = stage.node(laptop, "commands.view", count)
+        stage.node(robot, "commands.film", count, RATE)
+        found = viewer.answer()
+        ages = sorted(found["ages"])
+        stage.check(len(ages) == count and found["images"] > 0, f"{len(ages)} commands, {found['images']} images")
+        age = ages[len(ages) * 99 // 100]
+        verdict = "" if age <= TARGET else " MISSED"
+        stage.note(f"{megabits} Mbit/s: {found['images']} images, p99 age of a command {age * 1e3:.0f} ms{verdict}")
+        stage.stop_bridges()
+        stage.close()

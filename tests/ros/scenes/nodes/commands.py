@@ -1,0 +1,101 @@
+"""The nodes of scenes/commands.py."""
+import time
+from typing import Any
+
+from action_msgs.msg import GoalStatus
+from rclpy.action import ActionClient, ActionServer, CancelResponse
+from support import ros
+from support.ros import String, UInt8MultiArray
+from test_msgs.action import Fibonacci
+
+from . import hear, spin_until, tell
+
+#: The seconds between two goals, and how long a goal runs if nobody cancels it.
+GOAL_PERIOD = 0.1
+GOAL_TIME = 0.3
+
+
+def drive() -> None:
+    """Serves goals. One with an odd number runs until it is canceled."""
+    node = ros.start("driver")
+    started: list[int] = []
+    running: list[tuple[float, Any]] = []
+
+    def begin(goal: Any) -> None:
+        started.append(goal.request.order)
+        running.append((time.monotonic() + GOAL_TIME, goal))
+
+    def end(goal: Any) -> Any:
+        if goal.is_cancel_requested:
+            goal.canceled()
+        else:
+            goal.succeed()
+        return Fibonacci.Result()
+
+    ActionServer(node, Fibonacci, "drive", end, handle_accepted_callback=begin, result_timeout=900,
+                 cancel_callback=lambda _: CancelResponse.ACCEPT)
+    while True:
+        ros.spin(0.02)
+        for due, goal in list(running):
+            if goal.is_cancel_requested or (goal.request.order % 2 == 0 and due < time.monotonic()):
+                running.remove((due, goal))
+                goal.execute()
+        if hear(0):
+            tell(started)
+
+
+def order() -> None:
+    """Sends as many more goals as the scene asks for, and tells for each goal with a result whether it was canceled."""
+    node = ros.start("operator")
+    client = ActionClient(node, Fibonacci, "drive")
+    results: dict[int, bool] = {}
+    unsent: list[int] = []
+    count = 0
+
+    def send_next() -> None:
+        if not unsent:
+            return
+        number = unsent.pop(0)
+
+        def finish(result: Any) -> None:
+            results[number] = result.result().status == GoalStatus.STATUS_CANCELED
+
+        def follow(accepted: Any) -> None:
+            accepted.result().get_result_async().add_done_callback(finish)
+            if number % 2 == 1:
+                accepted.result().cancel_goal_async()
+
+        client.send_goal_async(Fibonacci.Goal(order=number)).add_done_callback(follow)
+
+    node.create_timer(GOAL_PERIOD, send_next)
+    while True:
+        ros.spin(0.02)
+        if (request := hear(0)) == "results":
+            tell(results)
+        elif request:
+            spin_until(client.server_is_ready, "the action server")
+            unsent += range(count, count + request)
+            count += request
+            tell("sending")
+
+
+def film(count: int, rate: int) -> None:
+    """Publishes ten images of 200 kB a second, and so many commands with the time."""
+    node = ros.start("camera")
+    images = ros.publisher(UInt8MultiArray, "image", ros.qos(1, reliable=False))
+    commands = ros.publisher(String, "command", count)
+    spin_until(lambda: images.get_subscription_count() and commands.get_subscription_count(), "the viewer")
+    image = ros.bulk(0, 0, 200_000)
+    node.create_timer(0.1, lambda: images.publish(image))
+    node.create_timer(1 / rate, lambda: commands.publish(String(data=str(time.monotonic()))))
+    ros.spin_for_ever()
+
+
+def view(count: int) -> None:
+    """Tells the ages of so many commands, and how many images have arrived meanwhile."""
+    node = ros.start("viewer")
+    ages: list[float] = []
+    images = ros.Inbox(UInt8MultiArray, "image", ros.qos(1, reliable=False), value=lambda _: None)
+    node.create_subscription(String, "command", lambda sent: ages.append(time.monotonic() - float(sent.data)), count)
+    spin_until(lambda: len(ages) >= count, "the commands")
+    tell({"ages": ages[:count], "images": len(images.got)})
