@@ -69,8 +69,8 @@ impl Rejections {
         if self.count_message(peer, excess, topic, length) {
             let (peer, quota) = (peer.escape_debug(), excess.word());
             log::warn!(
-                "{peer} exceeds its quota '{quota}' with a message of {topic:?} that has {length} bytes, so messages are \
-                 lost. If the peer needs that much, raise the quota with --quota {quota}=..."
+                "{peer} exceeds its quota '{quota}' with a message of {topic:?} that has {length} bytes, so \
+                 messages are lost. If the peer needs that much, raise the quota with --quota {quota}=..."
             );
         }
     }
@@ -81,8 +81,8 @@ impl Rejections {
         if self.count_message(peer, Excess::Message, topic, length) {
             let peer = peer.escape_debug();
             log::warn!(
-                "a message of {topic:?} with {length} bytes is lost, because the quota 'message' of {peer} is {longest} bytes. \
-                 Start that bridge with a larger --quota message=..."
+                "a message of {topic:?} with {length} bytes is lost, because the quota 'message' of {peer} is \
+                 {longest} bytes. Start that bridge with a larger --quota message=..."
             );
         }
     }

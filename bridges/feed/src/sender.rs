@@ -392,8 +392,8 @@ impl FeedSender {
         Ok(wanted)
     }
 
-    /// Adds the entry of a message. Returns whether the receiver needs the bytes. The entry of a message that exceeds the
-    /// receiver's quota goes without them, so that the receiver can tell its user.
+    /// Adds the entry of a message. Returns whether the receiver needs the bytes. The entry of a message that exceeds
+    /// the receiver's quota goes without them, so that the receiver can tell its user.
     fn add_message(&mut self, batch: &mut Batch, message: Peeked, length: usize) -> bool {
         let Peeked { sequence, source_timestamp, age } = message;
         let is_history = sequence <= self.cursor.bound && !self.shares_work();
@@ -406,7 +406,8 @@ impl FeedSender {
             return false;
         }
         if length > SHORT {
-            // After one long message the feed keeps the priority for long messages, so no frame overtakes an earlier one.
+            // After one long message the feed keeps the priority for long messages, so no frame overtakes an earlier
+            // one.
             self.lane = Lane::Long;
         }
         batch.traffic += Traffic::message(length);

@@ -30,8 +30,10 @@ fn by_quota(status: &Value, name: &str) -> Vec<Finding> {
     let describe = |rejection: &Value| {
         let size = bytes(rejection["topics"][name].as_u64()?);
         let (bridge, peer, quota) = (text(&status["name"]), text(&rejection["peer"]), text(&rejection["reason"]));
-        let what =
-            format!("messages of {name} with up to {size} have exceeded the quota '{quota}' between the bridge {bridge} and {peer}");
+        let what = format!(
+            "messages of {name} with up to {size} have exceeded the quota '{quota}' between the bridge {bridge} \
+             and {peer}"
+        );
         let advice = format!("start the receiving bridge with a larger --quota {quota}=..., or send smaller messages");
         Some(wrong(what, advice).cause("quota").on(name))
     };

@@ -43,9 +43,9 @@ impl Service {
         Self::starting_at(node, name, ty, qos, Start::of(&qos))
     }
 
-    /// Creates a service that also gets the earlier requests that its clients still have, whether or not another service
-    /// has taken them. A client has at least its last request, and while no service exists as many as its depth. A bridge
-    /// continues the calls of its predecessor this way.
+    /// Creates a service that also gets the earlier requests that its clients still have, whether or not another
+    /// service has taken them. A client has at least its last request, and while no service exists as many as its
+    /// depth. A bridge continues the calls of its predecessor this way.
     ///
     /// # Errors
     /// As [`new`](Self::new).

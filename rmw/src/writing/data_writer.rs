@@ -318,8 +318,8 @@ impl DataWriter {
         Ok(())
     }
 
-    /// Counts messages that a bridge could not pass on, and marks the readers so that they read the count. If the process
-    /// dies in between, its reaper may leave them unmarked, and they do not learn of these messages.
+    /// Counts messages that a bridge could not pass on, and marks the readers so that they read the count. If the
+    /// process dies in between, its reaper may leave them unmarked, and they do not learn of these messages.
     pub(crate) fn count_lost_on_the_way(&self, count: u64) -> Result<()> {
         let _using = self.context.using()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());

@@ -20,8 +20,8 @@ pub fn slots_for_proxies(entries: &[Detail], own_context: u64) -> usize {
     MAX_PROXIES.saturating_sub(entries.iter().filter(|entry| bridges.contains(&entry.ctx_id)).count())
 }
 
-/// The type hashes of the local endpoints. The domain matches endpoints by the hash, so the proxy of an endpoint without
-/// one, such as those of ROS 2 Humble, needs the hash that the local endpoints use.
+/// The type hashes of the local endpoints. The domain matches endpoints by the hash, so the proxy of an endpoint
+/// without one, such as those of ROS 2 Humble, needs the hash that the local endpoints use.
 #[derive(Default)]
 pub struct TypeHashes(HashMap<(String, String), TypeHash>);
 

@@ -89,7 +89,8 @@ impl Heartbeat {
         self.reported = None;
     }
 
-    /// For a network that can carry an age: how long ago the publisher was alive. `None`: there is nothing to report now.
+    /// For a network that can carry an age: how long ago the publisher was alive. `None`: there is nothing to report
+    /// now.
     pub fn poll(&mut self, now: Time, stream: &impl Stream) -> Option<Duration> {
         if self.due > now {
             return None;
@@ -106,8 +107,8 @@ impl Heartbeat {
         Some(age.saturating_sub(period))
     }
 
-    /// For a network that can only repeat an assertion: whether a publisher with manual liveliness has asserted it since
-    /// the last check. Use either this method or [`poll`](Self::poll).
+    /// For a network that can only repeat an assertion: whether a publisher with manual liveliness has asserted it
+    /// since the last check. Use either this method or [`poll`](Self::poll).
     pub fn has_asserted(&mut self, now: Time, stream: &impl Stream) -> bool {
         if self.due > now {
             return false;

@@ -79,8 +79,8 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
         self.relays.values().any(Relay::has_news)
     }
 
-    /// Reads the progress of the local publishers. Calls `on_match` for each new pair of a subscription and a publisher,
-    /// after it has recorded the join point. Returns false if nothing has changed.
+    /// Reads the progress of the local publishers. Calls `on_match` for each new pair of a subscription and a
+    /// publisher, after it has recorded the join point. Returns false if nothing has changed.
     ///
     /// # Errors
     /// The context was shut down.

@@ -10,8 +10,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// After a publish has timed out, the proxy refuses messages without waiting until a subscription takes one, but at most
-/// for this time. The shorter time holds if no subscription reports its progress.
+/// After a publish has timed out, the proxy refuses messages without waiting until a subscription takes one, but at
+/// most for this time. The shorter time holds if no subscription reports its progress.
 const STALL: Duration = Duration::from_secs(30);
 const UNEXPLAINED_STALL: Duration = Duration::from_secs(1);
 

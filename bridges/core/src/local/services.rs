@@ -3,8 +3,8 @@
 //! Each remote service has a proxy. A request on the network reaches all remote services of its *group*, which is their
 //! name or key. Each proxy of the group gets a copy of a local request, so only the first proxy forwards.
 //!
-//! A *call* is open from the moment that its request is taken until the bridge closes it. An open call waits to be sent,
-//! or was sent and waits for its response.
+//! A *call* is open from the moment that its request is taken until the bridge closes it. An open call waits to be
+//! sent, or was sent and waits for its response.
 
 use super::client::MAX_UNANSWERED;
 use crate::endpoint::{Endpoint, Gid};
@@ -75,8 +75,8 @@ fn take(now: Time, group: &Arc<str>, service: &Service) -> Option<Call> {
 }
 
 impl<Id: PartialEq> ProxyServices<Id> {
-    /// Creates the proxy of a remote service. `endpoint` has its name in the domain. `on_request` has to make the bridge
-    /// call [`take_requests`](Self::take_requests).
+    /// Creates the proxy of a remote service. `endpoint` has its name in the domain. `on_request` has to make the
+    /// bridge call [`take_requests`](Self::take_requests).
     ///
     /// # Errors
     /// A name is over-long, or the registry is full.
@@ -125,8 +125,8 @@ impl<Id: PartialEq> ProxyServices<Id> {
         }
     }
 
-    /// Removes the proxy of a remote service. Another proxy of the group takes over the open calls. Without one the calls
-    /// are closed, and returned.
+    /// Removes the proxy of a remote service. Another proxy of the group takes over the open calls. Without one the
+    /// calls are closed, and returned.
     pub fn remove(&mut self, now: Time, group: &str, id: &Id) -> Vec<Call> {
         // Each proxy has a copy of a request that is not taken yet. The next proxy must not forward its copy, too.
         self.take_requests(now, group);
@@ -173,8 +173,8 @@ impl<Id: PartialEq> ProxyServices<Id> {
         !self.unsent.is_empty()
     }
 
-    /// Passes each call that waits to be sent to `attempt`, those of one client in order. `attempt` also gets this table,
-    /// which lacks the call meanwhile.
+    /// Passes each call that waits to be sent to `attempt`, those of one client in order. `attempt` also gets this
+    /// table, which lacks the call meanwhile.
     pub fn send(&mut self, now: Time, mut attempt: impl FnMut(&Self, &Call) -> Attempt) {
         let mut from = (Gid::default(), i64::MIN);
         while let Some(id) = self.unsent.range(from..).next().map(|(id, _)| *id) {
@@ -241,8 +241,8 @@ impl<Id: PartialEq> ProxyServices<Id> {
             for client in calls.keys().map(|(client, _)| *client).collect::<HashSet<_>>() {
                 let surplus = calls_of(calls, client).count().saturating_sub(MAX_UNANSWERED);
                 let oldest: Vec<_> = calls_of(calls, client).take(surplus).map(Call::id).collect();
-                if let Some(last) = oldest.iter().filter_map(|id| calls.remove(id)).last() {
-                    let group = last.group;
+                let closed: Vec<_> = oldest.iter().filter_map(|id| calls.remove(id)).collect();
+                if let Some(Call { group, .. }) = closed.first() {
                     log::warn!("a client of {group:?} has over {MAX_UNANSWERED} open calls; {surplus} get no response");
                 }
             }

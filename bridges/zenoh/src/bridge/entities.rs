@@ -82,9 +82,9 @@ impl Bridge {
         }
     }
 
-    /// Handles the answer to the probe that follows the withdrawal of a token. The link works, so the subscription, service
-    /// or client was deleted. Its stand-in is removed at once: otherwise a publisher or client would mistake the stand-in
-    /// for a new endpoint, and send too early.
+    /// Handles the answer to the probe that follows the withdrawal of a token. The link works, so the subscription,
+    /// service or client was deleted. Its stand-in is removed at once: otherwise a publisher or client would mistake
+    /// the stand-in for a new endpoint, and send too early.
     pub(super) fn confirm_gone(&mut self, site: Site, id: Id) {
         let Some(key) = self.network.probed.remove(&id) else { return };
         if self.network.absent.get(&key).is_some_and(|since| !self.may_return(site, *since)) {

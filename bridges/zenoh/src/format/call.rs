@@ -1,9 +1,9 @@
 //! What a bridge adds to a request, so that another bridge executes it at most once although it may be sent again.
 //!
-//! - The query has a parameter with the number of the client's oldest open call. The other bridge then keeps the response
-//!   until a later query shows that it has arrived. Older bridges ignore the parameter.
-//! - A *repeated* request has 8 more bytes in its attachment. Older bridges drop such a request, so they never execute it
-//!   twice. `rmw_zenoh_cpp` gets no repeated request.
+//! - The query has a parameter with the number of the client's oldest open call. The other bridge then keeps the
+//!   response until a later query shows that it has arrived. Older bridges ignore the parameter.
+//! - A *repeated* request has 8 more bytes in its attachment. Older bridges drop such a request, so they never execute
+//!   it twice. `rmw_zenoh_cpp` gets no repeated request.
 
 use super::attachment::{Attachment, LENGTH};
 use std::time::Duration;

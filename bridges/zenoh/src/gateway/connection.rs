@@ -267,7 +267,8 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Sends Zenoh keep-alives while a batch is arriving. On a slow link one batch may take longer than the link timeout.
+    /// Sends Zenoh keep-alives while a batch is arriving. On a slow link one batch may take longer than the link
+    /// timeout.
     async fn show_progress(&self, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> End {
         loop {
             tokio::time::sleep(TICK).await;

@@ -1,9 +1,9 @@
 //! Limits how much *bulk* (long messages, requests and responses) a link has in flight.
 //!
-//! Neither the kernel nor the network knows priorities, and TCP fills every buffer on the way. A short message would wait
-//! behind all of that. So bulk waits in the gateway's queue instead, and goes out in pieces. The *allowance* is how many
-//! bytes of it may be unacknowledged. It grows while pieces are acknowledged as fast as on an idle link, and is halved
-//! when one takes [`QUEUEING`] longer. No rate is assumed, and the peer needs to know nothing of this.
+//! Neither the kernel nor the network knows priorities, and TCP fills every buffer on the way. A short message would
+//! wait behind all of that. So bulk waits in the gateway's queue instead, and goes out in pieces. The *allowance* is
+//! how many bytes of it may be unacknowledged. It grows while pieces are acknowledged as fast as on an idle link, and
+//! is halved when one takes [`QUEUEING`] longer. No rate is assumed, and the peer needs to know nothing of this.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

@@ -1,8 +1,8 @@
 //! Splits Zenoh's batches into smaller pieces, between which a short message can pass on a slow link.
 //!
-//! The pieces are ordinary frames and fragments, which every Zenoh reads. Zenoh numbers the frames and fragments of each
-//! *channel* (a priority and a reliability), and the fragments of a message must have consecutive numbers. So each added
-//! piece shifts the numbers of all later batches of its channel.
+//! The pieces are ordinary frames and fragments, which every Zenoh reads. Zenoh numbers the frames and fragments of
+//! each *channel* (a priority and a reliability), and the fragments of a message must have consecutive numbers. So each
+//! added piece shifts the numbers of all later batches of its channel.
 
 use super::batch::{Batch, Part};
 use zenoh_buffers::ZSlice;
@@ -14,8 +14,8 @@ use zenoh_protocol::transport::frame::FrameHeader;
 /// A piece has room for this many bytes of headers, which also covers a number that has become longer.
 const HEADERS: usize = 16;
 
-/// The mask of Zenoh's numbers for a resolution that the handshake has chosen. `None`: the resolution is not the usual one,
-/// and batches stay as they are.
+/// The mask of Zenoh's numbers for a resolution that the handshake has chosen. `None`: the resolution is not the usual
+/// one, and batches stay as they are.
 pub(super) fn mask_of(resolution: Bits) -> Option<u32> {
     (resolution == Bits::U32).then_some(u32::MAX >> 4)
 }

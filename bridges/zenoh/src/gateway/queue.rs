@@ -14,8 +14,8 @@ const CONGESTED: Duration = Duration::from_millis(250);
 /// A waiting priority may send one piece after higher priorities have sent this many, so it never starves.
 const TURN: usize = 8;
 
-/// The priority of services. Its packets are *bulk* if they have more than [`SHORT_CALL`] bytes, and so are all packets of
-/// lower priorities. Bulk goes out in pieces, and only as fast as the link takes it.
+/// The priority of services. Its packets are *bulk* if they have more than [`SHORT_CALL`] bytes, and so are all packets
+/// of lower priorities. Bulk goes out in pieces, and only as fast as the link takes it.
 const SERVICES: usize = Priority::Data as usize;
 const SHORT_CALL: usize = 1024;
 

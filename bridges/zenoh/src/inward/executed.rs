@@ -1,8 +1,8 @@
 //! Which requests of remote clients were passed to the local services, so that none is executed twice.
 //!
-//! Before the bridge passes a request on, it writes the request's number into a file of the domain, one for each client.
-//! A bridge that starts later refuses to repeat a request up to that number. If the bridge dies between the two steps,
-//! the request is refused although it was not executed, and the caller's bridge logs that.
+//! Before the bridge passes a request on, it writes the request's number into a file of the domain, one for each
+//! client. A bridge that starts later refuses to repeat a request up to that number. If the bridge dies between the two
+//! steps, the request is refused although it was not executed, and the caller's bridge logs that.
 //!
 //! One more file marks since when these files are complete. It is removed when a number cannot be written.
 

@@ -156,8 +156,8 @@ impl Requests {
             }
             return;
         };
-        // Drop a query whose key is not that of its client's service. The access rules have checked only the query's key,
-        // so it must not reach another service.
+        // Drop a query whose key is not that of its client's service. The access rules have checked only the query's
+        // key, so it must not reach another service.
         if request.query.key_expr().as_str() != key {
             return;
         }

@@ -41,8 +41,8 @@ struct Query {
     _session: Arc<Session>,
 }
 
-/// Sends a request. The main loop gets an [`Event::QueryEnded`] for it. Returns false, and sends no event, if nothing was
-/// sent.
+/// Sends a request. The main loop gets an [`Event::QueryEnded`] for it. Returns false, and sends no event, if nothing
+/// was sent.
 pub(super) fn send(
     callers: &mut Callers,
     inbox: &Inbox,
