@@ -14,6 +14,8 @@ pub struct Built {
     ros_only: bool,
     /// Held during each build that uses target/release, because the build for Kilted copies that folder.
     release_folder: Mutex<()>,
+    /// Held during every other build. So two builds run at a time, which bounds their memory.
+    other_build: Mutex<()>,
     test_programs: Once<Vec<TestProgram>>,
     plugin: Once<PathBuf>,
     shoal: Once<PathBuf>,
@@ -31,6 +33,7 @@ impl Built {
             prefix,
             ros_only,
             release_folder: Mutex::new(()),
+            other_build: Mutex::new(()),
             test_programs: Once::new(),
             plugin: Once::new(),
             shoal: Once::new(),
@@ -57,7 +60,7 @@ impl Built {
 
     /// The programs with Rust tests. Their build also puts `storm`, `containers` and `shoal-bridge` into target/debug.
     pub fn test_programs(&self) -> Result<&[TestProgram], Failure> {
-        Ok(self.test_programs.get(|| rust_tests::build(&self.prefix))?)
+        Ok(self.test_programs.get(|| self.in_turn(|| rust_tests::build(&self.prefix)))?)
     }
 
     /// The program `shoal-bridge` (debug). With `--ros-only`, it is there only if an earlier run has built it.
@@ -88,6 +91,12 @@ impl Built {
         // The two plugins share all other crates.
         self.plugin()?;
         self.release(&self.kilted_plugin, || plugin::build_apart(kilted))
+    }
+
+    /// Runs a build that does not use target/release, when no other such build runs.
+    pub fn in_turn<T>(&self, build: impl FnOnce() -> T) -> T {
+        let _turn = self.other_build.lock().unwrap_or_else(PoisonError::into_inner);
+        build()
     }
 
     fn release<'a>(

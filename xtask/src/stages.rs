@@ -32,7 +32,7 @@ pub enum Set {
     Named,
 }
 
-/// What a stage does. The functions of all stages run at the same time, so that no core is idle during a build.
+/// What a stage does. The functions of all stages start together, and [`Built`] lets two of them build at a time.
 pub enum Work {
     /// A check of the source code, which is complete when the function returns.
     Check(fn(&Built) -> Result<Counts, Failure>),
@@ -66,7 +66,7 @@ pub const STAGES: &[Stage] = &[
     tests("packages", Set::Tests, packages),
     tests("scale", Set::Tests, |built| Ok(scale::jobs(&built.prefix, built.plugin()?, &built.bench()?).into())),
     tests("rust", Set::Quick, |built| rust_tests::jobs(&built.prefix, built.test_programs()?)),
-    tests("mixed", Set::Tests, |built| mixed::jobs(&built.prefix)),
+    tests("mixed", Set::Tests, |built| built.in_turn(|| mixed::jobs(&built.prefix))),
     tests("cases", Set::Quick, all_cases),
     tests("valgrind", Set::All, |built| capi::sanitize::jobs(&built.prefix, built.plugin()?, "")),
     tests("kilted", Set::Tests, kilted),

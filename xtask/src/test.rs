@@ -70,7 +70,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 /// Runs a stage that is a check, or builds a stage and adds its jobs to `tests`.
 fn build<'a>(stage: &Stage, built: &'a Built, tests: &mut Vec<Job<'a>>) -> Result<Counts, Failure> {
     match stage.work {
-        Work::Check(check) => check(built),
+        Work::Check(check) => built.in_turn(|| check(built)),
         Work::Tests(jobs) => {
             tests.extend(jobs(built)?.into_iter().map(|job| job.in_stage(stage.name)));
             if tests.is_empty() {
