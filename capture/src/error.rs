@@ -144,6 +144,14 @@ pub enum Error {
         /// The folder of the black box.
         path: PathBuf,
     },
+    /// A black box does not start on a disk with less than [`min_free`](crate::RecordOptions::min_free).
+    #[error("the disk of {} has only {free} bytes left; make room, or lower --min-free", path.display())]
+    DiskFull {
+        /// The folder of the black box.
+        path: PathBuf,
+        /// The free bytes.
+        free: u64,
+    },
     /// The bag would overwrite something.
     #[error("{} exists already, and a recording overwrites nothing; name another folder with -o", path.display())]
     Exists {

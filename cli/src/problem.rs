@@ -38,7 +38,7 @@ pub enum Problem {
          ROS_AUTOMATIC_DISCOVERY_RANGE=OFF"
     )]
     Private(String),
-    /// `record` has stopped early, and has closed the bag.
+    /// `record` has stopped early and has closed the bag, or has not started its black box.
     #[error(
         "stopped, because the disk of {} has only {} left; make room, or lower --min-free", folder.display(),
         crate::format::bytes(*free)

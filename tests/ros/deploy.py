@@ -153,8 +153,21 @@ def check_black_box(machine: Machine) -> None:
     machine.run("systemctl start shoal-black-box")
     info = f"{SETTINGS} shoal info /var/lib/shoal-black-box"
     until("the black box records", lambda: "/roll_call" in machine.attempt(f"{info}/current").stdout)
+    # The first service fails only when it is stopped, as many rclpy nodes do. The second one fails by itself.
+    commands = {"stopped": "trap 'exit 1' INT; touch ~/ready; sleep infinity", "failing": "exit 1"}
+    for name, command in commands.items():
+        machine.path(f"/opt/robot/{name}.bash").write_text(command)
+        machine.path(f"/etc/shoal/nodes/{name}.env").write_text(f'COMMAND="bash /opt/robot/{name}.bash"\n')
+    machine.run("systemctl start shoal-node@stopped")
+    until("the service runs", machine.path("/var/lib/private/shoal/stopped/ready").exists)
+    machine.run("systemctl stop shoal-node@stopped; systemctl is-failed shoal-node@stopped")
     machine.run("systemctl stop shoal-black-box")
+    folder = machine.path("/var/lib/private/shoal-black-box")
+    assert not any(folder.glob("*_node_died")), "a requested stop counts as a failure"
     assert "/roll_call" in machine.run(f"{info}/*_stop")
+    machine.run("systemctl start shoal-black-box shoal-node@failing")
+    until("a failed service saves the black box", lambda: any(folder.glob("*_node_died")))
+    machine.run("systemctl stop shoal-node@failing shoal-black-box; systemctl reset-failed")
     print("shoal-black-box runs")
 
 

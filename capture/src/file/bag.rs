@@ -11,7 +11,7 @@ use mcap::records::Metadata;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The version of shoal's additions to MCAP and rosbag2, which `docs/captures.md` describes.
 pub(crate) const FORMAT: &str = "1";
@@ -32,6 +32,10 @@ pub(crate) struct BagWriter {
     removed: usize,
     /// Which files stay. `None`: all.
     pub(crate) retention: Option<Retention>,
+    /// The time from the first new message to the newest one. Files age by this time, so silence expires none.
+    pub(crate) recorded: Duration,
+    /// No file is removed because of its age.
+    pub(crate) keeps_old_files: bool,
     /// A file was removed only because of the limit on bytes.
     pub(crate) was_cut_short: bool,
     /// The open file has a summary and a footer at every moment.
@@ -50,7 +54,7 @@ pub(crate) struct BagWriter {
 pub(crate) struct Retention {
     /// The most files, including the open one.
     pub(crate) files: usize,
-    /// The longest time since a file was closed.
+    /// The longest time from a file's last new message to the newest message of the bag.
     pub(crate) age: Duration,
     /// The most bytes of the closed files. This limit never removes the newest of them.
     pub(crate) bytes: u64,
@@ -60,7 +64,8 @@ pub(crate) struct Retention {
 struct Closed {
     name: String,
     written: Written,
-    closed_at: Instant,
+    /// The value of [`BagWriter::recorded`] when the file was closed.
+    closed_at: Duration,
     /// The message count of each channel. Empty unless the file may be removed later.
     counts: BTreeMap<u16, u64>,
 }
@@ -84,6 +89,8 @@ impl BagWriter {
             files: VecDeque::new(),
             removed: 0,
             retention: None,
+            recorded: Duration::ZERO,
+            keeps_old_files: false,
             was_cut_short: false,
             is_always_complete: false,
             described_messages: 0,
@@ -133,19 +140,41 @@ impl BagWriter {
         let mut bytes: u64 = self.files.iter().map(|file| file.written.bytes).sum();
         let mut forgotten = Vec::new();
         while let Some(oldest) = self.files.front() {
-            if self.files.len() < limits.files && oldest.closed_at.elapsed() <= limits.age {
+            let is_expired = !self.keeps_old_files && self.recorded - oldest.closed_at > limits.age;
+            if self.files.len() < limits.files && !is_expired {
                 if bytes <= limits.bytes || self.files.len() == 1 {
                     break;
                 }
                 self.was_cut_short = true;
             }
             bytes -= oldest.written.bytes;
-            oldest.counts.iter().for_each(|(channel, count)| self.topics[usize::from(*channel) - 1].1 -= count);
-            forgotten.push(self.folder.join(&oldest.name));
-            self.files.pop_front();
-            self.removed += 1;
+            forgotten.extend(self.forget(0));
         }
         forgotten
+    }
+
+    /// Takes the closed files that no longer exist out of the bag, and returns their paths.
+    pub(crate) fn forget_missing(&mut self) -> Result<Vec<PathBuf>> {
+        let mut missing = Vec::new();
+        while let Some(index) = self.files.iter().position(|file| is_missing(&self.folder.join(&file.name))) {
+            missing.extend(self.forget(index));
+        }
+        if !missing.is_empty() {
+            self.describe()?;
+        }
+        Ok(missing)
+    }
+
+    /// Takes a closed file out of the bag, and returns its path.
+    fn forget(&mut self, index: usize) -> Option<PathBuf> {
+        let file = self.files.remove(index)?;
+        file.counts.iter().for_each(|(channel, count)| self.topics[usize::from(*channel) - 1].1 -= count);
+        self.removed += 1;
+        Some(self.folder.join(file.name))
+    }
+
+    pub(crate) fn has_closed_files(&self) -> bool {
+        !self.files.is_empty()
     }
 
     /// Replaces the entries of `custom_data`.
@@ -165,16 +194,21 @@ impl BagWriter {
         self.describe()
     }
 
-    /// Makes another bag of the closed files, without copying them. `note` is added to its `custom_data`.
+    /// Makes another bag of the closed files that exist, without copying them. `note` is added to its `custom_data`.
     pub(crate) fn link_closed_files(&self, folder: &Path, note: (String, String)) -> Result<()> {
         std::fs::create_dir(folder).map_err(at("create", folder))?;
         let mut topics: Vec<_> = self.topics.iter().map(|(topic, _)| (topic.clone(), 0)).collect();
+        let mut files = Vec::new();
         for file in &self.files {
+            let original = self.folder.join(&file.name);
             let link = folder.join(&file.name);
-            std::fs::hard_link(self.folder.join(&file.name), &link).map_err(at("create", &link))?;
+            match std::fs::hard_link(&original, &link) {
+                Ok(()) => files.push((file.name.clone(), file.written)),
+                Err(_) if is_missing(&original) => continue,
+                Err(error) => return Err(at("create", &link)(error)),
+            }
             file.counts.iter().for_each(|(channel, count)| topics[usize::from(*channel) - 1].1 += count);
         }
-        let files: Vec<_> = self.files.iter().map(|file| (file.name.clone(), file.written)).collect();
         let notes = [&self.notes[..], &[note]].concat();
         let text = Description { notes: &notes, ..self.described(&topics, &files) }.file();
         replace(&folder.join("metadata.yaml"), text.as_bytes(), false)
@@ -226,7 +260,7 @@ impl BagWriter {
     fn finish(&mut self, file: McapWriter) -> Result<()> {
         let counts = if self.retention.is_none() { BTreeMap::new() } else { file.index.counts.clone() };
         let name = file_name(file.path());
-        self.files.push_back(Closed { name, counts, written: file.finish()?, closed_at: Instant::now() });
+        self.files.push_back(Closed { name, counts, written: file.finish()?, closed_at: self.recorded });
         Ok(())
     }
 
@@ -286,6 +320,10 @@ fn remove(paths: &[PathBuf]) -> Result<()> {
         close_in_background(open);
     }
     Ok(())
+}
+
+fn is_missing(path: &Path) -> bool {
+    matches!(path.try_exists(), Ok(false))
 }
 
 fn file_name(path: &Path) -> String {

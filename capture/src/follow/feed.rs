@@ -5,7 +5,7 @@ use super::messages::channel;
 use crate::error::{at, Error, Result};
 use crate::file::format::{self, Storage};
 use crate::file::packed;
-use crate::read::bag::{folder_of, numbered, Bag};
+use crate::read::bag::{folder_of, is_own, numbered, Bag};
 use crate::read::merge::Merge;
 use crate::read::message::Trouble;
 use crate::read::repeats::{Fingerprint, Repeats};
@@ -72,14 +72,17 @@ impl Feed {
         Ok(Feed { from, channels: BTreeMap::new(), messages: 0 })
     }
 
-    /// Reads a bag as it is now, in the order of time, whatever its format and however it is split into files.
+    /// Reads a bag as it is now, in the order of time, whatever its format and however it is split into files. The
+    /// files of `shoal record` keep their order, because the recorder's clock may have been set back between them.
     ///
     /// # Errors
     /// The path is not a bag, or cannot be read.
     pub fn in_time_order(path: &Path) -> Result<Feed> {
         let mut bag = Bag::find(path)?;
-        // The files of a split bag may overlap in time, so each is merged with the others.
-        bag.tracks = bag.files().map(|file| vec![file.clone()]).collect();
+        // The files that other tools split a bag into may overlap in time, so each is merged with the others.
+        if !bag.has_clock_resets() && !bag.files().any(|file| is_own(file)) {
+            bag.tracks = bag.files().map(|file| vec![file.clone()]).collect();
+        }
         // With the times of `metadata.yaml`, all compressed files would be due, and be decompressed, at once.
         if bag.files().any(|file| packed::is_packed(file)) {
             bag.metadata = None;

@@ -70,6 +70,20 @@ pub(super) fn without_effect(topics: &Topics, options: &PlayOptions) -> Vec<Stri
     notes
 }
 
+/// A warning for each option that takes a time, for a bag whose log times begin again.
+pub(super) fn across_episodes(options: &PlayOptions) -> Vec<String> {
+    let mut effects = Vec::new();
+    if options.start_offset.is_some() {
+        effects.push("--start-offset skips the earlier log times in every episode");
+    }
+    if options.duration.is_some() || options.until.is_some() {
+        effects.push("playback ends at the first message after its end time, and leaves out the episodes after that");
+    }
+    let note =
+        |effect| format!("the clock was reset while recording, so {effect}; to play one episode, name its files");
+    effects.into_iter().map(note).collect()
+}
+
 /// A warning for each policy in which the player's publisher differs from what a user expects of the override.
 fn surprises(topic: &Topic, wanted: &Override) -> Vec<String> {
     let name = &topic.name;

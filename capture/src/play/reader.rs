@@ -9,7 +9,6 @@ use crate::read::bag::Bag;
 use crate::read::merge::Merge;
 use crate::read::message::Message;
 use crate::read::topics::Topics;
-use crate::record::report::CLOCK_RESETS;
 use crate::topic::overrides;
 
 /// The most damage reports that the user sees. Further ones are only counted.
@@ -61,7 +60,6 @@ impl Prefetcher {
         }
         checks::spares_journals(&bags, &merge.topics, options)?;
         let ((start, until), options) = (checks::span(options, times)?, options.clone());
-        let mut metadata = bags.iter().filter_map(|bag| bag.metadata.as_ref());
         let prefetcher = Prefetcher {
             options,
             merge,
@@ -72,7 +70,7 @@ impl Prefetcher {
             troubles: 0,
             messages: 0,
             is_first_round: true,
-            has_episodes: metadata.any(|found| !found.at("custom_data").at(CLOCK_RESETS).text().is_empty()),
+            has_episodes: bags.iter().any(Bag::has_clock_resets),
             queued_time: 0,
         };
         Ok((prefetcher, times))
@@ -170,10 +168,16 @@ impl Prefetcher {
         Ok(())
     }
 
-    /// If `is_due`, queues a warning for each option that has no effect. The caller passes true once all topics are
-    /// known.
+    /// If `is_due`, queues a warning for each option that has no effect, or an unexpected one. The caller passes true
+    /// once all topics are known.
     fn queue_unused(&self, is_due: bool) -> Queued {
-        let notes = if is_due { checks::without_effect(&self.merge.topics, &self.options) } else { Vec::new() };
+        if !is_due {
+            return Ok(());
+        }
+        let mut notes = checks::without_effect(&self.merge.topics, &self.options);
+        if self.has_episodes {
+            notes.extend(checks::across_episodes(&self.options));
+        }
         notes.into_iter().try_for_each(|note| self.push(Item::Note(note)))
     }
 }

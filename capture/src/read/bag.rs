@@ -5,6 +5,7 @@ use crate::error::{at, Error, Result};
 use crate::file::format;
 use crate::file::frame::Frame;
 use crate::file::writer::OWN;
+use crate::record::report::CLOCK_RESETS;
 use mcap::records::{op, Record};
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -56,6 +57,11 @@ impl Bag {
 
     pub(crate) fn files(&self) -> impl Iterator<Item = &PathBuf> {
         self.tracks.iter().flatten()
+    }
+
+    /// Whether the recorder's clock was set back, so that the log times may begin again in a later file.
+    pub(crate) fn has_clock_resets(&self) -> bool {
+        self.metadata.as_ref().is_some_and(|found| !found.at("custom_data").at(CLOCK_RESETS).text().is_empty())
     }
 
     /// The files that `metadata.yaml` lists but that do not exist.

@@ -4,6 +4,7 @@
 //! is killed, the bag stays, and the next recorder renames it before it begins another one.
 
 use super::options::BlackBoxOptions;
+use super::output::free_space;
 use super::report::{Event, OnEvent};
 use super::saved::{self, Reason};
 use crate::error::{at, Error, Result};
@@ -34,9 +35,14 @@ pub(super) struct BlackBox {
 }
 
 impl BlackBox {
-    /// Takes over the folder, and saves what a killed recorder has left there.
-    pub(super) fn open(folder: &Path, options: BlackBoxOptions) -> Result<BlackBox> {
+    /// Takes over the folder, and saves what a killed recorder has left there. If the disk has less than `min_free`
+    /// bytes, nothing changes, because an empty recording would take the place of a real one.
+    pub(super) fn open(folder: &Path, options: BlackBoxOptions, min_free: u64) -> Result<BlackBox> {
         std::fs::create_dir_all(folder).map_err(at("create", folder))?;
+        let free = free_space(folder)?;
+        if free < min_free {
+            return Err(Error::DiskFull { path: folder.to_owned(), free });
+        }
         let path = folder.join(".lock");
         let file = File::options().append(true).create(true).open(&path).map_err(at("create", &path))?;
         if !lock::hold(&file).map_err(at("lock", &path))? {
@@ -112,6 +118,11 @@ impl BlackBox {
         Ok(())
     }
 
+    /// Notes that a node has failed, although it may have left the graph in order. Its name is not known.
+    pub(super) fn note_failure(&mut self) {
+        self.dead.get_or_insert_with(|| (Vec::new(), Instant::now()));
+    }
+
     /// The time until the black box has to be saved because a node has died.
     pub(super) fn time_to_save(&self) -> Option<Duration> {
         self.dead.as_ref().map(|(_, noticed)| AFTERMATH.saturating_sub(noticed.elapsed()))
@@ -120,7 +131,8 @@ impl BlackBox {
     /// Saves the closed files of `bag` for the nodes that have died, if there are any.
     pub(super) fn save_for_dead_nodes(&mut self, bag: &BagWriter, on_event: OnEvent<'_>) {
         if let Some((nodes, _)) = self.dead.take() {
-            self.save(bag, Reason::NodeDied, format!("{} died", nodes.join(", ")), on_event);
+            let text = if nodes.is_empty() { "a node failed".into() } else { format!("{} died", nodes.join(", ")) };
+            self.save(bag, Reason::NodeDied, text, on_event);
         }
     }
 

@@ -179,8 +179,13 @@ impl LogClock {
 
     /// The time by which the duration of a file is measured: simulated time, or else a clock that is never set.
     pub(super) fn for_durations(&self) -> Duration {
+        self.for_durations_at(self.now().unwrap_or(0))
+    }
+
+    /// Like [`for_durations`](Self::for_durations), for a message that was just taken.
+    pub(super) fn for_durations_at(&self, log_time: u64) -> Duration {
         match self.subscription {
-            Some(_) => Duration::from_nanos(self.now().unwrap_or(0)),
+            Some(_) => Duration::from_nanos(log_time),
             None => self.created.elapsed(),
         }
     }

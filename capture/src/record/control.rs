@@ -40,6 +40,7 @@ pub(super) struct Requests {
     pub(super) paused: bool,
     pub(super) snapshot: bool,
     pub(super) split: bool,
+    pub(super) node_failed: bool,
     /// A request has arrived since the recorder last took the requests.
     is_new: bool,
     /// The recorder has ended.
@@ -86,6 +87,11 @@ impl Control {
     /// Writes a snapshot, or saves the black box. A recorder that has neither warns.
     pub fn snapshot(&self) {
         self.ask(|requests| requests.snapshot = true);
+    }
+
+    /// Saves the black box as after the death of a node. Other recorders ignore this.
+    pub fn report_failed_node(&self) {
+        self.ask(|requests| requests.node_failed = true);
     }
 
     /// Begins another file.
@@ -164,7 +170,7 @@ impl Control {
     pub(super) fn take(&self) -> (Requests, Waiters) {
         let mut requests = self.0.requests.lock().unwrap_or_else(PoisonError::into_inner);
         let taken = *requests;
-        (requests.snapshot, requests.split, requests.is_new) = (false, false, false);
+        *requests = Requests { snapshot: false, split: false, node_failed: false, is_new: false, ..taken };
         (taken, std::mem::take(&mut *self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 

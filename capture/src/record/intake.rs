@@ -165,6 +165,9 @@ impl Intake {
         if !self.is_paused && !is_written && !message.is_latched {
             self.before_clock += 1;
         }
+        if is_written {
+            output.note_message(self.clock.for_durations_at(message.log_time()));
+        }
         self.topics[number].accept(message, output, is_written, &self.clock);
     }
 

@@ -49,6 +49,8 @@ pub(super) struct Output {
     initial_size: u64,
     /// When the open file got its first new message.
     first_message: Option<Duration>,
+    /// The time of the episode's newest message, by the clock that measures the duration of files.
+    newest_message: Option<Duration>,
     /// With this buffer, messages are written only when a snapshot is requested.
     pub(super) snapshots: Option<SnapshotBuffer>,
     /// The episode of the pending messages.
@@ -82,6 +84,7 @@ impl Output {
             max_duration,
             initial_size: 0,
             first_message: None,
+            newest_message: None,
             snapshots: options.snapshots.map(|limits| SnapshotBuffer::new(limits, options.uses_sim_time)),
             episode: 0,
             has_warned: false,
@@ -92,7 +95,28 @@ impl Output {
     pub(super) fn begin_episode(&mut self) -> Result<()> {
         self.flush()?;
         self.episode += 1;
+        self.newest_message = None;
         Ok(())
+    }
+
+    /// Lets the closed files age up to the time of a new message.
+    pub(super) fn note_message(&mut self, time: Duration) {
+        let newest = self.newest_message.get_or_insert(time);
+        self.bag.recorded += time.saturating_sub(*newest);
+        *newest = time.max(*newest);
+    }
+
+    /// Takes the files that somebody has removed from the black box out of its list, and warns of each.
+    pub(super) fn forget_missing_files(&mut self, on_event: OnEvent<'_>) -> Result<()> {
+        for path in self.bag.forget_missing()? {
+            on_event(Event::Warning(format!("{} is gone, so the black box lacks its messages", path.display())));
+        }
+        Ok(())
+    }
+
+    /// Whether the open file has more than the repeated latched messages, or will have after the next flush.
+    pub(super) fn has_new_messages(&self) -> bool {
+        self.bag.size_of_file() != self.initial_size || !self.chunk.is_empty()
     }
 
     /// Brings the counts in the black box's `metadata.yaml` up to date, and warns once if its size limits its span.
@@ -102,6 +126,7 @@ impl Output {
                         --compression lz4";
             on_event(Event::Warning(text.into()));
         }
+        self.forget_missing_files(on_event)?;
         self.bag.update_description()
     }
 
@@ -139,7 +164,7 @@ impl Output {
     /// `max_files` would remove the files that have messages.
     pub(super) fn is_full(&mut self, now: Duration) -> bool {
         let size = self.bag.size_of_file();
-        if self.snapshots.is_some() || size == self.initial_size && self.chunk.is_empty() {
+        if self.snapshots.is_some() || !self.has_new_messages() {
             return false;
         }
         let is_at_limit = size + self.bag.size_of_index() >= self.largest - self.headroom();
@@ -207,14 +232,13 @@ impl Output {
         let kept = self.snapshots.as_ref().map_or(0, SnapshotBuffer::messages);
         self.bag.totals().1 + kept + self.chunk.len() as u64
     }
+}
 
-    /// How many bytes the disk has left.
-    pub(super) fn free_space(&self) -> Result<u64> {
-        let folder = self.bag.folder();
-        let disk = nix::sys::statvfs::statvfs(folder)
-            .map_err(|errno| at("ask for the free space of", folder)(errno.into()))?;
-        Ok(disk.blocks_available().saturating_mul(disk.fragment_size()))
-    }
+/// How many bytes the disk of a folder has left.
+pub(super) fn free_space(folder: &Path) -> Result<u64> {
+    let disk =
+        nix::sys::statvfs::statvfs(folder).map_err(|errno| at("ask for the free space of", folder)(errno.into()))?;
+    Ok(disk.blocks_available().saturating_mul(disk.fragment_size()))
 }
 
 /// The largest file that the file system and the limits of this process allow.

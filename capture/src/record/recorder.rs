@@ -11,7 +11,7 @@ use super::discovery::Discovery;
 use super::disk::answer;
 use super::intake::Intake;
 use super::options::RecordOptions;
-use super::output::Output;
+use super::output::{free_space, Output};
 use super::report::{End, Event, Losses, OnEvent, Progress, Report, CLOCK_RESETS};
 use super::services::{self, RecorderHandle};
 use crate::error::Result;
@@ -54,7 +54,7 @@ impl Recorder {
     /// Joins the domain as a node, and creates the bag's folder.
     ///
     /// # Errors
-    /// The domain cannot be joined, or the folder cannot be created or is not empty.
+    /// The domain cannot be joined, the folder cannot be created or is not empty, or the disk of a black box is full.
     pub fn new(options: RecordOptions) -> Result<Recorder> {
         let context = Context::new(ContextOptions {
             domain_id: options.domain_id,
@@ -65,7 +65,8 @@ impl Recorder {
         let node = Node::new(&context, &options.node_name, "/")?;
         let discovery = Discovery::new(&node, &options)?;
         let intake = Intake::new(&node, &options)?;
-        let black_box = options.black_box.map(|limits| BlackBox::open(&options.folder, limits)).transpose()?;
+        let black_box =
+            options.black_box.map(|limits| BlackBox::open(&options.folder, limits, options.min_free)).transpose()?;
         let folder = black_box.as_ref().map_or(options.folder.clone(), BlackBox::current);
         let now = Instant::now();
         Ok(Recorder {
@@ -99,11 +100,15 @@ impl Recorder {
         drop(server);
         let counted = self.count_losses(on_event);
         let notes = self.notes();
-        let closed = self.output.bag.close_file().and(self.output.disk.finish()).and(counted);
+        let mut closed = self.output.bag.close_file();
+        if self.black_box.is_some() {
+            closed = closed.and(self.output.forget_missing_files(on_event));
+        }
+        let closed = closed.and(self.output.disk.finish()).and(counted);
         let mut folder = self.output.bag.folder().to_owned();
         let closed = match (&end, self.black_box) {
-            // After a failure, the next recorder saves the black box as that of a crash.
-            (End::Failed(_), _) | (_, None) => closed,
+            // After a failure or on a full disk, the next recorder saves the black box as that of a crash.
+            (End::Failed(_) | End::DiskFull(_), _) | (_, None) => closed,
             (_, Some(black_box)) => closed.and_then(|()| black_box.close()).map(|saved| folder = saved),
         };
         let end = match (end, closed) {
@@ -189,7 +194,8 @@ impl Recorder {
         }
         // Take messages before handling requests, so that a request does not affect messages sent before it.
         let taken = round.may_take && self.intake.round(&mut self.output, on_event)?;
-        if round.is_asked || round.requests.snapshot || self.counted.elapsed() >= LOSS_PERIOD {
+        let was_reset = self.intake.clock.episode() != self.resets;
+        if round.is_asked || round.requests.snapshot || was_reset || self.counted.elapsed() >= LOSS_PERIOD {
             self.count_losses(on_event)?;
         }
         self.obey(round.requests, on_event)?;
@@ -206,9 +212,18 @@ impl Recorder {
         }
         if let Some(black_box) = &mut self.black_box {
             black_box.report(on_event);
+            if requests.node_failed {
+                black_box.note_failure();
+            }
+            // What follows a death must not push out what led to it.
+            self.output.bag.keeps_old_files = black_box.time_to_save().is_some();
             let is_due = black_box.time_to_save().is_some_and(|time| time.is_zero() || requests.stop);
             if is_due || requests.snapshot {
-                self.intake.split(&mut self.output, on_event)?;
+                self.output.forget_missing_files(on_event)?;
+                // Files without new messages never expire, and would pile up in a loop of restarts.
+                if self.output.has_new_messages() || !self.output.bag.has_closed_files() {
+                    self.intake.split(&mut self.output, on_event)?;
+                }
             }
             if is_due {
                 black_box.save_for_dead_nodes(&self.output.bag, on_event);
@@ -235,7 +250,7 @@ impl Recorder {
             let is_sorted_by_wall_time = !round.must_flush && !self.options.uses_sim_time;
             let more_came = is_sorted_by_wall_time && self.intake.subscriptions().any(|it| it.has_data());
             self.output.flush_all_but(&if more_came { self.intake.taken_until + 1..wall_time() } else { 0..0 })?;
-            let free = self.output.free_space()?;
+            let free = free_space(self.output.bag.folder())?;
             if free < self.options.min_free {
                 return Ok(Some(End::DiskFull(free)));
             }

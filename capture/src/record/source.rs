@@ -46,6 +46,12 @@ pub(super) struct Message {
     stamp: Stamp,
 }
 
+impl Message {
+    pub(super) fn log_time(&self) -> u64 {
+        self.stamp.received
+    }
+}
+
 impl RecordedTopic {
     pub(super) fn new(key: Key, tap: Tap, channel: u16, buffer: Option<u64>) -> RecordedTopic {
         RecordedTopic {

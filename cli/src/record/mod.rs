@@ -20,7 +20,7 @@ use crate::problem::Problem;
 use crate::{parent, place, ros2_bag};
 use commands::{Commands, Pending};
 use line::Reporter;
-use shoal_capture::{End, Recorder};
+use shoal_capture::{End, Error, Recorder};
 use std::io::{stderr, stdout, Write};
 use std::sync::Arc;
 
@@ -33,7 +33,10 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     }
     let wanted = options.wanted(place.joinable()?)?;
     let has_snapshots = wanted.has_snapshots();
-    let recorder = Recorder::new(wanted)?;
+    let recorder = Recorder::new(wanted).map_err(|error| match error {
+        Error::DiskFull { path, free } => Problem::DiskFull { folder: path, free },
+        error => error.into(),
+    })?;
     signals::obey(recorder.control())?;
     let pending = Arc::new(Pending::default());
     if options.commands {

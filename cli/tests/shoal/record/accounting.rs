@@ -199,6 +199,28 @@ fn the_player_sets_its_clock_back_for_each_episode() {
     let ticks = robot.clock();
     assert_eq!(robot.played("/scan", &["bag", "--lock-step", "--clock", "1"]), [0, 1, 2, 3, 4]);
     assert_eq!(std::iter::from_fn(|| ticks.take()).collect::<Vec<_>>(), seconds);
+    for (option, note) in [("--start-offset", "in every episode"), ("--playback-duration", "leaves out the episodes")] {
+        let said = robot.says(&["play", "bag", "--rate", "1000", option, "1"]);
+        assert!(said.contains(note), "{option}: {said}");
+    }
+    assert!(!robot.says(&["play", "bag", "--rate", "1000"]).contains("episode"));
+}
+
+#[test]
+fn diff_keeps_the_order_of_episodes() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let scan = robot.publisher("/scan", Qos::default());
+    let mut simulated = robot.record_on_command(&["/scan", "--use-sim-time"]);
+    let mut real = Commanded::start(robot.shoal(&["record", "/scan", "-o", "real", "--commands"]));
+    for (number, second) in (0..).zip([5, 6, 7, 4, 5]) {
+        publish(&time, second..second + 1);
+        publish(&scan, number..number + 1);
+    }
+    simulated.finish();
+    real.finish();
+    let said = robot.says(&["diff", "bag", "real"]);
+    assert!(said.contains("equal: 5 messages"), "{said}");
 }
 
 #[test]

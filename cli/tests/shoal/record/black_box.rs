@@ -1,10 +1,12 @@
 //! The folder of a black box. `tests/ros/cases/black_box.py` kills black boxes at random moments.
 
 use super::bag::numbers;
-use super::robot::{latched, publish, Commanded, Number, Robot};
+use super::robot::{clock, latched, publish, Commanded, Number, Robot};
 use nix::sys::signal::Signal;
-use shoal_rmw::Qos;
+use shoal_rmw::{Publisher, Qos};
+use shoal_test_support::until;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 fn entries(folder: &Path) -> Vec<PathBuf> {
     let mut paths: Vec<_> = std::fs::read_dir(folder).expect("a folder").flatten().map(|it| it.path()).collect();
@@ -91,6 +93,93 @@ fn a_black_box_stays_within_its_size_and_keeps_the_latched_and_the_newest_messag
     let found = numbers_in(&current, "/camera");
     assert_eq!(found, (found[0]..100).collect::<Vec<_>>());
     assert_eq!(numbers_in(&current, "/map"), [7]);
+}
+
+#[test]
+fn silence_expires_nothing_and_adds_no_files() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record_on_command(&["--black-box", "1"]);
+    publish(&publisher, 0..1);
+    recorder.ask("snapshot");
+    let saved_at = Instant::now();
+    until("the end of the span", || saved_at.elapsed() > Duration::from_millis(1100));
+    recorder.ask("snapshot");
+    recorder.ask("snapshot");
+    let (_, bag) = saved(&robot).pop().expect("a bag");
+    assert_eq!(numbers_in(&bag, "/t"), [0]);
+    assert_eq!(entries(&bag), [bag.join("current_0.mcap"), bag.join("metadata.yaml")]);
+    recorder.finish();
+}
+
+#[test]
+fn files_expire_by_simulated_time_also_across_a_reset() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let scan = robot.publisher("/scan", Qos::default());
+    let mut recorder = robot.record_on_command(&["/scan", "--black-box", "250", "--use-sim-time"]);
+    for (number, second) in (0..).zip([1000, 1100, 1200, 1300, 100, 200]) {
+        publish(&time, second..second + 1);
+        publish(&scan, number..number + 1);
+        recorder.ask("snapshot");
+    }
+    let (_, bag) = saved(&robot).pop().expect("a bag");
+    assert_eq!(numbers_in(&bag, "/scan"), [2, 3, 4, 5]);
+    recorder.finish();
+}
+
+#[test]
+fn a_reported_failure_saves_what_led_to_it_and_repeats_like_a_death() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record_on_command(&["--black-box", "1000"]);
+    publish(&publisher, 0..1);
+    for count in 1..=2 {
+        recorder.0.signal(Signal::SIGURG as i32);
+        until("a saved bag", || saved(&robot).len() == count);
+    }
+    recorder.finish();
+    let found: Vec<_> = saved(&robot).into_iter().map(|(reason, bag)| (reason, numbers_in(&bag, "/t"))).collect();
+    assert_eq!(found, ["node_died", "node_died_again", "stop"].map(|reason| (reason.to_owned(), vec![0])));
+}
+
+#[test]
+fn restarts_on_a_full_disk_leave_the_recordings_alone() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record_on_command(&["--black-box", "1000"]);
+    publish(&publisher, 0..1);
+    recorder.finish();
+    let before = entries(&robot.bag());
+    for _ in 0..3 {
+        let (status, said) = robot.run(&["record", "--black-box", "1000", "-o", "bag", "--min-free", "1000T"]);
+        assert!(status == Some(1) && said.contains("make room, or lower --min-free"), "{said}");
+    }
+    assert_eq!(entries(&robot.bag()), before);
+    assert_eq!(numbers_in(&saved(&robot)[0].1, "/t"), [0]);
+}
+
+#[test]
+fn a_missing_file_is_reported_and_the_rest_is_saved() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record(&["/t", "--black-box", "1000"]);
+    recorder.hear("records /t");
+    for number in 0..3 {
+        publish(&publisher, number..number + 1);
+        if number == 2 {
+            std::fs::remove_file(robot.bag().join("current/current_1.mcap")).expect("it is there");
+        }
+        recorder.signal(Signal::SIGUSR1);
+        until("a saved bag", || saved(&robot).len() as u64 == number + 1);
+    }
+    std::fs::remove_file(robot.bag().join("current/current_0.mcap")).expect("it is there");
+    recorder.stop();
+    assert_eq!(recorder.said().iter().filter(|line| line.contains(".mcap is gone")).count(), 2);
+    for ((_, bag), expected) in saved(&robot)[2..].iter().zip([vec![0, 2], vec![2]]) {
+        robot.says(&["validate", "--strict", bag.to_str().expect("a plain name")]);
+        assert_eq!(numbers_in(bag, "/t"), expected);
+    }
 }
 
 #[test]
