@@ -60,7 +60,12 @@ impl Registry {
     /// Records a finding. If it is new, alerts the other contexts.
     fn note(&self, removal: Removal) {
         if self.removals.add(removal) {
-            self.map.alert(if let Removal::Segment(owner) = removal { Some(owner) } else { None });
+            match removal {
+                // Each newcomer finds the missing names itself, and must not disturb real-time threads again.
+                Removal::Names if self.map.header().names_alerted().swap(1, Ordering::Relaxed) != 0 => {}
+                Removal::Segment(owner) => self.map.alert(Some(owner)),
+                _ => self.map.alert(None),
+            }
             // The word may have had this value before, and this context has still to log the finding.
             self.removals.seen.store(u64::MAX, Ordering::Relaxed);
         }

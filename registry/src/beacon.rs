@@ -61,19 +61,23 @@ impl Beacon {
     pub(crate) fn sees_others(&self) -> bool {
         self.places.iter().any(|(file, bytes)| {
             let own = bytes.start + self.own;
-            file.is_any_held(bytes.start..own) || file.is_any_held(own + 1..bytes.end)
+            file.has_byte_lock(bytes.start..own) || file.has_byte_lock(own + 1..bytes.end)
         })
     }
 }
 
 /// Whether any process is in the domain with the directory `path`, which need not exist.
 pub(crate) fn is_inhabited(path: &Path) -> bool {
-    // Older releases have no beacon. They lock the byte with the domain's number in their user's directory.
+    is_advertised(path) || Beacon::open(path, 0).is_ok_and(|beacon| beacon.sees_others())
+}
+
+/// Whether a process locks the byte with the domain's number in its user's directory. This also shows the members of
+/// older releases, which have no beacon.
+pub(crate) fn is_advertised(path: &Path) -> bool {
     let number = path.file_name().and_then(|name| name.to_str()?.parse::<u64>().ok());
-    let has_older = number.zip(path.parent()).is_some_and(|(number, parent)| {
+    number.zip(path.parent()).is_some_and(|(number, parent)| {
         LockFile::open_directory(parent).is_ok_and(|file| file.is_held_by_another(number).unwrap_or(false))
-    });
-    has_older || Beacon::open(path, 0).is_ok_and(|beacon| beacon.sees_others())
+    })
 }
 
 /// Splits a domain's path into the directory of all domains, without symbolic links, and the two levels below it.

@@ -48,7 +48,7 @@ impl Registry {
     }
 
     /// Frees the large blocks that no reader holds, of a context whose samples nobody may read any more.
-    fn evict_offers_of(&self, ctx: u16, id: u64) {
+    pub(crate) fn evict_offers_of(&self, ctx: u16, id: u64) {
         for offers in Offers::of(&self.dir, ctx, id) {
             for (entry, offer) in offers.read().filter(|(_, offer)| offer.evictor().is_none()) {
                 offers.evict(&self.dir, entry, &offer, self.evictor(), |chunk| self.hazard_held_by_any(chunk));

@@ -58,12 +58,18 @@ pub(crate) const REMOTE: u64 = 1 << 24;
 /// instead of holding them.
 pub(crate) const COPY: u64 = 1 << 25;
 
+/// A publisher sets this bit while it keeps samples for subscriptions on other computers. Only evictors read it.
+pub(crate) const BACKLOG: u64 = 1 << 26;
+
+/// A publisher sets this bit while it keeps its first samples for a recorder. Only evictors read it.
+pub(crate) const FIRST_SAMPLES: u64 = 1 << 27;
+
 /// The QoS word of a hot cell. From the low bit up: `{reliability:2, durability:2, history:2, liveliness:3,
 /// has_deadline:1, has_lifespan:1, has_lease:1, interest:4, finished:1, asks:1, bounded:1, waits:1, days:1, arrays:2,
-/// journaled:1, remote:1, copy:1, spare:6, depth:32}`.
+/// journaled:1, remote:1, copy:1, backlog:1, first_samples:1, spare:4, depth:32}`.
 ///
-/// The fields from `interest` to `copy` are not part of the QoS profile. The owner sets `remote` when it registers the
-/// endpoint, and the other fields later.
+/// The fields from `interest` to `first_samples` are not part of the QoS profile. The owner sets `remote` when it
+/// registers the endpoint, and the other fields later.
 #[derive(Copy, Clone, Eq, PartialEq, Hash, Debug)]
 pub struct HotQos(pub(crate) u64);
 
@@ -182,6 +188,18 @@ impl HotQos {
     #[inline]
     pub fn asks_for_copies(self) -> bool {
         self.0 & COPY != 0
+    }
+
+    /// Whether the publisher kept samples for subscriptions on other computers at its last send.
+    #[inline]
+    pub fn has_backlog(self) -> bool {
+        self.0 & BACKLOG != 0
+    }
+
+    /// Whether the publisher kept its first samples for a recorder at its last send.
+    #[inline]
+    pub fn has_first_samples(self) -> bool {
+        self.0 & FIRST_SAMPLES != 0
     }
 
     /// Whether the publisher has finished its stream.

@@ -42,6 +42,15 @@ impl Registry {
         Ok(Arc::new(registry))
     }
 
+    /// Joins a domain that has members, if that is possible at once. Never waits for another process, and creates no
+    /// domain.
+    pub fn try_join(o: &JoinOptions) -> Option<Arc<Registry>> {
+        use_host_clock();
+        let fork = fork_generation();
+        let mut registry = Registry::without_entry(presence::visit(o)?, fork);
+        registry.take_entry("/").ok()?.then(|| Arc::new(registry))
+    }
+
     /// Removes the files of other domains whose names start with `prefix` and whose processes were all killed. This is
     /// for domains with random names, which no process will ever join again. `o` holds the options with which this
     /// context joined.

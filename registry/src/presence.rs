@@ -145,6 +145,21 @@ fn try_enter(o: &JoinOptions, may_split: bool) -> Result<Attempt, JoinError> {
     }
 }
 
+/// Tries once to enter a domain that has members and both of its files. Waits for nobody, and creates no domain.
+pub(crate) fn visit(o: &JoinOptions) -> Option<Entered> {
+    let dir = DomainDir::open(&o.root, o.access, &o.domain).ok().filter(|dir| dir.has(LOCK))?;
+    let lock = LockFile::open(&dir, LOCK).ok()?;
+    // Ask first: a newcomer would take a visitor on an unused lock file for a member.
+    let has_members = || lock.is_held_by_another(PRESENCE).unwrap_or(false);
+    if !has_members() || !lock.try_shared(PRESENCE).ok()? || !lock.still_named(&dir, LOCK) || !has_members() {
+        return None;
+    }
+    let map = open(&dir, &lock).ok()??;
+    let beacon = Beacon::open(dir.path(), lock.inode()).ok()?;
+    beacon.light();
+    Some(Entered { dir, lock, map, beacon, arrival: Arrival::Joined })
+}
+
 /// Enters the domain with the files of its survivors (rule 5).
 fn join_survivors(dir: DomainDir) -> Result<Attempt, JoinError> {
     let path = dir.path().to_owned();
@@ -230,6 +245,8 @@ pub(crate) fn exit(dir: &DomainDir, lock: &LockFile, has_survivors: bool) {
     lock.unlock(PRESENCE);
     crash_point!("registry.leave.unlocked");
     if lock.try_exclusive(PRESENCE).unwrap_or(false) && lock.still_named(dir, LOCK) {
+        // Members advertise the domain too, so only a process that is alone can tell that the others are survivors.
+        let has_survivors = has_survivors || beacon::is_advertised(dir.path());
         wipe(dir, has_survivors);
         crash_point!("registry.leave.wiped");
         // A failure is harmless: the next process that enters finds the domain empty either way.

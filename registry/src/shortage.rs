@@ -3,7 +3,7 @@
 //! The signals are only hints, and need no memory ordering. A context that sees one late keeps some memory for
 //! one more message.
 
-use crate::hot_qos::COPY;
+use crate::hot_qos::{BACKLOG, COPY, FIRST_SAMPLES};
 use crate::ident::{Kind, SlotId};
 use crate::qos::{History, Reliability};
 use crate::registry::Registry;
@@ -44,6 +44,20 @@ impl Registry {
         });
     }
 
+    /// Tells evictors whether a publisher of this context keeps samples for other computers, and whether it keeps its
+    /// first samples for a recorder. Call this before the samples are offered.
+    pub fn show_kept(&self, s: SlotId, has_backlog: bool, has_first_samples: bool) {
+        self.with_own(s, |hot| {
+            for (bit, is_set) in [(BACKLOG, has_backlog), (FIRST_SAMPLES, has_first_samples)] {
+                if is_set {
+                    hot.flags().fetch_or(bit, Ordering::Relaxed);
+                } else {
+                    hot.flags().fetch_and(!bit, Ordering::Relaxed);
+                }
+            }
+        });
+    }
+
     /// Whether this is a publisher whose QoS lets samples be lost: one that is not both reliable and KEEP_ALL.
     pub fn may_lose_samples(&self, index: u32) -> bool {
         let is_publisher = self.word(index).is_some_and(|word| word.kind() == Some(Kind::Publisher));
@@ -52,7 +66,7 @@ impl Registry {
     }
 
     /// Drops the samples of a dead context, whose remaining slots are `closed`, and frees its pages. If the caller dies
-    /// in between, the next eviction repeats both steps.
+    /// in between, the next eviction repeats these steps.
     pub(crate) fn evict_samples_of(&self, ctx: u16, id: u64, closed: &[u32]) {
         // The publishers of a context share its files, so evicting only some of them would free nothing.
         if !closed.iter().all(|&index| self.may_lose_samples(index)) || !self.has_large_files(id) {
@@ -61,6 +75,8 @@ impl Registry {
         for hot in closed.iter().filter_map(|&index| self.map.hot(index)) {
             hot.ring().store(0, Ordering::Relaxed);
         }
+        // An offer that stayed would make other evictors count on pages that are free already.
+        self.evict_offers_of(ctx, id);
         self.empty_segments_of(ctx, id);
     }
 

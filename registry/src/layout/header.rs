@@ -8,6 +8,7 @@
 //!        24  time of the domain's last sweep, ms
 //!        32  how many contexts have gone    33  how often a shortage of memory was reported
 //!        56  the alert word, which changes when a process finds that files of the domain were removed
+//!        57  1 once a process has alerted the others that the registry or the lock file has lost its name
 //!        64..128  bitmap of the contexts that watch the graph: bit i % 64 of word i / 64 is context i
 //!       128..192  bitmap of the contexts that left while their process goes on: they may still read samples
 //!       192..256  bitmap of the context entries that are not free
@@ -138,6 +139,11 @@ impl<'a> Header<'a> {
     #[inline]
     pub(crate) fn alert(&self) -> &'a AtomicU64 {
         &self.0[56]
+    }
+
+    /// 1 once a process has alerted the others that the registry or the lock file has lost its name.
+    pub(crate) fn names_alerted(&self) -> &'a AtomicU64 {
+        &self.0[57]
     }
 
     /// The bitmap of the contexts that want to be woken for every change of the graph.

@@ -74,6 +74,7 @@ fn the_header() {
     let counters = [header.graph_generation(), header.last_sweep(), header.departures(), header.shortages()];
     assert_eq!(counters.map(|word| offset(&words[0], word)), [64, 192, 256, 264]);
     assert_eq!(offset(&words[0], header.alert()), 448);
+    assert_eq!(offset(&words[0], header.names_alerted()), 456);
     let bitmaps = [header.watch(), header.leavers(), header.taken(), header.keepers()];
     let places = bitmaps.map(|bitmap| (offset(&words[0], &bitmap[0]), bitmap.len()));
     assert_eq!(places, [(512, 64), (1024, 64), (1536, 64), (2048, 64)]);

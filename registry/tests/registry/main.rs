@@ -11,5 +11,6 @@ mod lingering;
 mod model;
 mod processes;
 mod profiles;
+mod removals;
 mod roles;
 mod timing;

@@ -57,10 +57,11 @@ impl<'a> Evictable<'a> {
     }
 
     fn add(&mut self, candidate: Candidate, interests: &mut Interests<'_>) {
-        let Offer { len, sample, .. } = candidate.offer;
+        let Offer { len, sample, used_at, .. } = candidate.offer;
         let evictor = candidate.offer.evictor();
         // A dead evictor has made the decision already.
-        let interest = sample.filter(|_| evictor.is_none()).map_or(Interest::None, |sample| interests.of(&sample));
+        let interest =
+            sample.filter(|_| evictor.is_none()).map_or(Interest::None, |sample| interests.of(&sample, used_at));
         if interest == Interest::Promised {
             return;
         }

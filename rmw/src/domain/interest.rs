@@ -10,13 +10,14 @@ use shoal_shm::ring;
 use crate::domain::marks::{class_bit, is_drained};
 use crate::domain::matching::{is_lossless, kept};
 use crate::domain::peers::{PeerViews, Peers};
+use crate::values::clock::{mono_ns, RECORDER_PATIENCE};
 
 /// How much a sample is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Interest {
     /// Every reader has read the sample, or is gone.
     None,
-    /// A reader may not have read the sample, and would count it as lost.
+    /// A reader may not have read the sample, and would count it as lost. That reader may still have to join.
     Unread,
     /// The sample is history, or a reliable KEEP_ALL subscription has not read it.
     Promised,
@@ -29,9 +30,11 @@ struct Wanted {
     /// subscription that joins later starts at the history or at the head.
     promised_after: u64,
     is_unread: bool,
+    /// A recorder may still subscribe, and would read the recent samples.
+    awaits_recorder: bool,
 }
 
-const UNWANTED: Wanted = Wanted { promised_after: u64::MAX, is_unread: false };
+const UNWANTED: Wanted = Wanted { promised_after: u64::MAX, is_unread: false, awaits_recorder: false };
 
 /// Answers for samples whose offers were read before this value was created. Their writers had marked all readers by
 /// then.
@@ -46,12 +49,13 @@ impl<'a> Interests<'a> {
         Self { registry, peers, known: HashMap::new() }
     }
 
-    pub(super) fn of(&mut self, sample: &Sample) -> Interest {
+    pub(super) fn of(&mut self, sample: &Sample, sent_at: u64) -> Interest {
         let wanted = self.known.get(&sample.route).copied().unwrap_or_else(|| self.find(sample.route));
         self.known.insert(sample.route, wanted);
         if sample.sequence > wanted.promised_after {
             Interest::Promised
-        } else if wanted.is_unread {
+        } else if wanted.is_unread || (wanted.awaits_recorder && mono_ns().saturating_sub(sent_at) < RECORDER_PATIENCE)
+        {
             Interest::Unread
         } else {
             Interest::None
@@ -66,7 +70,7 @@ impl<'a> Interests<'a> {
         match SlotId::of_word(route.addressee) {
             Some(client) => self.by_client(sender, client),
             // A sender that cannot be read keeps everything.
-            None => self.by_all_readers(sender).unwrap_or(Wanted { promised_after: 0, is_unread: true }),
+            None => self.by_all_readers(sender).unwrap_or(Wanted { promised_after: 0, ..UNWANTED }),
         }
     }
 
@@ -80,7 +84,7 @@ impl<'a> Interests<'a> {
         let readers = if detail.kind == Kind::Client { Kind::Service } else { Kind::Subscription };
         // A journal has the promised samples on disk.
         let makes_promises = readers == Kind::Subscription && !cell.qos().is_journaled();
-        let mut wanted = UNWANTED;
+        let mut wanted = Wanted { awaits_recorder: cell.qos().has_first_samples(), ..UNWANTED };
         // History ends with its publisher.
         let is_closed = self.registry.slot_state(sender) == Some(SlotState::Closed);
         if makes_promises && !is_closed && detail.qos.durability == Durability::TransientLocal {
@@ -90,18 +94,23 @@ impl<'a> Interests<'a> {
         // As for the writer after a commit: a reader that this search does not find starts after the offered samples.
         let topic = TopicHash::of(&detail.name);
         self.registry.readers_after_commit(topic);
+        let mut has_bridge = false;
         self.registry.for_each_matching(&[readers], topic, cell.match_key(), &mut |reader| {
+            let requested = reader.hot.qos();
+            let is_reliable = requested.reliability() == Reliability::Reliable;
+            has_bridge |= is_reliable && requested.is_remote();
             if is_drained(reader.hot, class_bit(sender)) {
                 return;
             }
-            let requested = reader.hot.qos();
-            let keeps_all = requested.reliability() == Reliability::Reliable && requested.history() == History::KeepAll;
+            let keeps_all = is_reliable && requested.history() == History::KeepAll;
             if makes_promises && keeps_all && is_lossless(&detail.qos) {
                 wanted.promised_after = wanted.promised_after.min(self.acknowledged(sender, &reader));
             } else {
                 wanted.is_unread = true;
             }
         });
+        // The successor of a bridge that has ended reads the backlog, unless the publisher has ended too.
+        wanted.is_unread |= cell.qos().has_backlog() && !has_bridge && !is_closed;
         Some(wanted)
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use shoal_registry::{JoinOptions, Registry, Unread};
+use shoal_registry::{Deserted, JoinOptions, Registry, Unread};
 
 use crate::domain::closed::ClosedWriters;
 use crate::domain::eviction::{free_bytes, Evictable};
@@ -67,10 +67,13 @@ impl<'a> RoomSearch<'a> {
         if self.attempts == 1 && !fits_with(0) {
             self.evict_in_other_domains(wanted);
         }
-        let unread = evictable.unread_bytes();
-        if !fits_with(unread) {
+        if !fits_with(evictable.unread_bytes()) {
             self.free_ended(Unread::Evict);
+            // The samples of ended publishers may be free by now, and must not count twice.
+            evictable = Evictable::find(self.registry, self.peers, 0);
+            evictable.evict_unneeded(wanted);
         }
+        let unread = evictable.unread_bytes();
         // No unread sample is evicted for a message that would not fit anyway.
         if fits_with(unread) {
             evictable.evict_unread(wanted);
@@ -83,8 +86,8 @@ impl<'a> RoomSearch<'a> {
         true
     }
 
-    /// Evicts what nobody will read in the other domains of this user or group, which share the file system. Joining a
-    /// domain whose processes were all killed removes its files.
+    /// Evicts what nobody will read in the other domains of this user or group, which share the file system, and
+    /// removes the domains whose processes were all killed. Waits for no process.
     fn evict_in_other_domains(&self, wanted: u64) {
         let Some(Ok(entries)) = self.registry.dir().path().parent().map(std::fs::read_dir) else { return };
         let names = entries.flatten().filter_map(|entry| entry.file_name().into_string().ok());
@@ -92,10 +95,14 @@ impl<'a> RoomSearch<'a> {
             if free_bytes(self.registry) >= wanted {
                 return;
             }
-            // Nothing can be done about a domain that cannot be joined.
-            let Ok(other) = Registry::join(&JoinOptions { domain, ..self.joined.clone() }) else { continue };
-            other.sweep_now();
-            Evictable::find(&other, &Peers::new(other.dir().clone()), 0).evict_unneeded(wanted);
+            let options = JoinOptions { domain, ..self.joined.clone() };
+            if let Some(other) = Registry::try_join(&options) {
+                other.sweep_now();
+                Evictable::find(&other, &Peers::new(other.dir().clone()), 0).evict_unneeded(wanted);
+            } else if let Ok(Some(deserted)) = Deserted::find(&options.root, options.access, &options.domain) {
+                // Nothing can be done about a domain that cannot be removed.
+                let _ = deserted.remove();
+            }
         }
     }
 

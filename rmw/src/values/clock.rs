@@ -5,6 +5,10 @@ use nix::sys::time::TimeValLike;
 use nix::time::{clock_gettime, ClockId};
 use shoal_shm::futex::Deadline;
 
+/// A recorder that has not subscribed to a new publisher after this many nanoseconds does not want the topic, or was
+/// killed.
+pub(crate) const RECORDER_PATIENCE: u64 = 5_000_000_000;
+
 /// How often to try for two equal readings of a coarse clock. The second attempt succeeds unless the thread was
 /// interrupted. If the coarse clock changes during every attempt, the last difference is used.
 const COARSE_ATTEMPTS: usize = 16;

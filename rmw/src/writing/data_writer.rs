@@ -261,7 +261,9 @@ impl DataWriter {
             // still pass to another consumer.
             return (backlog.max(queue.window() as u32), LastChunk::Keep);
         }
-        let backlog = backlog.max(early.kept(readers, writer.head(), size));
+        let first_samples = early.kept(readers, writer.head(), size);
+        self.show_kept(backlog > 0, first_samples > 0);
+        let backlog = backlog.max(first_samples);
         let depth = readers.deepest_unread(self.context.registry(), self.offer.bit());
         let unread = match self.offer.readers {
             // A bridge that restarts reads the requests that were sent while it was gone.
@@ -280,6 +282,16 @@ impl DataWriter {
         };
         // With a journal, the ring keeps only a limited number of bytes, because readers find older samples on disk.
         (if matches!(mode, Mode::Journal(_)) { in_flight(window, size) } else { window }, last_chunk)
+    }
+
+    /// Tells evictors of the samples that are kept for readers which may not be in the registry.
+    #[inline]
+    fn show_kept(&self, has_backlog: bool, has_first_samples: bool) {
+        let registry = self.context.registry();
+        let Some(shown) = registry.hot(self.offer.slot.index).map(HotCell::qos) else { return };
+        if shown.has_backlog() != has_backlog || shown.has_first_samples() != has_first_samples {
+            registry.show_kept(self.offer.slot, has_backlog, has_first_samples);
+        }
     }
 
     /// The samples that stay even when memory is short.

@@ -7,11 +7,9 @@
 //! The publisher enters the graph and then checks for these slots. The recorder claims its slot and then reads the
 //! graph. So the publisher finds the recorder, or the publisher is already in the graph when the recorder starts.
 
-use std::time::Duration;
-
 use shoal_registry::{match_key, Kind, Registry, SlotId, TopicHash};
 
-use crate::values::clock::mono_ns;
+use crate::values::clock::{mono_ns, RECORDER_PATIENCE};
 use crate::writing::readers::Readers;
 
 /// The topic name under which recorders register. It is no valid ROS name, so no real topic has it.
@@ -22,9 +20,6 @@ pub(crate) const RECORDERS: &str = "*recorders";
 pub(crate) fn slot_name(topic: Option<&str>) -> String {
     topic.map_or(RECORDERS.into(), |topic| format!("{RECORDERS}/{:016x}", match_key(topic, "", &(0, [0; 32]))))
 }
-
-/// A recorder that has not subscribed after this time does not want the topic, or was killed.
-const PATIENCE: Duration = Duration::from_secs(5);
 
 /// How many first samples, and how many bytes of them, a publisher keeps at most.
 const MOST: u64 = 4096;
@@ -48,7 +43,7 @@ impl FirstSamples {
             registry.for_each_matching(&[Kind::Subscription], name, 0, &mut |found| {
                 early.recorders.extend(registry.has_owner(&found).then(|| found.hot.ctx_id()));
             });
-            early.until = mono_ns() + PATIENCE.as_nanos() as u64;
+            early.until = mono_ns() + RECORDER_PATIENCE;
         }
         if !early.recorders.is_empty() {
             registry.announce_to_recorders(publisher, &early.recorders);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{kill, Signal};
 use nix::unistd::Pid;
-use shoal_rmw::{Error, Qos};
+use shoal_rmw::{Error, Node, Qos, Relay};
 use shoal_test_support::{listen, say, until};
 
 use super::shortage::{film, in_small_memory, lost, numbers, process, IMAGE, SIZE};
@@ -288,4 +288,61 @@ fn a_work_queue_waits_at_its_share_for_its_consumers() {
         }
         an_unrelated_message_arrives(domain, SIZE / 2);
     });
+}
+
+#[test]
+fn a_message_that_cannot_fit_evicts_no_live_queue_beside_a_killed_publisher() {
+    in_small_memory(|domain| {
+        let history = publisher(&process(domain), "/history", latched(1));
+        film(&history, 1..=1);
+        let _viewer = subscription(&process(domain), "/image", depth(10));
+        let mut camera = start_child("eviction::camera", domain);
+        camera.ask("film");
+        let scanner = publisher(&process(domain), "/scan", depth(1));
+        let scans = subscription(&process(domain), "/scan", depth(1));
+        film(&scanner, 9..=9);
+        camera.kill();
+        assert!(publisher(&process(domain), "/map", depth(1)).publish(&Bytes(vec![1; MAP])).is_err());
+        assert_eq!((numbers(&scans), lost(&scans)), (vec![9], 0));
+    });
+}
+
+fn relay(domain: usize) -> Relay {
+    let node = Node::new_remote(&context(domain), "far", "/", 5).expect("a node can be created");
+    Relay::new(&node, "/t", &bytes_type(), depth(10)).expect("a relay")
+}
+
+/// The oldest sample that a relay finds.
+fn oldest(relay: &mut Relay) -> Option<u64> {
+    let progress = relay.poll().expect("the context lives").pop().expect("the publisher");
+    let found = relay.peek(progress.slot, 1..=progress.head, &mut Vec::new()).expect("the context lives");
+    found.map(|sample| sample.sequence)
+}
+
+#[test]
+fn a_relay_finds_the_small_samples_between_evicted_ones() {
+    in_small_memory(|domain| {
+        let writer = publisher(&process(domain), "/t", depth(10));
+        let mut far = relay(domain);
+        for size in [IMAGE, 8, IMAGE, IMAGE, 8] {
+            send(&writer, vec![1; size]);
+        }
+        an_unrelated_message_arrives(domain, MAP);
+        assert_eq!(oldest(&mut far), Some(2));
+    });
+}
+
+#[test]
+fn the_backlog_of_an_ended_bridge_stays_without_a_shortage() {
+    let domain = domain();
+    let (writer, bridge) = (publisher(&process(domain), "/t", depth(1)), context(domain));
+    let node = Node::new_remote(&bridge, "far", "/", 5).expect("a node can be created");
+    let first = Relay::new(&node, "/t", &bytes_type(), depth(10)).expect("a relay");
+    for _ in 0..3 {
+        send(&writer, vec![1; 100_000]);
+    }
+    bridge.shutdown().expect("it is no fork");
+    drop((first, node));
+    context(domain).free_unneeded_memory(Duration::ZERO);
+    assert_eq!(oldest(&mut relay(domain)), Some(1));
 }

@@ -116,19 +116,20 @@ impl LockFile {
     /// # Errors
     /// The same as for [`try_exclusive`](Self::try_exclusive).
     pub fn is_held_by_another(&self, byte: u64) -> io::Result<bool> {
-        self.is_held(byte, 1)
+        Ok(self.first_lock_len(byte, 1)?.is_some())
     }
 
-    /// Like [`is_held_by_another`](Self::is_held_by_another), for any byte of a range. False after an error.
-    pub fn is_any_held(&self, bytes: Range<u64>) -> bool {
-        !bytes.is_empty() && self.is_held(bytes.start, bytes.end - bytes.start).unwrap_or(false)
+    /// Whether the first lock that another open file holds in a range is on a single byte. False after an error.
+    pub fn has_byte_lock(&self, bytes: Range<u64>) -> bool {
+        !bytes.is_empty() && matches!(self.first_lock_len(bytes.start, bytes.end - bytes.start), Ok(Some(1)))
     }
 
-    fn is_held(&self, start: u64, len: u64) -> io::Result<bool> {
+    /// The length of the first lock of another open file that overlaps a range.
+    fn first_lock_len(&self, start: u64, len: u64) -> io::Result<Option<libc::off64_t>> {
         let mut request = request(libc::F_WRLCK, start)?;
         request.l_len = len.try_into().map_err(io::Error::other)?;
         fcntl(self.guarded.fd()?, libc::F_OFD_GETLK, &mut request)?;
-        Ok(i32::from(request.l_type) != libc::F_UNLCK)
+        Ok((i32::from(request.l_type) != libc::F_UNLCK).then_some(request.l_len))
     }
 
     /// Whether the path still leads to this file: nobody has removed or replaced it, or its directory.

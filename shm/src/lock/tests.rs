@@ -21,6 +21,16 @@ fn two_descriptions_exclude_each_other() {
 }
 
 #[test]
+fn a_longer_lock_is_no_byte_lock() {
+    let scratch = TempDir::in_shared_memory();
+    let dir = domain(&scratch);
+    let (one, two) = (LockFile::open(&dir, "lock").unwrap(), LockFile::open(&dir, "lock").unwrap());
+    assert!(one.try_shared(5).unwrap() && two.has_byte_lock(0..10));
+    // The kernel joins the two locks into one.
+    assert!(one.try_shared(6).unwrap() && !two.has_byte_lock(0..10));
+}
+
+#[test]
 fn sharers_share_and_keep_out_the_exclusive() {
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);

@@ -24,10 +24,13 @@
 //!
 //! # When a process dies
 //! The offers of a dead owner stay valid until its files are removed. A claim names its evictor, and the next evictor
-//! repeats the work of a dead one. An evictor that is stopped keeps one block.
+//! repeats the work of a dead one. If it cannot empty the block, it restores the dead evictor's claim. An evictor that
+//! is stopped keeps one block.
 
 #[cfg(test)]
 mod models;
+#[cfg(all(test, not(loom)))]
+mod tests;
 
 use crate::sync::{AtomicU64, Ordering};
 
@@ -303,8 +306,15 @@ impl Entry<'_> {
 
     /// Ends a claim. The sample is retired by now.
     pub(crate) fn finish<S: Strength>(self, offer: &Offer, is_empty: bool) {
-        let tag = if is_empty { EMPTY } else { SPARE };
-        self.0[STATE].store(offer.state.next(tag).0, S::GIVEN);
+        let state = if is_empty {
+            offer.state.next(EMPTY)
+        } else if offer.evictor().is_some() {
+            // The dead evictor may have freed pages, so the owner must not get the block back as a whole one.
+            offer.state
+        } else {
+            offer.state.next(SPARE)
+        };
+        self.0[STATE].store(state.0, S::GIVEN);
     }
 }
 

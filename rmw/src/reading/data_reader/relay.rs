@@ -6,6 +6,7 @@ use std::time::Duration;
 use shoal_registry::{Days, Ending, Interest, SlotId};
 use shoal_shm::unread;
 
+use super::samples::Samples;
 use super::sources::{Source, SourceId, Sources, ALL_CLASSES};
 use super::DataReader;
 use crate::domain::marks::class_bit;
@@ -128,7 +129,7 @@ impl RelayReader {
             let Some(source) = sources.find(SourceId::Writer(slot)).map(|index| &sources[index]) else {
                 return Ok(None);
             };
-            let mut peek_at = |sequence, out: Option<&mut Vec<u8>>| {
+            let peek_at = |samples: &mut Samples, sequence, out: Option<&mut Vec<u8>>| {
                 let found = samples.visit(sources, source, sequence, |meta, message| {
                     let age = mono_ns().saturating_sub(meta.sent_at);
                     source.lifespan.is_none_or(|lifespan| age < lifespan).then(|| {
@@ -139,24 +140,28 @@ impl RelayReader {
                 found.map(Option::flatten)
             };
             for _ in 0..SEARCHES {
-                if from >= to {
-                    break;
+                // Eviction takes only large samples, so any sample that still has its slot may be the first one left.
+                while from < to {
+                    if let Some(found) = peek_at(samples, from, Some(out))? {
+                        return Ok(Some(found));
+                    }
+                    from += 1;
+                    if !samples.has_slot(sources, source, from - 1) {
+                        break;
+                    }
                 }
-                if let Some(found) = peek_at(from, Some(out))? {
-                    return Ok(Some(found));
-                }
-                // A publisher drops its oldest samples first, so a binary search finds the oldest sample that is left.
+                // A publisher reuses its oldest slots first, so a binary search finds the oldest one that is left.
                 let mut present = to;
-                from += 1;
                 while from < present {
                     let middle = from + (present - from) / 2;
-                    match peek_at(middle, None)? {
-                        Some(_) => present = middle,
-                        None => from = middle + 1,
+                    if samples.has_slot(sources, source, middle) || peek_at(samples, middle, None)?.is_some() {
+                        present = middle;
+                    } else {
+                        from = middle + 1;
                     }
                 }
             }
-            peek_at(to, Some(out))
+            peek_at(samples, to, Some(out))
         })
     }
 

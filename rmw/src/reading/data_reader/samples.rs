@@ -75,6 +75,13 @@ impl Samples {
         }
     }
 
+    /// Whether the ring has not yet reused the slot of a sample, even if the sample's body is gone.
+    pub(super) fn has_slot(&mut self, sources: &Sources, source: &Source, sequence: u64) -> bool {
+        let Some(cell) = sources.cell(source) else { return false };
+        let memory = self.views.memory(source.context_id, sources.setup.context.peers());
+        ring::preview(&memory, cell.ring(), source.in_ring(sequence)).is_some()
+    }
+
     /// The send time of the source's first unread sample.
     pub(super) fn next_send_time(&mut self, sources: &Sources, source: &Source) -> SendTime {
         let sequence = source.watermark() + 1;
