@@ -25,7 +25,7 @@ const ENVELOPE: usize = 64 << 10;
 pub(crate) enum Passing<'a> {
     Token(&'a str),
     Sample(&'a str),
-    Frame(Frame),
+    Frame(Box<Frame>),
     Query(&'a str),
     Reply(&'a str),
 }
@@ -265,7 +265,7 @@ fn passing<'a>(body: &NetworkBody, key: &'a str) -> Option<Passing<'a>> {
                 _ => None,
             };
             let frame = attachment.and_then(|attachment| Frame::parse(&attachment.buffer.contiguous()));
-            Some(frame.map_or(Passing::Sample(key), Passing::Frame))
+            Some(frame.map(Box::new).map_or(Passing::Sample(key), Passing::Frame))
         }
         NetworkBody::Request(_) => Some(Passing::Query(key)),
         NetworkBody::Response(_) => Some(Passing::Reply(key)),

@@ -47,7 +47,7 @@ impl PeerRules {
     fn permit(&mut self, direction: Direction, passing: Passing<'_>) -> bool {
         match passing {
             Passing::Token(key) => !token::is_token(key) && !key.contains('*') || self.permit_token(direction, key),
-            Passing::Frame(frame) => self.permit_frame(direction, frame),
+            Passing::Frame(frame) => self.permit_frame(direction, *frame),
             // The query with which a bridge asks its neighbour for the time.
             Passing::Query(key) | Passing::Reply(key) if key.starts_with("@/") => key.ends_with("/router/clock"),
             Passing::Sample(key) => self.permit_key(direction, key, [Some(Kind::Publisher), None]),
@@ -124,7 +124,7 @@ mod tests {
     }
 
     fn frame(feed: Id, says: FrameBody) -> Passing<'static> {
-        Passing::Frame(Frame { from: 1, feed, round: 1, says, extension: None })
+        Passing::Frame(Box::new(Frame { from: 1, feed, round: 1, says, extension: None }))
     }
 
     /// The offer of a publisher, and its feed.
