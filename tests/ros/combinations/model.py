@@ -130,6 +130,8 @@ class Promise:
 class Ledger:
     """The promises to one reader, by the number of the message."""
     promises: dict[int, Promise] = dataclasses.field(default_factory=dict)
+    #: The source does not wait for a lossy message, so this many later messages replace it.
+    depth: float = math.inf
 
     def faults(self, arrivals: Sequence[tuple[int, bool]], lost: int) -> list[str]:
         """What no later message can put right. An arrival is a number, and whether the message was intact."""
@@ -163,7 +165,8 @@ class Ledger:
     def to_count(self, arrivals: Sequence[tuple[int, bool]]) -> list[int]:
         """The absent messages that the reader's user has to be told about."""
         newest = max((number for number, _ in arrivals), default=0)
-        gaps = [number for number in self.absent(arrivals, Duty.LOSSY) if number < newest]
+        kept_after = max(self.promises, default=0) - self.depth
+        gaps = [number for number in self.absent(arrivals, Duty.LOSSY) if kept_after < number < newest]
         return sorted(self.absent(arrivals, Duty.COUNTED) + gaps)
 
     def owed(self, arrivals: Sequence[tuple[int, bool]], lost: int) -> str:

@@ -23,7 +23,7 @@ class TopicRun:
         self.combination = world.combination
         self.size = BYTES[self.combination.size]
         self.numbers = itertools.count(1)
-        self.ledger = Ledger()
+        self.ledger = Ledger(depth=model.qos_depth(self.combination))
         self.bystander = Bystander(world)
 
     def run(self) -> None:
@@ -142,7 +142,7 @@ class TopicRun:
         if not self.combination.has_lasting_publisher:
             return
         visit = dataclasses.replace(self.combination, reader="plain", durability="latched")
-        ledger = Ledger()
+        ledger = Ledger(depth=self.ledger.depth)
         for later, number in enumerate(sorted(self.ledger.promises, reverse=True)):
             ledger.promises[number] = Promise(model.duty(visit, Phase.BEFORE, number, later), 0)
         visitor = Subscription(self.world, "visitor", "plain", latched=True)
