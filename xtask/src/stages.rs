@@ -59,7 +59,6 @@ pub const STAGES: &[Stage] = &[
     tests("combinations", Set::Tests, combinations::jobs),
     tests("soak", Set::Tests, |built| Ok(vec![soak::job(&built.prefix, built.plugin()?)?])),
     tests("hosts", Set::Tests, hosts::jobs),
-    tests("containers", Set::Tests, containers::jobs),
     tests("systemd", Set::Tests, systemd::jobs),
     tests("storm", Set::Tests, |built| built.test_programs().map(|_| vec![storm::job()])),
     tests("stops", Set::Tests, |built| Ok(vec![stops::job(&built.prefix, built.plugin()?)?])),
@@ -72,6 +71,8 @@ pub const STAGES: &[Stage] = &[
     tests("kilted", Set::Tests, kilted),
     tests("capi", Set::Quick, |built| capi::chosen(&built.prefix, built.plugin()?, "")),
     tests("demo", Set::Quick, |built| Ok(vec![demo::job(&built.prefix, built.plugin()?)])),
+    // Its 100 nodes come last: beside the storm, they stall for longer than their queues last in 64 MB.
+    tests("containers", Set::Tests, containers::jobs),
     tests("rclcpp", Set::Named, rclcpp),
 ];
 

@@ -39,8 +39,8 @@ def qos_depth(combination: Combination) -> float:
 
 
 def is_lossless_run(combination: Combination) -> bool:
-    """Whether the reader takes part in a lock-step run, in which no depth replaces a message."""
-    return combination.source.startswith("lock-step") and not combination.bridges and combination.reader != "echo"
+    """Whether the reader is a node of a lock-step run, in which no depth replaces a message."""
+    return combination.source.startswith("lock-step") and not combination.bridges and not combination.is_tool
 
 
 def is_short_of_memory(combination: Combination, phase: Phase) -> bool:

@@ -21,8 +21,7 @@ def qos_of(combination: Combination, latched: bool) -> dict[str, Any]:
 
 class Reader:
     process: Process
-    #: The name of the node, if a lock-step run can wait for it.
-    name = ""
+    name: str
 
     def arrivals(self) -> list[Arrival]:
         raise NotImplementedError
@@ -55,6 +54,8 @@ class Subscription(Reader):
 
 
 class Echo(Reader):
+    name = "output of echo"
+
     def __init__(self, world: World) -> None:
         self.program = world.shoal(world.reader_host, "echo", TOPIC, "--json", f"--truncate-length={payload.SMALLEST}")
         self.process = self.program
@@ -76,7 +77,7 @@ class Echo(Reader):
 
 
 class Recorder(Reader):
-    name = "shoal_record"
+    name = "recorder"
 
     def __init__(self, world: World) -> None:
         combination = world.combination

@@ -39,7 +39,7 @@ class TopicRun:
             self._settle(self.reader, self.ledger)
             if combination.durability == "mixed":
                 self._visit()
-        if self.reader.name and combination.place == "robot":
+        if model.is_lossless_run(combination):
             self.source.members.append(self.reader.name)
         self._connect()
         self._send_and_settle()
@@ -115,7 +115,7 @@ class TopicRun:
             stopped.stop()
         with troubles.around_burst(self.world, self.bystander, len(numbers) * self.size):
             end_of_burst = self.source.begin(numbers, self.size)
-            if trouble == "stopped-reader" and model.is_lossless_run(combination):
+            if trouble == "stopped-reader" and combination.source.startswith("lock-step") and not combination.bridges:
                 time.sleep(STOPPED_RUN_SECONDS)
                 self.reader.process.resume()
             self._account(Phase.TROUBLE, numbers, end_of_burst())
@@ -155,12 +155,12 @@ class TopicRun:
             lost = reader.lost()
             arrivals = reader.arrivals()
             for fault in ledger.faults(arrivals, lost):
-                raise Fault(f"at the {reader.name or 'reader'}, {fault}")
+                raise Fault(f"at the {reader.name}, {fault}")
             owed = ledger.owed(arrivals, lost)
             if owed and ledger.to_count(arrivals) and self.combination.reader_is_on_dds:
                 # A bridge cannot reach the lost event of a Fast DDS node.
                 owed = ledger.owed(arrivals, lost + self.world.dropped_by_bridges(TOPIC))
-            return owed and f"at the {reader.name or 'reader'}, {owed}"
+            return owed and f"at the {reader.name}, {owed}"
 
         self.world.wait(missing)
 
