@@ -10,6 +10,7 @@ const DEFAULT_LENGTH: usize = 128;
 #[group(id = "contents")]
 pub struct Options {
     /// Print only this field, such as pose.position or ranges[0]. May be repeated
+    #[allow(rustdoc::broken_intra_doc_links, reason = "this text is the help of the option")]
     #[arg(long, value_name = "FIELD")]
     field: Vec<FieldPath>,
     /// Cut arrays and strings after this length (default: 128, and no limit with --json)

@@ -9,7 +9,7 @@
 //! - No function trusts a length that is stored in shared memory. The length of a file comes from the kernel.
 //! - Memory is reserved in the file system before it is used. So a full file system causes an error value instead of
 //!   SIGBUS.
-//! - If a page is missing anyway, because somebody truncated the file, the page reads as zeros ([`fault`]).
+//! - If a page is missing anyway, because somebody truncated the file, the page reads as zeros (module `fault`).
 //!
 //! Files, in order of dependency: `sys` (system calls), `access` (who may join), `error`, `level` and `dir`
 //! (directories), `socket`, `protection`, `fault` and `map` (mappings), `owned` ([`Segment`]), `view` ([`View`]).
