@@ -27,6 +27,10 @@ pub const SERVICES_ROOT: &str = "/run/shoal";
 /// Advice for a user whose shell lacks the settings of the systemd units.
 pub const HOW_TO_JOIN_SERVICES: &str = "take the settings of the services: set -a; . /etc/shoal/robot.env; set +a";
 
+/// The kernel lists `/proc/locks` a page at a time, and skips entries if other locks are released in between. So a
+/// directory counts as unused only if this many lists have no lock on it.
+const READS_OF_LOCKS: usize = 4;
+
 /// The user or group that runs some nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeOwner {
@@ -99,7 +103,13 @@ fn neighbours_of(root: &Path, own: &Path) -> Vec<Neighbour> {
     if others.is_empty() {
         return Vec::new();
     }
-    let locks = read_to_string("/proc/locks").unwrap_or_default();
+    let mut locks = String::new();
+    for _ in 0..READS_OF_LOCKS {
+        locks += &read_to_string("/proc/locks").unwrap_or_default();
+        if others.iter().all(|(_, file)| locks.lines().any(|line| locked_byte(line, file).is_some())) {
+            break;
+        }
+    }
     let inhabited = others.into_iter().map(|(whose, file)| {
         let mut domains: Vec<u64> = locks.lines().filter_map(|line| locked_byte(line, &file)).collect();
         domains.sort_unstable();

@@ -5,7 +5,7 @@
 //!
 //! The locks belong to an *open file description* (`F_OFD_SETLK`), which is what `open` makes. A child made by `fork`
 //! shares its parent's description, and would keep the parent's locks after the parent's death. A `pthread_atfork`
-//! handler therefore closes the lock files in the child (module `fork`). A child made by a raw `clone` system call runs no
+//! handler therefore closes the lock files in the child (`fork`). A child made by a raw `clone` system call runs no
 //! such handler and is not covered. `execve` closes the files too, because they are close-on-exec.
 //!
 //! Files, in order of dependency: `fcntl` (the system calls), `fork`, `file` ([`LockFile`]).
