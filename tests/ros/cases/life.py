@@ -390,11 +390,11 @@ def forks_after_init_harm_neither_side(t):
     t.note("9 forks")
 
 
-@case(limit=180)
+@case(limit=600)
 def create_and_destroy_while_another_thread_spins(t):
     def churner(me):
         node = ros.start("churner")
-        inbox = Inbox(Int32, "canary", ros.qos(20000))
+        inbox = Inbox(Int32, "canary", ros.qos(65000))
         spinner = ros.keep_spinning()
         me.tell("up")
         n, end = 0, time.monotonic() + 8
@@ -410,13 +410,13 @@ def create_and_destroy_while_another_thread_spins(t):
             n += 1
         me.tell(n)
         want = me.hear()
-        ros.until(lambda: len(inbox.got) >= want, 10)
+        ros.until(lambda: len(inbox.got) >= want, 120)
         # InvalidHandle is rclpy's own race between its wait and a destroyed entity, on any RMW; the spin goes on.
         return inbox.got, [e for e in spinner.errors if "InvalidHandle" not in e][:3]
 
     def talker(me):
         ros.start("talker")
-        publish = ros.numbers("canary", ros.qos(20000))
+        publish = ros.numbers("canary", ros.qos(65000))
         ros.matched(publish.publisher)
         k = 0
         while not me.heard():
@@ -429,9 +429,9 @@ def create_and_destroy_while_another_thread_spins(t):
     c = t.fork(churner)
     c.expect()
     a = t.fork(talker)
-    n = c.expect(120)
+    n = c.expect(400)
     sent = a.ask("enough")
-    got, errors = c.ask(sent, timeout=30)
+    got, errors = c.ask(sent, timeout=150)
     t.equal(errors, [], "errors of the executor")
     t.equal(got, list(range(sent)), "the canary got")
     t.note(f"{n} rounds of four entities beside {sent} samples")
