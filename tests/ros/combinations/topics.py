@@ -144,7 +144,11 @@ class TopicRun:
         visit = dataclasses.replace(self.combination, reader="plain", durability="latched")
         ledger = Ledger(depth=self.ledger.depth)
         for later, number in enumerate(sorted(self.ledger.promises, reverse=True)):
-            ledger.promises[number] = Promise(model.duty(visit, Phase.BEFORE, number, later), 0)
+            duty = model.duty(visit, Phase.BEFORE, number, later)
+            # A filtered reader may not have waited for the newest message, so its host may still have an older one.
+            if duty is Duty.FORBIDDEN and visit.bridges and self.combination.reader == "filtered":
+                duty = Duty.OPTIONAL
+            ledger.promises[number] = Promise(duty, 0)
         visitor = Subscription(self.world, "visitor", "plain", latched=True)
         self._settle(visitor, ledger)
         visitor.process.kill()
