@@ -32,7 +32,8 @@ impl Registry {
     pub(crate) fn is_unwanted(&self, search: &Search, index: u32, word: Word) -> bool {
         let Some((reader, hot)) = word.kind().and_then(Kind::lingers_for).zip(self.map.hot(index)) else { return true };
         // The readers of a bridge's proxy publisher also have to read how many messages it has lost.
-        let has_losses = hot.qos().is_remote() && self.map.record(index).is_some_and(|it| it.lost_on_the_way() > 0);
+        let record = self.map.record(index).filter(|_| hot.qos().is_remote());
+        let has_losses = record.is_some_and(|it| it.lost_on_the_way() > 0 || it.lost_history() > 0);
         let (samples, ended) = (hot.has_samples() || has_losses, self.has_ended(word, hot));
         if !samples && !ended {
             return true;

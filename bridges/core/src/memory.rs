@@ -41,25 +41,33 @@ impl Memory {
         Arc::new(Self { held: Mutex::default(), of_each, of_all: of_each.max(size / 4 * 3), longest, rejections })
     }
 
-    /// How many bytes the peer would hold if `more` bytes replaced `less` bytes. `None`: that would exceed a quota.
-    fn after(&self, held: &Held, peer: &str, less: u64, more: u64) -> Option<u64> {
-        let own = held.by_peer.get(peer).map_or(0, |own| own - less) + more;
-        (more <= less || own <= self.of_each && held.total - less + more <= self.of_all).then_some(own)
+    /// How many more bytes the peer may hold.
+    fn free(&self, peer: &str) -> u64 {
+        let held = self.held.lock();
+        let own = held.by_peer.get(peer).copied().unwrap_or(0);
+        self.of_each.saturating_sub(own).min(self.of_all.saturating_sub(held.total))
     }
 
-    /// Replaces `less` bytes by `more` bytes in the peer's total. Returns false if that would exceed a quota.
-    fn exchange(&self, peer: &str, less: u64, more: u64) -> bool {
-        let held = &mut *self.held.lock();
-        let Some(own) = self.after(held, peer, less, more) else { return false };
-        let Held { by_peer, total } = held;
+    /// Replaces `less` bytes by `more` bytes in the peer's total.
+    fn exchange(&self, peer: &str, less: u64, more: u64) {
+        let Held { by_peer, total } = &mut *self.held.lock();
         *total = *total - less + more;
+        let own = by_peer.get(peer).map_or(0, |own| own - less) + more;
         match (own, by_peer.get_mut(peer)) {
             (0, _) => drop(by_peer.remove(peer)),
             (_, Some(known)) => *known = own,
             (_, None) => drop(by_peer.insert(peer.to_owned(), own)),
         }
-        true
     }
+}
+
+/// What a publisher can keep within the quotas after its next message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Room {
+    /// How many of the newest messages, including the next one.
+    pub messages: usize,
+    /// That is less than the QoS profile would keep.
+    pub is_short: bool,
 }
 
 /// The memory that one stand-in publisher holds.
@@ -83,30 +91,22 @@ impl Account {
         Self { memory: self.memory.clone(), peer: self.peer.clone(), kept: VecDeque::new(), depth: self.depth }
     }
 
-    /// Whether a message would be within the quotas if the publisher kept no other messages.
-    pub fn fits_alone(&self, length: usize) -> bool {
-        let Self { memory, peer, kept, .. } = self;
-        length <= memory.longest && memory.after(&memory.held.lock(), peer, kept.iter().sum(), length as u64).is_some()
-    }
-
-    /// The length of the message that the next one replaces.
-    fn replaced(&self) -> Option<u64> {
-        self.kept.front().copied().filter(|_| self.kept.len() == self.depth)
-    }
-
-    /// Checks the publisher's next message against the quotas.
+    /// Checks the publisher's next message against the quotas. Its oldest messages make room if necessary.
     ///
     /// # Errors
-    /// The quota that the message would exceed.
-    pub fn check(&self, length: usize) -> Result<(), Excess> {
+    /// The quota that the message would exceed even alone.
+    pub fn room_for(&self, length: usize) -> Result<Room, Excess> {
         if length > self.memory.longest {
             return Err(Excess::Message);
         }
-        let held = self.memory.held.lock();
-        self.memory
-            .after(&held, &self.peer, self.replaced().unwrap_or(0), length as u64)
-            .map(drop)
-            .ok_or(Excess::Memory)
+        let replaced = usize::from(self.kept.len() == self.depth);
+        let mut free = self.memory.free(&self.peer);
+        let mut dropped = 0;
+        while dropped < replaced || free < length as u64 {
+            free = free.saturating_add(*self.kept.get(dropped).ok_or(Excess::Memory)?);
+            dropped += 1;
+        }
+        Ok(Room { messages: self.kept.len() - dropped + 1, is_short: dropped > replaced })
     }
 
     /// Reports that a message of `topic` with `length` bytes exceeds a quota.
@@ -114,17 +114,11 @@ impl Account {
         self.memory.rejections.exceed_with_message(&self.peer, excess, topic, length);
     }
 
-    /// Counts the publisher's next message. If the message exceeds a quota, reports that and returns false.
-    pub fn add(&mut self, length: usize) -> bool {
-        let replaced = self.replaced();
-        let is_long = length > self.memory.longest;
-        if is_long || !self.memory.exchange(&self.peer, replaced.unwrap_or(0), length as u64) {
-            self.memory.rejections.exceed(&self.peer, if is_long { Excess::Message } else { Excess::Memory });
-            return false;
-        }
-        self.kept.drain(..usize::from(replaced.is_some()));
+    /// Counts a message that the publisher has sent, after which it keeps what [`room_for`](Self::room_for) has allowed.
+    pub fn add(&mut self, length: usize, room: Room) {
+        let dropped = (self.kept.len() + 1).saturating_sub(room.messages);
+        self.memory.exchange(&self.peer, self.kept.drain(..dropped).sum(), length as u64);
         self.kept.push_back(length as u64);
-        true
     }
 }
 
@@ -138,17 +132,21 @@ impl Drop for Account {
 mod tests {
     use super::*;
 
+    /// Adds a message if it fits. Returns how many messages the publisher keeps then, or 0 if it does not fit.
+    fn add(account: &mut Account, length: usize) -> usize {
+        account.room_for(length).inspect(|room| account.add(length, *room)).map_or(0, |room| room.messages)
+    }
+
     #[test]
     fn history_counts_until_it_is_replaced_or_its_publisher_goes() {
-        let (rejections, latched) =
-            (Arc::<Rejections>::default(), Qos { durability: Durability::TransientLocal, depth: 2, ..Qos::DEFAULT });
-        let memory = Memory::new(200, None, 1000, rejections.clone());
+        let latched = Qos { durability: Durability::TransientLocal, depth: 2, ..Qos::DEFAULT };
+        let memory = Memory::new(200, None, 1000, Arc::default());
         let mut map = Account::new(&memory, "a", &latched);
-        assert_eq!([50, 51, 50, 50].map(|length| map.add(length)), [true, false, true, true]);
+        assert_eq!([50, 51, 101, 50, 50, 50].map(|length| add(&mut map, length)), [1, 1, 0, 1, 2, 2]);
+        assert_eq!([50, 51].map(|length| map.room_for(length).map(|room| room.is_short)), [Ok(false), Ok(true)]);
         let mut other = Account::new(&memory, "b", &Qos::DEFAULT);
-        assert_eq!([51, 50, 50].map(|length| other.add(length)), [false, true, true], "all peers have three quarters");
+        assert_eq!([51, 50, 50].map(|length| add(&mut other, length)), [0, 1, 1], "all peers have three quarters");
         drop(map);
-        assert!(other.add(100));
-        assert_eq!(rejections.all().iter().map(|it| (&*it.peer, it.count)).collect::<Vec<_>>(), [("a", 1), ("b", 1)]);
+        assert_eq!(add(&mut other, 100), 1);
     }
 }

@@ -180,3 +180,13 @@ fn a_record() {
     let expected = [(704, 5), (712, 0x3_0102), (720, 9), (728, 2), (736, 1), (744, age), (752, ages), (760, 3)];
     assert_eq!(written(&words), expected);
 }
+
+#[test]
+fn the_record_of_a_proxy_publisher() {
+    let words = zeros(1024);
+    let record = Record::of(&words).expect("a detail");
+    record.count_lost_on_the_way(2);
+    record.count_lost_history(3, 9);
+    record.set_lost_before_history(4);
+    assert_eq!(written(&words), [(720, 9), (728, 2), (744, 4), (752, 3)]);
+}

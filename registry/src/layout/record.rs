@@ -7,11 +7,14 @@
 //!        88   when the slot was filled, in ns of CLOCK_MONOTONIC
 //!        89   how the tenant left the graph: ms of CLOCK_MONOTONIC:48 | spare:7 | died:1 | kind:8; 0 until then
 //!        90   of a data reader: when the newest sample that it took was sent, in ns of CLOCK_MONOTONIC
+//!             of a bridge's proxy publisher: the subscriptions that joined earlier do not count word 94
 //!        91   of a subscription: how many samples its content filter rejected
 //!             of a bridge's proxy publisher: how many messages were lost before they reached it
 //!        92   of a publisher, client or service: how many of its samples were dropped because shared memory was short
 //!        93   of a data reader: how old the newest sample that it took was at the take, in ns
+//!             of a proxy publisher: how many of the losses in words 91 and 94 are older than its history
 //!        94   of a data reader: the sum and count of such ages (`Ages`)
+//!             of a proxy publisher: as word 91, for messages that only subscriptions with a history get
 //!        95   of a subscription, service or client: how many samples it lost although its QoS would have kept them
 //! ```
 //! Word 89 stays after the slot was freed, until another tenant fills the slot.
@@ -34,6 +37,9 @@ const DROPPED: usize = 4;
 const LAST_AGE: usize = 5;
 const AGES: usize = 6;
 const LOST: usize = 7;
+const HISTORY_COUNTED_AT: usize = NEWEST;
+const LOST_BEFORE_HISTORY: usize = LAST_AGE;
+const LOST_HISTORY: usize = AGES;
 
 /// The bit of [`GONE`] which says that the process ended without a shutdown.
 const DIED: u64 = 1 << 8;
@@ -89,6 +95,18 @@ impl Record<'_> {
     /// Counts messages of a remote publisher that its proxy will never publish.
     pub fn count_lost_on_the_way(self, count: u64) {
         self.store(LOST_ON_THE_WAY, self.lost_on_the_way().saturating_add(count));
+    }
+
+    /// Counts messages of a remote publisher's history that its proxy will never publish. The subscriptions that joined
+    /// before `counted_at`, in ns of CLOCK_MONOTONIC, know of them already.
+    pub fn count_lost_history(self, count: u64, counted_at: u64) {
+        self.store(HISTORY_COUNTED_AT, counted_at);
+        self.store(LOST_HISTORY, self.lost_history().saturating_add(count));
+    }
+
+    /// Records how many of a proxy's losses are no longer part of the remote publisher's history.
+    pub fn set_lost_before_history(self, count: u64) {
+        self.store(LOST_BEFORE_HISTORY, count);
     }
 
     /// Counts samples that the endpoint lost although its QoS would have kept them.
@@ -161,6 +179,21 @@ impl Record<'_> {
     /// How many messages of a remote publisher its proxy will never publish. Subscriptions add them to their lost event.
     pub fn lost_on_the_way(self) -> u64 {
         self.load(LOST_ON_THE_WAY)
+    }
+
+    /// Like [`lost_on_the_way`](Self::lost_on_the_way), for the messages that only subscriptions with a history get.
+    pub fn lost_history(self) -> u64 {
+        self.load(LOST_HISTORY)
+    }
+
+    /// The subscriptions that joined before this time do not count [`lost_history`](Self::lost_history).
+    pub fn history_counted_at(self) -> u64 {
+        self.load(HISTORY_COUNTED_AT)
+    }
+
+    /// How many of a proxy's losses of both kinds a late joiner does not count.
+    pub fn lost_before_history(self) -> u64 {
+        self.load(LOST_BEFORE_HISTORY)
     }
 
     /// How many samples the endpoint has lost although its QoS would have kept them.

@@ -22,6 +22,7 @@ mod loans;
 mod orphaned_journals;
 pub(crate) mod relay;
 mod relayed;
+mod remote_losses;
 mod samples;
 pub(crate) mod setup;
 pub(crate) mod sources;
@@ -107,6 +108,9 @@ impl DataReader {
         let mut state = ReaderState { queue, delivery: Delivery::Direct, has_demand: false, least_depth: 1 };
         state.set_filter(filter)?;
         state.queue.scan().join();
+        if state.queue.sources.has_remote {
+            state.queue.sources.count_lost_on_the_way(sources::ALL_CLASSES);
+        }
         if is_subscription && setup.tap.earlier.is_empty() {
             orphaned_journals::add_all(&mut state.queue)?;
         }

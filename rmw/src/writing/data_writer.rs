@@ -11,7 +11,7 @@ pub(crate) mod progress;
 
 use std::sync::Arc;
 
-use shoal_registry::{Durability, HotCell, Kind, Qos, Registry, SlotId, SERVICE_DEPTH};
+use shoal_registry::{Durability, HotCell, Kind, Qos, Record, Registry, SlotId, SERVICE_DEPTH};
 use shoal_shm::arena::Cache;
 use shoal_shm::crash_point;
 use shoal_shm::ring::Writer;
@@ -36,8 +36,6 @@ use mode::Mode;
 pub(crate) struct DataWriter {
     context: Arc<Context>,
     offer: Offer,
-    /// How many samples the data writer keeps for late joiners.
-    history: u32,
     state: Mutex<WriterState>,
 }
 
@@ -52,6 +50,10 @@ struct WriterState {
     scratch: Scratch,
     loans: PublisherLoans,
     mode: Mode,
+    /// How many samples the data writer keeps for late joiners.
+    history: u32,
+    /// A bridge keeps the history within a quota, so waiting for readers frees the samples beyond it.
+    is_history_limited: bool,
     /// The user has ended the stream, so nothing can be sent any more.
     finished: bool,
     /// How many days (sessions within the stream) have ended.
@@ -112,12 +114,14 @@ impl DataWriter {
             scratch: Scratch::new(),
             loans: PublisherLoans::default(),
             mode: Mode::Plain,
+            history,
+            is_history_limited: false,
             finished: false,
             days: 0,
             asks_progress: false,
             acknowledged: 0,
         };
-        Self { context: context.clone(), offer, history, state: Mutex::new(state) }
+        Self { context: context.clone(), offer, state: Mutex::new(state) }
     }
 
     pub(crate) fn context(&self) -> &Arc<Context> {
@@ -184,7 +188,8 @@ impl DataWriter {
         let has_chunk = matches!(content, Content::OnLoan(..));
         let more = if has_chunk || size <= state.writer.inline_capacity() { 0 } else { size as u64 };
         // Waiting frees nothing of a history.
-        let can_wait = self.history == 0 && (state.mode.queue().is_some() || state.readers.lossless().next().is_some());
+        let frees_memory = state.history == 0 || state.is_history_limited;
+        let can_wait = frees_memory && (state.mode.queue().is_some() || state.readers.lossless().next().is_some());
         let affordable = if can_wait { self.memory(state, size).0.affordable_window(more) } else { None };
         let affordable = affordable.map(u64::from).filter(|affordable| *affordable < window);
         let waited =
@@ -254,7 +259,7 @@ impl DataWriter {
     /// How many of the newest samples have to stay in the ring, including the one that is about to be sent. Those are
     /// the history for late joiners, and the samples that a matched reader has not read, up to that reader's depth.
     fn retention(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> (u32, LastChunk) {
-        let WriterState { writer, readers, early, mode, .. } = state;
+        let WriterState { writer, readers, early, mode, history, .. } = state;
         let backlog = readers.backlog(&self.context, &self.offer, writer.head(), size);
         if let Mode::Queue(queue) = mode {
             // In a work queue, keep as many samples as may be unacknowledged: a sample that one consumer has read may
@@ -272,11 +277,9 @@ impl DataWriter {
             Kind::Service => depth.max(SERVICE_DEPTH),
             _ => mode.limit(depth),
         };
-        let window = unread.max(backlog).max(self.history).max(1);
+        let window = unread.max(backlog).max(*history).max(1);
         let last_chunk = match content {
-            _ if depth > 0 || unread > 1 || backlog > 1 || self.history > 0 || !writer.last_is_chunk() => {
-                LastChunk::Keep
-            }
+            _ if depth > 0 || unread > 1 || backlog > 1 || *history > 0 || !writer.last_is_chunk() => LastChunk::Keep,
             Content::Message(_) => LastChunk::Reuse,
             Content::OnLoan(..) => LastChunk::FreeAfterwards,
         };
@@ -300,7 +303,7 @@ impl DataWriter {
             Mode::Queue(_) => Promise::ItemsAfter(state.acknowledged),
             Mode::Journal(_) => Promise::OnDisk,
             _ if self.offer.readers == Kind::Service => Promise::Requests,
-            Mode::Plain | Mode::Stream(_) => Promise::History(self.history),
+            Mode::Plain | Mode::Stream(_) => Promise::History(state.history),
         }
     }
 
@@ -330,16 +333,25 @@ impl DataWriter {
         Ok(())
     }
 
-    /// Counts messages that a bridge could not pass on, and marks the readers so that they read the count. If the
+    /// Lets `count` record messages that a bridge could not pass on, and marks the readers so that they read the count. If the
     /// process dies in between, its reaper may leave them unmarked, and they do not learn of these messages.
-    pub(crate) fn count_lost_on_the_way(&self, count: u64) -> Result<()> {
+    pub(crate) fn count_lost_on_the_way(&self, count: impl FnOnce(Record<'_>)) -> Result<()> {
         let _using = self.context.using()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
         if let Some(record) = registry.record(self.offer.slot) {
-            record.count_lost_on_the_way(count);
+            count(record);
         }
         state.readers.notify(registry, &self.offer, state.writer.head());
         Ok(())
+    }
+
+    /// From the next sample on, keeps only so many samples for late joiners.
+    pub(crate) fn limit_history(&self, samples: u32) {
+        if self.offer.qos.durability == Durability::TransientLocal {
+            let state = &mut *self.state.lock();
+            state.history = samples.min(kept(self.offer.qos.history, self.offer.qos.depth));
+            state.is_history_limited = true;
+        }
     }
 
     /// Ends a day after the samples that were sent so far. The stream continues.

@@ -5,7 +5,7 @@
 //!
 //! - `stream`, `cursor`: reading the messages of a local publisher
 //! - `outbound`: the relays of one topic, and the local publishers that match them
-//! - `publisher`: the proxy of a remote publisher
+//! - `gaps`, `publisher`: the proxy of a remote publisher, and what its history lacks
 //! - `leases`: liveliness, in both directions
 //! - `client`: the proxy of a remote client
 //! - `services`: the proxies of remote services, and the open calls of local clients
@@ -13,6 +13,7 @@
 
 pub mod client;
 pub mod cursor;
+mod gaps;
 pub mod graph;
 pub mod leases;
 pub mod outbound;

@@ -1,11 +1,12 @@
 //! The proxy of a remote publisher, which publishes its messages in the domain.
 
+use super::gaps::Gaps;
 use crate::endpoint::{Endpoint, Gid, Serialized, HEADER};
-use crate::memory::{history, Account};
+use crate::memory::{history, Account, Room};
 use crate::rejections::Excess;
 use crate::time::{span, Time};
 use crate::traffic::Traffic;
-use shoal_rmw::{kept, Error, History, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result};
+use shoal_rmw::{kept, Durability, Error, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +48,9 @@ pub struct ProxyPublisher {
     endpoint: Endpoint,
     publisher: Arc<Publisher>,
     account: Account,
+    /// The quota `memory` has cost the history a message.
+    is_history_limited: bool,
+    gaps: Gaps,
     max_age: Option<Duration>,
     /// A failure to publish was logged, and no message has been published since.
     has_warned: bool,
@@ -69,11 +73,14 @@ impl ProxyPublisher {
         if qos.liveliness == Liveliness::Automatic {
             publisher.assert_liveliness()?;
         }
+        let depth = if qos.durability == Durability::TransientLocal { kept(qos.history, qos.depth) } else { 0 };
         Ok(Self {
             node: node.clone(),
             endpoint,
             publisher,
             account,
+            is_history_limited: false,
+            gaps: Gaps::new(depth.into()),
             max_age,
             has_warned: false,
             stall: None,
@@ -87,7 +94,7 @@ impl ProxyPublisher {
         &self.endpoint
     }
 
-    /// The publisher in the domain. [`renew`](Self::renew) replaces it, and so may a publish.
+    /// The publisher in the domain. [`renew`](Self::renew) replaces it.
     pub fn publisher(&self) -> &Publisher {
         &self.publisher
     }
@@ -112,22 +119,24 @@ impl ProxyPublisher {
         self.account.report(Excess::Message, &self.endpoint.name, length);
     }
 
-    /// Whether a message of `length` bytes is within the quotas. If not, logs that and records it for the status. With
-    /// KEEP_LAST, the history is dropped if that makes room for the message.
-    pub fn admit(&mut self, length: usize) -> bool {
-        let Err(excess) = self.account.check(length) else { return true };
-        self.account.report(excess, &self.endpoint.name, length);
-        if self.endpoint.qos.history == History::KeepAll || !self.account.fits_alone(length) {
-            return false;
+    /// Checks a message of `length` bytes against the quotas. `None`: it is refused. The oldest messages of the history
+    /// make room for it, and late joiners count them as lost. Both cases are logged, and recorded for the status.
+    fn admit(&mut self, length: usize) -> Option<Room> {
+        let room = match self.account.room_for(length) {
+            Ok(room) => room,
+            Err(excess) => {
+                self.account.report(excess, &self.endpoint.name, length);
+                return None;
+            }
+        };
+        if room.is_short {
+            self.account.report(Excess::Memory, &self.endpoint.name, length);
+            self.is_history_limited = true;
         }
-        let waiting = std::mem::take(&mut self.waiting);
-        let waiting_bytes = self.waiting_bytes;
-        self.renew();
-        self.waiting = waiting;
-        self.waiting_bytes = waiting_bytes;
-        // This call makes subscriptions report their progress from the first message on.
-        self.behind();
-        self.account.check(length).is_ok()
+        if self.is_history_limited {
+            self.publisher.stand_in().limit_history(room.messages as u32);
+        }
+        Some(room)
     }
 
     /// Publishes a message, and returns the proxy's sequence number for it. The caller [counts](Self::count_lost) a
@@ -140,13 +149,13 @@ impl ProxyPublisher {
             return Err(Unpublished::NoRoom);
         }
         let length = length_of(message);
-        if !self.admit(length) {
-            return Err(Unpublished::Refused);
-        }
+        let room = self.admit(length).ok_or(Unpublished::Refused)?;
         self.stall = None;
         let reason = match self.publisher.publish(message) {
             Ok(sequence) => {
-                self.account.add(length);
+                self.account.add(length, room);
+                let older = self.gaps.note_published();
+                self.show_older_losses(older);
                 self.has_warned = false;
                 return Ok(sequence);
             }
@@ -175,7 +184,7 @@ impl ProxyPublisher {
         traffic += match outcome {
             Ok(_) => Traffic::message(length_of(message)),
             Err(Unpublished::NoRoom) if may_wait => self.keep(now, message),
-            Err(_) => self.count_lost(1),
+            Err(_) => self.give_up(message.relayed()),
         };
         traffic
     }
@@ -184,7 +193,7 @@ impl ProxyPublisher {
         let mut bytes = vec![0; length_of(message)];
         bytes[..HEADER].copy_from_slice(&message.encapsulation());
         if message.write(&mut bytes[HEADER..]).is_err() {
-            return self.count_lost(1);
+            return self.give_up(message.relayed());
         }
         let depth = kept(self.endpoint.qos.history, self.endpoint.qos.depth).max(1) as usize;
         let mut replaced = 0;
@@ -211,7 +220,7 @@ impl ProxyPublisher {
             let outcome = if has_expired { Err(Unpublished::Refused) } else { self.publish(now, &message) };
             traffic += match outcome {
                 Ok(_) => Traffic::message(oldest.bytes.len()),
-                Err(Unpublished::Refused) => self.count_lost(1),
+                Err(Unpublished::Refused) => self.give_up(oldest.relayed),
                 Err(Unpublished::NoRoom) => {
                     self.waiting.push_front(oldest);
                     break;
@@ -222,13 +231,43 @@ impl ProxyPublisher {
         traffic
     }
 
-    /// Adds messages that will never be published to the lost event of each subscription. Returns them as traffic.
-    pub fn count_lost(&self, count: u64) -> Traffic {
+    /// Adds messages that will never be published to the lost event of each subscription, and to that of a late joiner
+    /// while they are part of the history. Returns them as traffic.
+    pub fn count_lost(&mut self, count: u64) -> Traffic {
         if count > 0 {
             // This fails only after the bridge has left the domain.
             let _ = self.publisher.stand_in().count_lost(count);
+            let older = self.gaps.note_lost(count);
+            self.show_older_losses(older);
         }
         Traffic::dropped(count)
+    }
+
+    /// Works like [`count_lost`](Self::count_lost) for history, which only transient-local subscriptions get. With
+    /// `counted_ago`, the subscriptions that existed so long ago know of these messages already.
+    pub fn count_lost_history(&mut self, count: u64, counted_ago: Option<Duration>) -> Traffic {
+        if count > 0 {
+            // This fails only after the bridge has left the domain.
+            let _ = self.publisher.stand_in().count_lost_history(count, counted_ago);
+            let older = self.gaps.note_lost(count);
+            self.show_older_losses(older);
+        }
+        Traffic::dropped(count)
+    }
+
+    /// Counts one message as lost, for the subscriptions that would have got it.
+    pub fn give_up(&mut self, message: Option<Relayed>) -> Traffic {
+        if message.is_some_and(|message| message.is_history) {
+            self.count_lost_history(1, None)
+        } else {
+            self.count_lost(1)
+        }
+    }
+
+    fn show_older_losses(&self, count: Option<u64>) {
+        if let Some(count) = count {
+            self.publisher.stand_in().set_lost_before_history(count);
+        }
     }
 
     /// Records that the remote publisher was alive `age` ago.

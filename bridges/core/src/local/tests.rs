@@ -15,7 +15,7 @@ use crate::traffic::Traffic;
 use shoal_rmw::{graph, Context, EventKind, History, Kind, Liveliness, Node, Qos, Relay, Subscription};
 use shoal_test_fixtures::services::{echo, response};
 use shoal_test_fixtures::{
-    bytes_type, client, context, depth, domain, node, publisher, send, service, subscription, take_all, Bytes,
+    bytes_type, client, context, depth, domain, latched, node, publisher, send, service, subscription, take_all, Bytes,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -158,6 +158,46 @@ fn a_message_beyond_a_quota_is_lost_for_the_subscriptions_of_that_time_and_the_s
     assert_eq!([lost(&reader), lost(&late)], [4, 3]);
     let [rejection] = &rejections.all()[..] else { panic!("one quota was exceeded") };
     assert_eq!((&*rejection.reason, rejection.topics.get("/t")), ("message", Some(&101)));
+}
+
+#[test]
+fn a_late_joiner_counts_a_lost_message_while_it_is_part_of_the_history() {
+    let (near, far) = nodes();
+    let mut proxy = proxy(&far, latched(2), &Arc::default());
+    let mut lost_after = |length| {
+        proxy.publish_or_keep(at(0), &serialized(&vec![0; length]));
+        [latched(10), depth(10)].map(|qos| lost(&subscription(&near, "/t", qos)))
+    };
+    assert_eq!([8, 101, 101, 101, 8, 8].map(&mut lost_after), [[0, 0], [1, 0], [2, 0], [2, 0], [1, 0], [0, 0]]);
+}
+
+#[test]
+fn lost_history_counts_only_for_the_subscriptions_that_ask_for_it_and_do_not_know_of_it() {
+    let (near, far) = nodes();
+    let [asking, volatile] = [latched(10), depth(10)].map(|qos| subscription(&near, "/t", qos));
+    let mut proxy = proxy(&far, latched(10), &Arc::default());
+    proxy.count_lost_history(2, None);
+    assert_eq!([lost(&asking), lost(&volatile)], [2, 0]);
+    proxy.count_lost_history(3, Some(Duration::ZERO));
+    assert_eq!([lost(&asking), lost(&subscription(&near, "/t", latched(10)))], [2, 5]);
+}
+
+#[test]
+fn a_history_beyond_the_memory_quota_keeps_its_newest_messages_and_a_late_joiner_counts_the_others() {
+    for qos in [latched(10), Qos { history: History::KeepAll, ..latched(10) }] {
+        let (near, far) = nodes();
+        let reader = subscription(&near, "/t", qos);
+        let account = Account::new(&Memory::new(1 << 30, Some(250_000), 1 << 20, Arc::default()), "peer", &qos);
+        let mut proxy = ProxyPublisher::new(&far, endpoint(Kind::Publisher, qos), account, None).expect("a proxy");
+        let numbers = |subscription: &Subscription| Vec::from_iter(take_all(subscription).iter().map(|body| body[0]));
+        for number in 1..=5 {
+            let bytes = [&[0, 1, 0, 0][..], &[number; 100_000]].concat();
+            assert_eq!(proxy.publish_or_keep(at(0), &serialized(&bytes)).messages, 1);
+            assert_eq!(numbers(&reader), [number]);
+        }
+        let late = subscription(&near, "/t", qos);
+        assert_eq!((numbers(&late), lost(&late), lost(&reader)), (vec![4, 5], 3, 0));
+    }
 }
 
 #[test]

@@ -90,7 +90,7 @@ impl RemotePublisher {
             let is_late = max_age.is_some_and(is_late);
             counter.add(match Arrived::new(&payload, Some(relayed)) {
                 Some(message) if !is_late => proxy.publish_or_keep(now(), &message),
-                _ => proxy.count_lost(1),
+                _ => proxy.give_up(Some(relayed)),
             });
         }
         if proxy.has_waiting() && !was_waiting {

@@ -129,10 +129,10 @@ fn the_history_of_a_peer_takes_only_so_much_memory() {
         assert_eq!(until_taken(&viewer, 1)[0][0], number);
     }
     until_refused(&pair.laptop, "memory", 2);
-    let history = until_taken(&subscription(&pair.laptop.node, "/map", latched(100)), 2);
-    assert_eq!(history.iter().map(|body| body[0]).collect::<Vec<_>>(), [4, 5]);
+    let history = until_taken(&subscription(&pair.laptop.node, "/map", latched(100)), 3);
+    assert_eq!(history.iter().map(|body| body[0]).collect::<Vec<_>>(), [3, 4, 5]);
     send(&map, vec![6; 700_000]);
-    assert_eq!(until_taken(&viewer, 1)[0][0], 6, "it is longer than the whole history");
+    assert_eq!(until_taken(&viewer, 1)[0][0], 6, "it takes the place of two older messages");
 }
 
 #[test]

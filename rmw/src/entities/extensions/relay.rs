@@ -133,7 +133,33 @@ impl StandIn<'_> {
     /// # Errors
     /// The context was shut down.
     pub fn count_lost(&self, count: u64) -> Result<()> {
-        self.0.data_writer().count_lost_on_the_way(count)
+        self.0.data_writer().count_lost_on_the_way(|record| record.count_lost_on_the_way(count))
+    }
+
+    /// Works like [`count_lost`](Self::count_lost) for history, which only transient-local subscriptions get. With
+    /// `counted_ago`, the subscriptions that existed so long ago know of these messages already.
+    ///
+    /// # Errors
+    /// The context was shut down.
+    pub fn count_lost_history(&self, count: u64, counted_ago: Option<Duration>) -> Result<()> {
+        let ago = counted_ago.map_or(u64::MAX, |ago| ago.as_nanos().try_into().unwrap_or(u64::MAX));
+        let counted_at = mono_ns().saturating_sub(ago);
+        self.0.data_writer().count_lost_on_the_way(|record| record.count_lost_history(count, counted_at))
+    }
+
+    /// Records how many of all counted losses are older than the original publisher's history. A late joiner counts the
+    /// others as lost.
+    pub fn set_lost_before_history(&self, count: u64) {
+        let writer = self.0.data_writer();
+        if let Some(record) = writer.context().registry().record(writer.slot()) {
+            record.set_lost_before_history(count);
+        }
+    }
+
+    /// From the next message on, keeps only so many messages for late joiners. They count the rest of the history that
+    /// the QoS profile promises as lost.
+    pub fn limit_history(&self, messages: u32) {
+        self.0.data_writer().limit_history(messages);
     }
 
     /// Asserts that the original publisher was alive `age` ago. The lease counts from then, even if its liveliness is

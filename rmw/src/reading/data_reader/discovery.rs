@@ -7,11 +7,13 @@ use std::time::{Duration, Instant};
 use shoal_registry::{Durability, Found, SlotState};
 use shoal_shm::ring;
 
+use super::remote_losses::RemoteLosses;
 use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::{Source, SourceId, SourceStatus, Sources, ALL_CLASSES};
 use super::streams::Streams;
 use crate::domain::matching::{are_both_remote, kept, offer_is_enough};
+use crate::values::start::Start;
 
 /// With this many sources, a scan of all classes costs more than a scan of at most [`FEW_CLASSES`].
 const MANY_SOURCES: usize = 64;
@@ -115,10 +117,13 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, bound);
     (source.context, source.endpoint) = found.hot.owner();
     source.is_remote = offered.is_remote();
-    if source.is_remote && history.is_some() && !is_new {
-        source.lost_on_the_way = registry.record(found.slot).map_or(0, |record| record.lost_on_the_way());
+    let is_latched = offered.durability() == Durability::TransientLocal;
+    if let Some(history) = history.filter(|_| source.is_remote && !is_new) {
+        let window = if setup.start != Start::Now && is_latched { history } else { 0 };
+        let record = registry.record(found.slot);
+        source.remote_losses = record.map(|record| RemoteLosses::at_join(record, window)).unwrap_or_default();
     }
-    if offered.durability() == Durability::TransientLocal {
+    if is_latched {
         source.latched = Some(kept(offered.history(), offered.depth()));
     }
     // History ends with its publisher, and the registry may still list a publisher that was killed a moment ago. So

@@ -22,6 +22,7 @@ use shoal_shm::credit::{self, AckTable};
 use shoal_shm::sync::Ordering;
 use shoal_shm::{ring, unread};
 
+use super::remote_losses::RemoteLosses;
 use super::setup::ReaderSetup;
 use crate::domain::marks::arrived_key;
 use crate::domain::matching::{is_lossless, Channel};
@@ -118,8 +119,8 @@ pub(super) struct Source {
     pub(super) endpoint: u32,
     /// The data writer passes on messages from another computer.
     pub(super) is_remote: bool,
-    /// How many of the messages that such a data writer has lost on the way are counted, or came before the reader.
-    pub(super) lost_on_the_way: u64,
+    /// The messages that such a data writer has lost on the way.
+    pub(super) remote_losses: RemoteLosses,
     /// The age in ns at which a sample expires.
     pub(super) lifespan: Option<u64>,
     /// How many samples the data writer keeps for late joiners, if it is TRANSIENT_LOCAL.
@@ -158,7 +159,7 @@ impl Source {
             context_id,
             endpoint: 0,
             is_remote: false,
-            lost_on_the_way: 0,
+            remote_losses: RemoteLosses::default(),
             lifespan: None,
             latched: None,
             status: SourceStatus::Reading,
@@ -587,9 +588,8 @@ impl Sources {
                 let source = &mut self.list[index];
                 let slot = source.id.slot().filter(|_| source.is_remote && source.is_reading());
                 let Some(record) = slot.and_then(|slot| self.registry.record(slot)) else { continue };
-                let new = record.lost_on_the_way().saturating_sub(source.lost_on_the_way);
+                let new = source.remote_losses.take_new(record, &self.setup);
                 if new > 0 {
-                    source.lost_on_the_way += new;
                     self.count_missed(new, true);
                 }
             }
