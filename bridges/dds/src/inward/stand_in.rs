@@ -144,7 +144,8 @@ impl StandIn {
     /// Reports messages that will never be published: in the log, in the status, and to the subscriptions.
     pub(super) fn count_lost(&mut self, now: Time, count: u64, reason: &str) {
         if count > 0 {
-            self.count(now, self.proxy.count_lost(count), reason);
+            let traffic = self.proxy.count_lost(count);
+            self.count(now, traffic, reason);
         }
     }
 
