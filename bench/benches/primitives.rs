@@ -7,7 +7,7 @@ use criterion::{criterion_group, criterion_main, BenchmarkId, Criterion, Through
 use shoal_rmw::cdr::{Extent, Field, Kind, Layout, Plan};
 use shoal_rmw::{
     Context, ContextOptions, Discovery, Encapsulation, Node, Outgoing, Publisher, Qos, Subscription,
-    SubscriptionOptions, TypeInfo, CDR_LITTLE_ENDIAN,
+    SubscriptionOptions, TypeHash, TypeInfo, CDR_LITTLE_ENDIAN,
 };
 use shoal_shm::arena::Arena;
 use shoal_shm::doorbell::Doorbell;
@@ -95,8 +95,12 @@ impl Pair {
         let options = ContextOptions { domain_id: 0, enclave: "/".into(), discovery, security_enforced: false };
         let context = Context::new(options).expect("a context");
         let node = Node::new(&context, "bench", "/").expect("a node");
-        let ty =
-            || TypeInfo { name: "bench/msg/Body".into(), hash: (1, [7; 32]), fixed_size: None, loanable_size: None };
+        let ty = || TypeInfo {
+            name: "bench/msg/Body".into(),
+            hash: TypeHash { version: 1, value: [7; 32] },
+            fixed_size: None,
+            loanable_size: None,
+        };
         let subscription = Subscription::new(&node, "/t", ty(), Qos::default(), SubscriptionOptions::default());
         let publisher = Publisher::new(&node, "/t", ty(), Qos::default()).expect("a publisher");
         Pair { publisher, subscription: subscription.expect("a subscription") }

@@ -8,7 +8,8 @@ use crate::file::packed::is_packed;
 use crate::read::bag::Bag;
 use crate::read::metadata::Metadata;
 use crate::record::report::Losses;
-use crate::topic::name::{full_topic, full_type};
+use crate::topic::name::full_topic;
+use shoal_message::msg::full_type_name;
 use std::path::{Path, PathBuf};
 
 /// The summary of a bag.
@@ -62,7 +63,7 @@ impl Info {
 
     fn add_topics(&mut self, topics: impl Iterator<Item = TopicContents>) {
         let full = topics.map(|topic| {
-            let type_name = if topic.encoding == "cdr" { full_type(&topic.type_name) } else { topic.type_name };
+            let type_name = if topic.encoding == "cdr" { full_type_name(&topic.type_name) } else { topic.type_name };
             TopicContents { name: full_topic(&topic.name), type_name, ..topic }
         });
         self.topics = TopicContents::joined(std::mem::take(&mut self.topics).into_iter().chain(full));

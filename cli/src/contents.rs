@@ -43,7 +43,7 @@ impl Options {
         for (path, name) in self.field.iter().zip(&names) {
             let missing =
                 || format!("the message has no {name}: an index is missing, or is beyond the end of its array");
-            selected.push((name.as_str(), path.select(&message).ok_or_else(missing)?.into_owned()));
+            selected.push((name.as_str(), message.select(path).ok_or_else(missing)?.into_owned()));
         }
         let value = match selected.len() {
             0 => message,

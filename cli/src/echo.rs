@@ -12,7 +12,7 @@ use crate::{contents, place};
 use shoal_capture::{full_topic, DecodeError, Decoder};
 use shoal_rmw::{
     graph, kept, wait, Context, ContextOptions, Discovery, Durability, FirstMessages, FoundPublisher, GuardCondition,
-    Kind, Node, Reliability, Start, Tap, TapOptions, TypeInfo, Waitable,
+    Kind, Node, Reliability, Start, Tap, TapOptions, TypeHash, TypeInfo, Waitable,
 };
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
@@ -90,7 +90,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
 }
 
 /// The name and hash of a type.
-type Type = (String, (u8, [u8; 32]));
+type Type = (String, TypeHash);
 
 struct Echo<'a> {
     options: &'a Options,

@@ -5,7 +5,6 @@ use crate::observe::{full_name, owner, Snapshot};
 use crate::usual::is_usual;
 use serde_json::{json, Value};
 use shoal_registry::{layout_version, Detail, Kind, Qos, SlotId};
-use shoal_rmw::type_hash_text;
 use std::collections::HashMap;
 
 /// The JSON for a domain without contexts.
@@ -50,8 +49,8 @@ fn node(node: &Detail, s: &Snapshot) -> Value {
 /// The JSON for a publisher, subscription, service or client.
 pub fn endpoint(d: &Detail, names: &HashMap<SlotId, String>) -> Value {
     json!({
-        "kind": kind(d.kind), "name": d.name, "type": d.type_name, "hash": type_hash_text(&d.type_hash),
-        "node": owner(names, d), "context": format!("{:016x}", d.ctx_id), "gid": hex(&d.gid), "qos": qos(&d.qos),
+        "kind": kind(d.kind), "name": d.name, "type": d.type_name, "hash": d.type_hash.to_string(),
+        "node": owner(names, d), "context": format!("{:016x}", d.ctx_id), "gid": d.gid.to_string(), "qos": qos(&d.qos),
         "usual": is_usual(&d.name),
     })
 }
@@ -68,8 +67,4 @@ fn qos(q: &Qos) -> Value {
 /// The name of a kind in JSON: `publisher`, `service`, and so on.
 pub fn kind(kind: Kind) -> String {
     format!("{kind:?}").to_lowercase()
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

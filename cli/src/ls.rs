@@ -10,7 +10,6 @@ use crate::problem::Problem;
 use crate::usual::is_usual;
 use crate::{json, place, selection};
 use shoal_registry::{layout_version, ContextLife, Detail, Kind, ObserveError, SlotId};
-use shoal_rmw::type_hash_text;
 use std::collections::{BTreeSet, HashMap};
 use std::io::Write;
 
@@ -163,7 +162,7 @@ impl Listing<'_> {
             out.push(fit(&format!("topic {topic}   {ty}"), self.width));
             let hashes: BTreeSet<_> = endpoints.iter().map(|e| e.type_hash).collect();
             if self.all || hashes.len() > 1 {
-                out.extend(hashes.iter().map(|hash| fit(&format!("  {}", type_hash_text(hash)), self.width)));
+                out.extend(hashes.iter().map(|hash| fit(&format!("  {}", hash.to_string()), self.width)));
             }
             let mut table = Table::new(&[("", Side::Left), ("", Side::Left), ("", Side::Left)], 1);
             for endpoint in endpoints {

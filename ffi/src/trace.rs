@@ -8,12 +8,10 @@ use std::ffi::{c_void, CString};
 use std::mem::{transmute, transmute_copy};
 use std::sync::OnceLock;
 
-use shoal_rmw::{Encapsulation, MessageInfo, Outgoing, ServiceInfo, Stamp};
+use shoal_rmw::{Encapsulation, Gid, MessageInfo, Outgoing, ServiceInfo, Stamp};
 
 use crate::boundary::In;
 use crate::sys;
-
-type Gid = [u8; 16];
 
 /// The libtracetools of Jazzy reads this many bytes of a GID, because GIDs were longer once.
 type LongGid = [u8; 24];
@@ -86,7 +84,7 @@ events! {
 
 fn long(gid: Gid) -> LongGid {
     let mut long = LongGid::default();
-    long[..gid.len()].copy_from_slice(&gid);
+    long[..gid.0.len()].copy_from_slice(&gid.0);
     long
 }
 
@@ -123,7 +121,7 @@ pub fn send_request(client: In<sys::rmw_client_t>, request: In<c_void>, stamp: S
 
 /// Records a take by a service. `found` describes the request, if there was one.
 pub fn take_request(service: In<sys::rmw_service_t>, request: *const c_void, found: Option<&ServiceInfo>) {
-    let (client, number) = found.map_or(([0; 16], 0), |info| (info.client, info.sequence));
+    let (client, number) = found.map_or((Gid::default(), 0), |info| (info.client, info.sequence));
     rmw_take_request(service.pointer_or_null(), request, &client, number, found.is_some());
 }
 
@@ -135,7 +133,7 @@ pub fn send_response(
     stamp: Stamp,
 ) {
     let (service, response) = (service.pointer_or_null(), response.pointer_or_null());
-    rmw_send_response(service, response, &request.writer_guid, request.sequence_number, stamp.source_timestamp);
+    rmw_send_response(service, response, &Gid(request.writer_guid), request.sequence_number, stamp.source_timestamp);
 }
 
 /// Records a take by a client. `found` describes the response, if there was one.

@@ -1,5 +1,7 @@
 //! Hashes that every process of a domain computes in the same way: FNV-1a with a final mix, the same in every build.
 
+use crate::identity::TypeHash;
+
 const BASIS: u64 = 0xcbf2_9ce4_8422_2325;
 const PRIME: u64 = 0x0000_0100_0000_01b3;
 
@@ -22,13 +24,13 @@ impl TopicHash {
 }
 
 /// Hashes topic, type name and type hash into one word, which is never 0. Endpoints whose keys differ do not match.
-pub fn match_key(topic: &str, type_name: &str, type_hash: &(u8, [u8; 32])) -> u64 {
+pub fn match_key(topic: &str, type_name: &str, type_hash: &TypeHash) -> u64 {
     let mut h = absorb(BASIS, topic.as_bytes());
     // No name contains a NUL, so a NUL separator gives ("ab", "c") and ("a", "bc") different keys.
     h = absorb(h, &[0]);
     h = absorb(h, type_name.as_bytes());
-    h = absorb(h, &[0, type_hash.0]);
-    h = absorb(h, &type_hash.1);
+    h = absorb(h, &[0, type_hash.version]);
+    h = absorb(h, &type_hash.value);
     mix(h).max(1)
 }
 
@@ -54,12 +56,12 @@ fn mix(mut h: u64) -> u64 {
 mod tests {
     use super::*;
 
-    const NO_HASH: (u8, [u8; 32]) = (0, [0; 32]);
+    const NO_HASH: TypeHash = TypeHash::NONE;
 
     #[test]
     fn hashes_are_the_same_in_every_build() {
         assert_eq!(TopicHash::of("/chatter").0, 0x81_dcaa);
-        assert_eq!(match_key("/t", "a/msg/B", &(1, [7; 32])), 0x695a_1f21_b902_0c10);
+        assert_eq!(match_key("/t", "a/msg/B", &TypeHash { version: 1, value: [7; 32] }), 0x695a_1f21_b902_0c10);
         assert_eq!(absorb(BASIS, b"a"), 0xaf63_dc4c_8601_ec8c, "published FNV-1a test vector");
         assert!(TopicHash::of("/rosout").0 <= HASH_MASK);
     }
@@ -69,10 +71,10 @@ mod tests {
         let base = match_key("/t", "a/msg/B", &NO_HASH);
         assert_ne!(base, match_key("/u", "a/msg/B", &NO_HASH));
         assert_ne!(base, match_key("/t", "a/msg/C", &NO_HASH));
-        assert_ne!(base, match_key("/t", "a/msg/B", &(1, [0; 32])));
+        assert_ne!(base, match_key("/t", "a/msg/B", &TypeHash { version: 1, value: [0; 32] }));
         let mut other = [0; 32];
         other[31] = 1;
-        assert_ne!(base, match_key("/t", "a/msg/B", &(0, other)));
+        assert_ne!(base, match_key("/t", "a/msg/B", &TypeHash { version: 0, value: other }));
         assert_ne!(match_key("/ta", "b", &NO_HASH), match_key("/t", "ab", &NO_HASH));
     }
 }

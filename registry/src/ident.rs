@@ -1,5 +1,6 @@
 //! The identity of an entity in the graph: its kind, its slot, its GID, and the data that it registers.
 
+use crate::identity::{Gid, TypeHash};
 use crate::qos::Qos;
 
 /// What kind of entity a slot describes.
@@ -91,11 +92,11 @@ impl SlotId {
 const PRESENT: u64 = 1 << 63;
 
 /// The GID of an endpoint: its context's random id, then its kind and its number within the context. Little endian.
-pub fn gid(ctx_id: u64, kind: Kind, endpoint: u32) -> [u8; 16] {
+pub fn gid(ctx_id: u64, kind: Kind, endpoint: u32) -> Gid {
     let mut out = [0; 16];
     out[..8].copy_from_slice(&ctx_id.to_le_bytes());
     out[8..].copy_from_slice(&((kind as u64) << 56 | u64::from(endpoint)).to_le_bytes());
-    out
+    Gid(out)
 }
 
 /// The data that a node or endpoint enters into the graph.
@@ -110,7 +111,7 @@ pub struct Registration<'a> {
     /// The node that an endpoint belongs to.
     pub node: Option<SlotId>,
     /// Version and value of the type hash.
-    pub type_hash: (u8, [u8; 32]),
+    pub type_hash: TypeHash,
     /// The resolved QoS profile.
     pub qos: Qos,
     /// The endpoint's number within its context. It is part of the GID.

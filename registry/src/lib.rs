@@ -10,13 +10,14 @@
 //! The files, in order of dependency. A file imports only earlier files of this list, and calls only their methods.
 //!
 //! **Values**
+//! - `identity`: GIDs and type hashes
 //! - `hash`: hashes of names, the same in every process
 //! - `interest`: the changes for which an endpoint wants to be woken
 //! - `ages`: how old the samples were that a data reader took
 //! - `capability`: what a context understands beyond the oldest compatible release
 //! - `intake`: how many samples a subscription took and missed
 //! - [`qos`]: QoS profiles, and the rules by which they match
-//! - `ident`: kinds, slot ids, GIDs, and what an entity registers
+//! - `ident`: kinds, slot ids, and what an entity registers
 //! - `clock`: one monotonic clock for all time namespaces
 //! - `error`: why joining or claiming failed
 //!
@@ -78,6 +79,7 @@ mod history;
 mod holders;
 mod hot_qos;
 mod ident;
+mod identity;
 mod intake;
 mod interest;
 mod keeper;
@@ -115,6 +117,7 @@ pub use hash::{match_key, TopicHash};
 pub use history::{Departed, EntityStats};
 pub use hot_qos::{ArrayUse, HotQos, FLAG_REMOTE};
 pub use ident::{gid, Kind, Registration, SlotId};
+pub use identity::{Gid, TypeHash};
 pub use intake::Intake;
 pub use interest::Interest;
 pub use layout::{Gone, HotCell, Record, SlotState};

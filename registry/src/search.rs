@@ -142,6 +142,7 @@ impl Registry {
 #[cfg(test)]
 mod tests {
     use crate::find::WORDS_READ;
+    use crate::identity::TypeHash;
     use crate::{Interest, JoinOptions, Kind, Qos, Registration, Registry, SlotId, SlotState};
     use shoal_shm::doorbell::DoorbellId;
     use shoal_shm::segment::Access;
@@ -179,7 +180,7 @@ mod tests {
     /// Registers an endpoint. A publisher has sent one sample. A subscription has a depth of `depth`, and has read
     /// nothing.
     fn enter(registry: &Registry, kind: Kind, name: &str, depth: u32) -> SlotId {
-        let (qos, type_hash) = (Qos { depth, ..Qos::default() }, (1, [1; 32]));
+        let (qos, type_hash) = (Qos { depth, ..Qos::default() }, TypeHash { version: 1, value: [1; 32] });
         let entry = Registration { kind, name, type_name: "T", node: None, type_hash, qos, endpoint: 1, flags: 0 };
         let slot = registry.claim(&entry).expect("room");
         registry.publish(slot);

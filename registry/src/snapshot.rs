@@ -5,6 +5,7 @@
 //! never mixes the data of two entities that used the same slot.
 
 use crate::ident::{gid, Kind, SlotId};
+use crate::identity::{Gid, TypeHash};
 use crate::layout::{seqlock, ContextState, DetailWords, Map, SlotState, Word};
 use crate::qos::Qos;
 use shoal_shm::sync::Ordering;
@@ -31,11 +32,11 @@ pub struct Detail {
     /// Type name, or a node's namespace.
     pub type_name: String,
     /// Version and value of the type hash.
-    pub type_hash: (u8, [u8; 32]),
+    pub type_hash: TypeHash,
     /// The resolved QoS profile.
     pub qos: Qos,
     /// The entity's GID, as [`gid`] computes it.
-    pub gid: [u8; 16],
+    pub gid: Gid,
     /// The caller's flags, as registered.
     pub flags: u64,
 }

@@ -4,7 +4,7 @@
 //!
 //! The crate has seven layers, one folder each, from the lowest to the highest. A file imports from its own layer and
 //! from lower ones, and no files import each other in a circle.
-//! 1. `values`: errors, clocks, messages, serialization, filters, bounds, the configuration file.
+//! 1. `values`: errors, clocks, messages, bounds, the configuration file.
 //! 2. `journal`: files with the messages of a publisher.
 //! 3. `domain`: the context, its view of other contexts' memory and of the graph, and how threads are woken.
 //! 4. `writing`: the data writer, its matched readers, back-pressure, responses.
@@ -12,7 +12,7 @@
 //! 6. `entities`: what ROS names, such as publishers, subscriptions, services, guard conditions and events; and the
 //!    extensions of these.
 //! 7. `waiting`: the wait, and the notifier that calls callbacks.
-#![deny(unsafe_code)]
+#![forbid(unsafe_code)]
 
 mod domain;
 mod entities;
@@ -60,8 +60,10 @@ pub use reading::loan::{Copier, Held, Holder};
 pub use reading::newest::Newest;
 pub use reading::observe;
 pub use reading::send_times::SendTimes;
+pub use shoal_message::{cdr, filter, Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
 pub use shoal_registry::{
-    qos_compatible, ArrayUse, Detail, Durability, Ending, History, Kind, Liveliness, PolicyKind, Qos, Reliability,
+    qos_compatible, ArrayUse, Detail, Durability, Ending, Gid, History, Kind, Liveliness, PolicyKind, Qos, Reliability,
+    TypeHash,
 };
 pub use shoal_shm::futex::Deadline;
 pub use shoal_shm::lock::ForkSafe;
@@ -72,17 +74,14 @@ pub use values::bounds::{LagBounds, WhenBehind};
 pub use values::config::{configured_journals, toml_text};
 pub use values::demand::Demand;
 pub use values::error::{Error, ErrorKind, Result};
+pub use values::ignored;
 pub use values::journal_options::JournalOptions;
 pub use values::label::Label;
 pub use values::loanable::check_loanable;
-pub use values::message::{
-    type_hash_text, Encapsulation, Incoming, MessageInfo, Outgoing, ServiceInfo, Sink, Stamp, TypeInfo,
-    CDR_LITTLE_ENDIAN,
-};
+pub use values::message::{MessageInfo, Outgoing, ServiceInfo, Sink, Stamp, TypeInfo};
 pub use values::relayed::Relayed;
 pub use values::size::parse_size;
 pub use values::start::Start;
-pub use values::{cdr, filter, ignored};
 pub use waiting::interrupt_mode::InterruptMode;
 pub use waiting::orphaned::{is_interrupted, wait_without_context};
 pub use waiting::wait::{wait, wait_in};

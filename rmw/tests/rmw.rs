@@ -1,7 +1,6 @@
 //! The tests of this crate that can share a process, sorted by what they promise. Each test has a domain of its own.
 
 mod callbacks;
-mod cdr;
 #[cfg(feature = "crash-steps")]
 mod crash_steps;
 mod domain;

@@ -18,7 +18,7 @@ use tools::Tools;
 
 /// The packages whose tests run. The others need ROS 2 libraries, which exist for arm64 only as part of an
 /// installation.
-const PACKAGES: [&str; 4] = ["shoal-shm", "shoal-registry", "shoal-rmw", "shoal-capture"];
+const PACKAGES: [&str; 5] = ["shoal-shm", "shoal-registry", "shoal-message", "shoal-rmw", "shoal-capture"];
 
 /// Which tests to run.
 #[derive(clap::Args)]

@@ -1,12 +1,6 @@
 //! The description of an endpoint, and of a serialized message, on either side of a bridge.
 
-use shoal_rmw::{Encapsulation, Kind, Outgoing, Qos, Relayed, Result, TypeInfo};
-
-/// The identity of a node or endpoint.
-pub type Gid = [u8; 16];
-
-/// The version and value of a type hash. Version 0: there is no hash.
-pub type TypeHash = (u8, [u8; 32]);
+use shoal_rmw::{Encapsulation, Kind, Outgoing, Qos, Relayed, Result, TypeHash, TypeInfo};
 
 /// The size of the encapsulation header, with which every serialized message begins.
 pub const HEADER: usize = size_of::<Encapsulation>();

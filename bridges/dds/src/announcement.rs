@@ -10,6 +10,7 @@
 
 use crate::entity::{Guid, ParticipantId};
 use shoal_bridge_core::time::Time;
+use shoal_message::{ByteOrder, CdrCursor};
 use std::collections::{HashMap, HashSet};
 
 const GID: usize = 16;
@@ -110,56 +111,43 @@ pub(crate) fn widen_gids(body: &[u8]) -> Vec<u8> {
 }
 
 struct Parser<'a> {
-    body: &'a [u8],
-    at: usize,
+    cursor: CdrCursor<'a>,
     gid_size: usize,
-    is_little_endian: bool,
     /// The offset after each GID that was read.
     gid_ends: Vec<usize>,
 }
 
 impl<'a> Parser<'a> {
     fn new(body: &'a [u8], gid_size: usize, is_little_endian: bool) -> Self {
-        Self { body, at: 0, gid_size, is_little_endian, gid_ends: Vec::new() }
+        let order = if is_little_endian { ByteOrder::Little } else { ByteOrder::Big };
+        Self { cursor: CdrCursor::new(body, order), gid_size, gid_ends: Vec::new() }
     }
 
     /// Reads the whole body. No allocation depends on a count: a wrong count fails at the end of the body.
     fn nodes(&mut self) -> Option<Vec<AnnouncedNode>> {
         self.gid()?;
         let mut nodes = Vec::new();
-        for _ in 0..self.count()? {
+        for _ in 0..self.cursor.length()? {
             let (namespace, name, mut endpoints) = (self.string()?, self.string()?, Vec::new());
             for _list in ["readers", "writers"] {
-                for _ in 0..self.count()? {
+                for _ in 0..self.cursor.length()? {
                     endpoints.push(self.gid()?);
                 }
             }
             nodes.push(AnnouncedNode { namespace, name, endpoints });
         }
         // RTPS pads a message to a multiple of 4 bytes.
-        (self.body.len() - self.at < 4).then_some(nodes)
-    }
-
-    fn bytes(&mut self, length: usize) -> Option<&'a [u8]> {
-        let bytes = self.body.get(self.at..)?.get(..length)?;
-        self.at += length;
-        Some(bytes)
-    }
-
-    fn count(&mut self) -> Option<u32> {
-        self.at = self.at.next_multiple_of(4);
-        let bytes = *self.bytes(4)?.first_chunk()?;
-        Some(if self.is_little_endian { u32::from_le_bytes(bytes) } else { u32::from_be_bytes(bytes) })
+        (self.cursor.remaining() < 4).then_some(nodes)
     }
 
     fn string(&mut self) -> Option<String> {
-        let length = self.count()? as usize;
-        Some(std::str::from_utf8(self.bytes(length)?.strip_suffix(&[0])?).ok()?.to_owned())
+        let length = self.cursor.length()?;
+        Some(std::str::from_utf8(self.cursor.take(length, 1)?.strip_suffix(&[0])?).ok()?.to_owned())
     }
 
     fn gid(&mut self) -> Option<Guid> {
-        let gid = *self.bytes(self.gid_size)?.first_chunk()?;
-        self.gid_ends.push(self.at);
+        let gid = *self.cursor.take(self.gid_size, 1)?.first_chunk()?;
+        self.gid_ends.push(self.cursor.offset());
         Some(Guid(gid))
     }
 }

@@ -8,8 +8,9 @@ use crate::events::{Event, Inbox};
 use crate::fast_dds::{DdsClient, DdsNode, DdsReader, DdsWriter};
 use crate::payload::Payload;
 use crate::writer::Writer;
-use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::{now, Time};
+use shoal_rmw::Gid;
 use std::sync::Arc;
 
 /// `client` has the name on DDS.
@@ -54,7 +55,7 @@ impl CycloneCaller {
             ..client.clone()
         };
         // The time keeps this mirror from taking the replies to the requests of an earlier one.
-        let client_id = xxhash_rust::xxh3::xxh3_64_with_seed(&gid, now().0).to_le_bytes();
+        let client_id = xxhash_rust::xxh3::xxh3_64_with_seed(&gid.0, now().0).to_le_bytes();
         let _replies = DdsReader::new(node, &half("rr", "Reply", "Response"), move |_, mut reply| {
             let Some(header) = reply.remove_cyclone_header().filter(|header| header.starts_with(&client_id)) else {
                 return;

@@ -3,7 +3,7 @@
 use crate::discovery::Graph;
 use crate::entity::{Guid, RequestId};
 use crate::payload::Payload;
-use shoal_bridge_core::endpoint::Gid;
+use shoal_rmw::Gid;
 use std::sync::Arc;
 
 pub(crate) enum Event {

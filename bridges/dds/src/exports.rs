@@ -1,11 +1,11 @@
 //! Decides which entries of the domain get a mirror on DDS.
 
-use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::graph::{is_bridge_node, slots_for_proxies, TypeHashes};
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rules::Refusal;
-use shoal_rmw::{remote_identity, Detail, Kind};
+use shoal_rmw::{remote_identity, Detail, Gid, Kind};
 use std::collections::{BTreeSet, HashSet};
 
 /// The registry stores only these bits of a site.

@@ -160,7 +160,7 @@ impl Imports {
             return false;
         }
         let mut endpoint = Endpoint { name, ..remote.clone() };
-        if endpoint.type_hash.0 == 0 {
+        if !endpoint.type_hash.is_known() {
             // The domain matches by the hash, so an endpoint without one gets the hash that the local endpoints use.
             let local = exports.hashes.get(&endpoint.name, &endpoint.type_name);
             let earlier = before.endpoints.get(&guid).map(|import| import.endpoint.type_hash);

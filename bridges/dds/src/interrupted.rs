@@ -4,8 +4,8 @@
 //! requests since. A client has no event for that, and waits until its own timeout.
 
 use crate::exports::Export;
-use shoal_bridge_core::endpoint::{Endpoint, Gid};
-use shoal_rmw::Kind;
+use shoal_bridge_core::endpoint::Endpoint;
+use shoal_rmw::{Gid, Kind};
 use std::collections::HashSet;
 
 /// The local clients and services that are older than this bridge, and were not reported yet. Each is given by its name,
@@ -36,8 +36,8 @@ mod tests {
     #[test]
     fn a_service_is_reported_once_when_its_client_is_on_the_other_side() {
         let of = |kind| endpoint(kind, Qos::DEFAULT);
-        let client = Export::Endpoint { node: [0; 16], name: "/t".into(), endpoint: of(Kind::Client) };
-        let mut interrupted = InterruptedCalls::new(&[([1; 16], client)]);
+        let client = Export::Endpoint { node: Gid::default(), name: "/t".into(), endpoint: of(Kind::Client) };
+        let mut interrupted = InterruptedCalls::new(&[(Gid([1; 16]), client)]);
         let remote = [Kind::Publisher, Kind::Client, Kind::Service, Kind::Service];
         assert_eq!(remote.map(|kind| interrupted.concern(&of(kind))), [false, false, true, false]);
     }

@@ -9,11 +9,11 @@ use crate::error::Result;
 use crate::events::{Event, Inbox};
 use crate::payload::{CycloneHeader, Payload};
 use crate::writer::Responder;
-use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient, Response};
 use shoal_bridge_core::rejections::{Excess, Rejections};
 use shoal_bridge_core::time::Time;
-use shoal_rmw::{Kind, Node};
+use shoal_rmw::{Gid, Kind, Node};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -280,7 +280,7 @@ mod tests {
     /// Two mirrors of the same name, which both receive two requests.
     fn with_two_requests(remote: &Arc<Node>, responses: &Responses) -> Requests {
         let mut requests = Requests::new(Inbox::new(GuardCondition::new(remote.context())).0, 100, Arc::default());
-        for gid in [[1; 16], [2; 16]] {
+        for gid in [Gid([1; 16]), Gid([2; 16])] {
             requests.add_service(gid, endpoint(Kind::Service, Qos::DEFAULT), Box::new(responses.clone()));
             for number in [7, 8] {
                 let id = RequestId { client: CLIENT, sequence: number.into() };

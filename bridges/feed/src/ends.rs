@@ -2,9 +2,8 @@
 //! publisher's stream to another bridge. A *frame* is one protocol message of a feed.
 
 use crate::frame::{Extension, FrameBody, Id};
-use shoal_bridge_core::endpoint::Gid;
 use shoal_bridge_core::local::publisher::Unpublished;
-use shoal_rmw::{Demand, Qos, Relayed};
+use shoal_rmw::{Demand, Gid, Qos, Relayed};
 use std::ops::Range;
 use std::time::Duration;
 

@@ -14,10 +14,9 @@
 //! An [`Extension`] may follow the frame. Bridges that know no extensions ignore it, and send none.
 
 use serde::{Deserialize, Serialize};
-use shoal_bridge_core::endpoint::Gid;
 pub use shoal_bridge_core::member::Site;
 use shoal_bridge_core::time::Time;
-use shoal_rmw::Demand;
+use shoal_rmw::{Demand, Gid};
 use std::time::Duration;
 
 /// The version of this protocol in Zenoh keys and liveliness tokens. Bridges with different versions fall back to the
@@ -32,7 +31,7 @@ pub type Id = u64;
 
 /// The ID of an endpoint: the first half of its GID on the network, which is a hash.
 pub fn id(gid: &Gid) -> Id {
-    u128::from_le_bytes(*gid) as u64
+    u128::from_le_bytes(gid.0) as u64
 }
 
 /// The Zenoh key on which the bridges of a site receive frames.

@@ -1,10 +1,7 @@
 //! Reads a message in plain CDR (XCDR1), in either byte order. The bytes and the definition may both be damaged.
 
-use super::value::{Array, DecodeError, Elements, NumberFormat, NumberKind, Value};
-use crate::topic::model::{Container, Field, Model};
-
-/// The deepest nesting of messages. A damaged definition may contain itself.
-const MAX_DEPTH: usize = 64;
+use super::value::{Array, DecodeError, Elements, NumberFormat, Value};
+use shoal_message::{CdrCursor, Container, Element, Field, Scalar, TypeModel, MAX_NESTING, PLACEHOLDER};
 
 /// Writers pad a message to a multiple of 4 or 8 bytes. More bytes after the last field mean that the definition is wrong.
 const MAX_PADDING: usize = 7;
@@ -18,9 +15,6 @@ const BASE_MEMORY: usize = 32 << 20;
 
 /// The densest common type, an array of `Point32`, needs 25.
 const MEMORY_PER_BYTE: usize = 32;
-
-/// The field that ROS adds to a type without fields.
-const PLACEHOLDER: &str = "structure_needs_at_least_one_member";
 
 /// Why a message is not decoded.
 #[derive(Debug, PartialEq)]
@@ -39,10 +33,12 @@ impl From<String> for Fault {
 
 type Result<T> = std::result::Result<T, Fault>;
 
-pub(super) fn decode<'a>(model: &'a Model, message: &'a [u8]) -> std::result::Result<Value<'a>, DecodeError> {
+pub(super) fn decode<'a>(model: &'a TypeModel, message: &'a [u8]) -> std::result::Result<Value<'a>, DecodeError> {
     read(model, message).map_err(|fault| match fault {
-        Fault::Invalid(reason) => DecodeError::Malformed { type_name: model.name.clone(), reason },
-        Fault::TooLarge => DecodeError::TooLarge { type_name: model.name.clone(), megabytes: allowance(message) >> 20 },
+        Fault::Invalid(reason) => DecodeError::Malformed { type_name: model.name().to_owned(), reason },
+        Fault::TooLarge => {
+            DecodeError::TooLarge { type_name: model.name().to_owned(), megabytes: allowance(message) >> 20 }
+        }
     })
 }
 
@@ -51,41 +47,37 @@ fn allowance(message: &[u8]) -> usize {
     message.len().saturating_mul(MEMORY_PER_BYTE).saturating_add(BASE_MEMORY)
 }
 
-fn read<'a>(model: &'a Model, message: &'a [u8]) -> Result<Value<'a>> {
-    let [0, byte_order @ (0 | 1), _, _, body @ ..] = message else {
+fn read<'a>(model: &'a TypeModel, message: &'a [u8]) -> Result<Value<'a>> {
+    let Some(cursor) = CdrCursor::of_message(message) else {
         return Err(Fault::Invalid("it does not begin with the header of plain CDR".into()));
     };
-    let is_big_endian = *byte_order == 0;
-    let mut cursor =
-        CdrCursor { model, body, offset: 0, is_big_endian, slack: MAX_PADDING, memory: allowance(message) };
-    let value = cursor.message(&model.name, 0)?;
-    let extra = body.len() - cursor.offset;
-    if extra > cursor.slack {
+    let mut reader = ValueReader { model, cursor, slack: MAX_PADDING, memory: allowance(message) };
+    let value = reader.message(model.name(), 0)?;
+    let extra = reader.cursor.remaining();
+    if extra > reader.slack {
         return Err(format!("{extra} bytes follow its last field").into());
     }
     Ok(value)
 }
 
-struct CdrCursor<'a> {
-    model: &'a Model,
-    body: &'a [u8],
-    offset: usize,
-    is_big_endian: bool,
+struct ValueReader<'a> {
+    model: &'a TypeModel,
+    cursor: CdrCursor<'a>,
     /// How many bytes may follow the last field.
     slack: usize,
     /// How many more bytes the decoded message may take.
     memory: usize,
 }
 
-impl<'a> CdrCursor<'a> {
+impl<'a> ValueReader<'a> {
     fn message(&mut self, type_name: &str, depth: usize) -> Result<Value<'a>> {
-        if depth > MAX_DEPTH {
-            return Err(format!("its types are nested more than {MAX_DEPTH} deep").into());
+        if depth > MAX_NESTING {
+            return Err(format!("its types are nested more than {MAX_NESTING} deep").into());
         }
         let mut fields = Vec::with_capacity(self.model.fields(type_name).len());
         for field in self.model.fields(type_name) {
             // Some writers of bags leave out the one byte of a message without fields.
-            if field.name == PLACEHOLDER && depth == 0 && self.body.is_empty() {
+            if field.name == PLACEHOLDER && depth == 0 && self.cursor.remaining() == 0 {
                 break;
             }
             // The name and the indentation count, too, because the printed message repeats them for each element.
@@ -97,22 +89,24 @@ impl<'a> CdrCursor<'a> {
     }
 
     fn field(&mut self, field: &Field, depth: usize) -> Result<Value<'a>> {
-        let count = match field.container() {
+        if field.ty.element == Element::Scalar(Scalar::LongDouble) {
+            return Err(format!("the field {} is a long double, which is not supported", field.name).into());
+        }
+        let count = match field.ty.container {
             Container::Single => return self.element(field, depth),
             // Without such arrays every element takes at least a byte, which bounds the work for a message.
-            Container::Array if field.capacity == 0 => {
-                return Err(format!("the array {} has no elements", field.name).into())
-            }
-            Container::Array => field.capacity as usize,
-            Container::Sequence => self.length(field)?,
+            Container::Array(0) => return Err(format!("the array {} has no elements", field.name).into()),
+            container => self.cursor.count(container).ok_or_else(|| ends_inside(field))?,
         };
-        if let Some(format) = self.number_format(field.element()) {
-            if count == 0 && format.size == 8 {
+        if let Element::Scalar(scalar) = field.ty.element {
+            if count == 0 && scalar.width() == 8 {
                 self.slack += MAX_OVERESTIMATE;
             }
-            return Ok(Value::Array(Array(Elements::Numbers(format, self.take(count, format.size, field)?))));
+            let bytes = self.cursor.take(count, scalar.width()).ok_or_else(|| ends_inside(field))?;
+            let format = NumberFormat { scalar, order: self.cursor.order() };
+            return Ok(Value::Array(Array(Elements::Numbers(format, bytes))));
         }
-        if count > self.body.len() - self.offset {
+        if count > self.cursor.remaining() {
             return Err(ends_inside(field));
         }
         self.charge(count.saturating_mul(size_of::<Value<'_>>()))?;
@@ -128,57 +122,17 @@ impl<'a> CdrCursor<'a> {
         Ok(())
     }
 
-    /// The numbers are those of `type_description_interfaces/msg/FieldType`.
     fn element(&mut self, field: &Field, depth: usize) -> Result<Value<'a>> {
-        if let Some(format) = self.number_format(field.element()) {
-            return Ok(format.read(self.take(1, format.size, field)?));
-        }
-        match field.element() {
-            1 => self.message(&field.nested, depth + 1),
-            17 | 21 => {
-                let length = self.length(field)?;
-                let bytes = self.take(length, 1, field)?;
-                Ok(Value::Text(bytes.strip_suffix(&[0]).unwrap_or(bytes).into()))
-            }
-            18 | 22 => {
-                // ROS 2 writes each UTF-16 unit of a wstring as four bytes.
-                let (length, format) = (self.length(field)?, self.uint32());
+        let value = match &field.ty.element {
+            Element::Message(nested) => return self.message(nested, depth + 1),
+            Element::Scalar(scalar) => self.cursor.number(*scalar).map(Value::from),
+            Element::String { .. } => self.cursor.string().map(|text| Value::Text(text.into())),
+            Element::WString { .. } => {
                 self.slack += MAX_OVERESTIMATE;
-                let units = self.take(length, 4, field)?.chunks(4).map(|unit| format.bits(unit) as u16);
-                Ok(Value::Text(String::from_utf16_lossy(&units.collect::<Vec<_>>()).into_bytes().into()))
+                self.cursor.wide_string().map(Value::Text)
             }
-            other => Err(format!("the field {} has the unsupported type number {other}", field.name).into()),
-        }
-    }
-
-    fn number_format(&self, element: u32) -> Option<NumberFormat> {
-        let (kind, size) = match element {
-            2 | 4 | 6 | 8 => (NumberKind::Signed, 1 << (element / 2 - 1)),
-            3 | 5 | 7 | 9 => (NumberKind::Unsigned, 1 << (element / 2 - 1)),
-            10 => (NumberKind::Float, 4),
-            11 => (NumberKind::Float, 8),
-            13 | 16 => (NumberKind::Unsigned, 1),
-            15 => (NumberKind::Bool, 1),
-            _ => return None,
         };
-        Some(NumberFormat { kind, size, is_big_endian: self.is_big_endian })
-    }
-
-    fn uint32(&self) -> NumberFormat {
-        NumberFormat { kind: NumberKind::Unsigned, size: 4, is_big_endian: self.is_big_endian }
-    }
-
-    fn length(&mut self, field: &Field) -> Result<usize> {
-        Ok(self.uint32().bits(self.take(1, 4, field)?) as usize)
-    }
-
-    /// The bytes of `count` elements of `size` bytes each. An empty sequence has no padding before its elements.
-    fn take(&mut self, count: usize, size: usize, field: &Field) -> Result<&'a [u8]> {
-        let start = if count == 0 { self.offset } else { self.offset.next_multiple_of(size) };
-        let bytes = self.body.get(start..).and_then(|rest| rest.get(..count.checked_mul(size)?));
-        let bytes = bytes.ok_or_else(|| ends_inside(field))?;
-        self.offset = start + bytes.len();
-        Ok(bytes)
+        value.ok_or_else(|| ends_inside(field))
     }
 }
 
@@ -189,9 +143,10 @@ fn ends_inside(field: &Field) -> Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shoal_message::msg::parse_definition;
 
     fn decoded(definition: &str, message: &[u8]) -> std::result::Result<String, String> {
-        let model = Model::of_msg("a/msg/B", definition).expect("a type");
+        let model = parse_definition("a/msg/B", definition).expect("a type");
         let Value::Message(fields) = decode(&model, message).map_err(|error| error.to_string())? else {
             panic!("no message")
         };
@@ -237,7 +192,8 @@ mod tests {
             assert!(decoded(&definition, &array(100, 1)).is_ok());
             assert!(decoded(&definition, &array(300_000, 1)).is_err_and(|reason| reason.contains("more than 41 MB")));
         }
-        let points = Model::of_msg("a/msg/B", "P[] points\nMSG: a/P\nfloat32 x\nfloat32 y\nfloat32 z").expect("a type");
+        let points =
+            parse_definition("a/msg/B", "P[] points\nMSG: a/P\nfloat32 x\nfloat32 y\nfloat32 z").expect("a type");
         assert!(read(&points, &array(500_000, 12)).is_ok());
     }
 

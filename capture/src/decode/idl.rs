@@ -1,103 +1,149 @@
-//! Translates a definition in OMG IDL, as bags store it (`ros2idl`), into the language of `.msg` files.
+//! Reads a definition in OMG IDL, as bags store it (`ros2idl`).
 //!
-//! Only the subset that rosidl writes is understood. Bounds, constants and annotations are dropped, because decoding
-//! does not need them.
+//! Only the subset that rosidl writes is understood. Constants and all annotations but `@key` are skipped.
 
 use regex::Regex;
+use shoal_message::msg::full_type_name;
+use shoal_message::{Container, Element, Field, FieldType, Scalar, TypeModel};
 use std::collections::HashMap;
 
 /// Matches what is skipped (comments, separator lines, preprocessor lines, literals), or captures one token.
 const TOKEN: &str = r#"(?m)//.*|/\*(?s:.)*?\*/|^(?:===|IDL:|\s*#).*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])'|([\w:]+|\S)"#;
 
-/// The `.msg` text of all structs, each after a line `MSG: NAME`. `None`: the IDL is not understood.
-pub(super) fn to_msg(idl: &str) -> Option<String> {
+/// The type `type_name`. `None`: the IDL is not understood, or lacks a type.
+pub(crate) fn parse(type_name: &str, idl: &str) -> Option<TypeModel> {
+    let mut structs = parse_structs(idl)?;
+    let main = structs.remove(&full_type_name(type_name))?;
+    structs.insert(type_name.to_owned(), main);
+    TypeModel::collect(type_name, |name| structs.remove(name))
+}
+
+/// The fields of all structs, by the full names of their types. `None`: the IDL is not understood.
+pub(crate) fn parse_structs(idl: &str) -> Option<HashMap<String, Vec<Field>>> {
     let pattern = Regex::new(TOKEN).ok()?;
     let mut tokens: Vec<&str> = pattern.captures_iter(idl).filter_map(|found| Some(found.get(1)?.as_str())).collect();
     tokens.reverse();
-    let mut parser = IdlParser { tokens, modules: Vec::new(), aliases: HashMap::new(), msg: String::new() };
+    let mut parser = IdlParser { tokens, ..IdlParser::default() };
     while !parser.tokens.is_empty() {
         parser.definition()?;
     }
-    Some(parser.msg).filter(|msg| !msg.is_empty())
+    Some(parser.structs)
 }
 
+#[derive(Default)]
 struct IdlParser<'a> {
     /// The remaining tokens, the next one last.
     tokens: Vec<&'a str>,
     /// The names of the modules that are open.
     modules: Vec<&'a str>,
-    /// The `.msg` type for each `typedef`.
-    aliases: HashMap<&'a str, String>,
-    msg: String,
+    /// The type that each `typedef` stands for.
+    aliases: HashMap<String, FieldType>,
+    structs: HashMap<String, Vec<Field>>,
 }
 
-impl<'a> IdlParser<'a> {
+impl IdlParser<'_> {
     fn definition(&mut self) -> Option<()> {
-        self.skip_annotations()?;
+        self.annotations()?;
         match self.tokens.pop()? {
             "module" => {
                 self.modules.push(self.tokens.pop()?);
-                self.accept("{").then_some(())
+                self.expect("{")
             }
             "}" => self.modules.pop().map(drop),
             ";" => Some(()),
             "const" => self.skip_past(";"),
-            "typedef" => self.member().map(|(name, ty)| drop(self.aliases.insert(name, ty))),
+            "typedef" => {
+                let alias = self.member()?;
+                self.aliases.insert(alias.name, alias.ty);
+                Some(())
+            }
             "struct" => self.structure(),
             _ => None,
         }
     }
 
     fn structure(&mut self) -> Option<()> {
-        self.msg += &format!("MSG: {}/{}\n", self.modules.join("/"), self.tokens.pop()?);
-        self.accept("{").then_some(())?;
+        let name = full_type_name(&format!("{}/{}", self.modules.join("/"), self.tokens.pop()?));
+        self.expect("{")?;
+        let mut fields = Vec::new();
         while !self.accept("}") {
-            self.skip_annotations()?;
-            let (name, ty) = self.member()?;
-            self.msg += &format!("{ty} {name}\n");
+            fields.push(self.member()?);
         }
+        self.structs.insert(name, fields);
         Some(())
     }
 
-    /// Reads `TYPE name;` or `TYPE name[3];`, and returns the name and the `.msg` type.
-    fn member(&mut self) -> Option<(&'a str, String)> {
-        let is_sequence = self.accept("sequence") && self.accept("<");
-        let mut ty = self.element()?;
-        if is_sequence {
-            self.skip_past(">")?;
-            ty += "[]";
-        }
-        let name = self.tokens.pop()?;
+    /// Reads `TYPE name;` or `TYPE name[3];`, with the annotations before it.
+    fn member(&mut self) -> Option<Field> {
+        let is_key = self.annotations()?;
+        let mut ty = self.field_type()?;
+        let name = self.tokens.pop()?.to_owned();
         if self.accept("[") {
-            ty += &format!("[{}]", self.tokens.pop()?);
-            self.skip_past("]")?;
+            ty = contained(ty, Container::Array(self.tokens.pop()?.parse().ok()?))?;
+            self.expect("]")?;
         }
-        self.accept(";").then_some((name, ty))
+        self.expect(";")?;
+        Some(Field { name, ty, is_key })
     }
 
-    fn element(&mut self) -> Option<String> {
-        let sign = if self.accept("unsigned") { "u" } else { "" };
-        Some(match self.tokens.pop()? {
-            "short" => format!("{sign}int16"),
-            "long" if self.accept("long") => format!("{sign}int64"),
-            "long" => format!("{sign}int32"),
-            "float" => "float32".into(),
-            "double" => "float64".into(),
-            "boolean" => "bool".into(),
-            "octet" => "byte".into(),
-            string @ ("string" | "wstring") if self.accept("<") => self.skip_past(">").map(|()| string.into())?,
-            name => self.aliases.get(name).cloned().unwrap_or_else(|| name.replace("::", "/")),
-        })
+    fn field_type(&mut self) -> Option<FieldType> {
+        if !self.accept("sequence") {
+            return self.element();
+        }
+        self.expect("<")?;
+        let element = self.element()?;
+        let bound = if self.accept(",") { self.bound()? } else { self.expect(">").map(|()| None)? };
+        contained(element, Container::Sequence { bound })
     }
 
-    fn skip_annotations(&mut self) -> Option<()> {
+    fn element(&mut self) -> Option<FieldType> {
+        let is_unsigned = self.accept("unsigned");
+        let integer = |signed, unsigned| Element::Scalar(if is_unsigned { unsigned } else { signed });
+        let element = match self.tokens.pop()? {
+            "short" => integer(Scalar::Int16, Scalar::Uint16),
+            "long" if self.accept("long") => integer(Scalar::Int64, Scalar::Uint64),
+            "long" if self.accept("double") => Element::Scalar(Scalar::LongDouble),
+            "long" => integer(Scalar::Int32, Scalar::Uint32),
+            "string" => Element::String { bound: self.string_bound()? },
+            "wstring" => Element::WString { bound: self.string_bound()? },
+            name if self.aliases.contains_key(name) => return self.aliases.get(name).cloned(),
+            name => match Scalar::ALL.into_iter().find(|scalar| scalar.idl_name() == name) {
+                Some(scalar) => Element::Scalar(scalar),
+                None if name.contains("::") => Element::Message(full_type_name(name)),
+                None => Element::Message(full_type_name(&format!("{}/{name}", self.modules.join("/")))),
+            },
+        };
+        Some(FieldType { element, container: Container::Single })
+    }
+
+    fn string_bound(&mut self) -> Option<Option<usize>> {
+        if self.accept("<") {
+            self.bound()
+        } else {
+            Some(None)
+        }
+    }
+
+    /// Reads a bound and the `>` after it. Decoding needs no bounds, so one that is not a number counts as none.
+    fn bound(&mut self) -> Option<Option<usize>> {
+        let bound = self.tokens.last()?.parse().ok();
+        self.skip_past(">").map(|()| bound)
+    }
+
+    /// Reads annotations, and returns whether one of them is `@key`.
+    fn annotations(&mut self) -> Option<bool> {
+        let mut is_key = false;
         while self.accept("@") {
-            self.tokens.pop()?;
+            is_key |= self.tokens.pop()? == "key";
             if self.accept("(") {
                 self.skip_past(")")?;
             }
         }
-        Some(())
+        Some(is_key)
+    }
+
+    fn expect(&mut self, token: &str) -> Option<()> {
+        self.accept(token).then_some(())
     }
 
     /// Consumes the next token if it is `token`.
@@ -113,11 +159,16 @@ impl<'a> IdlParser<'a> {
     }
 }
 
+/// Puts a type into a container. `None` if it is in one already: ROS has no arrays of arrays.
+fn contained(ty: FieldType, container: Container) -> Option<FieldType> {
+    (ty.container == Container::Single).then_some(FieldType { container, ..ty })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::topic::model::Model;
     use crate::topic::types;
+    use shoal_message::msg::parse_definition;
 
     #[test]
     fn typedefs_sequences_and_annotations_are_understood() {
@@ -131,29 +182,27 @@ module a { module msg {
   @verbatim (language="comment", text="one \" (two)" "\n")
   struct B { /* a
     comment */ @default (value=1.5) double__9 k; sequence<string<3>, 2> names; unsigned long long n; a::msg::C c[2]; };
+  struct C { @key long id; };
 }; };"#;
-        assert_eq!(
-            to_msg(idl).as_deref(),
-            Some("MSG: a/msg/B\nfloat64[9] k\nstring[] names\nuint64 n\na/msg/C[2] c\n")
-        );
-        assert_eq!(["", "module a { struct B { long", "enum E { A };"].map(to_msg), [None, None, None]);
+        let msg = "float64[9] k\nstring<=3[<=2] names\nuint64 n\nC[2] c\nMSG: a/C\nint32 id";
+        let model = parse("a/msg/B", idl).expect("a type");
+        assert_eq!(Some(model.hash()), parse_definition("a/msg/B", msg).map(|model| model.hash()));
+        assert!(model.fields("a/msg/C")[0].is_key);
+        for wrong in ["", "module a { struct B { long", "enum E { A };"] {
+            assert_eq!(parse("a/msg/B", wrong), None, "{wrong}");
+        }
     }
 
     /// In a shell with ROS: the files that rosbag2 copies into a bag.
     #[test]
-    fn installed_idl_files_give_the_fields_of_their_types() {
+    fn installed_idl_files_give_the_hashes_of_their_types() {
         for prefix in types::prefixes() {
             for (name, needed) in [("Arrays", &["BasicTypes", "Constants", "Defaults"][..]), ("Strings", &[])] {
                 let read =
                     |name: &&str| std::fs::read_to_string(prefix.join(format!("share/test_msgs/msg/{name}.idl")));
                 let Ok(idl) = [name].iter().chain(needed).map(read).collect::<Result<String, _>>() else { continue };
                 let name = format!("test_msgs/msg/{name}");
-                let fields = |model: Option<Model>| -> Vec<_> {
-                    let model = model.expect("a type");
-                    model.fields(&name).iter().map(|field| (field.name.clone(), field.container())).collect()
-                };
-                let translated = Model::of_msg(&name, &to_msg(&idl).expect("IDL"));
-                assert_eq!(fields(translated), fields(Model::installed(&types::prefixes(), &name)));
+                assert_eq!(parse(&name, &idl).map(|model| model.hash()), types::installed(&name));
             }
         }
     }

@@ -3,18 +3,15 @@
 //! - `value`: a decoded message
 //! - `cdr`: reads the bytes of a message
 //! - `idl`: reads the definitions that bags store in OMG IDL
-//! - `path`: names one field of a message, such as `poses[0].position`
 
 mod cdr;
 mod idl;
-pub(crate) mod path;
 pub(crate) mod value;
 
-use crate::topic::model::Model;
 use crate::topic::types;
 use mcap::Channel;
-use path::{FieldPath, PathStep};
-use shoal_rmw::type_hash_text;
+use shoal_message::msg::parse_definition;
+use shoal_message::{FieldPath, Segment, TypeHash, TypeModel};
 use std::collections::HashMap;
 use std::sync::Arc;
 use value::{DecodeError, Value};
@@ -22,7 +19,7 @@ use value::{DecodeError, Value};
 /// Decodes the messages of one type.
 #[derive(Clone, Debug)]
 pub struct Decoder {
-    model: Model,
+    model: TypeModel,
 }
 
 /// Keeps the decoder of each topic of a bag, for as long as the topic keeps its channel.
@@ -48,11 +45,11 @@ impl Decoder {
     ///
     /// # Errors
     /// The type is not installed, or the installed definition has another hash.
-    pub fn installed(type_name: &str, hash: &(u8, [u8; 32])) -> Result<Decoder, DecodeError> {
+    pub fn installed(type_name: &str, hash: &TypeHash) -> Result<Decoder, DecodeError> {
         let not_installed = || DecodeError::NotInstalled(type_name.to_owned());
-        let model = Model::installed(&types::prefixes(), type_name).ok_or_else(not_installed)?;
-        if hash.0 != 0 && *hash != model.hash() {
-            let (used, installed) = (type_hash_text(hash), type_hash_text(&model.hash()));
+        let model = types::model(&types::prefixes(), type_name).ok_or_else(not_installed)?;
+        if hash.is_known() && *hash != model.hash() {
+            let (used, installed) = (hash.to_string(), model.hash().to_string());
             return Err(DecodeError::OtherDefinition { type_name: type_name.to_owned(), used, installed });
         }
         Ok(Decoder { model })
@@ -67,8 +64,8 @@ impl Decoder {
         let model = match schema.encoding.as_str() {
             // An empty text is either a type without fields, or a recorder's way to store no definition.
             "ros2msg" if text.is_empty() && !schema.name.ends_with("/Empty") => None,
-            "ros2msg" => Model::of_msg(&schema.name, &text),
-            "ros2idl" => idl::to_msg(&text).and_then(|text| Model::of_msg(&schema.name, &text)),
+            "ros2msg" => parse_definition(&schema.name, &text),
+            "ros2idl" => idl::parse(&schema.name, &text),
             _ => None,
         };
         let hash = channel.metadata.get("topic_type_hash").and_then(|text| types::recorded(text));
@@ -88,19 +85,22 @@ impl Decoder {
     /// # Errors
     /// A field does not exist. The error lists the fields that do.
     pub fn check(&self, path: &FieldPath) -> Result<(), DecodeError> {
-        let mut owner = &self.model.name;
-        for step in &path.0 {
-            let PathStep::Field(name) = step else { continue };
+        let mut owner = self.model.name();
+        for Segment { name, .. } in path.segments() {
             let fields = self.model.fields(owner);
-            let Some(field) = fields.iter().find(|field| field.name == *name) else {
+            let Some(field) = fields.iter().find(|field| field.name == name) else {
                 let known = fields.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ");
                 let hint = match known.is_empty() {
                     true => format!("the field before '{name}' is not a message"),
                     false => format!("{owner} has {known}"),
                 };
-                return Err(DecodeError::NoField { type_name: self.model.name.clone(), path: path.to_string(), hint });
+                return Err(DecodeError::NoField {
+                    type_name: self.model.name().to_owned(),
+                    path: path.to_string(),
+                    hint,
+                });
             };
-            owner = &field.nested;
+            owner = field.ty.nested().unwrap_or_default();
         }
         Ok(())
     }

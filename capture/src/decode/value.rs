@@ -1,5 +1,6 @@
 //! A decoded message, and the reasons why a message cannot be decoded.
 
+use shoal_message::{ByteOrder, FieldPath, Number, PathStep, Scalar};
 use std::borrow::Cow;
 
 /// A message, or one of its fields. It borrows from the serialized message and from the decoder.
@@ -19,6 +20,30 @@ pub enum Value<'a> {
     Message(Vec<(&'a str, Value<'a>)>),
 }
 
+impl<'a> Value<'a> {
+    /// The field at `path`. `None`: an array is too short, or the path does not fit the type.
+    pub fn select(&self, path: &FieldPath) -> Option<Cow<'_, Value<'a>>> {
+        path.0.iter().try_fold(Cow::Borrowed(self), |value, step| match (value, step) {
+            (Cow::Borrowed(Value::Message(fields)), PathStep::Field(wanted)) => {
+                fields.iter().find(|(name, _)| name == wanted).map(|(_, field)| Cow::Borrowed(field))
+            }
+            (Cow::Borrowed(Value::Array(array)), PathStep::Index(index)) => array.get(*index),
+            _ => None,
+        })
+    }
+}
+
+impl From<Number> for Value<'_> {
+    fn from(number: Number) -> Self {
+        match number {
+            Number::Bool(value) => Value::Bool(value),
+            Number::Integer(value) => Value::Integer(value),
+            Number::Float32(value) => Value::Float(value.into()),
+            Number::Float64(value) => Value::Float(value),
+        }
+    }
+}
+
 /// The elements of an array or sequence.
 #[derive(Clone, Debug)]
 pub struct Array<'a>(pub(super) Elements<'a>);
@@ -34,7 +59,7 @@ impl<'a> Array<'a> {
     /// The number of elements.
     pub fn len(&self) -> usize {
         match &self.0 {
-            Elements::Numbers(format, bytes) => bytes.len() / format.size,
+            Elements::Numbers(format, bytes) => bytes.len() / format.scalar.width(),
             Elements::Decoded(values) => values.len(),
         }
     }
@@ -51,13 +76,15 @@ impl<'a> Array<'a> {
 
     /// Whether the elements are floats.
     pub fn has_floats(&self) -> bool {
-        matches!(self.0, Elements::Numbers(NumberFormat { kind: NumberKind::Float, .. }, _))
+        matches!(self.0, Elements::Numbers(NumberFormat { scalar: Scalar::Float32 | Scalar::Float64, .. }, _))
     }
 
     /// The element at `index`.
     pub fn get(&self, index: usize) -> Option<Cow<'_, Value<'a>>> {
         match &self.0 {
-            Elements::Numbers(format, bytes) => Some(Cow::Owned(format.read(bytes.chunks(format.size).nth(index)?))),
+            Elements::Numbers(NumberFormat { scalar, order }, bytes) => {
+                Some(Cow::Owned(order.number(*scalar, bytes.chunks(scalar.width()).nth(index)?)?.into()))
+            }
             Elements::Decoded(values) => values.get(index).map(Cow::Borrowed),
         }
     }
@@ -76,40 +103,8 @@ impl<'a> Array<'a> {
 /// How a number or `bool` is serialized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NumberFormat {
-    pub(super) kind: NumberKind,
-    /// 1, 2, 4 or 8 bytes.
-    pub(super) size: usize,
-    pub(super) is_big_endian: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NumberKind {
-    Bool,
-    Signed,
-    Unsigned,
-    Float,
-}
-
-impl NumberFormat {
-    /// The bytes of one number as an unsigned integer.
-    pub(super) fn bits(self, bytes: &[u8]) -> u64 {
-        let append = |bits: u64, byte: &u8| bits << 8 | u64::from(*byte);
-        match self.is_big_endian {
-            true => bytes.iter().fold(0, append),
-            false => bytes.iter().rev().fold(0, append),
-        }
-    }
-
-    pub(super) fn read<'a>(self, bytes: &[u8]) -> Value<'a> {
-        let (bits, unused) = (self.bits(bytes), 64 - 8 * self.size);
-        match self.kind {
-            NumberKind::Bool => Value::Bool(bits != 0),
-            NumberKind::Unsigned => Value::Integer(bits.into()),
-            NumberKind::Signed => Value::Integer(((bits << unused) as i64 >> unused).into()),
-            NumberKind::Float if self.size == 4 => Value::Float(f32::from_bits(bits as u32).into()),
-            NumberKind::Float => Value::Float(f64::from_bits(bits)),
-        }
-    }
+    pub(super) scalar: Scalar,
+    pub(super) order: ByteOrder,
 }
 
 /// Why messages cannot be decoded.

@@ -10,10 +10,11 @@ use crate::read::merge::Merge;
 use crate::read::message::Trouble;
 use crate::read::repeats::{Fingerprint, Repeats};
 use crate::read::topics::Topics;
-use crate::topic::name::{full_topic, full_type};
+use crate::topic::name::full_topic;
 use crate::topic::offer;
 use crate::topic::selection::Selection;
 use mcap::{Channel, Message};
+use shoal_message::msg::full_type_name;
 use shoal_rmw::Outcome;
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -198,7 +199,7 @@ impl FileSequence {
 /// The channel with the full names of its topic and type.
 fn named(channel: &Channel<'static>) -> Arc<Channel<'static>> {
     let schema =
-        channel.schema.as_deref().map(|schema| mcap::Schema { name: full_type(&schema.name), ..schema.clone() });
+        channel.schema.as_deref().map(|schema| mcap::Schema { name: full_type_name(&schema.name), ..schema.clone() });
     Arc::new(Channel { topic: full_topic(&channel.topic), schema: schema.map(Arc::new), ..channel.clone() })
 }
 

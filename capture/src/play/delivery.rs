@@ -2,7 +2,7 @@
 
 use super::publishers::Offer;
 use super::report::Undelivered;
-use shoal_rmw::{graph, Context, History, Result};
+use shoal_rmw::{graph, Context, Gid, History, Result};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const GRACE: Duration = Duration::from_millis(250);
 
 /// How many messages each subscription had lost before the playback, by its GID.
-pub(super) struct Delivery(HashMap<[u8; 16], u64>);
+pub(super) struct Delivery(HashMap<Gid, u64>);
 
 impl Delivery {
     pub(super) fn begin(context: &Context) -> Result<Delivery> {

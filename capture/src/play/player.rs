@@ -13,8 +13,8 @@ use super::report::{PlayEnd, PlayEvent, PlayProgress, PlayReport};
 use super::services::{self, PlayerHandle};
 use crate::read::topics::Topic;
 use crate::services::server::Server;
-use crate::topic::types::{self, Hash};
-use shoal_rmw::{Context, ContextOptions, Discovery, LockStep, Node};
+use crate::topic::types;
+use shoal_rmw::{Context, ContextOptions, Discovery, LockStep, Node, TypeHash};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -35,7 +35,7 @@ pub struct Player {
     /// The publishers, by topic index. `None`: the topic is not played.
     offers: Vec<Option<Offer>>,
     /// A cache of the type hashes that are installed on this machine.
-    installed: HashMap<String, Option<Hash>>,
+    installed: HashMap<String, Option<TypeHash>>,
     clock: Option<Clock>,
     /// `None`: the playback follows the wall clock, or has ended.
     stepper: Option<Stepper>,

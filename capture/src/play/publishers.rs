@@ -3,8 +3,7 @@
 use crate::read::topics::Topic;
 use crate::topic::name::is_valid;
 use crate::topic::serialized::Serialized;
-use crate::topic::types::Hash;
-use shoal_rmw::{Error, Node, Outcome, Publisher, Qos, Result, TypeInfo};
+use shoal_rmw::{Error, Node, Outcome, Publisher, Qos, Result, TypeHash, TypeInfo};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -26,7 +25,7 @@ pub(super) struct Offer {
 }
 
 impl Offer {
-    pub(super) fn new(node: &Arc<Node>, name: String, type_name: &str, hash: Hash, qos: Qos) -> Result<Offer> {
+    pub(super) fn new(node: &Arc<Node>, name: String, type_name: &str, hash: TypeHash, qos: Qos) -> Result<Offer> {
         let ty = TypeInfo { name: type_name.to_owned(), hash, fixed_size: None, loanable_size: None };
         let publisher = Publisher::new(node, &name, ty, qos)?;
         Ok(Offer { name, publisher: Some(publisher), bytes: 0, unsent: 0, reason: String::new(), moves_clock: false })
@@ -43,7 +42,7 @@ impl Offer {
         node: &Arc<Node>,
         topic: &Topic,
         name: &str,
-        installed: Option<Hash>,
+        installed: Option<TypeHash>,
     ) -> Result<(Offer, Option<String>)> {
         let type_name = &topic.type_name;
         let note = match (topic.hash, installed) {

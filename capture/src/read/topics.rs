@@ -1,14 +1,14 @@
 //! The topics of the bags that are read, and which channel of a file belongs to which.
 
 use crate::file::index::{Index, Schema};
-use crate::topic::model::Model;
-use crate::topic::name::{full_topic, full_type};
+use crate::topic::name::full_topic;
 use crate::topic::offer;
 use crate::topic::overrides::Overrides;
 use crate::topic::selection::{Seen, Selection};
-use crate::topic::types::{self, Hash};
+use crate::topic::types;
 use mcap::records::{Channel, Record};
-use shoal_rmw::{Durability, Qos};
+use shoal_message::msg::{full_type_name, parse_definition};
+use shoal_rmw::{Durability, Qos, TypeHash};
 use std::collections::{BTreeMap, HashMap};
 
 /// A topic of the bags that are read. For CDR messages, the name and the type are in their full ROS form.
@@ -17,7 +17,7 @@ pub(crate) struct Topic {
     pub(crate) name: String,
     pub(crate) type_name: String,
     /// The type hash. `None`: the bag has neither the hash nor a type definition from which to compute it.
-    pub(crate) hash: Option<Hash>,
+    pub(crate) hash: Option<TypeHash>,
     /// The QoS profiles of the recorded publishers.
     pub(crate) profiles: Vec<Qos>,
     /// The QoS profile that the user wants in their place.
@@ -54,7 +54,7 @@ pub(crate) struct Topics {
     /// The selected topics. A topic with several types has an entry for each type.
     pub(crate) list: Vec<Topic>,
     /// The index of each topic in `list`, by name, type, hash and encoding.
-    places: HashMap<(String, String, Option<Hash>, String), usize>,
+    places: HashMap<(String, String, Option<TypeHash>, String), usize>,
     latched: Vec<bool>,
     /// All topics of the bags, selected or not.
     pub(crate) seen: Seen,
@@ -79,10 +79,10 @@ impl Topics {
 
     /// The index in `list` of a channel's topic. `None`: the topic is not selected. `defined` is the type hash computed
     /// from the schema.
-    fn number(&mut self, channel: &Channel, schema: Option<&Schema>, defined: Option<Hash>) -> Option<usize> {
+    fn number(&mut self, channel: &Channel, schema: Option<&Schema>, defined: Option<TypeHash>) -> Option<usize> {
         let (name, encoding) = (full_topic(&channel.topic), channel.message_encoding.clone());
         let type_name = schema.map_or("", |(header, _)| &header.name);
-        let type_name = if encoding == "cdr" { full_type(type_name) } else { type_name.to_owned() };
+        let type_name = if encoding == "cdr" { full_type_name(type_name) } else { type_name.to_owned() };
         let is_new = self.seen.insert((name.clone(), type_name.clone()));
         if !self.wanted.has(&name, &type_name) {
             return None;
@@ -134,7 +134,7 @@ fn unreadable(encoding: &str, type_name: &str) -> Option<String> {
 pub(super) struct Known {
     index: Index,
     /// The type hash computed from each schema, by schema ID.
-    hashes: BTreeMap<u16, Option<Hash>>,
+    hashes: BTreeMap<u16, Option<TypeHash>>,
     numbers: BTreeMap<u16, Option<usize>>,
 }
 
@@ -186,11 +186,11 @@ impl Channels<'_> {
 }
 
 /// Computes the type hash from a schema's type definition.
-fn hash_of((header, text): &Schema) -> Option<Hash> {
-    let name = full_type(&header.name);
+fn hash_of((header, text): &Schema) -> Option<TypeHash> {
+    let name = full_type_name(&header.name);
     // rosbag2 stores an empty definition when it cannot find a type's definition.
     if header.encoding != "ros2msg" || text.is_empty() && types::installed(&name).is_some() {
         return None;
     }
-    Model::of_msg(&name, std::str::from_utf8(text).ok()?).map(|model| model.hash())
+    parse_definition(&name, std::str::from_utf8(text).ok()?).map(|model| model.hash())
 }

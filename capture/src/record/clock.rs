@@ -7,7 +7,7 @@
 //! each episode needs files of its own.
 
 use crate::topic::types;
-use shoal_rmw::{Node, Qos, Reliability, Result, Start, Subscription, SubscriptionOptions};
+use shoal_rmw::{Gid, Node, Qos, Reliability, Result, Start, Subscription, SubscriptionOptions};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
@@ -35,7 +35,7 @@ pub(super) struct LogTime {
 struct Tick {
     /// The wall-clock time of its receipt.
     received: u64,
-    publisher: [u8; 16],
+    publisher: Gid,
     time: LogTime,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct LogClock {
     /// Several publishers of `/clock` disagree, and the ticks of those that are behind were ignored.
     pub(super) has_rivals: bool,
     ticks: VecDeque<Tick>,
-    publishers: VecDeque<[u8; 16]>,
+    publishers: VecDeque<Gid>,
     /// The episode that is being written.
     episode: u64,
     newest_episode: u64,
@@ -114,7 +114,7 @@ impl LogClock {
         }
     }
 
-    fn add_tick(&mut self, received: u64, publisher: [u8; 16], nanos: u64) {
+    fn add_tick(&mut self, received: u64, publisher: Gid, nanos: u64) {
         let is_known = self.publishers.contains(&publisher);
         if !is_known {
             self.publishers.truncate(MAX_PUBLISHERS);

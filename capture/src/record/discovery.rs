@@ -5,10 +5,11 @@ use crate::error::Result;
 use crate::topic::definition::Definitions;
 use crate::topic::overrides::{self, Override, Overrides};
 use crate::topic::selection::{Seen, Selection};
-use crate::topic::types::{self, Hash};
+use crate::topic::types;
 use crate::topic::{profile, Topic};
 use shoal_rmw::{
-    graph, journaled_topics, FirstMessages, FoundPublisher, Kind, Node, Qos, Reliability, Start, TapOptions, TypeInfo,
+    graph, journaled_topics, FirstMessages, FoundPublisher, Kind, Node, Qos, Reliability, Start, TapOptions, TypeHash,
+    TypeInfo,
 };
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
@@ -24,7 +25,7 @@ const SCAN_PAUSE_FACTOR: u32 = 10;
 pub(super) struct Key {
     pub(super) name: String,
     pub(super) type_name: String,
-    hash: Hash,
+    hash: TypeHash,
 }
 
 impl Key {

@@ -4,13 +4,12 @@
 //! publishers that have left, because those may still describe the robot, as `/robot_description` does.
 
 use crate::file::chunk::{Chunk, Stamp};
+use shoal_rmw::Gid;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// The most departed publishers whose messages are kept, per topic.
 const MAX_DEPARTED: usize = 16;
-
-pub(super) type Gid = [u8; 16];
 
 /// A message of a TRANSIENT_LOCAL publisher.
 #[derive(Clone)]

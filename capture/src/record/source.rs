@@ -2,12 +2,12 @@
 
 use super::clock::{wall_time, LogClock};
 use super::discovery::Key;
-use super::latched::{EarlierLatched, Gid, Latched, LatchedHistory};
+use super::latched::{EarlierLatched, Latched, LatchedHistory};
 use super::options::MAX_DEPTH;
 use super::output::Output;
 use super::snapshot::SegmentStart;
 use crate::file::chunk::{Chunk, Stamp};
-use shoal_rmw::{graph, Error, Kind, LagBounds, Origin, Result, Tap};
+use shoal_rmw::{graph, Error, Gid, Kind, LagBounds, Origin, Result, Tap};
 
 /// How many messages a publisher keeps for the recorder until their size is known, and at least.
 const FIRST_DEPTH: u32 = 1024;

@@ -1,8 +1,9 @@
 //! The service types of the package `rosbag2_interfaces`. A client matches only a server with the same type hash. So
 //! shoal uses the installed version of each type, or Jazzy's version if the package is not installed.
 
-use crate::topic::model::Model;
 use crate::topic::types;
+use shoal_message::msg::parse_definition;
+use shoal_message::TypeModel;
 
 /// The name, request fields and response fields of Jazzy's service types. The unlisted types have no fields.
 const JAZZY: [(&str, &str, &str); 7] = [
@@ -16,25 +17,16 @@ const JAZZY: [(&str, &str, &str); 7] = [
 ];
 
 /// The type with this short name, such as `Pause`.
-pub(super) fn model(short: &str) -> Option<Model> {
+pub(super) fn model(short: &str) -> Option<TypeModel> {
     let name = format!("rosbag2_interfaces/srv/{short}");
     let (_, request, response) = JAZZY.into_iter().find(|(known, ..)| *known == short).unwrap_or_default();
-    Model::installed(&types::prefixes(), &name).or_else(|| service(&name, request, response))
+    types::model(&types::prefixes(), &name).or_else(|| service(&name, request, response))
 }
 
-/// Builds the type description of a service the way the ROS interface generator does, so that the hashes match.
-fn service(name: &str, request: &str, response: &str) -> Option<Model> {
-    let text = format!(
-        "{name}_Request request_message\n{name}_Response response_message\n{name}_Event event_message\n\
-         MSG: {name}_Request\n{request}\n\
-         MSG: {name}_Response\n{response}\n\
-         MSG: {name}_Event\n\
-         service_msgs/ServiceEventInfo info\n{name}_Request[<=1] request\n{name}_Response[<=1] response\n\
-         MSG: service_msgs/ServiceEventInfo\n\
-         uint8 event_type\nbuiltin_interfaces/Time stamp\nchar[16] client_gid\nint64 sequence_number\n\
-         MSG: builtin_interfaces/Time\nint32 sec\nuint32 nanosec"
-    );
-    Model::of_msg(name, &text)
+fn service(name: &str, request: &str, response: &str) -> Option<TypeModel> {
+    let time = "MSG: builtin_interfaces/Time\nint32 sec\nuint32 nanosec";
+    let message = |part, fields| parse_definition(&format!("{name}_{part}"), &format!("{fields}\n{time}"));
+    Some(TypeModel::service(name, message("Request", request)?, message("Response", response)?))
 }
 
 #[cfg(test)]

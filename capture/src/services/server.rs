@@ -71,9 +71,9 @@ impl<C> Offered<C> {
         let unknown =
             || Error::Other(format!("the installed type rosbag2_interfaces/srv/{short} is too new for shoal"));
         let model = interfaces::model(&short).ok_or_else(unknown)?;
-        let layout = |part| Layout::of(&model, &format!("{}_{part}", model.name)).ok_or_else(unknown);
+        let layout = |part| Layout::of(&model, &format!("{}_{part}", model.name())).ok_or_else(unknown);
         let (request, response) = (layout("Request")?, layout("Response")?);
-        let ty = TypeInfo { name: model.name.clone(), hash: model.hash(), fixed_size: None, loanable_size: None };
+        let ty = TypeInfo { name: model.name().to_owned(), hash: model.hash(), fixed_size: None, loanable_size: None };
         let service = Service::new(node, &format!("/{owner}/{}", call.name), ty, Qos::default())?;
         Ok(Offered { call, service, request, response })
     }

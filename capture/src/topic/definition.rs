@@ -3,19 +3,13 @@
 //! Readers without ROS need this text to decode a bag. The type's own `.msg` file comes first. Each type that it uses
 //! follows, after a line of 80 `=` and a line `MSG: package/Type`. A type without a `.msg` file is written in IDL.
 
-use super::model::Model;
 use super::name::is_word;
-use super::types::Hash;
 use super::{idl, types};
+use shoal_message::msg::{parse_definition, parse_fields};
+use shoal_message::TypeHash;
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-
-/// Types that a `.msg` file uses without a definition.
-const BUILT_IN: [&str; 16] = [
-    "bool", "byte", "char", "float32", "float64", "int8", "uint8", "int16", "uint16", "int32", "uint32", "int64",
-    "uint64", "string", "wstring", "",
-];
 
 /// Finds type definitions, and caches them.
 pub(crate) struct Definitions {
@@ -39,7 +33,7 @@ impl Definitions {
         if let Some(known) = self.known.get(type_name) {
             return known.clone();
         }
-        let in_idl = || idl::text(&Model::installed(&self.prefixes, type_name)?);
+        let in_idl = || idl::text(&types::model(&self.prefixes, type_name)?);
         let found = self.collect(type_name).or_else(in_idl).map(Arc::from);
         self.known.insert(type_name.to_owned(), found.clone());
         found
@@ -47,16 +41,16 @@ impl Definitions {
 
     /// Works like [`of`](Self::of), but gives only the version of the type that has this hash. An overlay may hide that
     /// version, so the prefixes are left out one by one. A hash of version 0 stands for any version.
-    pub(crate) fn with_hash(&mut self, type_name: &str, hash: &Hash) -> Option<Arc<str>> {
+    pub(crate) fn with_hash(&mut self, type_name: &str, hash: &TypeHash) -> Option<Arc<str>> {
         let first = self.of(type_name)?;
-        let fits = |text: &str| Model::of_msg(type_name, text).is_some_and(|model| model.hash() == *hash);
-        if hash.0 == 0 || fits(&first) {
+        let fits = |text: &str| parse_definition(type_name, text).is_some_and(|model| model.hash() == *hash);
+        if !hash.is_known() || fits(&first) {
             return Some(first);
         }
         let found = (0..self.prefixes.len()).find_map(|skipped| {
             let rest = Definitions::below(self.prefixes[skipped..].to_vec());
             rest.collect(type_name).filter(|text| fits(text)).or_else(|| {
-                let model = Model::installed(&rest.prefixes, type_name).filter(|model| model.hash() == *hash)?;
+                let model = types::model(&rest.prefixes, type_name).filter(|model| model.hash() == *hash)?;
                 idl::text(&model)
             })
         });
@@ -64,16 +58,19 @@ impl Definitions {
     }
 
     fn collect(&self, type_name: &str) -> Option<String> {
-        let (package, name) = type_name.split_once("/msg/")?;
-        let mut text = self.read(package, name)?;
-        let mut listed = needed(&text, package);
+        let mut text = String::new();
+        let mut listed = vec![type_name.to_owned()];
         let mut next = 0;
-        while let Some((package, name)) = listed.get(next).cloned() {
-            let part = self.read(&package, &name)?;
-            text.push_str(&format!("{}\nMSG: {package}/{name}\n{part}", "=".repeat(80)));
-            for more in needed(&part, &package) {
-                if !listed.contains(&more) {
-                    listed.push(more);
+        while let Some(name) = listed.get(next) {
+            let (package, short) = name.split_once("/msg/")?;
+            let file = self.read(package, short)?;
+            if next > 0 {
+                text.push_str(&format!("{}\nMSG: {package}/{short}\n", "=".repeat(80)));
+            }
+            text.push_str(&file);
+            for used in parse_fields(name, &file)?.iter().filter_map(|field| field.ty.nested()) {
+                if !listed.iter().any(|known| known == used) {
+                    listed.push(used.to_owned());
                 }
             }
             next += 1;
@@ -95,24 +92,6 @@ impl Definitions {
         }
         Some(text)
     }
-}
-
-/// The types that a `.msg` file of `package` uses, in order of appearance and without duplicates.
-fn needed(text: &str, package: &str) -> Vec<(String, String)> {
-    let mut types = Vec::new();
-    for line in text.lines() {
-        let word = line.split('#').next().unwrap_or_default().split_whitespace().next().unwrap_or_default();
-        let base = word.split(['[', '<']).next().unwrap_or_default();
-        if BUILT_IN.contains(&base) {
-            continue;
-        }
-        let (package, name) = base.split_once('/').unwrap_or((package, base));
-        let found = (package.to_owned(), name.strip_prefix("msg/").unwrap_or(name).to_owned());
-        if !types.contains(&found) {
-            types.push(found);
-        }
-    }
-    types
 }
 
 #[cfg(test)]
@@ -153,10 +132,10 @@ mod tests {
         }
         let mut definitions = Definitions::below(prefixes.to_vec());
         for text in texts {
-            let hash = Model::of_msg("a/msg/Pose", text).expect("a type").hash();
+            let hash = parse_definition("a/msg/Pose", text).expect("a type").hash();
             assert_eq!(definitions.with_hash("a/msg/Pose", &hash).as_deref(), Some(text));
         }
-        assert_eq!(definitions.with_hash("a/msg/Pose", &(1, [7; 32])), None);
-        assert_eq!(definitions.with_hash("a/msg/Pose", &(0, [0; 32])).as_deref(), Some(texts[0]));
+        assert_eq!(definitions.with_hash("a/msg/Pose", &TypeHash { version: 1, value: [7; 32] }), None);
+        assert_eq!(definitions.with_hash("a/msg/Pose", &TypeHash::NONE).as_deref(), Some(texts[0]));
     }
 }

@@ -1,7 +1,8 @@
 //! Which topics are recorded or played.
 
-use super::name::{full_topic, full_type, is_valid};
+use super::name::{full_topic, is_valid};
 use regex::Regex;
+use shoal_message::msg::full_type_name;
 use std::collections::BTreeSet;
 
 /// The suffix of the topic on which a service publishes its requests and responses for introspection.
@@ -192,7 +193,7 @@ impl Names {
     /// The same names in their full ROS form.
     fn full(&self) -> Result<Names, SelectionError> {
         let full = |names: &BTreeSet<String>| names.iter().map(|name| full_name(name)).collect::<Result<_, _>>();
-        let types = self.types.iter().map(|name| full_type(name)).collect();
+        let types = self.types.iter().map(|name| full_type_name(name)).collect();
         Ok(Names { topics: full(&self.topics)?, services: full(&self.services)?, actions: full(&self.actions)?, types })
     }
 

@@ -1,34 +1,39 @@
-//! Hashes of message types. A subscription matches a publisher only if their type hashes are equal.
+//! The types that are installed, and type hashes in bags. A subscription matches a publisher only if their type hashes
+//! are equal.
 
 use super::name::is_word;
+use serde_json::Value;
+use shoal_message::{Field, FieldType, TypeHash, TypeModel};
 use shoal_rmw::TypeInfo;
 use std::path::PathBuf;
 
 /// The size limit for an installed type description file.
 const LONGEST: u64 = 16 << 20;
 
-/// A type hash: its version and its value. Version 0 means that there is no hash.
-pub(crate) type Hash = (u8, [u8; 32]);
+/// The type as it is installed below one of these prefixes.
+pub(crate) fn model(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> {
+    let description = &description(prefixes, type_name)?["type_description_msg"];
+    let all = description["referenced_type_descriptions"].as_array()?;
+    TypeModel::collect(type_name, |name| {
+        let found = all.iter().chain([&description["type_description"]]).find(|one| one["type_name"] == name)?;
+        found["fields"].as_array()?.iter().map(field).collect()
+    })
+}
 
-/// Parses a type hash in the notation of REP 2011, such as `RIHS01_…`.
-pub(crate) fn read(text: &str) -> Option<Hash> {
-    let (version, digits) = text.strip_prefix("RIHS")?.split_once('_')?;
-    if digits.len() != 64 || !digits.is_ascii() {
-        return None;
-    }
-    let mut value = [0; 32];
-    for (byte, at) in value.iter_mut().zip((0..64).step_by(2)) {
-        *byte = u8::from_str_radix(&digits[at..at + 2], 16).ok()?;
-    }
-    Some((version.parse().ok()?, value))
+fn field(json: &Value) -> Option<Field> {
+    let number = |name: &str| usize::try_from(json["type"][name].as_u64()?).ok();
+    let type_id = number("type_id")?.try_into().ok()?;
+    let nested = json["type"]["nested_type_name"].as_str()?;
+    let ty = FieldType::from_description(type_id, number("capacity")?, number("string_capacity")?, nested)?;
+    Some(Field { name: json["name"].as_str()?.to_owned(), ty, is_key: false })
 }
 
 /// The hash that nodes of this machine have for a type. `None`: the type is not installed.
-pub(crate) fn installed(type_name: &str) -> Option<Hash> {
+pub(crate) fn installed(type_name: &str) -> Option<TypeHash> {
     let description = description(&prefixes(), type_name)?;
     let hashes = description.get("type_hashes")?.as_array()?;
     let own = hashes.iter().find(|one| one.get("type_name").is_some_and(|known| known == type_name))?;
-    read(own.get("hash_string")?.as_str()?)
+    TypeHash::parse(own.get("hash_string")?.as_str()?)
 }
 
 /// The folders of `AMENT_PREFIX_PATH`.
@@ -37,7 +42,7 @@ pub(crate) fn prefixes() -> Vec<PathBuf> {
 }
 
 /// The JSON type description that the ROS interface generator has installed for a type.
-pub(super) fn description(prefixes: &[PathBuf], type_name: &str) -> Option<serde_json::Value> {
+fn description(prefixes: &[PathBuf], type_name: &str) -> Option<Value> {
     let parts: Vec<_> = type_name.split('/').collect();
     let [package, kind, name] = parts[..] else { return None };
     if !parts.iter().all(|part| is_word(part)) {
@@ -50,22 +55,23 @@ pub(super) fn description(prefixes: &[PathBuf], type_name: &str) -> Option<serde
 }
 
 /// Parses the type hash stored in a bag. A writer that knows no hash stores an empty text, version 0, or zeros.
-pub(crate) fn recorded(text: &str) -> Option<Hash> {
-    read(text).filter(|(version, value)| *version != 0 && *value != [0; 32])
+pub(crate) fn recorded(text: &str) -> Option<TypeHash> {
+    TypeHash::parse(text).filter(|hash| hash.is_known() && hash.value != [0; 32])
 }
 
 /// Formats a type hash for a bag. The text is empty if there is no hash.
-pub(crate) fn text(hash: &Hash) -> String {
-    if hash.0 == 0 {
-        String::new()
+pub(crate) fn text(hash: &TypeHash) -> String {
+    if hash.is_known() {
+        hash.to_string()
     } else {
-        shoal_rmw::type_hash_text(hash)
+        String::new()
     }
 }
 
 /// The type of `/clock`. Its hash has never changed.
 pub(crate) fn clock() -> TypeInfo {
-    let hash = read("RIHS01_692f7a66e93a3c83e71765d033b60349ba68023a8c689a79e48078bcb5c58564").unwrap_or_default();
+    let hash =
+        TypeHash::parse("RIHS01_692f7a66e93a3c83e71765d033b60349ba68023a8c689a79e48078bcb5c58564").unwrap_or_default();
     TypeInfo { name: "rosgraph_msgs/msg/Clock".into(), hash, fixed_size: None, loanable_size: None }
 }
 
@@ -76,14 +82,41 @@ fn is_short(path: &PathBuf) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::topic::definition::Definitions;
+    use shoal_message::msg::parse_definition;
 
+    /// Covers the types without a `.msg` file. Needs a sourced ROS installation to find any type.
     #[test]
-    fn hashes_are_read_as_ros_writes_them() {
-        let hash = (1, [0xab; 32]);
-        assert_eq!(read(&shoal_rmw::type_hash_text(&hash)), Some(hash));
-        let long = format!("RIHS01_{}", "é".repeat(32));
-        for wrong in ["", "RIHS01_", "RIHS01_ab", "INVALID", &long] {
-            assert_eq!(read(wrong), None, "{wrong}");
+    fn installed_services_and_actions_have_the_hashes_that_their_packages_say() {
+        let names =
+            ["std_srvs/srv/SetBool", "test_msgs/srv/Arrays_Event", "test_msgs/action/Fibonacci_FeedbackMessage"];
+        for name in names {
+            let hash = model(&prefixes(), name).map(|model| model.hash());
+            assert_eq!(hash, installed(name), "{name}");
+            assert_eq!(Definitions::installed().of(name).is_some(), hash.is_some(), "{name}");
+        }
+    }
+
+    /// Covers every installed message type. Needs a sourced ROS installation to find any type.
+    #[test]
+    fn every_installed_type_has_the_hash_that_its_package_says() {
+        let mut definitions = Definitions::installed();
+        for prefix in std::env::split_paths(&std::env::var_os("AMENT_PREFIX_PATH").unwrap_or_default()) {
+            let packages = std::fs::read_dir(prefix.join("share")).into_iter().flatten().flatten();
+            for (package, file) in packages.flat_map(|package| {
+                let files = std::fs::read_dir(package.path().join("msg")).into_iter().flatten().flatten();
+                files.map(move |file| (package.file_name(), file.path()))
+            }) {
+                if file.extension().is_none_or(|end| end != "msg") {
+                    continue;
+                }
+                let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+                let name = format!("{}/msg/{name}", package.to_string_lossy());
+                let text = definitions.of(&name).unwrap_or_else(|| panic!("no definition of {name}"));
+                assert_eq!(parse_definition(&name, &text).map(|model| model.hash()), installed(&name), "{name}");
+                let described = model(&prefixes(), &name);
+                assert_eq!(described.map(|model| model.hash()), installed(&name), "{name}");
+            }
         }
     }
 }

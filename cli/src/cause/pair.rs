@@ -36,7 +36,7 @@ fn other_definition(sender: Endpoint<'_>, reader: Endpoint<'_>) -> Option<Findin
     let ty = &reader.detail.type_name;
     let package = ty.split('/').next().unwrap_or(ty);
     let (a, b) = (reader.node(), sender.node());
-    let [of_a, of_b] = [reader.detail, sender.detail].map(|end| shoal_rmw::type_hash_text(&end.type_hash));
+    let [of_a, of_b] = [reader.detail, sender.detail].map(|end| end.type_hash.to_string());
     let what = format!(
         "{a} and {b} were built with different definitions of {ty}, so they do not understand each other: the type \
          hashes are {of_a} and {of_b}"

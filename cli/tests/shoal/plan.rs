@@ -5,7 +5,7 @@
 
 use shoal_rmw::{
     Client, Context, ContextOptions, Discovery, Durability, History, Node, Publisher, Qos, Reliability, Service,
-    Subscription, SubscriptionOptions, TypeInfo,
+    Subscription, SubscriptionOptions, TypeHash, TypeInfo,
 };
 use std::sync::Arc;
 
@@ -77,7 +77,7 @@ fn value<'a>(words: &[&'a str], key: &str) -> Option<&'a str> {
 fn type_of(words: &[&str]) -> TypeInfo {
     let hash = value(words, "hash").map_or(7, |number| number.parse().expect("a number"));
     let name = format!("test/msg/{}", value(words, "type").unwrap_or("Bytes"));
-    TypeInfo { name, hash: (1, [hash; 32]), fixed_size: None, loanable_size: None }
+    TypeInfo { name, hash: TypeHash { version: 1, value: [hash; 32] }, fixed_size: None, loanable_size: None }
 }
 
 fn profile(words: &[&str]) -> Qos {

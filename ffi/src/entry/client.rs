@@ -3,7 +3,7 @@
 use std::ffi::{c_char, c_void};
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use shoal_rmw::{Client, Error};
+use shoal_rmw::{Client, Error, Gid};
 
 use super::endpoints;
 use super::gid::to_gid;
@@ -71,10 +71,10 @@ fn create(
     qos::for_service(&mut profile);
     let qos = qos::resolve(&profile)?;
     let made = node.node.get().and_then(|node| Client::new(&node, name, endpoints::service_info(&types), qos));
-    let gid = to_gid(made.as_ref().map_or([0; 16], |client| client.gid()));
+    let gid = to_gid(made.as_ref().map_or(Gid::default(), |client| client.gid()));
     let (client, profile, name) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(name)?);
     let made = ClientData { client, profile, gid, types, name }.expose();
-    trace::client_init(made, gid.data);
+    trace::client_init(made, Gid(gid.data));
     Ok(made)
 }
 

@@ -1,5 +1,7 @@
 //! rmw/rmw.h: GIDs, which identify endpoints.
 
+use shoal_rmw::Gid;
+
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::handle::{check_ours, IDENTIFIER};
 use crate::sys;
@@ -14,7 +16,7 @@ exports! {
 }
 
 /// Converts a GID to its C struct.
-pub(super) fn to_gid(data: [u8; 16]) -> sys::rmw_gid_t {
+pub(super) fn to_gid(Gid(data): Gid) -> sys::rmw_gid_t {
     sys::rmw_gid_t { implementation_identifier: IDENTIFIER.as_ptr(), data }
 }
 

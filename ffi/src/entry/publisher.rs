@@ -2,7 +2,7 @@
 
 use std::ffi::c_char;
 
-use shoal_rmw::{Kind, Publisher, Qos};
+use shoal_rmw::{Gid, Kind, Publisher, Qos};
 
 use super::endpoints;
 use super::gid::to_gid;
@@ -63,13 +63,13 @@ fn create(
     let message = endpoints::message_type(type_support)?;
     let qos = settle(node, topic, profile)?;
     let made = node.node.get().and_then(|node| Publisher::new(&node, topic, endpoints::message_info(&message), qos));
-    let gid = to_gid(made.as_ref().map_or([0; 16], |publisher| publisher.gid()));
+    let gid = to_gid(made.as_ref().map_or(Gid::default(), |publisher| publisher.gid()));
     let (publisher, profile, topic) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(topic)?);
     let type_support = type_support_at;
     let (late_loans, margins) = Default::default();
     let made = PublisherData { publisher, profile, gid, late_loans, margins, message, type_support, context, topic };
     let made = made.expose(options);
-    trace::publisher_init(made, gid.data);
+    trace::publisher_init(made, Gid(gid.data));
     Ok(made)
 }
 

@@ -3,7 +3,7 @@
 use std::ffi::c_char;
 
 use parking_lot::Mutex;
-use shoal_rmw::{ArrayUse, Kind, Qos, Subscription, SubscriptionOptions};
+use shoal_rmw::{ArrayUse, Gid, Kind, Qos, Subscription, SubscriptionOptions};
 
 use super::endpoints;
 use crate::boundary::{exports, Failure, In, InOut};
@@ -64,7 +64,7 @@ fn create(
     if let Some(subscription) = made.as_ref().ok().filter(|_| message.has_numbers()) {
         subscription.tell_arrays(ArrayUse::Copied);
     }
-    let gid = made.as_ref().map_or([0; 16], |subscription| subscription.gid());
+    let gid = made.as_ref().map_or(Gid::default(), |subscription| subscription.gid());
     let (subscription, profile, topic) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(topic)?);
     let condition = Mutex::new(condition);
     let made = SubscriptionData { subscription, profile, message, condition, topic }.expose(kept(options));

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 use std::ffi::{c_char, CString};
 
-use shoal_rmw::cdr::{Placed, Words};
+use shoal_message::cdr::{Placed, Words};
+use shoal_message::{FieldPath, Segment};
 
 use super::fields::{find, is_fixed, list, name_of};
 use super::introspection::{nested, scalar, sequence, words, Binding, Member, Members};
@@ -46,9 +47,9 @@ impl MessageType {
     pub unsafe fn array(&self, message: *mut u8, path: &str) -> Result<Array, String> {
         let binding = self.introspection.binding();
         let (mut members, mut owner, mut at) = (self.introspection.members(), Cow::from(&self.name), message);
-        let mut parts = path.split('.').peekable();
-        while let Some(part) = parts.next() {
-            let (name, index) = indexed(part)?;
+        let parsed: FieldPath = path.parse()?;
+        let mut parts = parsed.segments().peekable();
+        while let Some(Segment { name, index }) = parts.next() {
             let member = find(members, &owner, name)?;
             // SAFETY: a field is within its message. The introspection was checked when the `MessageType` was created.
             let (field, inner) = unsafe { (at.add(member.offset_ as usize), nested(member)) };
@@ -89,13 +90,6 @@ fn has_numbers(binding: &Binding, members: &Members) -> bool {
             None => numbers(binding, member, std::ptr::null_mut(), "").is_ok_and(|array| array.words.is_some()),
         }
     })
-}
-
-/// Splits `images[2]` into its name and its index.
-fn indexed(part: &str) -> Result<(&str, Option<usize>), String> {
-    let Some((name, rest)) = part.split_once('[') else { return Ok((part, None)) };
-    let index = rest.strip_suffix(']').and_then(|index| index.parse().ok());
-    index.map(|index| (name, Some(index))).ok_or_else(|| format!("'{part}' should be like 'images[2]'"))
 }
 
 /// Checks the index that a path gives for a field with one or several messages.

@@ -18,7 +18,7 @@ extern "C" {
 #define SHOAL_NOEXCEPT
 #endif
 
-// The characters of a string, without the NUL at the end. In Rust this is `shoal_rmw::cdr::Span`.
+// The characters of a string, without the NUL at the end. In Rust this is `shoal_message::cdr::Span`.
 typedef struct ShoalSpan
 {
   const void * data;

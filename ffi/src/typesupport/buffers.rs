@@ -4,7 +4,7 @@
 //! The plugin does not use the introspection functions for these fields: they throw, even those for C, and those for C
 //! mistake a buffer object for its bytes.
 
-use shoal_rmw::cdr::{BufferFunctions, SequenceAccess, Words, REASON};
+use shoal_message::cdr::{BufferFunctions, SequenceAccess, Words, REASON};
 
 use super::introspection::Member;
 use crate::sys::{

@@ -2,7 +2,7 @@
 
 use std::ffi::c_void;
 
-use shoal_rmw::cdr::{Resize, SequenceAccess, StringAccess, Words};
+use shoal_message::cdr::{Resize, SequenceAccess, StringAccess, Words};
 
 use super::buffers;
 use super::introspection::{Binding, InitFunction, Member};

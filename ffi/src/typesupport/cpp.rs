@@ -6,7 +6,7 @@
 use std::ffi::c_void;
 use std::sync::OnceLock;
 
-use shoal_rmw::cdr::{BoolVectorFunctions, Resize, SequenceAccess, StringAccess, StringFunctions, Words};
+use shoal_message::cdr::{BoolVectorFunctions, Resize, SequenceAccess, StringAccess, StringFunctions, Words};
 
 use super::buffers;
 use super::introspection::{Binding, InitFunction, Member};

@@ -1,6 +1,6 @@
 //! Why a type support cannot be used.
 
-use shoal_rmw::cdr::CompileError;
+use shoal_message::cdr::CompileError;
 use thiserror::Error;
 
 /// A type support that cannot be used.

@@ -4,8 +4,9 @@
 use std::borrow::Cow;
 use std::ffi::{c_char, c_void, CStr};
 
-use shoal_rmw::cdr::{BoolVectorFunctions, RawSequence, Resize, SequenceAccess, Span, StringAccess};
-use shoal_rmw::filter::{Fields, Path, Schema, Segment, Type, Unresolved, Value};
+use shoal_message::cdr::{BoolVectorFunctions, RawSequence, Resize, SequenceAccess, Span, StringAccess};
+use shoal_message::filter::{Fields, Schema, Type, Unresolved, Value};
+use shoal_message::{FieldPath, Segment};
 
 use super::introspection::{nested, scalar, Binding, Member, Members, Scalar};
 use super::scratch::Scratch;
@@ -101,7 +102,7 @@ impl Scalar {
 impl Schema for MessageType {
     type Field = Field;
 
-    fn resolve(&self, path: &Path) -> Result<(Field, Type), Unresolved> {
+    fn resolve(&self, path: &FieldPath) -> Result<(Field, Type), Unresolved> {
         let introspection = &self.introspection;
         resolve(introspection.binding(), introspection.members(), &self.name, path)
     }
@@ -201,13 +202,13 @@ unsafe fn characters<'a, C>(access: StringAccess, at: *const u8) -> &'a [C] {
     unsafe { std::slice::from_raw_parts(data.cast(), len) }
 }
 
-fn resolve(binding: &Binding, members: &Members, name: &str, path: &Path) -> Result<(Field, Type), Unresolved> {
+fn resolve(binding: &Binding, members: &Members, name: &str, path: &FieldPath) -> Result<(Field, Type), Unresolved> {
     let mut steps = Vec::new();
     let (mut members, mut owner) = (members, name.to_owned());
-    for (segment, part) in path.0.iter().enumerate() {
+    for (segment, part) in path.segments().enumerate() {
         let wrong = |why| Unresolved { segment, why };
-        let member = find(members, &owner, &part.name).map_err(wrong)?;
-        let last = segment + 1 == path.0.len();
+        let member = find(members, &owner, part.name).map_err(wrong)?;
+        let last = segment + 1 == path.segments().count();
         steps.push(Step::Offset(member.offset_ as usize));
         // SAFETY: introspection of a loaded library, which was checked when the `MessageType` was created.
         match (unsafe { nested(member) }, last) {
@@ -262,7 +263,7 @@ pub(super) fn find<'a>(members: &'a Members, owner: &str, name: &str) -> Result<
 
 /// The step to the element that the path names, in a field whose elements are `stride` bytes apart. `None` when the
 /// field is not an array.
-fn element(binding: &Binding, member: &Member, part: &Segment, stride: usize) -> Result<Option<Step>, String> {
+fn element(binding: &Binding, member: &Member, part: Segment, stride: usize) -> Result<Option<Step>, String> {
     let Some(index) = index_in(member, part)? else { return Ok(None) };
     if is_fixed(member) {
         return Ok(Some(Step::Offset(index * stride)));
@@ -278,7 +279,7 @@ pub(super) fn is_fixed(member: &Member) -> bool {
     member.array_size_ > 0 && !member.is_upper_bound_
 }
 
-fn index_in(member: &Member, part: &Segment) -> Result<Option<usize>, String> {
+fn index_in(member: &Member, part: Segment) -> Result<Option<usize>, String> {
     let name = &part.name;
     match (member.is_array_, part.index) {
         (false, None) => Ok(None),
@@ -291,7 +292,7 @@ fn index_in(member: &Member, part: &Segment) -> Result<Option<usize>, String> {
     }
 }
 
-fn leaf(binding: &Binding, member: &Member, part: &Segment) -> Result<Leaf, String> {
+fn leaf(binding: &Binding, member: &Member, part: Segment) -> Result<Leaf, String> {
     let found = scalar(member);
     if let (Some(Scalar::Bool), Some(functions), Some(index)) = (found, binding.bool_vector, index_in(member, part)?) {
         if !is_fixed(member) {

@@ -6,7 +6,9 @@
 use std::ffi::CStr;
 use std::sync::Arc;
 
-use shoal_rmw::cdr::{BoolVectorFunctions, Extent, Field, Kind, Layout, Resize, SequenceAccess, StringAccess, Words};
+use shoal_message::cdr::{
+    BoolVectorFunctions, Extent, Field, Kind, Layout, Resize, SequenceAccess, StringAccess, Words,
+};
 
 use super::error::TypeSupportError;
 

@@ -9,14 +9,15 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-use shoal_rmw::cdr::Plan;
+use shoal_message::cdr::Plan;
+use shoal_message::TypeHash;
 use shoal_rmw::ForkSafe;
 
 use super::error::TypeSupportError;
 use super::heap;
 use super::introspection::{broken, layout, type_name, Binding, Introspection, Members};
 use super::lookup::find_introspection;
-use super::types::{MessageType, ServiceType, TypeHash};
+use super::types::{MessageType, ServiceType};
 use crate::python_thread::is_python_thread;
 use crate::sys;
 
@@ -122,5 +123,5 @@ unsafe fn compile(
 /// `hash` is NULL or a type hash.
 unsafe fn hash(hash: *const sys::rosidl_type_hash_t) -> TypeHash {
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
-    unsafe { hash.as_ref() }.map_or((0, [0; 32]), |hash| (hash.version, hash.value))
+    unsafe { hash.as_ref() }.map_or(TypeHash::NONE, |hash| TypeHash { version: hash.version, value: hash.value })
 }

@@ -24,4 +24,4 @@ pub use arrays::{Array, Named};
 pub use error::TypeSupportError;
 pub use fields::Field;
 pub use scratch::Scratch;
-pub use types::{MessageType, ServiceType, TypeHash};
+pub use types::{MessageType, ServiceType};

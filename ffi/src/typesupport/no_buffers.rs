@@ -1,7 +1,7 @@
 //! Replaces `buffers.rs` in the distributions before Lyrical, whose messages have no `rosidl::Buffer` fields (byte
 //! arrays that may be in the memory of a device).
 
-use shoal_rmw::cdr::{SequenceAccess, Words};
+use shoal_message::cdr::{SequenceAccess, Words};
 
 use super::introspection::Member;
 

@@ -1,13 +1,13 @@
 //! Describes a type for processes that do not have its type support.
 
-use shoal_rmw::filter::{Element, Member};
+use shoal_message::filter::{Element, Member};
 
 use super::fields::{is_fixed, list, name_of};
 use super::introspection::{is_wide, nested, scalar, Members, Scalar};
 use super::types::MessageType;
 
 impl MessageType {
-    /// Describes this type in the form of [`Portable::types`](shoal_rmw::filter::Portable::types).
+    /// Describes this type in the form of [`Portable::types`](shoal_message::filter::Portable::types).
     pub fn described(&self) -> Vec<Vec<Member>> {
         let mut types = Vec::new();
         describe(self.introspection.members(), &mut types);

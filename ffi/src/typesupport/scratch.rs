@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_rmw::cdr::{DecodeError, EncodeError};
+use shoal_message::cdr::{DecodeError, EncodeError};
 use shoal_rmw::Incoming;
 
 use super::error::TypeSupportError;

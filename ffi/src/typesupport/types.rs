@@ -3,14 +3,12 @@
 use std::ptr::NonNull;
 use std::sync::Arc;
 
-use shoal_rmw::cdr::{Layout, Plan};
+use shoal_message::cdr::{Layout, Plan};
+use shoal_message::TypeHash;
 
 use super::error::TypeSupportError;
 use super::introspection::{layout, Introspection};
 use crate::sys;
-
-/// A REP-2011 type hash: version and value. Version 0 means that the type support has no hash.
-pub type TypeHash = (u8, [u8; 32]);
 
 /// A message type that can be encoded and decoded.
 #[derive(Debug)]

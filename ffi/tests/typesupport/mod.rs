@@ -94,10 +94,10 @@ fn types_carry_the_names_and_hashes_of_their_interfaces() {
                 let empty = ServiceType::of(types.service(language, "std_srvs__srv__SetBool")).expect("SetBool");
                 (string, empty)
             };
-            assert_eq!((string.name.as_str(), string.hash.0), ("std_msgs/msg/String", 1));
+            assert_eq!((string.name.as_str(), string.hash.version), ("std_msgs/msg/String", 1));
             // The first bytes of RIHS01_df668c74... as share/std_msgs/msg/String.json has it.
-            assert_eq!(string.hash.1[..4], [0xdf, 0x66, 0x8c, 0x74]);
-            assert_eq!((empty.name.as_str(), empty.hash.0), ("std_srvs/srv/SetBool", 1));
+            assert_eq!(string.hash.value[..4], [0xdf, 0x66, 0x8c, 0x74]);
+            assert_eq!((empty.name.as_str(), empty.hash.version), ("std_srvs/srv/SetBool", 1));
             assert_eq!(empty.request.name, "std_srvs/srv/SetBool_Request");
             assert_ne!(empty.hash, empty.request.hash);
         }

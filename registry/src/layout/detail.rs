@@ -16,6 +16,7 @@
 
 use super::text::{read_text, write_text};
 use crate::ident::{Registration, SlotId};
+use crate::identity::TypeHash;
 use crate::qos::{from_words, to_words, Qos, QOS_WORDS};
 use shoal_shm::sync::{AtomicU64, Ordering};
 
@@ -75,12 +76,12 @@ impl DetailWords {
         SlotId::of_word(self.0[NODE])
     }
 
-    pub(crate) fn type_hash(&self) -> (u8, [u8; 32]) {
+    pub(crate) fn type_hash(&self) -> TypeHash {
         let mut hash = [0; 32];
         for (i, w) in self.0[HASH + 1..QOS].iter().enumerate() {
             hash[i * 8..(i + 1) * 8].copy_from_slice(&w.to_le_bytes());
         }
-        (self.0[HASH] as u8, hash)
+        TypeHash { version: self.0[HASH] as u8, value: hash }
     }
 
     pub(crate) fn qos(&self) -> Option<Qos> {
@@ -101,8 +102,8 @@ pub(crate) fn pack_detail(r: &Registration<'_>) -> Option<DetailWords> {
         return None;
     }
     w[NODE] = r.node.map_or(0, SlotId::word);
-    w[HASH] = u64::from(r.type_hash.0);
-    for (word, bytes) in w[HASH + 1..QOS].iter_mut().zip(r.type_hash.1.chunks_exact(8)) {
+    w[HASH] = u64::from(r.type_hash.version);
+    for (word, bytes) in w[HASH + 1..QOS].iter_mut().zip(r.type_hash.value.chunks_exact(8)) {
         *word = bytes.iter().rev().fold(0, |acc, &b| acc << 8 | u64::from(b));
     }
     w[QOS..FLAGS].copy_from_slice(&to_words(&r.qos));
@@ -124,7 +125,7 @@ mod tests {
             name: "/chatter",
             type_name: "std_msgs/msg/String",
             node: Some(SlotId { index: 65535, incarnation: 65535 }),
-            type_hash: (1, hash),
+            type_hash: TypeHash { version: 1, value: hash },
             qos: Qos { depth: 3, deadline: 77, ..Qos::default() },
             endpoint: 9,
             flags: 5,

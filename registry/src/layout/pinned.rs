@@ -5,6 +5,7 @@ use super::sizes::{BUCKETS_AT, CONTEXTS, COUNTERS_AT, DETAILS, DIRECTORY, HOT};
 use super::*;
 use crate::capability::{Capabilities, Capability};
 use crate::hot_qos::{HotQos, ARRAYS, ASKS, BOUNDED, COPY, DAYS, FINISHED, INTEREST, JOURNALED, REMOTE, WAITS};
+use crate::identity::TypeHash;
 use crate::qos::{Durability, History, Liveliness, Qos, Reliability};
 use crate::{gid, Intake, Interest, Kind, Registration, SlotId, TopicHash, FLAG_REMOTE};
 use shoal_shm::doorbell::DoorbellId;
@@ -89,7 +90,7 @@ fn directory_words_and_identifiers() {
     let kinds = [Kind::Node, Kind::Publisher, Kind::Subscription, Kind::Service, Kind::Client];
     assert_eq!(kinds.map(|kind| kind as u8), [1, 2, 3, 4, 5]);
     assert_eq!(SlotId { index: 0xabcd, incarnation: 0x1122_3344 }.word(), 0x8011_2233_4400_abcd);
-    assert_eq!(gid(0x0201, Kind::Service, 0x0403), [1, 2, 0, 0, 0, 0, 0, 0, 3, 4, 0, 0, 0, 0, 0, 4]);
+    assert_eq!(gid(0x0201, Kind::Service, 0x0403).0, [1, 2, 0, 0, 0, 0, 0, 0, 3, 4, 0, 0, 0, 0, 0, 4]);
 }
 
 #[test]
@@ -155,7 +156,7 @@ fn the_flags_of_a_hot_cell() {
 #[test]
 fn a_detail() {
     let node = Some(SlotId { index: 1, incarnation: 0 });
-    let (kind, type_hash) = (Kind::Publisher, (9, [3; 32]));
+    let (kind, type_hash) = (Kind::Publisher, TypeHash { version: 9, value: [3; 32] });
     let detail = Registration { kind, name: "/t", type_name: "T", node, type_hash, qos: QOS, endpoint: 0, flags: 5 };
     let words = pack_detail(&detail).expect("it fits").0.map(AtomicU64::new);
     let names = [(0, 0x742f), (256, 0x54), (512, 1 << 63 | 1), (520, 9)];

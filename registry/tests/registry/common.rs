@@ -1,6 +1,6 @@
 //! What these tests share: a root directory for each test, and short ways to fill and read a registry.
 
-use shoal_registry::{Detail, JoinOptions, Kind, Qos, Registration, Registry, SlotId, TopicHash};
+use shoal_registry::{Detail, JoinOptions, Kind, Qos, Registration, Registry, SlotId, TopicHash, TypeHash};
 use shoal_shm::segment::Access;
 use shoal_test_support::TempDir;
 use std::path::Path;
@@ -37,7 +37,7 @@ pub fn registration(kind: Kind, name: &str, endpoint: u32) -> Registration<'_> {
         name,
         type_name: if kind == Kind::Node { "/ns" } else { "std_msgs/msg/String" },
         node: None,
-        type_hash: (1, [7; 32]),
+        type_hash: TypeHash { version: 1, value: [7; 32] },
         qos: Qos::default(),
         endpoint,
         flags: 0,
@@ -64,7 +64,7 @@ pub fn files(r: &Registry) -> Vec<String> {
 }
 
 pub fn key(name: &str) -> u64 {
-    shoal_registry::match_key(name, "std_msgs/msg/String", &(1, [7; 32]))
+    shoal_registry::match_key(name, "std_msgs/msg/String", &TypeHash { version: 1, value: [7; 32] })
 }
 
 /// The slots that a search finds on a topic, with their states. It finds CLOSED slots too.

@@ -1,7 +1,7 @@
 //! When a peer comes or goes, exactly those endpoints are woken that it concerns.
 
 use crate::common::{watchdog, Root};
-use shoal_registry::{Interest, Kind, Qos, Registration, Registry, Reliability, SlotId};
+use shoal_registry::{Interest, Kind, Qos, Registration, Registry, Reliability, SlotId, TypeHash};
 use shoal_shm::doorbell::DoorbellId;
 
 const RELIABLE: Qos = Qos {
@@ -26,7 +26,7 @@ fn enter(registry: &Registry, kind: Kind, topic: &str, ty: &str, qos: Qos) -> Sl
         name: topic,
         type_name: ty,
         node: None,
-        type_hash: (1, [1; 32]),
+        type_hash: TypeHash { version: 1, value: [1; 32] },
         qos,
         endpoint: 1,
         flags: 0,

@@ -1,6 +1,7 @@
 //! The life of a slot and of a domain, as other contexts of the same process see it.
 
 use crate::common::*;
+use shoal_registry::TypeHash;
 use shoal_registry::*;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::lock::LockFile;
@@ -17,7 +18,10 @@ fn an_endpoint_is_seen_by_writers_first_then_by_the_graph_then_by_nobody() {
     a.publish(s);
     assert_eq!(found(&b, Kind::Subscription, "/t"), [(s, SlotState::Live)]);
     let d = b.detail(s).expect("detail");
-    assert_eq!((d.name.as_str(), d.type_name.as_str(), d.type_hash), ("/t", "std_msgs/msg/String", (1, [7; 32])));
+    assert_eq!(
+        (d.name.as_str(), d.type_name.as_str(), d.type_hash),
+        ("/t", "std_msgs/msg/String", TypeHash { version: 1, value: [7; 32] })
+    );
     assert_eq!((d.ctx, d.ctx_id, d.endpoint), (a.context_index(), a.context_id(), 1));
     assert_eq!(d.gid, gid(a.context_id(), Kind::Subscription, 1));
     assert_eq!(d.qos, Qos::default());
@@ -305,7 +309,7 @@ fn a_reader_never_sees_a_mixture_of_two_tenants() {
                         name: &name,
                         type_name: &name,
                         node: None,
-                        type_hash: (1, [n as u8; 32]),
+                        type_hash: TypeHash { version: 1, value: [n as u8; 32] },
                         qos,
                         endpoint: n,
                         flags: u64::from(n),
@@ -323,7 +327,10 @@ fn a_reader_never_sees_a_mixture_of_two_tenants() {
                 let n = d.endpoint;
                 assert_eq!(d.name.len(), n as usize % 200 + 1);
                 assert_eq!((&d.type_name, d.qos.depth, d.flags), (&d.name, n, u64::from(n)));
-                assert_eq!((d.type_hash, d.qos.deadline), ((1, [n as u8; 32]), i64::from(n)));
+                assert_eq!(
+                    (d.type_hash, d.qos.deadline),
+                    (TypeHash { version: 1, value: [n as u8; 32] }, i64::from(n))
+                );
             }
         }
         stop.store(true, SeqCst);

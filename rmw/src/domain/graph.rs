@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use shoal_registry::{Capability, Detail, Kind, Qos, SlotId, SlotState};
+use shoal_registry::{Capability, Detail, Gid, Kind, Qos, SlotId, SlotState, TypeHash};
 use shoal_shm::wait::is_real_time;
 
 use crate::domain::context::Context;
@@ -39,9 +39,9 @@ pub struct EndpointInfo {
     /// The type name, for example `std_msgs/msg/String`.
     pub type_name: String,
     /// REP-2011 type hash.
-    pub type_hash: (u8, [u8; 32]),
+    pub type_hash: TypeHash,
     /// Identity, unique in the domain.
-    pub gid: [u8; 16],
+    pub gid: Gid,
     /// The QoS profile in use.
     pub qos: Qos,
     /// Publisher, subscription, service or client.

@@ -5,8 +5,6 @@ use shoal_registry::{
     FLAG_REMOTE, KEEP_ALL_DEPTH,
 };
 
-use crate::values::message::type_hash_text;
-
 /// Registration flag of a subscription that takes no samples of its own context.
 pub(crate) const FLAG_IGNORE_LOCAL: u64 = 1;
 
@@ -97,15 +95,15 @@ fn mismatch(own: &Detail, peer: &Detail) -> Option<String> {
         return None;
     } else if *ty != server.type_name {
         format!("the client has the type {ty}, and the server {}; use one type at both ends", server.type_name)
-    } else if [own, peer].iter().any(|end| remote_identity(end).is_some() && end.type_hash.0 == 0) {
+    } else if [own, peer].iter().any(|end| remote_identity(end).is_some() && !end.type_hash.is_known()) {
         // The remote endpoint has no hash, and its bridge is about to give it the hash of the local endpoint.
         return None;
     } else if client.type_hash != server.type_hash {
         format!(
             "they were built with different definitions of {ty} (the client's type hash is {}, the server's {}); build \
              both with the same version of {}",
-            type_hash_text(&client.type_hash),
-            type_hash_text(&server.type_hash),
+            client.type_hash.to_string(),
+            server.type_hash.to_string(),
             ty.split('/').next().unwrap_or(ty)
         )
     } else {

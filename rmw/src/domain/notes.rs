@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::io::{self, Read};
 
-use shoal_registry::{gid, Kind, SlotId};
+use shoal_registry::{gid, Gid, Kind, SlotId};
 use shoal_shm::segment::DomainDir;
 
 use crate::domain::context::Context;
@@ -46,7 +46,7 @@ impl Context {
 
     /// Which samples each subscription of the domain wants (its *demand*), by GID. The graph's change counter moves
     /// whenever a demand changes.
-    pub fn demands(&self) -> HashMap<[u8; 16], Demand> {
+    pub fn demands(&self) -> HashMap<Gid, Demand> {
         let read = |file: String| {
             let (context, name) = file.split_once('.')?;
             let (endpoint, context) =

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{gid, Kind, Qos, Registry, SlotId, SlotState};
+use shoal_registry::{gid, Gid, Kind, Qos, Registry, SlotId, SlotState};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::{AtomicBool, Mutex, Ordering};
 
@@ -27,7 +27,7 @@ pub struct Client {
     on_new: Watch,
     data_writer: DataWriter,
     inbox: Arc<Inbox>,
-    gid: [u8; 16],
+    gid: Gid,
     /// Whether the client has logged that a service of its name does not match.
     has_warned: AtomicBool,
     dropped_requests: Warning,
@@ -167,7 +167,7 @@ impl Client {
     }
 
     /// The client's GID, unique in the domain.
-    pub fn gid(&self) -> [u8; 16] {
+    pub fn gid(&self) -> Gid {
         self.gid
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Kind, Qos, Registration, SlotId, FLAG_REMOTE};
+use shoal_registry::{Kind, Qos, Registration, SlotId, TypeHash, FLAG_REMOTE};
 
 use crate::domain::context::Context;
 use crate::domain::matching::remote_flags;
@@ -54,7 +54,7 @@ impl Node {
             name,
             type_name: namespace,
             node: None,
-            type_hash: (0, [0; 32]),
+            type_hash: TypeHash::NONE,
             qos: Qos::default(),
             endpoint: context.next_endpoint(),
             flags,

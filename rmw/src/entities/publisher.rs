@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::ptr::NonNull;
 use std::sync::Arc;
 
-use shoal_registry::{gid, ArrayUse, Durability, Kind, Qos};
+use shoal_registry::{gid, ArrayUse, Durability, Gid, Kind, Qos};
 
 use crate::domain::context::HasDays;
 use crate::domain::graph;
@@ -27,7 +27,7 @@ pub struct Publisher {
     // registry.
     on_events: EventCallbacks,
     data_writer: DataWriter,
-    gid: [u8; 16],
+    gid: Gid,
     pub(super) events: Arc<Events>,
     loanable: Loanable,
     // Keeps the node in the graph as long as its publisher exists.
@@ -213,7 +213,7 @@ impl Publisher {
     }
 
     /// The publisher's GID, unique in the domain.
-    pub fn gid(&self) -> [u8; 16] {
+    pub fn gid(&self) -> Gid {
         self.gid
     }
 

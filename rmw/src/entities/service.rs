@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{gid, Kind, Qos, Registry, SlotId};
+use shoal_registry::{gid, Gid, Kind, Qos, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::Mutex;
 
@@ -113,7 +113,7 @@ impl Service {
     ///
     /// # Errors
     /// The response cannot be serialized, or there is no shared memory for it; nothing was sent then.
-    pub fn respond(&self, client: [u8; 16], sequence: i64, message: &dyn Outgoing) -> Result<()> {
+    pub fn respond(&self, client: Gid, sequence: i64, message: &dyn Outgoing) -> Result<()> {
         let context = self.data_reader.context();
         let _calls = CallsBack(context);
         let using = context.using()?;
@@ -126,7 +126,7 @@ impl Service {
 
     /// Lets this service [respond](Self::respond) to a client whose request an earlier service of the same name has
     /// taken.
-    pub fn take_over(&self, client: [u8; 16]) {
+    pub fn take_over(&self, client: Gid) {
         let context = self.data_reader.context();
         if let Some(found) = context.registry().entries_of(&[Kind::Client]).find(|entry| entry.gid == client) {
             self.responses.lock().remember(context, client, found.slot);

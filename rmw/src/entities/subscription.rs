@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{gid, ArrayUse, Kind, Qos, Registry};
+use shoal_registry::{gid, ArrayUse, Gid, Kind, Qos, Registry};
 use shoal_shm::doorbell::DoorbellId;
 
 use crate::domain::callbacks::{Callback, CallbackKind};
@@ -20,10 +20,10 @@ use crate::reading::data_reader::take::Taken;
 use crate::reading::data_reader::DataReader;
 use crate::reading::loan::{Copier, Holder, Loan, SubscriptionLoans};
 use crate::values::error::Result;
-use crate::values::filter::SampleFilter;
 use crate::values::loanable::Loanable;
 use crate::values::message::{MessageInfo, Sink, TypeInfo};
 use crate::values::start::Start;
+use shoal_message::filter::SampleFilter;
 
 /// The options of a subscription beyond its QoS profile.
 #[derive(Clone, Debug, Default)]
@@ -45,7 +45,7 @@ pub struct Subscription {
     loans: SubscriptionLoans,
     loanable: Loanable,
     data_reader: DataReader,
-    gid: [u8; 16],
+    gid: Gid,
     events: Arc<Events>,
     // Keeps the node in the graph as long as its subscription exists.
     _node: Arc<Node>,
@@ -243,7 +243,7 @@ impl Subscription {
     }
 
     /// The subscription's GID, unique in the domain.
-    pub fn gid(&self) -> [u8; 16] {
+    pub fn gid(&self) -> Gid {
         self.gid
     }
 

@@ -2,6 +2,7 @@
 //! the same format in tables.
 
 use crc32fast::Hasher;
+use shoal_registry::TypeHash;
 
 use crate::journal::moment::Moment;
 
@@ -34,7 +35,7 @@ pub(crate) struct Header {
 pub(crate) struct TopicInfo {
     pub(crate) topic: String,
     pub(crate) type_name: String,
-    pub(crate) type_hash: (u8, [u8; 32]),
+    pub(crate) type_hash: TypeHash,
     pub(crate) reliable: bool,
 }
 
@@ -69,8 +70,8 @@ impl Header {
         bytes.extend(self.made.mono.to_le_bytes());
         bytes.extend(self.made.wall.to_le_bytes());
         bytes.extend(self.age.to_le_bytes());
-        bytes.extend(type_hash.1);
-        bytes.extend([type_hash.0, u8::from(*reliable)]);
+        bytes.extend(type_hash.value);
+        bytes.extend([type_hash.version, u8::from(*reliable)]);
         for length in [topic.len(), type_name.len(), 0] {
             bytes.extend((length as u16).to_le_bytes());
         }
@@ -113,7 +114,7 @@ impl Header {
             source: TopicInfo {
                 topic: text(NAMES, lengths.0)?,
                 type_name: text(NAMES + lengths.0, lengths.1)?,
-                type_hash: (bytes.array::<1>(104)?[0], bytes.array(72)?),
+                type_hash: TypeHash { version: bytes.array::<1>(104)?[0], value: bytes.array(72)? },
                 reliable: bytes.array::<1>(105)? == [1],
             },
         })

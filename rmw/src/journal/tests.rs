@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Barrier};
 use std::time::Duration;
 
+use shoal_registry::TypeHash;
 use shoal_shm::segment::Access;
 use shoal_test_support::TempDir;
 
@@ -64,7 +65,12 @@ fn home() -> Home {
 }
 
 fn source(topic: &str) -> TopicInfo {
-    TopicInfo { topic: topic.into(), type_name: "t/msg/T".into(), type_hash: (1, [3; 32]), reliable: true }
+    TopicInfo {
+        topic: topic.into(),
+        type_name: "t/msg/T".into(),
+        type_hash: TypeHash { version: 1, value: [3; 32] },
+        reliable: true,
+    }
 }
 
 fn put(writer: &mut Writer, body: &[u8]) -> u64 {

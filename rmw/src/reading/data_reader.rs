@@ -35,7 +35,7 @@ pub(crate) mod work;
 
 use std::sync::{Arc, Weak};
 
-use shoal_registry::{Interest, Kind, Qos, Registry, SlotId, KEEP_ALL_DEPTH};
+use shoal_registry::{Gid, Interest, Kind, Qos, Registry, SlotId, KEEP_ALL_DEPTH};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::{Mutex, Ordering};
@@ -51,12 +51,12 @@ use crate::reading::loan::Holder;
 use crate::values::bounds::Limits;
 use crate::values::demand::Demand;
 use crate::values::error::{Error, Result};
-use crate::values::filter::SampleFilter;
 use crate::values::message::Sink;
 use arrivals::Arrivals;
 use bounds::SourceLag;
 use filter::Filtered;
 use setup::ReaderSetup;
+use shoal_message::filter::SampleFilter;
 use sources::Sources;
 use streams::{StreamEvent, Streams};
 use take::{ReadOne, SampleQueue, Taken};
@@ -307,12 +307,12 @@ impl DataReader {
     }
 
     /// The publisher's newest sample when the reader joined. `None`: the reader does not read this publisher.
-    pub(crate) fn join_bound(&self, publisher: &[u8; 16]) -> Result<Option<u64>> {
+    pub(crate) fn join_bound(&self, publisher: &Gid) -> Result<Option<u64>> {
         self.scanned(|queue| joining::find(&queue.sources, publisher).map(|index| queue.sources[index].bound))
     }
 
     /// Joins a publisher again. Returns the new [`join_bound`](Self::join_bound).
-    pub(crate) fn rejoin(&self, publisher: &[u8; 16]) -> Result<Option<u64>> {
+    pub(crate) fn rejoin(&self, publisher: &Gid) -> Result<Option<u64>> {
         self.locked(|state| Ok(joining::rejoin(state.for_joining(), publisher)))
     }
 

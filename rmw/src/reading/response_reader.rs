@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{HotCell, Kind, Registry, SlotId, SERVICE_DEPTH};
+use shoal_registry::{Gid, HotCell, Kind, Registry, SlotId, SERVICE_DEPTH};
 use shoal_shm::responses::find_head;
 use shoal_shm::ring::{self, InlineBuf, SlotMeta};
 use shoal_shm::sync::Mutex;
@@ -66,7 +66,7 @@ pub(crate) struct ResponseReader {
     depth: u64,
     client: SlotId,
     channel: Channel,
-    gid: [u8; 16],
+    gid: Gid,
     generation: Option<u64>,
     services: Vec<KnownService>,
     active: u64,
@@ -96,7 +96,7 @@ struct KnownService {
 
 impl ResponseReader {
     /// Creates a reader that keeps at most `depth` unread responses of each service.
-    pub(crate) fn new(client: SlotId, channel: Channel, gid: [u8; 16], depth: u32) -> Self {
+    pub(crate) fn new(client: SlotId, channel: Channel, gid: Gid, depth: u32) -> Self {
         Self {
             depth: depth.into(),
             client,
@@ -250,7 +250,7 @@ impl ResponseReader {
         let registry = context.registry();
         let Some(table) = registry.hot(service.slot.index).map(HotCell::response_table) else { return Ok(None) };
         let memory = service.views.memory(context.peers());
-        let Some((_, head)) = find_head(&memory, table, self.gid, &mut service.hint) else {
+        let Some((_, head)) = find_head(&memory, table, self.gid.0, &mut service.hint) else {
             return memory.granted().map(|()| None);
         };
         Ok(registry.slot_state(service.slot).map(|_| head))
@@ -263,7 +263,7 @@ impl ResponseReader {
         let service = &mut self.services[index];
         let Some(hot) = context.registry().hot(service.slot.index) else { return Ok(None) };
         let memory = service.views.memory(context.peers());
-        let Some((entry, _)) = find_head(&memory, hot.response_table(), self.gid, &mut service.hint) else {
+        let Some((entry, _)) = find_head(&memory, hot.response_table(), self.gid.0, &mut service.hint) else {
             return memory.granted().map(|()| None);
         };
         let (slot, owner) = (service.slot, service.context);

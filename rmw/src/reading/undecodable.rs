@@ -3,7 +3,7 @@
 use shoal_registry::{Registry, SlotId};
 use shoal_shm::sync::{AtomicU64, Mutex, Ordering};
 
-use crate::values::cdr::DecodeError;
+use shoal_message::cdr::DecodeError;
 
 /// The samples that one reader could not deserialize.
 #[derive(Default)]

@@ -1,6 +1,6 @@
 //! What a subscription asks of publishers on other computers, beyond its QoS profile.
 
-use crate::values::filter::Portable;
+use shoal_message::filter::Portable;
 
 /// Which samples a subscription wants, if it does not want every sample. Bridges forward the demand to other computers.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

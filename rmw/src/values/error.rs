@@ -36,10 +36,10 @@ pub enum Error {
     },
     /// A message cannot be written as CDR.
     #[error("cannot serialize: {0}")]
-    Encode(#[from] crate::values::cdr::EncodeError),
+    Encode(#[from] shoal_message::cdr::EncodeError),
     /// A received sample is not valid CDR for this type. The sample is consumed anyway.
     #[error("cannot deserialize: {0}")]
-    Decode(#[from] crate::values::cdr::DecodeError),
+    Decode(#[from] shoal_message::cdr::DecodeError),
     /// The context belongs to the process that forked this one.
     #[error("this context belongs to the parent process; a forked child must create its own context (rmw_init)")]
     Forked,

@@ -1,33 +1,23 @@
 //! Messages on their way into and out of the ring buffers in shared memory, behind two small interfaces.
 
-use shoal_shm::ring::{Payload, SlotMeta};
+pub(crate) use shoal_message::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
+
+use shoal_registry::{Gid, TypeHash};
 
 use crate::values::error::Result;
 use crate::values::relayed::Relayed;
-
-/// The 4 bytes before a CDR body: representation identifier and options.
-pub type Encapsulation = [u8; 4];
-
-/// Plain CDR, little endian: what this middleware writes.
-pub const CDR_LITTLE_ENDIAN: Encapsulation = [0, 1, 0, 0];
 
 /// The message or service type of an endpoint. The graph shows only its name and hash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TypeInfo {
     /// For example `std_msgs/msg/String`.
     pub name: String,
-    /// REP-2011 type hash: version and value; version 0 when there is none.
-    pub hash: (u8, [u8; 32]),
+    /// The hash of REP 2011.
+    pub hash: TypeHash,
     /// Size of the CDR body in bytes, if it is the same for all messages of the type.
     pub fixed_size: Option<usize>,
     /// Size of the message in memory, if its bytes are its CDR body.
     pub loanable_size: Option<usize>,
-}
-
-/// A type hash in the notation of REP 2011.
-pub fn type_hash_text((version, value): &(u8, [u8; 32])) -> String {
-    let digits: String = value.iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("RIHS{version:02}_{digits}")
 }
 
 /// A message that is being sent.
@@ -62,30 +52,15 @@ pub struct Stamp {
     pub source_timestamp: i64,
 }
 
-/// A serialized message that is being taken. It borrows the memory of its body, which may belong to another process.
+/// Receives a message that is taken. If it fails, the sample is used up all the same.
 ///
-/// A sink (the function that receives the message) cannot keep the message after it has returned:
+/// A sink cannot keep the message after it has returned:
 /// ```compile_fail,E0521
 /// fn keep(subscription: &shoal_rmw::Subscription) {
 ///     let mut kept = None;
 ///     let _ = subscription.take(&mut |message| Ok(kept = Some(message)));
 /// }
 /// ```
-#[derive(Clone, Copy, Debug)]
-pub struct Incoming<'a> {
-    /// The encapsulation header.
-    pub encapsulation: Encapsulation,
-    /// The CDR body.
-    pub body: Payload<'a>,
-}
-
-impl<'a> Incoming<'a> {
-    pub(crate) fn of(meta: &SlotMeta, body: Payload<'a>) -> Self {
-        Self { encapsulation: meta.encapsulation.to_le_bytes(), body }
-    }
-}
-
-/// Receives a message that is taken. If it fails, the sample is used up all the same.
 pub type Sink<'a> = &'a mut dyn FnMut(Incoming<'_>) -> Result<()>;
 
 /// The origin and metadata of a taken message.
@@ -101,7 +76,7 @@ pub struct MessageInfo {
     /// The message's sequence number at the subscription, from 1.
     pub reception_sequence: u64,
     /// The GID of the publisher.
-    pub gid: [u8; 16],
+    pub gid: Gid,
     /// Whether the publisher belongs to the same context as the subscription.
     pub from_this_context: bool,
 }
@@ -115,7 +90,7 @@ pub struct ServiceInfo {
     /// uses the setting of the wall clock at the take.
     pub received_timestamp: i64,
     /// The GID of the client that sent the request.
-    pub client: [u8; 16],
+    pub client: Gid,
     /// The client's number for the request.
     pub sequence: i64,
 }

@@ -1,14 +1,10 @@
-//! Plain values: errors, times, messages and their serialization, filters, bounds and the configuration file.
+//! Plain values: errors, times, messages, bounds and the configuration file.
 
 pub(crate) mod bounds;
-// `cdr` reads and writes messages through raw pointers. No other module of this crate does.
-#[allow(unsafe_code)]
-pub mod cdr;
 pub(crate) mod clock;
 pub(crate) mod config;
 pub(crate) mod demand;
 pub(crate) mod error;
-pub mod filter;
 pub mod ignored;
 pub(crate) mod journal_options;
 pub(crate) mod label;

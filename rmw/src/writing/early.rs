@@ -7,7 +7,7 @@
 //! The publisher enters the graph and then checks for these slots. The recorder claims its slot and then reads the
 //! graph. So the publisher finds the recorder, or the publisher is already in the graph when the recorder starts.
 
-use shoal_registry::{match_key, Kind, Registry, SlotId, TopicHash};
+use shoal_registry::{match_key, Kind, Registry, SlotId, TopicHash, TypeHash};
 
 use crate::values::clock::{mono_ns, RECORDER_PATIENCE};
 use crate::writing::readers::Readers;
@@ -18,7 +18,7 @@ pub(crate) const RECORDERS: &str = "*recorders";
 /// The name under which a recorder asks for the first samples of one topic, or of all topics. It contains a hash of the
 /// topic's name, because the name itself may be too long.
 pub(crate) fn slot_name(topic: Option<&str>) -> String {
-    topic.map_or(RECORDERS.into(), |topic| format!("{RECORDERS}/{:016x}", match_key(topic, "", &(0, [0; 32]))))
+    topic.map_or(RECORDERS.into(), |topic| format!("{RECORDERS}/{:016x}", match_key(topic, "", &TypeHash::NONE)))
 }
 
 /// How many first samples, and how many bytes of them, a publisher keeps at most.

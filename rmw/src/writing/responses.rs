@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use shoal_registry::{Registry, SlotId, SERVICE_DEPTH};
+use shoal_registry::{Gid, Registry, SlotId, SERVICE_DEPTH};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::responses::ResponseTable;
@@ -28,7 +28,7 @@ use crate::writing::sample::{no_memory, stride_for, Sample, Scratch};
 /// The response rings of one service.
 pub(crate) struct Responses {
     service: SlotId,
-    clients: HashMap<[u8; 16], ClientRing>,
+    clients: HashMap<Gid, ClientRing>,
     table: Option<ResponseTable>,
     free: Vec<usize>,
     scratch: Scratch,
@@ -37,7 +37,7 @@ pub(crate) struct Responses {
     closing: Vec<Writer>,
     /// The clients whose rings have [`LARGE`] responses, which are freed once they are read. Smaller responses stay
     /// until the client's next one.
-    with_large: Vec<[u8; 16]>,
+    with_large: Vec<Gid>,
 }
 
 struct ClientRing {
@@ -55,7 +55,7 @@ impl Responses {
     }
 
     /// Notes the registry slot of a client whose request was taken, and forgets clients that are gone.
-    pub(crate) fn remember(&mut self, context: &Context, client: [u8; 16], slot: SlotId) {
+    pub(crate) fn remember(&mut self, context: &Context, client: Gid, slot: SlotId) {
         if self.clients.contains_key(&client) {
             return;
         }
@@ -76,7 +76,7 @@ impl Responses {
         self.clients.insert(client, ClientRing { client: slot, ring: None, granted: STEP });
     }
 
-    fn forget(&mut self, client: [u8; 16]) {
+    fn forget(&mut self, client: Gid) {
         let Some((index, writer)) = self.clients.remove(&client).and_then(|client| client.ring) else { return };
         if let Some(table) = &self.table {
             table.leave(&self.cache, index);
@@ -89,7 +89,7 @@ impl Responses {
     pub(crate) fn send(
         &mut self,
         context: &Arc<Context>,
-        client: [u8; 16],
+        client: Gid,
         sequence: i64,
         message: &dyn Outgoing,
     ) -> Result<()> {
@@ -143,7 +143,7 @@ impl Responses {
         });
     }
 
-    fn write(&mut self, context: &Context, client: [u8; 16], slot: SlotId, sample: &Sample<'_>) -> Result<()> {
+    fn write(&mut self, context: &Context, client: Gid, slot: SlotId, sample: &Sample<'_>) -> Result<()> {
         let registry = context.registry();
         self.make_ring(context, client).map_err(|source| no_memory(sample.size, source))?;
         self.free_read(registry);
@@ -174,12 +174,12 @@ impl Responses {
     }
 
     /// How many bytes the client's ring needs for the slot of the next response.
-    fn growth_for(&self, client: [u8; 16]) -> u64 {
+    fn growth_for(&self, client: Gid) -> u64 {
         self.clients.get(&client).and_then(|known| known.ring.as_ref()).map_or(0, |(_, writer)| writer.growth())
     }
 
     /// Gives the client a ring and an entry in the table, unless the client has them already.
-    fn make_ring(&mut self, context: &Context, client: [u8; 16]) -> std::result::Result<(), AllocError> {
+    fn make_ring(&mut self, context: &Context, client: Gid) -> std::result::Result<(), AllocError> {
         if self.clients.get(&client).is_none_or(|known| known.ring.is_some()) {
             return Ok(());
         }
@@ -188,7 +188,7 @@ impl Responses {
             None => self.next_index(context.registry())?,
         };
         let Some(table) = &self.table else { return Ok(()) };
-        table.enter(&self.cache, index, client);
+        table.enter(&self.cache, index, client.0);
         if let Some(known) = self.clients.get_mut(&client) {
             known.ring = Some((index, Writer::new(context.registry().context_index(), stride_for(None), 1)));
         }

@@ -144,7 +144,7 @@ fn a_response_table() {
     let request = service.take(&mut |_| Ok(())).expect("taking works").expect("a request");
     service.respond(request.client, 42, &Bytes(vec![2; 8])).expect("responding works");
     let entry = ring_slot(files.hot(SERVICE, 3), 0);
-    assert_eq!([0, 8].map(|byte| files.at(entry, byte).to_le_bytes()).concat(), client.gid());
+    assert_eq!([0, 8].map(|byte| files.at(entry, byte).to_le_bytes()).concat(), client.gid().0);
     assert_eq!([16, 32].map(|byte| files.at(entry, byte)), [1, 1]);
     let response = ring_slot(files.at(entry, 24), 1);
     assert_eq!([0, 32, 48].map(|byte| files.at(response, byte)), [1 << 1, 42, 0x0202_0202_0202_0202]);

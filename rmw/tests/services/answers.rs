@@ -2,7 +2,7 @@
 
 use crate::common::services::*;
 use crate::common::*;
-use shoal_rmw::{Client, Qos, Service};
+use shoal_rmw::{Client, Gid, Qos, Service};
 
 #[test]
 fn answers_reach_their_own_client_only() {
@@ -94,7 +94,7 @@ fn left_of_five(service_depth: u32, client_depth: u32) -> (Vec<i64>, Vec<i64>) {
         client.send(&Bytes(vec![])).expect("sending works");
     }
     let requests: Vec<_> = std::iter::from_fn(|| request(&asked)).map(|(_, info)| info).collect();
-    let sequences = |client: [u8; 16]| -> Vec<_> {
+    let sequences = |client: Gid| -> Vec<_> {
         requests.iter().filter(|info| info.client == client).map(|info| info.sequence).collect()
     };
     let kept = sequences(requests[0].client);

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use crate::common::*;
 use shoal_rmw::{
-    wait_in, Context, History, InterruptMode, LagBounds, Outcome, Publisher, Qos, StreamEvent, Subscription, Waitable,
-    WhenBehind,
+    wait_in, Context, Gid, History, InterruptMode, LagBounds, Outcome, Publisher, Qos, StreamEvent, Subscription,
+    Waitable, WhenBehind,
 };
 
 const LOST: Duration = Duration::from_secs(20);
@@ -250,7 +250,7 @@ fn impossible_bounds_are_refused_with_an_error_that_names_their_value() {
     assert!(refused(shed_at(65_537)).contains("65537 messages"));
     assert!(refused(LagBounds { bytes: Some(0), ..LagBounds::default() }).contains("0 bytes"));
     assert!(refused(LagBounds { age: Some(Duration::ZERO), ..LagBounds::default() }).contains("age of 0"));
-    let nobody = scene.slow.bounds().rejoin(&[7; 16]).expect_err("nobody has it").to_string();
+    let nobody = scene.slow.bounds().rejoin(&Gid([7; 16])).expect_err("nobody has it").to_string();
     assert!(nobody.contains("no publisher with this GID"), "{nobody}");
 }
 

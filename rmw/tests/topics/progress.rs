@@ -5,7 +5,7 @@ use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
 use crate::common::{self, *};
-use shoal_rmw::{Error, History, Outcome, Publisher, Qos, Reliability};
+use shoal_rmw::{Error, Gid, History, Outcome, Publisher, Qos, Reliability};
 
 const LONG: Option<Duration> = Some(Duration::from_secs(20));
 const AT_ONCE: Option<Duration> = Some(Duration::ZERO);
@@ -125,5 +125,5 @@ fn the_join_bound_separates_history_from_live_samples() {
     let later = common::publisher(&node(&a, "q"), "/t", latched(3));
     send(&later, [1]);
     assert_eq!(early.bounds().join_bound(&later.gid()).expect("it is known"), 0, "all of it comes live");
-    assert!(matches!(early.bounds().join_bound(&[7; 16]), Err(Error::InvalidArgument(_))));
+    assert!(matches!(early.bounds().join_bound(&Gid([7; 16])), Err(Error::InvalidArgument(_))));
 }

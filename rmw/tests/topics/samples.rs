@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use crate::common::*;
 use shoal_rmw::{
-    Durability, Encapsulation, Outgoing, Qos, Reliability, Result, Stamp, Subscription, SubscriptionOptions,
+    Durability, Encapsulation, Outgoing, Qos, Reliability, Result, Stamp, Subscription, SubscriptionOptions, TypeHash,
     CDR_LITTLE_ENDIAN,
 };
 
@@ -219,7 +219,7 @@ fn incompatible_or_differently_typed_endpoints_do_not_meet() {
     let reliable = subscription(&node(&b, "r"), "/t", Qos::default());
     let wants_history =
         subscription(&node(&b, "r"), "/t", Qos { durability: Durability::TransientLocal, ..best_effort });
-    let other_type = shoal_rmw::TypeInfo { hash: (1, [8; 32]), ..bytes_type() };
+    let other_type = shoal_rmw::TypeInfo { hash: TypeHash { version: 1, value: [8; 32] }, ..bytes_type() };
     let typed = Subscription::new(&node(&b, "r"), "/t", other_type, best_effort, SubscriptionOptions::default());
     let typed = typed.expect("a subscription");
     send(&publisher, [1]);

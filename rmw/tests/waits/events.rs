@@ -6,11 +6,16 @@ use crate::common::events::*;
 use crate::common::*;
 use shoal_rmw::{
     Context, Event, EventKind, History, Liveliness, PolicyKind, Publisher, Qos, Reliability, Status, Subscription,
-    SubscriptionOptions, TypeInfo,
+    SubscriptionOptions, TypeHash, TypeInfo,
 };
 
 fn other_type(node: &Arc<shoal_rmw::Node>, topic: &str) -> Arc<Publisher> {
-    let ty = TypeInfo { name: "test/msg/Other".into(), hash: (1, [8; 32]), fixed_size: None, loanable_size: None };
+    let ty = TypeInfo {
+        name: "test/msg/Other".into(),
+        hash: TypeHash { version: 1, value: [8; 32] },
+        fixed_size: None,
+        loanable_size: None,
+    };
     Publisher::new(node, topic, ty, Qos::default()).expect("a publisher of another type")
 }
 

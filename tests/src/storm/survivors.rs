@@ -6,8 +6,8 @@ use super::sequence::Sequence;
 use super::talk::{deep, deep_latched, keep_all, streams, Talker, PATIENCE};
 use crate::payload::{fixed_type, mix, Mark};
 use shoal_rmw::{
-    graph, Client, Context, ErrorKind, EventKind, Node, Outcome, Publisher, Qos, Subscription, SubscriptionOptions,
-    Waitable,
+    graph, Client, Context, ErrorKind, EventKind, Gid, Node, Outcome, Publisher, Qos, Subscription,
+    SubscriptionOptions, Waitable,
 };
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
@@ -300,7 +300,7 @@ fn watcher(t: Talker, me: usize) {
 }
 
 /// Checks that each stream ends only once. It ends when the publisher says so, or when the publisher dies.
-fn check_stream_ends(t: &Talker, watched: &Subscription, ended: &mut HashSet<[u8; 16]>) {
+fn check_stream_ends(t: &Talker, watched: &Subscription, ended: &mut HashSet<Gid>) {
     while let Some(event) = t.ok("take an event", watched.streams().take_event()) {
         let (Some(publisher), false) = (event.publisher, event.outcome == Outcome::EndOfDay) else { continue };
         if !ended.insert(publisher) {

@@ -1,8 +1,7 @@
 //! What a bridge reads from the domain's graph before it creates proxies.
 
-use crate::endpoint::TypeHash;
 use crate::member::ZENOH_NODE;
-use shoal_rmw::{Detail, Kind};
+use shoal_rmw::{Detail, Kind, TypeHash};
 use std::collections::{HashMap, HashSet};
 
 /// All bridges of a domain together may use this many of its 65,536 slots for nodes and endpoints.
@@ -28,7 +27,7 @@ pub struct TypeHashes(HashMap<(String, String), TypeHash>);
 impl TypeHashes {
     /// Records a local endpoint. If the endpoints of a topic or service disagree, the first one counts.
     pub fn note(&mut self, local: &Detail) {
-        if local.type_hash.0 != 0 {
+        if local.type_hash.is_known() {
             self.0.entry((local.name.clone(), local.type_name.clone())).or_insert(local.type_hash);
         }
     }

@@ -2,8 +2,7 @@
 //! them. Each message is sent once, however many relays read it.
 
 use super::stream::Ring;
-use crate::endpoint::Gid;
-use shoal_rmw::{PublisherProgress, Qos, Relay, Result};
+use shoal_rmw::{Gid, PublisherProgress, Qos, Relay, Result};
 use std::collections::BTreeMap;
 
 /// The relays of a topic, by the IDs of the remote subscriptions.

@@ -1,12 +1,14 @@
 //! The proxy of a remote publisher, which publishes its messages in the domain.
 
 use super::gaps::Gaps;
-use crate::endpoint::{Endpoint, Gid, Serialized, HEADER};
+use crate::endpoint::{Endpoint, Serialized, HEADER};
 use crate::memory::{history, Account, Room};
 use crate::rejections::Excess;
 use crate::time::{span, Time};
 use crate::traffic::Traffic;
-use shoal_rmw::{kept, Durability, Error, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result};
+use shoal_rmw::{
+    kept, Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result,
+};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,9 +7,9 @@
 //! sent, or was sent and waits for its response.
 
 use super::client::MAX_UNANSWERED;
-use crate::endpoint::{Endpoint, Gid};
+use crate::endpoint::Endpoint;
 use crate::time::Time;
-use shoal_rmw::{Callback, Node, Outgoing, Result, Service, ServiceInfo};
+use shoal_rmw::{Callback, Gid, Node, Outgoing, Result, Service, ServiceInfo};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 

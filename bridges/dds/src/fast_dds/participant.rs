@@ -5,8 +5,7 @@ use super::{qos, sys};
 use crate::entity::Guid;
 use crate::environment::{DiscoveryRange, Environment};
 use crate::error::{Error, Result};
-use shoal_bridge_core::endpoint::TypeHash;
-use shoal_rmw::Qos;
+use shoal_rmw::{Qos, TypeHash};
 use std::ffi::{c_char, c_void};
 use std::ptr::null_mut;
 use std::sync::Arc;
@@ -157,7 +156,7 @@ impl DdsNode {
             let endpoints = (0..found.size).map(|index| &*found.info_array.add(index)).map(|info| Discovered {
                 guid: Guid(info.endpoint_gid),
                 type_name: string(info.topic_type),
-                type_hash: (info.topic_type_hash.version, info.topic_type_hash.value),
+                type_hash: TypeHash { version: info.topic_type_hash.version, value: info.topic_type_hash.value },
                 qos: qos::from_rmw(&info.qos_profile),
             });
             let endpoints = endpoints.collect();

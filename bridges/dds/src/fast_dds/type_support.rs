@@ -7,7 +7,7 @@ use super::sys;
 use crate::announcement::widen_gids;
 use crate::payload::Payload;
 use parking_lot::Mutex;
-use shoal_bridge_core::endpoint::TypeHash;
+use shoal_rmw::TypeHash;
 use std::collections::BTreeMap;
 
 pub(super) use ffi::{announce_for_humble, has_fast_dds_headers};
@@ -45,7 +45,7 @@ static SERVICES: Mutex<BTreeMap<(String, TypeHash), usize>> = Mutex::new(BTreeMa
 /// The type support for a ROS type name such as `std_msgs/msg/String`.
 pub(super) fn message(type_name: &str, hash: TypeHash) -> *const sys::rosidl_message_type_support_t {
     let (scope, name) = type_name.rsplit_once('/').unwrap_or(("", type_name));
-    let create = || ffi::new_message_type(&scope.replace('/', "::"), name, hash.0, &hash.1) as usize;
+    let create = || ffi::new_message_type(&scope.replace('/', "::"), name, hash.version, &hash.value) as usize;
     *MESSAGES.lock().entry((type_name.to_owned(), hash)).or_insert_with(create) as *const _
 }
 

@@ -4,8 +4,7 @@
 //! each message whose number is not above the last one that it has taken. So a new message is published only from a
 //! *carrier*: a reader that skips no message which another reader will still get.
 
-use shoal_bridge_core::endpoint::Gid;
-use shoal_rmw::{Durability, Qos, Reliability};
+use shoal_rmw::{Durability, Gid, Qos, Reliability};
 use std::collections::HashMap;
 
 pub(super) fn is_latched(qos: &Qos) -> bool {
@@ -125,8 +124,9 @@ mod tests {
     /// The messages that are published, each with whether it is live. A copy is a reader's index and a message's number.
     fn published(readers: &[Qos], copies: &[(u8, u64)]) -> Vec<(u64, bool)> {
         let mut carriers = Carriers::default();
-        carriers.choose(&Vec::from_iter((0..).map(|index| [index; 16]).zip(readers.iter().copied())));
-        let publish = |&(reader, sequence): &_| Some((sequence, carriers.receive([reader; 16], sequence)?.is_live));
+        carriers.choose(&Vec::from_iter((0..).map(|index| Gid([index; 16])).zip(readers.iter().copied())));
+        let publish =
+            |&(reader, sequence): &_| Some((sequence, carriers.receive(Gid([reader; 16]), sequence)?.is_live));
         copies.iter().filter_map(publish).collect()
     }
 

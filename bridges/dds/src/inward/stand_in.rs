@@ -11,13 +11,13 @@ use crate::entity::SampleInfo;
 use crate::error::Result;
 use crate::losses::Losses;
 use crate::payload::Payload;
-use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::publisher::ProxyPublisher;
 use shoal_bridge_core::memory::Account;
 use shoal_bridge_core::time::{span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_bridge_core::transit::Transit;
-use shoal_rmw::{kept, qos_compatible, Node, Qos, Relayed};
+use shoal_rmw::{kept, qos_compatible, Gid, Node, Qos, Relayed};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use shoal_rmw::{EventKind, Subscription};
 use shoal_test_fixtures::{depth, latched, subscription, take_all};
 
 const WRITER: Guid = Guid([9; 16]);
-const READER: Gid = [1; 16];
+const READER: Gid = Gid([1; 16]);
 
 /// The quota for one message, in bytes.
 const LONGEST: usize = 100;

@@ -4,10 +4,9 @@ use super::stand_in::StandIn;
 use crate::entity::{Guid, SampleInfo};
 use crate::losses::Losses;
 use crate::payload::Payload;
-use shoal_bridge_core::endpoint::Gid;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::{Counter, Traffic};
-use shoal_rmw::Qos;
+use shoal_rmw::{Gid, Qos};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 

@@ -3,10 +3,10 @@
 use crate::error::Result;
 use crate::writer::{Writer, WriterFactory};
 use parking_lot::Mutex;
-use shoal_bridge_core::endpoint::{Endpoint, Gid};
+use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::policy::{Congestion, Policy};
 use shoal_bridge_core::time::Time;
-use shoal_rmw::History;
+use shoal_rmw::{Gid, History};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -87,7 +87,7 @@ impl Mirrors {
         match self.writers.lock().get(gid) {
             Some(mirror) => mirror.clone().map_or(Lookup::Failed, Lookup::Mirrored),
             // With `--forward`, relays match the stand-ins of DDS writers, whose messages are on DDS already.
-            None if gid.starts_with(&self.own_context.to_le_bytes()) => Lookup::Hidden,
+            None if gid.0.starts_with(&self.own_context.to_le_bytes()) => Lookup::Hidden,
             None if self.hidden.lock().contains(gid) => Lookup::Hidden,
             None => Lookup::Unknown,
         }

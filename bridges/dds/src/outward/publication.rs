@@ -158,13 +158,13 @@ impl Publication {
         let expected = if self.dds_readers().next().is_some() { self.cursor.sequence + 1 } else { 0 };
         if self.recorded.is_some_and(|recorded| recorded != expected) {
             self.recorded = Some(expected);
-            ledger.entry(Section::LocalPublishers, &self.publisher.progress.gid).store([expected, 0, 0, 0, 0, 0, 0]);
+            ledger.entry(Section::LocalPublishers, &self.publisher.progress.gid.0).store([expected, 0, 0, 0, 0, 0, 0]);
         }
     }
 
     /// Reports the messages that the readers of the previous bridge have expected, but that no bridge has sent.
     fn count_missed_without_bridge(&mut self, now: Time, shared: &Shared) {
-        let [expected, ..] = shared.ledger.entry(Section::LocalPublishers, &self.publisher.progress.gid).load();
+        let [expected, ..] = shared.ledger.entry(Section::LocalPublishers, &self.publisher.progress.gid.0).load();
         self.recorded = Some(expected);
         if expected > 0 {
             let missed = (self.publisher.progress.bound + 1).saturating_sub(expected);

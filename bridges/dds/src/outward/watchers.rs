@@ -5,9 +5,9 @@
 //! - A publisher is watched for a while when its writer has matched a reader. That reader already expects messages, but
 //!   gets its stand-in only after its node was announced.
 
-use shoal_bridge_core::endpoint::{Endpoint, Gid, TypeHash};
+use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::Time;
-use shoal_rmw::{Durability, Qos, Reliability};
+use shoal_rmw::{Durability, Gid, Qos, Reliability, TypeHash};
 use std::collections::{HashMap, HashSet};
 
 /// The history depth of a relay. DDS does not announce the depth of a reader, and a publisher has to keep a burst until

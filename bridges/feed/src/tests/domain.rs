@@ -1,11 +1,10 @@
 //! A simulated publisher and subscription, with only what a feed (a publisher's stream to another bridge) uses of them.
 
 use crate::ends::Sink;
-use shoal_bridge_core::endpoint::Gid;
 use shoal_bridge_core::local::publisher::Unpublished;
 use shoal_bridge_core::local::stream::{Queue, Stream};
 use shoal_bridge_core::time::{span, Time};
-use shoal_rmw::{Ending, Peeked, Qos, Relayed, Result};
+use shoal_rmw::{Ending, Gid, Peeked, Qos, Relayed, Result};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::ops::{Range, RangeInclusive};

@@ -14,7 +14,7 @@ use shoal_bridge_core::local::cursor::Limits;
 use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, span, Time};
-use shoal_rmw::{is_lossless, Qos, Reliability};
+use shoal_rmw::{is_lossless, Gid, Qos, Reliability};
 use shoal_test_support::Rng;
 use std::cell::RefCell;
 use std::ops::Range;
@@ -73,7 +73,7 @@ fn sender(qos: Qos, days: u64, rng: &mut Rng) -> FeedSender {
 fn receiver(qos: Qos, subscription: &Rc<RefCell<Subscription>>) -> FeedReceiver<StandIn> {
     let stand_in = StandIn { subscription: subscription.clone(), published: 0, last: 0 };
     let mut receiver = FeedReceiver::new(stand_in, qos, ReceiveLimits { longest: 1 << 20, max_age: None });
-    receiver.follow(&[LocalSubscription { gid: [0; 16], id: READER, qos, wish: None }]);
+    receiver.follow(&[LocalSubscription { gid: Gid::default(), id: READER, qos, wish: None }]);
     receiver
 }
 

@@ -1,11 +1,10 @@
 //! The stand-in publisher, which publishes the messages of a remote publisher in the domain.
 
 use super::message::Arrived;
-use shoal_bridge_core::endpoint::Gid;
 use shoal_bridge_core::local::publisher::{ProxyPublisher, Unpublished};
 use shoal_bridge_core::time::now;
 use shoal_bridge_feed::ends::Sink;
-use shoal_rmw::Relayed;
+use shoal_rmw::{Gid, Relayed};
 use std::ops::Range;
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
@@ -52,7 +51,7 @@ impl Sink for StandIn {
     }
 
     fn identity(&self) -> u32 {
-        xxhash_rust::xxh3::xxh3_64(&self.0.publisher().gid()) as u32
+        xxhash_rust::xxh3::xxh3_64(&self.0.publisher().gid().0) as u32
     }
 
     fn publish(&mut self, payload: &ZBytes, at: Range<usize>, relayed: Relayed) -> Result<u64, Unpublished> {

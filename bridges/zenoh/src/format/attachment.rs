@@ -1,6 +1,6 @@
 //! The 33 bytes that `rmw_zenoh_cpp` attaches to each message, request and response.
 
-pub use shoal_bridge_core::endpoint::Gid;
+use shoal_rmw::Gid;
 use zenoh::bytes::ZBytes;
 
 /// The sequence number, timestamp and sender of a message. A response repeats the number and the GID of its request.
@@ -22,8 +22,8 @@ impl Attachment {
         let mut bytes = [0; LENGTH];
         bytes[..8].copy_from_slice(&self.sequence.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.source_timestamp.to_le_bytes());
-        bytes[16] = self.gid.len() as u8;
-        bytes[17..].copy_from_slice(&self.gid);
+        bytes[16] = self.gid.0.len() as u8;
+        bytes[17..].copy_from_slice(&self.gid.0);
         bytes
     }
 
@@ -32,7 +32,7 @@ impl Attachment {
         let bytes = attached?.to_bytes();
         let bytes: &[u8; LENGTH] = bytes.as_ref().try_into().ok()?;
         let number = |at: usize| Some(i64::from_le_bytes(*bytes.get(at..)?.first_chunk()?));
-        let gid = *bytes[17..].first_chunk()?;
+        let gid = Gid(*bytes[17..].first_chunk()?);
         (bytes[16] == 16).then_some(Self { sequence: number(0)?, source_timestamp: number(8)?, gid })
     }
 }
@@ -43,7 +43,7 @@ mod tests {
 
     #[test]
     fn an_attachment_has_33_bytes() {
-        let attachment = Attachment { sequence: 1, source_timestamp: 0x0102, gid: *b"0123456789abcdef" };
+        let attachment = Attachment { sequence: 1, source_timestamp: 0x0102, gid: Gid(*b"0123456789abcdef") };
         let bytes = attachment.to_bytes();
         assert_eq!(&bytes[..], b"\x01\0\0\0\0\0\0\0\x02\x01\0\0\0\0\0\0\x100123456789abcdef");
         assert_eq!(Attachment::of(Some(&ZBytes::from(bytes))), Some(attachment));

@@ -69,10 +69,11 @@ impl CallHeader {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shoal_rmw::Gid;
 
     #[test]
     fn only_a_bridge_that_recognizes_duplicates_reads_a_repeated_request() {
-        let attachment = Attachment { sequence: 5, source_timestamp: 6, gid: [7; 16] };
+        let attachment = Attachment { sequence: 5, source_timestamp: 6, gid: Gid([7; 16]) };
         for repeated_after in [None, Some(Duration::from_secs(3))] {
             let header = CallHeader { attachment, oldest_open: Some(4), repeated_after };
             assert_eq!(header.selector("key"), "key?shoal_open=4");

@@ -1,35 +1,22 @@
 //! Names of types and their hashes, and the keys under which messages travel.
 
 use shoal_bridge_core::names::to_dds;
-use shoal_rmw::type_hash_text;
-
-pub use shoal_bridge_core::endpoint::TypeHash;
+use shoal_rmw::TypeHash;
 
 /// What ROS 2 Humble writes, which has no type hashes.
 const NO_HASH: &str = "TypeHashNotSupported";
 
 /// A type hash as it is written in keys.
 pub fn hash_text(hash: &TypeHash) -> String {
-    match hash.0 {
+    match hash.version {
         0 => NO_HASH.to_owned(),
-        _ => type_hash_text(hash),
+        _ => hash.to_string(),
     }
 }
 
 /// The inverse of [`hash_text`]. Invalid text gives version 0, which means that there is no hash.
 pub fn parse_hash(text: &str) -> TypeHash {
-    let parse = || {
-        let (version, digits) = text.strip_prefix("RIHS")?.split_once('_')?;
-        let mut value = [0; 32];
-        if digits.len() != 2 * value.len() || !digits.is_ascii() {
-            return None;
-        }
-        for (index, byte) in value.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(&digits[2 * index..2 * index + 2], 16).ok()?;
-        }
-        Some((version.parse().ok()?, value))
-    };
-    parse().unwrap_or_default()
+    TypeHash::parse(text).unwrap_or_default()
 }
 
 /// The key of a topic or service. `name` begins with a slash.
@@ -62,7 +49,7 @@ mod tests {
     #[test]
     fn a_topic_has_the_key_of_rmw_zenoh() {
         let hash = parse_hash(&format!("RIHS01_{DIGITS}"));
-        assert_eq!((hash.0, hash.1[0], hash.1[31]), (1, 0xdf, 0x18));
+        assert_eq!((hash.version, hash.value[0], hash.value[31]), (1, 0xdf, 0x18));
         let key = data_key(0, "/robot1/chatter", "std_msgs/msg/String", &hash);
         assert_eq!(key, format!("0/robot1/chatter/std_msgs::msg::dds_::String_/RIHS01_{DIGITS}"));
     }
@@ -80,9 +67,9 @@ mod tests {
 
     #[test]
     fn humble_has_no_hashes() {
-        assert_eq!(hash_text(&(0, [0; 32])), "TypeHashNotSupported");
+        assert_eq!(hash_text(&TypeHash::NONE), "TypeHashNotSupported");
         for text in ["TypeHashNotSupported", "RIHS01_", "RIHS01_zz", "", &format!("RIHSxx_{DIGITS}")] {
-            assert_eq!(parse_hash(text), (0, [0; 32]), "{text}");
+            assert_eq!(parse_hash(text), TypeHash::NONE, "{text}");
         }
     }
 }

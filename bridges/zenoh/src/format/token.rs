@@ -9,13 +9,12 @@
 //! A bridge adds `/backends:cpu:` for a subscription, and at the end its *site*, which identifies its domain and
 //! computer. `rmw_zenoh_cpp` ignores what it does not know.
 
-use super::attachment::Gid;
 use super::frame::{Site, VERSION};
-use super::names::{hash_text, parse_hash, TypeHash};
+use super::names::{hash_text, parse_hash};
 use super::profile;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::names::{from_dds, to_dds};
-use shoal_rmw::{Kind, Qos};
+use shoal_rmw::{Gid, Kind, Qos, TypeHash};
 use xxhash_rust::xxh3::xxh3_128;
 
 const SPACE: &str = "@ros2_lv";
@@ -166,7 +165,7 @@ fn split_site(key: &str) -> (&str, Option<Site>) {
 
 /// The GID of the entity with this token.
 pub fn gid(key: &str) -> Gid {
-    xxh3_128(split_site(key).0.as_bytes()).to_le_bytes()
+    Gid(xxh3_128(split_site(key).0.as_bytes()).to_le_bytes())
 }
 
 #[cfg(test)]
@@ -227,6 +226,6 @@ mod tests {
     #[test]
     fn a_gid_is_the_hash_of_the_token() {
         // XXH3's own test value: the 128-bit hash of nothing.
-        assert_eq!(gid(""), 0x99aa06d3014798d86001c324468d497f_u128.to_le_bytes());
+        assert_eq!(gid("").0, 0x99aa06d3014798d86001c324468d497f_u128.to_le_bytes());
     }
 }

@@ -6,10 +6,9 @@
 //!
 //! One more file marks since when these files are complete. It is removed when a number cannot be written.
 
-use crate::format::attachment::Gid;
 use crate::format::call::{CallHeader, LONGEST_CALL};
 use shoal_bridge_core::time::Time;
-use shoal_rmw::Context;
+use shoal_rmw::{Context, Gid};
 use std::collections::{BTreeMap, HashMap};
 use std::io::Read;
 use std::sync::Arc;
@@ -70,7 +69,7 @@ pub(super) struct Executed {
 }
 
 fn file_of(client: &Gid) -> String {
-    format!("{PREFIX}{:032x}", u128::from_be_bytes(*client))
+    format!("{PREFIX}{client}")
 }
 
 /// `None`: there is no such file.
@@ -201,7 +200,7 @@ mod tests {
     const NOW: Time = Time(1 << 50);
 
     fn first(sequence: i64, oldest_open: i64) -> CallHeader {
-        let attachment = Attachment { sequence, source_timestamp: 0, gid: [1; 16] };
+        let attachment = Attachment { sequence, source_timestamp: 0, gid: Gid([1; 16]) };
         CallHeader { attachment, oldest_open: Some(oldest_open), repeated_after: None }
     }
 
@@ -245,10 +244,10 @@ mod tests {
         let context = context(domain());
         let mut executed = Executed::new(context.clone(), NOW, KEEP);
         execute(&mut executed, &first(1, 1));
-        executed.note_left(NOW, &[1; 16]);
+        executed.note_left(NOW, &Gid([1; 16]));
         let exists = [NOW, NOW + KEEP].map(|now| {
             executed.tidy(now);
-            age_of(&context, &file_of(&[1; 16])).is_some()
+            age_of(&context, &file_of(&Gid([1; 16]))).is_some()
         });
         assert_eq!(exists, [true, false]);
     }

@@ -4,13 +4,13 @@
 use super::executed::{Answer, Executed, Verdict};
 use crate::domain::message::Arrived;
 use crate::error::Result;
-use crate::format::attachment::{Attachment, Gid};
+use crate::format::attachment::Attachment;
 use crate::format::call::{CallHeader, ALREADY_ANSWERED};
 use crate::format::token::EndpointToken;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient, Response};
 use shoal_bridge_core::time::Time;
-use shoal_rmw::{Context, Node, Waitable};
+use shoal_rmw::{Context, Gid, Node, Waitable};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;

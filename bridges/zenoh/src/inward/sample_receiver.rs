@@ -6,7 +6,7 @@
 use super::order::{Next, Order};
 use crate::domain::message::Arrived;
 use crate::domain::stand_in::StandIn;
-use crate::format::attachment::{Attachment, Gid};
+use crate::format::attachment::Attachment;
 use crate::format::history;
 use crate::format::names::buffer_key;
 use crate::link::ask::ask;
@@ -17,7 +17,7 @@ use shoal_bridge_core::memory;
 use shoal_bridge_core::time::{now, wall};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_core::transit::Transit;
-use shoal_rmw::Relayed;
+use shoal_rmw::{Gid, Relayed};
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
@@ -170,7 +170,7 @@ impl SampleReceiver {
             self.sources =
                 sources.inspect_err(|reason| log::warn!("cannot look for the history of {key:?}: {reason}")).ok();
         }
-        let origin = u32::from_le_bytes([gid[0], gid[1], gid[2], gid[3]]);
+        let origin = u32::from_le_bytes([gid.0[0], gid.0[1], gid.0[2], gid.0[3]]);
         let state = &mut *self.shared.lock();
         let mut order = Order::new(latched);
         if state.asking > 0 {

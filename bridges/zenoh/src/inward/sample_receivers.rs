@@ -2,12 +2,11 @@
 
 use super::sample_receiver::{SampleReceiver, Target};
 use crate::domain::stand_in::RemovalCause;
-use crate::format::attachment::Gid;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::Inbox;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_feed::ends::Sink;
-use shoal_rmw::Durability;
+use shoal_rmw::{Durability, Gid};
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use zenoh::Session;

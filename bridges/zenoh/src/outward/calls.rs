@@ -5,7 +5,7 @@ use super::checkpoint::{self, group_id, inherit, timestamp, Checkpoints, Progres
 use super::query;
 use crate::domain::stand_in::RemovalCause;
 use crate::error::Result;
-use crate::format::attachment::{Attachment, Gid};
+use crate::format::attachment::Attachment;
 use crate::format::call::{CallHeader, GET_RESULT, LONGEST_CALL};
 use crate::link::callers::Callers;
 use crate::routes::entity::Entity;
@@ -14,7 +14,7 @@ use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::services::{Attempt, Call, CallId, ProxyServices};
 use shoal_bridge_core::time::{least, Time};
-use shoal_rmw::{Context, Detail, Node};
+use shoal_rmw::{Context, Detail, Gid, Node};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,11 +4,10 @@
 //! last requests: the next bridge reads them again, and takes those that the file does not know. It repeats no request
 //! either, because the remote bridge recognizes them. The next bridge removes the file when its requests are too old.
 
-use crate::format::attachment::Gid;
 use serde::{Deserialize, Serialize};
 use shoal_bridge_core::local::services::Call;
 use shoal_bridge_core::time::{wall, Time};
-use shoal_rmw::{Context, ServiceInfo};
+use shoal_rmw::{Context, Gid, ServiceInfo};
 use std::collections::{HashMap, HashSet};
 use std::io::Read;
 use std::time::Duration;

@@ -5,9 +5,8 @@
 //! arrived. The ledger may be a second out of date, because subscriptions skip messages that they already have. The
 //! file is replaced atomically, and is removed with the domain.
 
-use crate::format::attachment::Gid;
 use crate::format::frame::{Id, Position, Site};
-use shoal_rmw::Context;
+use shoal_rmw::{Context, Gid};
 use std::collections::HashMap;
 use std::io::Read;
 use std::time::Duration;

@@ -4,7 +4,6 @@
 use super::ledger::Page;
 use super::publication::{Destination, Publication};
 use super::sample_sender::Turn;
-use crate::format::attachment::Gid;
 use crate::format::frame::{Frame, Id, Site};
 use crate::link::outbox::Outbox;
 use crate::routes::exports::Exports;
@@ -13,7 +12,7 @@ use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_feed::path::Path;
-use shoal_rmw::{Relay, Result};
+use shoal_rmw::{Gid, Relay, Result};
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 

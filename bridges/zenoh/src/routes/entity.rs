@@ -1,9 +1,8 @@
 //! A remote node or endpoint.
 
-use crate::format::attachment::Gid;
 use crate::format::frame::{self, Id, Site};
 use crate::format::token::{EndpointToken, Token};
-use shoal_rmw::{Kind, Node, Qos, Reliability};
+use shoal_rmw::{Gid, Kind, Node, Qos, Reliability};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -39,7 +38,7 @@ impl Entity {
 
     /// Whether the endpoint runs on ROS 2 Humble, which has no type hashes.
     pub(crate) fn has_no_hash(&self) -> bool {
-        self.site().is_none() && self.original.endpoint.as_ref().is_some_and(|endpoint| endpoint.type_hash.0 == 0)
+        self.site().is_none() && self.original.endpoint.as_ref().is_some_and(|endpoint| !endpoint.type_hash.is_known())
     }
 
     /// The endpoint in the domain and the QoS that it has requested, if it is a subscription of `rmw_zenoh_cpp`. Such a

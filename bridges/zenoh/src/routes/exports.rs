@@ -4,14 +4,12 @@
 //! the domain, so two bridges of one domain declare the same tokens.
 
 use super::tokens::{self, session_name};
-use crate::format::attachment::Gid;
 use crate::format::frame::{self, Site};
-use crate::format::names::TypeHash;
 use crate::format::token::{self, EndpointToken, NodeToken, Token};
 use shoal_bridge_core::local::graph::TypeHashes;
 use shoal_bridge_core::view::View;
 use shoal_bridge_feed::ends::LocalSubscription;
-use shoal_rmw::{qos_compatible, Demand, Detail, Kind, PolicyKind, Qos};
+use shoal_rmw::{qos_compatible, Demand, Detail, Gid, Kind, PolicyKind, Qos, TypeHash};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use zenoh::liveliness::LivelinessToken;
 use zenoh::session::{EntityGlobalId, ZenohId};
@@ -155,7 +153,7 @@ impl Exports {
     /// Finds a local publisher by its GID. `reader` is the token of a matching remote subscription. `None`: the rules
     /// hide the publisher.
     pub(crate) fn sender(&self, gid: &Gid, reader: &Token, qos: Qos) -> Option<ExportedPublisher> {
-        let (context, number) = (u128::from_le_bytes(*gid) as u64, (u128::from_le_bytes(*gid) >> 64) as u32);
+        let (context, number) = (u128::from_le_bytes(gid.0) as u64, (u128::from_le_bytes(gid.0) >> 64) as u32);
         let stranger = || {
             let (session, id, site) = (session_name(context), number.to_string(), Some(self.site));
             let endpoint = reader.endpoint.clone().map(|of| EndpointToken { id, kind: Kind::Publisher, qos, ..of });
@@ -165,7 +163,7 @@ impl Exports {
         let topic = reader.endpoint.as_ref().map(|endpoint| endpoint.name.as_str());
         let shown = self.shown.get(gid).map(|(key, _)| key.clone());
         let token = shown.or_else(|| self.is_stranger(gid, topic).then(stranger))?;
-        let source = EntityGlobalId::new(ZenohId::try_from(&gid[..8]).unwrap_or_default(), number);
+        let source = EntityGlobalId::new(ZenohId::try_from(&gid.0[..8]).unwrap_or_default(), number);
         Some(ExportedPublisher { gid: token::gid(&token), token, source, qos })
     }
 }

@@ -7,13 +7,13 @@ use crate::peer::Peer;
 use crate::running::{endpoint, until};
 use crate::scene::scene;
 use shoal_bridge::format::attachment::Attachment;
-use shoal_rmw::{graph, Kind, Qos, Reliability};
+use shoal_rmw::{graph, Kind, Qos, Reliability, TypeHash};
 use zenoh::Wait;
 
 #[test]
 fn endpoints_without_a_type_hash_match_those_of_the_domain() {
     let mut scene = scene();
-    scene.peer.hash = (0, [0; 32]);
+    scene.peer.hash = TypeHash::NONE;
     let (mut talker, listener) = (scene.peer.talker("/down", latched(1)), scene.peer.listener("/up", depth(10)));
     let (_server, mut caller) = (scene.peer.server("/far", 7), scene.peer.caller("/near"));
     talker.say(&[1]);

@@ -1,11 +1,11 @@
 //! A process on another computer that speaks as `rmw_zenoh_cpp` does.
 
 use crate::common::bytes_type;
-use shoal_bridge::format::attachment::{Attachment, Gid};
+use shoal_bridge::format::attachment::Attachment;
 use shoal_bridge::format::frame::Site;
-use shoal_bridge::format::names::{data_key, TypeHash};
+use shoal_bridge::format::names::data_key;
 use shoal_bridge::format::token::{self, EndpointToken, NodeToken, Token};
-use shoal_rmw::{Durability, Kind, Qos, Reliability};
+use shoal_rmw::{Durability, Gid, Kind, Qos, Reliability, TypeHash};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -4,7 +4,7 @@ use nix::sys::signal::{kill, Signal};
 use nix::unistd::Pid;
 use shoal_rmw::{
     wait, Context, ContextOptions, Discovery, Durability, Encapsulation, Node, Outcome, Outgoing, Publisher, Qos,
-    Subscription, SubscriptionOptions, TypeInfo, Waitable, CDR_LITTLE_ENDIAN,
+    Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable, CDR_LITTLE_ENDIAN,
 };
 use shoal_test_support::{domain_root, supervised, Process, TempDir};
 use std::path::{Path, PathBuf};
@@ -112,14 +112,22 @@ impl Drop for Robot {
 }
 
 pub fn clock() -> TypeInfo {
-    let digits = "692f7a66e93a3c83e71765d033b60349ba68023a8c689a79e48078bcb5c58564";
-    let byte = |at| u8::from_str_radix(&digits[2 * at..2 * at + 2], 16).expect("two digits");
-    let (name, hash) = ("rosgraph_msgs/msg/Clock".into(), (1, std::array::from_fn(byte)));
-    TypeInfo { name, hash, fixed_size: None, loanable_size: None }
+    let hash = TypeHash::parse("RIHS01_692f7a66e93a3c83e71765d033b60349ba68023a8c689a79e48078bcb5c58564");
+    TypeInfo {
+        name: "rosgraph_msgs/msg/Clock".into(),
+        hash: hash.expect("a hash"),
+        fixed_size: None,
+        loanable_size: None,
+    }
 }
 
 pub fn number() -> TypeInfo {
-    TypeInfo { name: "test/msg/Number".into(), hash: (1, [7; 32]), fixed_size: None, loanable_size: None }
+    TypeInfo {
+        name: "test/msg/Number".into(),
+        hash: TypeHash { version: 1, value: [7; 32] },
+        fixed_size: None,
+        loanable_size: None,
+    }
 }
 
 /// A subscription that learns how the streams of its topic end.

@@ -3,7 +3,7 @@
 use std::ffi::c_char;
 
 use shoal_rmw::graph::{self, EndpointInfo};
-use shoal_rmw::Kind;
+use shoal_rmw::{Kind, TypeHash};
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::strings::{allocator, duplicate, not_empty};
@@ -94,7 +94,7 @@ fn fill(entry: &mut Entry, endpoint: &EndpointInfo, memory: &Allocator) -> Resul
     entry.node_name = duplicate(&endpoint.node_name, memory)?;
     entry.node_namespace = duplicate(&endpoint.node_namespace, memory)?;
     entry.service_type = duplicate(&endpoint.type_name, memory)?;
-    let (version, value) = endpoint.type_hash;
+    let TypeHash { version, value } = endpoint.type_hash;
     entry.service_type_hash = sys::rosidl_type_hash_t { version, value };
     entry.endpoint_type = match endpoint.kind {
         Kind::Client => sys::RMW_ENDPOINT_CLIENT,

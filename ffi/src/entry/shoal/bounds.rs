@@ -79,7 +79,7 @@ fn lag(
 
 fn to_c(lag: &SourceLag) -> sys::shoal_source_lag_t {
     let SourceLag { publisher, messages, bytes, shed } = *lag;
-    sys::shoal_source_lag_t { publisher_gid: publisher, shed, messages, bytes }
+    sys::shoal_source_lag_t { publisher_gid: publisher.0, shed, messages, bytes }
 }
 
 fn rejoin(

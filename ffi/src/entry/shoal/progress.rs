@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use shoal_rmw::ReaderLag;
+use shoal_rmw::{Gid, ReaderLag};
 
 use super::code;
 use crate::boundary::{exports, Failure, In, InOut};
@@ -74,7 +74,7 @@ fn report(
 
 fn to_c(lag: &ReaderLag) -> sys::shoal_reader_lag_t {
     sys::shoal_reader_lag_t {
-        subscription_gid: lag.gid,
+        subscription_gid: lag.gid.0,
         reliable: lag.reliable,
         known: lag.messages.is_some(),
         messages: lag.messages.unwrap_or(0),
@@ -94,9 +94,9 @@ fn join_bound(
 }
 
 /// Reads a GID argument.
-pub(super) fn gid_of(given: In<u8>) -> Result<[u8; sys::RMW_GID_STORAGE_SIZE as usize], Failure> {
+pub(super) fn gid_of(given: In<u8>) -> Result<Gid, Failure> {
     let mut gid = [0; sys::RMW_GID_STORAGE_SIZE as usize];
     let given = given.array(gid.len())?;
     gid.copy_from_slice(given);
-    Ok(gid)
+    Ok(Gid(gid))
 }

@@ -54,7 +54,7 @@ fn to_c(event: StreamEvent) -> sys::shoal_stream_event_t {
     sys::shoal_stream_event_t {
         outcome: code(event.outcome),
         of_topic: event.publisher.is_none(),
-        publisher_gid: event.publisher.unwrap_or_default(),
+        publisher_gid: event.publisher.unwrap_or_default().0,
         last_sequence: event.last_sequence,
     }
 }

@@ -114,7 +114,7 @@ fn report(
     if let Some((info, found)) = found {
         let WorkItem { publisher: (index, incarnation), sequence, claim } = found;
         item.write(sys::shoal_work_item_t {
-            publisher_gid: info.gid,
+            publisher_gid: info.gid.0,
             sequence,
             private_data: [u64::from(index) << 32 | u64::from(incarnation), claim],
         })?;

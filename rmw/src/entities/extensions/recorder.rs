@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Detail, Kind, Qos, SlotId, NEWCOMERS};
+use shoal_registry::{Detail, Kind, Qos, SlotId, TypeHash, NEWCOMERS};
 use shoal_shm::unread;
 
 use crate::domain::matching::remote_identity;
@@ -47,7 +47,7 @@ impl FirstMessages {
     /// The registry is full, or the context was shut down.
     pub fn keep_for(node: &Arc<Node>, topics: Option<&[&str]>) -> Result<FirstMessages> {
         let claim = |name: &str| {
-            let ty = TypeInfo { name: RECORDERS.into(), hash: (0, [0; 32]), fixed_size: None, loanable_size: None };
+            let ty = TypeInfo { name: RECORDERS.into(), hash: TypeHash::NONE, fixed_size: None, loanable_size: None };
             let entry = Entry { kind: Kind::Subscription, name, ty: &ty, qos: &Qos::default(), flags: 0 };
             enter(node, entry).map(|entered| entered.slot)
         };

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_registry::{Kind, Qos, SlotId};
+use shoal_registry::{Gid, Kind, Qos, SlotId};
 
 use crate::entities::endpoint::{enter, Entry};
 use crate::entities::node::Node;
@@ -175,7 +175,7 @@ impl StandIn<'_> {
     ///
     /// # Errors
     /// The context was shut down.
-    pub fn behind(&self) -> Result<Vec<([u8; 16], u64)>> {
+    pub fn behind(&self) -> Result<Vec<(Gid, u64)>> {
         self.0.data_writer().behind()
     }
 

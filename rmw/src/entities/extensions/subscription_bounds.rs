@@ -1,6 +1,8 @@
 //! Bounds of a slow subscription: how far the subscription may be behind its publishers, how far it is behind, and
 //! joining the publishers again.
 
+use shoal_registry::Gid;
+
 use crate::domain::matching::kept;
 use crate::entities::subscription::Subscription;
 use crate::reading::data_reader::bounds::SourceLag;
@@ -43,7 +45,7 @@ impl SubscriptionBounds<'_> {
     ///
     /// # Errors
     /// No matching publisher with this GID is there. The context was shut down or belongs to a parent process.
-    pub fn join_bound(&self, publisher: &[u8; 16]) -> Result<u64> {
+    pub fn join_bound(&self, publisher: &Gid) -> Result<u64> {
         self.0.data_reader().join_bound(publisher)?.ok_or_else(unknown)
     }
 
@@ -55,7 +57,7 @@ impl SubscriptionBounds<'_> {
     ///
     /// # Errors
     /// As [`join_bound`](Self::join_bound).
-    pub fn rejoin(&self, publisher: &[u8; 16]) -> Result<u64> {
+    pub fn rejoin(&self, publisher: &Gid) -> Result<u64> {
         self.0.data_reader().rejoin(publisher)?.ok_or_else(unknown)
     }
 

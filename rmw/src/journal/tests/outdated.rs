@@ -4,7 +4,12 @@ use super::*;
 
 fn of_type(disk: &Disk, version: u8, options: JournalOptions) -> Writer {
     let options = JournalOptions { folder: disk.0.clone(), ..options };
-    Writer::open(&options, &home(), &TopicInfo { type_hash: (1, [version; 32]), ..source("/t") }).expect("a journal")
+    Writer::open(
+        &options,
+        &home(),
+        &TopicInfo { type_hash: TypeHash { version: 1, value: [version; 32] }, ..source("/t") },
+    )
+    .expect("a journal")
 }
 
 fn bounded() -> JournalOptions {

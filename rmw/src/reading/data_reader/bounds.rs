@@ -9,6 +9,7 @@
 
 use std::collections::HashMap;
 
+use shoal_registry::Gid;
 use shoal_shm::wait::Outcome;
 
 use super::samples::Samples;
@@ -21,7 +22,7 @@ use crate::values::clock::mono_ns;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SourceLag {
     /// The GID of the publisher.
-    pub publisher: [u8; 16],
+    pub publisher: Gid,
     /// How many samples the publisher has sent after the last one that was taken.
     pub messages: u64,
     /// The size of those samples, as far as the publisher still keeps them.

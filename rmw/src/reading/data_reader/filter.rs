@@ -19,7 +19,7 @@ use super::sources::{SourceId, SourceStatus, Sources};
 use super::take::{ReadOne, SampleQueue, Taken};
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
-use crate::values::filter::SampleFilter;
+use shoal_message::filter::SampleFilter;
 
 /// A filtered reader has its publishers keep this many times its depth, and at least [`LEAST_WINDOW`] samples.
 const WINDOW_FACTOR: u64 = 4;

@@ -6,7 +6,7 @@
 //! the publisher's *head*, its newest sequence number. A sample above that head is committed later, so its mark is
 //! still to come. A sample whose mark the reader has taken before is at or below that head.
 
-use shoal_registry::HotCell;
+use shoal_registry::{Gid, HotCell};
 use shoal_shm::ring;
 
 use super::filter::Filtered;
@@ -37,13 +37,13 @@ impl Joiner<'_> {
 }
 
 /// The index of a publisher that the reader reads, by its GID.
-pub(super) fn find(sources: &Sources, publisher: &[u8; 16]) -> Option<usize> {
+pub(super) fn find(sources: &Sources, publisher: &Gid) -> Option<usize> {
     sources.iter().position(|source| !source.is_muted() && source.gid() == *publisher)
 }
 
 /// Joins one publisher again. Returns the publisher's newest sample at that moment, or `None` if the reader does not
 /// read it.
-pub(super) fn rejoin(mut reader: Joiner<'_>, publisher: &[u8; 16]) -> Option<u64> {
+pub(super) fn rejoin(mut reader: Joiner<'_>, publisher: &Gid) -> Option<u64> {
     let sources = &mut reader.queue.sources;
     let index = find(sources, publisher)?;
     sources.activate(index);

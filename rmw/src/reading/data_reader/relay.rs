@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use shoal_registry::{Days, Ending, Interest, SlotId};
+use shoal_registry::{Days, Ending, Gid, Interest, SlotId};
 use shoal_shm::unread;
 
 use super::samples::Samples;
@@ -33,7 +33,7 @@ pub struct PublisherProgress {
     /// Identifies the publisher in calls of the relay.
     pub slot: SlotId,
     /// The GID of the publisher.
-    pub gid: [u8; 16],
+    pub gid: Gid,
     /// The identity of the publisher's journal (its messages on disk), if it has one.
     pub journal: Option<u64>,
     /// The journal's last message before the publisher's first message.

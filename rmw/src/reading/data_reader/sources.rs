@@ -16,7 +16,7 @@ use std::cell::Cell;
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
-use shoal_registry::{gid, Found, History, HotCell, Kind, Registry, SlotId, SlotState, SERVICE_DEPTH};
+use shoal_registry::{gid, Found, Gid, History, HotCell, Kind, Registry, SlotId, SlotState, SERVICE_DEPTH};
 use shoal_shm::arena::Cache;
 use shoal_shm::credit::{self, AckTable};
 use shoal_shm::sync::Ordering;
@@ -26,7 +26,7 @@ use super::remote_losses::RemoteLosses;
 use super::setup::ReaderSetup;
 use crate::domain::marks::arrived_key;
 use crate::domain::matching::{is_lossless, Channel};
-use crate::values::cdr::DecodeError;
+use shoal_message::cdr::DecodeError;
 
 pub(super) const ALL_CLASSES: u64 = u64::MAX;
 
@@ -177,7 +177,7 @@ impl Source {
         }
     }
 
-    pub(super) fn gid(&self) -> [u8; 16] {
+    pub(super) fn gid(&self) -> Gid {
         gid(self.context_id, Kind::Publisher, self.endpoint)
     }
 

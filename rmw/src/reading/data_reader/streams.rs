@@ -7,7 +7,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use shoal_registry::{Ending, Registry};
+use shoal_registry::{Ending, Gid, Registry};
 use shoal_shm::wait::Outcome;
 
 use super::setup::ReaderSetup;
@@ -20,7 +20,7 @@ pub struct StreamEvent {
     /// [`Outcome::EndOfStream`], [`Outcome::Broken`], [`Outcome::EndOfDay`] or [`Outcome::Shed`].
     pub outcome: Outcome,
     /// The GID of the publisher. `None`: all publishers of the topic have ended.
-    pub publisher: Option<[u8; 16]>,
+    pub publisher: Option<Gid>,
     /// The sequence number of the last sample of the stream or of the day, or of the last sample that a subscription
     /// took before it was disconnected for lagging (*shed*). 0 for the whole topic, and for a publisher that sent
     /// nothing.

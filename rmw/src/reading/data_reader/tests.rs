@@ -14,6 +14,7 @@ use crate::values::message::{Encapsulation, Outgoing, TypeInfo, CDR_LITTLE_ENDIA
 use crate::writing::data_writer::DataWriter;
 use crate::writing::readers::Offer;
 use crate::{ContextOptions, Discovery};
+use shoal_registry::TypeHash;
 
 /// A node in a domain of its own.
 fn node() -> Arc<Node> {
@@ -26,7 +27,7 @@ fn node() -> Arc<Node> {
 }
 
 fn ty() -> TypeInfo {
-    TypeInfo { name: "t".into(), hash: (1, [0; 32]), fixed_size: None, loanable_size: None }
+    TypeInfo { name: "t".into(), hash: TypeHash { version: 1, value: [0; 32] }, fixed_size: None, loanable_size: None }
 }
 
 fn channel() -> Channel {

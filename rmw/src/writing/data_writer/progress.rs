@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use shoal_registry::{gid, Kind};
+use shoal_registry::{gid, Gid, Kind};
 use shoal_shm::credit::read_by;
 use shoal_shm::futex::Deadline;
 use shoal_shm::ring;
@@ -24,7 +24,7 @@ use crate::writing::readers::MatchedReader;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReaderLag {
     /// The GID of the subscription.
-    pub gid: [u8; 16],
+    pub gid: Gid,
     /// Whether the subscription's QoS profile is reliable.
     pub reliable: bool,
     /// How many samples the subscription has not taken. Samples that KEEP_LAST will skip count until the subscription's
@@ -46,7 +46,7 @@ impl DataWriter {
 
     /// The reliable readers that have not consumed everything, each with the last sample that it has consumed. The
     /// first call asks the readers for acknowledgements.
-    pub(crate) fn behind(&self) -> Result<Vec<([u8; 16], u64)>> {
+    pub(crate) fn behind(&self) -> Result<Vec<(Gid, u64)>> {
         self.ask_progress()?;
         let _using = self.context.using()?;
         let (registry, offer, state) = (self.context.registry(), &self.offer, &mut *self.state.lock());

@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use shoal_rmw::filter::{Fields, Filter, Path, Schema, Type, Unresolved, Value};
+use shoal_message::filter::{Fields, Filter, Schema, Type, Unresolved, Value};
+use shoal_message::FieldPath;
 
 use crate::input::Input;
 
@@ -88,12 +89,8 @@ fn value<'a>(input: &mut Input<'a>, ty: Type) -> Value<'a> {
 impl Schema for Row<'_> {
     type Field = usize;
 
-    fn resolve(&self, path: &Path) -> Result<(usize, Type), Unresolved> {
-        let part = |segment: &shoal_rmw::filter::Segment| match segment.index {
-            Some(index) => format!("{}[{index}]", segment.name),
-            None => segment.name.clone(),
-        };
-        let name = path.0.iter().map(part).collect::<Vec<_>>().join(".");
+    fn resolve(&self, path: &FieldPath) -> Result<(usize, Type), Unresolved> {
+        let name = path.to_string();
         let at = FIELDS.iter().position(|(known, _)| *known == name);
         // Return any segment, even one that does not exist: the compiler must not trust it.
         let at = at.ok_or(Unresolved { segment: name.len(), why: name })?;

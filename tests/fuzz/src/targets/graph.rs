@@ -5,6 +5,7 @@ use std::sync::Arc;
 use shoal_registry::{
     Durability, HotCell, Interest, JoinOptions, Kind, Qos, Registration, Registry, SlotId, TopicHash,
 };
+use shoal_rmw::TypeHash;
 use shoal_shm::futex::Deadline;
 use shoal_shm::segment::Access;
 use shoal_shm::sync::Ordering;
@@ -23,7 +24,7 @@ fn options() -> JoinOptions {
 fn registration(kind: Kind, endpoint: u32) -> Registration<'static> {
     let deadline = if endpoint % 2 == 0 { Qos::INFINITE } else { 1_000 };
     let qos = Qos { deadline, lifespan: deadline, durability: Durability::TransientLocal, ..Qos::default() };
-    let type_hash = (1, [7; 32]);
+    let type_hash = TypeHash { version: 1, value: [7; 32] };
     Registration { kind, name: TOPIC, type_name: "a/msg/B", node: None, type_hash, qos, endpoint, flags: 0 }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_rmw::{
-    wait_in, Durability, History, InterruptMode, LagBounds, Node, Publisher, Qos, Stream, Subscription,
+    wait_in, Durability, Gid, History, InterruptMode, LagBounds, Node, Publisher, Qos, Stream, Subscription,
     SubscriptionBounds, SubscriptionOptions, Waitable, WhenBehind,
 };
 use shoal_test_support::domain_root;
@@ -91,7 +91,7 @@ impl Consumer {
 
     /// Calls each function once. It does not repeat calls until nothing is left, because damage can bring items back
     /// again and again.
-    fn read(&self, node: &Arc<Node>, publisher: &[u8; 16]) {
+    fn read(&self, node: &Arc<Node>, publisher: &Gid) {
         let items = self.all().map(Waitable::Subscription);
         let _ = wait_in(InterruptMode::UntilResumed, node.context(), &items, &mut [false; 4], Some(Duration::ZERO));
         let work = self.worker.work_queue();

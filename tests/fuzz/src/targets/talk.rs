@@ -7,8 +7,8 @@ use std::time::Duration;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
     graph, wait, Client, Context, ContextOptions, Discovery, Durability, Encapsulation, EventKind, History, Incoming,
-    Kind, Node, Outgoing, Publisher, Qos, Result, Service, Subscription, SubscriptionOptions, TypeInfo, Waitable,
-    CDR_LITTLE_ENDIAN,
+    Kind, Node, Outgoing, Publisher, Qos, Result, Service, Subscription, SubscriptionOptions, TypeHash, TypeInfo,
+    Waitable, CDR_LITTLE_ENDIAN,
 };
 use shoal_shm::segment::{Access, DomainDir};
 use shoal_test_support::domain_root;
@@ -61,7 +61,7 @@ impl SampleFilter for Even {
 
 pub(super) fn ty(size: Option<usize>) -> TypeInfo {
     let name = format!("a/msg/B{}", size.unwrap_or(0));
-    TypeInfo { name, hash: (1, [7; 32]), fixed_size: size, loanable_size: size }
+    TypeInfo { name, hash: TypeHash { version: 1, value: [7; 32] }, fixed_size: size, loanable_size: size }
 }
 
 fn latched(depth: u32) -> Qos {

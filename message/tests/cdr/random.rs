@@ -7,7 +7,7 @@ use super::strategy::case;
 use crate::common::cdr::containers::REQUESTED;
 use crate::common::cdr::model::{layout, Flavour, Type, Value};
 use crate::common::cdr::object::{decode, encode, size, Object};
-use shoal_rmw::cdr::{DecodeError, Plan, ENCAPSULATION};
+use shoal_message::cdr::{DecodeError, Plan, ENCAPSULATION};
 
 /// The tests truncate and forge bodies of up to this length at every byte.
 const MOST_BYTES: usize = 400;

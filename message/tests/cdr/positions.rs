@@ -4,7 +4,7 @@
 use super::reference::reference;
 use crate::common::cdr::model::{layout, Count, Flavour, Type, Value};
 use crate::common::cdr::object::{encode, Object};
-use shoal_rmw::cdr::{Extent, Field, Kind, Layout, Plan};
+use shoal_message::cdr::{Extent, Field, Kind, Layout, Plan};
 
 const WIDTHS: [usize; 4] = [1, 2, 4, 8];
 

@@ -38,7 +38,6 @@ mod value;
 
 use std::fmt::Debug;
 
-pub use ast::{Path, Segment};
 pub use error::{Fault, FilterError};
 pub use portable::{Element, Member, Portable, SerializedFilter};
 pub use schema::{Fields, Schema, Unresolved};
@@ -46,7 +45,7 @@ pub use value::{Type, Value};
 
 use evaluate::Condition;
 
-use crate::values::message::Incoming;
+use crate::incoming::Incoming;
 
 /// A compiled filter.
 #[derive(Debug)]

@@ -1,11 +1,12 @@
 //! Copying a whole body (a serialized message without its 4-byte header) out of its publisher's memory, as it is.
 
 use super::bulk;
-use crate::values::message::Incoming;
+use crate::incoming::Incoming;
 
 impl Incoming<'_> {
     /// Appends the encapsulation header and the body to `out`.
-    pub(crate) fn append_to(self, out: &mut Vec<u8>) {
+    #[inline]
+    pub fn append_to(self, out: &mut Vec<u8>) {
         let len = self.body.len();
         out.extend_from_slice(&self.encapsulation);
         out.reserve(len);

@@ -1,13 +1,14 @@
 //! Compiles a syntax tree into a condition. It looks up the fields, fills in the parameters, checks the types, and
 //! converts constants to the types of the fields.
 
-use super::ast::{Expression, Literal, Location, Operand, Path, Predicate, Test as Written};
+use super::ast::{Expression, Literal, Location, Operand, Predicate, Test as Written};
 use super::error::{Fault, FilterError};
 use super::evaluate::{Condition, Term, Test};
 use super::parser::parse_literal;
 use super::pattern::Pattern;
 use super::schema::Schema;
 use super::value::{Type, Value};
+use crate::path::FieldPath;
 
 /// How many parameters an expression may have.
 const MAX_PARAMETERS: usize = 100;
@@ -168,7 +169,7 @@ impl<S: Schema> Compiler<'_, S> {
 
     fn operand(&self, operand: &Operand) -> Result<Typed<S::Field>, FilterError> {
         match operand {
-            Operand::Field(path) => self.field(path),
+            Operand::Field(path, places) => self.field(path, places),
             Operand::Literal(literal, _) => Ok(Typed::Constant(literal.clone())),
             Operand::Parameter(index, place) => {
                 let given = self.parameters.len();
@@ -179,11 +180,11 @@ impl<S: Schema> Compiler<'_, S> {
         }
     }
 
-    fn field(&self, path: &Path) -> Result<Typed<S::Field>, FilterError> {
+    fn field(&self, path: &FieldPath, places: &[Location]) -> Result<Typed<S::Field>, FilterError> {
         let resolved = self.schema.resolve(path);
         let (field, found) = resolved.map_err(|unresolved| {
-            let segment = path.0.get(unresolved.segment).unwrap_or(&path.0[0]);
-            segment.place.fault(Fault::Field(unresolved.why))
+            let place = places.get(unresolved.segment).unwrap_or(&places[0]);
+            place.fault(Fault::Field(unresolved.why))
         })?;
         Ok(Typed::Field(field, found))
     }

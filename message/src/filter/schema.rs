@@ -1,7 +1,7 @@
 //! What a filter needs to know of a message type and of a message.
 
-use super::ast::Path;
 use super::value::{Type, Value};
+use crate::path::FieldPath;
 
 /// The fields of a message type, for compiling.
 pub trait Schema {
@@ -12,13 +12,13 @@ pub trait Schema {
     ///
     /// # Errors
     /// There is no such field, or the field does not hold a single value.
-    fn resolve(&self, path: &Path) -> Result<(Self::Field, Type), Unresolved>;
+    fn resolve(&self, path: &FieldPath) -> Result<(Self::Field, Type), Unresolved>;
 }
 
 /// Why a path is not a field that holds one value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unresolved {
-    /// Index of the part of the path that is wrong.
+    /// The index of the [segment](FieldPath::segments) that is wrong.
     pub segment: usize,
     /// What is wrong with that part, and what to write instead.
     pub why: String,

@@ -88,18 +88,21 @@ impl Plan {
     }
 
     /// The length of the body, if it is the same for every message of the type.
+    #[inline]
     pub fn fixed_size(&self) -> Option<usize> {
         self.fixed_size
     }
 
     /// Whether one copy encodes the whole structure: it equals its body byte for byte, and has no padding and no
     /// booleans.
+    #[inline]
     pub fn memory_is_cdr(&self) -> bool {
         self.memory_is_cdr
     }
 
     /// Whether structure and body have the same length, and each field the same offset in both. Then a publisher may
     /// fill in a message directly in the shared memory from which it is sent.
+    #[inline]
     pub fn lies_as_cdr(&self) -> bool {
         self.lies_as_cdr
     }
@@ -107,6 +110,7 @@ impl Plan {
     /// Whether [`lies_as_cdr`](Self::lies_as_cdr) holds and any bytes that a peer writes are a valid message. Then a
     /// subscription may read it directly in shared memory. A type with a boolean is excluded: a value other than 0 and
     /// 1 is undefined behaviour in the reader.
+    #[inline]
     pub fn readable_in_place(&self) -> bool {
         self.readable_in_place
     }

@@ -2,7 +2,7 @@
 
 use crate::common::cdr::model::{layout, Count, Flavour, Type, Value};
 use crate::common::cdr::object::{self, Object};
-use shoal_rmw::cdr::{
+use shoal_message::cdr::{
     CompileError, DecodeError, EncodeError, Extent, Field, Kind, Layout, Plan, RawSequence, ENCAPSULATION,
 };
 

@@ -1,6 +1,7 @@
 //! The syntax tree of a filter expression.
 
 use super::error::{Fault, FilterError, Token};
+use crate::path::FieldPath;
 
 /// A position in an expression, for error messages.
 #[derive(Clone, Debug, PartialEq)]
@@ -16,20 +17,6 @@ impl Location {
     }
 }
 
-/// A field as the user wrote it: `pose.position.x`, `ranges[3]`.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Path(pub Vec<Segment>);
-
-/// One part of a [`Path`].
-#[derive(Clone, Debug, PartialEq)]
-pub struct Segment {
-    /// The field's name.
-    pub name: String,
-    /// The index of an element, from 0, if the user gave one.
-    pub index: Option<usize>,
-    pub(super) place: Location,
-}
-
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Literal {
     Bool(bool),
@@ -40,7 +27,8 @@ pub(super) enum Literal {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Operand {
-    Field(Path),
+    /// A field, and the position of each name in its path.
+    Field(FieldPath, Vec<Location>),
     Literal(Literal, Location),
     Parameter(usize, Location),
 }
@@ -48,7 +36,7 @@ pub(super) enum Operand {
 impl Operand {
     pub fn place(&self) -> Option<&Location> {
         match self {
-            Self::Field(path) => path.0.first().map(|segment| &segment.place),
+            Self::Field(_, places) => places.first(),
             Self::Literal(_, place) | Self::Parameter(_, place) => Some(place),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::ffi::{c_char, c_void};
 
-use shoal_rmw::cdr::{
+use shoal_message::cdr::{
     BufferFunctions, CompileError, EncodeError, Extent, Field, Kind, Layout, Plan, SequenceAccess, Span, ENCAPSULATION,
     REASON,
 };

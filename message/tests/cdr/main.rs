@@ -7,3 +7,5 @@ mod positions;
 mod random;
 mod reference;
 mod strategy;
+
+use shoal_test_fixtures as common;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::filter::{Fault, Fields, Filter, FilterError, Path, Schema, Type, Unresolved, Value};
+use crate::filter::{Fault, Fields, Filter, FilterError, Schema, Type, Unresolved, Value};
+use crate::FieldPath;
 
 /// A message that is a table of its fields.
 #[derive(Default)]
@@ -18,14 +19,12 @@ impl Row {
 impl Schema for Row {
     type Field = String;
 
-    fn resolve(&self, path: &Path) -> Result<(String, Type), Unresolved> {
-        let part = |segment: &crate::filter::Segment| match segment.index {
-            Some(index) => format!("{}[{index}]", segment.name),
-            None => segment.name.clone(),
-        };
-        let name = path.0.iter().map(part).collect::<Vec<_>>().join(".");
-        let (found, _) =
-            self.0.get(&name).ok_or_else(|| Unresolved { segment: path.0.len() - 1, why: "unknown".into() })?;
+    fn resolve(&self, path: &FieldPath) -> Result<(String, Type), Unresolved> {
+        let name = path.to_string();
+        let (found, _) = self
+            .0
+            .get(&name)
+            .ok_or_else(|| Unresolved { segment: path.segments().count() - 1, why: "unknown".into() })?;
         Ok((name, *found))
     }
 }

@@ -1,4 +1,4 @@
-//! The operations of a plan, which are private. The other tests of plans are in `rmw/tests/cdr`.
+//! The operations of a plan, which are private. The other tests of plans are in `message/tests/cdr`.
 
 use super::{Extent, Field, Kind, Layout, Plan, StringAccess};
 

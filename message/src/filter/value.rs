@@ -4,6 +4,8 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt;
 
+use crate::cursor;
+
 /// The type of a field, as far as it matters to filters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
@@ -61,6 +63,17 @@ pub enum Value<'a> {
     Float64(f64),
     /// Bytes that should be UTF-8.
     Text(Cow<'a, [u8]>),
+}
+
+impl From<cursor::Number> for Value<'_> {
+    fn from(number: cursor::Number) -> Self {
+        match number {
+            cursor::Number::Bool(value) => Self::Bool(value),
+            cursor::Number::Integer(value) => Self::Integer(value),
+            cursor::Number::Float32(value) => Self::Float32(value),
+            cursor::Number::Float64(value) => Self::Float64(value),
+        }
+    }
 }
 
 enum Number {

@@ -1,8 +1,9 @@
 //! Builds a syntax tree from tokens, by recursive descent. There is one function for each level of the grammar.
 
-use super::ast::{Comparison, Expression, Literal, Location, Operand, Path, Predicate, Segment, Test};
+use super::ast::{Comparison, Expression, Literal, Location, Operand, Predicate, Test};
 use super::error::{Fault, FilterError};
 use super::lexer::{tokens, Lexeme, Located};
+use crate::path::{FieldPath, PathStep};
 
 /// How deeply parentheses and NOTs may be nested. This limits the use of the stack.
 const MAX_DEPTH: usize = 64;
@@ -180,26 +181,27 @@ impl Parser {
             }
             Lexeme::Name(name) if name.eq_ignore_ascii_case("TRUE") => Literal::Bool(true),
             Lexeme::Name(name) if name.eq_ignore_ascii_case("FALSE") => Literal::Bool(false),
-            Lexeme::Name(_) => return Ok(Operand::Field(self.path()?)),
+            Lexeme::Name(_) => return self.field(),
             Lexeme::Symbol(_) | Lexeme::End => return Err(self.expected("a field, a literal or a parameter")),
         };
         self.advance();
         Ok(Operand::Literal(literal, place))
     }
 
-    fn path(&mut self) -> Parsed<Path> {
-        let mut segments = vec![self.segment()?];
-        while self.take_symbol(".") {
-            segments.push(self.segment()?);
+    fn field(&mut self) -> Parsed<Operand> {
+        let mut path = FieldPath::default();
+        let mut places = Vec::new();
+        loop {
+            let Lexeme::Name(name) = self.peek().clone() else { return Err(self.expected("the name of a field")) };
+            path.0.push(PathStep::Field(name));
+            places.push(self.advance().place);
+            if self.take_symbol("[") {
+                path.0.push(PathStep::Index(self.index()?));
+            }
+            if !self.take_symbol(".") {
+                return Ok(Operand::Field(path, places));
+            }
         }
-        Ok(Path(segments))
-    }
-
-    fn segment(&mut self) -> Parsed<Segment> {
-        let Lexeme::Name(name) = self.peek().clone() else { return Err(self.expected("the name of a field")) };
-        let place = self.advance().place;
-        let index = self.take_symbol("[").then(|| self.index()).transpose()?;
-        Ok(Segment { name, index, place })
     }
 
     fn index(&mut self) -> Parsed<usize> {

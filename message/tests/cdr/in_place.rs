@@ -3,7 +3,7 @@
 use super::reference::reference;
 use crate::common::cdr::model::{layout, Count, Flavour, Type, Value};
 use crate::common::cdr::object::{encode, size, Object};
-use shoal_rmw::cdr::{DecodeError, Placed, Plan, RawSequence, Words, ENCAPSULATION};
+use shoal_message::cdr::{DecodeError, Placed, Plan, RawSequence, Words, ENCAPSULATION};
 
 const LEAST: usize = 16;
 

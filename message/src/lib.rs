@@ -1,0 +1,32 @@
+//! ROS 2 message types and their serialized form, without ROS headers.
+//!
+//! **Types**
+//! - `field`: the type of one field, with the numbers of REP 2011
+//! - `model`: a type with all types that it uses, and its hash
+//! - [`msg`]: reads a model from the text of `.msg` files
+//! - `path`: names one field of a message, such as `poses[0].position`
+//!
+//! **Serialized messages**
+//! - `incoming`: a serialized message in the memory of its publisher
+//! - `cursor`: checked reading of plain CDR in both byte orders, for all code that has no type support
+//! - [`cdr`]: compiled plans that convert between C or C++ messages and CDR. This is the fast path of nodes, and the
+//!   only unsafe code
+//! - [`filter`]: content filters
+#![deny(unsafe_code)]
+
+#[allow(unsafe_code)]
+pub mod cdr;
+mod cursor;
+mod field;
+pub mod filter;
+mod incoming;
+mod model;
+pub mod msg;
+mod path;
+
+pub use cursor::{ByteOrder, CdrCursor, Number, MAX_NESTING};
+pub use field::{Container, Element, Field, FieldType, Scalar};
+pub use incoming::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
+pub use model::{TypeModel, PLACEHOLDER};
+pub use path::{FieldPath, PathStep, Segment};
+pub use shoal_registry::TypeHash;
