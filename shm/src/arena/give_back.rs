@@ -5,7 +5,7 @@ use super::block::Block;
 use super::entries::OwnEntry;
 use super::ranges::Range;
 use crate::futex::Deadline;
-use crate::offer::{Entry, Full, TakenBack};
+use crate::offer::{Entry, Full, TakenBack, LARGE};
 use crate::segment::sys::page_size;
 use std::time::Instant;
 
@@ -81,10 +81,16 @@ impl Arena {
         if due == 0 || self.entries.may_touch_a_ring() {
             return;
         }
+        let mut has_freed_large = false;
         for _ in 0..due {
             if let Some((_, block, entry)) = self.leaving.pop_front() {
+                has_freed_large |= block.len >= LARGE;
                 self.free_offered(block, entry);
             }
+        }
+        // Other processes could evict these blocks until now, and the owner may make no further call.
+        if has_freed_large && self.usable().is_ok() {
+            self.give_back(0);
         }
     }
 

@@ -206,6 +206,21 @@ fn what_stragglers_may_read_is_kept_for_a_while() {
     arena.pool.check();
 }
 
+/// No other process can free idle memory, and the owner may never call again.
+#[test]
+fn a_delayed_block_leaves_no_idle_memory_whichever_call_frees_it() {
+    let calls: [fn(&mut Arena, Block); 2] = [|arena, _| _ = arena.alloc(64).unwrap(), Arena::free_later];
+    for call in calls {
+        let mut arena = Arena::heap();
+        let small = arena.alloc(64).unwrap();
+        let large = arena.alloc(4 << 20).unwrap();
+        arena.free_later(large);
+        arena.grace = std::time::Duration::ZERO;
+        call(&mut arena, small);
+        assert!(arena.committed() < 256 << 10, "{} bytes", arena.committed());
+    }
+}
+
 #[test]
 fn segment_numbers_outlast_any_load() {
     let mut arena = Arena::heap();
