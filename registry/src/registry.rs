@@ -192,6 +192,7 @@ impl Registry {
     }
 
     /// This context's entry.
+    #[inline]
     pub(crate) fn entry(&self) -> Option<ContextEntry<'_>> {
         self.map.reserved_context(usize::from(self.index))
     }
@@ -210,6 +211,7 @@ impl Registry {
     }
 
     /// This context's doorbells.
+    #[inline]
     pub fn doorbell(&self) -> Doorbells<'_> {
         self.entry().and_then(|entry| entry.doorbells()).expect("the own entry is mapped since join")
     }
@@ -221,11 +223,13 @@ impl Registry {
     }
 
     /// Parks the calling thread at its doorbell of this context. The caller must then check for work before it sleeps.
+    #[inline]
     pub fn park(&self) -> Parked<'_> {
         self.park_at(DoorbellId::of_thread())
     }
 
     /// Like [`park`](Self::park), at the given doorbell.
+    #[inline]
     pub fn park_at(&self, at: DoorbellId) -> Parked<'_> {
         self.parking[at.index()].park(self.doorbell().at(at))
     }
@@ -237,6 +241,7 @@ impl Registry {
     }
 
     /// This context's hazards.
+    #[inline]
     pub fn hazards(&self) -> &HazardTable<'_> {
         &self.hazards
     }
@@ -245,6 +250,7 @@ impl Registry {
 /// Queries about other contexts.
 impl Registry {
     /// The doorbells of any context. `None` for an index that was never used.
+    #[inline]
     pub fn doorbell_of(&self, ctx: u16) -> Option<Doorbells<'_>> {
         self.map.context(usize::from(ctx))?.doorbells()
     }
@@ -302,6 +308,7 @@ impl Registry {
     }
 
     /// The directory word of a slot: its state, kind, incarnation and topic hash.
+    #[inline]
     pub(crate) fn word(&self, index: u32) -> Option<Word> {
         self.map.word(index)
     }

@@ -41,37 +41,41 @@ fn destroy(wait_set: InOut<sys::rmw_wait_set_t>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// An argument of `rmw_wait`: an array with the `data` pointers of handles, or with pointers to events.
-struct Entries<'call> {
-    what: &'static str,
-    slots: &'call mut [*mut c_void],
+/// Reads the array of an argument of `rmw_wait`: the `data` pointers of handles, or pointers to events. The argument may
+/// be NULL, but an entry may not.
+#[inline(always)]
+fn entries<'call, T>(
+    argument: InOut<'call, T>,
+    parts: impl FnOnce(&T) -> (usize, *mut *mut c_void),
+) -> Result<&'call mut [*mut c_void], Failure> {
+    let Some((count @ 1.., start)) = argument.shared().get_or_null().map(parts) else { return Ok(&mut []) };
+    let name = argument.shared().name();
+    if start.is_null() {
+        return Err(has_no_array(name, count));
+    }
+    // SAFETY: the C struct has the number of its entries, and this call may write the entries.
+    let entries = unsafe { std::slice::from_raw_parts_mut(start, count) };
+    match entries.iter().position(|entry| entry.is_null()) {
+        Some(index) => Err(has_null_entry(name, index)),
+        None => Ok(entries),
+    }
 }
 
-impl<'call> Entries<'call> {
-    /// Reads the array of an argument. The argument may be NULL, but an entry may not.
-    fn new<T: Copy>(argument: InOut<'call, T>, parts: fn(&T) -> (usize, *mut *mut c_void)) -> Result<Self, Failure> {
-        let what = argument.shared().name();
-        let (count, start) = argument.shared().get_or_null().map_or((0, std::ptr::null_mut()), parts);
-        if count == 0 {
-            return Ok(Entries { what, slots: &mut [] });
-        }
-        if start.is_null() {
-            return Err(Failure::invalid(format!("{what} has {count} entries, but its array is NULL")));
-        }
-        // SAFETY: the C struct has the number of its entries, and this call may write the entries.
-        let slots = unsafe { std::slice::from_raw_parts_mut(start, count) };
-        match slots.iter().position(|entry| entry.is_null()) {
-            Some(index) => Err(Failure::invalid(format!("entry {index} of {what} is NULL"))),
-            None => Ok(Entries { what, slots }),
-        }
-    }
+#[cold]
+fn has_no_array(name: &str, count: usize) -> Failure {
+    Failure::invalid(format!("{name} has {count} entries, but its array is NULL"))
+}
 
-    /// The Rust values of the entries.
-    fn items<'a, D: 'a>(&self) -> impl Iterator<Item = &'a D> + use<'a, '_, 'call, D> {
-        // SAFETY: rcl fills each array with the `data` pointers of its kind of handle, and the array of events with the
-        // events themselves. These objects outlive the wait, and no entry is NULL.
-        self.slots.iter().map(|entry| unsafe { &*entry.cast_const().cast::<D>() })
-    }
+#[cold]
+fn has_null_entry(name: &str, index: usize) -> Failure {
+    Failure::invalid(format!("entry {index} of {name} is NULL"))
+}
+
+/// The Rust values of the entries of one of the [`Arrays`].
+fn values<'a, D: 'a>(entries: &'a [*mut c_void]) -> impl Iterator<Item = &'a D> {
+    // SAFETY: rcl fills each array with the `data` pointers of its kind of handle, and the array of events with the
+    // events themselves. These objects outlive the wait, and no entry is NULL.
+    entries.iter().map(|entry| unsafe { &*entry.cast_const().cast::<D>() })
 }
 
 fn wait(
@@ -107,7 +111,7 @@ struct Lists {
 }
 
 thread_local! {
-    static LISTS: Cell<Lists> = Cell::default();
+    static LISTS: Cell<Option<Box<Lists>>> = const { Cell::new(None) };
 }
 
 /// Reuses the allocation of `list` for an empty list with another lifetime. std collects such an iterator without
@@ -158,11 +162,15 @@ impl Item {
 
 /// All arrays of a wait.
 pub(super) struct Arrays<'call> {
-    handles: [Entries<'call>; 4],
-    events: Entries<'call>,
+    subscriptions: &'call mut [*mut c_void],
+    guards: &'call mut [*mut c_void],
+    services: &'call mut [*mut c_void],
+    clients: &'call mut [*mut c_void],
+    events: &'call mut [*mut c_void],
 }
 
 impl<'call> Arrays<'call> {
+    #[inline(always)]
     pub(super) fn new(
         subscriptions: InOut<'call, sys::rmw_subscriptions_t>,
         guards: InOut<'call, sys::rmw_guard_conditions_t>,
@@ -170,28 +178,31 @@ impl<'call> Arrays<'call> {
         clients: InOut<'call, sys::rmw_clients_t>,
         events: InOut<'call, sys::rmw_events_t>,
     ) -> Result<Self, Failure> {
-        let handles = [
-            Entries::new(subscriptions, |a| (a.subscriber_count, a.subscribers))?,
-            Entries::new(guards, |a| (a.guard_condition_count, a.guard_conditions))?,
-            Entries::new(services, |a| (a.service_count, a.services))?,
-            Entries::new(clients, |a| (a.client_count, a.clients))?,
-        ];
-        Ok(Arrays { handles, events: Entries::new(events, |a| (a.event_count, a.events))? })
+        Ok(Arrays {
+            subscriptions: entries(subscriptions, |array| (array.subscriber_count, array.subscribers))?,
+            guards: entries(guards, |array| (array.guard_condition_count, array.guard_conditions))?,
+            services: entries(services, |array| (array.service_count, array.services))?,
+            clients: entries(clients, |array| (array.client_count, array.clients))?,
+            events: entries(events, |array| (array.event_count, array.events))?,
+        })
     }
 
     /// Appends the entity of each entry of all arrays to `items`.
     fn add_items(&self, items: &mut Vec<Item>) -> Result<(), Failure> {
-        let [subscriptions, guards, services, clients] = &self.handles;
-        items.extend(
-            subscriptions.items::<SubscriptionData>().map(|d| Item::new(d.subscription.get(), Item::Subscription)),
-        );
-        for guard in guards.items::<GuardConditionData>() {
-            items.push(Item::new(guard.condition()?, Item::Guard));
+        for data in values::<SubscriptionData>(self.subscriptions) {
+            items.push(Item::new(data.subscription.get(), Item::Subscription));
         }
-        items.extend(services.items::<ServiceData>().map(|d| Item::new(d.service.get(), Item::Service)));
-        items.extend(clients.items::<ClientData>().map(|d| Item::new(d.client.get(), Item::Client)));
-        for event in self.events.items::<sys::rmw_event_t>() {
-            items.push(match event_of(event, self.events.what) {
+        for data in values::<GuardConditionData>(self.guards) {
+            items.push(Item::new(data.condition()?, Item::Guard));
+        }
+        for data in values::<ServiceData>(self.services) {
+            items.push(Item::new(data.service.get(), Item::Service));
+        }
+        for data in values::<ClientData>(self.clients) {
+            items.push(Item::new(data.client.get(), Item::Client));
+        }
+        for event in values::<sys::rmw_event_t>(self.events) {
+            items.push(match event_of(event, "events") {
                 Ok(held) => Item::Event(held),
                 Err(failure) if failure.is_late() => Item::Ended,
                 Err(failure) => return Err(failure),
@@ -200,12 +211,22 @@ impl<'call> Arrays<'call> {
         Ok(())
     }
 
-    /// Sets each entry to NULL that is not `ready`. `ready` has the entries of all arrays, one array after the other.
-    fn keep_ready(&mut self, mut ready: impl Iterator<Item = bool>) {
-        for array in self.handles.iter_mut().chain([&mut self.events]) {
-            let idle = array.slots.iter_mut().zip(&mut ready).filter(|(_, ready)| !ready);
-            idle.for_each(|(slot, _)| *slot = std::ptr::null_mut());
-        }
+    /// Sets each entry to NULL that is not ready. `ready` has an element for each of the `items` that has not ended.
+    fn keep_ready(&mut self, items: &[Item], ready: &[bool]) {
+        let mut items = items.iter();
+        let mut ready = ready.iter();
+        let mut keep = |entries: &mut [*mut c_void]| {
+            for entry in entries {
+                if matches!(items.next(), Some(Item::Ended)) || ready.next() != Some(&true) {
+                    *entry = std::ptr::null_mut();
+                }
+            }
+        };
+        keep(self.subscriptions);
+        keep(self.guards);
+        keep(self.services);
+        keep(self.clients);
+        keep(self.events);
     }
 }
 
@@ -217,26 +238,31 @@ pub(super) fn wait_in(
     timeout: In<sys::rmw_time_t>,
 ) -> Result<Outcome, Failure> {
     // The thread-local lists no longer exist while a thread exits. Such a thread uses new lists.
-    let Lists { mut items, waitables, mut ready } = LISTS.try_with(Cell::take).unwrap_or_default();
-    arrays.add_items(&mut items)?;
-    let mut waitables: Vec<Waitable<'_>> = waitables;
-    waitables.extend(items.iter().filter_map(Item::waitable));
-    ready.resize(waitables.len(), false);
-    let _in_use = set.begin()?;
-    let outcome = match set.context(|| items.iter().find_map(Item::context)) {
-        Some(context) => shoal_rmw::wait_in(mode, &context, &waitables, &mut ready, duration(timeout))?,
-        None => shoal_rmw::wait_without_context(mode, &waitables, &mut ready, duration(timeout)),
+    let mut lists = LISTS.try_with(Cell::take).ok().flatten().unwrap_or_default();
+    let Lists { items, waitables: spare, ready } = &mut *lists;
+    arrays.add_items(items)?;
+    let mut waitables: Vec<Waitable<'_>> = std::mem::take(spare);
+    waitables.reserve(items.len());
+    for waitable in items.iter().filter_map(Item::waitable) {
+        waitables.push(waitable);
+    }
+    // The wait overwrites the results of earlier waits.
+    if ready.len() < waitables.len() {
+        ready.resize(waitables.len(), false);
+    }
+    let mut waiting = set.begin()?;
+    let outcome = match waiting.context(|| items.iter().find_map(Item::context)) {
+        Some(context) => shoal_rmw::wait_in(mode, &context, &waitables, ready, duration(timeout))?,
+        None => shoal_rmw::wait_without_context(mode, &waitables, ready, duration(timeout)),
     };
     if set.outlasts_triggers {
-        outlast_triggers(&waitables, &ready);
+        outlast_triggers(&waitables, ready);
     }
-    let mut found = ready.drain(..);
-    arrays.keep_ready(items.iter().map(|item| !matches!(item, Item::Ended) && found.next() == Some(true)));
-    drop(found);
+    arrays.keep_ready(items, ready);
     set.ended(outcome);
-    let waitables = emptied(waitables);
+    *spare = emptied(waitables);
     items.clear();
-    let _ = LISTS.try_with(|lists| lists.set(Lists { items, waitables, ready }));
+    let _ = LISTS.try_with(|place| place.set(Some(lists)));
     Ok(outcome)
 }
 

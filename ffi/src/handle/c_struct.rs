@@ -52,10 +52,19 @@ pub(super) use handle;
 ///
 /// # Safety
 /// `identifier` is NULL or a C string. The RMW API demands that of the identifier in each of its structs.
+#[inline]
 pub unsafe fn check_ours(identifier: *const c_char, name: &str) -> Result<(), Failure> {
     if identifier == IDENTIFIER.as_ptr() {
         return Ok(());
     }
+    // SAFETY: the caller promises NULL or a C string.
+    unsafe { check_ours_by_text(identifier, name) }
+}
+
+/// # Safety
+/// As for [`check_ours`].
+#[cold]
+unsafe fn check_ours_by_text(identifier: *const c_char, name: &str) -> Result<(), Failure> {
     if identifier.is_null() {
         return Err(Failure::foreign(format!("{name} is zero-initialized: no RMW implementation has made it")));
     }
@@ -71,6 +80,7 @@ pub unsafe fn check_ours(identifier: *const c_char, name: &str) -> Result<(), Fa
 impl<'call, T: Handle> In<'call, T> {
     /// The Rust value of a handle. Checks that the handle is not NULL, that this implementation made it, and that it
     /// was not destroyed.
+    #[inline]
     pub fn handle(&self) -> Result<&'call T::Data, Failure> {
         let outer = self.get()?;
         // SAFETY: the identifier comes from a struct of the RMW API.
@@ -78,9 +88,13 @@ impl<'call, T: Handle> In<'call, T> {
         let data: *const T::Data = outer.data().cast_const().cast();
         // SAFETY: this implementation created the handle, so `data` is NULL, or a box of this type that lives until the
         // handle is destroyed.
-        unsafe { data.as_ref() }
-            .ok_or_else(|| Failure::invalid(format!("{} is a {} that was destroyed", self.name(), T::WHAT)))
+        unsafe { data.as_ref() }.ok_or_else(|| was_destroyed(self.name(), T::WHAT))
     }
+}
+
+#[cold]
+fn was_destroyed(name: &str, what: &str) -> Failure {
+    Failure::invalid(format!("{name} is a {what} that was destroyed"))
 }
 
 impl<'call, T: Handle> InOut<'call, T> {

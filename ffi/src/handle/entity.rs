@@ -89,7 +89,8 @@ impl<T: Endable> Entity<T> {
     /// # Errors
     /// [`Error::ShutDown`]: the entity's context was finalized.
     pub fn get(&self) -> Result<Arc<T>> {
-        self.entity.upgrade().ok_or(Error::ShutDown)
+        let Some(entity) = self.entity.upgrade() else { return Err(Error::ShutDown) };
+        Ok(entity)
     }
 
     /// Takes the entity away from its context. `None` when the context was finalized.

@@ -1,5 +1,6 @@
 //! `rmw_wait_set_t`.
 
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 
 use shoal_rmw::{Context, Mutex, MutexGuard, Outcome};
@@ -11,10 +12,11 @@ use crate::sys;
 
 /// The Rust value that the `data` field of a `rmw_wait_set_t` points to.
 pub struct WaitSetData {
-    /// Weak, so that a wait set which outlives its context does not keep that context's memory.
+    /// Locked by the thread that waits. Weak, so that a wait set which outlives its context does not keep that
+    /// context's memory.
     context: Mutex<Weak<Context>>,
-    in_use: Mutex<()>,
-    last: Mutex<Option<Outcome>>,
+    /// The [code](Outcome::code) of the last wait's outcome.
+    last: AtomicU32,
     /// Whether a wait that reports a guard condition returns only after the triggering call has returned.
     ///
     /// rclpy needs that. Its signal thread triggers the guard conditions of a list, and reads the list again after each
@@ -30,8 +32,7 @@ impl WaitSetData {
     pub fn expose(context: &Arc<Context>) -> *mut sys::rmw_wait_set_t {
         let data = WaitSetData {
             context: Mutex::new(Arc::downgrade(context)),
-            in_use: Mutex::new(()),
-            last: Mutex::new(None),
+            last: AtomicU32::new(Outcome::Ready.code()),
             outlasts_triggers: is_python_thread(),
         };
         expose::<sys::rmw_wait_set_t>(data, |private, _| sys::rmw_wait_set_t {
@@ -41,33 +42,37 @@ impl WaitSetData {
         })
     }
 
-    /// The context in which to wait. An executor may keep its wait set after its context has ended. So after a shutdown
-    /// the wait set moves to `next`, the context of the entities that it waits for. `None` if that context has ended,
-    /// too.
-    pub fn context(&self, next: impl FnOnce() -> Option<Arc<Context>>) -> Option<Arc<Context>> {
-        let mut context = self.context.lock();
-        let own = context.upgrade();
-        if own.as_ref().is_some_and(|own| !own.is_shut_down()) {
-            return own;
-        }
-        let next = next();
-        next.iter().for_each(|next| *context = Arc::downgrade(next));
-        next.or(own)
-    }
-
     /// Marks the wait set as in use until the result is dropped. Fails when another thread is using it.
-    pub fn begin(&self) -> Result<MutexGuard<'_, ()>, Failure> {
+    pub fn begin(&self) -> Result<Waiting<'_>, Failure> {
         let in_use = || Failure::error("another thread is waiting on wait_set; use one wait set for each thread");
-        self.in_use.try_lock().ok_or_else(in_use)
+        self.context.try_lock().map(Waiting).ok_or_else(in_use)
     }
 
-    /// Why the last wait ended; `None` before the first one.
-    pub fn last(&self) -> Option<Outcome> {
-        *self.last.lock()
+    /// The code of the last wait's outcome, or that of [`Outcome::Ready`] before the first wait.
+    pub fn last(&self) -> u32 {
+        self.last.load(Ordering::Relaxed)
     }
 
     /// Stores why a wait ended, for `shoal_wait_outcome`.
     pub fn ended(&self, outcome: Outcome) {
-        *self.last.lock() = Some(outcome);
+        self.last.store(outcome.code(), Ordering::Relaxed);
+    }
+}
+
+/// A wait set on which this thread waits.
+pub struct Waiting<'a>(MutexGuard<'a, Weak<Context>>);
+
+impl Waiting<'_> {
+    /// The context in which to wait. An executor may keep its wait set after its context has ended. So after a shutdown
+    /// the wait set moves to `next`, the context of the entities that it waits for. `None` if that context has ended,
+    /// too.
+    pub fn context(&mut self, next: impl FnOnce() -> Option<Arc<Context>>) -> Option<Arc<Context>> {
+        let own = self.0.upgrade();
+        if own.as_ref().is_some_and(|own| !own.is_shut_down()) {
+            return own;
+        }
+        let Some(next) = next() else { return own };
+        *self.0 = Arc::downgrade(&next);
+        Some(next)
     }
 }

@@ -90,6 +90,7 @@ impl Strength for Full {}
 pub(crate) struct ContextEntry<'a>(&'a [AtomicU64; WORDS]);
 
 impl<'a> ContextEntry<'a> {
+    #[inline]
     pub(crate) fn of(words: &'a [AtomicU64]) -> Option<ContextEntry<'a>> {
         Some(ContextEntry(words.get(..WORDS)?.try_into().ok()?))
     }
@@ -151,6 +152,7 @@ impl<'a> ContextEntry<'a> {
     }
 
     /// The context's doorbells. `None` in models, which cannot split a word in two.
+    #[inline]
     pub(crate) fn doorbells(&self) -> Option<Doorbells<'a>> {
         halves(&self.0[DOORBELLS_AT..DOORBELLS_AT + DOORBELL_WORDS])?.try_into().ok().map(Doorbells)
     }

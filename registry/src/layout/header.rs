@@ -57,6 +57,7 @@ pub(crate) enum Identity {
 }
 
 impl<'a> Header<'a> {
+    #[inline]
     pub(crate) fn of(words: &'a [AtomicU64]) -> Option<Header<'a>> {
         Some(Header(words.get(..HEADER_LEN / 8)?.try_into().ok()?))
     }

@@ -21,13 +21,25 @@ use shoal_shm::segment::{CreateError, Segment, View};
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::turn::TurnCell;
 use shoal_shm::wait::{enlist, Enlisted};
+use std::sync::atomic::AtomicUsize;
 
 /// The mapping of the registry file. Opening it checks that the file contains the first batch of slots. The header says
 /// how many more slots there are. If a damaged header counts slots that the file does not have, a search for those
 /// slots finds nothing.
 pub(crate) struct Map {
     memory: Memory,
+    /// The address of the mapping.
+    start: *const u8,
+    /// How many slots and context entries were found to be reserved and within the file. Entries are never given back,
+    /// so the lookups of each publish, wait and take need no other check. No protocol depends on these atomics.
+    known_slots: AtomicUsize,
+    known_contexts: AtomicUsize,
 }
+
+// SAFETY: `start` points into `memory`, which is Send, and is used only for atomic accesses.
+unsafe impl Send for Map {}
+// SAFETY: as for Send.
+unsafe impl Sync for Map {}
 
 enum Memory {
     Joined(Segment),
@@ -39,24 +51,29 @@ impl Map {
     /// Makes a new registry: reserves header, buckets, counters and the first slots.
     pub(crate) fn create(segment: Segment) -> Result<Map, CreateError> {
         segment.commit(0, file_len(0))?;
-        let map = Map { memory: Memory::Joined(segment) };
+        let map = Map::over(Memory::Joined(segment), file_len(0)).expect("the header was just reserved");
         map.grow_slots(SLOT_BATCH)?;
         Ok(map)
     }
 
     /// Wraps the mapping of an existing registry. `None` if the file is too short to be a registry.
     pub(crate) fn open(segment: Segment) -> Option<Map> {
-        Map::over(Memory::Joined(segment))
+        Map::over(Memory::Joined(segment), file_len(SLOT_BATCH))
     }
 
     /// Wraps an observer's read-only mapping. `None` in the same case as [`open`](Map::open).
     pub(crate) fn read_only(view: View) -> Option<Map> {
-        Map::over(Memory::Observed(view))
+        Map::over(Memory::Observed(view), file_len(SLOT_BATCH))
     }
 
-    fn over(memory: Memory) -> Option<Map> {
-        let map = Map { memory };
-        (!map.words(0, file_len(SLOT_BATCH) / 8).is_empty()).then_some(map)
+    /// `None` if the file has fewer than `least` bytes, or lacks a part of what comes before the first slot.
+    fn over(memory: Memory, least: usize) -> Option<Map> {
+        let len = least.max(file_len(0));
+        let start = match &memory {
+            Memory::Joined(segment) => segment.bytes_mut_ptr(0, len)?.cast_const(),
+            Memory::Observed(view) => view.bytes_ptr(0, len)?,
+        };
+        Some(Map { memory, start, known_slots: AtomicUsize::new(0), known_contexts: AtomicUsize::new(0) })
     }
 
     /// The registry file. `None` for an observer.
@@ -104,7 +121,18 @@ impl Map {
         }
     }
 
-    #[inline]
+    /// Like [`words`](Self::words), without a check.
+    ///
+    /// # Safety
+    /// `at` is a multiple of 8, and the words were found to be within the file before.
+    #[inline(always)]
+    unsafe fn known_words(&self, at: usize, n: usize) -> &[AtomicU64] {
+        // SAFETY: the words are in the mapping, which is aligned and lives as long as `self`. All processes access them
+        // atomically. If the file was truncated since, the handler of faults replaces the missing pages.
+        unsafe { std::slice::from_raw_parts(self.start.add(at).cast(), n) }
+    }
+
+    /// `n` words from byte `at` on. Empty if the file is too short.
     fn words(&self, at: usize, n: usize) -> &[AtomicU64] {
         let words = match &self.memory {
             Memory::Joined(segment) => segment.words(at, n),
@@ -124,13 +152,16 @@ impl Map {
     /// The header, which is the first page of the file.
     #[inline]
     pub(crate) fn header(&self) -> Header<'_> {
-        Header::of(self.words(0, HEADER_LEN / 8)).expect("the mapping covers the header (Map::over)")
+        // SAFETY: `over` has checked everything before the first slot.
+        Header::of(unsafe { self.known_words(0, HEADER_LEN / 8) }).expect("the words have the length of a header")
     }
 
     /// One of the two generation counters in the topic's bucket. Several topics share a bucket.
     #[inline]
     fn bucket(&self, topic: TopicHash, word: usize) -> &AtomicU64 {
-        &self.words(BUCKETS_AT, BUCKETS * BUCKET_LEN / 8)[(topic.0 as usize % BUCKETS) * 2 + word]
+        // SAFETY: `over` has checked everything before the first slot.
+        let buckets = unsafe { self.known_words(BUCKETS_AT, BUCKETS * BUCKET_LEN / 8) };
+        &buckets[(topic.0 as usize % BUCKETS) * 2 + word]
     }
 
     /// Counts changes of publishers and clients in the topic's bucket.
@@ -145,19 +176,34 @@ impl Map {
         self.bucket(topic, 1)
     }
 
-    #[inline(always)]
     fn entry(&self, table: &Table, index: usize) -> &[AtomicU64] {
         self.words(table.offset(index), table.entry / 8)
     }
 
     /// The entry of a context. `None` when its pages are not reserved yet.
+    #[inline]
     pub(crate) fn context(&self, index: usize) -> Option<ContextEntry<'_>> {
-        (index < self.header().contexts_high()).then(|| self.reserved_context(index)).flatten()
+        if index >= self.known_contexts.load(Ordering::Relaxed) && !self.find_context(index) {
+            return None;
+        }
+        // SAFETY: `find_context` has found this entry or a later one within the file.
+        ContextEntry::of(unsafe { self.known_words(CONTEXTS.offset(index), CONTEXTS.entry / 8) })
+    }
+
+    /// Whether the entry of a context is reserved and within the file.
+    #[cold]
+    fn find_context(&self, index: usize) -> bool {
+        let is_there = index < self.header().contexts_high() && !self.entry(&CONTEXTS, index).is_empty();
+        if is_there {
+            self.known_contexts.fetch_max(index + 1, Ordering::Relaxed);
+        }
+        is_there
     }
 
     /// The entry of a context whose pages the caller knows to be reserved, even if the header was damaged since.
+    #[inline]
     pub(crate) fn reserved_context(&self, index: usize) -> Option<ContextEntry<'_>> {
-        ContextEntry::of(self.entry(&CONTEXTS, index))
+        self.context(index).or_else(|| ContextEntry::of(self.entry(&CONTEXTS, index)))
     }
 
     /// How many slots are reserved: as many as the header says, or fewer if the file is too short for them.
@@ -179,12 +225,14 @@ impl Map {
     }
 
     /// The directory word of one slot.
+    #[inline]
     pub(crate) fn cell(&self, index: u32) -> Option<&AtomicU64> {
-        self.entry(&DIRECTORY, self.checked(index)?).first()
+        self.slot_entry(&DIRECTORY, index)?.first()
     }
 
     /// Loads the directory word of one slot with Acquire, so that everything that the slot's owner wrote before is
     /// visible.
+    #[inline]
     pub(crate) fn word(&self, index: u32) -> Option<Word> {
         self.cell(index).map(seqlock::load)
     }
@@ -192,12 +240,13 @@ impl Map {
     /// The hot cell of one slot.
     #[inline(always)]
     pub(crate) fn hot(&self, index: u32) -> Option<&HotCell> {
-        HotCell::of(self.entry(&HOT, self.checked(index)?))
+        HotCell::of(self.slot_entry(&HOT, index)?)
     }
 
     /// The words of a detail slot.
+    #[inline]
     pub(crate) fn detail(&self, index: u32) -> Option<&[AtomicU64]> {
-        Some(self.entry(&DETAILS, self.checked(index)?)).filter(|words| !words.is_empty())
+        self.slot_entry(&DETAILS, index)
     }
 
     /// The graph generation at which a data writer closed. 0 before it closes.
@@ -216,11 +265,26 @@ impl Map {
         Record::of(self.detail(index)?)
     }
 
-    /// Returns `index` if the slot's pages are reserved, and otherwise `None`.
-    #[inline]
-    fn checked(&self, index: u32) -> Option<usize> {
+    /// The entry of a slot in the directory, the hot cells or the details. `None` if its pages are not reserved.
+    #[inline(always)]
+    fn slot_entry(&self, table: &Table, index: u32) -> Option<&[AtomicU64]> {
         let index = index as usize;
-        (index < self.header().slots_committed()).then_some(index)
+        if index >= self.known_slots.load(Ordering::Relaxed) && !self.find_slot(index) {
+            return None;
+        }
+        // SAFETY: `find_slot` has found the details of this slot or of a later one within the file. They come after all
+        // other entries of their slot, and after those of all earlier slots.
+        Some(unsafe { self.known_words(table.offset(index), table.entry / 8) })
+    }
+
+    /// Whether a slot is reserved and within the file.
+    #[cold]
+    fn find_slot(&self, index: usize) -> bool {
+        let is_there = index < self.header().slots_committed() && !self.entry(&DETAILS, index).is_empty();
+        if is_there {
+            self.known_slots.fetch_max(index + 1, Ordering::Relaxed);
+        }
+        is_there
     }
 
     /// The capabilities of the context with this index and id. The set is empty once its entry has been reused.

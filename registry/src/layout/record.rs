@@ -63,6 +63,7 @@ pub struct Gone {
 pub struct Record<'a>(&'a [AtomicU64; WORDS]);
 
 impl<'a> Record<'a> {
+    #[inline]
     pub(crate) fn of(detail: &'a [AtomicU64]) -> Option<Record<'a>> {
         Some(Record(detail.get(RECORD)?.try_into().ok()?))
     }

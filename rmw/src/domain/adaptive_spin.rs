@@ -24,8 +24,9 @@
 
 use std::cell::Cell;
 use std::thread::LocalKey;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use shoal_shm::futex::Deadline;
 use shoal_shm::wait::{give_way, poll_until, Scheduling};
 
 /// Points that a wasted poll costs.
@@ -94,28 +95,33 @@ pub(crate) fn note_sent() {
 
 /// A wait of this thread whose first check found nothing ready.
 pub(crate) struct SlowWait {
-    since: Instant,
+    /// When the poll time ends.
+    until: Deadline,
     awaited: &'static Awaited,
     before: Spin,
 }
 
 impl SlowWait {
     pub(crate) fn begin() -> Self {
+        Self::begin_at(Deadline::now())
+    }
+
+    pub(crate) fn begin_at(now: Deadline) -> Self {
         let awaited = if HAS_SENT.take() { &ANSWER } else { &MESSAGE };
         let before = awaited.points.get();
         awaited.points.set(before.after_long(awaited));
-        Self { since: Instant::now(), awaited, before }
+        Self { until: now.plus(awaited.poll_time), awaited, before }
     }
 
     /// Polls `found` for the poll time, if the thread's earlier waits make that worthwhile. Returns whether `found`
     /// returned true.
     pub(crate) fn poll(&self, found: impl FnMut() -> bool) -> bool {
-        self.before.polls() && poll_until(self.since + self.awaited.poll_time, found)
+        self.before.polls() && poll_until(self.until, found)
     }
 
     /// Ends a wait that found something, and awards a point if the wait was short.
     fn end(self) {
-        if self.since.elapsed() <= self.awaited.poll_time {
+        if !self.until.passed() {
             self.awaited.points.set(self.before.after_short());
         }
     }
@@ -223,11 +229,10 @@ mod tests {
         let _ = SlowWait::begin();
         assert_eq!(LISTENING.get(), Spin(MOST - PRICE));
         LISTENING.set(Spin(1));
-        SlowWait { since: Instant::now(), awaited: &MESSAGE, before: LISTENING.get() }.end();
+        SlowWait { until: Deadline::at(u64::MAX), awaited: &MESSAGE, before: LISTENING.get() }.end();
         assert_eq!(LISTENING.get(), Spin(2));
-        let long_ago = Instant::now().checked_sub(Duration::from_secs(1)).expect("the machine runs for a second");
         LISTENING.set(Spin::NEW);
-        SlowWait { since: long_ago, awaited: &MESSAGE, before: Spin(9) }.end();
+        SlowWait { until: Deadline::at(0), awaited: &MESSAGE, before: Spin(9) }.end();
         assert_eq!(LISTENING.get(), Spin::NEW);
     }
 

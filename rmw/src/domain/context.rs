@@ -174,6 +174,7 @@ impl Context {
     }
 
     /// Whether [`shutdown`](Self::shutdown) was called.
+    #[inline]
     pub fn is_shut_down(&self) -> bool {
         self.shut_down.get().is_some()
     }
@@ -237,7 +238,16 @@ impl Context {
     }
 
     /// Fails in a forked child, after a shutdown, and if the registry file has lost pages.
+    #[inline]
     pub(crate) fn check(&self) -> Result<()> {
+        if self.registry.is_forked() || self.is_shut_down() || !self.registry.is_whole() {
+            return self.check_slow();
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn check_slow(&self) -> Result<()> {
         self.check_not_forked()?;
         if self.is_shut_down() {
             return Err(Error::ShutDown);
@@ -246,16 +256,23 @@ impl Context {
     }
 
     /// Fails if the registry file has lost pages, because this context then no longer sees the other contexts.
+    #[inline]
     pub(crate) fn check_whole(&self) -> Result<()> {
         if !self.registry.is_whole() {
-            return Err(Error::Damaged { path: self.registry.dir().path_of("registry") });
+            return Err(self.damaged());
         }
         Ok(())
+    }
+
+    #[cold]
+    fn damaged(&self) -> Error {
+        Error::Damaged { path: self.registry.dir().path_of("registry") }
     }
 
     /// Like [`check`](Self::check), and also keeps the context from leaving while the caller holds the returned guard.
     /// Hold the guard while storing into an endpoint's cell in the registry, because after a shutdown the cell may
     /// belong to another process.
+    #[inline]
     pub(crate) fn using(&self) -> Result<RwLockReadGuard<'_, ()>> {
         // Check before locking: in a forked child, a lock that another thread of the parent held at the fork is never
         // released.
@@ -263,7 +280,9 @@ impl Context {
         // Lock recursively, so that no call queues behind a shutdown that is itself waiting for the lock. The check
         // below refuses calls that begin after a shutdown.
         let using = self.in_use.read_recursive();
-        self.check()?;
+        if self.is_shut_down() {
+            return Err(Error::ShutDown);
+        }
         Ok(using)
     }
 

@@ -1,6 +1,8 @@
 //! The two clocks. Ages, periods, leases and the order of samples use CLOCK_MONOTONIC, which all processes of a host
 //! share and nobody can set. The wall clock may be set at any time, so it is only shown to users.
 
+use std::sync::atomic::{AtomicI64, Ordering};
+
 use nix::sys::time::TimeValLike;
 use nix::time::{clock_gettime, ClockId};
 use shoal_shm::futex::Deadline;
@@ -12,6 +14,9 @@ pub(crate) const RECORDER_PATIENCE: u64 = 5_000_000_000;
 /// How often to try for two equal readings of a coarse clock. The second attempt succeeds unless the thread was
 /// interrupted. If the coarse clock changes during every attempt, the last difference is used.
 const COARSE_ATTEMPTS: usize = 16;
+
+/// The last result of [`measure_wall_ahead`].
+static WALL_AHEAD: AtomicI64 = AtomicI64::new(0);
 
 /// Now, in nanoseconds of CLOCK_MONOTONIC.
 pub(crate) fn mono_ns() -> u64 {
@@ -27,8 +32,17 @@ pub(crate) fn wall_at(moment: u64) -> i64 {
 /// machine was suspended. The coarse clocks are cheap, and advance with the kernel's tick. Within one tick their
 /// difference is exact. So a sample's time is never later than the time that the user reads from the wall clock after
 /// taking it.
+#[inline]
 fn wall_ahead() -> i64 {
-    let read = |clock| clock_gettime(clock).map_or(0, |time| time.num_nanoseconds());
+    // Two readings that give the known difference again need no check.
+    let ahead = read(ClockId::CLOCK_REALTIME_COARSE) - read(ClockId::CLOCK_MONOTONIC_COARSE);
+    let ahead = if ahead == WALL_AHEAD.load(Ordering::Relaxed) { ahead } else { measure_wall_ahead() };
+    ahead.saturating_add(Deadline::offset())
+}
+
+/// The difference between the coarse clocks, from readings between which there was no tick.
+#[cold]
+fn measure_wall_ahead() -> i64 {
     let mut ahead = 0;
     for _ in 0..COARSE_ATTEMPTS {
         let before = read(ClockId::CLOCK_MONOTONIC_COARSE);
@@ -37,5 +51,11 @@ fn wall_ahead() -> i64 {
             break;
         }
     }
-    ahead.saturating_add(Deadline::offset())
+    WALL_AHEAD.store(ahead, Ordering::Relaxed);
+    ahead
+}
+
+#[inline]
+fn read(clock: ClockId) -> i64 {
+    clock_gettime(clock).map_or(0, |time| time.num_nanoseconds())
 }

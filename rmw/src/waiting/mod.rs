@@ -5,5 +5,6 @@ mod join;
 mod lock_step;
 mod notify;
 pub(crate) mod orphaned;
+mod sleeper;
 pub(crate) mod wait;
 pub(crate) mod waitable;

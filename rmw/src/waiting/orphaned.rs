@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use shoal_shm::wait::Outcome;
 
 use super::interrupt_mode::InterruptMode;
-use super::wait::LAST_TRIGGER;
+use super::sleeper::LAST_TRIGGER;
 use super::waitable::{collect_ready, Waitable};
 
 /// How often the wait polls the guard conditions.

@@ -10,22 +10,16 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use shoal_registry::Registry;
-use shoal_shm::doorbell::{DoorbellId, Parked};
-use shoal_shm::futex::{wait_any, Deadline};
+use shoal_shm::futex::Deadline;
 use shoal_shm::wait::Outcome;
-use smallvec::{smallvec, SmallVec};
 
 use crate::domain::adaptive_spin::{self, SlowWait};
 use crate::domain::context::Context;
-use crate::domain::marks::SWEEP_PERIOD;
 use crate::values::error::{Error, Result};
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::lock_step;
+use crate::waiting::sleeper::Sleeper;
 use crate::waiting::waitable::{collect_ready, Waitable};
-
-/// How long a wait without a timeout continues after a shutdown, so that a guard condition can report the shutdown.
-pub(super) const LAST_TRIGGER: Duration = Duration::from_secs(1);
 
 /// Waits until an item is ready or the time is over. `ready[i]` says whether `items[i]` is.
 ///
@@ -71,7 +65,7 @@ pub fn wait_in(
             ready.len()
         )));
     }
-    let at = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
+    let at = timeout.map(|timeout| if timeout.is_zero() { Deadline::at(0) } else { Deadline::after(timeout) });
     if mode == InterruptMode::UntilResumed {
         // A caller that asks why a wait ended wants to know of streams that end.
         items.iter().for_each(Waitable::watch_streams);
@@ -95,26 +89,25 @@ fn wait_slow(
     context: &Arc<Context>,
     items: &[Waitable<'_>],
     ready: &mut [bool],
-    at: Option<Instant>,
+    at: Option<Deadline>,
 ) -> Result<Outcome> {
-    let homes: SmallVec<[Arc<Context>; 1]> = items.iter().filter_map(|item| item.home_beside(context)).collect();
-    let watched = watched_registries(context, &homes, items);
-    ask_to_be_rung(&watched, items);
-    let mut ends = EndConditions::new(mode, context, items, at);
+    let mut sleeper = Sleeper::new(mode, context, items, at);
     let mut pause: Option<SlowWait> = None;
     loop {
-        if !ends.was_cut_short() {
+        if !sleeper.was_cut_short() {
             // Fail if the domain's registry file was truncated, because no other process could end this wait any more.
             context.check_whole()?;
         }
-        ends.check_shutdown();
-        if ends.are_met() {
+        let now = Deadline::now();
+        sleeper.check_shutdown(now);
+        if sleeper.was_cut_short() || sleeper.at.is_some_and(|end| end <= now) {
             adaptive_spin::end_wait(pause, false);
-            return Ok(if ends.ends_as_ready { Outcome::Ready } else { Outcome::TimedOut });
+            return Ok(if sleeper.ends_as_ready { Outcome::Ready } else { Outcome::TimedOut });
         }
-        let found = pause.is_none() && pause.insert(SlowWait::begin()).poll(|| ends.is_over(items));
+        let is_over = || sleeper.at.is_some_and(Deadline::passed) || sleeper.must_stay_awake();
+        let found = pause.is_none() && pause.insert(SlowWait::begin_at(now)).poll(is_over);
         if !found {
-            sleep(&watched, items, &ends);
+            sleeper.sleep();
         }
         if let Some(outcome) = step_or_collect(mode, context, items, ready, at) {
             adaptive_spin::end_wait(pause, outcome != Outcome::Interrupted);
@@ -131,11 +124,16 @@ fn step_or_collect(
     context: &Context,
     items: &[Waitable<'_>],
     ready: &mut [bool],
-    at: Option<Instant>,
+    at: Option<Deadline>,
 ) -> Option<Outcome> {
     context.registry().heed_alert();
-    let stepped = context.gate().and_then(|gate| lock_step::wait(gate, mode, context, items, ready, at));
-    stepped.or_else(|| sweep_and_collect(mode, items, ready))
+    if let Some(gate) = context.gate() {
+        let at = at.and_then(|at| Instant::now().checked_add(at.remaining()));
+        if let Some(outcome) = lock_step::wait(gate, mode, context, items, ready, at) {
+            return Some(outcome);
+        }
+    }
+    sweep_and_collect(mode, items, ready)
 }
 
 /// Like [`collect_ready`], but first checks for an interruption, and sweeps for killed processes if an item depends on
@@ -152,108 +150,4 @@ fn sweep_and_collect(mode: InterruptMode, items: &[Waitable<'_>], ready: &mut [b
         }
     }
     collect_ready(mode, items, ready)
-}
-
-/// Asks for wake-ups for the items, and for the graph if the caller waits for it.
-fn ask_to_be_rung(watched: &[&Arc<Registry>], items: &[Waitable<'_>]) {
-    let doorbell = DoorbellId::of_thread();
-    items.iter().for_each(|item| item.listen(doorbell));
-    if items.iter().any(Waitable::is_graph) {
-        watched.iter().for_each(|registry| registry.watch_graph());
-    }
-}
-
-/// The conditions that end a wait although no item is ready.
-struct EndConditions<'a> {
-    at: Option<Instant>,
-    context: &'a Context,
-    /// Whether the items include guard conditions. Executors learn of a shutdown through a guard condition that is
-    /// triggered after the shutdown. They treat the time-out of an endless wait as an error, so a shutdown alone must
-    /// not end the wait.
-    guarded: bool,
-    mode: InterruptMode,
-    /// Whether the context was shut down during an endless wait. `at` then says how long to wait for the guard
-    /// conditions.
-    ends_as_ready: bool,
-}
-
-impl<'a> EndConditions<'a> {
-    fn new(mode: InterruptMode, context: &'a Context, items: &[Waitable<'_>], at: Option<Instant>) -> Self {
-        let guarded = items.iter().any(|item| matches!(item, Waitable::Guard(guard) if !guard.is_graph()));
-        Self { at, context, guarded, mode, ends_as_ready: false }
-    }
-
-    /// After a shutdown, gives an endless wait a time limit. rclpy's handler of SIGTERM triggers a guard condition
-    /// first, and then shuts down. A thread that is back in its wait in between misses the trigger. Executors check the
-    /// context after each wait, so ending the wait without a ready item is enough to inform them.
-    fn check_shutdown(&mut self) {
-        if self.has_unseen_shutdown() {
-            (self.at, self.ends_as_ready) = (Some(Instant::now() + LAST_TRIGGER), true);
-        }
-    }
-
-    fn has_unseen_shutdown(&self) -> bool {
-        self.guarded && self.at.is_none() && self.mode == InterruptMode::Once && self.context.is_shut_down()
-    }
-
-    fn are_met(&self) -> bool {
-        self.was_cut_short() || self.at.is_some_and(|end| end <= Instant::now())
-    }
-
-    /// Whether the thread has to stop polling.
-    fn is_over(&self, items: &[Waitable<'_>]) -> bool {
-        self.are_met()
-            || self.has_unseen_shutdown()
-            || self.mode.would_interrupt()
-            || items.iter().any(|item| item.is_ready(self.mode))
-    }
-
-    /// Whether a shutdown of the context ends this wait at once. That is so if the wait has no guard conditions.
-    fn was_cut_short(&self) -> bool {
-        !self.guarded && self.context.is_shut_down()
-    }
-}
-
-/// The registries whose doorbells can end the wait. There is one, unless the items belong to several contexts.
-fn watched_registries<'a>(
-    context: &'a Arc<Context>,
-    homes: &'a [Arc<Context>],
-    items: &'a [Waitable<'_>],
-) -> SmallVec<[&'a Arc<Registry>; 1]> {
-    let mut watched: SmallVec<[&Arc<Registry>; 1]> = smallvec![context.registry()];
-    let homes = homes.iter().map(|home| home.registry());
-    for registry in homes.chain(items.iter().filter_map(Waitable::context_registry)) {
-        if !watched.iter().any(|known| Arc::ptr_eq(known, registry)) {
-            watched.push(registry);
-        }
-    }
-    watched
-}
-
-/// When to wake up: the earliest of the end of the wait, the next sweep for killed processes, and the times at which
-/// items may become ready by themselves.
-fn nearest(end: Option<Instant>, items: &[Waitable<'_>]) -> Option<Deadline> {
-    let next_sweep = items.iter().any(Waitable::needs_sweeps).then(|| Deadline::after(SWEEP_PERIOD));
-    let end = end.map(|end| Deadline::after(end.saturating_duration_since(Instant::now())));
-    let expected = items.iter().filter_map(Waitable::next_moment).min().map(Deadline::at);
-    [next_sweep, end, expected].into_iter().flatten().min()
-}
-
-/// Parks until a doorbell rings, unless something is ready by then.
-fn sleep(watched: &[&Arc<Registry>], items: &[Waitable<'_>], ends: &EndConditions<'_>) {
-    let parked: SmallVec<[Parked<'_>; 1]> = watched.iter().map(|registry| registry.park()).collect();
-    // Check once more now that the thread is parked: anything that arrives after this check wakes the thread.
-    let whole = ends.context.check_whole().is_ok();
-    if whole
-        && ends.context.gate().is_none()
-        && !ends.was_cut_short()
-        && !ends.has_unseen_shutdown()
-        && !ends.mode.would_interrupt()
-        && !items.iter().any(|item| item.is_ready(ends.mode))
-    {
-        let words: SmallVec<[_; 1]> = parked.iter().map(Parked::word).collect();
-        // Compute the deadline after the check above, because that check updates the items' next times. The caller
-        // checks again, whatever ended the sleep.
-        let _ = wait_any(&words, nearest(ends.at, items));
-    }
 }

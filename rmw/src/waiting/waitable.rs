@@ -6,7 +6,6 @@ use shoal_registry::Registry;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::wait::Outcome;
 
-use crate::domain::context::Context;
 use crate::entities::client::Client;
 use crate::entities::events::Event;
 use crate::entities::extensions::relay::Relay;
@@ -92,14 +91,6 @@ impl Waitable<'_> {
             Waitable::Client(client) => Some(client.registry()),
             Waitable::Guard(guard) => guard.registry(),
             Waitable::Event(event) => Some(event.registry()),
-        }
-    }
-
-    /// The context of a user's guard condition, unless that is the context `waiting`.
-    pub(super) fn home_beside(&self, waiting: &Arc<Context>) -> Option<Arc<Context>> {
-        match self {
-            Waitable::Guard(guard) => guard.home_beside(waiting),
-            _ => None,
         }
     }
 

@@ -151,13 +151,13 @@ impl DataWriter {
     }
 
     /// Writes one sample into the ring, and wakes the matched readers. Returns the sample's sequence number, which
-    /// counts from 1. With a journal, that is the sample's number in the journal.
+    /// counts from 1. With a journal, that is the sample's number in the journal. The caller is
+    /// [using](Context::using) the context.
     ///
     /// # Errors
     /// The message cannot be serialized, there is no shared memory for it, or a reliable KEEP_ALL reader is still too
     /// far behind after the wait. Nothing was sent then.
     pub(crate) fn send(&self, message: &dyn Outgoing) -> Result<u64> {
-        let _using = self.context.using()?;
         self.send_when_there_is_room(message.size()?, Content::Message(message))
     }
 

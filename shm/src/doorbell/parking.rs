@@ -20,6 +20,7 @@ impl Parking {
 
     /// Parks the calling thread by arming the doorbell. The caller must then check for work, and call [`Parked::sleep`]
     /// if there is none.
+    #[inline]
     pub fn park<'a>(&'a self, doorbell: Doorbell<'a>) -> Parked<'a> {
         self.park_with(doorbell, || fence(Ordering::SeqCst))
     }
@@ -66,6 +67,7 @@ impl Parked<'_> {
 
     /// Sleeps until somebody rings, the deadline passes or a signal comes. The caller must then [`rearm`](Self::rearm)
     /// and check for work again.
+    #[inline]
     pub fn sleep(&self, deadline: Option<Deadline>) -> WaitEnd {
         futex::wait(self.doorbell.word(), self.armed, deadline)
     }
@@ -77,6 +79,7 @@ impl Parked<'_> {
 }
 
 impl Drop for Parked<'_> {
+    #[inline]
     fn drop(&mut self) {
         let mut threads = self.parking.threads.lock();
         *threads -= 1;

@@ -28,6 +28,7 @@ impl DoorbellId {
 
     /// The doorbell of the calling thread. If a process has more waiting threads than doorbells, some threads share
     /// one.
+    #[inline]
     pub fn of_thread() -> DoorbellId {
         static THREADS: AtomicU8 = AtomicU8::new(0);
         thread_local! {
@@ -53,6 +54,7 @@ pub struct Doorbells<'a>(pub &'a [AtomicU32; DOORBELLS]);
 
 impl<'a> Doorbells<'a> {
     /// The doorbell with this id.
+    #[inline]
     pub fn at(&self, doorbell: DoorbellId) -> Doorbell<'a> {
         Doorbell(&self.0[doorbell.index()])
     }
@@ -71,6 +73,7 @@ impl<'a> Doorbells<'a> {
 
     /// Wakes the threads that are parked at the doorbells whose bits are set in `names`. The caller must have stored
     /// its work, executed `fence(SeqCst)`, and then read `names`.
+    #[inline]
     pub fn wake_named(&self, names: u16) -> bool {
         let (mut left, mut woke) = (names, false);
         while left != 0 {

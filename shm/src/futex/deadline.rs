@@ -12,12 +12,13 @@ pub struct Deadline(u64);
 
 impl Deadline {
     /// The time `after` from now. Saturates if the sum is too large.
+    #[inline]
     pub fn after(after: Duration) -> Deadline {
-        let nanos = u64::try_from(after.as_nanos()).unwrap_or(u64::MAX);
-        Deadline(now_nanos().saturating_add(nanos).min(i64::MAX as u64))
+        Deadline::now().plus(after)
     }
 
     /// The current time.
+    #[inline]
     pub fn now() -> Deadline {
         Deadline(now_nanos())
     }
@@ -30,6 +31,17 @@ impl Deadline {
     /// The deadline in nanoseconds of the host's CLOCK_MONOTONIC.
     pub fn nanos(self) -> u64 {
         self.0
+    }
+
+    /// The time that is `duration` later.
+    #[inline]
+    pub fn plus(self, duration: Duration) -> Deadline {
+        Deadline::at(self.0.saturating_add(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)))
+    }
+
+    /// How long it is until this time. Zero if the time has passed.
+    pub fn remaining(self) -> Duration {
+        Duration::from_nanos(self.0.saturating_sub(now_nanos()))
     }
 
     /// Whether the deadline has been reached.
@@ -49,12 +61,14 @@ impl Deadline {
     }
 
     /// The deadline on this process's own CLOCK_MONOTONIC, in the form that system calls take.
+    #[inline]
     pub(super) fn timespec(self) -> libc::timespec {
         let own = self.0.saturating_add_signed(Deadline::offset());
         libc::timespec { tv_sec: (own / 1_000_000_000) as libc::time_t, tv_nsec: (own % 1_000_000_000) as libc::c_long }
     }
 }
 
+#[inline]
 fn now_nanos() -> u64 {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: the clock exists on every Linux, and `now` lives through the call.

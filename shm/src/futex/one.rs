@@ -19,6 +19,7 @@ pub enum WaitEnd {
 
 /// Sleeps while `word` is `expected`, until another thread wakes its sleepers, the deadline passes or a signal comes.
 /// Without a deadline the sleep may last forever.
+#[inline]
 pub fn wait(word: &AtomicU32, expected: u32, deadline: Option<Deadline>) -> WaitEnd {
     let Some(address) = address(word) else { return WaitEnd::Changed };
     let until = deadline.map(Deadline::timespec);
@@ -40,6 +41,7 @@ pub fn wait(word: &AtomicU32, expected: u32, deadline: Option<Deadline>) -> Wait
 }
 
 /// Wakes all threads that sleep on the word, and returns how many. It is async-signal-safe and keeps errno.
+#[inline]
 pub fn wake_all(word: &AtomicU32) -> u32 {
     let Some(address) = address(word) else { return 0 };
     // SAFETY: the word lives through the call, which neither reads nor writes it. errno is this thread's own.

@@ -108,16 +108,19 @@ impl Mapping {
     }
 
     /// The address of the first byte.
+    #[inline]
     pub(crate) fn start(&self) -> *mut u8 {
         self.pages.start.cast()
     }
 
     /// How many bytes are mapped.
+    #[inline]
     pub(crate) fn len(&self) -> usize {
         self.pages.len
     }
 
     /// False once this process has touched a page of the mapping that was gone.
+    #[inline]
     pub(crate) fn is_whole(&self) -> bool {
         self.guard.is_whole()
     }

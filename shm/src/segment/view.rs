@@ -88,6 +88,7 @@ impl View {
 
     /// `n` words from byte `off` on. `None` unless `off` is a multiple of 8 and they are mapped. Only load them: a
     /// store is a fault.
+    #[inline]
     pub fn words(&self, off: usize, n: usize) -> Option<&[AtomicU64]> {
         let at = self.bytes_ptr(off, n.checked_mul(8)?)?;
         // SAFETY: the range is in the mapping, which lives as long as `self`. Peers change it with atomic operations,
@@ -98,6 +99,7 @@ impl View {
     /// The address of `len` bytes from `off` on. `None` if they are not mapped. This is a raw pointer instead of a
     /// reference, because the owner may write to the bytes at any time, unless a protocol keeps it from that (see
     /// [`crate::hazard`]).
+    #[inline]
     pub fn bytes_ptr(&self, off: usize, len: usize) -> Option<*const u8> {
         if off.checked_add(len)? > self.map.len() {
             return None;
@@ -114,6 +116,7 @@ impl View {
 
     /// False once this process has touched a page that was gone, because somebody had truncated the file. Such a page
     /// reads as zeros.
+    #[inline]
     pub fn is_whole(&self) -> bool {
         self.map.is_whole()
     }

@@ -160,6 +160,7 @@ impl DoorbellTable {
     }
 
     /// The flag at this moment. A thread that has just parked sees each interruption that did not ring its doorbell.
+    #[inline]
     pub(crate) fn interruption(&self) -> Interruption {
         let state = self.state.load(Ordering::Acquire);
         Interruption { raised: state & RAISED != 0, count: state / ONE }

@@ -8,9 +8,9 @@
 //! the kernel at its first wait, before each yield, and after each poll that found nothing. A real-time thread neither
 //! yields nor polls, so it never asks again.
 
+use crate::futex::Deadline;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Instant;
 
 /// How a thread was scheduled when it last asked the kernel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,11 +50,11 @@ impl Scheduling {
 
 /// Polls until `found` returns true or `end` is reached, if the calling thread may poll. Returns whether `found`
 /// returned true.
-pub fn poll_until(end: Instant, mut found: impl FnMut() -> bool) -> bool {
+pub fn poll_until(end: Deadline, mut found: impl FnMut() -> bool) -> bool {
     if Scheduling::of_thread() != Scheduling::SeveralCpus {
         return false;
     }
-    while Instant::now() <= end {
+    while !end.passed() {
         if found() {
             return true;
         }
@@ -107,7 +107,7 @@ mod tests {
 
     /// Whether the calling thread is allowed to poll.
     fn polls() -> bool {
-        poll_until(Instant::now() + Duration::from_secs(30), || true)
+        poll_until(Deadline::after(Duration::from_secs(30)), || true)
     }
 
     fn bind_to_one_cpu() -> bool {
@@ -137,7 +137,7 @@ mod tests {
         in_new_thread(&|| assert!(change() && !polls()));
         in_new_thread(&|| {
             assert!(polls() && change());
-            assert!(!poll_until(Instant::now(), || false));
+            assert!(!poll_until(Deadline::now(), || false));
             assert!(!polls());
         });
         in_new_thread(&|| assert!(polls(), "other threads go on polling"));

@@ -1,6 +1,6 @@
 //! shoal.h: waiting.
 
-use shoal_rmw::{InterruptMode, Outcome};
+use shoal_rmw::InterruptMode;
 
 use super::code;
 use crate::boundary::{exports, Failure, In, InOut};
@@ -42,5 +42,5 @@ fn wait(
 }
 
 fn last_outcome(wait_set: In<sys::rmw_wait_set_t>, outcome: InOut<sys::shoal_outcome_t>) -> Result<(), Failure> {
-    outcome.write(code(wait_set.handle()?.last().unwrap_or(Outcome::Ready)))
+    outcome.write(wait_set.handle()?.last())
 }

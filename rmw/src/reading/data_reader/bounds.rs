@@ -43,6 +43,10 @@ pub(super) struct BoundsCheck {
 }
 
 impl BoundsCheck {
+    pub(super) fn is_set(&self) -> bool {
+        self.limits.is_some()
+    }
+
     /// Replaces the limits. The caller then calls [`set_window`](Self::set_window).
     pub(super) fn set(&mut self, sources: &mut Sources, limits: Limits) {
         self.limits = Some(limits);

@@ -94,6 +94,7 @@ impl Scan<'_> {
         };
         let result = sources.scan(classes, |setup, found| new_source(setup, found, history), on_gone);
         sources.has_remote = sources.iter().any(|source| source.is_remote);
+        sources.has_lifespan = sources.iter().any(|source| source.lifespan.is_some());
         streams.make_room(sources);
         if result.has_journal {
             samples.journals.read_notices(sources);

@@ -247,6 +247,8 @@ pub(super) struct Sources {
     pub(super) missed: u64,
     /// A scan has found a data writer that passes on messages from another computer.
     pub(super) has_remote: bool,
+    /// The samples of some source expire.
+    pub(super) has_lifespan: bool,
     list: Vec<Source>,
     /// The *active* classes, one bit each: those that may have unread samples.
     active: u64,
@@ -284,6 +286,7 @@ impl Sources {
             lost: 0,
             missed: 0,
             has_remote: false,
+            has_lifespan: false,
             list: Vec::new(),
             active: 0,
             ready: Vec::new(),
@@ -365,6 +368,7 @@ impl Sources {
     }
 
     /// The data writer's cell in the registry.
+    #[inline]
     pub(super) fn cell(&self, source: &Source) -> Option<&HotCell> {
         self.registry.hot(source.id.slot()?.index)
     }
@@ -376,6 +380,7 @@ impl Sources {
     }
 
     /// The source's newest sample. `None`: the registry slot no longer belongs to the data writer.
+    #[inline]
     pub(super) fn head(&self, source: &Source) -> Option<u64> {
         let SourceId::Writer(slot) = source.id else { return Some(source.bound) };
         let head = ring::newest(self.registry.hot(slot.index)?.head());
@@ -440,25 +445,28 @@ impl Sources {
     }
 
     /// The indices of the sources of the class with this bit.
+    #[inline]
     pub(super) fn class(&self, bit: u64) -> Range<usize> {
         let class = bit.trailing_zeros();
         let from = self.list.partition_point(|source| source.id.class() < class);
         from..from + self.list[from..].iter().take_while(|source| source.id.class() == class).count()
     }
 
-    /// Deactivates a class, unless it has unread samples. `last_visit` gets each source of the class before that,
-    /// because the data writers may free their registry slots afterwards.
-    pub(super) fn deactivate_if_read(
-        &mut self,
-        bit: u64,
-        class: Range<usize>,
-        mut last_visit: impl FnMut(&Self, &Source),
-    ) {
-        let class = &self.list[class];
-        if !class.iter().any(|source| self.has_unread(source)) {
-            class.iter().for_each(|source| last_visit(self, source));
+    /// Deactivates the classes that have no unread samples. `last_visit` gets each of their sources before that, because
+    /// the data writers may free their registry slots afterwards.
+    pub(super) fn deactivate_read(&mut self, mut last_visit: impl FnMut(&Self, &Source)) {
+        for bit in bits(self.active) {
+            let class = &self.list[self.class(bit)];
+            if class.iter().any(|source| self.has_unread(source)) {
+                continue;
+            }
+            for source in class {
+                last_visit(self, source);
+            }
             self.active &= !bit;
-            self.own_cell().inspect(|own| unread::finish(own.draining(), bit));
+            if let Some(own) = self.own_cell() {
+                unread::finish(own.draining(), bit);
+            }
         }
     }
 

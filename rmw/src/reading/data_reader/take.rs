@@ -135,7 +135,7 @@ impl SampleQueue {
         // sends as fast as this loop skips would keep it running.
         let mut surplus = None;
         loop {
-            self.prune();
+            self.skip_unwanted();
             let (total, depth) = (self.sources.find_ready(), self.sources.depth);
             if let [only] = *self.sources.ready() {
                 return Some((only, self.sources[only].watermark() + 1));
@@ -161,14 +161,26 @@ impl SampleQueue {
 
     /// Skips the samples that the user must not get, and deactivates the classes that have nothing unread.
     pub(super) fn prune(&mut self) {
+        self.skip_unwanted();
+        self.sources.deactivate_read(|sources, source| self.streams.note_end(sources, source));
+    }
+
+    /// Skips the samples that have expired, that came from another computer before, or that exceed the bounds.
+    #[inline]
+    fn skip_unwanted(&mut self) {
+        if self.sources.has_lifespan || self.sources.has_remote || self.bounds.is_set() {
+            self.skip_unwanted_slow();
+        }
+    }
+
+    #[inline(never)]
+    fn skip_unwanted_slow(&mut self) {
         for bit in bits(self.sources.active()) {
-            let class = self.sources.class(bit);
-            for index in class.clone() {
+            for index in self.sources.class(bit) {
                 self.skip_expired(index);
                 self.skip_relayed(index);
                 self.bounds.enforce(&mut self.sources, &mut self.samples, &mut self.streams, index);
             }
-            self.sources.deactivate_if_read(bit, class, |sources, source| self.streams.note_end(sources, source));
         }
     }
 

@@ -67,7 +67,6 @@ impl DataWriter {
     ///
     /// [`Outgoing::stamped`]: crate::values::message::Outgoing::stamped
     pub(crate) fn send_loan(&self, lent: Lent, body: Option<Range<usize>>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
-        let _using = self.context.using()?;
         let size = self.state.lock().loans.get(lent).ok_or_else(|| lent.error())?.size();
         let body = body.unwrap_or(0..size);
         let skip = u16::try_from(body.start).ok().filter(|_| body.end <= size).ok_or_else(|| {

@@ -97,6 +97,7 @@ impl Guard {
     }
 
     /// False once this process has touched a missing page of the mapping.
+    #[inline]
     pub(super) fn is_whole(&self) -> bool {
         self.0.is_none_or(|place| MAPPINGS[place].load(Ordering::Relaxed) & LOST == 0)
     }

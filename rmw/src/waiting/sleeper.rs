@@ -1,0 +1,164 @@
+//! The sleep of a wait that has found nothing ready: where the thread parks, and what ends the wait without an item.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use shoal_registry::Registry;
+use shoal_shm::doorbell::{DoorbellId, Parked};
+use shoal_shm::futex::{wait_any, Deadline};
+
+use crate::domain::context::Context;
+use crate::domain::marks::SWEEP_PERIOD;
+use crate::waiting::interrupt_mode::InterruptMode;
+use crate::waiting::waitable::Waitable;
+
+/// How long a wait without a timeout continues after a shutdown, so that a guard condition can report the shutdown.
+pub(super) const LAST_TRIGGER: Duration = Duration::from_secs(1);
+
+/// A thread that has asked the senders to its items for wake-ups.
+pub(super) struct Sleeper<'a> {
+    mode: InterruptMode,
+    context: &'a Context,
+    items: &'a [Waitable<'a>],
+    /// When the wait times out.
+    pub(super) at: Option<Deadline>,
+    /// Whether the context was shut down during an endless wait. `at` then says how long to wait for the guard
+    /// conditions.
+    pub(super) ends_as_ready: bool,
+    /// Whether the items include guard conditions. Executors learn of a shutdown through a guard condition that is
+    /// triggered after the shutdown. They treat the time-out of an endless wait as an error, so a shutdown alone must
+    /// not end the wait.
+    is_guarded: bool,
+    /// The registries of the other contexts to which items belong. Their doorbells can end the wait, too.
+    others: Vec<Arc<Registry>>,
+    /// Keeps the other contexts of guard conditions from ending while the thread is parked there.
+    homes: Vec<Arc<Context>>,
+}
+
+impl<'a> Sleeper<'a> {
+    #[inline]
+    pub(super) fn new(
+        mode: InterruptMode,
+        context: &'a Arc<Context>,
+        items: &'a [Waitable<'a>],
+        at: Option<Deadline>,
+    ) -> Self {
+        let mut sleeper = Sleeper {
+            mode,
+            context,
+            items,
+            at,
+            ends_as_ready: false,
+            is_guarded: false,
+            others: Vec::new(),
+            homes: Vec::new(),
+        };
+        let doorbell = DoorbellId::of_thread();
+        let mut waits_for_graph = false;
+        for item in items {
+            item.listen(doorbell);
+            if let Some(registry) = item.context_registry() {
+                sleeper.watch(registry);
+            }
+            let Waitable::Guard(guard) = item else { continue };
+            waits_for_graph |= guard.is_graph();
+            sleeper.is_guarded |= !guard.is_graph();
+            if let Some(home) = guard.home_beside(context) {
+                sleeper.watch(home.registry());
+                sleeper.homes.push(home);
+            }
+        }
+        if waits_for_graph {
+            context.registry().watch_graph();
+            for registry in &sleeper.others {
+                registry.watch_graph();
+            }
+        }
+        sleeper
+    }
+
+    #[inline]
+    fn watch(&mut self, registry: &Arc<Registry>) {
+        let is_it = |known| Arc::ptr_eq(known, registry);
+        if !is_it(self.context.registry()) && !self.others.iter().any(is_it) {
+            self.others.push(registry.clone());
+        }
+    }
+
+    /// After a shutdown, gives an endless wait a time limit. rclpy's handler of SIGTERM triggers a guard condition
+    /// first, and then shuts down. A thread that is back in its wait in between misses the trigger. Executors check the
+    /// context after each wait, so ending the wait without a ready item is enough to inform them.
+    pub(super) fn check_shutdown(&mut self, now: Deadline) {
+        if self.has_unseen_shutdown() {
+            self.at = Some(now.plus(LAST_TRIGGER));
+            self.ends_as_ready = true;
+        }
+    }
+
+    fn has_unseen_shutdown(&self) -> bool {
+        self.is_guarded && self.at.is_none() && self.mode == InterruptMode::Once && self.context.is_shut_down()
+    }
+
+    /// Whether a shutdown of the context ends this wait at once. That is so if the wait has no guard conditions.
+    pub(super) fn was_cut_short(&self) -> bool {
+        !self.is_guarded && self.context.is_shut_down()
+    }
+
+    /// Whether an item is ready, or the wait has to react to a shutdown or an interruption.
+    #[inline]
+    pub(super) fn must_stay_awake(&self) -> bool {
+        self.was_cut_short()
+            || self.has_unseen_shutdown()
+            || self.mode.would_interrupt()
+            || self.items.iter().any(|item| item.is_ready(self.mode))
+    }
+
+    /// Parks until a doorbell rings, unless something is ready by then. The caller checks again, whatever ended the
+    /// sleep.
+    #[inline]
+    pub(super) fn sleep(&self) {
+        let own = self.context.registry().park();
+        if self.others.is_empty() {
+            if self.may_sleep() {
+                own.sleep(self.wake_up_time());
+            }
+        } else {
+            self.sleep_in_several_contexts(own);
+        }
+    }
+
+    #[cold]
+    fn sleep_in_several_contexts(&self, own: Parked<'_>) {
+        let mut parked = vec![own];
+        parked.extend(self.others.iter().map(|registry| registry.park()));
+        if self.may_sleep() {
+            let words: Vec<_> = parked.iter().map(Parked::word).collect();
+            wait_any(&words, self.wake_up_time());
+        }
+    }
+
+    /// The last check, after the thread has parked. Anything that arrives later wakes the thread.
+    #[inline]
+    fn may_sleep(&self) -> bool {
+        self.context.registry().is_whole() && self.context.gate().is_none() && !self.must_stay_awake()
+    }
+
+    /// The earliest of the end of the wait, the next sweep for killed processes, and the times at which items may
+    /// become ready by themselves. Call this after [`may_sleep`](Self::may_sleep), which updates the items' times.
+    #[inline]
+    fn wake_up_time(&self) -> Option<Deadline> {
+        let mut earliest = self.at;
+        let mut include = |time: Deadline| earliest = Some(earliest.map_or(time, |earliest| earliest.min(time)));
+        let mut needs_sweeps = false;
+        for item in self.items {
+            needs_sweeps |= item.needs_sweeps();
+            if let Some(moment) = item.next_moment() {
+                include(Deadline::at(moment));
+            }
+        }
+        if needs_sweeps {
+            include(Deadline::after(SWEEP_PERIOD));
+        }
+        earliest
+    }
+}
