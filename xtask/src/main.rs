@@ -18,6 +18,7 @@ mod distro;
 mod env;
 mod fuzz;
 mod hosts;
+mod instructions;
 mod interrupt;
 mod jobs;
 mod libclang;

@@ -23,11 +23,35 @@
 //! A real-time thread neither polls nor yields, and a thread with one CPU does not poll: see [`Scheduling`].
 
 use std::cell::Cell;
+use std::ffi::OsStr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::LocalKey;
 use std::time::Duration;
 
 use shoal_shm::futex::Deadline;
 use shoal_shm::wait::{give_way, poll_until, Scheduling};
+
+use crate::values::error::{Error, Result};
+
+/// The environment variable that turns polling off.
+const SWITCH: &str = "SHOAL_POLLING";
+
+/// Whether the threads of this process may poll.
+static MAY_POLL: AtomicBool = AtomicBool::new(true);
+
+/// Turns polling on or off for this process, as the environment says.
+pub(crate) fn read_switch() -> Result<()> {
+    MAY_POLL.store(is_on(&std::env::var_os(SWITCH).unwrap_or_default())?, Ordering::Relaxed);
+    Ok(())
+}
+
+fn is_on(value: &OsStr) -> Result<bool> {
+    match value.to_ascii_uppercase().to_str() {
+        Some("" | "ON" | "1") => Ok(true),
+        Some("OFF" | "0") => Ok(false),
+        _ => Err(Error::InvalidArgument(format!("{SWITCH}={value:?} has no meaning: set it to ON or OFF"))),
+    }
+}
 
 /// Points that a wasted poll costs.
 const PRICE: i32 = 8;
@@ -116,7 +140,7 @@ impl SlowWait {
     /// Polls `found` for the poll time, if the thread's earlier waits make that worthwhile. Returns whether `found`
     /// returned true.
     pub(crate) fn poll(&self, found: impl FnMut() -> bool) -> bool {
-        self.before.polls() && poll_until(self.until, found)
+        self.before.polls() && MAY_POLL.load(Ordering::Relaxed) && poll_until(self.until, found)
     }
 
     /// Ends a wait that found something, and awards a point if the wait was short.
@@ -179,6 +203,12 @@ mod tests {
             adaptive_spin = if short(wait) { adaptive_spin.after_short() } else { adaptive_spin.after_long(awaited) };
         }
         (vain, found)
+    }
+
+    #[test]
+    fn the_switch_is_on_by_default_and_refuses_other_words() {
+        assert_eq!(["", "on", "OFF", "0"].map(|value| is_on(value.as_ref()).unwrap()), [true, true, false, false]);
+        assert!(is_on("never".as_ref()).unwrap_err().to_string().contains("SHOAL_POLLING=\"never\""));
     }
 
     #[test]

@@ -11,6 +11,7 @@ use shoal_registry::{ClaimError, JoinOptions, Registration, Registry, SlotId, Un
 use shoal_shm::arena::{Arena, Cache};
 use shoal_shm::sync::{AtomicU32, Mutex, Ordering};
 
+use crate::domain::adaptive_spin;
 use crate::domain::callbacks::Callbacks;
 use crate::domain::closed::{ClosedWriters, Memory};
 use crate::domain::eviction::Evictable;
@@ -98,6 +99,7 @@ impl Context {
                     .into(),
             ));
         }
+        adaptive_spin::read_switch()?;
         let config = Config::from_environment()?;
         let Place { root, access } = Place::from_environment()?;
         let domain = domain_name(options.domain_id, options.discovery);
