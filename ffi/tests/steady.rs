@@ -286,6 +286,8 @@ fn counting_matches_does_not_allocate() {
     let world = World::new();
     let (publisher, subscription) = (world.publisher(c"/t"), world.subscription(c"/t"));
     let (mut readers, mut writers) = (0, 0);
+    // A count searches for dead processes if nobody has for 100 ms, and that must not allocate either.
+    std::thread::sleep(std::time::Duration::from_millis(110));
     // SAFETY: handles and counts that live across the calls.
     let allocated = allocations(|| unsafe {
         assert_eq!(sys::rmw_publisher_count_matched_subscriptions(publisher, &mut readers), sys::RMW_RET_OK);

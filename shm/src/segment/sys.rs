@@ -1,6 +1,6 @@
 //! The system calls that std does not offer.
 
-use std::ffi::{CStr, CString};
+use std::ffi::CStr;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -13,8 +13,22 @@ const FALLOCATE_STEP: u64 = 16 << 20;
 /// The shortest step of a reservation: one page. Reserving one page is faster than any periodic signal.
 const SHORTEST_STEP: u64 = 4096;
 
-fn c_name(name: &str) -> io::Result<CString> {
-    CString::new(name).map_err(|_| io::Error::from_raw_os_error(libc::EINVAL))
+/// The longest name of a file, and its NUL.
+const NAME_SIZE: usize = 256;
+
+/// A name as a C string. It is on the stack, because a sweep checks files in calls that must not allocate.
+fn c_name(name: &str) -> io::Result<[libc::c_char; NAME_SIZE]> {
+    if name.len() >= NAME_SIZE {
+        return Err(io::Error::from_raw_os_error(libc::ENAMETOOLONG));
+    }
+    if name.contains('\0') {
+        return Err(io::Error::from_raw_os_error(libc::EINVAL));
+    }
+    let mut characters = [0; NAME_SIZE];
+    for (character, byte) in characters.iter_mut().zip(name.bytes()) {
+        *character = byte as libc::c_char;
+    }
+    Ok(characters)
 }
 
 /// Makes a system call, and retries if a signal interrupts it.
