@@ -3,8 +3,13 @@
 //! The plugin must have the layouts and signatures of the ROS that loads it. So none of them is checked in: bindgen
 //! reads the headers of the prefix, and the plugin is linked to the libraries of that prefix.
 
+// The plugin uses the rest of this file.
+#[allow(dead_code)]
+#[path = "src/distribution/release.rs"]
+mod release;
 mod ros_install;
 
+use release::Release;
 use ros_install::{compiler_headers, find_prefixes, include_dirs, rmw_include, select_libclang, shown};
 use std::collections::HashSet;
 use std::env;
@@ -20,7 +25,6 @@ const HEADERS: &[&str] = &[
     "rcutils/strdup.h",
     "rcutils/types.h",
     "rmw/allocators.h",
-    "rmw/discovery_options.h",
     "rmw/error_handling.h",
     "rmw/event.h",
     "rmw/features.h",
@@ -45,7 +49,6 @@ const HEADERS: &[&str] = &[
     "rosidl_runtime_c/primitives_sequence_functions.h",
     "rosidl_runtime_c/service_type_support_struct.h",
     "rosidl_runtime_c/string_functions.h",
-    "rosidl_runtime_c/type_hash.h",
     "rosidl_runtime_c/u16string_functions.h",
     "rosidl_typesupport_introspection_c/field_types.h",
     "rosidl_typesupport_introspection_c/identifier.h",
@@ -57,12 +60,15 @@ const HEADERS: &[&str] = &[
 ];
 
 /// Headers that only some distributions have.
-const NEWER_HEADERS: &[&str] = &["rmw/get_service_endpoint_info.h"];
+const NEWER_HEADERS: &[&str] =
+    &["rmw/discovery_options.h", "rmw/get_service_endpoint_info.h", "rosidl_runtime_c/type_hash.h"];
 
 /// Names that only some distributions declare. The code asks for each with `cfg(ros_has = "…")`.
 const NOT_EVERYWHERE: &[&str] = &[
     // Up to Kilted.
     "RMW_QOS_POLICY_LIVELINESS_MANUAL_BY_NODE",
+    // From Jazzy on.
+    "rosidl_type_hash_t",
     // From Lyrical on.
     "acceptable_buffer_backends",
     "is_cft_supported",
@@ -90,7 +96,7 @@ fn run() -> Result<(), String> {
     let workspace = manifest.parent().unwrap_or(&manifest);
     let out = PathBuf::from(var("OUT_DIR")?);
     let prefixes = find_prefixes(workspace)?;
-    check_age(&prefixes)?;
+    name_distribution(&prefixes)?;
     select_libclang(workspace);
     let headers = include_dirs(&prefixes);
     emit_cfgs(&generate(&headers, &out)?);
@@ -102,18 +108,23 @@ fn var(name: &str) -> Result<String, String> {
     env::var(name).map_err(|e| format!("{name}: {e}; build this crate with cargo"))
 }
 
-/// Refuses a ROS that is older than Jazzy. Its headers lack a function that Jazzy has added.
-fn check_age(prefixes: &[PathBuf]) -> Result<(), String> {
-    let header = prefixes.iter().find_map(|dir| rmw_include(dir)).unwrap_or_default().join("rmw/event.h");
-    let text = std::fs::read_to_string(&header).map_err(|e| format!("{}: {e}", header.display()))?;
-    if text.contains("rmw_event_type_is_supported") {
-        return Ok(());
+/// Passes the name of the distribution and its release of `rmw` to the plugin. Refuses a distribution that has ended.
+fn name_distribution(prefixes: &[PathBuf]) -> Result<(), String> {
+    println!("cargo::rerun-if-env-changed=ROS_DISTRO");
+    let sourced = env::var("ROS_DISTRO").ok();
+    let prefix = prefixes.iter().find(|prefix| rmw_include(prefix).is_some());
+    let release = prefix.and_then(|prefix| Release::installed(prefix));
+    let name = release.map_or(sourced.as_deref(), |release| release.name_or(sourced.as_deref())).unwrap_or("unknown");
+    if let Some(release) = release.filter(|release| release.has_ended()) {
+        return Err(format!(
+            "the plugin does not support the ROS 2 in {} ({name}, with rmw {release}); use Humble, Jazzy, Kilted or \
+             Lyrical",
+            shown(prefixes)
+        ));
     }
-    Err(format!(
-        "the ROS 2 in {} is older than Jazzy, and the plugin does not support it: Humble's API has neither type hashes \
-         nor discovery options, and Humble ends in May 2027; use Jazzy, Kilted or Lyrical",
-        shown(prefixes)
-    ))
+    println!("cargo::rustc-env=SHOAL_ROS_DISTRO={name}");
+    println!("cargo::rustc-env=SHOAL_RMW_RELEASE={}", release.map(|release| release.to_string()).unwrap_or_default());
+    Ok(())
 }
 
 /// Sets `cfg(ros_has = "…")` for each name of `NOT_EVERYWHERE` that the bindings declare.

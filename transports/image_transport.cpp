@@ -26,6 +26,13 @@ protected:
     subscription_ = shoal::create_subscription<Image>(node, topic, qos, callback, options);
   }
 #else
+  // Only Humble's base class declares this.
+  virtual void subscribeImpl(
+    rclcpp::Node * node, const std::string & topic, const Callback & callback, rmw_qos_profile_t profile)
+  {
+    subscribeImpl(node, topic, callback, profile, rclcpp::SubscriptionOptions());
+  }
+
   void subscribeImpl(
     rclcpp::Node * node, const std::string & topic, const Callback & callback, rmw_qos_profile_t profile,
     rclcpp::SubscriptionOptions options) override

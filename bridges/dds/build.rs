@@ -41,6 +41,11 @@ fn main() {
 fn run() -> Result<(), String> {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).ok_or("the crate has no workspace")?;
     let includes = ros_install::include_dirs(&ros_install::find_prefixes(workspace)?);
+    println!("cargo::rustc-check-cfg=cfg(ros_is_humble)");
+    if !includes.iter().any(|dir| dir.join("rmw/discovery_options.h").is_file()) {
+        println!("cargo::rustc-cfg=ros_is_humble");
+        return Ok(());
+    }
     ros_install::select_libclang(workspace);
     generate_bindings(&includes)?;
     compile_cpp(&includes)

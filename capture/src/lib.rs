@@ -56,3 +56,4 @@ pub use repair::file::{repair, Repaired};
 pub use shoal_message::{FieldPath, PathStep};
 pub use topic::name::full_topic;
 pub use topic::selection::{Names, Selection, SelectionError, Wanted};
+pub use topic::types::installed_type;

@@ -24,7 +24,7 @@ pub fn snapshot(s: &Snapshot) -> Value {
         json!({
             "id": format!("{:016x}", c.view.id), "pid": c.view.pid, "uid": c.view.uid, "state": life(c.view.life),
             "enclave": c.view.enclave, "nodes": c.own.nodes, "endpoints": c.own.endpoints, "closed": c.own.closed,
-            "bytes": c.memory, "rings": c.view.rings, "parked": c.view.parked,
+            "bytes": c.memory, "rings": c.view.rings, "parked": c.view.parked, "distribution": c.view.distribution,
         })
     });
     json!({

@@ -10,9 +10,13 @@
 
 #include <functional>
 #include <memory>
-#include <rclcpp/node_interfaces/node_interfaces.hpp>
 #include <string>
 #include <utility>
+
+// Humble has no NodeInterfaces.
+#if __has_include(<rclcpp/node_interfaces/node_interfaces.hpp>)
+#include <rclcpp/node_interfaces/node_interfaces.hpp>
+#endif
 
 #if __has_include(<message_filters/simple_filter.hpp>)
 #include <message_filters/simple_filter.hpp>
@@ -102,6 +106,7 @@ private:
     return &node;
   }
 
+#if __has_include(<rclcpp/node_interfaces/node_interfaces.hpp>)
   /// Gives the interfaces of a node the one function of a node that subscribe() calls.
   template <typename InterfacesT>
   struct NodeOfInterfaces
@@ -121,6 +126,7 @@ private:
     using Node = NodeOfInterfaces<rclcpp::node_interfaces::NodeInterfaces<InterfacesT...>>;
     return std::make_shared<Node>(Node{interfaces});
   }
+#endif
 
   static rclcpp::QoS to_qos(const rclcpp::QoS & qos) { return qos; }
 

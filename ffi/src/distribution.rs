@@ -1,17 +1,56 @@
-//! What differs between the ROS 2 distributions, as the installed headers say (`build.rs` sets `cfg(ros_has)`), and the
-//! check that the plugin runs on the distribution that it was built for.
+//! What differs between the ROS 2 distributions, as the installed headers say (`build.rs` sets `cfg(ros_has)`).
+//!
+//! - `release`, `identity`: the names of distributions, and the check that the plugin runs on the one it was built for
+//! - `since_jazzy`, `humble`: the same functions, for the distributions with type hashes and for the one without
+//! - `missing`: declarations that older headers lack
+
+#[cfg_attr(ros_has = "rosidl_type_hash_t", path = "distribution/since_jazzy.rs")]
+#[cfg_attr(not(ros_has = "rosidl_type_hash_t"), path = "distribution/humble.rs")]
+mod api;
+mod identity;
+pub(crate) mod missing;
+// Only `build.rs` asks whether a distribution has ended.
+#[allow(dead_code)]
+mod release;
 
 use std::ffi::c_char;
 
+use shoal_rmw::Gid;
+
 use crate::sys;
-use shoal_rmw::Label;
+pub(crate) use api::*;
+pub use identity::{mismatch, NAME};
 
-/// The label in this plugin's file, which names the distribution that the plugin was built for. `shoal doctor` reads it
-/// there.
-static LABEL: Label = Label::new(BUILT.name());
+/// Whether this is Humble, whose client libraries do not ask for events about incompatible types.
+pub const IS_HUMBLE: bool = cfg!(not(ros_has = "rosidl_type_hash_t"));
 
-/// Whether this is Jazzy, whose conformance suite contradicts two of its headers.
-pub const IS_JAZZY: bool = BUILT.no_event == JAZZYS_NO_EVENT;
+/// Whether this is Humble or Jazzy, whose conformance suites contradict two of their headers.
+pub const IS_BEFORE_KILTED: bool = sys::RMW_EVENT_INVALID != 0;
+
+/// A GID as the C structs have it: 16 bytes, and on Humble 8 more, which are zero.
+pub type StoredGid = [u8; sys::RMW_GID_STORAGE_SIZE as usize];
+
+/// Converts a GID to the array of the C structs.
+pub fn stored_gid(Gid(bytes): Gid) -> StoredGid {
+    let mut stored = StoredGid::default();
+    stored[..bytes.len()].copy_from_slice(&bytes);
+    stored
+}
+
+/// The GID at the start of the array of a C struct.
+pub fn gid_in(stored: &StoredGid) -> Gid {
+    Gid(std::array::from_fn(|index| stored[index]))
+}
+
+/// The ID of a client's request. Humble declares its bytes as signed.
+pub fn request_id(Gid(client): Gid, sequence_number: i64) -> sys::rmw_request_id_t {
+    sys::rmw_request_id_t { writer_guid: client.map(|byte| byte as _), sequence_number }
+}
+
+/// The client that has sent a request.
+pub fn client_of(request: &sys::rmw_request_id_t) -> Gid {
+    Gid(request.writer_guid.map(|byte| byte.to_ne_bytes()[0]))
+}
 
 /// The liveliness policy MANUAL_BY_NODE. Where ROS has removed it, the plugin treats and reports such a publisher as
 /// MANUAL_BY_TOPIC.
@@ -41,66 +80,4 @@ pub fn take_buffer_backends(options: &mut sys::rmw_subscription_options_t) -> *c
     #[cfg(not(ros_has = "acceptable_buffer_backends"))]
     let list = std::ptr::null();
     list
-}
-
-/// An error text if the plugin runs on another distribution than it was built for. It cannot work there, because
-/// options, handles and messages have other layouts.
-pub fn mismatch() -> Option<String> {
-    let running = Fingerprint::of_this_process();
-    if running == BUILT {
-        return None;
-    }
-    // `black_box` also keeps the linker from removing the label from the library.
-    let built = std::hint::black_box(&LABEL).distribution();
-    let build = match running.name() {
-        OTHER => String::new(),
-        running => format!("build it for that one (cargo xtask build {running}), or "),
-    };
-    Some(format!(
-        "this librmw_shoal.so was built for ROS 2 {built}, but this process runs on {}; {build}source only the setup file \
-         of {built}",
-        running.name()
-    ))
-}
-
-/// The properties that identify a distribution. No update of a distribution changes them, and reading them is safe on
-/// every distribution.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Fingerprint {
-    /// `RMW_EVENT_INVALID`.
-    no_event: sys::rmw_event_type_t,
-    /// Whether librmw has structs for the endpoints of services.
-    describes_services: bool,
-}
-
-/// The distribution that the plugin was built for.
-const BUILT: Fingerprint = Fingerprint {
-    no_event: sys::RMW_EVENT_INVALID,
-    describes_services: cfg!(ros_has = "rmw_get_clients_info_by_service"),
-};
-
-/// `RMW_EVENT_INVALID` of Jazzy. It is 0 in later distributions.
-const JAZZYS_NO_EVENT: sys::rmw_event_type_t = 11;
-
-/// The name of an unknown distribution in error messages.
-const OTHER: &str = "another distribution";
-
-impl Fingerprint {
-    fn of_this_process() -> Fingerprint {
-        // SAFETY: returns a struct by value, which is the same in all distributions.
-        let no_event = unsafe { sys::rmw_get_zero_initialized_event() }.event_type;
-        // RTLD_DEFAULT searches all libraries that the plugin was linked against.
-        // SAFETY: the name ends with NUL.
-        let found = unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"rmw_service_endpoint_info_fini".as_ptr()) };
-        Fingerprint { no_event, describes_services: !found.is_null() }
-    }
-
-    const fn name(self) -> &'static str {
-        match (self.no_event, self.describes_services) {
-            (JAZZYS_NO_EVENT, false) => "jazzy",
-            (0, false) => "kilted",
-            (0, true) => "lyrical",
-            _ => OTHER,
-        }
-    }
 }

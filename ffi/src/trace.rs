@@ -11,6 +11,7 @@ use std::sync::OnceLock;
 use shoal_rmw::{Encapsulation, Gid, MessageInfo, Outgoing, ServiceInfo, Stamp};
 
 use crate::boundary::In;
+use crate::distribution::{client_of, tracepoint, IS_HUMBLE};
 use crate::sys;
 
 /// The libtracetools of Jazzy reads this many bytes of a GID, because GIDs were longer once.
@@ -18,7 +19,8 @@ type LongGid = [u8; 24];
 
 /// The functions of libtracetools that check whether one event is enabled, and record it.
 struct Event<F> {
-    is_enabled: unsafe extern "C" fn() -> bool,
+    /// `None` if `record` checks that by itself.
+    is_enabled: Option<unsafe extern "C" fn() -> bool>,
     record: F,
 }
 
@@ -43,7 +45,7 @@ macro_rules! events {
                 let Some(event) = EVENTS.get().and_then(|events| events.$name.as_ref()) else { return };
                 // SAFETY: libtracetools stays loaded. It reads the GIDs, and records the other pointers as numbers.
                 unsafe {
-                    if (event.is_enabled)() {
+                    if event.is_enabled.is_none_or(|is_enabled| is_enabled()) {
                         (event.record)($($field),*);
                     }
                 }
@@ -57,6 +59,7 @@ events! {
     fn rmw_subscription_init(subscription: *const sys::rmw_subscription_t, gid: &LongGid);
     fn rmw_client_init(client: *const sys::rmw_client_t, gid: &Gid);
     fn rmw_publish(publisher: *const sys::rmw_publisher_t, message: *const c_void, timestamp: i64);
+    fn rmw_publish_message(message: *const c_void);
     fn rmw_take(subscription: *const sys::rmw_subscription_t, message: *const c_void, timestamp: i64, taken: bool);
     fn rmw_send_request(client: *const sys::rmw_client_t, request: *const c_void, number: i64);
     fn rmw_take_request(
@@ -105,7 +108,11 @@ pub fn client_init(client: *const sys::rmw_client_t, gid: Gid) {
 
 /// Records that a publisher is about to publish a message.
 pub fn publish(publisher: In<sys::rmw_publisher_t>, message: In<c_void>, stamp: Stamp) {
-    rmw_publish(publisher.pointer_or_null(), message.pointer_or_null(), stamp.source_timestamp);
+    if IS_HUMBLE {
+        rmw_publish_message(message.pointer_or_null());
+    } else {
+        rmw_publish(publisher.pointer_or_null(), message.pointer_or_null(), stamp.source_timestamp);
+    }
 }
 
 /// Records a take by a subscription. `found` describes the message, if there was one.
@@ -133,7 +140,7 @@ pub fn send_response(
     stamp: Stamp,
 ) {
     let (service, response) = (service.pointer_or_null(), response.pointer_or_null());
-    rmw_send_response(service, response, &Gid(request.writer_guid), request.sequence_number, stamp.source_timestamp);
+    rmw_send_response(service, response, &client_of(request), request.sequence_number, stamp.source_timestamp);
 }
 
 /// Records a take by a client. `found` describes the response, if there was one.
@@ -163,12 +170,16 @@ impl Library {
     /// # Safety
     /// `F` is the type of a pointer to the function that records the event.
     unsafe fn event<F>(&self, name: &str) -> Option<Event<F>> {
-        let is_enabled = self.function(&format!("ros_trace_enabled_{name}"))?;
-        let record = self.function(&format!("ros_trace_do_{name}"))?;
+        let (record, is_enabled) = tracepoint(name)?;
+        let record = self.function(&record)?;
+        let is_enabled = match is_enabled {
+            Some(name) => Some(self.function(&name)?),
+            None => None,
+        };
         // SAFETY: the function that checks whether an event is enabled has the same type for all events. The caller
         // guarantees that `F` is the type of the recording function.
         unsafe {
-            let is_enabled = transmute::<*mut c_void, unsafe extern "C" fn() -> bool>(is_enabled);
+            let is_enabled = is_enabled.map(|found| transmute::<*mut c_void, unsafe extern "C" fn() -> bool>(found));
             Some(Event { is_enabled, record: transmute_copy::<*mut c_void, F>(&record) })
         }
     }

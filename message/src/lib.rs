@@ -4,6 +4,7 @@
 //! - `field`: the type of one field, with the numbers of REP 2011
 //! - `model`: a type with all types that it uses, and its hash
 //! - [`msg`]: reads a model from the text of `.msg` files
+//! - `versions`: what differs between two versions of a type
 //! - `path`: names one field of a message, such as `poses[0].position`
 //!
 //! **Serialized messages**
@@ -23,6 +24,7 @@ mod incoming;
 mod model;
 pub mod msg;
 mod path;
+mod versions;
 
 pub use cursor::{ByteOrder, CdrCursor, Number, MAX_NESTING};
 pub use field::{Container, Element, Field, FieldType, Scalar};
@@ -30,3 +32,4 @@ pub use incoming::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
 pub use model::{TypeModel, PLACEHOLDER};
 pub use path::{FieldPath, PathStep, Segment};
 pub use shoal_registry::TypeHash;
+pub use versions::describe_differences;

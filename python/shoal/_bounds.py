@@ -2,6 +2,7 @@ import ctypes
 import dataclasses
 import enum
 
+from ._gid import Gid
 from ._library import call
 from ._time import nanoseconds
 from ._wait import subscription_handle
@@ -33,7 +34,7 @@ class _Bounds(ctypes.Structure):
 
 class _Lag(ctypes.Structure):
     _fields_ = [
-        ("publisher_gid", ctypes.c_uint8 * 16),
+        ("publisher_gid", Gid),
         ("shed", ctypes.c_bool),
         ("messages", ctypes.c_uint64),
         ("bytes", ctypes.c_uint64),
@@ -90,9 +91,9 @@ def rejoin(subscription, publisher_gid):
     """Joins a publisher again, after Outcome.SHED or at any other time. Unread samples are given up.
 
     Returns the publisher's sequence number at this moment: samples up to it come from history, and all later samples
-    come live. Raises Error when the subscription has no publisher with this GID (16 bytes)."""
+    come live. Raises Error when the subscription has no publisher with this GID."""
     sequence = ctypes.c_uint64()
-    gid = (ctypes.c_uint8 * 16)(*publisher_gid)
+    gid = Gid(*publisher_gid)
     call("shoal_subscription_rejoin", subscription_handle(subscription), gid, ctypes.byref(sequence))
     return sequence.value
 

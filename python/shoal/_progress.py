@@ -2,6 +2,7 @@ import ctypes
 import dataclasses
 
 from ._entities import context_of
+from ._gid import Gid
 from ._library import call
 from ._outcome import Outcome
 from ._streams import publisher_handle
@@ -13,7 +14,7 @@ _ROOM = 64
 
 class _Lag(ctypes.Structure):
     _fields_ = [
-        ("subscription_gid", ctypes.c_uint8 * 16),
+        ("subscription_gid", Gid),
         ("reliable", ctypes.c_bool),
         ("known", ctypes.c_bool),
         ("messages", ctypes.c_uint64),
@@ -72,9 +73,9 @@ def join_bound(subscription, publisher_gid):
     """Returns the publisher's sequence number when the subscription joined it.
 
     Samples up to it come from history, and all later samples come live. Raises Error when the subscription has no
-    publisher with this GID (16 bytes)."""
+    publisher with this GID."""
     sequence = ctypes.c_uint64()
-    gid = (ctypes.c_uint8 * 16)(*publisher_gid)
+    gid = Gid(*publisher_gid)
     call("shoal_subscription_join_bound", subscription_handle(subscription), gid, ctypes.byref(sequence))
     return sequence.value
 

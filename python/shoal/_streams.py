@@ -2,6 +2,7 @@ import ctypes
 import dataclasses
 
 from ._entities import context_of, handle_of, is_a
+from ._gid import Gid
 from ._library import call
 from ._outcome import Outcome
 from ._wait import subscription_handle
@@ -11,7 +12,7 @@ class _Event(ctypes.Structure):
     _fields_ = [
         ("outcome", ctypes.c_uint),
         ("of_topic", ctypes.c_bool),
-        ("publisher_gid", ctypes.c_uint8 * 16),
+        ("publisher_gid", Gid),
         ("last_sequence", ctypes.c_uint64),
     ]
 

@@ -3,6 +3,7 @@ import ctypes
 
 from rclpy.serialization import deserialize_message
 
+from ._gid import Gid
 from ._library import call, library
 from ._streams import publisher_handle
 from ._wait import span, subscription_handle
@@ -10,7 +11,7 @@ from ._wait import span, subscription_handle
 
 class _Item(ctypes.Structure):
     _fields_ = [
-        ("publisher_gid", ctypes.c_uint8 * 16),
+        ("publisher_gid", Gid),
         ("sequence", ctypes.c_uint64),
         ("private_data", ctypes.c_uint64 * 2),
     ]

@@ -107,6 +107,8 @@ pub struct ContextView {
     pub uid: u32,
     /// The name of the context's enclave.
     pub enclave: String,
+    /// The ROS 2 distribution of the context. `None` for tools, bridges and nodes of older releases.
+    pub distribution: Option<String>,
     /// What the context understands.
     pub capabilities: Capabilities,
     /// How often other processes made a system call to wake the context. The count wraps around at 2^30.
@@ -254,6 +256,7 @@ impl Observer {
             pid,
             uid,
             enclave: entry.enclave_of_any().unwrap_or_default(),
+            distribution: entry.distribution(entry.id()),
             capabilities: entry.capabilities(entry.id()),
             rings: doorbell.rings(),
             parked: doorbell.is_parked(),

@@ -277,6 +277,12 @@ impl Registry {
         self.map.capabilities(ctx, ctx_id)
     }
 
+    /// The ROS 2 distribution of the context that owns an endpoint, if that context has named one.
+    pub fn distribution_of(&self, endpoint: &crate::Detail) -> Option<String> {
+        let (context, _) = self.hot(endpoint.slot.index)?.owner();
+        self.map.context(usize::from(context))?.distribution(endpoint.ctx_id)
+    }
+
     /// The enclave of a context, by its index and id. `None` when the context has left.
     pub fn enclave_of(&self, ctx: u16, ctx_id: u64) -> Option<String> {
         let entry = self.map.context(usize::from(ctx))?;

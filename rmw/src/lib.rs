@@ -25,6 +25,7 @@ mod writing;
 #[doc(hidden)]
 pub use domain::adaptive_spin::sleep_at_once;
 pub use domain::callbacks::Callback;
+pub use domain::changed_types::{advice_on_changed_type, changed_fields, describe_process, FindType, TypeUser};
 pub use domain::context::{Context, ContextOptions, Discovery};
 pub use domain::lock_step::driver::{LockStep, StepError, StepOptions};
 pub use domain::lock_step::gate::StepState;

@@ -13,39 +13,50 @@
 //! - `interrupted`: the calls that a restart of the bridge may have cost
 //! - `routes`, `mirrors`, `stand_ins`, `session`: create and remove them
 //! - `bridge`: the main loop
+//! - `on_humble`: replaces all of these on ROS 2 Humble
 //!
 //! The local side, rules, quotas, settings, the status and the supervisor are in the crate `shoal-bridge-core`.
 #![deny(unsafe_code)]
 
-mod announcement;
-mod bridge;
-mod callers;
-mod calls;
-mod discovery;
-mod entity;
-mod environment;
-mod error;
-mod events;
-mod exports;
-mod fast_dds;
-mod imports;
-mod interrupted;
-mod inward;
-mod ledger;
-mod losses;
-mod mirrors;
-mod outward;
-mod payload;
-mod requests;
-mod routes;
-mod send_queue;
-mod session;
-mod stand_ins;
-#[cfg(test)]
-mod testing;
-mod writer;
+cfg_if::cfg_if! {
+    if #[cfg(ros_is_humble)] {
+        mod on_humble;
 
-fn main() -> std::process::ExitCode {
-    fast_dds::prepare_environment();
-    shoal_bridge_core::program::main::<bridge::Bridge>()
+        fn main() -> std::process::ExitCode {
+            shoal_bridge_core::program::main::<on_humble::NoBridge>()
+        }
+    } else {
+        mod announcement;
+        mod bridge;
+        mod callers;
+        mod calls;
+        mod discovery;
+        mod entity;
+        mod environment;
+        mod error;
+        mod events;
+        mod exports;
+        mod fast_dds;
+        mod imports;
+        mod interrupted;
+        mod inward;
+        mod ledger;
+        mod losses;
+        mod mirrors;
+        mod outward;
+        mod payload;
+        mod requests;
+        mod routes;
+        mod send_queue;
+        mod session;
+        mod stand_ins;
+        #[cfg(test)]
+        mod testing;
+        mod writer;
+
+        fn main() -> std::process::ExitCode {
+            fast_dds::prepare_environment();
+            shoal_bridge_core::program::main::<bridge::Bridge>()
+        }
+    }
 }

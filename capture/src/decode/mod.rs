@@ -5,7 +5,7 @@
 //! - `idl`: reads the definitions that bags store in OMG IDL
 
 mod cdr;
-mod idl;
+pub(crate) mod idl;
 pub(crate) mod value;
 
 use crate::topic::types;

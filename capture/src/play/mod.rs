@@ -4,7 +4,7 @@
 //!
 //! - `error`, `options`, `report`: the settings, errors and events of a player
 //! - `control`, `services`: what the two threads share, and how others control them
-//! - `latched`, `checks`, `reader`: the thread that reads
+//! - `latched`, `checks`, `versions`, `reader`: the thread that reads
 //! - `pace`, `position`, `publishers`, `delivery`, `clock`, `lock_step`, `player`: the thread that publishes
 
 mod checks;
@@ -24,3 +24,4 @@ pub(crate) mod report;
 mod services;
 #[cfg(test)]
 mod tests;
+mod versions;

@@ -1,5 +1,6 @@
 //! The publishers of a player.
 
+use super::versions::changed_fields;
 use crate::read::topics::Topic;
 use crate::topic::name::is_valid;
 use crate::topic::serialized::Serialized;
@@ -51,7 +52,8 @@ impl Offer {
             )),
             (Some(recorded), Some(known)) if recorded != known => Some(format!(
                 "{name}: {type_name} has changed since it was recorded, so nodes that use the type as it is here do \
-                 not get it"
+                 not get it{}",
+                changed_fields(topic).map(|fields| format!(": {fields}")).unwrap_or_default()
             )),
             (None, None) => Some(format!(
                 "{name}: the bag does not say which version of {type_name} this is, and the type is not installed \

@@ -5,6 +5,7 @@ use super::control::{Control, Item};
 use super::error::{PlayError, Result};
 use super::latched::Latched;
 use super::options::PlayOptions;
+use super::versions::FirstMessages;
 use crate::read::bag::Bag;
 use crate::read::merge::Merge;
 use crate::read::message::Message;
@@ -36,6 +37,7 @@ pub(super) struct Prefetcher {
     has_episodes: bool,
     /// The log time of the last message that this round has queued.
     queued_time: u64,
+    first_messages: FirstMessages,
 }
 
 /// The player has ended, or the user has sought another time.
@@ -72,6 +74,7 @@ impl Prefetcher {
             is_first_round: true,
             has_episodes: bags.iter().any(Bag::has_clock_resets),
             queued_time: 0,
+            first_messages: FirstMessages::default(),
         };
         Ok((prefetcher, times))
     }
@@ -144,6 +147,9 @@ impl Prefetcher {
             let step_back = std::mem::replace(&mut self.queued_time, time).saturating_sub(time);
             if self.has_episodes && step_back > MAX_OVERLAP_NS {
                 self.push(Item::Jump(time))?;
+            }
+            if let Some(warning) = self.first_messages.check(topic, &self.merge.topics.list[topic], &data) {
+                self.push(Item::Note(warning))?;
             }
             self.push(Item::Message { topic, time, data })?;
         }

@@ -1,12 +1,13 @@
 //! Topic names, message types and QoS profiles, as bags store them.
 //!
 //! - `name`, `selection`: names as ROS reads them, and which topics a user wants
-//! - `types`, `idl`, `definition`: type hashes, and the definitions of types
+//! - `types`, `idl`, `idl_files`, `definition`: type hashes, and the definitions of types
 //! - `serialized`: publishing a message that is already serialized
 //! - `yaml`, `profile`, `offer`, `overrides`: QoS profiles: writing them, reading them, and those that a user sets
 
 pub(crate) mod definition;
 mod idl;
+mod idl_files;
 pub(crate) mod name;
 pub(crate) mod offer;
 pub(crate) mod overrides;

@@ -1,6 +1,7 @@
 //! The types that are installed, and type hashes in bags. A subscription matches a publisher only if their type hashes
 //! are equal.
 
+use super::idl_files;
 use super::name::is_word;
 use serde_json::Value;
 use shoal_message::{Field, FieldType, TypeHash, TypeModel};
@@ -12,12 +13,18 @@ const LONGEST: u64 = 16 << 20;
 
 /// The type as it is installed below one of these prefixes.
 pub(crate) fn model(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> {
-    let description = &description(prefixes, type_name)?["type_description_msg"];
+    let Some(description) = description(prefixes, type_name) else { return idl_files::model(prefixes, type_name) };
+    let description = &description["type_description_msg"];
     let all = description["referenced_type_descriptions"].as_array()?;
     TypeModel::collect(type_name, |name| {
         let found = all.iter().chain([&description["type_description"]]).find(|one| one["type_name"] == name)?;
         found["fields"].as_array()?.iter().map(field).collect()
     })
+}
+
+/// The type as it is installed in the folders of `AMENT_PREFIX_PATH`.
+pub fn installed_type(type_name: &str) -> Option<TypeModel> {
+    model(&prefixes(), type_name)
 }
 
 fn field(json: &Value) -> Option<Field> {
@@ -30,7 +37,9 @@ fn field(json: &Value) -> Option<Field> {
 
 /// The hash that nodes of this machine have for a type. `None`: the type is not installed.
 pub(crate) fn installed(type_name: &str) -> Option<TypeHash> {
-    let description = description(&prefixes(), type_name)?;
+    let Some(description) = description(&prefixes(), type_name) else {
+        return installed_type(type_name).map(|model| model.hash());
+    };
     let hashes = description.get("type_hashes")?.as_array()?;
     let own = hashes.iter().find(|one| one.get("type_name").is_some_and(|known| known == type_name))?;
     TypeHash::parse(own.get("hash_string")?.as_str()?)

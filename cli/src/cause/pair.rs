@@ -3,8 +3,9 @@
 use crate::finding::{note, wrong, Finding};
 use crate::format::span;
 use crate::observe::Endpoint;
+use shoal_capture::installed_type;
 use shoal_registry::{qos_compatible, Detail, Kind, Liveliness, PolicyKind, Qos};
-use shoal_rmw::ignores_own_context;
+use shoal_rmw::{advice_on_changed_type, changed_fields, ignores_own_context, TypeUser};
 
 /// Whether the type and QoS of a publisher or client fit those of a subscription or service of the same name.
 pub fn is_match(sender: &Detail, reader: &Detail) -> bool {
@@ -34,14 +35,23 @@ fn other_definition(sender: Endpoint<'_>, reader: Endpoint<'_>) -> Option<Findin
         return None;
     }
     let ty = &reader.detail.type_name;
-    let package = ty.split('/').next().unwrap_or(ty);
-    let (a, b) = (reader.node(), sender.node());
-    let [of_a, of_b] = [reader.detail, sender.detail].map(|end| end.type_hash.to_string());
+    let ends = [reader, sender];
+    let nodes = ends.map(Endpoint::node);
+    let users = [0, 1].map(|index| TypeUser {
+        name: &nodes[index],
+        detail: ends[index].detail,
+        distribution: ends[index].distribution(),
+    });
+    let fields = changed_fields(reader.domain.dir(), users, installed_type(ty));
+    let [a, b] = users;
     let what = format!(
-        "{a} and {b} were built with different definitions of {ty}, so they do not understand each other: the type \
-         hashes are {of_a} and {of_b}"
+        "{a} and {b} were built with different definitions of {ty}, so they do not understand each other: {}the type \
+         hashes are {} and {}",
+        fields.map(|fields| format!("{fields}; ")).unwrap_or_default(),
+        a.detail.type_hash,
+        b.detail.type_hash
     );
-    let advice = format!("build both with the same version of {package}, and start them again");
+    let advice = format!("{}, and start them again", advice_on_changed_type(users));
     Some(wrong(what, advice).cause("type-hash"))
 }
 

@@ -9,6 +9,7 @@ use shoal_registry::{ContextLife, Departed, Detail, Kind, Observer, SlotId};
 use shoal_rmw::neighbours::NodeOwner;
 use shoal_rmw::observe::{Lag, Peek};
 use shoal_rmw::{read_note, remote_identity, Newest};
+use shoal_shm::segment::DomainDir;
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 
@@ -82,6 +83,11 @@ impl Domain {
         self.now.activity(&self.before, context)
     }
 
+    /// The directory with the files of the domain.
+    pub fn dir(&self) -> &DomainDir {
+        self.observer.dir()
+    }
+
     /// For each bridge: its status as `shoal bridge --status --json` prints it, and the names that its rules refuse.
     pub fn bridges(&self) -> Vec<(Value, Value)> {
         let remote = self.snapshot.nodes().filter(|node| remote_identity(node).is_some());
@@ -134,6 +140,12 @@ impl<'a> Endpoint<'a> {
     pub fn pid(self) -> Option<u32> {
         let contexts = &self.domain.snapshot.contexts;
         contexts.iter().find(|c| c.view.id == self.detail.ctx_id).map(|c| c.view.pid)
+    }
+
+    /// The ROS 2 distribution of the endpoint's process. `None` for tools, bridges and nodes of older releases.
+    pub fn distribution(self) -> Option<&'a str> {
+        let contexts = &self.domain.snapshot.contexts;
+        contexts.iter().find(|c| c.view.id == self.detail.ctx_id)?.view.distribution.as_deref()
     }
 
     /// The CPU time that the endpoint's process uses, in percent of one core.

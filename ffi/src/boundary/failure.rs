@@ -3,7 +3,7 @@
 use std::ffi::CString;
 use std::panic::Location;
 
-use crate::distribution::IS_JAZZY;
+use crate::distribution::IS_BEFORE_KILTED;
 use crate::sys;
 use crate::text::from_array;
 
@@ -67,10 +67,10 @@ impl Failure {
     }
 
     /// For the two functions where header and conformance suite disagree: the header requires
-    /// `RMW_RET_INVALID_ARGUMENT`, and the suite of Jazzy `RMW_RET_ERROR`. The plugin returns what the suite expects in
-    /// the distribution that the plugin was built for.
+    /// `RMW_RET_INVALID_ARGUMENT`, and the suites of Humble and Jazzy `RMW_RET_ERROR`. The plugin returns what the suite
+    /// expects in the distribution that the plugin was built for.
     pub fn as_the_suite_asks(mut self) -> Failure {
-        if IS_JAZZY && self.code == sys::RMW_RET_INVALID_ARGUMENT {
+        if IS_BEFORE_KILTED && self.code == sys::RMW_RET_INVALID_ARGUMENT {
             self.code = sys::RMW_RET_ERROR;
         }
         self

@@ -9,6 +9,7 @@ use super::endpoints;
 use super::gid::to_gid;
 use super::service::to_info;
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::gid_in;
 use crate::handle::ClientData;
 use crate::message::{Target, Typed};
 use crate::trace::{self, Traced};
@@ -74,7 +75,7 @@ fn create(
     let gid = to_gid(made.as_ref().map_or(Gid::default(), |client| client.gid()));
     let (client, profile, name) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(name)?);
     let made = ClientData { client, profile, gid, types, name }.expose();
-    trace::client_init(made, Gid(gid.data));
+    trace::client_init(made, gid_in(&gid.data));
     Ok(made)
 }
 

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use shoal_rmw::{Event, EventKind, PolicyKind, Publisher, Status, Subscription, Totals};
 
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::IS_HUMBLE;
 use crate::entry::callbacks::callback_of;
 use crate::entry::refusals::refuse;
 use crate::handle::{check_ours, PublisherData, SubscriptionData, IDENTIFIER};
@@ -75,7 +76,9 @@ fn init_publisher_event(
     let kind = of_publisher(event_type).ok_or_else(|| refuse("rmw_publisher_event_init"))?;
     // From now on, other processes wake this process when the event occurs.
     if let Ok(publisher) = data.publisher.get() {
-        publisher.event(kind);
+        for kind in watched_with(kind) {
+            publisher.event(kind);
+        }
     }
     expose(event, std::ptr::from_ref(data).cast(), event_type)
 }
@@ -89,9 +92,18 @@ fn init_subscription_event(
     let data: &SubscriptionData = subscription.handle()?;
     let kind = of_subscription(event_type).ok_or_else(|| refuse("rmw_subscription_event_init"))?;
     if let Ok(subscription) = data.subscription.get() {
-        subscription.event(kind);
+        for kind in watched_with(kind) {
+            subscription.event(kind);
+        }
     }
     expose(event, std::ptr::from_ref(data).cast(), event_type)
+}
+
+/// The kinds of events to watch for a client library that asks for `kind`. Client libraries watch for incompatible QoS
+/// and types by default, but those of Humble know only the first. Watching both lets a Humble node log a changed type.
+fn watched_with(kind: EventKind) -> impl Iterator<Item = EventKind> {
+    let types = (IS_HUMBLE && kind == EventKind::IncompatibleQos).then_some(EventKind::IncompatibleType);
+    std::iter::once(kind).chain(types)
 }
 
 fn expose(event: InOut<sys::rmw_event_t>, of: *const c_void, event_type: sys::rmw_event_type_t) -> Result<(), Failure> {

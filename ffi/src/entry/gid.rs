@@ -3,6 +3,7 @@
 use shoal_rmw::Gid;
 
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::stored_gid;
 use crate::handle::{check_ours, IDENTIFIER};
 use crate::sys;
 
@@ -16,8 +17,8 @@ exports! {
 }
 
 /// Converts a GID to its C struct.
-pub(super) fn to_gid(Gid(data): Gid) -> sys::rmw_gid_t {
-    sys::rmw_gid_t { implementation_identifier: IDENTIFIER.as_ptr(), data }
+pub(super) fn to_gid(gid: Gid) -> sys::rmw_gid_t {
+    sys::rmw_gid_t { implementation_identifier: IDENTIFIER.as_ptr(), data: stored_gid(gid) }
 }
 
 fn compare(gid1: In<sys::rmw_gid_t>, gid2: In<sys::rmw_gid_t>, result: InOut<bool>) -> Result<(), Failure> {

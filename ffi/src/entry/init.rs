@@ -1,12 +1,12 @@
 //! rmw/init.h: contexts.
 
-use shoal_rmw::{ignored, Context, ContextOptions, Discovery};
+use shoal_rmw::{describe_process, ignored, Context, ContextOptions};
 
 use super::init_options::{check as check_options, duplicate, release, DEFAULT_DOMAIN};
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::handle::{check_ours, ContextData, Handle, IDENTIFIER};
-use crate::text::from_array;
-use crate::{log, sys, trace};
+use crate::typesupport::find_type;
+use crate::{distribution, log, sys, trace};
 
 exports! {
     /// Initializes a context, which joins its domain.
@@ -28,6 +28,7 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     };
     log::relay();
     trace::prepare();
+    describe_process(distribution::NAME, find_type);
     let joined = Context::new(context_options(options, domain_id)?)?;
     warn_of_ignored(options);
     let copy = duplicate(options)?;
@@ -49,22 +50,10 @@ fn warn_of_ignored(options: &sys::rmw_init_options_t) {
     if let Some(warning) = ignored::foreign_settings() {
         log::warn(&warning);
     }
-    warn_of_static_peers(&options.discovery_options);
-}
-
-/// Warns when the options have static peers. Static peers are for discovering nodes on other computers, which rmw_shoal
-/// does not do.
-fn warn_of_static_peers(options: &sys::rmw_discovery_options_t) {
-    if options.static_peers.is_null() || options.static_peers_count == 0 {
-        return;
+    let peers = distribution::static_peers(options).join(", ");
+    if !peers.is_empty() {
+        log::warn(&format!("static peers are ignored ({peers}): rmw_shoal only reaches nodes on this computer"));
     }
-    // SAFETY: the options own an array of this many addresses.
-    let peers = unsafe { std::slice::from_raw_parts(options.static_peers, options.static_peers_count) };
-    let peers: Vec<_> = peers.iter().map(|peer| from_array(&peer.peer_address)).collect();
-    log::warn(&format!(
-        "static peers are ignored ({}): rmw_shoal only reaches nodes on this computer",
-        peers.join(", ")
-    ));
 }
 
 fn check_unused(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
@@ -81,21 +70,9 @@ fn context_options(options: &sys::rmw_init_options_t, domain_id: usize) -> Resul
     Ok(ContextOptions {
         domain_id,
         enclave: enclave.to_string_lossy().into_owned(),
-        discovery: discovery(options.discovery_options.automatic_discovery_range)?,
+        discovery: distribution::discovery(options)?,
         security_enforced: options.security_options.enforce_security == sys::RMW_SECURITY_ENFORCEMENT_ENFORCE,
     })
-}
-
-fn discovery(range: sys::rmw_automatic_discovery_range_t) -> Result<Discovery, Failure> {
-    match range {
-        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_OFF => Ok(Discovery::Off),
-        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_LOCALHOST => Ok(Discovery::Localhost),
-        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_SUBNET => Ok(Discovery::Subnet),
-        sys::RMW_AUTOMATIC_DISCOVERY_RANGE_SYSTEM_DEFAULT => Ok(Discovery::SystemDefault),
-        other => Err(Failure::invalid(format!(
-            "options has automatic_discovery_range {other}; set it to OFF, LOCALHOST, SUBNET or SYSTEM_DEFAULT"
-        ))),
-    }
 }
 
 fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {

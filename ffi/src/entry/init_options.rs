@@ -44,8 +44,8 @@ fn init(target: InOut<sys::rmw_init_options_t>, allocator: sys::rcutils_allocato
     options.allocator = allocator;
     // SAFETY: the C function only returns a struct by value.
     options.security_options = unsafe { sys::rmw_get_default_security_options() };
-    // SAFETY: a zero-initialized struct and a valid allocator.
-    let code = unsafe { sys::rmw_discovery_options_init(&mut options.discovery_options, 0, &mut allocator) };
+    // SAFETY: a valid allocator.
+    let code = unsafe { distribution::init_discovery(&mut options, &mut allocator) };
     if code != sys::RMW_RET_OK {
         return Err(Failure::of_library(code, "rmw_discovery_options_init"));
     }
@@ -89,10 +89,9 @@ pub(super) fn duplicate(source: &sys::rmw_init_options_t) -> Result<sys::rmw_ini
     // Clear what the copy shares with the source: if a step fails, the copy is released, and must not free parts of the
     // source.
     copy.enclave = std::ptr::null_mut();
-    // SAFETY: both return a struct by value.
-    (copy.discovery_options, copy.security_options) = unsafe {
-        (sys::rmw_get_zero_initialized_discovery_options(), sys::rmw_get_zero_initialized_security_options())
-    };
+    distribution::forget_discovery(&mut copy);
+    // SAFETY: the C function only returns a struct by value.
+    copy.security_options = unsafe { sys::rmw_get_zero_initialized_security_options() };
     // SAFETY: initialized options and zero-initialized targets; a valid allocator.
     let code = unsafe { copy_parts(source, &mut copy, &mut allocator) };
     if code == sys::RMW_RET_OK {
@@ -113,7 +112,7 @@ unsafe fn copy_parts(
 ) -> sys::rmw_ret_t {
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
     unsafe {
-        let code = sys::rmw_discovery_options_copy(&source.discovery_options, allocator, &mut copy.discovery_options);
+        let code = distribution::copy_discovery(source, copy, allocator);
         if code != sys::RMW_RET_OK {
             return code;
         }
@@ -144,7 +143,7 @@ pub(super) fn release(options: &mut sys::rmw_init_options_t) -> Result<(), Failu
     let codes = unsafe {
         [
             sys::rmw_security_options_fini(&mut options.security_options, &options.allocator),
-            sys::rmw_discovery_options_fini(&mut options.discovery_options),
+            distribution::free_discovery(options),
         ]
     };
     match codes.into_iter().find(|code| *code != sys::RMW_RET_OK) {

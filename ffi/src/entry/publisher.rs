@@ -7,6 +7,7 @@ use shoal_rmw::{Gid, Kind, Publisher, Qos};
 use super::endpoints;
 use super::gid::to_gid;
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::gid_in;
 use crate::handle::{NodeData, PublisherData};
 use crate::{names, qos, sys, trace};
 
@@ -69,7 +70,7 @@ fn create(
     let (late_loans, margins) = Default::default();
     let made = PublisherData { publisher, profile, gid, late_loans, margins, message, type_support, context, topic };
     let made = made.expose(options);
-    trace::publisher_init(made, Gid(gid.data));
+    trace::publisher_init(made, gid_in(&gid.data));
     Ok(made)
 }
 

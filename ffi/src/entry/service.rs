@@ -2,10 +2,11 @@
 
 use std::ffi::{c_char, c_void};
 
-use shoal_rmw::{Gid, Service, ServiceInfo};
+use shoal_rmw::{Service, ServiceInfo};
 
 use super::endpoints;
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::{client_of, request_id};
 use crate::handle::{Grace, ServiceData};
 use crate::message::{Target, Typed};
 use crate::trace::{self, Traced};
@@ -51,7 +52,7 @@ pub(super) fn to_info(info: &ServiceInfo) -> sys::rmw_service_info_t {
     sys::rmw_service_info_t {
         source_timestamp: info.source_timestamp,
         received_timestamp: info.received_timestamp,
-        request_id: sys::rmw_request_id_t { writer_guid: info.client.0, sequence_number: info.sequence },
+        request_id: request_id(info.client, info.sequence),
     }
 }
 
@@ -111,7 +112,7 @@ fn send_response(
     let request = header.read()?;
     let traced = |stamp| trace::send_response(service, response.shared(), &request, stamp);
     let message = Traced(Typed::new(&data.types.response.plan, response.shared())?, traced);
-    Ok(data.service.get()?.respond(Gid(request.writer_guid), request.sequence_number, &message)?)
+    Ok(data.service.get()?.respond(client_of(&request), request.sequence_number, &message)?)
 }
 
 fn actual_qos(service: In<sys::rmw_service_t>, profile: InOut<sys::rmw_qos_profile_t>) -> Result<(), Failure> {

@@ -6,3 +6,6 @@
 use shoal_rmw::cdr::Span as ShoalSpan;
 
 include!(concat!(env!("OUT_DIR"), "/ros.rs"));
+
+#[allow(unused_imports)]
+pub use crate::distribution::missing::*;

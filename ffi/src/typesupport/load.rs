@@ -10,16 +10,17 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use shoal_message::cdr::Plan;
-use shoal_message::TypeHash;
+use shoal_message::{TypeHash, TypeModel};
 use shoal_rmw::ForkSafe;
 
 use super::error::TypeSupportError;
 use super::heap;
 use super::introspection::{broken, layout, type_name, Binding, Introspection, Members};
 use super::lookup::find_introspection;
+use super::model;
 use super::types::{MessageType, ServiceType};
 use crate::python_thread::is_python_thread;
-use crate::sys;
+use crate::{distribution, sys};
 
 type ServiceMembers = sys::rosidl_typesupport_introspection_c__ServiceMembers;
 
@@ -62,9 +63,10 @@ impl ServiceType {
             let members = members.ok_or_else(|| broken("a service", "it has no members".to_owned()))?;
             let name = type_name(members.service_namespace_, members.service_name_);
             let (request, response) = (members.request_members_.as_ref(), members.response_members_.as_ref());
-            let request = compiled(found.binding, request, handle.request_typesupport.as_ref())?;
-            let response = compiled(found.binding, response, handle.response_typesupport.as_ref())?;
-            let hash = hash(handle.get_type_hash_func.map_or(std::ptr::null(), |get| get(handle)));
+            let [request_handle, response_handle] = distribution::service_messages(handle);
+            let request = compiled(found.binding, request, request_handle.as_ref())?;
+            let response = compiled(found.binding, response, response_handle.as_ref())?;
+            let hash = distribution::service_hash(handle, || model::of_service(&name, &request, &response).hash());
             Ok(Arc::new(ServiceType { name, hash, request, response }))
         }
     }
@@ -101,13 +103,10 @@ unsafe fn compile(
     members: &Members,
     handle: Option<&sys::rosidl_message_type_support_t>,
 ) -> Result<MessageType, TypeSupportError> {
-    // SAFETY: the caller guarantees valid introspection data. The handle's own function is called with the handle.
-    let (layout, hash) = unsafe {
-        let get = |handle: &sys::rosidl_message_type_support_t| {
-            handle.get_type_hash_func.map_or(std::ptr::null(), |get| get(handle))
-        };
-        (layout(binding, members)?, hash(handle.map_or(std::ptr::null(), get)))
-    };
+    // SAFETY: the caller guarantees valid introspection data.
+    let layout = unsafe { layout(binding, members)? };
+    // SAFETY: the caller guarantees that the handle's library is loaded.
+    let hash = unsafe { distribution::message_hash(handle, || model::of_members(members).hash()) };
     let mut plan = Plan::compile(&layout)?;
     if binding.identifier == super::c::BINDING.identifier && is_python_thread() {
         // rclpy would raise an exception after the take, which ends the node.
@@ -119,9 +118,13 @@ unsafe fn compile(
     Ok(MessageType { name: layout.name, hash, plan, size_of: layout.size_of, introspection })
 }
 
-/// # Safety
-/// `hash` is NULL or a type hash.
-unsafe fn hash(hash: *const sys::rosidl_type_hash_t) -> TypeHash {
-    // SAFETY: the caller guarantees what `# Safety` of this function requires.
-    unsafe { hash.as_ref() }.map_or(TypeHash::NONE, |hash| TypeHash { version: hash.version, value: hash.value })
+/// The model of the message or service type with this name and hash, if an endpoint of this process has that type.
+pub(crate) fn find_type(name: &str, hash: &TypeHash) -> Option<TypeModel> {
+    let loaded: Vec<_> = MESSAGES.lock().iter().flat_map(HashMap::values).filter_map(Weak::upgrade).collect();
+    let named = |name: &str| loaded.iter().find(|message| message.name == name);
+    if let Some(message) = loaded.iter().find(|message| message.name == name && message.hash == *hash) {
+        return Some(message.model());
+    }
+    let service = model::of_service(name, named(&format!("{name}_Request"))?, named(&format!("{name}_Response"))?);
+    Some(service).filter(|service| service.hash() == *hash)
 }

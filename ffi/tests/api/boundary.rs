@@ -3,7 +3,7 @@
 
 use crate::common::{self, take_error};
 use rmw_shoal::boundary::hooks::{panic_in, Answer};
-use rmw_shoal::distribution::IS_JAZZY;
+use rmw_shoal::distribution::IS_BEFORE_KILTED;
 use rmw_shoal::{entry, sys};
 
 /// The answers to NULL of functions that accept it, or that always answer the same.
@@ -30,7 +30,8 @@ const REFUSED_OTHERWISE: &[(&str, sys::rmw_ret_t)] = &[
 ];
 
 /// The conformance suite of Jazzy contradicts the header of Jazzy; later ones agree with their headers.
-const ERROR_ON_JAZZY: sys::rmw_ret_t = if IS_JAZZY { sys::RMW_RET_ERROR } else { sys::RMW_RET_INVALID_ARGUMENT };
+const ERROR_ON_JAZZY: sys::rmw_ret_t =
+    if IS_BEFORE_KILTED { sys::RMW_RET_ERROR } else { sys::RMW_RET_INVALID_ARGUMENT };
 
 /// Functions without a handle among their arguments. So they cannot get a handle of another implementation.
 const NO_HANDLE: &[&str] = &[

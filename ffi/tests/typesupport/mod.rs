@@ -3,6 +3,7 @@
 mod broken;
 mod fastrtps;
 mod fill;
+mod hashes;
 pub mod message;
 pub mod prefix;
 

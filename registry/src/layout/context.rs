@@ -9,6 +9,7 @@
 //!         8..16    doorbells (two a word; any peer may ring)
 //!        16..80    hazard words (the context's own)
 //!        80..112   enclave, NUL-padded
+//!       112, 113   ctx_id again; the name of the ROS 2 distribution
 //! ```
 //! Only the process that has locked the context's life byte (a byte of a lock file, see `liveness`) changes the entry:
 //! the context itself, or the process that *reaps* it (cleans up after its death).
@@ -16,6 +17,7 @@
 use super::sizes::{CONTEXT_LEN, HAZARDS};
 use super::text::{read_text, write_text};
 use crate::capability::Capabilities;
+use crate::distribution;
 use shoal_shm::doorbell::{Doorbells, DOORBELLS};
 use shoal_shm::sync::{fence, halves, AtomicU64, Ordering, EXHAUSTIVE};
 use shoal_shm::turn::TurnCell;
@@ -29,6 +31,8 @@ const HAZARD: usize = 16;
 const ENCLAVE: usize = HAZARD + HAZARDS;
 /// The words for the enclave name. Loom models explore all interleavings, so they use a shorter name.
 const ENCLAVE_WORDS: usize = if EXHAUSTIVE { 3 } else { 32 };
+const DISTRIBUTION_OWNER: usize = ENCLAVE + ENCLAVE_WORDS;
+const DISTRIBUTION: usize = DISTRIBUTION_OWNER + 1;
 
 /// The state of a context entry.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
@@ -123,6 +127,12 @@ impl<'a> ContextEntry<'a> {
         Capabilities::of_word(self.0[CAPABILITIES].load(Ordering::Relaxed), id)
     }
 
+    /// The ROS 2 distribution of the context `id`. `None` if that context has named none, or has left.
+    pub(crate) fn distribution(&self, id: u64) -> Option<String> {
+        let name = distribution::name_in(self.0[DISTRIBUTION].load(Ordering::Relaxed));
+        name.filter(|_| self.0[DISTRIBUTION_OWNER].load(Ordering::Relaxed) == id)
+    }
+
     /// Fills everything but the state. The caller has set CLAIMED.
     pub(crate) fn fill(&self, id: u64, pid: u32, uid: u32, enclave: &str) -> bool {
         self.fill_with::<Full>(id, pid, uid, enclave)
@@ -137,6 +147,8 @@ impl<'a> ContextEntry<'a> {
         self.0[1].store(id, Ordering::Relaxed);
         self.0[2].store(u64::from(pid) | u64::from(uid) << 32, Ordering::Relaxed);
         self.0[CAPABILITIES].store(Capabilities::OWN.word(id), Ordering::Relaxed);
+        self.0[DISTRIBUTION_OWNER].store(id, Ordering::Relaxed);
+        self.0[DISTRIBUTION].store(distribution::own_word(), Ordering::Relaxed);
         for (word, value) in self.0[ENCLAVE..].iter().zip(text) {
             word.store(value, Ordering::Relaxed);
         }

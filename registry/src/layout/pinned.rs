@@ -106,7 +106,8 @@ fn a_context_entry() {
     entry.turn_cell().finish(turn, TurnEnd::Blocked);
     let capabilities = 0xcccc_dddd << 32 | Capabilities::OWN.word(0);
     let head = [(0, 0x12_3402), (8, 0xaaaa_bbbb_cccc_dddd), (16, 6 << 32 | 5)];
-    let rest = [(24, 0x9_abc0_0002), (32, 0x9_abc0_0003), (40, capabilities), (640, 0x652f)];
+    let rest =
+        [(24, 0x9_abc0_0002), (32, 0x9_abc0_0003), (40, capabilities), (640, 0x652f), (896, 0xaaaa_bbbb_cccc_dddd)];
     assert_eq!(written(&words), [&head[..], &rest].concat());
     let doorbells = entry.doorbells().expect("doorbells").0;
     assert_eq!((offset(&words[0], &doorbells[0]), doorbells.len()), (64, 16));

@@ -5,6 +5,8 @@ use shoal_registry::{
     FLAG_REMOTE, KEEP_ALL_DEPTH,
 };
 
+use crate::domain::changed_types::explain;
+
 /// Registration flag of a subscription that takes no samples of its own context.
 pub(crate) const FLAG_IGNORE_LOCAL: u64 = 1;
 
@@ -81,14 +83,14 @@ pub(crate) fn warn_of_mismatch(registry: &Registry, own: SlotId, peers: Kind, ch
         };
         if warning.is_none() && !fits && counts() {
             let ends = registry.detail(own).zip(registry.detail(peer.slot));
-            warning = ends.and_then(|(own, peer)| mismatch(&own, &peer));
+            warning = ends.and_then(|(own, peer)| mismatch(registry, &own, &peer));
         }
     });
     warning.inspect(|warning| log::warn!("{warning}")).is_some()
 }
 
 /// Why a client and a service do not match, and what to do. `None` for two names that only have the same hash.
-fn mismatch(own: &Detail, peer: &Detail) -> Option<String> {
+fn mismatch(registry: &Registry, own: &Detail, peer: &Detail) -> Option<String> {
     let (client, server) = if own.kind == Kind::Client { (own, peer) } else { (peer, own) };
     let (name, ty) = (&client.name, &client.type_name);
     let why = if *name != server.name {
@@ -99,13 +101,7 @@ fn mismatch(own: &Detail, peer: &Detail) -> Option<String> {
         // The remote endpoint has no hash, and its bridge is about to give it the hash of the local endpoint.
         return None;
     } else if client.type_hash != server.type_hash {
-        format!(
-            "they were built with different definitions of {ty} (the client's type hash is {}, the server's {}); build \
-             both with the same version of {}",
-            client.type_hash.to_string(),
-            server.type_hash.to_string(),
-            ty.split('/').next().unwrap_or(ty)
-        )
+        explain(registry, own, peer)
     } else {
         let policy = qos_compatible(&client.qos, &server.qos).err()?;
         format!("their QoS policies {policy:?} are incompatible; use the same QoS profile at both ends")

@@ -2,6 +2,7 @@
 
 pub(crate) mod adaptive_spin;
 pub(crate) mod callbacks;
+pub(crate) mod changed_types;
 pub(crate) mod closed;
 pub(crate) mod context;
 mod counters;

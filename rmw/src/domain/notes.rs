@@ -19,7 +19,7 @@ const MOST: u64 = 16 << 20;
 /// The name of the note with a subscription's [`Demand`]. The number of the endpoint is appended.
 const DEMAND: &str = "wish";
 
-fn file(context: u64, name: &str) -> String {
+pub(crate) fn file(context: u64, name: &str) -> String {
     format!("{context:016x}.{name}")
 }
 

@@ -3,9 +3,10 @@
 use std::ffi::c_char;
 
 use shoal_rmw::graph::{self, EndpointInfo};
-use shoal_rmw::{Kind, TypeHash};
+use shoal_rmw::Kind;
 
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::{report_hash, stored_gid};
 use crate::strings::{allocator, duplicate, not_empty};
 use crate::{qos, sys};
 
@@ -82,14 +83,13 @@ fn fill(
     entry.node_name = duplicate(&endpoint.node_name, memory)?;
     entry.node_namespace = duplicate(&endpoint.node_namespace, memory)?;
     entry.topic_type = duplicate(&endpoint.type_name, memory)?;
-    let TypeHash { version, value } = endpoint.type_hash;
-    entry.topic_type_hash = sys::rosidl_type_hash_t { version, value };
+    report_hash(entry, endpoint.type_hash);
     entry.endpoint_type = match endpoint.kind {
         Kind::Publisher => sys::RMW_ENDPOINT_PUBLISHER,
         Kind::Subscription => sys::RMW_ENDPOINT_SUBSCRIPTION,
         Kind::Node | Kind::Service | Kind::Client => sys::RMW_ENDPOINT_INVALID,
     };
-    entry.endpoint_gid = endpoint.gid.0;
+    entry.endpoint_gid = stored_gid(endpoint.gid);
     entry.qos_profile = qos::to_profile(&endpoint.qos);
     Ok(())
 }

@@ -105,7 +105,7 @@ fn fill(entry: &mut Entry, endpoint: &EndpointInfo, memory: &Allocator) -> Resul
     entry.endpoint_count = 1;
     entry.endpoint_gids = zeroed(1, memory)?;
     // SAFETY: the memory was just allocated for one GID.
-    unsafe { entry.endpoint_gids.write(endpoint.gid) };
+    unsafe { entry.endpoint_gids.write(endpoint.gid.0) };
     entry.qos_profiles = zeroed(1, memory)?;
     // SAFETY: the memory was just allocated for one QoS profile.
     unsafe { entry.qos_profiles.write(qos::to_profile(&endpoint.qos)) };

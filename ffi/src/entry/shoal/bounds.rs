@@ -6,6 +6,7 @@ use std::time::Duration;
 use shoal_rmw::{LagBounds, SourceLag, Subscription, SubscriptionBounds, WhenBehind};
 
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::stored_gid;
 use crate::entry::callbacks::callback_of;
 use crate::sys;
 
@@ -79,7 +80,7 @@ fn lag(
 
 fn to_c(lag: &SourceLag) -> sys::shoal_source_lag_t {
     let SourceLag { publisher, messages, bytes, shed } = *lag;
-    sys::shoal_source_lag_t { publisher_gid: publisher.0, shed, messages, bytes }
+    sys::shoal_source_lag_t { publisher_gid: stored_gid(publisher), shed, messages, bytes }
 }
 
 fn rejoin(

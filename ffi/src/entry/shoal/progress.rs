@@ -6,6 +6,7 @@ use shoal_rmw::{Gid, ReaderLag};
 
 use super::code;
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::{gid_in, stored_gid, StoredGid};
 use crate::sys;
 
 exports! {
@@ -74,7 +75,7 @@ fn report(
 
 fn to_c(lag: &ReaderLag) -> sys::shoal_reader_lag_t {
     sys::shoal_reader_lag_t {
-        subscription_gid: lag.gid.0,
+        subscription_gid: stored_gid(lag.gid),
         reliable: lag.reliable,
         known: lag.messages.is_some(),
         messages: lag.messages.unwrap_or(0),
@@ -95,8 +96,8 @@ fn join_bound(
 
 /// Reads a GID argument.
 pub(super) fn gid_of(given: In<u8>) -> Result<Gid, Failure> {
-    let mut gid = [0; sys::RMW_GID_STORAGE_SIZE as usize];
+    let mut gid = StoredGid::default();
     let given = given.array(gid.len())?;
     gid.copy_from_slice(given);
-    Ok(Gid(gid))
+    Ok(gid_in(&gid))
 }

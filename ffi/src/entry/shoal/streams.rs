@@ -5,6 +5,7 @@ use shoal_rmw::StreamEvent;
 
 use super::code;
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::stored_gid;
 use crate::sys;
 
 exports! {
@@ -54,7 +55,7 @@ fn to_c(event: StreamEvent) -> sys::shoal_stream_event_t {
     sys::shoal_stream_event_t {
         outcome: code(event.outcome),
         of_topic: event.publisher.is_none(),
-        publisher_gid: event.publisher.unwrap_or_default().0,
+        publisher_gid: stored_gid(event.publisher.unwrap_or_default()),
         last_sequence: event.last_sequence,
     }
 }

@@ -5,6 +5,7 @@ use std::ffi::c_void;
 use shoal_rmw::{Incoming, MessageInfo, WorkItem};
 
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::stored_gid;
 use crate::entry::wait::duration;
 use crate::handle::SubscriptionData;
 use crate::message::{Bytes, Target};
@@ -114,7 +115,7 @@ fn report(
     if let Some((info, found)) = found {
         let WorkItem { publisher: (index, incarnation), sequence, claim } = found;
         item.write(sys::shoal_work_item_t {
-            publisher_gid: info.gid.0,
+            publisher_gid: stored_gid(info.gid),
             sequence,
             private_data: [u64::from(index) << 32 | u64::from(incarnation), claim],
         })?;

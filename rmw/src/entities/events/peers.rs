@@ -8,6 +8,7 @@ use super::count::Count;
 use super::endpoint::Endpoint;
 use super::liveliness::{LivelinessCounts, PeerLiveliness};
 use super::status::{EventKind, MatchedStatus, Status};
+use crate::domain::changed_types::warn_of_changed_type;
 use crate::values::clock::mono_ns;
 use crate::values::room::leave_room;
 
@@ -172,7 +173,10 @@ impl PeerEvents {
         if found.hot.match_key() != endpoint.channel.match_key {
             let same = endpoint.registry.has_name(found.slot, &self.topic)?;
             let relation = if same { Relation::OtherType } else { Relation::OtherTopic };
-            state.types.add(u64::from(same));
+            if same {
+                state.types.add(1);
+                warn_of_changed_type(&endpoint.registry, endpoint.slot, found.slot);
+            }
             state.peers.push(Peer { slot: found.slot, relation, context_id, life: None });
             return Some(());
         }

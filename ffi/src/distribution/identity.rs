@@ -1,0 +1,132 @@
+//! The distribution that the plugin was built for, the one that it runs on, and the check that they are the same.
+
+use std::ffi::{c_void, CStr, OsStr};
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+
+use shoal_rmw::Label;
+
+use super::release::{is_supported, Release};
+use crate::sys;
+
+/// The distribution that the plugin was built for, as in `ROS_DISTRO`.
+pub const NAME: &str = env!("SHOAL_ROS_DISTRO");
+
+/// The label in this plugin's file. `shoal doctor` reads the distribution there.
+static LABEL: Label = Label::new(NAME);
+
+/// An error text if the plugin runs on another distribution than it was built for. It cannot work there, because
+/// options, handles and messages have other layouts.
+pub fn mismatch() -> Option<String> {
+    let built = Identity::of_build();
+    let running = Identity::of_process();
+    if running.fits(&built) {
+        return None;
+    }
+    // `black_box` also keeps the linker from removing the label from the library.
+    let label = std::hint::black_box(&LABEL).distribution();
+    let name = running.name(std::env::var("ROS_DISTRO").ok().as_deref());
+    let command = if is_supported(&name) { format!(" (cargo xtask build {name})") } else { String::new() };
+    Some(format!(
+        "this librmw_shoal.so was built for ROS 2 {label}{}, but this process runs on {name}{}; build it for that \
+         one{command}, or source only the setup file of {label}",
+        built.release_note(),
+        running.release_note()
+    ))
+}
+
+/// The properties that identify a distribution. No update of a distribution changes them, and reading them is safe on
+/// every distribution.
+struct Identity {
+    /// `RMW_EVENT_INVALID`.
+    no_event: sys::rmw_event_type_t,
+    /// Whether librmw has structs for the endpoints of services.
+    describes_services: bool,
+    /// `None` if the `package.xml` of `rmw` is not installed. Only this tells Lyrical from later distributions.
+    release: Option<Release>,
+}
+
+impl Identity {
+    fn of_build() -> Identity {
+        Identity {
+            no_event: sys::RMW_EVENT_INVALID,
+            describes_services: cfg!(ros_has = "rmw_get_clients_info_by_service"),
+            release: Release::parse(env!("SHOAL_RMW_RELEASE")),
+        }
+    }
+
+    fn of_process() -> Identity {
+        // SAFETY: returns a struct by value, which is the same in all distributions.
+        let no_event = unsafe { sys::rmw_get_zero_initialized_event() }.event_type;
+        let describes_services = !symbol(c"rmw_service_endpoint_info_fini").is_null();
+        Identity { no_event, describes_services, release: loaded_release() }
+    }
+
+    fn fits(&self, other: &Identity) -> bool {
+        self.no_event == other.no_event
+            && self.describes_services == other.describes_services
+            && self.release.zip(other.release).is_none_or(|(own, other)| own == other)
+    }
+
+    /// `sourced` is the value of `ROS_DISTRO`.
+    fn name(&self, sourced: Option<&str>) -> String {
+        let name = match (self.release, self.no_event, self.describes_services) {
+            (Some(release), ..) => release.name_or(sourced),
+            (None, 7, false) => Some("humble"),
+            (None, 11, false) => Some("jazzy"),
+            (None, 0, false) => Some("kilted"),
+            (None, 0, true) => Some("lyrical or newer"),
+            (None, ..) => None,
+        };
+        name.unwrap_or("another distribution").to_owned()
+    }
+
+    /// The version of `rmw`, if the name of the distribution does not determine it.
+    fn release_note(&self) -> String {
+        let unknown = self.release.filter(|release| release.name().is_none());
+        unknown.map(|release| format!(" with rmw {release}")).unwrap_or_default()
+    }
+}
+
+/// The address of a function in the libraries that the plugin was linked against, or NULL.
+pub(super) fn symbol(name: &CStr) -> *mut c_void {
+    // SAFETY: the name ends with NUL.
+    unsafe { libc::dlsym(libc::RTLD_DEFAULT, name.as_ptr()) }
+}
+
+/// The release in the prefix from which this process has loaded librmw.
+fn loaded_release() -> Option<Release> {
+    // SAFETY: zeros are a valid `Dl_info`. `dladdr` accepts any address, and on success it gives the path of a loaded
+    // library, which ends with NUL. librmw stays loaded as long as the plugin.
+    let library = unsafe {
+        let mut place: libc::Dl_info = std::mem::zeroed();
+        if libc::dladdr(symbol(c"rmw_get_zero_initialized_event"), &mut place) == 0 || place.dli_fname.is_null() {
+            return None;
+        }
+        Path::new(OsStr::from_bytes(CStr::from_ptr(place.dli_fname).to_bytes()))
+    };
+    Release::installed(library.canonicalize().ok()?.parent()?.parent()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn like_lyrical(version: &str) -> Identity {
+        Identity { no_event: 0, describes_services: true, release: Release::parse(version) }
+    }
+
+    #[test]
+    fn the_successor_of_lyrical_is_another_distribution() {
+        let next = like_lyrical("7.12.0");
+        assert!(!next.fits(&like_lyrical("7.10.1")) && like_lyrical("7.10.4").fits(&like_lyrical("7.10.1")));
+        assert_eq!(next.name(Some("lyrical")) + &next.release_note(), "another distribution with rmw 7.12");
+        assert_eq!(like_lyrical("").name(None), "lyrical or newer");
+    }
+
+    #[test]
+    fn the_release_is_found_through_the_loaded_library() {
+        assert_eq!(loaded_release().and_then(Release::name), Some(NAME));
+        assert_eq!(mismatch(), None);
+    }
+}

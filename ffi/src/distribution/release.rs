@@ -1,0 +1,88 @@
+//! Which distribution a release of the package `rmw` belongs to. `build.rs` uses this file, too.
+
+use std::fmt;
+use std::path::Path;
+
+/// The major and minor version of `rmw`. Each distribution keeps its pair for life, and Rolling moves on to the next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Release(u32, u32);
+
+const HUMBLE: Release = Release(6, 1);
+
+/// The distributions that the plugin supports.
+const SUPPORTED: [(Release, &str); 4] =
+    [(HUMBLE, "humble"), (Release(7, 3), "jazzy"), (Release(7, 8), "kilted"), (Release(7, 10), "lyrical")];
+
+/// Distributions that had ended before the plugin supported them.
+const ENDED: [(Release, &str); 3] = [(Release(1, 0), "foxy"), (Release(3, 3), "galactic"), (Release(7, 1), "iron")];
+
+impl Release {
+    /// Reads a version such as `7.3.2`.
+    pub fn parse(version: &str) -> Option<Release> {
+        let mut numbers = version.trim().split('.').map(str::parse);
+        Some(Release(numbers.next()?.ok()?, numbers.next()?.ok()?))
+    }
+
+    /// The release that is installed in a prefix. `None` if the prefix lacks the `package.xml` of `rmw`.
+    pub fn installed(prefix: &Path) -> Option<Release> {
+        let manifest = std::fs::read_to_string(prefix.join("share/rmw/package.xml")).ok()?;
+        Release::parse(manifest.split_once("<version>")?.1.split_once('<')?.0)
+    }
+
+    /// The distribution, as in `ROS_DISTRO`. `None` for Rolling, and for a distribution that is not known here yet.
+    pub fn name(self) -> Option<&'static str> {
+        SUPPORTED.iter().chain(&ENDED).find(|(release, _)| *release == self).map(|(_, name)| *name)
+    }
+
+    /// Whether the plugin cannot be built for this release, because its distribution has ended.
+    pub fn has_ended(self) -> bool {
+        self < HUMBLE || ENDED.iter().any(|(release, _)| *release == self)
+    }
+
+    /// The name of this release's distribution. For an unknown one that is `sourced`, the value of `ROS_DISTRO`, unless
+    /// that is the name of another release.
+    pub fn name_or(self, sourced: Option<&str>) -> Option<&str> {
+        let is_free = |name: &&str| !name.is_empty() && SUPPORTED.iter().chain(&ENDED).all(|(_, known)| known != name);
+        self.name().or(sourced.filter(is_free))
+    }
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.0, self.1)
+    }
+}
+
+/// Whether `cargo xtask build` knows this distribution.
+pub fn is_supported(name: &str) -> bool {
+    SUPPORTED.iter().any(|(_, known)| *known == name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn name(version: &str, sourced: Option<&'static str>) -> Option<&'static str> {
+        Release::parse(version).expect("a version").name_or(sourced)
+    }
+
+    #[test]
+    fn every_update_of_a_distribution_has_its_name() {
+        for (version, expected) in [("6.1.0", "humble"), ("7.3.0", "jazzy"), ("7.3.3", "jazzy"), ("7.10.1", "lyrical")]
+        {
+            assert_eq!(name(version, Some("rolling")), Some(expected));
+            assert!(!Release::parse(version).expect("a version").has_ended());
+        }
+        assert_eq!(name("7.1.0", None), Some("iron"));
+        assert!(Release(7, 1).has_ended() && Release(5, 0).has_ended());
+    }
+
+    #[test]
+    fn an_unknown_distribution_is_not_taken_for_a_known_one() {
+        assert_eq!(name("7.11.0", Some("rolling")), Some("rolling"));
+        for sourced in [None, Some(""), Some("lyrical")] {
+            assert_eq!(name("7.11.0", sourced), None);
+        }
+        assert!(!Release(8, 0).has_ended());
+    }
+}
