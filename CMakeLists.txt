@@ -1,5 +1,5 @@
 # Has cargo build the plugin and the programs, and installs them as a ROS 2 package; see docs/packaging.md.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 include(packaging/cargo.cmake)
 check_requirements(cmake)
 project(rmw_shoal)

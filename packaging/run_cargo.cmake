@@ -2,7 +2,7 @@
 #   cmake -DSTRIP=strip -DOUT=folder -DFILES=name,name -P run_cargo.cmake -- COMMAND...
 # Only cargo knows where its output is: CARGO_BUILD_TARGET and cargo's configuration files change the folder, and the
 # usual folder may then hold an older build.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 
 math(EXPR last "${CMAKE_ARGC} - 1")
 foreach(index RANGE ${last})

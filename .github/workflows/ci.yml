@@ -26,21 +26,26 @@ jobs:
           sudo git config --system --add safe.directory "$PWD"
           sudo --preserve-env=CI env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" "CARGO_HOME=$HOME/.cargo" .ci/run
 
-  # No wheel has rclcpp, message_filters or the transport packages, so .ci/run has to skip their cases.
-  rclcpp:
+  # PyPI has neither Humble nor Lyrical, and no wheel has rclcpp, message_filters or the transport packages. So each
+  # distribution is also tested and packaged in ROS's own image.
+  distribution:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     strategy:
+      fail-fast: false
       matrix:
-        distro: [jazzy, kilted]
+        distro: [humble, jazzy, kilted, lyrical]
     container:
       image: ros:${{ matrix.distro }}-ros-base
       options: --shm-size=4g
+    env:
+      SHOAL_WITH_BRIDGE: "OFF"
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: |
+      - name: Install the tools
+        run: |
           # shellcheck source=/dev/null
           source "/opt/ros/$ROS_DISTRO/setup.bash"
           apt-get -q update
@@ -48,37 +53,67 @@ jobs:
             "ros-$ROS_DISTRO-"{image-transport,point-cloud-transport,message-filters,test-msgs}
           packaging/check --install deb
           packaging/check --install colcon
-          # The cases load the transport plugins from the installed workspace.
-          CARGO_TARGET_DIR="$PWD/target" SHOAL_WITH_BRIDGE=OFF colcon build --packages-up-to rmw_shoal
-          # shellcheck source=/dev/null
-          source install/setup.bash
-          cargo xtask test rclcpp --strict
-
-  debian-packages:
-    if: github.ref_type == 'tag'
-    needs: [checks, rclcpp]
-    runs-on: ubuntu-24.04
-    strategy:
-      matrix:
-        distro: [jazzy, kilted]
-    container: ros:${{ matrix.distro }}-ros-base
-    steps:
-      - uses: actions/checkout@v4
-      - run: |
+      - name: Build with colcon, and test
+        run: |
           # shellcheck source=/dev/null
           source "/opt/ros/$ROS_DISTRO/setup.bash"
-          packaging/check --install deb
-          SHOAL_WITH_BRIDGE=OFF cargo xtask package
+          CARGO_TARGET_DIR="$PWD/target" colcon build --packages-up-to rmw_shoal
+          # The cases load the transport plugins from the installed workspace.
+          # shellcheck source=/dev/null
+          source install/setup.bash
+          cargo xtask test rclcpp demo --strict
+          cargo xtask cases --only smoke,latched,in_place,do_not_match
+      - name: Build the Debian packages, and run the example on them
+        run: |
+          # shellcheck source=/dev/null
+          source "/opt/ros/$ROS_DISTRO/setup.bash"
+          cargo xtask package
           cargo xtask package --bridge
+          apt-get -q install -y ./target/packages/*.deb
+          shoal bridge --version
+          RMW_IMPLEMENTATION=rmw_shoal timeout 60 python3 examples/hello.py
       - uses: actions/upload-artifact@v4
         with:
           name: debian-${{ matrix.distro }}
           path: target/packages/*.deb
           if-no-files-found: error
 
+  # Nodes of every pair of distributions in one domain, each in its own container.
+  pairs:
+    needs: distribution
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: debian-*
+          path: packages
+      - run: |
+          distros=(humble jazzy kilted lyrical)
+          for distro in "${distros[@]}"; do
+            docker build --tag "shoal:$distro" --file - "packages/debian-$distro" <<END
+          FROM ros:$distro-ros-base
+          COPY . /packages
+          RUN apt-get -q update && apt-get -q install -y /packages/*.deb ros-$distro-test-msgs
+          ENV RMW_IMPLEMENTATION=rmw_shoal PYTHONUNBUFFERED=1
+          END
+          done
+          container=(docker run --rm --ipc=host --env SHOAL_DIR --volume "$PWD:/shoal:ro")
+          node=(python3 /shoal/tests/ros/neighbour.py)
+          for server in "${distros[@]}"; do
+            for client in "${distros[@]}"; do
+              echo "a $client client of a $server server"
+              sudo timeout 300 python3 tests/ros/distributions.py \
+                "${container[@]}" "shoal:$server" "${node[@]}" -- "${container[@]}" "shoal:$client" "${node[@]}"
+            done
+          done
+
   wheels-and-source:
     if: github.ref_type == 'tag'
-    needs: [checks, rclcpp]
+    needs: [checks, pairs]
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4

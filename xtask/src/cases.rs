@@ -6,6 +6,7 @@ use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, Failure};
 use crate::{env, paths, plugin, python as tools};
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
@@ -80,6 +81,32 @@ pub fn mixed(one: &Prefix, other: &Prefix) -> [Job<'static>; 2] {
         let log = paths::target().join("ros-cases").join(format!("{name}.log"));
         Job::new("mixed distributions", move || run_one(&name, command, Duration::from_secs(60), &log))
     })
+}
+
+/// Runs rclpy nodes of two distributions in one domain, each on its own plugin, in both directions. `shoal` is the path
+/// of that program.
+pub fn pairs(one: &Prefix, other: &Prefix, shoal: &Path) -> Vec<Job<'static>> {
+    let mut jobs = Vec::new();
+    for (first, second) in [(one, other), (other, one)] {
+        for (promise, option) in [("share_a_domain", None), ("explain_a_changed_type", Some("--changed-type"))] {
+            let mut command = python(first, None, "distributions.py");
+            command.env("SHOAL_PROGRAM", shoal).args(option).args(neighbour(first)).arg("--").args(neighbour(second));
+            let name = format!("{}_and_{}_{promise}", first.distro, second.distro);
+            let log = paths::target().join("ros-cases").join(format!("{name}.log"));
+            jobs.push(Job::new("mixed distributions", move || run_one(&name, command, Duration::from_secs(240), &log)));
+        }
+    }
+    jobs
+}
+
+/// The words of a command that runs `neighbour.py` in the environment of a prefix.
+fn neighbour(prefix: &Prefix) -> Vec<OsString> {
+    let mut words = vec![OsString::from("env")];
+    for (name, value) in env::variables(prefix, Some(&plugin::library(prefix))) {
+        words.push([OsStr::new(name), &value].join(OsStr::new("=")));
+    }
+    words.extend([prefix.python().into(), paths::ros_scripts().join("neighbour.py").into()]);
+    words
 }
 
 /// Whether a name contains one of the comma-separated words of `only`. An empty `only` selects every name.

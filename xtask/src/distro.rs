@@ -5,6 +5,7 @@ use crate::run::Failure;
 /// A ROS 2 distribution that the plugin supports.
 #[derive(Copy, Clone, Eq, PartialEq, Debug, clap::ValueEnum)]
 pub enum Distro {
+    Humble,
     Jazzy,
     Kilted,
     Lyrical,
@@ -14,6 +15,7 @@ impl Distro {
     /// The name, as in ROS_DISTRO.
     pub fn name(self) -> &'static str {
         match self {
+            Distro::Humble => "humble",
             Distro::Jazzy => "jazzy",
             Distro::Kilted => "kilted",
             Distro::Lyrical => "lyrical",
@@ -26,12 +28,8 @@ impl Distro {
         if let Some(known) = Distro::value_variants().iter().find(|distro| distro.name() == name) {
             return Ok(*known);
         }
-        let why = match name {
-            "humble" => " Humble's API has neither type hashes nor discovery options, and Humble ends in May 2027.",
-            _ => "",
-        };
         Err(Failure::Advice(format!(
-            "ROS_DISTRO is \"{name}\", but this plugin supports jazzy, kilted and lyrical.{why} Source one of these, \
+            "ROS_DISTRO is \"{name}\", but this plugin supports humble, jazzy, kilted and lyrical. Source one of these, \
              or unset AMENT_PREFIX_PATH to have a prefix made of wheels"
         )))
     }

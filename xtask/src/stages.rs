@@ -105,8 +105,8 @@ fn packages(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     Ok(jobs)
 }
 
-/// The C and C++ programs on Kilted, the smoke cases, the cases of content filters, which Jazzy's rclpy lacks, and a
-/// plugin that is loaded by the wrong distribution.
+/// The C and C++ programs on Kilted, the smoke cases, the cases of content filters, which Jazzy's rclpy lacks, a
+/// plugin that is loaded by the wrong distribution, and nodes of Jazzy and Kilted in one domain.
 fn kilted(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     if !built.prefix.wheels {
         return Ok(vec![Job::skip("kilted", "a ROS 2 is sourced, so only that distribution is tested")]);
@@ -119,6 +119,7 @@ fn kilted(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
         "smoke,a_filtered_subscription,a_wrong_filter,a_content_filter",
     )?);
     jobs.extend(cases::mixed(&built.prefix, kilted));
+    jobs.extend(cases::pairs(&built.prefix, kilted, built.shoal()?));
     Ok(jobs)
 }
 

@@ -11,7 +11,7 @@ fn pins(distro: Distro) -> Result<&'static str, Failure> {
     match distro {
         Distro::Jazzy => Ok(include_str!("../pins/jazzy.txt")),
         Distro::Kilted => Ok(include_str!("../pins/kilted.txt")),
-        Distro::Lyrical => Err(Failure::Advice(format!(
+        Distro::Humble | Distro::Lyrical => Err(Failure::Advice(format!(
             "PyPI has no wheels of ROS 2 {distro}, so no prefix can be made of them: install {distro} and source its \
              setup file (source /opt/ros/{distro}/setup.bash), then run this again"
         ))),

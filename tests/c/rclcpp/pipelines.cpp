@@ -22,9 +22,11 @@ void a_synchronizer_gets_zero_copy_messages_and_a_changing_callback_a_copy()
   Scene scene;
   shoal::Subscriber<Cloud> left(scene.node, "points", scene.qos), right;
   right.subscribe(*scene.node, "points");
+#if __has_include(<rclcpp/node_interfaces/node_interfaces.hpp>)
   using rclcpp::node_interfaces::NodeParametersInterface, rclcpp::node_interfaces::NodeTopicsInterface;
   right.subscribe(
     rclcpp::node_interfaces::NodeInterfaces<NodeParametersInterface, NodeTopicsInterface>(*scene.node), "points");
+#endif
   right.unsubscribe();
   right.subscribe();
   using Policy = message_filters::sync_policies::ExactTime<Cloud, Cloud>;

@@ -7,7 +7,6 @@ import subprocess
 from typing import Any
 
 from rclpy.action import ActionClient, ActionServer
-from rclpy.parameter_client import AsyncParameterClient
 from support import ros
 from support.case import Skip, case
 from support.ros import UInt8MultiArray
@@ -75,6 +74,8 @@ def laptop(me: Any, domain: str) -> list[Any]:
     # A topic and a service have no order between them, and rclpy drops feedback that comes behind the result.
     ros.spin_until(lambda: bool(feedback), 60)
     found += [list(answer(goal.get_result_async()).result.sequence), [list(sequence) for sequence in feedback]]
+    # Humble has no such module, and has to import this file to list the cases.
+    from rclpy.parameter_client import AsyncParameterClient
     parameters = AsyncParameterClient(node, "robot")
     assert parameters.wait_for_services(60), "no parameter services"
     found += [answer(parameters.get_parameters(["speed"])).values[0].double_value, sorted(node.get_node_names())]

@@ -3,11 +3,11 @@ import threading
 import time
 
 from rclpy.duration import Duration
-from rclpy.event_handler import PublisherEventCallbacks, SubscriptionEventCallbacks
 from rclpy.qos import LivelinessPolicy, QoSPolicyKind
 
 from support import ros
 from support.case import case
+from support.event_callbacks import PublisherEventCallbacks, SubscriptionEventCallbacks
 from support.ros import Int32, String
 
 COUNTED = ("total_count", "total_count_change")

@@ -3,6 +3,7 @@ import glob
 import os
 import signal
 import subprocess
+import sys
 import time
 from typing import Any
 
@@ -87,6 +88,16 @@ def rclcpp_pipelines_with_filters_and_transports_are_zero_copy(t: Trial) -> None
     done = run(build(t, "pipelines", "message_filters", "image_transport", "point_cloud_transport", "rclcpp_lifecycle",
                      "class_loader"))
     t.check(done.returncode == 0, f"status {done.returncode}: {done.stdout}")
+
+
+@case(limit=900)
+def rclcpp_and_rclpy_share_topics_services_actions_parameters_and_images(t: Trial) -> None:
+    types = (f"{package}__rosidl_typesupport_cpp" for package in ("std_msgs", "std_srvs", "test_msgs"))
+    compiled = [build(t, "neighbour", "rclcpp_action", "rcl_action", *types)]
+    script = ["env", f"LD_PRELOAD={os.environ.get('LD_PRELOAD', '')}", sys.executable, f"{ROOT}/tests/ros/neighbour.py"]
+    for server, client in ((compiled, script), (script, compiled)):
+        done = run(sys.executable, f"{ROOT}/tests/ros/distributions.py", *server, "--", *client)
+        t.check(done.returncode == 0, f"status {done.returncode}: {done.stdout}")
 
 
 def interrupt(t: Trial, kind: str, process: Any) -> None:

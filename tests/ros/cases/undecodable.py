@@ -2,12 +2,12 @@
 import json
 from typing import Any
 
-from rclpy.event_handler import SubscriptionEventCallbacks
 from rclpy.serialization import serialize_message
 from sensor_msgs.msg import Image, Range
 from support import ros, shoal
 from support.actor import Me
 from support.case import Trial, case
+from support.event_callbacks import SubscriptionEventCallbacks
 from test_msgs.msg import WStrings
 
 from cases.waiting import package, plugin_only

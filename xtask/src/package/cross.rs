@@ -1,7 +1,7 @@
 //! Cross-compiling for arm64: a ROS 2 prefix to link against, and options for CMake.
 
 use crate::machine;
-use crate::prefix::Prefix;
+use crate::prefix::{Distro, Prefix};
 use crate::run::{self, at, Failure};
 use std::path::Path;
 use std::process::Command;
@@ -33,6 +33,9 @@ pub fn prefix(native: &Prefix, folder: &Path) -> Result<Prefix, Failure> {
     }
     for name in LIBRARIES {
         let library = native.root.join("lib").join(name);
+        if native.distro == Distro::Humble && name == "librosidl_dynamic_typesupport.so" {
+            continue;
+        }
         let symbols =
             run::output(Command::new("nm").args(["-D", "--defined-only", "--format=just-symbols"]).arg(&library));
         let symbols = symbols.ok_or_else(|| Failure::Advice(format!("nm cannot read {}", library.display())))?;

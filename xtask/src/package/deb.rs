@@ -33,6 +33,7 @@ impl Architecture {
 /// The folder for Python packages on the Ubuntu that a distribution is for.
 fn python_dir(distro: Distro) -> &'static str {
     match distro {
+        Distro::Humble => "local/lib/python3.10/dist-packages",
         Distro::Jazzy | Distro::Kilted => "lib/python3.12/site-packages",
         Distro::Lyrical => "lib/python3.14/site-packages",
     }

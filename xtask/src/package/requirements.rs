@@ -23,7 +23,7 @@ fn check(way: &str, programs: &[&str], variables: &[(&str, &str)]) -> Output {
 
 #[test]
 fn all_that_is_missing_is_reported_with_one_command() {
-    let checked = check("colcon", &["make"], &[("LIBCLANG_PATH", "/nowhere"), ("ROS_DISTRO", "humble")]);
+    let checked = check("colcon", &["make"], &[("LIBCLANG_PATH", "/nowhere"), ("ROS_DISTRO", "iron")]);
     let message = String::from_utf8_lossy(&checked.stderr);
     assert_eq!(checked.status.code(), Some(1), "{message}");
     let commands: Vec<_> = message.lines().filter(|line| line.contains("apt install")).collect();
@@ -31,7 +31,7 @@ fn all_that_is_missing_is_reported_with_one_command() {
     for package in [" g++", " cmake", " libclang-dev", "colcon"] {
         assert!(command.contains(package), "{package}: {message}");
     }
-    assert!(!command.contains(" make") && message.contains("Humble"), "{message}");
+    assert!(!command.contains(" make") && message.contains("this shell has iron"), "{message}");
 }
 
 #[test]
