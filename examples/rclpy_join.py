@@ -2,7 +2,7 @@
 """Where history ends and live messages begin, with rclpy on rmw_shoal. The folder `python` must be in PYTHONPATH.
 
 A publisher sends three numbers before the subscription exists, and two after it. The subscription gets all five, and
-join_bound() shows which of them are history."""
+join_bound() shows which of them are history. It needs Jazzy or newer, whose rclpy reports sequence numbers."""
 import rclpy
 import shoal
 from rclpy.qos import QoSDurabilityPolicy, QoSProfile

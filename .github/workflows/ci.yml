@@ -62,7 +62,7 @@ jobs:
           # shellcheck source=/dev/null
           source install/setup.bash
           cargo xtask test rclcpp demo --strict
-          cargo xtask cases --only smoke,latched,in_place,do_not_match
+          cargo xtask cases --only smoke,an_image_arrives,completion_,credit_,work_is_shared,echo_waits
       - name: Build the Debian packages, and run the example on them
         run: |
           # shellcheck source=/dev/null

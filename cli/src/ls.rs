@@ -162,7 +162,7 @@ impl Listing<'_> {
             out.push(fit(&format!("topic {topic}   {ty}"), self.width));
             let hashes: BTreeSet<_> = endpoints.iter().map(|e| e.type_hash).collect();
             if self.all || hashes.len() > 1 {
-                out.extend(hashes.iter().map(|hash| fit(&format!("  {}", hash.to_string()), self.width)));
+                out.extend(hashes.iter().map(|hash| fit(&format!("  {hash}"), self.width)));
             }
             let mut table = Table::new(&[("", Side::Left), ("", Side::Left), ("", Side::Left)], 1);
             for endpoint in endpoints {
