@@ -54,13 +54,13 @@ impl Kind {
     }
 
     /// The kind of reader for which a closed data writer of this kind keeps its samples. The `pending` and `draining`
-    /// bit masks of these readers say whether any are unread. A client's requests are not kept once the client is gone,
-    /// because nobody could receive the answers.
+    /// bit masks of these readers say whether any are unread.
     pub(crate) fn lingers_for(self) -> Option<Kind> {
         match self {
             Kind::Publisher => Some(Kind::Subscription),
             Kind::Service => Some(Kind::Client),
-            Kind::Node | Kind::Subscription | Kind::Client => None,
+            Kind::Client => Some(Kind::Service),
+            Kind::Node | Kind::Subscription => None,
         }
     }
 }

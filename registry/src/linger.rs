@@ -16,8 +16,8 @@ impl Registry {
     /// Whether nobody needs the samples of this data writer any more: every matched reader has read them or is gone.
     ///
     /// Data writers of the same topic that closed later also leave samples. Once those newer samples fill the history
-    /// of every reader that is behind, no reader needs the older samples. The result is always true for clients, whose
-    /// requests are not kept, and for freed slots. Once it is true for a closed data writer, its slot may be freed.
+    /// of every reader that is behind, no reader needs the older samples. The result is always true for freed slots.
+    /// Once it is true for a closed data writer, its slot may be freed.
     pub fn is_drained(&self, s: SlotId) -> bool {
         match self.word(s.index) {
             Some(word) if word.incarnation() == s.incarnation && word.is_readable() => {

@@ -49,6 +49,25 @@ fn large_requests_and_responses_arrive_whole() {
     }
 }
 
+/// A program sends "stop" and exits, while the server is busy.
+#[test]
+fn the_request_of_a_client_that_has_left_reaches_a_service_that_was_there() {
+    let domain = domain();
+    let server = node(&context(domain), "s");
+    let early = service(&server, "/stop");
+    let staying = node(&context(domain), "c");
+    client(&staying, "/stop").send(&Bytes(vec![1])).expect("sent");
+    let ending = context(domain);
+    let caller = client(&node(&ending, "c"), "/stop");
+    caller.send(&Bytes(vec![2])).expect("sent");
+    ending.shutdown().expect("it ends");
+    drop((caller, ending));
+    let late = service(&server, "/stop");
+    let bodies: Vec<_> = std::iter::from_fn(|| request(&early)).map(|(body, _)| body).collect();
+    assert_eq!(bodies, [[1], [2]]);
+    assert!(request(&late).is_none());
+}
+
 #[test]
 fn an_answer_to_a_client_that_has_left_is_dropped() {
     let domain = domain();
