@@ -138,6 +138,20 @@ pub enum Error {
     /// The topic cannot get a channel.
     #[error("a bag has room for 65,535 topics; record the others to a second bag")]
     TooManyTopics,
+    /// The files of the domain were removed during a recording.
+    #[error(
+        "the files of the domain were removed during the recording, so the bag lacks the nodes that started afterwards"
+    )]
+    CutOff,
+    /// A file of a bag was removed while it was written.
+    #[error("{} was removed while it was written, so the bag lacks its messages", path.display())]
+    FileRemoved {
+        /// The path of the file.
+        path: PathBuf,
+    },
+    /// The black box could not be saved at the user's request.
+    #[error("the black box was not saved: {0}")]
+    NotSaved(String),
     /// Two recorders have the same black box.
     #[error("another recorder writes the black box {}; end it, or name another folder with -o", path.display())]
     BlackBoxInUse {

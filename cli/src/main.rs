@@ -38,6 +38,7 @@ mod top;
 mod traffic;
 mod usual;
 mod validate;
+mod warnings;
 mod why;
 
 use clap::{CommandFactory, Parser, Subcommand};
@@ -126,6 +127,7 @@ fn main() -> std::process::ExitCode {
         explain_topic_verbs(&error);
         error.exit()
     });
+    warnings::show();
     warn_of_domain_options(&cli.command);
     let result = match &cli.command {
         Command::Ls(options) => ls::run(&cli.place, options),

@@ -21,6 +21,13 @@ impl Registry {
         }
     }
 
+    /// Checks the files, and returns whether nodes that start now cannot find this context. The caller must hold no
+    /// lock.
+    pub fn is_cut_off(&self) -> bool {
+        self.check_files();
+        self.removals.has(Removal::CutOff)
+    }
+
     /// Checks the domain's files, and logs each finding once. The caller must hold no lock.
     #[cold]
     pub(crate) fn check_files(&self) {

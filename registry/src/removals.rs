@@ -65,6 +65,10 @@ impl Removals {
         is_news
     }
 
+    pub(crate) fn has(&self, removal: Removal) -> bool {
+        self.found.lock().contains_key(&removal)
+    }
+
     /// A finding that was not logged yet.
     pub(crate) fn next_to_log(&self) -> Option<Removal> {
         let mut found = self.found.lock();

@@ -38,6 +38,8 @@ pub(crate) struct BagWriter {
     pub(crate) keeps_old_files: bool,
     /// A file was removed only because of the limit on bytes.
     pub(crate) was_cut_short: bool,
+    /// The first file that somebody removed before it was closed. Closed files may be moved away, as uploaders do.
+    pub(crate) removed_while_open: Option<PathBuf>,
     /// The open file has a summary and a footer at every moment.
     pub(crate) is_always_complete: bool,
     /// The number of messages that `metadata.yaml` gives.
@@ -91,6 +93,7 @@ impl BagWriter {
             retention: None,
             recorded: Duration::ZERO,
             keeps_old_files: false,
+            removed_while_open: None,
             was_cut_short: false,
             is_always_complete: false,
             described_messages: 0,
@@ -259,8 +262,13 @@ impl BagWriter {
 
     fn finish(&mut self, file: McapWriter) -> Result<()> {
         let counts = if self.retention.is_none() { BTreeMap::new() } else { file.index.counts.clone() };
-        let name = file_name(file.path());
-        self.files.push_back(Closed { name, counts, written: file.finish()?, closed_at: self.recorded });
+        let path = file.path().to_owned();
+        let was_missing = is_missing(&path);
+        let written = file.finish()?;
+        if was_missing && is_missing(&path) {
+            self.removed_while_open.get_or_insert(path.clone());
+        }
+        self.files.push_back(Closed { name: file_name(&path), counts, written, closed_at: self.recorded });
         Ok(())
     }
 

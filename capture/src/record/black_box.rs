@@ -132,24 +132,27 @@ impl BlackBox {
     pub(super) fn save_for_dead_nodes(&mut self, bag: &BagWriter, on_event: OnEvent<'_>) {
         if let Some((nodes, _)) = self.dead.take() {
             let text = if nodes.is_empty() { "a node failed".into() } else { format!("{} died", nodes.join(", ")) };
-            self.save(bag, Reason::NodeDied, text, on_event);
+            // No thread waits for the result, and `save` has warned of a failure.
+            let _ = self.save(bag, Reason::NodeDied, text, on_event);
         }
     }
 
     /// Saves the closed files of `bag` at the user's request.
-    pub(super) fn save_on_request(&mut self, bag: &BagWriter, on_event: OnEvent<'_>) {
-        self.save(bag, Reason::Trigger, "it was requested".into(), on_event);
+    pub(super) fn save_on_request(&mut self, bag: &BagWriter, on_event: OnEvent<'_>) -> Result<()> {
+        self.save(bag, Reason::Trigger, "it was requested".into(), on_event)
     }
 
-    fn save(&mut self, bag: &BagWriter, reason: Reason, text: String, on_event: OnEvent<'_>) {
+    fn save(&mut self, bag: &BagWriter, reason: Reason, text: String, on_event: OnEvent<'_>) -> Result<()> {
         // The bag gets its name when it is complete. If the recorder dies before that, `current` has the same files.
         let hidden = self.folder.join(".saving");
         let _ = std::fs::remove_dir_all(&hidden);
         let linked = bag.link_closed_files(&hidden, ("saved because".into(), text.clone()));
-        on_event(match linked.and_then(|()| self.name_as_saved(&hidden, reason, SystemTime::now())) {
-            Ok(path) => Event::Saved { path, reason: text },
-            Err(error) => Event::Warning(format!("the black box was not saved: {error}")),
+        let saved = linked.and_then(|()| self.name_as_saved(&hidden, reason, SystemTime::now()));
+        on_event(match &saved {
+            Ok(path) => Event::Saved { path: path.clone(), reason: text },
+            Err(error) => Event::Warning(Error::NotSaved(error.to_string()).to_string()),
         });
+        saved.map(drop)
     }
 
     /// Saves `current` after a regular end, and returns its new path.

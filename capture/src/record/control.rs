@@ -28,6 +28,8 @@ struct Shared {
     requests: Mutex<Requests>,
     waiters: Mutex<Waiters>,
     losses: Mutex<Losses>,
+    /// Why the black box was not saved at the last request.
+    save_failure: Mutex<Option<String>>,
     changed: Condvar,
     /// Wakes the recorder when it waits for messages.
     guard: Arc<GuardCondition>,
@@ -54,6 +56,7 @@ impl Control {
             requests,
             waiters: Mutex::default(),
             losses: Mutex::default(),
+            save_failure: Mutex::default(),
             changed: Condvar::new(),
             guard,
         }))
@@ -87,6 +90,21 @@ impl Control {
     /// Writes a snapshot, or saves the black box. A recorder that has neither warns.
     pub fn snapshot(&self) {
         self.ask(|requests| requests.snapshot = true);
+    }
+
+    /// Works like [`snapshot`](Self::snapshot), and waits for the result.
+    ///
+    /// # Errors
+    /// The recording has ended, or the snapshot could not be written.
+    pub fn confirmed_snapshot(&self) -> Result<()> {
+        self.snapshot();
+        self.confirm()?;
+        let failure = self.0.save_failure.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        failure.map_or(Ok(()), |reason| Err(Error::NotSaved(reason)))
+    }
+
+    pub(super) fn set_save_failure(&self, failure: Option<Error>) {
+        *self.0.save_failure.lock().unwrap_or_else(PoisonError::into_inner) = failure.map(|error| error.to_string());
     }
 
     /// Saves the black box as after the death of a node. Other recorders ignore this.

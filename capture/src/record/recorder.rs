@@ -14,7 +14,7 @@ use super::options::RecordOptions;
 use super::output::{free_space, Output};
 use super::report::{End, Event, Losses, OnEvent, Progress, Report, CLOCK_RESETS};
 use super::services::{self, RecorderHandle};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
 use crate::services::server::Server;
 use shoal_rmw::{wait, Context, ContextOptions, Discovery as Range, GuardCondition, Node, StepState, Waitable};
@@ -43,6 +43,8 @@ pub struct Recorder {
     counted: Instant,
     /// How many resets of the clock the bag lists.
     resets: u64,
+    /// Nodes that start now do not find the recorder. The bag says so.
+    is_cut_off: bool,
     begun: Instant,
     reported: Instant,
     // Dropped last, because the subscriptions belong to the node and its context.
@@ -78,6 +80,7 @@ impl Recorder {
             losses: Losses::default(),
             counted: now,
             resets: 0,
+            is_cut_off: false,
             begun: now,
             reported: now,
             options,
@@ -98,7 +101,7 @@ impl Recorder {
         let end = self.record(on_event).unwrap_or_else(End::Failed);
         self.control.close();
         drop(server);
-        let counted = self.count_losses(on_event);
+        let counted = self.count_losses(on_event).and(self.check_domain());
         let notes = self.notes();
         let mut closed = self.output.bag.close_file();
         if self.black_box.is_some() {
@@ -111,6 +114,12 @@ impl Recorder {
             (End::Failed(_) | End::DiskFull(_), _) | (_, None) => closed,
             (_, Some(black_box)) => closed.and_then(|()| black_box.close()).map(|saved| folder = saved),
         };
+        let closed = closed.and_then(|()| match self.output.bag.removed_while_open.take() {
+            // A black box has warned of the file.
+            Some(path) if self.options.black_box.is_none() => Err(Error::FileRemoved { path }),
+            _ if self.is_cut_off => Err(Error::CutOff),
+            _ => Ok(()),
+        });
         let end = match (end, closed) {
             (End::Failed(first), _) => End::Failed(first),
             (_, Err(error)) => End::Failed(error),
@@ -229,7 +238,7 @@ impl Recorder {
                 black_box.save_for_dead_nodes(&self.output.bag, on_event);
             }
             if requests.snapshot {
-                black_box.save_on_request(&self.output.bag, on_event);
+                self.control.set_save_failure(black_box.save_on_request(&self.output.bag, on_event).err());
             }
         } else if requests.snapshot && self.output.snapshots.is_some() {
             self.intake.write_snapshot(&mut self.output, on_event)?;
@@ -267,6 +276,7 @@ impl Recorder {
             return Ok(());
         }
         self.reported = Instant::now();
+        self.check_domain()?;
         if self.black_box.is_some() {
             self.output.update_black_box(on_event)?;
         }
@@ -293,12 +303,27 @@ impl Recorder {
         for topic in losses.dropped.keys().filter(|topic| !self.losses.dropped.contains_key(*topic)) {
             on_event(Event::Dropping { topic: topic.clone() });
         }
-        let mut notes = self.options.custom_data.clone();
-        notes.extend(losses.notes());
-        notes.extend((resets > 0).then(|| (CLOCK_RESETS.into(), resets.to_string())));
         self.resets = resets;
         self.control.set_losses(losses.clone());
         self.losses = losses;
+        self.store_notes()
+    }
+
+    /// Notes in the bag if the files of the domain were removed. The recorder goes on, because the nodes that it knows
+    /// still reach it.
+    fn check_domain(&mut self) -> Result<()> {
+        if self.is_cut_off || !self.context.is_cut_off() {
+            return Ok(());
+        }
+        self.is_cut_off = true;
+        self.store_notes()
+    }
+
+    fn store_notes(&mut self) -> Result<()> {
+        let mut notes = self.options.custom_data.clone();
+        notes.extend(self.losses.notes());
+        notes.extend((self.resets > 0).then(|| (CLOCK_RESETS.into(), self.resets.to_string())));
+        notes.extend(self.is_cut_off.then(|| ("incomplete".into(), Error::CutOff.to_string())));
         self.output.bag.set_notes(notes.into_iter().collect())
     }
 

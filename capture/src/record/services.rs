@@ -41,7 +41,7 @@ impl RecorderHandle {
 
     fn snapshot(&self, _: &Fields) -> Fields {
         match self.has_snapshots {
-            true => self.ask(Control::snapshot),
+            true => Fields::outcome(self.control.confirmed_snapshot().map_err(|error| error.to_string())),
             false => Fields::outcome(Err("this recorder keeps no snapshot; start it with --snapshot-mode".into())),
         }
     }

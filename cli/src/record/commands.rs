@@ -77,7 +77,7 @@ impl Commands {
             ("join", _) => {}
             ("pause", _) => self.control.pause(),
             ("resume", _) => self.control.resume(),
-            ("snapshot", true) => self.control.snapshot(),
+            ("snapshot", true) => self.control.confirmed_snapshot().map_err(|error| error.to_string())?,
             ("snapshot", false) => {
                 return Err("this recorder keeps no snapshot; start it with --snapshot SECONDS".into())
             }

@@ -231,6 +231,11 @@ impl Context {
         publishers.push(publisher);
     }
 
+    /// Whether the files of the domain were removed, so that nodes which start now do not see this context.
+    pub fn is_cut_off(&self) -> bool {
+        self.registry.is_cut_off()
+    }
+
     /// Refuses calls in a forked child.
     pub(crate) fn check_not_forked(&self) -> Result<()> {
         if self.registry.is_forked() {

@@ -1,10 +1,11 @@
 //! How a recording ends.
 
 use super::bag::numbers;
-use super::robot::{files, publish, Robot};
+use super::robot::{files, publish, Commanded, Robot};
 use nix::sys::signal::Signal;
 use shoal_rmw::Qos;
-use shoal_test_support::through;
+use shoal_test_support::{domain_root, through};
+use std::process::Stdio;
 
 #[test]
 fn each_signal_that_ends_programs_closes_the_bag_with_everything_that_was_sent() {
@@ -32,6 +33,42 @@ fn a_disk_without_enough_space_ends_the_recording_with_a_whole_bag_and_a_clear_w
     let last = recording.said().pop().expect("it says why");
     assert!(last.contains("left; make room, or lower --min-free"), "{last}");
     numbers(&files(&robot.bag())[0], "/t");
+}
+
+#[test]
+fn a_recording_whose_open_file_was_removed_fails() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recording = robot.record(&["/t"]);
+    recording.hear("records /t");
+    std::fs::remove_file(&files(&robot.bag())[0]).expect("the open file");
+    publish(&publisher, 0..3);
+    recording.signal(Signal::SIGTERM);
+    recording.hear("was removed while it was written");
+    assert_eq!(recording.wait(), Some(2));
+}
+
+#[test]
+fn a_recorder_whose_domain_was_removed_warns_goes_on_and_marks_its_bag() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = Commanded::start({
+        let mut shoal = robot.shoal(&["record", "/t", "-o", "bag", "--commands"]);
+        shoal.stderr(Stdio::piped());
+        shoal
+    });
+    publish(&publisher, 0..1);
+    recorder.ask("flush 60");
+    let user = format!("shoal-{}", nix::unistd::geteuid());
+    std::fs::remove_dir_all(domain_root().join(user).join(robot.domain.to_string())).expect("the domain");
+    publish(&publisher, 1..2);
+    recorder.0.close_input();
+    assert_eq!(recorder.0.wait().code(), Some(2));
+    let errors = recorder.0.errors();
+    assert!(errors.contains("the files of this domain were removed while its nodes run"), "{errors}");
+    assert_eq!(numbers(&files(&robot.bag())[0], "/t"), [0, 1]);
+    let description = std::fs::read_to_string(robot.bag().join("metadata.yaml")).expect("a description");
+    assert!(description.contains("incomplete"), "{description}");
 }
 
 /// `docker stop` does the same. The kernel gives the first process of a namespace only the signals that it catches.

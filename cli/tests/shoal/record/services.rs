@@ -95,6 +95,20 @@ fn the_recorder_pauses_splits_and_stops_as_its_services_ask() {
 }
 
 #[test]
+fn the_snapshot_service_fails_if_the_black_box_cannot_be_saved() {
+    let robot = Robot::new();
+    let _publisher = robot.publisher("/t", Qos::default());
+    let mut recording = robot.record(&["/t", "--black-box", "10", "--node-name", "black_box"]);
+    recording.hear("records /t");
+    let obstacle = robot.bag().join(".saving");
+    std::fs::write(&obstacle, "no folder").expect("a file");
+    assert_eq!(call(&robot, "/black_box/snapshot", "Snapshot", &[0]), [0]);
+    std::fs::remove_file(obstacle).expect("the file");
+    assert_eq!(call(&robot, "/black_box/snapshot", "Snapshot", &[0]), [1]);
+    recording.stop();
+}
+
+#[test]
 fn a_recorder_with_a_name_of_its_own_writes_a_snapshot_when_it_is_called() {
     let robot = Robot::new();
     let publisher = robot.publisher("/t", Qos::default());
