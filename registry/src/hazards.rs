@@ -13,6 +13,9 @@ use shoal_shm::hazard;
 use shoal_shm::ring::ChunkRef;
 use shoal_shm::sync::{fence, Ordering};
 
+/// If a segment is removed anyway, freeing up to this many bytes beforehand is not worth the system calls.
+const SMALL_SEGMENT: u64 = 128 << 10;
+
 impl Registry {
     /// Whether a reader of context `ctx` announces the chunk. Before this call, the caller marks the ring slot that
     /// names the chunk as no longer readable, and then executes a `fence(SeqCst)`.
@@ -38,7 +41,7 @@ impl Registry {
     /// Frees the pages of this context's segments, also for processes that still map them. Call this only after
     /// [`leave`](Self::leave) has returned true, and if the user has no memory on loan.
     pub fn empty_own_segments(&self) {
-        self.empty_segments_of(self.index, self.id);
+        self.empty_segments_of(self.index, self.id, SMALL_SEGMENT);
     }
 
     /// Like [`empty_own_segments`](Self::empty_own_segments), if the user has memory on loan: frees only the large blocks
@@ -59,15 +62,15 @@ impl Registry {
     /// Frees and unlinks the files of a context that has no slots any more. If this returns false, its entry has to
     /// stay for the next process that cleans up after dead contexts.
     pub(crate) fn unlink_files_of(&self, ctx: u16, id: u64) -> bool {
-        self.empty_segments_of(ctx, id);
+        self.empty_segments_of(ctx, id, SMALL_SEGMENT);
         let prefix = format!("{id:016x}.");
         self.dir.remove_files(|name| name.starts_with(&prefix))
     }
 
     /// Frees the pages of a context whose slots are gone or name no ring. A reader that sleeps or is stopped would
     /// otherwise keep the pages allocated through its mappings. A segment in which a reader holds a message loses only
-    /// its other large blocks.
-    pub(crate) fn empty_segments_of(&self, ctx: u16, id: u64) {
+    /// its other large blocks. Only segments with `more_than` this many bytes are freed.
+    pub(crate) fn empty_segments_of(&self, ctx: u16, id: u64, more_than: u64) {
         // ORDERING(hazard.reuse): the context's slots are freed or their descriptors cleared, then comes the fence,
         // then the hazards are read. A reader checks both after its own fence, as it checks the ring's slot.
         fence(Ordering::SeqCst);
@@ -80,7 +83,7 @@ impl Registry {
         if tables().any(|entry| hazard::scan_for(entry.hazards(), |chunk| ChunkRef::is_id_of(chunk, ctx))) {
             self.evict_offers_of(ctx, id);
         }
-        self.dir.empty_files(|name| segment(name).is_some_and(|segment| !is_held(segment)));
+        self.dir.empty_files(more_than, |name| segment(name).is_some_and(|segment| !is_held(segment)));
     }
 
     /// Marks this context as one that may keep payloads after their reader was destroyed. Call this before destroying

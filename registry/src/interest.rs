@@ -19,7 +19,8 @@ impl Interest {
     /// The interests that are affected when a matched peer disappears.
     pub(crate) const WENT: Interest = Interest(1 | 8);
 
-    pub(crate) fn meets(self, other: Interest) -> bool {
+    /// Whether the two sets have an interest in common.
+    pub fn meets(self, other: Interest) -> bool {
         self.0 & other.0 != 0
     }
 }

@@ -7,9 +7,11 @@ use crate::hot_qos::{BACKLOG, COPY, FIRST_SAMPLES};
 use crate::ident::{Kind, SlotId};
 use crate::qos::{History, Reliability};
 use crate::registry::Registry;
-use shoal_shm::arena::KEEP;
 use shoal_shm::sync::Ordering;
 use std::os::unix::fs::MetadataExt;
+
+/// A dead context whose files have at most this many bytes keeps its samples, which are its last few short messages.
+const SMALL_FILES: u64 = 64 << 10;
 
 /// What happens to the unread samples of a publisher that has closed or died.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
@@ -58,11 +60,15 @@ impl Registry {
         });
     }
 
-    /// Whether this is a publisher whose QoS lets samples be lost: one that is not both reliable and KEEP_ALL.
+    /// Whether this is a client, or a publisher whose QoS lets samples be lost: one that is not both reliable and
+    /// KEEP_ALL.
     pub fn may_lose_samples(&self, index: u32) -> bool {
-        let is_publisher = self.word(index).is_some_and(|word| word.kind() == Some(Kind::Publisher));
-        let offered = self.map.hot(index).filter(|_| is_publisher).map(|hot| hot.qos());
-        offered.is_some_and(|qos| qos.history() == History::KeepLast || qos.reliability() == Reliability::BestEffort)
+        let Some(qos) = self.map.hot(index).map(|hot| hot.qos()) else { return false };
+        match self.word(index).and_then(|word| word.kind()) {
+            Some(Kind::Publisher) => qos.history() == History::KeepLast || qos.reliability() == Reliability::BestEffort,
+            Some(Kind::Client) => true,
+            _ => false,
+        }
     }
 
     /// Drops the samples of a dead context, whose remaining slots are `closed`, and frees its pages. If the caller dies
@@ -77,7 +83,7 @@ impl Registry {
         }
         // An offer that stayed would make other evictors count on pages that are free already.
         self.evict_offers_of(ctx, id);
-        self.empty_segments_of(ctx, id);
+        self.empty_segments_of(ctx, id, 0);
     }
 
     /// Whether the files of a context take much memory.
@@ -85,6 +91,6 @@ impl Registry {
         let prefix = format!("{id:016x}.");
         let names = self.dir.names().unwrap_or_default().into_iter().filter(|name| name.starts_with(&prefix));
         let files = names.filter_map(|name| self.dir.open_to_read(&name).ok()?.metadata().ok());
-        files.map(|file| file.blocks() * 512).sum::<u64>() > KEEP
+        files.map(|file| file.blocks() * 512).sum::<u64>() > SMALL_FILES
     }
 }

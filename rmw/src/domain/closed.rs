@@ -5,6 +5,7 @@
 //! when an entity is created or destroyed, at a graph query, and when a publisher finds no room. While much memory is
 //! waiting to be freed, a background thread of ordinary priority also checks a few times a second.
 
+use std::cmp::Reverse;
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -52,10 +53,6 @@ impl Memory {
         self.journal.take().into_iter().for_each(|endpoint| notice::remove(dir, context, endpoint));
         self.writers.is_empty()
     }
-
-    fn is_large(&self) -> bool {
-        self.cache.bytes() > KEEP
-    }
 }
 
 /// One closed data writer.
@@ -80,6 +77,12 @@ struct List {
     closed: Vec<Closed>,
     /// The background thread, while it runs. The thread clears this field as its last step.
     thread: Option<JoinHandle<()>>,
+}
+
+impl List {
+    fn bytes(&self) -> u64 {
+        self.closed.iter().map(|closed| closed.memory.cache.bytes()).sum()
+    }
 }
 
 impl ClosedWriters {
@@ -122,7 +125,14 @@ impl ClosedWriters {
 
     fn free(&self, list: &mut List, unread: Unread) {
         let (registry, mut has_freed) = (&*self.registry, false);
+        if unread == Unread::Evict {
+            list.closed.sort_by_key(|closed| Reverse(closed.memory.cache.bytes()));
+        }
+        // The largest data writers lose their samples, until the others have little memory together.
+        let mut remaining = list.bytes();
         list.closed.retain_mut(|Closed { slot, memory }| {
+            let is_much = remaining > KEEP;
+            remaining -= memory.cache.bytes();
             if let Some(done) = slot.take_if(|slot| registry.is_drained(*slot)) {
                 registry.withdraw(done);
             }
@@ -130,7 +140,7 @@ impl ClosedWriters {
                 has_freed = true;
                 return !memory.free(registry);
             };
-            let evicts = unread == Unread::Evict && memory.is_large() && registry.may_lose_samples(slot.index);
+            let evicts = unread == Unread::Evict && is_much && registry.may_lose_samples(slot.index);
             if let Some(hot) = registry.hot(slot.index).filter(|_| evicts) {
                 memory.close_rings(registry, hot.ring());
                 has_freed = true;
@@ -143,10 +153,10 @@ impl ClosedWriters {
         }
     }
 
-    /// Whether much memory waits to be freed: that of one closed data writer, or blocks that the context's allocator
+    /// Whether much memory waits to be freed: that of the closed data writers, or blocks that the context's allocator
     /// (`arena`) frees after a delay.
     fn has_much(&self, list: &List) -> bool {
-        list.closed.iter().any(|closed| closed.memory.is_large()) || self.arena.lock().leaving() > KEEP
+        list.bytes() > KEEP || self.arena.lock().leaving() > KEEP
     }
 
     /// The body of the background thread: frees memory periodically until little is left.

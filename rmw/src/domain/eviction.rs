@@ -26,6 +26,8 @@ struct Candidate {
 struct Queue {
     samples: VecDeque<Candidate>,
     bytes: u64,
+    /// The samples are [`Interest::Left`], and go only after those of all other queues.
+    goes_last: bool,
 }
 
 /// The blocks that could be evicted at one moment.
@@ -69,8 +71,9 @@ impl<'a> Evictable<'a> {
             candidate.offers.chunk_id(&candidate.offer).is_some_and(|id| self.registry.hazard_held_by_any(id));
         if is_held || evictor.is_some_and(|evictor| self.registry.is_evictor_alive(evictor)) {
             self.busy = self.busy.saturating_add(len);
-        } else if let Some(sample) = sample.filter(|_| interest == Interest::Unread) {
+        } else if let Some(sample) = sample.filter(|_| interest != Interest::None) {
             let queue = self.unread.entry(sample.route).or_default();
+            queue.goes_last |= interest == Interest::Left;
             queue.bytes = queue.bytes.saturating_add(len);
             queue.samples.push_back(candidate);
         } else {
@@ -101,7 +104,8 @@ impl<'a> Evictable<'a> {
     /// Evicts unread samples, until the file system has `wanted` free bytes.
     pub(super) fn evict_unread(&mut self, wanted: u64) {
         while free_bytes(self.registry) < wanted {
-            let Some((&route, longest)) = self.unread.iter_mut().max_by_key(|(_, queue)| queue.bytes) else { return };
+            let next = self.unread.iter_mut().max_by_key(|(_, queue)| (!queue.goes_last, queue.bytes));
+            let Some((&route, longest)) = next else { return };
             let Some(oldest) = longest.samples.pop_front() else {
                 self.unread.remove(&route);
                 continue;

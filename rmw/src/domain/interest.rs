@@ -19,6 +19,9 @@ pub(super) enum Interest {
     None,
     /// A reader may not have read the sample, and would count it as lost. That reader may still have to join.
     Unread,
+    /// Like `Unread`, but the reader is reliable and KEEP_ALL, and the publisher has ended. A publisher that restarts
+    /// leaves such samples each time, so they cannot be promised.
+    Left,
     /// The sample is history, or a reliable KEEP_ALL subscription has not read it.
     Promised,
 }
@@ -29,12 +32,22 @@ struct Wanted {
     /// The samples after this one are promised. The number never has to be lowered: history only moves on, and a
     /// subscription that joins later starts at the history or at the head.
     promised_after: u64,
+    /// The samples after this one are [`Interest::Left`].
+    left_after: u64,
     is_unread: bool,
+    /// The age in ns from which no reader gets a sample.
+    lifespan: u64,
     /// A recorder may still subscribe, and would read the recent samples.
     awaits_recorder: bool,
 }
 
-const UNWANTED: Wanted = Wanted { promised_after: u64::MAX, is_unread: false, awaits_recorder: false };
+const UNWANTED: Wanted = Wanted {
+    promised_after: u64::MAX,
+    left_after: u64::MAX,
+    is_unread: false,
+    lifespan: u64::MAX,
+    awaits_recorder: false,
+};
 
 /// Answers for samples whose offers were read before this value was created. Their writers had marked all readers by
 /// then.
@@ -52,10 +65,14 @@ impl<'a> Interests<'a> {
     pub(super) fn of(&mut self, sample: &Sample, sent_at: u64) -> Interest {
         let wanted = self.known.get(&sample.route).copied().unwrap_or_else(|| self.find(sample.route));
         self.known.insert(sample.route, wanted);
-        if sample.sequence > wanted.promised_after {
+        let age = mono_ns().saturating_sub(sent_at);
+        if age >= wanted.lifespan {
+            Interest::None
+        } else if sample.sequence > wanted.promised_after {
             Interest::Promised
-        } else if wanted.is_unread || (wanted.awaits_recorder && mono_ns().saturating_sub(sent_at) < RECORDER_PATIENCE)
-        {
+        } else if sample.sequence > wanted.left_after {
+            Interest::Left
+        } else if wanted.is_unread || (wanted.awaits_recorder && age < RECORDER_PATIENCE) {
             Interest::Unread
         } else {
             Interest::None
@@ -85,6 +102,9 @@ impl<'a> Interests<'a> {
         // A journal has the promised samples on disk.
         let makes_promises = readers == Kind::Subscription && !cell.qos().is_journaled();
         let mut wanted = Wanted { awaits_recorder: cell.qos().has_first_samples(), ..UNWANTED };
+        if readers == Kind::Subscription && cell.qos().has_lifespan() {
+            wanted.lifespan = u64::try_from(detail.qos.lifespan).unwrap_or(u64::MAX);
+        }
         // History ends with its publisher.
         let is_closed = self.registry.slot_state(sender) == Some(SlotState::Closed);
         if makes_promises && !is_closed && detail.qos.durability == Durability::TransientLocal {
@@ -104,7 +124,11 @@ impl<'a> Interests<'a> {
             }
             let keeps_all = is_reliable && requested.history() == History::KeepAll;
             if makes_promises && keeps_all && is_lossless(&detail.qos) {
-                wanted.promised_after = wanted.promised_after.min(self.acknowledged(sender, &reader));
+                // A reader of streams is told that it has everything when a stream ends.
+                let reads_streams = requested.interest().meets(shoal_registry::Interest::ENDINGS);
+                let after =
+                    if is_closed && !reads_streams { &mut wanted.left_after } else { &mut wanted.promised_after };
+                *after = self.acknowledged(sender, &reader).min(*after);
             } else {
                 wanted.is_unread = true;
             }

@@ -16,7 +16,7 @@ fn reserve(space: Space) -> u64 {
 /// The share that is left when others have used up the reserve, so that small topics keep their queues. It is small,
 /// because many publishers may take it.
 fn least_share(space: Space, available: u64) -> u64 {
-    (available / 8).min(space.total / 128).max(LEAST)
+    (available / 64).min(space.total / 128).max(LEAST)
 }
 
 /// How many bytes a publisher may use in total before it drops samples that slow readers have not read, or waits for
@@ -83,8 +83,21 @@ mod tests {
     }
 
     #[test]
+    fn two_hundred_queues_of_small_samples_that_grow_together_leave_room_for_an_image() {
+        let mut space = Space { free: 64 * MIB, total: 64 * MIB };
+        let mut owned = [0; 200];
+        for queue in (0..200).cycle().take(20_000) {
+            if owned[queue] + 8_000 <= share_of_small(space, owned[queue]) {
+                owned[queue] += 8_000;
+                space.free -= 8_000;
+            }
+        }
+        assert!(space.free > 12 * MIB, "{space:?}");
+    }
+
+    #[test]
     fn small_topics_keep_their_queues_in_a_file_system_that_is_nearly_full() {
-        assert_eq!(share(Space { free: 8 * MIB, total: 64 * MIB }, 0), MIB / 2);
+        assert_eq!(share(Space { free: 8 * MIB, total: 64 * MIB }, 0), MIB / 8);
         assert_eq!(share(Space { free: 0, total: 64 * MIB }, 0), LEAST);
     }
 }

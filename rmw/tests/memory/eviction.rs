@@ -1,6 +1,7 @@
 //! A publisher that needs memory takes it from idle, stopped and killed owners. Each test has a file system with room
 //! for ten images.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use nix::sys::signal::{kill, Signal};
@@ -128,6 +129,57 @@ fn history_is_not_evicted() {
 #[test]
 fn what_a_reliable_keep_all_reader_has_not_read_is_not_evicted() {
     promised_images_stay(keep_all());
+}
+
+#[test]
+fn history_whose_lifespan_has_ended_is_evicted_and_is_no_loss() {
+    in_small_memory(|domain| {
+        let mapper = publisher(&process(domain), "/image", Qos { lifespan: 1, ..latched(3) });
+        film(&mapper, 1..=3);
+        an_unrelated_message_arrives(domain, MAP);
+        let late = subscription(&process(domain), "/image", latched(3));
+        assert_eq!((numbers(&late), lost(&late)), (vec![], 0));
+    });
+}
+
+#[test]
+fn a_keep_all_reader_whose_publisher_restarts_stops_nobody_and_counts_its_losses() {
+    in_small_memory(|domain| {
+        let reader = subscription(&process(domain), "/image", keep_all());
+        for number in 1..=20 {
+            film(&publisher(&process(domain), "/image", keep_all()), number..=number);
+        }
+        an_unrelated_message_arrives(domain, SIZE / 2);
+        let kept = numbers(&reader);
+        assert!(!kept.is_empty() && kept.is_sorted(), "{kept:?}");
+        assert_eq!(kept.len() as u64 + lost(&reader), 20);
+    });
+}
+
+/// Sixty publishers of the nodes that `node_of` returns send short messages and end.
+fn many_ended_publishers_leave_room_for_a_map(node_of: fn(usize, &Arc<Node>) -> Arc<Node>) {
+    in_small_memory(|domain| {
+        let reader = subscription(&process(domain), "/job", depth(10_000));
+        let worker = process(domain);
+        for _ in 0..60 {
+            let job = publisher(&node_of(domain, &worker), "/job", depth(10));
+            for _ in 0..8 {
+                send(&job, vec![1; 20_000]);
+            }
+        }
+        send(&publisher(&worker, "/map", depth(1)), vec![1; SIZE * 3 / 4]);
+        assert_eq!(take_all(&reader).len() as u64 + lost(&reader), 480);
+    });
+}
+
+#[test]
+fn the_short_messages_of_many_destroyed_publishers_leave_room_for_a_map() {
+    many_ended_publishers_leave_room_for_a_map(|_, worker| worker.clone());
+}
+
+#[test]
+fn the_short_messages_of_many_ended_processes_leave_room_for_a_map() {
+    many_ended_publishers_leave_room_for_a_map(|domain, _| process(domain));
 }
 
 #[test]

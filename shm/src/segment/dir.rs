@@ -13,9 +13,6 @@ use std::io;
 use std::os::unix::fs::{fchown, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-/// Releasing the pages of a file with up to this many 512-byte blocks is not worth the system calls.
-const SMALL_FILE_BLOCKS: i64 = 256;
-
 /// The open directory of a domain, whose owner and permissions were checked. This process opens all files through the
 /// directory's descriptor, so renaming or replacing the path later has no effect on this process.
 #[derive(Debug)]
@@ -158,19 +155,19 @@ impl DomainDir {
         sys::each_name(&self.dir, remove).is_ok() || self.is_removed()
     }
 
-    /// Gives the pages of the large files that `is_wanted` picks back to the file system. Removing a file does that
-    /// only when no process maps it any more.
-    pub fn empty_files(&self, is_wanted: impl Fn(&str) -> bool) {
+    /// Gives the pages of the files that `is_wanted` picks back to the file system, if a file has `more_than` this many
+    /// bytes. Removing a file does that only when no process maps it any more.
+    pub fn empty_files(&self, more_than: u64, is_wanted: impl Fn(&str) -> bool) {
         // If a step fails, the kernel frees the pages when the last process unmaps the file.
         let _ = sys::each_name(&self.dir, &mut |name| {
             if is_wanted(name) {
-                self.empty_file(name);
+                self.empty_file(name, more_than);
             }
         });
     }
 
-    fn empty_file(&self, name: &str) -> Option<()> {
-        sys::stat_at(&self.dir, name).ok().filter(|found| found.st_blocks > SMALL_FILE_BLOCKS)?;
+    fn empty_file(&self, name: &str, more_than: u64) -> Option<()> {
+        sys::stat_at(&self.dir, name).ok().filter(|found| found.st_blocks as u64 * 512 > more_than)?;
         let (file, found) = self.open_segment_to_write(name)?;
         // Punch a hole instead of truncating the file: truncation would cause SIGBUS in a reader that is reading a
         // slot.

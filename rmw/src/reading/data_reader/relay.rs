@@ -146,7 +146,7 @@ impl RelayReader {
                         return Ok(Some(found));
                     }
                     from += 1;
-                    if !samples.has_slot(sources, source, from - 1) {
+                    if samples.slot_of(sources, source, from - 1).is_none() {
                         break;
                     }
                 }
@@ -154,7 +154,7 @@ impl RelayReader {
                 let mut present = to;
                 while from < present {
                     let middle = from + (present - from) / 2;
-                    if samples.has_slot(sources, source, middle) || peek_at(samples, middle, None)?.is_some() {
+                    if samples.slot_of(sources, source, middle).is_some() || peek_at(samples, middle, None)?.is_some() {
                         present = middle;
                     } else {
                         from = middle + 1;

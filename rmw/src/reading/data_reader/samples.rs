@@ -75,11 +75,11 @@ impl Samples {
         }
     }
 
-    /// Whether the ring has not yet reused the slot of a sample, even if the sample's body is gone.
-    pub(super) fn has_slot(&mut self, sources: &Sources, source: &Source, sequence: u64) -> bool {
-        let Some(cell) = sources.cell(source) else { return false };
+    /// The header of a sample whose slot the ring has not yet reused, even if the sample's body is gone.
+    pub(super) fn slot_of(&mut self, sources: &Sources, source: &Source, sequence: u64) -> Option<SlotMeta> {
+        let cell = sources.cell(source)?;
         let memory = self.views.memory(source.context_id, sources.setup.context.peers());
-        ring::preview(&memory, cell.ring(), source.in_ring(sequence)).is_some()
+        ring::preview(&memory, cell.ring(), source.in_ring(sequence)).map(|preview| preview.meta)
     }
 
     /// The send time of the source's first unread sample.

@@ -188,8 +188,13 @@ impl SampleQueue {
         let Some(lifespan) = self.sources[index].lifespan else { return };
         let before = self.sources[index].watermark().max(self.sources[index].bound);
         self.sources.advance_while(index, |sources, source| {
-            let time = self.samples.next_send_time(sources, source);
-            matches!(time, SendTime::At(sent_at) if sent_at.saturating_add(lifespan) <= mono_ns())
+            let sent_at = match self.samples.next_send_time(sources, source) {
+                SendTime::At(sent_at) => Some(sent_at),
+                // An expired sample that was evicted is no loss.
+                SendTime::Gone => self.samples.slot_of(sources, source, source.watermark() + 1).map(|it| it.sent_at),
+                SendTime::Unmappable => None,
+            };
+            sent_at.is_some_and(|sent_at| sent_at.saturating_add(lifespan) <= mono_ns())
         });
         self.expired += self.sources[index].watermark().saturating_sub(before);
     }
