@@ -11,8 +11,8 @@ use crate::seconds::seconds;
 use crate::{contents, place};
 use shoal_capture::{full_topic, DecodeError, Decoder};
 use shoal_rmw::{
-    graph, kept, wait, Context, ContextOptions, Discovery, Durability, FirstMessages, FoundPublisher, GuardCondition,
-    Kind, Node, Reliability, Start, Tap, TapOptions, TypeHash, TypeInfo, Waitable,
+    graph, kept, wait, Context, ContextOptions, Discovery, Durability, EventKind, FirstMessages, FoundPublisher,
+    GuardCondition, Kind, Node, Reliability, Start, Tap, TapOptions, TypeHash, TypeInfo, Waitable,
 };
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
@@ -156,13 +156,19 @@ impl Echo<'_> {
         Ok(has_printed)
     }
 
-    /// Waits for a message, a signal or a change of the graph, and subscribes to new types.
+    /// Waits for a message, a loss, a signal or a change of the graph, and subscribes to new types.
     fn wait(&mut self, stop: &GuardCondition, timeout: Option<Duration>) -> Result<(), Problem> {
         let mut items = vec![Waitable::Guard(self.node.graph_guard()), Waitable::Guard(stop)];
         let subscriptions = self.inputs.values().flatten().flat_map(|input| input.tap.subscriptions());
-        items.extend(subscriptions.map(|subscription| Waitable::Subscription(subscription)));
+        items.extend(subscriptions.clone().map(|subscription| Waitable::Subscription(subscription)));
+        // A bridge reports a loss without sending a message.
+        let losses = subscriptions.map(|subscription| subscription.event(EventKind::MessageLost));
+        items.extend(losses.clone().map(Waitable::Event));
         let mut ready = vec![false; items.len()];
         wait(self.node.context(), &items, &mut ready, timeout)?;
+        for event in losses {
+            event.take()?;
+        }
         match ready[0] {
             true => self.subscribe(Start::Oldest),
             false => Ok(()),

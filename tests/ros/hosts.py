@@ -10,6 +10,7 @@ from typing import Callable
 
 from scenes import (
     answers,
+    churn,
     commands,
     dds,
     dds_changes,
@@ -35,6 +36,7 @@ SCENES: dict[str, Callable[[Stage], None]] = {
     "goals": commands.goals,
     "slow-link": commands.beside_a_camera,
     "slow-history": history.does_not_hold_live_data,
+    "churn": churn.peers_come_and_go,
     "crowded": fleet.crowded,
     "robots": fleet.robots,
     "discovery": discovery.grows_with_what_is_shared,
@@ -62,6 +64,7 @@ SIZES = [
     ("--depth", 10_000, 10_000, "the load: the history depth of its reliable publishers"),
     ("--goals", 200, 30, "goals: how many are sent; a fault follows after every ten"),
     ("--longest-outage", 30, 15, "goals: for how many seconds the link is cut at most"),
+    ("--minutes", 60, 1, "churn: for how long peers come and go"),
     ("--history", 24, 6, "slow-history: its size in MB"),
     ("--nodes", 200, 20, "discovery, crowded, dds-nodes: the nodes on each host"),
     ("--robots", 10, 2, "robots: how many there are"),

@@ -56,8 +56,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 }
 
 /// `cargo xtask test` leaves out the scenes with these words, because they measure something or need the whole machine.
-/// `goals` shows a fault that docs/bridge.md lists under "Limits".
-const NOT_IN_TESTS: &str = "crowded,discovery,goals,slow-link,speed,dds-nodes";
+const NOT_IN_TESTS: &str = "churn,crowded,discovery,slow-link,speed,dds-nodes";
 
 /// A short run of the scenes, as a stage of `cargo xtask test`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {

@@ -2,7 +2,7 @@
 //! brings one remote publisher's stream here, as numbered *entries*. The *stand-in* is the local publisher that
 //! represents the remote one.
 
-use crate::ends::{LocalSubscription, Sink};
+use crate::ends::{LocalSubscription, Sink, Tally};
 use crate::frame::{Entry, Id, Item, Position, Receipt};
 use shoal_bridge_core::local::publisher::Unpublished;
 use shoal_bridge_core::traffic::Traffic;
@@ -29,6 +29,8 @@ pub(crate) struct Arrival<'a, P> {
     pub(crate) payload: &'a P,
     /// The position of the entry's message in the payload. `None`: the entry has no message, or the message is too old.
     pub(crate) at: Option<Range<usize>>,
+    /// How old the message is. Zero if that is not known.
+    pub(crate) age: Duration,
     /// How many messages directly before this entry were lost.
     pub(crate) dropped: u64,
     /// A message that finds no room has to come again, because it is reliable or latched.
@@ -45,6 +47,11 @@ pub(crate) struct Delivery {
     pub(crate) purpose: Purpose,
     /// The position of the last entry. `None`: no entry has arrived yet.
     pub(crate) position: Option<Position>,
+    pub(crate) earlier: Tally,
+    /// The last message that was dropped before an entry, and is counted. The entry itself may have found no room.
+    last_dropped: u64,
+    /// The dropped messages that no result of `deliver` has included yet.
+    unreported: u64,
     /// Translates sequence numbers. Each pair has a number of the stand-in, and the offset to the remote publisher's
     /// numbers from there on.
     jumps: VecDeque<(u64, u64)>,
@@ -62,16 +69,24 @@ impl Delivery {
     /// Publishes an entry. `None`: a reliable message found no room, or a work queue item could not be published. The
     /// caller has to retry.
     pub(crate) fn deliver<S: Sink>(&mut self, sink: &mut S, arrival: Arrival<'_, S::Payload>) -> Option<Traffic> {
-        let Arrival { entry, payload, at, dropped, must_arrive, is_lossless, expires } = arrival;
-        let mut traffic = Traffic::dropped(dropped);
+        let Arrival { entry, payload, at, age, dropped, must_arrive, is_lossless, expires } = arrival;
+        let sequence = entry.position.sequence;
+        let before = sequence.saturating_sub(matches!(entry.item, Item::Message { .. }).into());
+        if dropped > 0 {
+            // These losses are counted first, so that the stand-in knows which ones are part of the history.
+            let uncounted = self.after(self.last_dropped, dropped, before);
+            self.unreported = self.unreported.saturating_add(self.count_lost(sink, uncounted, before, false));
+            self.last_dropped = before;
+        }
+        let mut traffic = Traffic::default();
         match entry.item {
             // Skip a work queue item that is here already: after the sending bridge was killed, its successor sends the
             // unacknowledged items again.
             Item::Message { .. } if self.open.iter().any(|(_, item)| *item == entry.position.sequence) => {}
             Item::Message { length, source_timestamp, is_history } => {
-                let (origin, sequence) = self.identity(sink, entry.position);
-                let relayed = Relayed { origin, sequence, is_history, source_timestamp };
-                traffic += match at.map(|at| sink.publish(payload, at, relayed)) {
+                let (origin, number) = self.identity(sink, entry.position);
+                let relayed = Relayed { origin, sequence: number, is_history, source_timestamp };
+                traffic = match at.map(|at| sink.publish(payload, at, relayed, age)) {
                     Some(Ok(own)) => {
                         self.note_numbers(own, entry.position.sequence);
                         Traffic::message(length)
@@ -83,7 +98,9 @@ impl Delivery {
             }
             _ => {}
         }
-        sink.count_lost(traffic.dropped);
+        let is_history = matches!(entry.item, Item::Message { is_history: true, .. });
+        traffic.dropped = self.count_lost(sink, traffic.dropped, sequence, is_history);
+        traffic += Traffic::dropped(std::mem::take(&mut self.unreported));
         self.has_hole |= traffic.dropped > 0 && is_lossless && !expires;
         // The sender repeats the end of a stream when it starts the feed again. Ending a stream twice has no effect.
         match entry.item {
@@ -94,6 +111,34 @@ impl Delivery {
         }
         self.position = Some(entry.position);
         Some(traffic)
+    }
+
+    /// The publisher's last message that was published or counted as lost. `None`: there is none yet.
+    pub(crate) fn sequence(&self) -> Option<u64> {
+        self.position.map(|position| position.sequence).max(Some(self.last_dropped).filter(|last| *last > 0))
+    }
+
+    /// How many of `count` messages, of which none is later than `last`, may come after the message `known`.
+    fn after(&self, known: u64, count: u64, last: u64) -> u64 {
+        if self.purpose.lease.is_some() {
+            // The items of a work queue come in any order.
+            return count;
+        }
+        count.min(last.saturating_sub(known))
+    }
+
+    /// Counts lost messages, of which none is later than `last`. Returns how many of them no earlier stand-in has
+    /// published or counted.
+    fn count_lost(&self, sink: &mut impl Sink, count: u64, last: u64, is_history: bool) -> u64 {
+        let Tally { sequence, at } = self.earlier;
+        let new = self.after(sequence, count, last);
+        sink.count_lost_history(count - new, Some(at));
+        if is_history {
+            sink.count_lost_history(new, None);
+        } else {
+            sink.count_lost(new);
+        }
+        new
     }
 
     /// The origin and number by which subscriptions recognize a duplicate. Items of a work queue get fresh numbers,

@@ -3,6 +3,7 @@
 
 use crate::frame::{Extension, FrameBody, Id};
 use shoal_bridge_core::local::publisher::Unpublished;
+use shoal_bridge_core::time::Time;
 use shoal_rmw::{Demand, Gid, Qos, Relayed};
 use std::ops::Range;
 use std::time::Duration;
@@ -23,6 +24,15 @@ pub struct LocalSubscription {
     pub wish: Option<Demand>,
 }
 
+/// How far earlier stand-ins of a stream have come.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// They have published the messages up to this one, or have counted them as lost.
+    pub sequence: u64,
+    /// That holds for the subscriptions that existed at this time.
+    pub at: Time,
+}
+
 /// The *stand-in*: the local publisher that represents a remote publisher.
 pub trait Sink {
     /// What carries the messages of a frame.
@@ -37,10 +47,18 @@ pub trait Sink {
     fn prepare(&mut self, lease: Option<Duration>) -> bool;
     /// A number that changes with each call of [`renew`](Self::renew).
     fn identity(&self) -> u32;
-    /// Publishes these bytes of the payload, and returns the stand-in's sequence number for the message.
-    fn publish(&mut self, payload: &Self::Payload, at: Range<usize>, relayed: Relayed) -> Result<u64, Unpublished>;
+    /// Publishes these bytes of the payload, which are `age` old, and returns the stand-in's sequence number for them.
+    fn publish(
+        &mut self,
+        payload: &Self::Payload,
+        at: Range<usize>,
+        relayed: Relayed,
+        age: Duration,
+    ) -> Result<u64, Unpublished>;
     /// Tells the subscriptions that so many messages will never come.
     fn count_lost(&mut self, count: u64);
+    /// Tells that to the subscriptions that ask for history, except those that existed at the time `counted_at`.
+    fn count_lost_history(&mut self, count: u64, counted_at: Option<Time>);
     /// Ends a day (a session within the stream).
     fn end_day(&mut self);
     /// Ends the stream as finished.

@@ -3,7 +3,7 @@
 //! receiver reports its progress in *receipts*.
 
 use crate::delivery::{Arrival, Delivery, Purpose};
-use crate::ends::{Lane, LocalSubscription, Sink, Transmit};
+use crate::ends::{Lane, LocalSubscription, Sink, Tally, Transmit};
 use crate::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Receipt, Terms, Timing, READERS};
 use crate::held::Held;
 use shoal_bridge_core::memory::history;
@@ -107,11 +107,11 @@ impl<S: Sink> FeedReceiver<S> {
         self.due
     }
 
-    /// Updates the list of the topic's local subscriptions.
-    pub fn follow(&mut self, all: &[LocalSubscription]) {
+    /// Updates the list of the topic's local subscriptions. Returns whether it has changed.
+    pub fn follow(&mut self, all: &[LocalSubscription]) -> bool {
         let matching = all.iter().filter(|reader| qos_compatible(&self.qos, &reader.qos).is_ok());
         if self.sink.is_none() || matching.clone().eq(&self.readers) {
-            return;
+            return false;
         }
         let readers = matching.cloned().collect();
         let before = std::mem::replace(&mut self.readers, readers);
@@ -124,6 +124,18 @@ impl<S: Sink> FeedReceiver<S> {
         if !goes_on || wishes(&before).ne(wishes(&self.readers)) {
             self.ask();
         }
+        true
+    }
+
+    /// Tells a receiver that has accepted an offer, and has no entry yet, how far earlier stand-ins of the offered
+    /// stream have come. It then counts no loss that they have counted, and none of a message that they have published.
+    pub fn resume(&mut self, earlier: Tally) {
+        self.delivery.earlier = earlier;
+    }
+
+    /// The publisher's last message that was published or counted as lost. `None`: there is none yet.
+    pub fn sequence(&self) -> Option<u64> {
+        self.delivery.sequence()
     }
 
     fn renew(&mut self, purpose: Purpose) {
@@ -219,8 +231,9 @@ impl<S: Sink> FeedReceiver<S> {
         for entry in entries {
             let Some(dropped) = self.missing_before(entry, may_skip) else { break };
             let mut at = None;
+            let mut age = None;
             if let Item::Message { length, source_timestamp, is_history } = entry.item {
-                let age = timing.zip(ages.next()).map(|(timing, age)| (now - timing.sent).saturating_add(*age));
+                age = timing.zip(ages.next()).map(|(timing, age)| (now - timing.sent).saturating_add(*age));
                 let is_old = max_age.is_some_and(|max_age| match age {
                     Some(age) => age > max_age,
                     None => !is_history && self.transit.is_too_late(now, source_timestamp, max_age),
@@ -232,7 +245,9 @@ impl<S: Sink> FeedReceiver<S> {
             let is_left_out = at.as_ref().is_some_and(|at| at.end > S::length(payload));
             let held = if is_left_out { self.held.get(entry.position.sequence) } else { None };
             let (payload, at) = held.as_ref().map_or((payload, at), |(payload, at)| (payload, Some(at.clone())));
-            let arrival = Arrival { entry, payload, at, dropped, must_arrive, is_lossless, expires: max_age.is_some() };
+            let age = age.unwrap_or_default();
+            let arrival =
+                Arrival { entry, payload, at, age, dropped, must_arrive, is_lossless, expires: max_age.is_some() };
             let Some(more) = self.deliver(now, arrival) else { return traffic };
             traffic += more;
         }

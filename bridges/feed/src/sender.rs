@@ -86,6 +86,7 @@ pub struct FeedSender {
     /// The messages whose bytes the receiver has from an earlier round.
     held: Vec<u64>,
     too_long: Vec<TooLong>,
+    has_lost_receiver: bool,
     heartbeat: Option<Heartbeat>,
     work: Option<Work>,
     /// The publisher has sent nothing yet, so it may still become a work queue.
@@ -116,6 +117,7 @@ impl FeedSender {
             terms: None,
             held: Vec::new(),
             too_long: Vec::new(),
+            has_lost_receiver: false,
             heartbeat: Heartbeat::new(&qos),
             work: None,
             is_unused: true,
@@ -138,6 +140,12 @@ impl FeedSender {
     /// The messages that have exceeded the receiver's quota since the last call.
     pub fn take_too_long(&mut self) -> Vec<TooLong> {
         std::mem::take(&mut self.too_long)
+    }
+
+    /// Whether the receiver has started over since the last call, while a subscription of a lossless stream had not
+    /// taken all that had arrived. The sender cannot learn when it does.
+    pub fn take_lost_receiver(&mut self) -> bool {
+        std::mem::take(&mut self.has_lost_receiver)
     }
 
     /// How far a subscription has taken the messages, and how far they have arrived. `None`: that is not known yet.
@@ -207,6 +215,9 @@ impl FeedSender {
             let present =
                 step.join_points.iter().filter(|(reader, _)| readers.len() >= READERS || readers.contains(reader));
             let Some(bound) = present.map(|(_, bound)| *bound).min() else { return traffic };
+            let is_behind = |reader| self.progress(reader).is_some_and(|(taken, arrived)| taken < arrived);
+            self.has_lost_receiver |=
+                is_lossless(&self.qos) && self.number > 0 && readers.iter().copied().any(is_behind);
             self.begin_at(bound, step.stream);
             self.behind = step.join_points.keys().map(|reader| (*reader, self.cursor.sequence)).collect();
         }
@@ -235,12 +246,6 @@ impl FeedSender {
     /// Starts the feed for a receiver that has no entries. `bound` is the last message before its first subscription
     /// joined.
     fn begin_at(&mut self, bound: u64, stream: &impl Stream) {
-        // An earlier bridge may have delivered more messages than it recorded. So skipping a message up to
-        // `stream.start()` does not count as a loss. For a lossless stream it does count: to report a loss that did not
-        // happen is safer than to tell the subscriptions that a stream with a gap is complete.
-        if self.arrived.is_none() && !is_lossless(&self.qos) {
-            self.cursor.unsure = stream.start();
-        }
         let arrived = self.arrived.get_or_insert(Position { days: self.cursor.days, ..Position::default() });
         (arrived.sequence, arrived.number, self.number) = (arrived.sequence.max(bound), 0, 0);
         self.cursor.go_to(arrived.sequence, arrived.days);

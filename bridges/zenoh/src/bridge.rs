@@ -5,6 +5,7 @@
 mod entities;
 mod events;
 
+use crate::domain::files::left_behind;
 use crate::error::{link, Error, Result};
 use crate::format::{frame, token};
 use crate::gateway::links::Links;
@@ -130,7 +131,7 @@ impl Bridge {
         let (gateway, router) = Gateway::start(&options.link, links.clone(), filters(&options.view, &links), open)?;
         let (session, quotas) = (router.session.clone(), options.link.quotas);
         let space = member.context.dir().space().map_or(u64::MAX, |space| space.total);
-        let feeds = FeedReceivers::new(&session, frame::address(domain, site), &inbox)?;
+        let feeds = FeedReceivers::new(member.context.clone(), &session, frame::address(domain, site), &inbox)?;
         let own = frame::bridge_token(domain, site, member.context.id(), options.name.as_str());
         watch(&session, frame::bridge_tokens(), &inbox, |key, is_alive| Event::Bridge { key, is_alive })?;
         watch(&session, token::all(domain), &inbox, |key, is_alive| Event::Token { key, is_alive })?;
@@ -229,6 +230,9 @@ impl Bridge {
         let has_requests = self.calls.take(taken);
         if self.requests.take_responses(taken) || has_requests {
             self.notice_graph()?;
+            if self.is_due {
+                self.calls.save_if_due(taken);
+            }
             if self.is_due && self.next_urgent_sync > Instant::now() {
                 let pause = self.next_urgent_sync.saturating_duration_since(Instant::now());
                 return Ok(Some(now() + pause));
@@ -240,6 +244,7 @@ impl Bridge {
         if has_requests {
             self.calls.send(taken, self.outbox.has_room_for_calls(), &mut self.callers, &self.exports, &self.inbox);
         }
+        self.calls.save_if_due(taken);
         Ok(self.calls.due())
     }
 
@@ -268,7 +273,11 @@ impl Bridge {
         self.show_again();
         self.senders.write_ledgers();
         self.senders.tidy();
+        if let Some(lost) = self.outbox.links.lost() {
+            self.calls.note_lost_link(now(), now() - lost.elapsed());
+        }
         self.calls.tidy(now(), &self.exports);
+        self.feeds.tidy(now());
         self.requests.tidy(now());
         self.write_status();
         Ok(())
@@ -300,7 +309,10 @@ impl Bridge {
         self.samples.follow(session, &self.exports, &fed, &self.inbox);
         self.exports.show(session, &own);
         self.network.nodes.refresh(self.member.context.id(), &entries);
-        self.calls.inherit(now(), &entries);
+        let living = entries.iter().map(|entry| entry.ctx_id).collect();
+        let files = self.member.context.dir().names().unwrap_or_default();
+        self.calls.inherit(now(), left_behind(&files, &living));
+        self.feeds.inherit(now(), left_behind(&files, &living));
         self.settle();
         self.next_urgent_sync = Instant::now() + TICK.min(begun.elapsed());
         self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SHARE);

@@ -41,6 +41,12 @@ pub trait Outgoing {
     fn relayed(&self) -> Option<Relayed> {
         None
     }
+
+    /// How old a [relayed](Self::relayed) message is already. It counts as sent so long ago, so that its lifespan ends in
+    /// time.
+    fn age(&self) -> std::time::Duration {
+        std::time::Duration::ZERO
+    }
 }
 
 /// Identifies a sample among all samples of its endpoint.

@@ -114,9 +114,12 @@ impl<'a> Prepared<'a> {
             Stamped::OnLoan(stamped) => stamped(stamp),
         }
         let encapsulation = u32::from_le_bytes(self.encapsulation);
-        let source_timestamp = match self.related {
-            Related::Relayed(original) => original.source_timestamp,
-            _ => source_timestamp,
+        let (sent_at, source_timestamp) = match (self.related, &self.stamped) {
+            (Related::Relayed(original), Stamped::Message(message)) => {
+                let age = message.age().as_nanos().try_into().unwrap_or(u64::MAX);
+                (sent_at.saturating_sub(age), original.source_timestamp)
+            }
+            _ => (sent_at, source_timestamp),
         };
         SlotMeta { sent_at, source_timestamp, related: self.related.word(), encapsulation }
     }

@@ -1,4 +1,5 @@
 """Commands cross `shoal bridge`: goals while links and bridges fail, and a control topic next to a camera."""
+import re
 import time
 from pathlib import Path
 
@@ -20,13 +21,23 @@ def goals(stage: Stage) -> None:
     logs = [bridges[1].log]
     server, client = stage.node(robot, "commands.drive"), stage.node(laptop, "commands.order")
     sent = 0
+    given_up: set[int] = set()
+    used_warnings = 0
 
     def warnings() -> int:
-        return sum(Path(log).read_text(errors="replace").count("gets no response") for log in logs)
+        text = "".join(Path(log).read_text(errors="replace") for log in logs)
+        return text.count("gets no response") + sum(map(int, re.findall(r"(\d+) requests to .* no response", text)))
 
     def missing() -> str:
+        nonlocal used_warnings
         open_goals = sorted(set(range(sent)) - set(map(int, client.ask("results"))))
-        return f"the goals {open_goals} have no result" if len(open_goals) > warnings() else ""
+        new, told = sorted(set(open_goals) - given_up), warnings()
+        if len(new) > told - used_warnings:
+            return f"the goals {new} have no result"
+        # A warning explains only a goal of its own fault.
+        given_up.update(new)
+        used_warnings = told
+        return ""
 
     for fault in range(stage.options.goals // GOALS_PER_FAULT):
         client.ask(GOALS_PER_FAULT)

@@ -60,6 +60,11 @@ class Program:
         assert self.process.returncode == 0, self.last_words()
         return (self.unread + output).decode(errors="replace")
 
+    def close_pipes(self) -> None:
+        for pipe in (self.process.stdin, self.process.stdout):
+            if pipe:
+                pipe.close()
+
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()

@@ -40,9 +40,7 @@ pub struct Cursor {
     pub days: u64,
     /// Messages up to this one are history: they were published before the subscription joined.
     pub bound: u64,
-    /// Messages up to this one may already have arrived, so skipping them does not count as dropping them.
-    pub unsure: u64,
-    /// How many messages after `bound` and `unsure` were left out since the caller last took this count.
+    /// How many messages after `bound` were left out since the caller last took this count.
     pub dropped: u64,
     has_ended: bool,
     has_left: bool,
@@ -61,7 +59,7 @@ impl Cursor {
 
     /// Moves the cursor to the position after message `sequence`, and after `days` ends of days.
     pub fn go_to(&mut self, sequence: u64, days: u64) {
-        *self = Self { bound: self.bound, unsure: self.unsure, ..Self::new(sequence, days) };
+        *self = Self { bound: self.bound, ..Self::new(sequence, days) };
     }
 
     /// Makes the current position the end of the history, and goes back far enough to read the `history` newest
@@ -78,7 +76,7 @@ impl Cursor {
 
     /// Leaves out the messages up to this one.
     pub fn drop_to(&mut self, sequence: u64) {
-        self.dropped += sequence.saturating_sub(self.sequence.max(self.bound).max(self.unsure));
+        self.dropped += sequence.saturating_sub(self.sequence.max(self.bound));
         self.sequence = self.sequence.max(sequence);
     }
 

@@ -12,8 +12,6 @@ const SHORTEST_SUSPEND: Duration = Duration::from_millis(100);
 pub trait Stream {
     /// The sequence number of the publisher's last message.
     fn head(&self) -> u64;
-    /// The last message before this bridge began to read.
-    fn start(&self) -> u64;
     /// The last message of a day (a session within the stream). Days count from 1. `None`: the day has not ended.
     fn end_of_day(&self, day: u64) -> Option<u64>;
     /// How the stream has ended. `None`: it continues.
@@ -53,10 +51,6 @@ pub struct Ring<'a> {
 impl Stream for Ring<'_> {
     fn head(&self) -> u64 {
         self.progress.head
-    }
-
-    fn start(&self) -> u64 {
-        self.progress.bound
     }
 
     fn end_of_day(&self, day: u64) -> Option<u64> {

@@ -51,10 +51,6 @@ impl Stream for Publisher {
         self.sent()
     }
 
-    fn start(&self) -> u64 {
-        0
-    }
-
     fn end_of_day(&self, day: u64) -> Option<u64> {
         self.days.get(day as usize - 1).copied()
     }
@@ -98,6 +94,7 @@ pub(super) struct Subscription {
     /// The last message before each end of a day.
     pub(super) days: Vec<u64>,
     last: u64,
+    pub(super) wants_history: bool,
     /// The total of its lost event.
     pub(super) lost: u64,
     /// The shared memory of its computer has no room for a message.
@@ -137,6 +134,7 @@ impl Sink for StandIn {
         payload: &Vec<u8>,
         at: Range<usize>,
         relayed: Relayed,
+        _: Duration,
     ) -> std::result::Result<u64, Unpublished> {
         let message = payload.get(at).ok_or(Unpublished::Refused)?;
         if self.subscription.borrow().is_memory_full {
@@ -157,6 +155,13 @@ impl Sink for StandIn {
 
     fn count_lost(&mut self, count: u64) {
         self.subscription.borrow_mut().lost += count;
+    }
+
+    fn count_lost_history(&mut self, count: u64, counted_at: Option<Time>) {
+        let subscription = &mut *self.subscription.borrow_mut();
+        if counted_at.is_none() && subscription.wants_history {
+            subscription.lost += count;
+        }
     }
 
     fn end_day(&mut self) {

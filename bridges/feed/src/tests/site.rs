@@ -5,7 +5,7 @@ use super::allowance::Allowance;
 use super::domain::{Publisher, StandIn, Subscription};
 use super::millis;
 use super::network::{LinkFaults, Wire};
-use crate::ends::{LocalSubscription, Transmit};
+use crate::ends::{LocalSubscription, Tally, Transmit};
 use crate::frame::{Accept, Entry, Extension, FrameBody, Item, Offer, Position, Receipt};
 use crate::path::Path;
 use crate::receiver::{FeedReceiver, ReceiveLimits};
@@ -14,7 +14,7 @@ use shoal_bridge_core::local::cursor::Limits;
 use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, span, Time};
-use shoal_rmw::{is_lossless, Gid, Qos, Reliability};
+use shoal_rmw::{is_lossless, Durability, Gid, Qos, Reliability};
 use shoal_test_support::Rng;
 use std::cell::RefCell;
 use std::ops::Range;
@@ -54,6 +54,12 @@ pub(super) struct Site {
     join_points: JoinPoints<u64>,
     path: Path,
     receiver: FeedReceiver<StandIn>,
+    /// What a real bridge keeps in a file for its successor.
+    tally: Tally,
+    /// The tally at the receiver's last restart, and how many messages up to it have arrived only afterwards. They were
+    /// counted as lost, and the sender has repeated them.
+    restarted_at: u64,
+    recovered: u64,
     subscription: Rc<RefCell<Subscription>>,
     there: Wire,
     back: Wire,
@@ -79,7 +85,8 @@ fn receiver(qos: Qos, subscription: &Rc<RefCell<Subscription>>) -> FeedReceiver<
 
 impl Site {
     pub(super) fn new(qos: Qos, link_faults: LinkFaults, mut rng: Rng) -> Self {
-        let subscription = Rc::default();
+        let subscription = Rc::<RefCell<Subscription>>::default();
+        subscription.borrow_mut().wants_history = qos.durability == Durability::TransientLocal;
         Self {
             qos,
             ahead: millis(&mut rng, 1 << 32),
@@ -87,6 +94,9 @@ impl Site {
             join_points: JoinPoints::from([(READER, 0)]),
             path: Path::default(),
             receiver: receiver(qos, &subscription),
+            tally: Tally::default(),
+            restarted_at: 0,
+            recovered: 0,
             subscription,
             there: Wire::new(link_faults.clone(), rng.fork()),
             back: Wire::new(link_faults, rng.fork()),
@@ -185,7 +195,10 @@ impl Site {
                 self.join_points = JoinPoints::from([(READER, arrived.sequence)]);
                 (self.sender, self.path) = (sender(self.qos, arrived.days, &mut self.rng), Path::default());
             }
-            Fault::ReceiverRestarts => self.receiver = receiver(self.qos, &self.subscription),
+            Fault::ReceiverRestarts => {
+                self.receiver = receiver(self.qos, &self.subscription);
+                self.restarted_at = self.tally.sequence;
+            }
             Fault::WrongNumbers => {
                 let next = self.sender.arrived().map_or(1, |arrived| arrived.number + 1);
                 let mut wrong = || [next, u64::MAX, u64::MAX / 3][self.rng.usize(..3)];
@@ -217,6 +230,9 @@ impl Site {
             match (says, extension) {
                 (FrameBody::Offer(offer), _) => {
                     self.receiver.accept(clock, round, &offer, true).into_iter().for_each(|it| self.back.send(now, it));
+                    if self.receiver.sequence().is_none() {
+                        self.receiver.resume(self.tally);
+                    }
                 }
                 (FrameBody::Entries(entries), Some(Extension::Entries(timing))) => {
                     self.receiver.take(clock, round, (&entries, Some(&timing)), &payload);
@@ -224,6 +240,7 @@ impl Site {
                 (FrameBody::Entries(entries), _) => _ = self.receiver.take(clock, round, (&entries, None), &payload),
                 (other, _) => panic!("a sender has sent {other:?}"),
             }
+            self.tally.sequence = self.tally.sequence.max(self.receiver.sequence().unwrap_or(0));
         }
         self.receiver.poll(clock).into_iter().for_each(|frame| self.back.send(now, frame));
         self.receiver.due()
@@ -270,6 +287,7 @@ impl Site {
                 replaced.is_none_or(|since| since < limit),
                 "{sequence} was replaced {replaced:?} ago, not {limit:?}"
             );
+            self.recovered += u64::from(sequence <= self.restarted_at);
             self.taken.push((sequence, age));
         }
     }
@@ -293,11 +311,13 @@ impl Site {
                 "it is missing"
             );
         }
+        if !self.happened.contains(&Fault::WrongNumbers) {
+            let first = self.taken.first().map_or(0, |(first, _)| *first);
+            let accounted = self.taken.len() as u64 + subscription.lost - self.recovered;
+            assert_eq!(accounted, publisher.sent(), "a message is neither taken nor lost; the first is {first}");
+        }
         // After a restart of the receiver, the last end of a day (a session within the stream) may come again.
         if !self.happened.iter().any(|fault| matches!(fault, Fault::ReceiverRestarts | Fault::WrongNumbers)) {
-            let first = self.taken.first().map_or(0, |(first, _)| *first);
-            let accounted = self.taken.len() as u64 + subscription.lost;
-            assert_eq!(accounted, publisher.sent(), "a message is neither taken nor lost; the first is {first}");
             let last_taken = |end: &u64| self.taken.iter().map(|(taken, _)| *taken).filter(|taken| taken <= end).max();
             let expected: Vec<_> = publisher.days.iter().map(|end| last_taken(end).unwrap_or(0)).collect();
             assert_eq!(subscription.days, expected, "an end of a day is not between its messages");

@@ -36,7 +36,7 @@ impl Bridge {
         if let Some(entity) = self.network.entities.get(key) {
             self.network.absent.remove(key);
             self.network.probed.remove(&entity.id());
-            self.calls.note_absence(entity.gid, false);
+            self.calls.note_return(now(), entity);
             entity.site().inspect(|site| self.network.sites.note_declaration(*site, Instant::now()));
             return self.senders.note(entity, false);
         }
@@ -69,7 +69,9 @@ impl Bridge {
             Some(entity) => {
                 self.network.absent.insert(key.to_owned(), Instant::now());
                 self.senders.note(entity, true);
-                self.calls.note_absence(entity.gid, entity.kind() == Kind::Service);
+                if entity.kind() == Kind::Service {
+                    self.calls.note_absence(entity);
+                }
                 let site = entity.site().filter(|site| self.network.sites.name(*site).is_some());
                 if let Some(site) = site.filter(|_| entity.kind() != Kind::Publisher) {
                     // Probe the link: no feed (a publisher's stream to another bridge) has this ID, so the remote
@@ -231,7 +233,9 @@ impl Bridge {
             }
             Kind::Service => {
                 self.calls.add(now(), entity, &node, &endpoint.endpoint(), &self.inbox)?;
-                self.calls.note_absence(entity.gid, self.network.absent.contains_key(key));
+                if self.network.absent.contains_key(key) {
+                    self.calls.note_absence(entity);
+                }
             }
             Kind::Client => self.requests.add(&entity.topic, entity.gid, &node, endpoint)?,
             Kind::Node => {}
@@ -253,12 +257,25 @@ impl Bridge {
             self.leases.add(key.to_owned(), &endpoint.qos);
         }
         if let Some(site) = site {
+            if max_age.or(span(endpoint.qos.lifespan)).and(span(endpoint.qos.deadline)).is_some() {
+                self.outbox.links.warn_once(format!(
+                    "{:?} has a deadline, so its lifespan or max-age restarts when a message arrives",
+                    endpoint.name
+                ));
+            }
             let limits = ReceiveLimits { longest: self.options.link.quotas.message as u64, max_age };
             self.feeds.add((site, entity), FeedReceiver::new(stand_in, endpoint.qos, limits), counter, &self.exports);
         } else {
             let (stand_in, is_strict) = (Arc::new(stand_in.into()), max_age.is_some());
             let target =
                 Target { stand_in, counter, max_age: least([max_age, span(endpoint.qos.lifespan)]), is_strict };
+            if target.max_age.is_some() {
+                self.outbox.links.warn_once(format!(
+                    "{:?} has a lifespan or max-age, but rmw_zenoh_cpp does not report its clock. The bridge estimates \
+                     the ages, and may let an old message pass",
+                    endpoint.name
+                ));
+            }
             self.samples.add(&self.outbox.session, &entity.topic, entity.gid, target);
         }
         Ok(())

@@ -28,7 +28,11 @@ impl Bridge {
         }
         for event in events {
             match event {
-                Event::Token { .. } | Event::History { .. } if routes.is_some() => self.network.postponed.push(event),
+                // The token of a bridge keeps its place among the others. If its return overtook their withdrawal, they
+                // would seem to have left on a working link.
+                Event::Bridge { .. } | Event::Token { .. } | Event::History { .. } if routes.is_some() => {
+                    self.network.postponed.push(event);
+                }
                 event => self.handle(event),
             }
         }
@@ -52,7 +56,7 @@ impl Bridge {
             Event::NoRoom => self.samples.retry_soon(),
             Event::Request(query) => self.requests.ask(now(), query),
             Event::Asked(key) => self.calls.note(key),
-            Event::QueryEnded { call, is_settled } => self.calls.end_query(now(), call, is_settled),
+            Event::QueryEnded { call, number, is_settled } => self.calls.end_query(now(), call, number, is_settled),
         }
     }
 

@@ -3,6 +3,7 @@
 use shoal_bridge_core::endpoint::HEADER;
 use shoal_rmw::{Encapsulation, Error, Outgoing, Relayed, Result};
 use std::io::{Read, Seek, SeekFrom};
+use std::time::Duration;
 use zenoh::bytes::ZBytes;
 
 /// A serialized message with its header. It is copied once, into shared memory.
@@ -13,6 +14,7 @@ pub(crate) struct Arrived<'a> {
     length: usize,
     header: Encapsulation,
     relayed: Option<Relayed>,
+    age: Duration,
 }
 
 impl<'a> Arrived<'a> {
@@ -25,7 +27,13 @@ impl<'a> Arrived<'a> {
     pub(crate) fn part(payload: &'a ZBytes, at: usize, length: usize, relayed: Option<Relayed>) -> Option<Self> {
         let mut header = [0; HEADER];
         let fits = length >= HEADER && at.checked_add(length)? <= payload.len();
-        (fits && read(payload, at, &mut header).is_ok()).then_some(Self { payload, at, length, header, relayed })
+        let age = Duration::ZERO;
+        (fits && read(payload, at, &mut header).is_ok()).then_some(Self { payload, at, length, header, relayed, age })
+    }
+
+    /// Makes the message count as sent so long ago.
+    pub(crate) fn with_age(self, age: Duration) -> Self {
+        Self { age, ..self }
     }
 }
 
@@ -51,5 +59,9 @@ impl Outgoing for Arrived<'_> {
 
     fn relayed(&self) -> Option<Relayed> {
         self.relayed
+    }
+
+    fn age(&self) -> Duration {
+        self.age
     }
 }

@@ -2,9 +2,9 @@
 
 use super::message::Arrived;
 use shoal_bridge_core::local::publisher::{ProxyPublisher, Unpublished};
-use shoal_bridge_core::time::now;
+use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_feed::ends::Sink;
-use shoal_rmw::{Gid, Relayed};
+use shoal_rmw::{Gid, Qos, Relayed};
 use std::ops::Range;
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
@@ -54,9 +54,18 @@ impl Sink for StandIn {
         xxhash_rust::xxh3::xxh3_64(&self.0.publisher().gid().0) as u32
     }
 
-    fn publish(&mut self, payload: &ZBytes, at: Range<usize>, relayed: Relayed) -> Result<u64, Unpublished> {
+    fn publish(
+        &mut self,
+        payload: &ZBytes,
+        at: Range<usize>,
+        relayed: Relayed,
+        age: Duration,
+    ) -> Result<u64, Unpublished> {
+        // Only a lifespan needs the age. A deadline would be missed early, because it also counts from the send time.
+        let Qos { lifespan, deadline, .. } = *self.0.publisher().qos();
+        let age = if span(lifespan).is_some() && span(deadline).is_none() { age } else { Duration::ZERO };
         match Arrived::part(payload, at.start, at.len(), Some(relayed)) {
-            Some(message) => self.0.publish(now(), &message),
+            Some(message) => self.0.publish(now(), &message.with_age(age)),
             None => {
                 // The sender or a hub has left the bytes out, because the message exceeds a quota.
                 self.0.report_too_long(at.len());
@@ -67,6 +76,10 @@ impl Sink for StandIn {
 
     fn count_lost(&mut self, count: u64) {
         self.0.count_lost(count);
+    }
+
+    fn count_lost_history(&mut self, count: u64, counted_at: Option<Time>) {
+        self.0.count_lost_history(count, counted_at.map(|at| now() - at));
     }
 
     fn end_day(&mut self) {

@@ -23,6 +23,9 @@ pub const LONGEST_CALL: Duration = Duration::from_secs(600);
 /// The error reply to a repeated request whose response has arrived already.
 pub const ALREADY_ANSWERED: &str = "it was answered before";
 
+/// The error reply that a gateway puts in the place of a response beyond its quota.
+pub const TOO_LONG: &str = "the response exceeds the quota `message` of a bridge; raise it with --quota message=...";
+
 /// What a query says about its request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CallHeader {

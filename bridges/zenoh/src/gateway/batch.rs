@@ -12,8 +12,8 @@ use zenoh_buffers::{ZBuf, ZSlice};
 use zenoh_codec::common::extension::skip_all;
 use zenoh_codec::{RCodec, WCodec, Zenoh080, Zenoh080Condition, Zenoh080Header, Zenoh080Reliability};
 use zenoh_protocol::common::{iext, imsg};
-use zenoh_protocol::core::{CongestionControl, Encoding, Reliability, Timestamp, WireExpr};
-use zenoh_protocol::network::{id, push, Mapping, NetworkMessage};
+use zenoh_protocol::core::{CongestionControl, Encoding, Priority, Reliability, Timestamp, WireExpr};
+use zenoh_protocol::network::{id, push, response, Mapping, NetworkMessage, Response};
 use zenoh_protocol::transport::frame::FrameHeader;
 use zenoh_protocol::transport::{self, TransportBody, TransportMessage};
 use zenoh_protocol::zenoh::{self, put};
@@ -145,6 +145,25 @@ pub(super) fn unanswerable(request: u32) -> Vec<u8> {
     bytes
 }
 
+/// An error reply to the query with the number `request`. It replaces a reply that the gateway has refused.
+pub(super) fn error_reply(request: u32, key: WireExpr<'static>, priority: Priority, reason: &str) -> Vec<u8> {
+    let payload = reason.as_bytes().to_vec().into();
+    let error = zenoh::Err { encoding: Encoding::default(), ext_sinfo: None, ext_unknown: Vec::new(), payload };
+    let response = Response {
+        rid: request,
+        wire_expr: key,
+        payload: zenoh::ResponseBody::Err(error),
+        ext_qos: response::ext::QoSType::new(priority, CongestionControl::Block, false),
+        ext_tstamp: None,
+        ext_respid: None,
+        ext_ts_stack: None,
+    };
+    let mut bytes = Vec::new();
+    // Writing to a vector does not fail.
+    let _ = Zenoh080::new().write(&mut &mut bytes, &response);
+    bytes
+}
+
 /// Encodes the sample that begins with this fragment, with its key and attachment but an empty payload. `None`: the
 /// message is no sample, or its payload begins in a later fragment.
 pub(super) fn without_payload(first: &ZSlice) -> Option<Vec<u8>> {
@@ -180,6 +199,8 @@ pub(super) struct Head {
     pub(super) is_droppable: bool,
     /// The request number, if the message is a query.
     pub(super) request: Option<u32>,
+    /// The number of the query, if the message is a reply.
+    pub(super) reply_to: Option<u32>,
 }
 
 impl Head {
@@ -205,6 +226,7 @@ impl Head {
             }
         }
         let is_droppable = imsg::mid(header) == id::PUSH && qos.get_congestion_control() == CongestionControl::Drop;
-        Some(Self { key, is_droppable, request: number.filter(|_| imsg::mid(header) == id::REQUEST) })
+        let number_of = |kind| number.filter(|_| imsg::mid(header) == kind);
+        Some(Self { key, is_droppable, request: number_of(id::REQUEST), reply_to: number_of(id::RESPONSE) })
     }
 }

@@ -42,6 +42,9 @@ const TICK: Duration = Duration::from_millis(250);
 /// one side has declared nothing and the peer has sent no declaration for this long.
 const UNROUTED: Duration = Duration::from_secs(3);
 
+/// That time doubles up to so often while links stay without a route, because Zenoh may merely be slow.
+const MAX_DOUBLINGS: u32 = 4;
+
 /// When the peer's initial declarations count as complete: once the link is older than the first time and the peer
 /// pauses, or at the latest when the link is older than the second time.
 const SETTLED: [Duration; 2] = [Duration::from_secs(30), Duration::from_secs(600)];
@@ -240,14 +243,12 @@ impl<'a> Connection<'a> {
             // Without the kernel's count, nothing holds bulk back.
             pacer.observe(now, self.setup.peer.socket.as_ref().and_then(unacknowledged::bytes).unwrap_or(0));
         }
-        let mut bulk = 0;
         while bytes < WRITE && batches.len() < 64 {
-            let Some(Popped { batch, is_bulk }) = queue.pop(pacer.piece(bulk)) else { break };
+            let Some(Popped { batch, is_bulk }) = queue.pop(pacer.piece()) else { break };
             bytes += batch.bytes().len();
-            bulk += if is_bulk { batch.bytes().len() } else { 0 };
+            pacer.note_write(now, batch.bytes().len(), is_bulk, queue.has_bulk());
             batches.push(batch);
         }
-        pacer.note_write(now, bytes, bulk, queue.has_bulk());
         if full(&queue) < before {
             (self.setup.links.wake)();
         }
@@ -338,6 +339,7 @@ impl<'a> Connection<'a> {
                 }
             }
             (Direction::Out, Some(link)) if screened.has_token && !link.is_routed.swap(true, Ordering::Relaxed) => {
+                self.setup.links.unrouted.store(0, Ordering::Relaxed);
                 (self.setup.links.wake)();
             }
             _ => {}
@@ -404,9 +406,12 @@ impl<'a> Connection<'a> {
         }
         let is_silent = state.has_declared.is_none() && state.handshake.is_router() && has_paused;
         state.has_declared = state.has_declared.or(is_silent.then_some(false));
+        let unrouted = &self.setup.links.unrouted;
+        let longest_unrouted = UNROUTED * (1 << unrouted.load(Ordering::Relaxed).min(MAX_DOUBLINGS));
         if self.setup.peer.proof.as_ref().is_some_and(|proof| proof.expiry < SystemTime::now()) {
             Err(because("a certificate has expired"))
-        } else if !link.is_routed.load(Ordering::Relaxed) && has_paused {
+        } else if !link.is_routed.load(Ordering::Relaxed) && now - state.last_declared > longest_unrouted {
+            unrouted.fetch_add(1, Ordering::Relaxed);
             Err(because("Zenoh has found no route through it, so the bridge connects again"))
         } else if is_silent && self.setup.links.note_silence(link.session, true) {
             Err(because("it has declared nothing, so the bridge connects once more"))

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use shoal_bridge_core::rejections::Rejections;
 use shoal_bridge_core::rules::Refusal;
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 use tokio::sync::watch;
@@ -70,6 +70,8 @@ pub(crate) struct Links {
     pub(crate) rejections: Arc<Rejections>,
     /// Zenoh has stopped trying to connect to one of the configured addresses.
     pub(super) is_abandoned: AtomicBool,
+    /// How many links in a row were closed because Zenoh had found no route through them.
+    pub(super) unrouted: AtomicU32,
     /// The bridge is ending.
     pub(super) is_closing: watch::Sender<bool>,
     /// Wakes the loop of the bridge.
@@ -88,8 +90,8 @@ impl Drop for Reservation<'_> {
 impl Links {
     /// `wake` is called when a link comes or goes, gets a route, or is no longer full.
     pub(crate) fn new(wake: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
-        let (state, rejections, is_abandoned, is_closing) = Default::default();
-        Arc::new(Self { state, rejections, is_abandoned, is_closing, wake: Box::new(wake) })
+        let (state, rejections, is_abandoned, unrouted, is_closing) = Default::default();
+        Arc::new(Self { state, rejections, is_abandoned, unrouted, is_closing, wake: Box::new(wake) })
     }
 
     pub(crate) fn all(&self) -> Vec<Arc<Link>> {
@@ -177,7 +179,7 @@ impl Links {
     }
 
     /// Logs a warning, unless the same one, or `MOST` different ones, were logged before.
-    pub(super) fn warn_once(&self, warning: String) {
+    pub(crate) fn warn_once(&self, warning: String) {
         let is_new = {
             let warnings = &mut self.state.lock().warnings;
             warnings.len() < MOST && warnings.insert(warning.clone())

@@ -11,9 +11,11 @@ use std::time::{Duration, Instant};
 /// How long bulk may wait in the buffers of the kernel and the network, and so how long it may delay a short message.
 const QUEUEING: Duration = Duration::from_millis(40);
 
+/// How long TCP usually delays an acknowledgement.
+const DELAYED_ACKNOWLEDGEMENT: Duration = Duration::from_millis(40);
+
 /// TCP delays its acknowledgement of a single segment, so the smallest allowance has more than two.
 const SMALLEST_ALLOWANCE: usize = 4 << 10;
-const FIRST_ALLOWANCE: usize = 8 << 10;
 
 /// The allowance has at least this many pieces.
 const PIECES: usize = 4;
@@ -28,10 +30,14 @@ const PERIOD: Duration = Duration::from_secs(10);
 const SHORTEST_POLL: Duration = Duration::from_millis(1);
 const LONGEST_POLL: Duration = Duration::from_millis(50);
 
-/// A write with bulk that is not acknowledged.
+/// An observation that comes this much later than planned does not measure the round trip: the thread had no CPU.
+const LATE: Duration = Duration::from_millis(15);
+
+/// A piece of bulk that is not acknowledged. Each piece is timed, so that the first of several shows the round trip of
+/// the idle link.
 struct Write {
     at: Instant,
-    /// How many bytes the link had written after this write.
+    /// How many bytes the link had written after this piece.
     end: u64,
     bulk: usize,
     /// A larger allowance would have been used.
@@ -50,6 +56,7 @@ pub(super) struct Pacer {
     earlier_round_trip: Option<Duration>,
     period_began: Instant,
     is_draining: bool,
+    last_observed: Instant,
 }
 
 impl Pacer {
@@ -58,29 +65,30 @@ impl Pacer {
             written: 0,
             writes: VecDeque::new(),
             in_flight: 0,
-            allowance: FIRST_ALLOWANCE,
+            allowance: SMALLEST_ALLOWANCE,
             halved: None,
             round_trip: None,
             earlier_round_trip: None,
             period_began: now,
             is_draining: false,
+            last_observed: now,
         }
     }
 
-    /// The size of the next piece of bulk, after `taken` bytes for the same write. `None`: bulk has to wait.
-    pub(super) fn piece(&self, taken: usize) -> Option<usize> {
-        let has_room = !self.is_draining && self.in_flight + taken < self.allowance;
+    /// The size of the next piece of bulk. `None`: bulk has to wait.
+    pub(super) fn piece(&self) -> Option<usize> {
+        let has_room = !self.is_draining && self.in_flight < self.allowance;
         has_room.then_some(WHOLE_BATCH.min(self.allowance / PIECES))
     }
 
-    /// Records a write of `bytes`, of which `bulk` are bulk. `has_more` says that more bulk waits.
-    pub(super) fn note_write(&mut self, now: Instant, bytes: usize, bulk: usize, has_more: bool) {
+    /// Records a batch of `bytes` that is about to be written. `has_more` says that more bulk waits.
+    pub(super) fn note_write(&mut self, now: Instant, bytes: usize, is_bulk: bool, has_more: bool) {
         self.written += bytes as u64;
-        if bulk > 0 {
-            self.in_flight += bulk;
+        if is_bulk {
+            self.in_flight += bytes;
             let was_limited =
                 has_more && (2 * self.in_flight >= self.allowance || self.allowance < PIECES * WHOLE_BATCH);
-            self.writes.push_back(Write { at: now, end: self.written, bulk, was_limited });
+            self.writes.push_back(Write { at: now, end: self.written, bulk: bytes, was_limited });
         }
     }
 
@@ -88,38 +96,44 @@ impl Pacer {
     pub(super) fn observe(&mut self, now: Instant, unacknowledged: usize) {
         let acknowledged = self.written.saturating_sub(unacknowledged as u64);
         let count = self.writes.partition_point(|write| write.end <= acknowledged);
+        let is_on_time = now - self.last_observed < self.pause(self.last_observed) + LATE;
+        self.last_observed = now;
         for write in self.writes.drain(..count).collect::<Vec<_>>() {
             let took = now - write.at;
             self.in_flight -= write.bulk;
-            self.round_trip = Some(self.round_trip.map_or(took, |least| least.min(took)));
+            if is_on_time {
+                self.round_trip = Some(self.round_trip.map_or(took, |least| least.min(took)));
+            }
             if write.was_limited && self.halved.is_none_or(|halved| write.at >= halved) {
                 // The allowance grows more slowly as the buffers fill, so that it does not overshoot. If they are
-                // empty, the time says nothing: the acknowledgement was delayed, or this thread was.
+                // empty, the acknowledgement may have been delayed.
                 let was_idle = unacknowledged == 0 && !self.is_draining;
-                let queueing = if was_idle { Duration::ZERO } else { self.queueing(took) };
+                let excused = if was_idle { DELAYED_ACKNOWLEDGEMENT } else { Duration::ZERO };
+                let queueing = self.queueing(took).unwrap_or(took).saturating_sub(excused);
                 let headroom = QUEUEING.saturating_sub(queueing).div_duration_f64(QUEUEING);
                 let most = if self.halved.is_none() { write.bulk } else { write.bulk / 2 };
                 self.allowance += (most as f64 * headroom) as usize;
             }
         }
         let oldest = self.writes.front().filter(|oldest| self.halved.is_none_or(|halved| oldest.at >= halved));
-        if unacknowledged > SMALLEST_ALLOWANCE && oldest.is_some_and(|oldest| self.queueing(now - oldest.at) > QUEUEING)
+        if unacknowledged > SMALLEST_ALLOWANCE
+            && oldest.is_some_and(|oldest| self.queueing(now - oldest.at) > Some(QUEUEING))
         {
             self.allowance = SMALLEST_ALLOWANCE.max(self.allowance / 2);
             self.halved = Some(now);
         }
         if now - self.period_began > PERIOD {
-            self.earlier_round_trip = self.round_trip.take();
+            self.earlier_round_trip = self.round_trip.take().or(self.earlier_round_trip);
             self.period_began = now;
             self.is_draining = true;
         }
         self.is_draining &= !self.writes.is_empty();
     }
 
-    /// How much longer a write has taken than on the idle link.
-    fn queueing(&self, took: Duration) -> Duration {
+    /// How much longer a write has taken than on the idle link. `None`: that has not been measured.
+    fn queueing(&self, took: Duration) -> Option<Duration> {
         let idle = self.round_trip.into_iter().chain(self.earlier_round_trip).min();
-        idle.map_or(Duration::ZERO, |idle| took.saturating_sub(idle))
+        idle.map(|idle| took.saturating_sub(idle))
     }
 
     /// How long bulk should wait before the next [observation](Self::observe).
@@ -132,37 +146,47 @@ impl Pacer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shoal_test_support::Rng;
 
-    /// Sends bulk for a simulated minute through a link with endless buffers. Returns the share of the link's rate that
-    /// was used, and how long a short message would have waited at most after the first seconds.
-    fn saturate(bytes_per_second: f64, round_trip: Duration) -> (f64, Duration) {
-        let begun = Instant::now();
+    /// Sends bulk for two simulated minutes through a link with endless buffers. Every second, the thread gets no CPU
+    /// for up to `stall`. Returns the share of the link's rate that was used, and how long a short message would have
+    /// waited at most.
+    fn saturate(bytes_per_second: f64, round_trip: Duration, stall: Duration) -> (f64, Duration) {
+        const SECONDS: u64 = 120;
+        let (begun, mut rng) = (Instant::now(), Rng::with_seed(1));
         let mut pacer = Pacer::new(begun);
-        let (mut now, mut free, mut longest_wait) = (begun, begun, Duration::ZERO);
+        let (mut now, mut free, mut next_stall, mut longest_wait) = (begun, begun, begun, Duration::ZERO);
         let mut acknowledgements = VecDeque::<(Instant, usize)>::new();
-        while now - begun < Duration::from_secs(60) {
+        while now - begun < Duration::from_secs(SECONDS) {
             acknowledgements.retain(|(at, _)| *at > now);
             pacer.observe(now, acknowledgements.iter().map(|(_, bytes)| bytes).sum());
-            while let Some(piece) = pacer.piece(0) {
+            while let Some(piece) = pacer.piece() {
                 free = free.max(now) + Duration::from_secs_f64(piece as f64 / bytes_per_second);
                 acknowledgements.push_back((free + round_trip, piece));
-                pacer.note_write(now, piece, piece, true);
+                pacer.note_write(now, piece, true, true);
             }
-            if now - begun > Duration::from_secs(5) {
-                longest_wait = longest_wait.max(free.saturating_duration_since(now));
-            }
+            longest_wait = longest_wait.max(free.saturating_duration_since(now));
             now += pacer.pause(now);
+            if now > next_stall {
+                now += stall.mul_f64(rng.f64());
+                next_stall = now + Duration::from_secs(1);
+            }
         }
-        (pacer.written as f64 / bytes_per_second / 60.0, longest_wait)
+        (pacer.written as f64 / bytes_per_second / SECONDS as f64, longest_wait)
     }
 
     #[test]
     fn bulk_fills_a_link_of_any_rate_and_leaves_its_buffers_nearly_empty() {
+        // The last number is the longest wait in milliseconds, besides one round trip.
         for (bits_per_second, round_trip, longest_wait) in
-            [(48e3, 5, 1000), (1e6, 1, 150), (1e6, 50, 150), (5e6, 5, 150), (100e6, 10, 150), (100e6, 50, 150)]
+            [(48e3, 5, 1000), (1e6, 1, 85), (1e6, 50, 85), (5e6, 1, 85), (100e6, 10, 85), (100e6, 50, 85)]
         {
-            let (used, wait) = saturate(bits_per_second / 8.0, Duration::from_millis(round_trip));
-            assert!(used > 0.9 && wait.as_millis() < longest_wait, "{bits_per_second} bit/s: {used}, {wait:?}");
+            for (stall, least_used) in [(0, 0.9), (200, 0.8)] {
+                let [round_trip, stall, longest_wait] = [round_trip, stall, longest_wait].map(Duration::from_millis);
+                let (used, wait) = saturate(bits_per_second / 8.0, round_trip, stall);
+                let case = format!("{bits_per_second} bit/s, {round_trip:?}, stalls of {stall:?}");
+                assert!(used > least_used && wait < round_trip + longest_wait, "{case}: {used}, {wait:?}");
+            }
         }
     }
 }

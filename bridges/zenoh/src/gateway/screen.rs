@@ -1,9 +1,10 @@
 //! Decides for each Zenoh message of one link whether it passes, and how it may be queued. Messages come in *batches*,
 //! and a long message in *fragments*. The *rules* are the user's allow and deny rules.
 
-use super::batch::{assemble, unanswerable, without_payload, Batch, Head, Part};
+use super::batch::{assemble, error_reply, unanswerable, without_payload, Batch, Head, Part};
 use super::keys::Keys;
 use super::queue::{Loss, Packet};
+use crate::format::call::TOO_LONG;
 use crate::format::frame::{is_address, Frame};
 use shoal_bridge_core::options::Quotas;
 use shoal_bridge_core::rejections::Excess;
@@ -151,27 +152,34 @@ impl Screen {
             self.unfinished.insert(channel, message);
         } else if out.packets.len() == before {
             let header = FrameHeader { reliability: fragment.reliability, sn: fragment.sn, ext_qos: fragment.ext_qos };
-            let substitute = self.substitute(direction, &message, fragment.reliability, out);
+            let substitute = self.substitute(direction, &message, header, out);
             out.packets.extend(substitute.map(|bytes| Packet::plain(Batch::of_message(&header, &bytes), priority)));
         }
     }
 
     /// What takes the place of a long message that has not passed. A frame of a feed that is too long passes without its
-    /// payload. Its receiver then counts the messages as dropped, and does not ask for them again and again.
+    /// payload. Its receiver then counts the messages as dropped, and does not ask for them again and again. A
+    /// reply that is too long becomes an error reply, for the same reason.
     fn substitute(
         &mut self,
         direction: Direction,
         message: &Unfinished,
-        reliability: Reliability,
+        header: FrameHeader,
         out: &mut Screened,
     ) -> Option<Vec<u8>> {
-        if let Some(request) = message.head.as_ref()?.request {
+        let head = message.head.as_ref()?;
+        if let Some(request) = head.request {
             return Some(unanswerable(request));
         }
-        let is_too_long = direction == Direction::In && message.bytes > self.longest;
-        let bytes = without_payload(&message.first).filter(|_| is_too_long)?;
-        let is_feed = self.admit(direction, &assemble(&bytes.clone().into(), reliability)?, out)?;
-        is_feed.then_some(bytes)
+        if direction == Direction::Out || message.bytes <= self.longest {
+            return None;
+        }
+        let bytes = match head.reply_to {
+            Some(request) => error_reply(request, head.key.clone(), header.ext_qos.priority(), TOO_LONG),
+            None => without_payload(&message.first)?,
+        };
+        let is_feed = self.admit(direction, &assemble(&bytes.clone().into(), header.reliability)?, out)?;
+        (is_feed || head.reply_to.is_some()).then_some(bytes)
     }
 
     /// Decides at the first fragment what happens to a long message. Without rules, only the key of a sample, query or

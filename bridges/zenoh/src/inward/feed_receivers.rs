@@ -4,6 +4,8 @@
 //! Zenoh's threads handle the `Entries` and `Alive` frames of known feeds themselves, so no message waits for the
 //! bridge's main loop. That loop gets all other frames, and sends all answers to the sending bridges.
 
+use super::tallies::{stream_id, StreamId, Tallies};
+use crate::domain::files::LeftFile;
 use crate::domain::stand_in::{RemovalCause, StandIn};
 use crate::error::{link, Result};
 use crate::format::frame::{Extension, Frame, FrameBody, Id, Site};
@@ -15,8 +17,9 @@ use crate::routes::sites::Sites;
 use parking_lot::Mutex;
 use shoal_bridge_core::time::{now, Time};
 use shoal_bridge_core::traffic::Counter;
-use shoal_bridge_feed::ends::{Sink, Transmit};
+use shoal_bridge_feed::ends::{Sink, Tally, Transmit};
 use shoal_bridge_feed::receiver::FeedReceiver;
+use shoal_rmw::Context;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use zenoh::pubsub::Subscriber;
@@ -30,6 +33,17 @@ struct Feed {
     key: String,
     counter: Counter,
     receiver: FeedReceiver<StandIn>,
+    /// The stream of the last offer.
+    stream: Option<StreamId>,
+}
+
+impl Feed {
+    /// Records that the present subscriptions have got or counted everything that has arrived.
+    fn note_tally(&self, now: Time, tallies: &Mutex<Tallies>) {
+        if let Some((stream, sequence)) = self.stream.zip(self.receiver.sequence()) {
+            tallies.lock().note(now, stream, Tally { sequence, at: now });
+        }
+    }
 }
 
 /// The feeds, by the IDs of their publishers.
@@ -37,12 +51,13 @@ type All = Mutex<HashMap<Id, Arc<Mutex<Feed>>>>;
 
 pub(crate) struct FeedReceivers {
     all: Arc<All>,
+    tallies: Arc<Mutex<Tallies>>,
     /// When each feed has to be polled next.
     due: HashMap<Id, Time>,
     _frames: Subscriber<()>,
 }
 
-fn receive(all: &All, inbox: &Inbox, sample: &Sample) {
+fn receive(all: &All, tallies: &Mutex<Tallies>, inbox: &Inbox, sample: &Sample) {
     let Some(frame) = sample.attachment().and_then(|attached| Frame::parse(&attached.to_bytes())) else { return };
     let known = all.lock().get(&frame.feed).cloned();
     match (&frame.says, known) {
@@ -51,10 +66,11 @@ fn receive(all: &All, inbox: &Inbox, sample: &Sample) {
                 Some(Extension::Entries(timing)) => Some(timing),
                 _ => None,
             };
-            let Feed { receiver, counter, .. } = &mut *feed.lock();
-            let before = receiver.due();
-            counter.add(receiver.take(now(), frame.round, (entries, timing), sample.payload()));
-            if receiver.due() != before {
+            let feed = &mut *feed.lock();
+            let (now, before) = (now(), feed.receiver.due());
+            feed.counter.add(feed.receiver.take(now, frame.round, (entries, timing), sample.payload()));
+            feed.note_tally(now, tallies);
+            if feed.receiver.due() != before {
                 inbox.send(Event::Received(frame.feed));
             }
         }
@@ -69,12 +85,13 @@ fn answer(outbox: &Outbox, to: Site, feed: Id, transmit: Transmit) {
 
 impl FeedReceivers {
     /// Starts receiving the frames that are sent to this address.
-    pub(crate) fn new(session: &Session, address: String, inbox: &Inbox) -> Result<Self> {
+    pub(crate) fn new(context: Arc<Context>, session: &Session, address: String, inbox: &Inbox) -> Result<Self> {
         let all = Arc::<All>::default();
-        let (shared, inbox) = (all.clone(), inbox.clone());
+        let tallies = Arc::new(Mutex::new(Tallies::new(context)));
+        let (shared, shared_tallies, inbox) = (all.clone(), tallies.clone(), inbox.clone());
         let frames = session.declare_subscriber(address).allowed_origin(Locality::Remote);
-        let frames = frames.callback(move |sample| receive(&shared, &inbox, &sample)).wait();
-        Ok(Self { all, due: HashMap::new(), _frames: frames.map_err(link("cannot listen to other bridges"))? })
+        let frames = frames.callback(move |sample| receive(&shared, &shared_tallies, &inbox, &sample)).wait();
+        Ok(Self { all, tallies, due: HashMap::new(), _frames: frames.map_err(link("cannot listen to other bridges"))? })
     }
 
     /// Calls `change` on a feed, and updates the time at which the feed is due. `None`: there is no feed with this ID.
@@ -94,7 +111,7 @@ impl FeedReceivers {
         counter: Counter,
         exports: &Exports,
     ) {
-        let feed = Feed { site, key: publisher.topic.clone(), counter, receiver };
+        let feed = Feed { site, key: publisher.topic.clone(), counter, receiver, stream: None };
         self.all.lock().insert(publisher.id(), Arc::new(Mutex::new(feed)));
         self.with(publisher.id(), |feed| feed.receiver.follow(exports.readers(&publisher.topic)));
     }
@@ -110,8 +127,11 @@ impl FeedReceivers {
     /// Passes the local subscriptions to each feed. Returns the keys of the topics that have feeds.
     pub(crate) fn follow(&mut self, exports: &Exports) -> HashSet<String> {
         let feeds: Vec<_> = self.all.lock().keys().copied().collect();
+        let tallies = self.tallies.clone();
         let follow = |feed: &mut Feed| {
-            feed.receiver.follow(exports.readers(&feed.key));
+            if feed.receiver.follow(exports.readers(&feed.key)) {
+                feed.note_tally(now(), &tallies);
+            }
             feed.key.clone()
         };
         feeds.into_iter().filter_map(|feed| self.with(feed, follow)).collect()
@@ -121,12 +141,33 @@ impl FeedReceivers {
     pub(crate) fn hear(&mut self, Frame { from, feed: id, round, says, extension }: Frame, outbox: &Outbox) {
         let transmit = match says {
             FrameBody::Offer(offer) => {
-                self.with(id, |feed| feed.receiver.accept(now(), round, &offer, extension.is_some()))
+                let tallies = self.tallies.clone();
+                self.with(id, |feed| {
+                    let answer = feed.receiver.accept(now(), round, &offer, extension.is_some());
+                    if feed.receiver.sequence().is_none() {
+                        let stream = feed.stream.insert(stream_id(&feed.key, offer.origin));
+                        feed.receiver.resume(tallies.lock().get(*stream).unwrap_or_default());
+                    }
+                    answer
+                })
             }
             FrameBody::Closed => self.with(id, |feed| feed.receiver.close(round)).and(None),
             _ => Some(Some(Transmit::urgent(round, FrameBody::Ask))),
         };
         transmit.flatten().into_iter().for_each(|transmit| answer(outbox, from, id, transmit));
+    }
+
+    /// Reads how far the streams had come under the bridges that have ended.
+    pub(crate) fn inherit<'a>(&mut self, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
+        self.tallies.lock().inherit(now, files);
+    }
+
+    /// Forgets the streams that have ended long ago.
+    pub(crate) fn tidy(&mut self, now: Time) {
+        let feeds: Vec<_> = self.all.lock().values().cloned().collect();
+        // A feed that is publishing may wait for a subscription. Its stream is counted in one of the next calls.
+        let fed = feeds.iter().filter_map(|feed| feed.try_lock()?.stream).collect();
+        self.tallies.lock().tidy(now, &fed);
     }
 
     /// Updates the time at which a feed is due, after entries have arrived.

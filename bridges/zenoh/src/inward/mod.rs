@@ -1,7 +1,7 @@
 //! From the network to the domain.
 //!
 //! - `order`, `sample_receiver`, `sample_receivers`: topics from `rmw_zenoh_cpp`
-//! - `feed_receivers`: the streams of publishers that other bridges send
+//! - `tallies`, `feed_receivers`: the streams of publishers that other bridges send
 //! - `executed`, `requests`: requests to services of the domain, each at most once
 
 mod executed;
@@ -10,3 +10,4 @@ mod order;
 pub(crate) mod requests;
 pub(crate) mod sample_receiver;
 pub(crate) mod sample_receivers;
+mod tallies;

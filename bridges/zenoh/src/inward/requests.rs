@@ -5,7 +5,7 @@ use super::executed::{Answer, Executed, Verdict};
 use crate::domain::message::Arrived;
 use crate::error::Result;
 use crate::format::attachment::Attachment;
-use crate::format::call::{CallHeader, ALREADY_ANSWERED};
+use crate::format::call::{CallHeader, ALREADY_ANSWERED, GET_RESULT};
 use crate::format::token::EndpointToken;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient, Response};
@@ -161,7 +161,17 @@ impl Requests {
         if request.query.key_expr().as_str() != key {
             return;
         }
-        match self.executed.judge(arrived, &header) {
+        let verdict = self.executed.judge(arrived, &header);
+        // A request for a result is sent again as a new one. The service must not get it twice while it waits: with a
+        // small depth, the response to the earlier request could replace the one that the client waits for.
+        if verdict == Verdict::Executed || key.contains(GET_RESULT) {
+            let is_same = |it: &&mut Pending| it.header.attachment.sequence == header.attachment.sequence;
+            if let Some(pending) = proxy.unanswered().find(is_same) {
+                *pending = request;
+                return;
+            }
+        }
+        match verdict {
             Verdict::Execute => {
                 let Some(payload) = request.query.payload().cloned() else { return };
                 let Some(message) = Arrived::new(&payload, None) else { return };
@@ -172,11 +182,7 @@ impl Requests {
                 }
             }
             Verdict::Executed => {
-                let is_same = |it: &&mut Pending| it.header.attachment.sequence == header.attachment.sequence;
-                match proxy.unanswered().find(is_same) {
-                    Some(pending) => *pending = request,
-                    None => refuse(request, "it may have been executed, but the bridge there has lost the response"),
-                }
+                refuse(request, "it may have been executed, but the bridge there has lost the response")
             }
             Verdict::Answered(answer) => reply(&request, answer),
             Verdict::Closed => refuse(request, ALREADY_ANSWERED),

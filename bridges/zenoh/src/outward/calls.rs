@@ -1,8 +1,10 @@
 //! Forwards the requests of local clients to remote services, and sends them again until they are answered. Each remote
 //! service has a *proxy*: a local service that represents it.
 
+use super::attempts::{Attempts, QueryNumber};
 use super::checkpoint::{self, group_id, inherit, timestamp, Checkpoints, Progress};
-use super::query;
+use super::query::{self, warn_of_no_response};
+use crate::domain::files::LeftFile;
 use crate::domain::stand_in::RemovalCause;
 use crate::error::Result;
 use crate::format::attachment::Attachment;
@@ -13,16 +15,14 @@ use crate::routes::exports::Exports;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::services::{Attempt, Call, CallId, ProxyServices};
-use shoal_bridge_core::time::{least, Time};
-use shoal_rmw::{Context, Detail, Gid, Node};
+use shoal_bridge_core::time::{self, least, Time};
+use shoal_rmw::{Context, Gid, Node};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often the bridge tries to send a request that has no route. After a query has ended without a reply, the pause
-/// starts at zero and grows by this time.
+/// How often the bridge tries to send a request that has no route.
 const PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// A request is given up when so many queries have ended without a reply although its service was reachable. A long one
 /// is given up sooner, because it may exceed a quota of the other side.
@@ -30,8 +30,10 @@ const MAX_FAILURES: u32 = 30;
 const MAX_FAILURES_OF_LONG: u32 = 3;
 const LONG_REQUEST: usize = 64 << 10;
 
-/// The checkpoint is written this long after a call was opened. Most calls are closed again by then.
+/// The checkpoint is written at most this long after a change. New requests wait only so long that writing takes one
+/// part in `SAVE_SHARE` of the bridge's time.
 const SAVE_DELAY: Duration = Duration::from_millis(20);
+const SAVE_SHARE: u32 = 4;
 
 #[derive(Clone, Copy, PartialEq)]
 struct RemoteService {
@@ -46,14 +48,6 @@ impl RemoteService {
     }
 }
 
-/// The queries of a call that have ended without a reply.
-#[derive(Default)]
-struct Failures {
-    count: u32,
-    /// When to send the request again. `None`: that has been arranged.
-    retry_at: Option<Time>,
-}
-
 /// The services on the network, and the open calls.
 pub(crate) struct Calls {
     context: Arc<Context>,
@@ -63,11 +57,16 @@ pub(crate) struct Calls {
     absent: HashSet<Gid>,
     /// The keys of the services with requests that are not taken yet.
     asked: HashSet<String>,
-    failures: HashMap<CallId, Failures>,
+    attempts: Attempts,
+    /// The calls whose services have left while a response may still be on its way, with the keys of the services.
+    orphans: HashMap<CallId, Arc<str>>,
     /// When to try to send the calls that wait.
     send_at: Option<Time>,
     progress: Progress,
     save_at: Option<Time>,
+    earliest_save: Time,
+    /// The last attempt to write the checkpoint has failed.
+    cannot_save: bool,
     inherited: Checkpoints,
     /// How long the calls of an earlier bridge wait for their services.
     patience: Duration,
@@ -78,7 +77,7 @@ fn is_result(call: &Call) -> bool {
 }
 
 fn give_up(call: &Call, reason: &str) -> Attempt {
-    log::warn!("a request to {:?} gets no response: {reason}", call.group);
+    warn_of_no_response(&call.group, reason);
     Attempt::GivenUp
 }
 
@@ -89,10 +88,13 @@ impl Calls {
             services: ProxyServices::default(),
             absent: HashSet::new(),
             asked: HashSet::new(),
-            failures: HashMap::new(),
+            attempts: Attempts::default(),
+            orphans: HashMap::new(),
             send_at: None,
             progress: Progress::default(),
             save_at: None,
+            earliest_save: Time::default(),
+            cannot_save: false,
             inherited: Checkpoints::default(),
             patience,
         }
@@ -100,8 +102,8 @@ impl Calls {
 
     /// Reads the checkpoints of bridges that are no longer in the graph. A client waits for the result of an action
     /// without limit, so those calls are opened at once.
-    pub(crate) fn inherit(&mut self, now: Time, entries: &[Detail]) {
-        self.inherited.find(&self.context, now, &entries.iter().map(|entry| entry.ctx_id).collect());
+    pub(crate) fn inherit<'a>(&mut self, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
+        self.inherited.find(&self.context, now, files);
         for call in self.inherited.take_calls(is_result) {
             self.reopen(now, call);
         }
@@ -136,9 +138,14 @@ impl Calls {
         let (key, id) = (entity.topic.clone(), RemoteService::of(entity));
         let on_request = inbox.callback(move || Event::Asked(key.clone()));
         let (key, created) = (&*entity.topic, timestamp());
+        if self.progress.adding_since.is_none() {
+            // A client may call as soon as it sees the proxy, so the next bridge has to know of it before that.
+            self.progress.adding_since = Some(created);
+            self.write_checkpoint();
+        }
         self.save_at.get_or_insert(now + SAVE_DELAY);
         let is_first = self.services.forwarder(key).is_none();
-        let Some((since, taken)) = self.inherited.take_group(key).filter(|_| is_first) else {
+        let Some(handover) = self.inherited.take_group(key).filter(|_| is_first) else {
             self.services.add(key, id, node, endpoint, on_request)?;
             self.progress.offered.entry(group_id(key)).or_insert(created);
             return Ok(());
@@ -147,15 +154,13 @@ impl Calls {
         for (client, sequence) in calls.iter().map(Call::id) {
             self.progress.taken.insert(client, sequence);
         }
-        calls.retain(|Call { info, .. }| {
-            info.source_timestamp >= since && taken.get(&info.client).is_none_or(|last| info.sequence > *last)
-        });
+        handover.keep_unknown(&mut calls);
+        self.progress.offered.insert(group_id(key), handover.since);
         let calls =
             calls.into_iter().map(|call| if call.info.source_timestamp < created { inherit(now, call) } else { call });
         for call in self.inherited.take_calls(|call| *call.group == *key).into_iter().chain(calls) {
             self.reopen(now, call);
         }
-        self.progress.offered.insert(group_id(key), since);
         Ok(())
     }
 
@@ -168,7 +173,9 @@ impl Calls {
                 self.reopen(now, call);
             } else if cause == RemovalCause::CutOff {
                 give_up(&call, "its link has not come back within --patience");
-            } else if call.first_sent.is_none() {
+            } else if self.attempts.is_open(call.id()) {
+                self.orphans.insert(call.id(), call.group);
+            } else {
                 give_up(&call, "the service has left");
             }
         }
@@ -178,13 +185,23 @@ impl Calls {
         }
     }
 
-    /// Records whether the Zenoh liveliness token of a service is absent. Requests wait while it is.
-    pub(crate) fn note_absence(&mut self, gid: Gid, is_absent: bool) {
-        if is_absent {
-            self.absent.insert(gid);
-        } else {
-            self.absent.remove(&gid);
+    /// Records that the Zenoh liveliness token of a service is absent. Requests wait while it is.
+    pub(crate) fn note_absence(&mut self, service: &Entity) {
+        self.absent.insert(service.gid);
+    }
+
+    /// Records that the token of an entity is back. The queries that were sent to a service before are lost.
+    pub(crate) fn note_return(&mut self, now: Time, entity: &Entity) {
+        if self.absent.remove(&entity.gid) {
+            for call in self.services.open_calls().filter(|call| *call.group == *entity.topic) {
+                self.attempts.repeat(now, call.id());
+            }
         }
+    }
+
+    /// Records when a link was last lost.
+    pub(crate) fn note_lost_link(&mut self, now: Time, lost: Time) {
+        self.attempts.doubt(now, lost);
     }
 
     /// Records that the service with this key has pending requests.
@@ -193,14 +210,14 @@ impl Calls {
     }
 
     /// Closes a call whose query has ended, or arranges that its request is sent again.
-    pub(crate) fn end_query(&mut self, now: Time, call: CallId, is_settled: bool) {
+    pub(crate) fn end_query(&mut self, now: Time, call: CallId, number: QueryNumber, is_settled: bool) {
         if is_settled {
             self.services.close(call);
-            self.failures.remove(&call);
+            self.attempts.forget(call);
+            self.orphans.remove(&call);
+            self.save_at.get_or_insert(now + SAVE_DELAY);
         } else {
-            let failures = self.failures.entry(call).or_default();
-            failures.retry_at = Some(now + LONGEST_PAUSE.min(PAUSE * failures.count));
-            failures.count = failures.count.saturating_add(1);
+            self.attempts.note_failure(now, call, number);
         }
     }
 
@@ -208,7 +225,7 @@ impl Calls {
         for (client, sequence) in self.services.take_requests(now, key) {
             self.progress.taken.insert(client, sequence);
             self.send_at = Some(now);
-            self.save_at.get_or_insert(now + SAVE_DELAY);
+            self.save_at = least([self.save_at, Some(self.earliest_save)]);
         }
     }
 
@@ -217,14 +234,12 @@ impl Calls {
         for key in std::mem::take(&mut self.asked) {
             self.take_of(now, &key);
         }
-        for (call, failures) in &mut self.failures {
-            if failures.retry_at.take_if(|at| *at <= now).is_some() {
-                self.services.repeat(*call);
-                self.send_at = Some(now);
+        for call in self.attempts.take_due(now) {
+            self.services.repeat(call);
+            self.send_at = Some(now);
+            if let Some(key) = self.orphans.remove(&call) {
+                warn_of_no_response(&key, "the service has left");
             }
-        }
-        if self.save_at.is_some_and(|at| at <= now) {
-            self.save();
         }
         self.send_at.is_some_and(|at| at <= now)
     }
@@ -244,7 +259,7 @@ impl Calls {
             if !is_result(call) {
                 if is_repeated && !is_tracked {
                     return give_up(call, "it was lost, or its response was, and rmw_zenoh_cpp would execute it twice");
-                } else if self.failures.get(&call.id()).is_some_and(|failures| failures.count >= limit) {
+                } else if self.attempts.failures(call.id()) >= limit {
                     return give_up(call, "the other side refuses it, or its bridge is too old to take it again");
                 } else if now - call.taken > LONGEST_CALL {
                     return give_up(call, "its service cannot be reached");
@@ -264,7 +279,8 @@ impl Calls {
                 oldest_open: is_tracked.then(|| services.oldest_of(client).map_or(sequence, |it| it.min(sequence))),
                 repeated_after: call.first_sent.filter(|_| is_tracked).map(|sent| now - sent),
             };
-            if query::send(callers, inbox, service, call, header) {
+            if query::send(callers, inbox, service, call, header, self.attempts.next_number()) {
+                self.attempts.note_sent(now, call.id(), is_tracked || is_result(call));
                 Attempt::Sent
             } else {
                 Attempt::Later
@@ -273,10 +289,9 @@ impl Calls {
         self.send_at = self.services.has_unsent().then(|| now + PAUSE);
     }
 
-    /// When [`take`](Self::take) has something to do without a new request.
+    /// When [`take`](Self::take) or [`save_if_due`](Self::save_if_due) has something to do without a new request.
     pub(crate) fn due(&self) -> Option<Time> {
-        let retry_at = self.failures.values().filter_map(|failures| failures.retry_at).min();
-        least([retry_at, self.save_at, self.send_at])
+        least([self.attempts.due(), self.save_at, self.send_at])
     }
 
     /// Forgets the clients that have left, and writes the checkpoint so that its age shows that this bridge is alive.
@@ -286,16 +301,34 @@ impl Calls {
         let waiting: HashSet<_> = self.services.open_calls().map(|call| call.info.client).collect();
         self.services.tidy(|client| exports.knows(client));
         self.progress.taken.retain(|client, _| exports.knows(client) || waiting.contains(client));
-        if !self.failures.is_empty() {
-            let open: HashSet<_> = self.services.open_calls().map(Call::id).collect();
-            self.failures.retain(|call, _| open.contains(call));
-        }
+        let open: HashSet<_> = self.services.open_calls().map(Call::id).collect();
+        self.attempts.retain(|call| open.contains(call) || self.orphans.contains_key(call));
         self.save();
+    }
+
+    pub(crate) fn save_if_due(&mut self, now: Time) {
+        if self.save_at.is_some_and(|at| at <= now) {
+            self.save();
+        }
     }
 
     /// Writes the checkpoint, from which the next bridge continues the calls.
     pub(crate) fn save(&mut self) {
+        let begun = time::now();
         self.save_at = None;
-        checkpoint::write(&self.context, &self.progress, self.services.open_calls());
+        self.progress.adding_since = None;
+        self.write_checkpoint();
+        if !self.cannot_save {
+            self.inherited.remove_used(&self.context);
+        }
+        self.earliest_save = begun + SAVE_DELAY.min((time::now() - begun) * SAVE_SHARE);
+    }
+
+    fn write_checkpoint(&mut self) {
+        let failure = checkpoint::write(&self.context, &self.progress, self.services.open_calls()).err();
+        if let Some(reason) = failure.as_ref().filter(|_| !self.cannot_save) {
+            log::warn!("cannot record the open calls, so a restart of the bridge would lose them: {reason}");
+        }
+        self.cannot_save = failure.is_some();
     }
 }

@@ -1,19 +1,22 @@
 //! The open calls of a bridge, as a file in the domain's folder from which the next bridge continues them.
 //!
-//! The file is replaced atomically, and may be a moment out of date. That loses no request, because a client keeps its
-//! last requests: the next bridge reads them again, and takes those that the file does not know. It repeats no request
-//! either, because the remote bridge recognizes them. The next bridge removes the file when its requests are too old.
+//! The file is replaced atomically, right after requests were taken and sent. A client keeps its last request, so the
+//! next bridge reads that again, and takes the requests that the file does not know. If the numbers show that the
+//! client no longer has one of them, the next bridge logs that. It repeats no request, because the remote bridge
+//! recognizes them. It removes the file when it has taken everything over, or when the requests are too old.
 
+use super::query::name_of;
+use crate::domain::files::{self, LeftFile};
 use serde::{Deserialize, Serialize};
 use shoal_bridge_core::local::services::Call;
 use shoal_bridge_core::time::{wall, Time};
 use shoal_rmw::{Context, Gid, ServiceInfo};
 use std::collections::{HashMap, HashSet};
-use std::io::Read;
+use std::io::{self, Read};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 
-const PREFIX: &str = "calls.";
+const KIND: &str = "calls";
 
 /// The requests in one file have at most this many bytes. Further ones are recorded without their bytes.
 const MAX_REQUEST_BYTES: usize = 1 << 20;
@@ -48,21 +51,66 @@ struct SavedCall {
     request: Vec<u8>,
 }
 
+/// Where a bridge that has ended has left off with a group of services.
+pub(super) struct Handover<'a> {
+    /// Since when clients could call the group, as a [`timestamp`].
+    pub(super) since: i64,
+    /// The number of the last request that was taken of each client.
+    taken: &'a HashMap<Gid, i64>,
+}
+
+impl Handover<'_> {
+    /// Keeps those of the requests that the clients still have which that bridge has not recorded. Logs the ones that
+    /// are missing before them.
+    pub(super) fn keep_unknown(&self, calls: &mut Vec<Call>) {
+        let mut clients = HashSet::new();
+        calls.retain(|Call { info, group, .. }| {
+            let last = self.taken.get(&info.client).copied().unwrap_or(0);
+            let is_unknown = info.source_timestamp >= self.since && info.sequence > last;
+            let is_oldest = clients.insert(info.client);
+            if is_oldest && is_unknown && info.sequence - 1 > last {
+                log::warn!(
+                    "{} requests to {:?} may get no response: they were sent before this bridge started, and their \
+                     client no longer has them",
+                    info.sequence - 1 - last,
+                    name_of(group)
+                );
+            }
+            is_unknown
+        });
+    }
+}
+
 /// How far a bridge has taken the requests of the domain.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Progress {
     /// For each [group](group_id) of remote services: since when clients could call it, as a [`timestamp`].
     pub(super) offered: HashMap<u64, i64>,
+    /// The bridge may have offered further groups since this time.
+    pub(super) adding_since: Option<i64>,
     /// The number of the last request that was taken of each client.
     pub(super) taken: HashMap<Gid, i64>,
 }
 
-fn name(context: u64) -> String {
-    format!("{PREFIX}{context:016x}")
+impl Progress {
+    fn is_empty(&self) -> bool {
+        self.offered.is_empty() && self.adding_since.is_none()
+    }
 }
 
-/// Writes the file of this bridge. Removes it instead if there is nothing to continue, or no space.
-pub(super) fn write<'a>(context: &Context, progress: &Progress, open: impl Iterator<Item = &'a Call>) {
+fn name(context: u64) -> String {
+    files::name(KIND, context)
+}
+
+/// Writes the file of this bridge. Removes it instead if there is nothing to continue.
+///
+/// # Errors
+/// Usually there is no space. The outdated file is removed.
+pub(super) fn write<'a>(
+    context: &Context,
+    progress: &Progress,
+    open: impl Iterator<Item = &'a Call>,
+) -> io::Result<()> {
     let mut room = MAX_REQUEST_BYTES;
     let save = |call: &Call| {
         let ServiceInfo { client, sequence, source_timestamp, .. } = call.info;
@@ -71,19 +119,23 @@ pub(super) fn write<'a>(context: &Context, progress: &Progress, open: impl Itera
         SavedCall { key: call.group.to_string(), client, sequence, source_timestamp, request }
     };
     let open: Vec<_> = open.map(save).collect();
-    let is_needed = !progress.offered.is_empty() || !open.is_empty();
-    let bytes = postcard::to_extend(&(progress, open), Vec::new()).ok().filter(|_| is_needed);
-    if bytes.is_none_or(|bytes| context.dir().replace(&name(context.id()), &bytes).is_err()) {
+    if progress.is_empty() && open.is_empty() {
         let _ = context.dir().unlink(&name(context.id()));
+        return Ok(());
     }
+    let bytes = postcard::to_extend(&(progress, open), Vec::new()).map_err(io::Error::other);
+    let written = bytes.and_then(|bytes| context.dir().replace(&name(context.id()), &bytes));
+    written.inspect_err(|_| drop(context.dir().unlink(&name(context.id()))))
 }
 
 /// What a bridge that has ended has left to this one.
-pub(super) struct Checkpoint {
+struct Checkpoint {
     /// When the bridge last wrote its file.
-    pub(super) written: Time,
-    pub(super) progress: Progress,
-    pub(super) open: Vec<Call>,
+    written: Time,
+    progress: Progress,
+    open: Vec<Call>,
+    /// The groups that this bridge has taken over.
+    resumed: HashSet<u64>,
 }
 
 fn read(context: &Context, now: Time, name: &str) -> Option<Checkpoint> {
@@ -96,7 +148,8 @@ fn read(context: &Context, now: Time, name: &str) -> Option<Checkpoint> {
         let info = ServiceInfo { source_timestamp, received_timestamp: source_timestamp, client, sequence };
         inherit(now, Call { group: key.into(), info, request: request.into(), taken: now, first_sent: None })
     };
-    Some(Checkpoint { written: now - age, progress, open: open.into_iter().map(restore).collect() })
+    let open = open.into_iter().map(restore).collect();
+    Some(Checkpoint { written: now - age, progress, open, resumed: HashSet::new() })
 }
 
 /// The checkpoints of the bridges that have ended, by the names of their files.
@@ -104,16 +157,15 @@ fn read(context: &Context, now: Time, name: &str) -> Option<Checkpoint> {
 pub(super) struct Checkpoints(HashMap<String, Checkpoint>);
 
 impl Checkpoints {
-    /// Reads the new files of contexts that are not among the `living`.
-    pub(super) fn find(&mut self, context: &Context, now: Time, living: &HashSet<u64>) {
-        for file in context.dir().names().unwrap_or_default() {
-            let owner = file.strip_prefix(PREFIX).and_then(|rest| u64::from_str_radix(rest.get(..16)?, 16).ok());
-            if owner.is_none_or(|owner| living.contains(&owner)) || self.0.contains_key(&file) {
+    /// Reads the checkpoints that are new among these files.
+    pub(super) fn find<'a>(&mut self, context: &Context, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
+        for LeftFile { kind, name } in files {
+            if kind != KIND || self.0.contains_key(name) {
                 continue;
             }
-            match read(context, now, &file) {
-                Some(checkpoint) => drop(self.0.insert(file, checkpoint)),
-                None => drop(context.dir().unlink(&file)),
+            match read(context, now, name) {
+                Some(checkpoint) => drop(self.0.insert(name.to_owned(), checkpoint)),
+                None => drop(context.dir().unlink(name)),
             }
         }
     }
@@ -123,12 +175,24 @@ impl Checkpoints {
         self.0.values_mut().flat_map(|it| it.open.extract_if(.., |call| is_wanted(call)).collect::<Vec<_>>()).collect()
     }
 
-    /// Takes a group of services over. Returns since when it was offered, and the last request that was taken of each
-    /// client. `None`: no earlier bridge has offered the group.
-    pub(super) fn take_group(&mut self, key: &str) -> Option<(i64, &HashMap<Gid, i64>)> {
-        let offering = self.0.values_mut().filter_map(|it| Some((it.progress.offered.remove(&group_id(key))?, &*it)));
-        let (since, newest) = offering.max_by_key(|(_, checkpoint)| checkpoint.written)?;
-        Some((since, &newest.progress.taken))
+    /// Takes a group of services over. `None`: no earlier bridge has offered the group.
+    pub(super) fn take_group(&mut self, key: &str) -> Option<Handover<'_>> {
+        let group = group_id(key);
+        let offering = self.0.values_mut().filter_map(|checkpoint| {
+            let since = checkpoint.progress.offered.remove(&group).or(checkpoint.progress.adding_since)?;
+            checkpoint.resumed.insert(group).then_some((since, &*checkpoint))
+        });
+        let offering: Vec<_> = offering.collect();
+        let (_, newest) = offering.iter().max_by_key(|(_, checkpoint)| checkpoint.written)?;
+        Some(Handover { since: offering.iter().map(|(since, _)| *since).min()?, taken: &newest.progress.taken })
+    }
+
+    /// Removes the checkpoints of which everything was taken over. The caller has written that into its own file.
+    pub(super) fn remove_used(&mut self, context: &Context) {
+        for (file, _) in self.0.extract_if(|_, checkpoint| checkpoint.progress.is_empty() && checkpoint.open.is_empty())
+        {
+            let _ = context.dir().unlink(&file);
+        }
     }
 
     /// Removes the checkpoints that were written before `oldest`, and returns the calls that nobody has taken.
@@ -139,5 +203,22 @@ impl Checkpoints {
             lost.extend(checkpoint.open);
         }
         lost
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_test_fixtures::{context, domain};
+
+    #[test]
+    fn a_group_that_was_about_to_be_offered_is_taken_over_once() {
+        let context = context(domain());
+        let offered = HashMap::from([(group_id("old"), 3)]);
+        write(&context, &Progress { offered, adding_since: Some(5), ..Progress::default() }, [].iter()).expect("room");
+        let mut checkpoints = Checkpoints::default();
+        checkpoints.find(&context, Time(0), files::left_behind(&[name(context.id())], &HashSet::new()));
+        let since = ["old", "new", "old", "new"].map(|key| checkpoints.take_group(key).map(|handover| handover.since));
+        assert_eq!(since, [Some(3), Some(5), None, None]);
     }
 }

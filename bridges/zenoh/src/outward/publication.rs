@@ -202,6 +202,14 @@ impl Publication {
                         length,
                     );
                 }
+                if feed.take_lost_receiver() {
+                    log::warn!(
+                        "{} has begun {:?} again, probably after a restart. Messages that had arrived there count as \
+                         taken, although a subscription may not have taken them yet",
+                        destination.peer,
+                        destination.name
+                    );
+                }
                 self.must_confirm |= feed.shares_work();
                 Ok(next?)
             }
@@ -250,22 +258,28 @@ impl Publication {
         let Some(sender) = exports.sender(&self.local.progress.gid, &destination.token, self.local.qos) else {
             return Ok(Transport::Hidden);
         };
+        let joined = self.local.join_points.values().copied().min().unwrap_or(0);
+        let kept = history(&self.local.qos);
+        let reads_journal = |relay: &Relay| is_lossless(relay.qos()) && history(relay.qos()) > 0;
+        if self.local.progress.journal.is_some() && joined > kept && self.local.relays(turn.relays).any(reads_journal) {
+            turn.outbox.links.warn_once(format!(
+                "a remote late joiner of {:?} gets only the last {kept} messages of its journal",
+                destination.name
+            ));
+        }
         if destination.site.is_some() {
             let id = frame::id(&token::gid(&sender.token));
             let origin = self.local.progress.journal.unwrap_or(id) as u32;
             let (offer, round) = (Offer { token: sender.token, origin, lease: None }, RandomState::new().hash_one(()));
             return Ok(Transport::Feed(id, Box::new(FeedSender::new(offer, self.local.qos, self.days, round as u32))));
         }
-        let (stream, bound) = (
-            Ring { progress: &self.local.progress, relay },
-            self.local.join_points.values().copied().min().unwrap_or(0),
-        );
+        let stream = Ring { progress: &self.local.progress, relay };
         let is_awaited = self.local.relays(turn.relays).any(|relay| history(relay.qos()) > 0);
         Ok(Transport::Samples(Box::new(SampleSender::new(
             turn,
             (&destination.key, sender),
             &stream,
-            bound,
+            joined,
             is_awaited,
         )?)))
     }

@@ -1,7 +1,9 @@
 //! One attempt to call a remote service: a Zenoh query, and its replies.
 
+use super::attempts::QueryNumber;
 use crate::domain::message::Arrived;
-use crate::format::call::{CallHeader, ALREADY_ANSWERED, GET_RESULT, LONGEST_CALL};
+use crate::format::call::{CallHeader, ALREADY_ANSWERED, GET_RESULT, LONGEST_CALL, TOO_LONG};
+use crate::format::names::parse_data_key;
 use crate::link::callers::Callers;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::local::services::{Call, CallId};
@@ -31,6 +33,7 @@ struct Sender {
 /// A request that was sent to the network. Zenoh drops this value when no more replies can come.
 struct Query {
     call: CallId,
+    number: QueryNumber,
     key: Arc<str>,
     /// Keeps the proxy alive, because the news that the remote service has gone can arrive before its last response.
     service: Arc<Service>,
@@ -49,12 +52,14 @@ pub(super) fn send(
     service: &Arc<Service>,
     call: &Call,
     header: CallHeader,
+    number: QueryNumber,
 ) -> bool {
     let key = &call.group;
     let sender = Arc::new(Sender { thread: std::thread::current().id(), has_no_route: false.into() });
     let asked = callers.next().and_then(|session| {
         let query = Query {
             call: call.id(),
+            number,
             key: key.clone(),
             service: service.clone(),
             is_settled: false.into(),
@@ -83,6 +88,16 @@ pub(super) fn send(
     asked.is_ok() && !sender.has_no_route.load(Ordering::Relaxed)
 }
 
+/// The name that the services with this Zenoh key have on the network.
+pub(super) fn name_of(key: &str) -> String {
+    parse_data_key(key).map_or_else(|| key.to_owned(), |(name, _)| name)
+}
+
+/// ROS cannot report a failed call to its client, so this line is all that the user gets.
+pub(super) fn warn_of_no_response(key: &str, reason: &str) {
+    log::warn!("a request to {:?} gets no response: {reason}", name_of(key));
+}
+
 impl Query {
     /// Gives a response to the client that asked.
     fn answer(&self, reply: Reply) {
@@ -97,10 +112,11 @@ impl Query {
             }
             Err(error) => {
                 let reason = error.payload().try_to_string().unwrap_or_default();
-                if reason != ALREADY_ANSWERED {
-                    log::warn!("a request to {key:?} gets no response: {reason:?}");
+                let is_settled = !key.contains(GET_RESULT) || reason == TOO_LONG;
+                if is_settled && reason != ALREADY_ANSWERED {
+                    warn_of_no_response(key, &reason.escape_debug().to_string());
                 }
-                !key.contains(GET_RESULT)
+                is_settled
             }
         };
         self.is_settled.fetch_or(is_settled, Ordering::Relaxed);
@@ -112,7 +128,7 @@ impl Drop for Query {
         let is_settled = *self.is_settled.get_mut();
         match self.sender.upgrade().filter(|sender| sender.thread == std::thread::current().id()) {
             Some(sender) if !is_settled => sender.has_no_route.store(true, Ordering::Relaxed),
-            _ => self.inbox.send(Event::QueryEnded { call: self.call, is_settled }),
+            _ => self.inbox.send(Event::QueryEnded { call: self.call, number: self.number, is_settled }),
         }
     }
 }

@@ -35,6 +35,8 @@ pub(crate) enum Event {
     /// The query that carried a local client's request has ended.
     QueryEnded {
         call: CallId,
+        /// Tells the queries of one call apart.
+        number: u64,
         /// The client has its response, or the remote side has said that none will come.
         is_settled: bool,
     },

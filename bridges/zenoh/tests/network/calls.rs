@@ -94,7 +94,7 @@ fn calls_survive_the_death_of_the_bridge_of_their_client() {
     ask(&caller, 1);
     ask(&waiter, 1);
     let running = until_asked(&server, 1);
-    until_asked(&action, 1);
+    let waiting = until_asked(&action, 1);
     until_saved(&pair.laptop);
     pair.laptop.bridge = None;
     until_available(&caller, false);
@@ -107,9 +107,86 @@ fn calls_survive_the_death_of_the_bridge_of_their_client() {
         answer(&server, until_asked(&server, number));
     }
     assert_eq!(until_answered(&caller, 3), [1, 2, 3]);
-    answer(&action, until_asked(&action, 1));
-    assert_eq!(until_answered(&waiter, 1), [1]);
+    answer(&action, waiting);
+    let (result, _) = until("the result", || {
+        // If the response came before the repeated request, the service is asked again.
+        echo(&action);
+        response(&waiter)
+    });
+    assert_eq!(result[0], 1);
     assert_eq!(echo(&server), 0);
+}
+
+#[test]
+fn calls_that_a_killed_bridge_has_not_recorded_are_continued_or_reported() {
+    let mut pair = pair(&PATIENT, &PATIENT);
+    let (server, caller) = call_ends(&pair, "/stop");
+    until_saved(&pair.laptop);
+    // The client keeps only its last request. An outdated checkpoint stands for a kill before the next one was written.
+    let folder = pair.laptop.node.context().dir();
+    let name = folder.names().expect("a folder").into_iter().find(|name| name.starts_with("calls.")).expect("a file");
+    let name = name.trim_end_matches(".new");
+    let outdated = std::fs::read(folder.path_of(name)).expect("it can be read");
+    let running = [1, 2, 3].map(|number| {
+        ask(&caller, number);
+        until_asked(&server, number)
+    });
+    pair.laptop.bridge = None;
+    until_available(&caller, false);
+    folder.replace(name, &outdated).expect("there is room");
+
+    pair.laptop.start_bridge();
+    let bridge = pair.laptop.bridge.as_ref().expect("it runs");
+    assert_eq!(bridge.until_said(r#"2 requests to "/stop" may get no response"#), 1);
+    running.into_iter().for_each(|call| answer(&server, call));
+    assert_eq!(until_answered(&caller, 1), [3]);
+    assert_eq!(echo(&server), 0);
+}
+
+#[test]
+fn a_service_gets_the_request_for_a_result_once_while_it_has_not_answered() {
+    let pair = pair(&PATIENT, &PATIENT);
+    let (action, waiter) = call_ends(&pair, RESULT);
+    ask(&waiter, 1);
+    let waiting = until_asked(&action, 1);
+    pair.cable.pull();
+    until_cut_off(&pair.laptop);
+    ask(&waiter, 2);
+
+    pair.cable.plug_in();
+    answer(&action, until_asked(&action, 2));
+    answer(&action, waiting);
+    assert_eq!(until_answered(&waiter, 2), [1, 2]);
+}
+
+#[test]
+fn a_call_whose_service_has_left_during_an_outage_is_given_up_with_a_warning() {
+    let pair = pair(&PATIENT, &["--patience", "300", "--link-timeout", "6"]);
+    let (server, caller) = call_ends(&pair, "/stop");
+    ask(&caller, 1);
+    until_asked(&server, 1);
+    pair.cable.pull();
+    until_cut_off(&pair.laptop);
+    drop(server);
+
+    pair.cable.plug_in();
+    assert_eq!(pair.laptop.bridge.as_ref().expect("it runs").until_said(r#"to "/stop" gets no response"#), 1);
+}
+
+#[test]
+fn a_response_beyond_the_quota_ends_its_call_with_a_warning() {
+    let pair = pair(&[], &["--quota", "message=100K"]);
+    for name in ["/map", RESULT] {
+        let (server, caller) = call_ends(&pair, name);
+        ask(&caller, 1);
+        let (_, asked) = until_asked(&server, 1);
+        server.respond(asked.client, asked.sequence, &Bytes(vec![1; 1 << 20])).expect("sent");
+        let warning = format!("to {name:?} gets no response: the response exceeds the quota");
+        assert_eq!(pair.laptop.bridge.as_ref().expect("it runs").until_said(&warning), 1);
+        ask(&caller, 2);
+        answer(&server, until_asked(&server, 2));
+        assert_eq!(until_answered(&caller, 1), [2]);
+    }
 }
 
 #[test]

@@ -6,7 +6,7 @@ use crate::pair::{pair, until_matched, until_taken, Computer, Pair};
 use crate::running::{endpoint, until};
 use shoal_rmw::{EventKind, Liveliness, Publisher, Qos, Reliability, Status, Subscription};
 use shoal_test_support::Rng;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -63,6 +63,22 @@ fn lifespan_and_max_age_are_checked_on_arrival() {
     outage(&pair, &topics.each_ref().map(|(publisher, _)| &**publisher), |_| ());
     let old = topics.map(|(publisher, subscription)| until_fresh(&publisher, &subscription, 2));
     assert_eq!(old, [vec![], vec![], vec![], vec![1]]);
+}
+
+#[test]
+fn a_lifespan_counts_from_the_publisher_and_not_from_the_arrival() {
+    let pair = pair(&[], &[]);
+    let qos = Qos { lifespan: 4 * SECOND, ..latched(1) };
+    let map = publisher(&pair.robot.node, "/map", qos);
+    send(&map, [1]);
+    let expiry = Instant::now() + OUTAGE;
+    // The message crosses when half of its lifespan is over, and the subscription takes it too late.
+    std::thread::sleep(OUTAGE / 2);
+    let slow = subscription(&pair.laptop.node, "/map", qos);
+    until_matched(&map, 1);
+    std::thread::sleep((expiry + OUTAGE / 8).saturating_duration_since(Instant::now()));
+    assert_eq!(take_all(&slow).concat(), [0; 0]);
+    assert_eq!(until_fresh(&map, &slow, 2), [0; 0]);
 }
 
 fn until_alive(subscription: &Subscription, alive: u64, mut meanwhile: impl FnMut()) {

@@ -4,7 +4,7 @@ use crate::common::*;
 use crate::pair::{pair, until_matched, until_taken, Computer};
 use crate::peer::Peer;
 use crate::running::{endpoint, until};
-use shoal_rmw::{graph, EventKind, Kind};
+use shoal_rmw::{graph, EventKind, Kind, Subscription};
 use zenoh::Wait;
 
 /// Waits until the status counts so many refusals for a quota, and checks that the log has it once.
@@ -115,6 +115,27 @@ fn a_message_beyond_the_quota_is_dropped_and_the_topic_goes_on() {
         take(&reader)
     });
     assert_eq!(first.0, [2]);
+}
+
+#[test]
+fn a_latched_message_beyond_the_quota_counts_once_for_each_subscription_across_a_restart() {
+    let mut pair = pair(&[], &["--quota", "message=100K"]);
+    let (map, viewer) = pair.topic("/map", latched(10));
+    let lost = |subscription: &Subscription| subscription.event(EventKind::MessageLost).happened();
+    [vec![1; 1 << 20], vec![2]].into_iter().for_each(|body| _ = send(&map, body));
+    assert_eq!(until_taken(&viewer, 1), [[2]]);
+    let late = subscription(&pair.laptop.node, "/map", latched(10));
+    assert_eq!((until_taken(&late, 1), lost(&late)), (vec![vec![2]], 1));
+    drop(late);
+    pair.laptop.until_counted("/map", 2);
+
+    pair.laptop.bridge = None;
+    until("the end of the proxy", || (viewer.matched_publishers().expect("the graph") == 0).then_some(()));
+    let meanwhile = subscription(&pair.laptop.node, "/map", latched(10));
+    pair.laptop.start_bridge();
+    send(&map, [3]);
+    assert_eq!((until_taken(&viewer, 1), lost(&viewer)), (vec![vec![3]], 1));
+    assert_eq!((until_taken(&meanwhile, 2), lost(&meanwhile)), (vec![vec![2], vec![3]], 1));
 }
 
 #[test]

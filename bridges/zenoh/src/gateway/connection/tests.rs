@@ -71,6 +71,17 @@ fn an_old_link_is_counted_again_as_soon_as_it_exceeds_its_quota() {
 }
 
 #[test]
+fn zenoh_gets_more_time_for_its_routes_after_each_link_without_one() {
+    with_link(WhatAmI::Router, |link| {
+        link.setup.links.all().iter().for_each(|link| link.is_routed.store(false, Ordering::Relaxed));
+        assert!(announce(link, "a"));
+        let declared = Instant::now();
+        let closes = |times| link.check(&mut link.state.lock(), declared + UNROUTED * times + TICK).is_err();
+        assert_eq!([1, 1, 2, 3, 4].map(closes), [true, false, true, false, true]);
+    });
+}
+
+#[test]
 fn a_low_message_quota_does_not_limit_what_the_bridge_sends() {
     let payload = PushBody::Put(Put { payload: vec![0; 60_000].into(), ..Put::default() });
     let mut push = Push { wire_expr: "map".into(), ..Push::from(payload) };

@@ -1,0 +1,135 @@
+//! How far the messages of each remote stream have been published or counted as lost in this domain.
+//!
+//! The sender of a feed goes back to its last receipt when this bridge restarts, and sends a history again to each new
+//! proxy. Subscriptions skip the messages that they have, but cannot recognize a loss that they have counted, or the
+//! loss of a message that they have. The *tally* of a stream lets the receiver leave those losses out.
+//!
+//! The tallies are records of a file in the domain, for the next bridge. A record is overwritten after each frame. If
+//! the bridge dies before that, the next one may count the messages of that frame as lost.
+
+use crate::domain::files::{self, LeftFile};
+use shoal_bridge_core::time::Time;
+use shoal_bridge_feed::ends::Tally;
+use shoal_rmw::Context;
+use std::collections::{HashMap, HashSet};
+use std::fs::File;
+use std::io::Read;
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+use std::time::Duration;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+const KIND: &str = "tally";
+
+/// A record has the stream's ID, the sequence number and the time, and a spare word so that none spans two pages.
+const RECORD: usize = 32;
+
+/// Longer files are read only so far.
+const MAX_FILE_BYTES: u64 = 16 << 20;
+
+/// The tally of a stream without a feed is kept for this long.
+const MEMORY: Duration = Duration::from_secs(300);
+
+/// Identifies a stream.
+pub(super) type StreamId = u64;
+
+/// `key` is the Zenoh key of the topic. Successive publishers of a journal have the same `origin`.
+pub(super) fn stream_id(key: &str, origin: u32) -> StreamId {
+    xxh3_64_with_seed(key.as_bytes(), origin.into())
+}
+
+struct Record {
+    index: usize,
+    tally: Tally,
+    forget_at: Time,
+}
+
+pub(super) struct Tallies {
+    context: Arc<Context>,
+    /// Created with the first record.
+    file: Option<File>,
+    records: HashMap<StreamId, Record>,
+    /// The indices of the file's unused records.
+    free: Vec<usize>,
+}
+
+impl Tallies {
+    pub(super) fn new(context: Arc<Context>) -> Self {
+        Self { context, file: None, records: HashMap::new(), free: Vec::new() }
+    }
+
+    pub(super) fn get(&self, stream: StreamId) -> Option<Tally> {
+        self.records.get(&stream).map(|record| record.tally)
+    }
+
+    /// Records the tally of a stream, unless the stream has come further before.
+    pub(super) fn note(&mut self, now: Time, stream: StreamId, tally: Tally) {
+        let count = self.records.len();
+        let new = || Record { index: self.free.pop().unwrap_or(count), tally, forget_at: now + MEMORY };
+        let record = self.records.entry(stream).or_insert_with(new);
+        if tally.sequence >= record.tally.sequence {
+            record.tally = tally;
+            let index = record.index;
+            self.write(index, [stream, tally.sequence, tally.at.0, 0]);
+        }
+    }
+
+    /// Without space for the record, only the next bridge lacks it.
+    fn write(&mut self, index: usize, words: [u64; RECORD / 8]) {
+        if self.file.is_none() {
+            self.file = self.context.dir().create_new(&files::name(KIND, self.context.id())).ok();
+        }
+        if let Some(file) = &self.file {
+            let _ = file.write_all_at(words.map(u64::to_le_bytes).as_flattened(), (index * RECORD) as u64);
+        }
+    }
+
+    /// Moves the records of the bridges that have ended into this bridge's file.
+    pub(super) fn inherit<'a>(&mut self, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
+        for LeftFile { name, .. } in files.filter(|file| file.kind == KIND) {
+            let mut bytes = Vec::new();
+            if let Ok(file) = self.context.dir().open_to_read(name) {
+                let _ = file.take(MAX_FILE_BYTES).read_to_end(&mut bytes);
+            }
+            for record in bytes.chunks_exact(RECORD) {
+                let word = |at: usize| record[8 * at..].first_chunk().copied().map_or(0, u64::from_le_bytes);
+                if word(1) > 0 {
+                    self.note(now, word(0), Tally { sequence: word(1), at: Time(word(2)) });
+                }
+            }
+            let _ = self.context.dir().unlink(name);
+        }
+    }
+
+    /// Forgets the streams that have not been among the `fed` ones for long enough.
+    pub(super) fn tidy(&mut self, now: Time, fed: &HashSet<StreamId>) {
+        for (_, record) in self.records.iter_mut().filter(|(stream, _)| fed.contains(stream)) {
+            record.forget_at = now + MEMORY;
+        }
+        let forgotten: Vec<_> = self.records.extract_if(|_, record| record.forget_at <= now).collect();
+        for (_, Record { index, .. }) in forgotten {
+            self.write(index, [0; RECORD / 8]);
+            self.free.push(index);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_test_fixtures::{context, domain};
+
+    #[test]
+    fn the_next_bridge_gets_the_furthest_tally_of_each_stream_that_is_not_forgotten() {
+        let domain = domain();
+        let [mut first, mut next] = [(); 2].map(|()| Tallies::new(context(domain)));
+        let tally = |sequence| Tally { sequence, at: Time(7) };
+        for (stream, sequence) in [(1, 5), (2, 6), (3, 7), (2, 9), (2, 8)] {
+            first.note(Time(0), stream, tally(sequence));
+        }
+        first.tidy(Time(0) + MEMORY, &HashSet::from([2]));
+        first.note(Time(0), 4, tally(1));
+        next.inherit(Time(0), files::left_behind(&[files::name(KIND, first.context.id())], &HashSet::new()));
+        assert_eq!([1, 2, 3, 4].map(|stream| next.get(stream)), [None, Some(tally(9)), None, Some(tally(1))]);
+    }
+}

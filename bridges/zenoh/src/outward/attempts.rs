@@ -1,0 +1,164 @@
+//! The queries that carry each open call, and when its request has to be sent again.
+//!
+//! Zenoh usually ends a query when its link is lost. But it never ends a query that it routes while it closes the link.
+//! So the bridge also repeats the queries that were sent around the loss of a link, or before their service returned.
+
+use shoal_bridge_core::local::services::CallId;
+use shoal_bridge_core::time::Time;
+use std::collections::HashMap;
+use std::time::Duration;
+
+/// After a query has ended without a reply, the pause before the next one starts at zero and grows by this time.
+const PAUSE_STEP: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// Zenoh closes a link up to this long before or after the gateway does.
+const CLOSING_BEFORE: Duration = Duration::from_secs(3);
+const CLOSING_AFTER: Duration = Duration::from_secs(1);
+
+/// Tells the queries of one call apart.
+pub(super) type QueryNumber = u64;
+
+/// The last query of a call, while it has not ended.
+struct Open {
+    number: QueryNumber,
+    sent: Time,
+    /// The other side recognizes a repeated request, or the request changes nothing.
+    may_repeat: bool,
+}
+
+/// What has gone wrong with the queries of a call.
+#[derive(Default)]
+struct Trouble {
+    /// How many have ended without a reply.
+    failures: u32,
+    /// When to send the request again. `None`: that has been arranged.
+    retry_at: Option<Time>,
+    /// One was sent around the loss of a link, and was repeated. The link may be another computer's, and may keep
+    /// failing, so that is done only once until a query fails.
+    was_doubted: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Attempts {
+    last_number: QueryNumber,
+    open: HashMap<CallId, Open>,
+    troubles: HashMap<CallId, Trouble>,
+}
+
+impl Attempts {
+    /// The number for the next query.
+    pub(super) fn next_number(&self) -> QueryNumber {
+        self.last_number + 1
+    }
+
+    /// Records that the next query was sent.
+    pub(super) fn note_sent(&mut self, now: Time, call: CallId, may_repeat: bool) {
+        self.last_number += 1;
+        self.open.insert(call, Open { number: self.last_number, sent: now, may_repeat });
+    }
+
+    /// Records that a query has ended without a reply. That means nothing if a later query has taken its place.
+    pub(super) fn note_failure(&mut self, now: Time, call: CallId, number: QueryNumber) {
+        if self.open.get(&call).is_none_or(|open| open.number != number) {
+            return;
+        }
+        self.open.remove(&call);
+        let trouble = self.troubles.entry(call).or_default();
+        trouble.retry_at = Some(now + LONGEST_PAUSE.min(PAUSE_STEP * trouble.failures));
+        trouble.failures = trouble.failures.saturating_add(1);
+        trouble.was_doubted = false;
+    }
+
+    /// Gives up waiting for the query of a call, if its request may be sent again.
+    pub(super) fn repeat(&mut self, now: Time, call: CallId) {
+        if self.open.get(&call).is_some_and(|open| open.may_repeat) {
+            self.open.remove(&call);
+            self.troubles.entry(call).or_default().retry_at = Some(now);
+        }
+    }
+
+    /// Repeats the unanswered queries that may have gone to a link which was `lost` at that time.
+    pub(super) fn doubt(&mut self, now: Time, lost: Time) {
+        let closing = lost - CLOSING_BEFORE..lost + CLOSING_AFTER;
+        let open = self.open.iter().filter(|(_, open)| closing.contains(&open.sent) && now - open.sent > CLOSING_AFTER);
+        for call in open.map(|(call, _)| *call).collect::<Vec<_>>() {
+            if !std::mem::replace(&mut self.troubles.entry(call).or_default().was_doubted, true) {
+                self.repeat(now, call);
+            }
+        }
+    }
+
+    pub(super) fn is_open(&self, call: CallId) -> bool {
+        self.open.contains_key(&call)
+    }
+
+    /// How many queries of a call have ended without a reply.
+    pub(super) fn failures(&self, call: CallId) -> u32 {
+        self.troubles.get(&call).map_or(0, |trouble| trouble.failures)
+    }
+
+    /// The calls whose requests have to be sent again now.
+    pub(super) fn take_due(&mut self, now: Time) -> impl Iterator<Item = CallId> + '_ {
+        let troubles = self.troubles.iter_mut();
+        troubles.filter_map(move |(call, trouble)| trouble.retry_at.take_if(|at| *at <= now).map(|_| *call))
+    }
+
+    pub(super) fn due(&self) -> Option<Time> {
+        self.troubles.values().filter_map(|trouble| trouble.retry_at).min()
+    }
+
+    pub(super) fn forget(&mut self, call: CallId) {
+        self.open.remove(&call);
+        self.troubles.remove(&call);
+    }
+
+    pub(super) fn retain(&mut self, is_needed: impl Fn(&CallId) -> bool) {
+        self.open.retain(|call, _| is_needed(call));
+        self.troubles.retain(|call, _| is_needed(call));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(seconds: u64) -> Time {
+        Time::default() + Duration::from_secs(seconds)
+    }
+
+    fn call(sequence: i64) -> CallId {
+        (shoal_rmw::Gid([1; 16]), sequence)
+    }
+
+    #[test]
+    fn a_query_that_never_ends_is_repeated_if_it_was_sent_while_a_link_closed() {
+        let mut attempts = Attempts::default();
+        attempts.note_sent(at(90), call(1), true);
+        attempts.note_sent(at(100), call(2), true);
+        attempts.note_sent(at(100), call(3), false);
+        attempts.note_sent(at(102), call(4), true);
+        attempts.doubt(at(104), at(100));
+        assert_eq!(Vec::from_iter(attempts.take_due(at(104))), [call(2)]);
+        attempts.note_sent(at(104), call(2), true);
+        attempts.forget(call(4));
+        attempts.doubt(at(106), at(104));
+        assert_eq!(attempts.due(), None, "a link that keeps failing causes one repetition");
+    }
+
+    #[test]
+    fn the_end_of_a_query_that_was_repeated_is_no_failure() {
+        let mut attempts = Attempts::default();
+        let numbers = [0, 1].map(|now| {
+            attempts.repeat(at(now), call(1));
+            let number = attempts.next_number();
+            attempts.note_sent(at(now), call(1), true);
+            number
+        });
+        let failures = numbers.map(|number| {
+            attempts.note_failure(at(2), call(1), number);
+            attempts.failures(call(1))
+        });
+        assert_eq!(failures, [0, 1]);
+    }
+}
