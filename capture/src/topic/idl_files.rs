@@ -16,7 +16,7 @@ pub(super) fn model(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> 
 
 /// The fields of one message type.
 fn fields(prefixes: &[PathBuf], type_name: &str) -> Option<Vec<Field>> {
-    let parts: Vec<_> = type_name.split('/').filter(|part| is_word(part)).collect();
+    let parts: Vec<_> = type_name.split('/').map(|part| is_word(part).then_some(part)).collect::<Option<_>>()?;
     let [package, kind, name] = parts[..] else { return None };
     // The messages of a service or action, such as `Trigger_Request`, are in the file of that service or action.
     let (stem, suffix) = name.split_once('_').unwrap_or((name, ""));
@@ -40,4 +40,25 @@ fn of_action(action: &str, suffix: &str) -> Option<Vec<Field>> {
         "FeedbackMessage" => vec![goal_id, message("feedback", &format!("{action}_Feedback"))],
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::topic::types::{installed, prefixes};
+
+    /// Needs a sourced ROS installation to find any type.
+    #[test]
+    fn each_kind_of_type_has_the_hash_that_later_distributions_install() {
+        let parts = ["Goal", "Result", "FeedbackMessage", "SendGoal", "SendGoal_Request", "GetResult"];
+        let of_action = parts.map(|part| format!("test_msgs/action/NestedMessage_{part}"));
+        let others =
+            ["test_msgs/msg/MultiNested", "test_msgs/msg/Strings", "std_srvs/srv/Empty", "test_msgs/srv/Arrays"];
+        for name in of_action.iter().map(String::as_str).chain(others) {
+            assert_eq!(model(&prefixes(), name).map(|model| model.hash()), installed(name), "{name}");
+        }
+        for name in ["std_msgs/msg/Header_FeedbackMessage", "std_msgs/../msg/Header", "std_msgs/msg/", "Header"] {
+            assert_eq!(model(&prefixes(), name), None, "{name}");
+        }
+    }
 }

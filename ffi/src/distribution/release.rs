@@ -8,10 +8,11 @@ use std::path::Path;
 pub struct Release(u32, u32);
 
 const HUMBLE: Release = Release(6, 1);
+const LYRICAL: Release = Release(7, 10);
 
 /// The distributions that the plugin supports.
 const SUPPORTED: [(Release, &str); 4] =
-    [(HUMBLE, "humble"), (Release(7, 3), "jazzy"), (Release(7, 8), "kilted"), (Release(7, 10), "lyrical")];
+    [(HUMBLE, "humble"), (Release(7, 3), "jazzy"), (Release(7, 8), "kilted"), (LYRICAL, "lyrical")];
 
 /// Distributions that had ended before the plugin supported them.
 const ENDED: [(Release, &str); 3] = [(Release(1, 0), "foxy"), (Release(3, 3), "galactic"), (Release(7, 1), "iron")];
@@ -40,10 +41,15 @@ impl Release {
     }
 
     /// The name of this release's distribution. For an unknown one that is `sourced`, the value of `ROS_DISTRO`, unless
-    /// that is the name of another release.
+    /// that is the name of another release. The newest release counts as unknown if `sourced` is, because a successor
+    /// begins with the same version.
     pub fn name_or(self, sourced: Option<&str>) -> Option<&str> {
         let is_free = |name: &&str| !name.is_empty() && SUPPORTED.iter().chain(&ENDED).all(|(_, known)| known != name);
-        self.name().or(sourced.filter(is_free))
+        let unknown = sourced.filter(is_free);
+        if self == LYRICAL {
+            return unknown.or(self.name());
+        }
+        self.name().or(unknown)
     }
 }
 
@@ -70,7 +76,7 @@ mod tests {
     fn every_update_of_a_distribution_has_its_name() {
         for (version, expected) in [("6.1.0", "humble"), ("7.3.0", "jazzy"), ("7.3.3", "jazzy"), ("7.10.1", "lyrical")]
         {
-            assert_eq!(name(version, Some("rolling")), Some(expected));
+            assert_eq!(name(version, Some("kilted")), Some(expected));
             assert!(!Release::parse(version).expect("a version").has_ended());
         }
         assert_eq!(name("7.1.0", None), Some("iron"));
@@ -80,6 +86,7 @@ mod tests {
     #[test]
     fn an_unknown_distribution_is_not_taken_for_a_known_one() {
         assert_eq!(name("7.11.0", Some("rolling")), Some("rolling"));
+        assert_eq!(name("7.10.1", Some("rolling")), Some("rolling"));
         for sourced in [None, Some(""), Some("lyrical")] {
             assert_eq!(name("7.11.0", sourced), None);
         }
