@@ -30,7 +30,7 @@ pub use domain::context::{Context, ContextOptions, Discovery};
 pub use domain::lock_step::driver::{LockStep, StepError, StepOptions};
 pub use domain::lock_step::gate::StepState;
 pub use domain::matching::{ignores_own_context, is_lossless, kept, remote_identity};
-pub use domain::notes::read_note;
+pub use domain::note_file::read_note;
 pub use domain::place::{domain_id, Place};
 pub use domain::{graph, neighbours};
 pub use entities::client::Client;

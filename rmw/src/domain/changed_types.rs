@@ -10,7 +10,7 @@ use shoal_registry::{set_distribution, Detail, Kind, Registry, SlotId};
 use shoal_shm::lock::ForkSafe;
 use shoal_shm::segment::DomainDir;
 
-use crate::domain::notes::{file, read_note};
+use crate::domain::note_file::{file, read_note};
 
 /// Finds the definition of a type that this process uses, by its name and hash.
 pub type FindType = fn(&str, &TypeHash) -> Option<TypeModel>;

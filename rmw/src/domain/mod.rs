@@ -13,6 +13,7 @@ pub(crate) mod lock_step;
 pub(crate) mod marks;
 pub(crate) mod matching;
 pub mod neighbours;
+pub(crate) mod note_file;
 pub(crate) mod notes;
 pub(crate) mod notice;
 pub(crate) mod peers;

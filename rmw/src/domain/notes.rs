@@ -5,30 +5,17 @@
 //! segments, even if the process dies while it writes one.
 
 use std::collections::HashMap;
-use std::io::{self, Read};
+use std::io;
 
 use shoal_registry::{gid, Gid, Kind, SlotId};
 use shoal_shm::segment::DomainDir;
 
 use crate::domain::context::Context;
+use crate::domain::note_file::{file, read_note};
 use crate::values::demand::Demand;
-
-/// The most bytes that are read of a note.
-const MOST: u64 = 16 << 20;
 
 /// The name of the note with a subscription's [`Demand`]. The number of the endpoint is appended.
 const DEMAND: &str = "wish";
-
-pub(crate) fn file(context: u64, name: &str) -> String {
-    format!("{context:016x}.{name}")
-}
-
-/// Reads a note of a context. `None` if the context has no note of this name.
-pub fn read_note(dir: &DomainDir, context: u64, name: &str) -> Option<Vec<u8>> {
-    let mut bytes = Vec::new();
-    dir.open_to_read(&file(context, name)).ok()?.take(MOST).read_to_end(&mut bytes).ok()?;
-    Some(bytes)
-}
 
 impl Context {
     /// The directory of the domain.
