@@ -4,15 +4,20 @@ stubtest imports the package, and ROS 2 is not installed beside the tools. So ea
 import os
 import sys
 import types
+from importlib.machinery import ModuleSpec
 
 from mypy import stubtest
 
 ROS = ("message_filters", "rclpy", "rclpy.duration", "rclpy.impl.implementation_singleton", "rclpy.node",
-       "rclpy.publisher", "rclpy.qos", "rclpy.serialization", "rclpy.subscription", "rclpy.type_support",
-       "rosidl_parser.definition")
+       "rclpy.publisher", "rclpy.qos", "rclpy.serialization", "rclpy.subscription", "rclpy.type_hash",
+       "rclpy.type_support", "rosidl_parser.definition")
 
 
 class Absent(types.ModuleType):
+    def __init__(self, name: str) -> None:
+        super().__init__(name)
+        self.__spec__ = ModuleSpec(name, None)
+
     def __getattr__(self, name: str) -> type:
         if name.startswith("__"):
             raise AttributeError(name)
