@@ -3,11 +3,11 @@
 #include <unistd.h>
 
 #include <cstdio>
-#include <rclcpp/experimental/executors/events_executor/events_executor.hpp>
 #include <rclcpp/serialization.hpp>
 #include <sensor_msgs/point_cloud2_iterator.hpp>
 
 #include "clouds.hpp"
+#include "events_executor.hpp"
 
 namespace
 {
@@ -38,7 +38,7 @@ void every_executor_takes_in_place()
 {
   takes_in_place(rclcpp::executors::SingleThreadedExecutor());
   takes_in_place(rclcpp::executors::MultiThreadedExecutor());
-  takes_in_place(rclcpp::experimental::executors::EventsExecutor());
+  takes_in_place(EventsExecutor());
 #if __has_include(<rclcpp/executors/static_single_threaded_executor.hpp>)
   takes_in_place(rclcpp::executors::StaticSingleThreadedExecutor());
 #endif

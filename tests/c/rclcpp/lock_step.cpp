@@ -2,12 +2,13 @@
 //
 // usage: lock_step NODE single|polling|events|multi OUTPUT INPUT...
 #include <chrono>
-#include <rclcpp/experimental/executors/events_executor/events_executor.hpp>
 #include <rclcpp/rclcpp.hpp>
 #include <std_msgs/msg/int32.hpp>
 #include <string>
 #include <thread>
 #include <vector>
+
+#include "events_executor.hpp"
 
 using std_msgs::msg::Int32;
 using namespace std::chrono_literals;
@@ -37,7 +38,7 @@ int main(int argc, char ** argv)
       rclcpp::spin_some(node);
     }
   } else if (executor == "events") {
-    rclcpp::experimental::executors::EventsExecutor events;
+    EventsExecutor events;
     events.add_node(node);
     events.spin();
   } else {
