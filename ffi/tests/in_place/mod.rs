@@ -106,10 +106,10 @@ fn what_does_not_fit_is_refused_with_the_reason() {
             (c"fields", "'fields' does not lead to an array of numbers"),
             (c"fields.name", "name an element, as in fields[0]"),
             (c"fields[1].name", "there is no fields[1]"),
-            (c"fields[x].name", "should be like"),
+            (c"fields[x].name", "write header.stamp or poses[0].position"),
             (c"fields[0].name", "'name' is no sequence of numbers"),
             (c"header[0].stamp", "'header' is not an array"),
-            (c"", "has no field ''"),
+            (c"", "'' is not a field"),
         ];
         for (path, reason) in cases {
             assert_eq!(pair.lend(&mut message, path, 5), sys::RMW_RET_INVALID_ARGUMENT);
