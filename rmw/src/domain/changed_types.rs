@@ -9,6 +9,7 @@ use shoal_message::{describe_differences, TypeHash, TypeModel};
 use shoal_registry::{set_distribution, Detail, Kind, Registry, SlotId};
 use shoal_shm::lock::ForkSafe;
 use shoal_shm::segment::DomainDir;
+use shoal_shm::wait::Scheduling;
 
 use crate::domain::note_file::{file, read_note};
 
@@ -124,9 +125,13 @@ fn role(kind: Kind) -> &'static str {
 /// event of ROS for incompatible types names only the topic, and Humble has no such event.
 #[cold]
 pub(crate) fn warn_of_changed_type(registry: &Registry, own: SlotId, peer: SlotId) {
+    // The explanation allocates and reads files, which a real-time thread must not do in its wait.
+    if Scheduling::of_thread() == Scheduling::RealTime || FIND_TYPE.lock().is_none() {
+        return;
+    }
     let Some((own, peer)) = registry.detail(own).zip(registry.detail(peer)) else { return };
     // A bridge is about to give a remote endpoint without a hash the hash of the local endpoints.
-    if own.type_name == peer.type_name && peer.type_hash.is_known() && FIND_TYPE.lock().is_some() {
+    if own.type_name == peer.type_name && peer.type_hash.is_known() {
         let (topic, why) = (&own.name, explain(registry, &own, &peer));
         log::warn!("messages on {topic} cannot be delivered: {why}. `shoal why {topic}` names the nodes");
     }
