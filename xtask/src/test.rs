@@ -114,7 +114,11 @@ mod tests {
         for line in scripts.iter().flat_map(|script| script.lines()) {
             if let Some(line) = line.trim().strip_prefix("cargo xtask ").filter(|line| line.starts_with("test ")) {
                 assert!(line.contains("--strict"), "{line}");
-                stages.extend(chosen(line)?);
+                for stage in chosen(line)? {
+                    if !stages.contains(&stage) {
+                        stages.push(stage);
+                    }
+                }
             }
         }
         assert_eq!(stages, STAGES.iter().map(|stage| stage.name).collect::<Vec<_>>());
