@@ -11,6 +11,7 @@ use crate::fast_dds::{DdsNode, Participant, Silence};
 use crate::imports::{bridges, Imports, Situation, DDS_NODE};
 use crate::interrupted::InterruptedCalls;
 use crate::inward::Inward;
+use crate::keys;
 use crate::ledger::Ledger;
 use crate::losses;
 use crate::mirrors::{plain_writers, Mirrors};
@@ -205,6 +206,7 @@ impl Session {
             log::warn!("calls of {:?} that were open or made while no bridge ran get no response", remote.name);
         }
         let known = before.troubles();
+        keys::learn(&member.context, &exports.wanted);
         for (name, trouble) in imports.troubles().into_iter().filter(|(name, _)| !known.contains_key(name)) {
             log::warn!("{name:?}: {trouble}");
         }

@@ -96,7 +96,8 @@ impl Publication {
     pub(super) fn add_relay(&mut self, relay: &Relay) {
         // From its first message on, the DDS writer has the history for later readers.
         if relay.qos().durability == Durability::TransientLocal && !self.has_written {
-            self.cursor.add_history(self.publisher.progress.head, history(&self.publisher.qos));
+            let progress = &self.publisher.progress;
+            self.cursor.add_history(progress.head, history(&self.publisher.qos), progress.is_keyed);
         }
     }
 
@@ -119,7 +120,8 @@ impl Publication {
 
     /// Drops the messages that would be stale by the time that the publisher gets a writer.
     pub(super) fn skip_all_but_history(&mut self, counter: &Counter) {
-        self.cursor.drop_to(self.publisher.progress.head.saturating_sub(history(&self.publisher.qos)));
+        let progress = &self.publisher.progress;
+        self.cursor.drop_to_history(progress.head, history(&self.publisher.qos), progress.is_keyed);
         self.count_dropped(counter);
     }
 
