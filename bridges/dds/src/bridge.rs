@@ -2,7 +2,7 @@
 
 use crate::environment::Environment;
 use crate::error::Result;
-use crate::fast_dds::{addresses, Participant, Plugin};
+use crate::fast_dds::{addresses, set_writer_defaults, ParticipantFactory, Plugin};
 use crate::imports::DDS_NODE;
 use crate::ledger::Ledger;
 use crate::session::Session;
@@ -32,7 +32,7 @@ pub(crate) struct Bridge {
     /// `None`: the bridge is on standby. The lock is released after the session has left DDS.
     active: Option<(Session, Flock<File>)>,
     options: Options,
-    participant: Participant,
+    factory: ParticipantFactory,
     member: Member,
     status: StatusWriter,
     /// The addresses that this computer had at the last check.
@@ -53,12 +53,15 @@ impl Program for Bridge {
 
     fn start(options: Options) -> std::result::Result<Self, Failure> {
         let environment = Environment::read(|name| std::env::var(name).unwrap_or_default())?;
-        let participant = Participant::new(Plugin::load(options.dds.humble)?, options.view.domain_id, &environment)?;
+        let factory = ParticipantFactory::new(Plugin::load(options.dds.humble)?, options.view.domain_id, environment)?;
+        if let Err(reason) = set_writer_defaults() {
+            log::warn!("commands may be late on slow links, because the writers keep their defaults: {reason}");
+        }
         let member = Member::join(options.domain_id, DDS_NODE)?;
         let mut bridge = Self {
             active: None,
             options,
-            participant,
+            factory,
             member,
             status: StatusWriter::default(),
             known_addresses: BTreeSet::new(),
@@ -97,7 +100,7 @@ impl Bridge {
         self.known_addresses = addresses();
         self.sync_due = Some(now());
         let ledger = Ledger::new(lock.try_clone()?);
-        let session = Session::open(self.participant.clone(), &self.options, &self.member, ledger, had_predecessor)?;
+        let session = Session::open(self.factory.clone(), &self.options, &self.member, ledger, had_predecessor)?;
         self.active = Some((session, lock));
         log::info!(
             "domain {} is connected with the DDS domain {}",
@@ -134,20 +137,16 @@ impl Bridge {
         if let Some((session, _)) = &mut self.active {
             let before = std::mem::replace(&mut self.known_addresses, addresses());
             if let Some(address) = self.known_addresses.difference(&before).next() {
-                // Only a new participant uses an address that an XML profile allows by name. A restart would interrupt
-                // the traffic with peers.
+                // Fast DDS derives its ID for this computer from the addresses at the start of the process. Computers
+                // without any would share an ID, and try to reach each other through shared memory.
                 if session.participants() == 0 {
                     return Ok(Some("this computer has a new network address"));
                 }
-                match session.use_new_addresses() {
-                    Ok(()) => log::info!("DDS now also uses the address {address}"),
-                    Err(reason) => {
-                        log::warn!("DDS does not use the new address {address}, so restart the bridge: {reason}")
-                    }
-                }
+                session.use_new_address(*address)?;
+                self.sync_due = Some(now());
             }
             session.tick();
-            if session.has_client_without_mirror() {
+            if session.replace_blind_participant()? || session.has_client_without_mirror() {
                 self.sync_due = Some(now());
             }
         }

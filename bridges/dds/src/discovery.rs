@@ -7,7 +7,7 @@
 use crate::announcement::{Announcement, Announcements};
 use crate::entity::{Guid, ParticipantId};
 use crate::error::Result;
-use crate::fast_dds::{DdsNode, DdsReader, DdsWriter, Discovered, GraphWatcher};
+use crate::fast_dds::{is_own, DdsNode, DdsReader, DdsWriter, Discovered, GraphWatcher};
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::names::from_dds;
@@ -42,6 +42,11 @@ impl Graph {
     pub(crate) fn empty() -> Self {
         Self { read_at: now(), announcements: HashMap::new(), endpoints: Vec::new() }
     }
+
+    pub(crate) fn participants(&self) -> HashSet<ParticipantId> {
+        let with_endpoints = self.endpoints.iter().map(|(guid, _)| guid.participant());
+        with_endpoints.chain(self.announcements.keys().copied()).collect()
+    }
 }
 
 /// Runs the thread until it is dropped.
@@ -51,12 +56,8 @@ pub(crate) struct Discovery {
 }
 
 impl Discovery {
-    /// Calls `on_graph` after each change. `own` is the participant of this bridge.
-    pub(crate) fn start(
-        node: &Arc<DdsNode>,
-        own: ParticipantId,
-        on_graph: impl Fn(Graph) + Send + 'static,
-    ) -> Result<Self> {
+    /// Calls `on_graph` after each change.
+    pub(crate) fn start(node: &Arc<DdsNode>, on_graph: impl Fn(Graph) + Send + 'static) -> Result<Self> {
         let announcements = Arc::<Mutex<Announcements>>::default();
         let received = announcements.clone();
         let reader = DdsReader::new(node, &announcement_endpoint(node)?, move |info, message| {
@@ -65,7 +66,7 @@ impl Discovery {
             }
         })?;
         let (watcher, (stop, stopped)) = (GraphWatcher::new(node)?, channel());
-        let reading = GraphReader { node: node.clone(), own, announcements, _reader: reader };
+        let reading = GraphReader { node: node.clone(), announcements, _reader: reader };
         let thread = std::thread::Builder::new().name("discovery".into());
         Ok(Self { stop, thread: Some(thread.spawn(move || reading.run(watcher, &stopped, on_graph))?) })
     }
@@ -99,7 +100,6 @@ pub(crate) fn own_participant(node: &Arc<DdsNode>) -> Result<ParticipantId> {
 
 struct GraphReader {
     node: Arc<DdsNode>,
-    own: ParticipantId,
     announcements: Arc<Mutex<Announcements>>,
     _reader: DdsReader,
 }
@@ -126,12 +126,12 @@ impl GraphReader {
         let mut endpoints = Vec::new();
         for topic in self.node.topics()? {
             if let Some(name) = topic.strip_prefix("rt") {
-                endpoints.extend(describe(Kind::Publisher, name, "", self.remote(self.node.writers(&topic)?)));
-                endpoints.extend(describe(Kind::Subscription, name, "", self.remote(self.node.readers(&topic)?)));
+                endpoints.extend(describe(Kind::Publisher, name, "", remote(self.node.writers(&topic)?)));
+                endpoints.extend(describe(Kind::Subscription, name, "", remote(self.node.readers(&topic)?)));
             } else if let Some(name) = topic.strip_prefix("rq").and_then(|name| name.strip_suffix("Request")) {
                 let replies = format!("rr{name}Reply");
-                let services = paired(self.remote(self.node.readers(&topic)?), || self.node.writers(&replies))?;
-                let clients = paired(self.remote(self.node.writers(&topic)?), || self.node.readers(&replies))?;
+                let services = paired(remote(self.node.readers(&topic)?), || self.node.writers(&replies))?;
+                let clients = paired(remote(self.node.writers(&topic)?), || self.node.readers(&replies))?;
                 endpoints.extend(describe(Kind::Service, name, "_Request", services));
                 endpoints.extend(describe(Kind::Client, name, "_Request", clients));
             }
@@ -141,15 +141,15 @@ impl GraphReader {
         let announcers = [self.node.writers(ANNOUNCEMENTS)?, self.node.readers(ANNOUNCEMENTS)?];
         let announcers = announcers.iter().flatten().map(|found| found.guid).collect();
         let mut announcements = self.announcements.lock().current(read_at, &announcers);
-        announcements.remove(&self.own);
+        announcements.retain(|id, _| !is_own(*id));
         endpoints.retain(|(guid, _)| !is_deleted(guid, &announcements));
         Ok(Graph { read_at, announcements, endpoints })
     }
+}
 
-    fn remote(&self, mut found: Vec<Discovered>) -> Vec<Discovered> {
-        found.retain(|endpoint| endpoint.guid.participant() != self.own);
-        found
-    }
+fn remote(mut found: Vec<Discovered>) -> Vec<Discovered> {
+    found.retain(|endpoint| !is_own(endpoint.guid.participant()));
+    found
 }
 
 /// Fast DDS 2 ignores the message with which Cyclone DDS deletes an endpoint. But a ROS process lists its endpoints in its

@@ -36,6 +36,11 @@ impl ParticipantId {
         self.0[..2] == [0x01, 0x10]
     }
 
+    /// Whether two participants of Fast DDS run on one computer.
+    pub(crate) fn shares_host_with(&self, other: Self) -> bool {
+        self.0[..4] == other.0[..4]
+    }
+
     pub(crate) fn guid(&self, entity: [u8; 4]) -> Guid {
         Guid(std::array::from_fn(|index| self.0.get(index).copied().unwrap_or(entity[index % 4])))
     }

@@ -16,7 +16,7 @@ pub(crate) enum DiscoveryRange {
     SystemDefault,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Environment {
     pub(crate) range: DiscoveryRange,
     pub(crate) static_peers: Vec<String>,
@@ -64,6 +64,15 @@ impl Environment {
         }
         Ok(Self { range, static_peers, enclave, security_folder, enforces_security })
     }
+}
+
+/// Whether the user's XML profiles restrict Fast DDS to some interfaces. It resolves that list only for a new participant.
+pub(crate) fn has_interface_list() -> bool {
+    let named =
+        ["FASTDDS_DEFAULT_PROFILES_FILE", "FASTRTPS_DEFAULT_PROFILES_FILE"].into_iter().filter_map(std::env::var_os);
+    let files = named.chain(["DEFAULT_FASTDDS_PROFILES.xml".into(), "DEFAULT_FASTRTPS_PROFILES.xml".into()]);
+    let mut profiles = files.filter_map(|file| std::fs::read_to_string(file).ok());
+    profiles.any(|xml| xml.contains("<interfaceWhiteList") || xml.contains("<allowlist"))
 }
 
 #[cfg(test)]

@@ -1,14 +1,14 @@
 //! The events that other threads send to the main loop.
 
 use crate::discovery::Graph;
-use crate::entity::{Guid, RequestId};
+use crate::entity::{Guid, ParticipantId, RequestId};
 use crate::payload::Payload;
 use shoal_rmw::Gid;
 use std::sync::Arc;
 
 pub(crate) enum Event {
-    /// The graph on DDS has changed.
-    Graph(Graph),
+    /// This participant of the bridge sees another graph on DDS.
+    Graph(ParticipantId, Graph),
     /// The remote readers of this local publisher's writer have changed.
     Matched(Gid),
     /// A DDS client calls the mirror of this local service.

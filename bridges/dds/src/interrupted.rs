@@ -1,44 +1,113 @@
-//! Tells the user which calls a restart of the bridge may have cost.
+//! Tells the user which calls and messages an interruption may have cost: a restart of the bridge, the replacement of
+//! a participant, or an outage that was longer than a lease.
 //!
-//! The requests and responses that were on their way have ended with the previous bridge, and no bridge has taken the
-//! requests since. A client has no event for that, and waits until its own timeout.
+//! The requests and responses that were on their way have ended with the previous participant. A client has no event
+//! for that, and waits until its own timeout. Nor can the bridge count the messages of a publisher that it has not seen.
 
+use crate::entity::Guid;
 use crate::exports::Export;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_rmw::{Gid, Kind};
-use std::collections::HashSet;
+use shoal_bridge_core::time::Time;
+use shoal_rmw::{Durability, Gid, Kind};
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::time::Duration;
 
-/// The local clients and services that are older than this bridge, and were not reported yet. Each is given by its name,
-/// and by whether it is a client.
+/// A DDS endpoint that appears later than this after the interruption is taken for a new one.
+const REDISCOVERY: Duration = Duration::from_secs(120);
+
+const CALLS: &str = "calls that were open or made during an interruption of DDS get no response";
+const MESSAGES: &str = "messages that were published during an interruption of DDS may be lost";
+const HISTORY: &str =
+    "messages that were published during an interruption of DDS may be lost, and latched DDS readers get the history again";
+
+/// So many DDS endpoints that have left are recognized if they return.
+const MAX_ABSENT: usize = 1024;
+
 #[derive(Default)]
-pub(crate) struct InterruptedCalls(HashSet<(String, bool)>);
+pub(crate) struct Interrupted {
+    /// The local endpoints that were interrupted and not reported yet, by their names: the kind of each, and when.
+    locals: HashMap<String, Vec<(Kind, Time)>>,
+    /// The DDS endpoints that have left while they had a counterpart, oldest first.
+    absent: VecDeque<Guid>,
+}
 
-impl InterruptedCalls {
-    /// `exports` are those at the start of a bridge that had a predecessor.
-    pub(crate) fn new(exports: &[(Gid, Export)]) -> Self {
-        let callable = exports.iter().map(|(_, it)| it).filter(|it| it.is_of(Kind::Client) || it.is_of(Kind::Service));
-        Self(callable.map(|export| (export.name().to_owned(), export.is_of(Kind::Client))).collect())
+/// The kind of the local endpoints with which a DDS endpoint communicates, and what an interruption costs them.
+fn counterpart(remote: &Endpoint) -> (Kind, &'static str) {
+    match remote.kind {
+        Kind::Client => (Kind::Service, CALLS),
+        Kind::Service => (Kind::Client, CALLS),
+        Kind::Subscription if remote.qos.durability == Durability::TransientLocal => (Kind::Publisher, HISTORY),
+        Kind::Subscription => (Kind::Publisher, MESSAGES),
+        Kind::Publisher | Kind::Node => (Kind::Subscription, MESSAGES),
+    }
+}
+
+impl Interrupted {
+    /// `exports` have lost their mirrors.
+    pub(crate) fn add(&mut self, now: Time, exports: &[(Gid, Export)]) {
+        for (_, export) in exports {
+            if let Export::Endpoint { name, endpoint, .. } = export {
+                self.locals.entry(name.clone()).or_default().push((endpoint.kind, now));
+            }
+        }
     }
 
-    /// Returns true once for each name, if an endpoint on DDS is the counterpart of such a client or service.
-    pub(crate) fn concern(&mut self, remote: &Endpoint) -> bool {
-        let is_callable = matches!(remote.kind, Kind::Client | Kind::Service);
-        is_callable && !self.0.is_empty() && self.0.remove(&(remote.name.clone(), remote.kind == Kind::Service))
+    /// Records the DDS endpoints that have left. `exports` are the local endpoints.
+    pub(crate) fn note_absent(&mut self, gone: &[(Guid, &Endpoint)], exports: &[(Gid, Export)]) {
+        let names: HashSet<_> = gone.iter().map(|(_, remote)| &*remote.name).collect();
+        let locals: Vec<_> = exports.iter().map(|(_, local)| local).filter(|it| names.contains(it.name())).collect();
+        for (guid, remote) in gone {
+            if locals.iter().any(|local| local.name() == remote.name && local.is_of(counterpart(remote).0)) {
+                self.absent.push_back(*guid);
+            }
+        }
+        self.absent.drain(..self.absent.len().saturating_sub(MAX_ABSENT));
+    }
+
+    /// What may be lost, if a DDS endpoint that has just appeared was there before.
+    pub(crate) fn take_returned(&mut self, guid: Guid, remote: &Endpoint) -> Option<&'static str> {
+        self.absent.remove(self.absent.iter().position(|absent| *absent == guid)?);
+        Some(if matches!(remote.kind, Kind::Client | Kind::Service) { CALLS } else { MESSAGES })
+    }
+
+    /// What may be lost, if an endpoint on DDS is the counterpart of an interrupted one. Returns that once for each name.
+    pub(crate) fn take(&mut self, now: Time, remote: &Endpoint) -> Option<&'static str> {
+        let (counterpart, loss) = counterpart(remote);
+        let locals = self.locals.get_mut(&remote.name)?;
+        let is_concerned = locals.iter().any(|(kind, since)| *kind == counterpart && now - *since < REDISCOVERY);
+        locals.retain(|(kind, _)| *kind != counterpart);
+        is_concerned.then_some(loss)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::endpoint;
+    use crate::testing::{at, endpoint};
     use shoal_rmw::Qos;
 
     #[test]
-    fn a_service_is_reported_once_when_its_client_is_on_the_other_side() {
+    fn a_client_that_returns_is_reported_if_it_has_a_local_service() {
+        let (client, mut interrupted) = (endpoint(Kind::Client, Qos::DEFAULT), Interrupted::default());
+        let service = Export::Endpoint {
+            node: Gid::default(),
+            name: "/t".into(),
+            endpoint: endpoint(Kind::Service, Qos::DEFAULT),
+        };
+        interrupted.note_absent(&[(Guid([1; 16]), &client)], &[]);
+        interrupted.note_absent(&[(Guid([2; 16]), &client)], &[(Gid([1; 16]), service)]);
+        assert_eq!([1, 2, 2].map(|id| interrupted.take_returned(Guid([id; 16]), &client)), [None, Some(CALLS), None]);
+    }
+
+    #[test]
+    fn a_name_is_reported_once_when_its_counterpart_is_on_the_other_side() {
         let of = |kind| endpoint(kind, Qos::DEFAULT);
-        let client = Export::Endpoint { node: Gid::default(), name: "/t".into(), endpoint: of(Kind::Client) };
-        let mut interrupted = InterruptedCalls::new(&[(Gid([1; 16]), client)]);
+        let export =
+            |kind| (Gid([1; 16]), Export::Endpoint { node: Gid::default(), name: "/t".into(), endpoint: of(kind) });
+        let mut interrupted = Interrupted::default();
+        interrupted.add(at(0), &[export(Kind::Client), export(Kind::Subscription), export(Kind::Publisher)]);
         let remote = [Kind::Publisher, Kind::Client, Kind::Service, Kind::Service];
-        assert_eq!(remote.map(|kind| interrupted.concern(&of(kind))), [false, false, true, false]);
+        assert_eq!(remote.map(|kind| interrupted.take(at(1), &of(kind))), [Some(MESSAGES), None, Some(CALLS), None]);
+        assert_eq!(interrupted.take(at(0) + REDISCOVERY, &of(Kind::Subscription)), None);
     }
 }

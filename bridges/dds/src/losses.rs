@@ -37,6 +37,12 @@ impl Losses {
     }
 }
 
+/// Reports a loss whose size is not known. `name` is that of a topic or service in the domain.
+pub(crate) fn warn(now: Time, name: &str, text: &str) {
+    log::warn!("{name:?}: {text}");
+    LAST_LOSSES.lock().insert(name.to_owned(), (now, text.to_owned()));
+}
+
 /// The recent losses, by the names of their topics.
 pub(crate) fn recent(now: Time) -> BTreeMap<String, String> {
     let mut losses = LAST_LOSSES.lock();

@@ -5,12 +5,13 @@
 //! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `losses`: plain data
 //! - `send_queue`: the order in which datagrams leave
 //! - `writer`, `fast_dds`: what the bridge needs from DDS, and the installed `rmw_fastrtps_cpp`
-//! - `discovery`: the graph on DDS
+//! - `discovery`, `views`: the graph on DDS
 //! - `events`: what other threads send to the main loop
 //! - `outward`, `inward`: topics, to DDS and from DDS
 //! - `requests`, `calls`, `callers`: services, called from DDS and called from the domain
 //! - `exports`, `imports`: which mirrors and which stand-ins should exist
-//! - `interrupted`: the calls that a restart of the bridge may have cost
+//! - `interrupted`: the calls and messages that a restart of the bridge may have cost
+//! - `participants`, `nodes`: the bridge's DDS participants, and which of them has each node
 //! - `routes`, `mirrors`, `stand_ins`, `session`: create and remove them
 //! - `bridge`: the main loop
 //! - `on_humble`: replaces all of these on ROS 2 Humble
@@ -43,7 +44,9 @@ cfg_if::cfg_if! {
         mod ledger;
         mod losses;
         mod mirrors;
+        mod nodes;
         mod outward;
+        mod participants;
         mod payload;
         mod requests;
         mod routes;
@@ -52,6 +55,7 @@ cfg_if::cfg_if! {
         mod stand_ins;
         #[cfg(test)]
         mod testing;
+        mod views;
         mod writer;
 
         fn main() -> std::process::ExitCode {

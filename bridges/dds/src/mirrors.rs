@@ -1,11 +1,12 @@
 //! Creates and removes the mirrors on DDS, until they match the graph of the domain.
 
 use crate::callers::new_caller;
-use crate::entity::ParticipantId;
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
 use crate::exports::Export;
-use crate::fast_dds::{DdsNode, DdsService, DdsWriter, Participant};
+use crate::fast_dds::{is_own, DdsNode, DdsService, DdsWriter};
+use crate::nodes::Nodes;
+use crate::participants::Participants;
 use crate::routes::Routes;
 use crate::writer::WriterFactory;
 use shoal_bridge_core::endpoint::Endpoint;
@@ -38,20 +39,13 @@ struct Failure {
 
 pub(crate) struct Mirrors {
     mirrored: HashMap<Gid, Mirrored>,
-    nodes: HashMap<Gid, Arc<DdsNode>>,
-    participant: Participant,
-    own: ParticipantId,
+    nodes: Nodes,
+    pub(crate) participants: Participants,
     inbox: Inbox,
     /// All latched publishers had their writers at the end of the last update.
     pub(crate) has_latched_writers: bool,
     /// When a reader was last created for a topic that DDS nodes use.
     pub(crate) newest_reader: Time,
-}
-
-/// Writers that report nothing to the main loop.
-pub(crate) fn plain_writers(node: &Arc<DdsNode>) -> WriterFactory {
-    let node = node.clone();
-    Arc::new(move |endpoint| Ok(Box::new(DdsWriter::new(&node, endpoint)?)))
 }
 
 fn is_latched_publisher(export: &Export) -> bool {
@@ -60,12 +54,11 @@ fn is_latched_publisher(export: &Export) -> bool {
 }
 
 impl Mirrors {
-    pub(crate) fn new(participant: Participant, own: ParticipantId, inbox: Inbox) -> Self {
+    pub(crate) fn new(participants: Participants, inbox: Inbox) -> Self {
         Self {
             mirrored: HashMap::new(),
-            nodes: HashMap::new(),
-            participant,
-            own,
+            nodes: Nodes::default(),
+            participants,
             inbox,
             has_latched_writers: false,
             newest_reader: Time::default(),
@@ -91,6 +84,9 @@ impl Mirrors {
         in_use: &HashSet<&str>,
         routes: &mut Routes,
     ) -> Option<Time> {
+        self.participants.grow(wanted.iter().filter(|(_, export)| matches!(export, Export::Node { .. })).count());
+        let living: HashSet<_> = wanted.iter().map(|(gid, _)| *gid).collect();
+        self.nodes.note_departures(|gid| living.contains(gid));
         let end = now() + SLICE;
         // A large system takes a while to appear on DDS. The endpoints that DDS nodes are waiting for come first. Latched
         // writers are next, because whatever is published before they exist reaches all readers as a new message.
@@ -120,8 +116,7 @@ impl Mirrors {
         }
         let mut latched = wanted.iter().filter(|(_, export)| is_latched_publisher(export));
         self.has_latched_writers = latched.all(|(gid, _)| self.mirrored.contains_key(gid));
-        let living: HashSet<_> = wanted.iter().map(|(gid, _)| gid).collect();
-        let gone: Vec<_> = self.mirrored.keys().filter(|gid| !living.contains(gid)).copied().collect();
+        let gone: Vec<_> = self.mirrored.keys().filter(|gid| !living.contains(*gid)).copied().collect();
         for gid in gone.iter().take_while(|_| now() < end + SLICE) {
             self.remove(gid, routes);
         }
@@ -129,6 +124,27 @@ impl Mirrors {
             return Some(end);
         }
         self.mirrored.values().filter_map(|mirrored| Some(mirrored.failure.as_ref()?.retry)).min()
+    }
+
+    /// Replaces a participant, and returns the mirrors that the old one had. The next updates create them again.
+    pub(crate) fn replace_participant(&mut self, place: usize, routes: &mut Routes) -> Result<Vec<(Gid, Export)>> {
+        self.participants.replace(place)?;
+        self.nodes.forget_departed(place);
+        let mut moved = Vec::new();
+        for (gid, Mirrored { export, .. }) in &self.mirrored {
+            let node = if let Export::Endpoint { node, .. } = export { node } else { gid };
+            if self.nodes.place_of(node) == Some(place) {
+                moved.push((*gid, export.clone()));
+            }
+        }
+        for (gid, export) in &moved {
+            self.remove(gid, routes);
+            if export.is_of(Kind::Publisher) {
+                routes.outward.withdraw_writer(*gid, export.name());
+            }
+        }
+        self.has_latched_writers = false;
+        Ok(moved)
     }
 
     fn replace(&mut self, gid: Gid, export: &Export, is_for_cyclone: bool, routes: &mut Routes) {
@@ -144,10 +160,7 @@ impl Mirrors {
 
     fn create(&mut self, gid: Gid, export: &Export, is_for_cyclone: bool, routes: &mut Routes) -> Result<()> {
         let (node, name, endpoint) = match export {
-            Export::Node { namespace, name } => {
-                self.nodes.insert(gid, self.participant.create_node(namespace, name)?);
-                return Ok(());
-            }
+            Export::Node { namespace, name } => return self.nodes.add(gid, namespace, name, &mut self.participants),
             Export::Endpoint { node, name, endpoint } => (node, name, endpoint),
         };
         let node = self.nodes.get(node).ok_or_else(|| Error::Dds("its node is not on DDS".into()))?;
@@ -183,10 +196,10 @@ impl Mirrors {
     }
 
     fn service(&self, gid: Gid, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<DdsService> {
-        let (inbox, own) = (self.inbox.clone(), self.own);
+        let inbox = self.inbox.clone();
         DdsService::new(node, endpoint, move |id, request| {
             // The mirror of a local client also reaches this mirror, but the local service has that request already.
-            if id.client.participant() != own {
+            if !is_own(id.client.participant()) {
                 inbox.send(Event::DdsRequest(gid, id, request));
             }
         })
@@ -200,7 +213,7 @@ impl Mirrors {
                 Kind::Service => routes.requests.remove_service(gid),
                 Kind::Client | Kind::Node => routes.calls.remove_client(now(), gid),
             },
-            Some(Export::Node { .. }) => drop(self.nodes.remove(gid)),
+            Some(Export::Node { .. }) => self.nodes.remove(gid),
             None => {}
         }
     }

@@ -2,19 +2,21 @@
 
 use crate::callers::new_caller;
 use crate::calls::Calls;
-use crate::discovery::{own_participant, Discovery, Graph};
+use crate::discovery::Graph;
 use crate::entity::{peer_name, ParticipantId, ANNOUNCEMENT_DELAY};
+use crate::environment::has_interface_list;
 use crate::error::Result;
 use crate::events::{Event, Inbox};
-use crate::exports::{Exports, CALL_DEPTH};
-use crate::fast_dds::{DdsNode, Participant, Silence};
-use crate::imports::{bridges, Imports, Situation, DDS_NODE};
-use crate::interrupted::InterruptedCalls;
+use crate::exports::{Export, Exports, CALL_DEPTH};
+use crate::fast_dds::ParticipantFactory;
+use crate::imports::{bridges, Import, Imports, Situation};
+use crate::interrupted::Interrupted;
 use crate::inward::Inward;
 use crate::ledger::Ledger;
 use crate::losses;
-use crate::mirrors::{plain_writers, Mirrors};
+use crate::mirrors::Mirrors;
 use crate::outward::Outward;
+use crate::participants::Participants;
 use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::stand_ins::StandIns;
@@ -28,6 +30,7 @@ use shoal_bridge_core::status::{DdsStatus, Status};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_rmw::{Detail, Kind, Qos};
 use std::collections::HashSet;
+use std::net::Ipv4Addr;
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -44,28 +47,30 @@ const STARTUP_POLL: Duration = Duration::from_millis(5);
 /// A latched publisher that is faster than the bridge would otherwise keep it off DDS forever.
 const LONGEST_STARTUP: Duration = Duration::from_secs(30);
 
-/// The bridge stays unknown on DDS until its latched writers have their histories. A reader that matched earlier would
+/// A participant stays unknown on DDS until its latched writers have their histories. A reader that matched earlier would
 /// get these old messages as new ones, even if it is volatile.
 struct Startup {
-    _silence: Silence,
     /// Lives until the histories are written. `None`: some writers do not exist yet.
     writing: Option<Weak<()>>,
     deadline: Time,
 }
 
+impl Startup {
+    fn begin() -> Self {
+        Self { writing: None, deadline: now() + LONGEST_STARTUP }
+    }
+}
+
 /// The fields are dropped in this order: first the threads, then the endpoints, and then the nodes.
 pub(crate) struct Session {
     startup: Option<Startup>,
-    _discovery: Discovery,
     routes: Routes,
     mirrors: Mirrors,
-    own_node: Arc<DdsNode>,
     stand_ins: StandIns,
     graph: Graph,
     exports: Exports,
     humble_peers: HashSet<ParticipantId>,
-    /// `None`: the bridge had a predecessor, and has not read the graph yet.
-    interrupted: Option<InterruptedCalls>,
+    interrupted: Interrupted,
     /// Until when the requests that are waiting now are held back for a new reader.
     hold_requests: Option<Time>,
     rejections: Arc<Rejections>,
@@ -75,36 +80,45 @@ pub(crate) struct Session {
 
 impl Session {
     pub(crate) fn open(
-        participant: Participant,
+        factory: ParticipantFactory,
         options: &Options,
         member: &Member,
         ledger: Ledger,
         had_predecessor: bool,
     ) -> Result<Self> {
-        let startup = Some(Startup { _silence: Silence::begin(), writing: None, deadline: now() + LONGEST_STARTUP });
-        let own_node = participant.create_node("/", &format!("{DDS_NODE}_{:x}", member.site))?;
-        let own = own_participant(&own_node)?;
         let (inbox, events) = Inbox::new(member.wake_up.clone());
-        let (rejections, quotas, graphs) = (Arc::<Rejections>::default(), options.link.quotas, inbox.clone());
+        let exports = Exports::of(&member.entries()?, options, member.context.id(), &HashSet::new());
+        let nodes = exports.wanted.iter().filter(|(_, export)| matches!(export, Export::Node { .. })).count();
+        let mut interrupted = Interrupted::default();
+        if had_predecessor {
+            log::info!("another bridge has run here before; what was published since its end has not crossed");
+            interrupted.add(now(), &exports.wanted);
+        }
+        let participants = Participants::open(factory, member.site, inbox.clone(), nodes)?;
+        let (rejections, quotas) = (Arc::<Rejections>::default(), options.link.quotas);
         let space = member.context.dir().space().map_or(u64::MAX, |space| space.total);
         let memory = Memory::new(space, quotas.memory, quotas.message, rejections.clone());
         let (rules, settings) = (options.view.rules.clone(), options.topics.clone());
         Ok(Self {
-            startup,
-            _discovery: Discovery::start(&own_node, own, move |graph| graphs.send(Event::Graph(graph)))?,
+            startup: Some(Startup::begin()),
             routes: Routes {
-                outward: Outward::new(&member.node, plain_writers(&own_node), rules, settings.clone(), ledger.clone())?,
+                outward: Outward::new(
+                    &member.node,
+                    participants.own_writers(),
+                    rules,
+                    settings.clone(),
+                    ledger.clone(),
+                )?,
                 inward: Inward::new(settings, memory, ledger),
                 requests: Requests::new(inbox.clone(), quotas.message, rejections.clone()),
                 calls: Calls::new(inbox.clone()),
             },
-            mirrors: Mirrors::new(participant, own, inbox.clone()),
-            own_node,
+            mirrors: Mirrors::new(participants, inbox.clone()),
             stand_ins: StandIns::new(&member.context, options.view.clone()),
             graph: Graph::empty(),
             exports: Exports::default(),
             humble_peers: HashSet::new(),
-            interrupted: (!had_predecessor).then(InterruptedCalls::default),
+            interrupted,
             hold_requests: None,
             rejections,
             inbox,
@@ -119,8 +133,8 @@ impl Session {
         for event in self.events.try_iter().take(EVENTS_AT_ONCE) {
             handled += 1;
             match event {
-                Event::Graph(graph) => {
-                    self.graph = graph;
+                Event::Graph(participant, view) => {
+                    self.mirrors.participants.set_view(participant, view);
                     has_new_graph = true;
                 }
                 Event::Matched(publisher) => {
@@ -154,6 +168,7 @@ impl Session {
             log::warn!("the latched histories are not written yet, so volatile DDS readers may get old messages");
         }
         self.startup = None;
+        self.mirrors.participants.reveal();
         None
     }
 
@@ -188,6 +203,9 @@ impl Session {
 
     /// Reads the graph of the domain, and updates both sides. Returns when to do so again even if no graph changes.
     pub(crate) fn sync(&mut self, options: &Options, member: &Member) -> Result<Option<Time>> {
+        if let Some(graph) = self.mirrors.participants.new_graph(now()) {
+            self.graph = graph;
+        }
         let entries = member.entries()?;
         let dds_sites = bridges(&self.graph).into_values().collect();
         self.exports = Exports::of(&entries, options, member.context.id(), &dds_sites);
@@ -200,10 +218,7 @@ impl Session {
         for (participant, excess) in imports.excesses.difference(&before.excesses) {
             self.rejections.exceed(&peer_name(*participant), *excess);
         }
-        let interrupted = self.interrupted.get_or_insert_with(|| InterruptedCalls::new(&exports.wanted));
-        for remote in imports.endpoints.values().map(|import| &import.endpoint).filter(|it| interrupted.concern(it)) {
-            log::warn!("calls of {:?} that were open or made while no bridge ran get no response", remote.name);
-        }
+        report_interruptions(&mut self.interrupted, before, &imports, exports);
         let known = before.troubles();
         for (name, trouble) in imports.troubles().into_iter().filter(|(name, _)| !known.contains_key(name)) {
             log::warn!("{name:?}: {trouble}");
@@ -215,7 +230,7 @@ impl Session {
         self.mirror_departed_clients(&entries, options);
         self.stand_ins.replace_outdated(&mut self.routes);
         let waits = self.stand_ins.imports.unannounced.values().map(|since| *since + ANNOUNCEMENT_DELAY);
-        Ok(least([unfinished, waits.filter(|end| *end > start).min()]))
+        Ok(least([unfinished, waits.filter(|end| *end > start).min(), self.mirrors.participants.graph_due()]))
     }
 
     /// Sends the requests of clients that have left before the bridge saw them, through the bridge's own node. That is
@@ -235,7 +250,13 @@ impl Session {
                 qos: Qos { depth: CALL_DEPTH, ..service.qos },
                 ..service.clone()
             };
-            match new_caller(gid, &self.own_node, &client, guid.participant().is_cyclone(), self.inbox.clone()) {
+            match new_caller(
+                gid,
+                self.mirrors.participants.own_node(),
+                &client,
+                guid.participant().is_cyclone(),
+                self.inbox.clone(),
+            ) {
                 Ok(caller) => {
                     calls.add_client(gid, caller);
                     calls.remove_client(now(), &gid);
@@ -263,9 +284,30 @@ impl Session {
         }
     }
 
-    /// Makes DDS use the network addresses that this computer has now.
-    pub(crate) fn use_new_addresses(&self) -> Result<()> {
-        self.own_node.update_interfaces()
+    /// Makes DDS use a network address that this computer has got. A [`sync`](Self::sync) has to follow.
+    pub(crate) fn use_new_address(&mut self, address: Ipv4Addr) -> Result<()> {
+        // A new participant needs the update too, because Fast DDS keeps one list of interfaces for the process.
+        if self.mirrors.participants.use_new_addresses().is_ok() && !has_interface_list() {
+            log::info!("DDS now also uses the address {address}");
+            return Ok(());
+        }
+        log::warn!("the DDS participants are replaced, because they cannot use the new address {address}");
+        (0..self.mirrors.participants.count()).try_for_each(|place| self.replace_participant(place))
+    }
+
+    /// Replaces a participant that misses a peer. Returns whether it has, and a [`sync`](Self::sync) has to follow.
+    pub(crate) fn replace_blind_participant(&mut self) -> Result<bool> {
+        let Some((place, peer)) = self.mirrors.participants.take_blind(now()) else { return Ok(false) };
+        log::warn!("one DDS participant is replaced, because only the others reach {}", peer_name(peer));
+        self.replace_participant(place)?;
+        Ok(true)
+    }
+
+    fn replace_participant(&mut self, place: usize) -> Result<()> {
+        let moved = self.mirrors.replace_participant(place, &mut self.routes)?;
+        self.interrupted.add(now(), &moved);
+        self.startup = Some(Startup::begin());
+        Ok(())
     }
 
     pub(crate) fn refusals(&self) -> impl Iterator<Item = &Refusal> {
@@ -274,8 +316,7 @@ impl Session {
 
     /// How many other participants there are on DDS.
     pub(crate) fn participants(&self) -> usize {
-        let with_endpoints = self.graph.endpoints.iter().map(|(guid, _)| guid.participant());
-        with_endpoints.chain(self.graph.announcements.keys().copied()).collect::<HashSet<_>>().len()
+        self.graph.participants().len()
     }
 
     pub(crate) fn status(&mut self, options: &Options) -> Status {
@@ -293,6 +334,18 @@ impl Session {
             rejections: self.rejections.all(),
             remote_nodes: self.stand_ins.node_count(),
             ..Status::new(options, &mut self.routes.inward.counters, &mut self.routes.outward.counters)
+        }
+    }
+}
+
+fn report_interruptions(interrupted: &mut Interrupted, before: &Imports, imports: &Imports, exports: &Exports) {
+    let gone = before.endpoints.iter().filter(|(guid, _)| !imports.endpoints.contains_key(guid));
+    interrupted.note_absent(&Vec::from_iter(gone.map(|(guid, import)| (*guid, &import.endpoint))), &exports.wanted);
+    for (guid, Import { endpoint, .. }) in &imports.endpoints {
+        let is_new = !before.endpoints.contains_key(guid);
+        let returned = is_new.then(|| interrupted.take_returned(*guid, endpoint)).flatten();
+        if let Some(loss) = interrupted.take(now(), endpoint).or(returned) {
+            losses::warn(now(), &endpoint.name, loss);
         }
     }
 }

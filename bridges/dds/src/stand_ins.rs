@@ -154,7 +154,7 @@ impl StandIns {
 fn new_node(context: &Arc<Context>, key: &NodeKey) -> Result<Arc<Node>> {
     let NodeKey { participant, namespace, name, is_forwarded, .. } = key;
     if *is_forwarded {
-        return Ok(Node::new(context, name, namespace)?);
+        return Ok(Node::new_forwarded(context, name, namespace)?);
     }
     Ok(Node::new_remote(context, name, namespace, xxhash_rust::xxh3::xxh3_64(&participant.0))?)
 }

@@ -1,6 +1,6 @@
 //! What the bridge needs from the writers and services of DDS. Unit tests implement these traits without DDS.
 
-use crate::entity::RequestId;
+use crate::entity::{Guid, RequestId};
 use crate::error::Result;
 use crate::payload::Payload;
 use shoal_bridge_core::endpoint::Endpoint;
@@ -11,6 +11,8 @@ pub(crate) trait Writer: Send {
     /// Returns a host that does not get the message, because its link is much slower than those of the other readers.
     /// A reliable KEEP_ALL writer whose history is full blocks for up to 100 ms, and then fails.
     fn write(&mut self, message: &Payload) -> Result<Option<IpAddr>>;
+    /// Keeps the next message from these readers. Returns false if one of them may get it nevertheless.
+    fn withhold_next(&mut self, readers: Vec<Guid>) -> Result<bool>;
     fn assert_liveliness(&self) -> Result<()>;
     /// Whether the next message should wait, because the links to all readers are still busy with earlier ones.
     fn is_congested(&self) -> bool;

@@ -400,8 +400,8 @@ impl FeedSender {
     /// Adds the entry of a message. Returns whether the receiver needs the bytes. The entry of a message that exceeds
     /// the receiver's quota goes without them, so that the receiver can tell its user.
     fn add_message(&mut self, batch: &mut Batch, message: Peeked, length: usize) -> bool {
-        let Peeked { sequence, source_timestamp, age } = message;
-        let is_history = sequence <= self.cursor.bound && !self.shares_work();
+        let Peeked { sequence, source_timestamp, age, .. } = message;
+        let is_history = (message.is_history || sequence <= self.cursor.bound) && !self.shares_work();
         batch.ages.push(age);
         batch.is_firm |= is_history;
         self.add(batch, sequence, Item::Message { length, source_timestamp, is_history });

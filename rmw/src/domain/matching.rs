@@ -15,6 +15,10 @@ pub fn ignores_own_context(subscription: &Detail) -> bool {
     subscription.flags & FLAG_IGNORE_LOCAL != 0
 }
 
+/// The registration flag of a [forwarded](crate::Node::new_forwarded) node. It has this meaning only without
+/// [`FLAG_REMOTE`].
+pub(crate) const FLAG_FORWARDED: u64 = 4;
+
 /// The position of a remote node's identity in its registration flags, in bits.
 const IDENTITY: u32 = 2;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use shoal_registry::{Kind, Qos, Registration, SlotId, TypeHash, FLAG_REMOTE};
 
 use crate::domain::context::Context;
-use crate::domain::matching::remote_flags;
+use crate::domain::matching::{remote_flags, FLAG_FORWARDED};
 use crate::entities::guard_condition::GuardCondition;
 use crate::values::error::{Error, Result};
 
@@ -37,6 +37,15 @@ impl Node {
     /// As [`new`](Self::new).
     pub fn new_remote(context: &Arc<Context>, name: &str, namespace: &str, identity: u64) -> Result<Arc<Self>> {
         Self::enter(context, name, namespace, remote_flags(identity))
+    }
+
+    /// Works like [`new`](Self::new), for a node on another computer that other bridges pass on like a local one.
+    /// Subscriptions treat the messages of its publishers as [relayed](crate::Relayed).
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn new_forwarded(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
+        Self::enter(context, name, namespace, FLAG_FORWARDED)
     }
 
     fn enter(context: &Arc<Context>, name: &str, namespace: &str, flags: u64) -> Result<Arc<Self>> {

@@ -86,6 +86,16 @@ class Combination:
         """Whether the reader runs on Fast DDS. Other readers behind DDS run on rmw_shoal, with a second bridge."""
         return self.place == "dds" and self.reader in ("plain", "service", "action")
 
+    @property
+    def is_forwarded(self) -> bool:
+        """Whether the robot's DDS bridge connects two other hosts."""
+        return "dds" in self.bridges and self.source in ("dds", "zenoh") and self.place != "robot"
+
+    @property
+    def restarts_dds_bridge(self) -> bool:
+        nearest = self.source if self.place == "robot" else self.place
+        return self.trouble == "restarted-bridge" and nearest == "dds"
+
     def is_possible(self) -> bool:
         if not self.bridges and (self.trouble in LINK_TROUBLES or self.size == "over-quota"):
             return False

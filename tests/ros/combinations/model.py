@@ -93,7 +93,9 @@ def _duty_of_history(combination: Combination, later: int) -> Duty:
     if later >= qos_depth(combination):
         # The reader's depth has room for an older message if a newer one is rejected or lost. A tool has no depth.
         may_lose = bool(combination.bridges) and _duty_of_kept(combination, Phase.TROUBLE, later) is not Duty.REQUIRED
-        has_room = combination.is_tool or combination.reader == "filtered" or may_lose
+        # DDS does not announce the depth of a publisher, so a forwarding bridge keeps more.
+        keeps_more = combination.is_forwarded and combination.source == "dds"
+        has_room = combination.is_tool or combination.reader == "filtered" or may_lose or keeps_more
         return Duty.OPTIONAL if has_room else Duty.FORBIDDEN
     if not combination.bridges:
         return Duty.REQUIRED
@@ -102,13 +104,18 @@ def _duty_of_history(combination: Combination, later: int) -> Duty:
 
 def _duty_of_kept(combination: Combination, phase: Phase, later: int) -> Duty:
     """The promise for a message that no depth replaces."""
+    # After an outage that ends a lease, Fast DDS counts nothing. The next bridge has to log that messages may be lost.
+    is_unseen = phase is Phase.TROUBLE and combination.restarts_dds_bridge
+    unseen_duty = Duty.OPTIONAL if combination.is_forwarded else Duty.LOSSY
     if combination.bridges and combination.reliability == "best-effort":
-        return Duty.LOSSY
-    if combination.size == "over-quota":
+        return unseen_duty if is_unseen else Duty.LOSSY
+    if combination.size == "over-quota" and not is_unseen:
         return Duty.COUNTED
     source_lives = combination.has_lasting_publisher and combination.trouble != "killed-source"
-    if wants_history(combination) and source_lives and later == 0:
+    if wants_history(combination) and source_lives and later == 0 and combination.size != "over-quota":
         return Duty.REQUIRED
+    if is_unseen:
+        return unseen_duty
     is_held_back = has_back_pressure(combination) and not (combination.is_tool or combination.is_player)
     if is_held_back and not combination.bridges:
         return Duty.REQUIRED
@@ -132,6 +139,8 @@ class Ledger:
     promises: dict[int, Promise] = dataclasses.field(default_factory=dict)
     #: The source does not wait for a lossy message, so this many later messages replace it.
     depth: float = math.inf
+    #: Fast DDS counts a lossy message only if an earlier and a later message of its publisher have arrived.
+    counts_only_gaps: bool = False
 
     def faults(self, arrivals: Sequence[tuple[int, bool]], lost: int) -> list[str]:
         """What no later message can put right. An arrival is a number, and whether the message was intact."""
@@ -167,7 +176,14 @@ class Ledger:
         newest = max((number for number, _ in arrivals), default=0)
         kept_after = max(self.promises, default=0) - self.depth
         gaps = [number for number in self.absent(arrivals, Duty.LOSSY) if kept_after < number < newest]
+        if self.counts_only_gaps:
+            gaps = [number for number in gaps if self._is_in_gap(number, arrivals)]
         return sorted(self.absent(arrivals, Duty.COUNTED) + gaps)
+
+    def _is_in_gap(self, number: int, arrivals: Sequence[tuple[int, bool]]) -> bool:
+        publisher = self.promises[number].publisher
+        siblings = [other for other, _ in arrivals if self.promises[other].publisher == publisher]
+        return bool(siblings) and min(siblings) < number < max(siblings)
 
     def owed(self, arrivals: Sequence[tuple[int, bool]], lost: int) -> str:
         """What still has to arrive or to be counted, or an empty text."""
@@ -177,3 +193,15 @@ class Ledger:
         if len(uncounted) > lost:
             return f"messages {uncounted} have not arrived, but only {lost} are counted as lost"
         return ""
+
+
+def without_repeated_history(arrivals: Sequence[tuple[int, bool]], last: int) -> list[tuple[int, bool]]:
+    """Removes one repetition of the messages up to `last`, which a new publisher of the same history sends."""
+    kept: list[tuple[int, bool]] = []
+    repeated = 0
+    for number, is_intact in arrivals:
+        if is_intact and repeated < number <= min(last, max(kept, default=(0, True))[0]):
+            repeated = number
+        else:
+            kept.append((number, is_intact))
+    return kept

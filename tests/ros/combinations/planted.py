@@ -1,5 +1,5 @@
 """Shows that the checker can fail: it has to find one planted fault of each kind, and to accept a right result."""
-from .model import Duty, Ledger, Promise
+from .model import Duty, Ledger, Promise, without_repeated_history
 
 DUTIES = [Duty.FORBIDDEN, Duty.OPTIONAL, Duty.LOSSY, Duty.COUNTED, Duty.REQUIRED, Duty.REQUIRED, Duty.LOSSY]
 
@@ -25,3 +25,7 @@ def check_the_checker() -> None:
         found = "".join(ledger.faults(arrivals, lost)) + ledger.owed(arrivals, lost)
         assert expected in found and bool(found) == bool(expected), f"{numbers} with {lost} lost: '{found}'"
     assert ledger.faults([(5, False)], 0) == ["message 5 is damaged"]
+    lossy = Ledger({number: Promise(Duty.LOSSY, 0) for number in range(1, 6)}, counts_only_gaps=True)
+    assert lossy.to_count([(2, True), (4, True)]) == [3]
+    thrice = [(number, True) for number in (1, 2, 1, 2, 3, 2, 3)]
+    assert [number for number, _ in without_repeated_history(thrice, 2)] == [1, 2, 3, 2, 3]

@@ -23,7 +23,10 @@ class TopicRun:
         self.combination = world.combination
         self.size = BYTES[self.combination.size]
         self.numbers = itertools.count(1)
-        self.ledger = Ledger(depth=model.qos_depth(self.combination))
+        self.ledger = Ledger(depth=model.qos_depth(self.combination),
+                             counts_only_gaps="dds" in self.combination.bridges)
+        #: The reader may get the messages up to this one a second time.
+        self.repeated = 0
         self.bystander = Bystander(world)
 
     def run(self) -> None:
@@ -51,6 +54,8 @@ class TopicRun:
             self.source.restart()
         self._connect()
         self._send_and_settle()
+        if combination.restarts_dds_bridge and combination.has_lasting_publisher:
+            self.world.wait(lambda: not self.world.is_logged(TOPIC, "may be lost") and "no bridge logs the restart")
         self.bystander.talk()
         self._check_why()
         self.reader.close()
@@ -106,6 +111,9 @@ class TopicRun:
         combination = self.combination
         trouble = combination.trouble
         numbers = self._next_numbers(burst_length(self.world))
+        if combination.restarts_dds_bridge and combination.reader_is_on_dds and model.wants_history(combination):
+            # For DDS, the next bridge is a restarted publisher.
+            self.repeated = numbers[0] - 1
         stopped = None
         if trouble == "stopped-reader":
             stopped = self.reader.process
@@ -142,7 +150,7 @@ class TopicRun:
         if not self.combination.has_lasting_publisher:
             return
         visit = dataclasses.replace(self.combination, reader="plain", durability="latched")
-        ledger = Ledger(depth=self.ledger.depth)
+        ledger = dataclasses.replace(self.ledger, promises={})
         for later, number in enumerate(sorted(self.ledger.promises, reverse=True)):
             duty = model.duty(visit, Phase.BEFORE, number, later)
             # A filtered reader may not have waited for the newest message, so its host may still have an older one.
@@ -158,11 +166,14 @@ class TopicRun:
         def missing() -> str:
             lost = reader.lost()
             arrivals = reader.arrivals()
+            if reader is self.reader and self.repeated:
+                arrivals = model.without_repeated_history(arrivals, self.repeated)
             for fault in ledger.faults(arrivals, lost):
                 raise Fault(f"at the {reader.name}, {fault}")
             owed = ledger.owed(arrivals, lost)
-            if owed and ledger.to_count(arrivals) and self.combination.reader_is_on_dds:
-                # A bridge cannot reach the lost event of a Fast DDS node.
+            is_out_of_reach = self.combination.place == "dds" or self.combination.is_forwarded
+            if owed and ledger.to_count(arrivals) and is_out_of_reach:
+                # DDS does not carry a count of losses to a reader, and no bridge forwards one.
                 owed = ledger.owed(arrivals, lost + self.world.dropped_by_bridges(TOPIC))
             return owed and f"at the {reader.name}, {owed}"
 

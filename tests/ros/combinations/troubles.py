@@ -39,7 +39,10 @@ def around_burst(world: World, bystander: Bystander, burst_bytes: int) -> Iterat
             time.sleep(FULL_SECONDS if world.links else 0)
     else:
         if trouble == "slow-link":
-            world.links[-1].limit(1 + burst_bytes * 8 // SLOW_SECONDS // 1_000_000)
+            # A Fast DDS node sends a whole socket buffer at once, and barely gets through a shorter queue.
+            is_plain_sender = world.combination.source == "dds" and world.combination.place == "robot"
+            queue = "limit 1m" if is_plain_sender else "latency 50ms"
+            world.links[-1].limit(1 + burst_bytes * 8 // SLOW_SECONDS // 1_000_000, queue)
         if trouble == "clock-reset":
             bystander.set_clock(1)
         yield

@@ -131,6 +131,9 @@ class World:
                 dropped += sum(topic["dropped"] for topic in status["topics"] if topic["name"] == name)
         return dropped
 
+    def is_logged(self, name: str, words: str) -> bool:
+        return any(name in line and words in line for bridge in self.bridges for line in bridge.output().splitlines())
+
     def check_bridges(self) -> None:
         for bridge in self.bridges:
             bridge.check_runs()

@@ -57,8 +57,9 @@ def running_link(stage: Stage, one: Host, other: Host) -> Link:
     return link
 
 
-def start_bridge(stage: Stage, host: Host, flags: Sequence[str] = ()) -> Program:
-    stage.bridges.append(stage.start(host, "dds-bridge", [stage.options.dds_bridge, *flags]))
+def start_bridge(stage: Stage, host: Host, flags: Sequence[str] = (),
+                 variables: dict[str, str] | None = None) -> Program:
+    stage.bridges.append(stage.start(host, "dds-bridge", [stage.options.dds_bridge, *flags], variables))
     return stage.bridges[-1]
 
 

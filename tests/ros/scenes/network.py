@@ -93,10 +93,10 @@ class Link:
             host.configure(f"sysctl --quiet --ignore net.ipv6.conf.{self.device}.disable_ipv6=1")
             host.configure(f"ip link set dev {self.device} up")
 
-    def limit(self, megabits: int) -> None:
-        """Lets so many Mbit/s pass in each direction."""
+    def limit(self, megabits: int, queue: str = "latency 50ms") -> None:
+        """Lets so many Mbit/s pass in each direction. `queue` has the length of the queue, for tc."""
         for host in self.ends:
-            host.configure(f"tc qdisc add dev {self.device} root tbf rate {megabits}mbit burst 32k latency 50ms")
+            host.configure(f"tc qdisc add dev {self.device} root tbf rate {megabits}mbit burst 32k {queue}")
 
     def cut(self) -> None:
         """Drops packets where they arrive. So the sender gets no error, as on a radio link that is out of range."""

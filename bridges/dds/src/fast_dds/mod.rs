@@ -5,13 +5,17 @@
 //! - `plugin`: loads the plugin, and reports its errors
 //! - `interfaces`: the network addresses that Fast DDS can use
 //! - `qos`: converts QoS profiles
-//! - `participant`: the DDS participant, its nodes, and its view of the graph
+//! - `participant`: a DDS participant, its nodes, and its view of the graph
+//! - `native`: the few calls of Fast DDS's own API
+//! - `own`: recognizes the participants of this process
 //! - `listener`: takes messages in the threads of Fast DDS
 //! - `topics`, `services`: the endpoints
 #![allow(unsafe_code)]
 
 mod interfaces;
 mod listener;
+mod native;
+mod own;
 mod participant;
 mod plugin;
 mod qos;
@@ -27,7 +31,9 @@ mod sys {
 }
 
 pub(crate) use interfaces::addresses;
-pub(crate) use participant::{DdsNode, Discovered, GraphWatcher, Participant};
+pub(crate) use native::set_writer_defaults;
+pub(crate) use own::{add_own, is_own};
+pub(crate) use participant::{DdsNode, Discovered, GraphWatcher, Participant, ParticipantFactory};
 pub(crate) use plugin::{prepare_environment, Plugin};
 pub(crate) use services::{DdsClient, DdsService};
 pub(crate) use sockets::Silence;

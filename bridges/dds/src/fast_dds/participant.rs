@@ -1,26 +1,40 @@
-//! The bridge's DDS participant, its nodes, and its view of the DDS graph.
+//! A DDS participant of the bridge, its nodes, and its view of the DDS graph.
 
-use super::plugin::{c_string, function, other_distribution, string, Handle, Plugin};
+use super::plugin::{c_string, other_distribution, string, Handle, Plugin};
 use super::{qos, sys};
 use crate::entity::Guid;
 use crate::environment::{DiscoveryRange, Environment};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use shoal_rmw::{Qos, TypeHash};
-use std::ffi::{c_char, c_void};
+use std::ffi::c_char;
 use std::ptr::null_mut;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// An RMW context. The plugin creates the DDS participant with the first node, and deletes it with the last node.
+/// The settings of all participants.
 #[derive(Clone)]
+pub(crate) struct ParticipantFactory {
+    plugin: &'static Plugin,
+    domain_id: usize,
+    environment: Environment,
+}
+
+/// An RMW context. The plugin creates the DDS participant with the first node, and deletes it with the last node.
 pub(crate) struct Participant {
     plugin: &'static Plugin,
-    /// Never freed: a process has one context.
+    /// Never freed: nodes may outlive this value, and a process has few contexts.
     context: Handle<sys::rmw_context_t>,
 }
 
-impl Participant {
-    pub(crate) fn new(plugin: &'static Plugin, domain_id: usize, environment: &Environment) -> Result<Self> {
+impl ParticipantFactory {
+    /// Fails if the plugin belongs to another distribution of ROS 2.
+    pub(crate) fn new(plugin: &'static Plugin, domain_id: usize, environment: Environment) -> Result<Self> {
+        default_options(plugin)?;
+        Ok(Self { plugin, domain_id, environment })
+    }
+
+    pub(crate) fn create(&self) -> Result<Participant> {
+        let Self { plugin, domain_id, ref environment } = *self;
         let (rmw, enclave) = (&plugin.0, c_string(&environment.enclave)?);
         let security_folder =
             environment.security_folder.as_ref().map(|path| c_string(&path.to_string_lossy())).transpose()?;
@@ -49,10 +63,12 @@ impl Participant {
             }
             let context = plugin.created(Box::into_raw(Box::new(rmw.rmw_get_zero_initialized_context())))?;
             plugin.check(rmw.rmw_init(&options, context.get()))?;
-            Ok(Self { plugin, context })
+            Ok(Participant { plugin, context })
         }
     }
+}
 
+impl Participant {
     pub(crate) fn create_node(&self, namespace: &str, name: &str) -> Result<Arc<DdsNode>> {
         let (plugin, namespace, name) = (self.plugin, c_string(namespace)?, c_string(name)?);
         // SAFETY: the context is initialized, and the plugin copies both strings.
@@ -78,11 +94,6 @@ fn default_options(plugin: &Plugin) -> Result<sys::rmw_init_options_t> {
     Ok(room[0])
 }
 
-/// The C++ names of `get_domain_participant` in the plugin, and of `get_qos` and `set_qos` of a `DomainParticipant`.
-const GET_PARTICIPANT: &str = "_ZN16rmw_fastrtps_cpp22get_domain_participantEP10rmw_node_s";
-const GET_QOS: &str = "_ZNK8eprosima7fastdds3dds17DomainParticipant7get_qosEv";
-const SET_QOS: &str = "_ZNK8eprosima7fastdds3dds17DomainParticipant7set_qosERKNS1_20DomainParticipantQosE";
-
 /// A node that DDS peers see. Each of its endpoints keeps it alive.
 pub(crate) struct DdsNode {
     pub(super) plugin: &'static Plugin,
@@ -99,25 +110,6 @@ pub(crate) struct Discovered {
 }
 
 impl DdsNode {
-    /// Makes the participant use the network interfaces that exist now. Fast DDS does that when its QoS is set, even to
-    /// the same value. Its endpoints stay matched.
-    pub(crate) fn update_interfaces(&self) -> Result<()> {
-        type Object = *const c_void;
-        // SAFETY: the mangled names fix the parameters. The results are a pointer, a reference and a 32-bit code in all
-        // versions. The node is valid, so its participant is too, and no other thread changes the participant's QoS.
-        let code = unsafe {
-            let get_participant: unsafe extern "C" fn(*mut sys::rmw_node_t) -> Object = function(GET_PARTICIPANT)?;
-            let get_qos: unsafe extern "C" fn(Object) -> Object = function(GET_QOS)?;
-            let set_qos: unsafe extern "C" fn(Object, Object) -> u32 = function(SET_QOS)?;
-            let participant = get_participant(self.handle.get());
-            set_qos(participant, get_qos(participant))
-        };
-        if code != 0 {
-            return Err(Error::Dds(format!("Fast DDS has returned the error {code}")));
-        }
-        Ok(())
-    }
-
     /// The DDS names of all topics, such as `rt/chatter`.
     pub(crate) fn topics(&self) -> Result<Vec<String>> {
         let (rmw, mut found) = (&self.plugin.0, sys::rmw_names_and_types_t::default());

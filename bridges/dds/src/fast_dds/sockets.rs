@@ -3,8 +3,9 @@
 //! The RMW API has no setting for a participant's transport, and the user's XML profiles have to keep working. So
 //! sockets.cc replaces `sendto` and `sendmsg` in this process.
 
+use crate::entity::{Guid, ParticipantId};
 use crate::error::{Error, Result};
-use crate::send_queue::{is_rtps, Datagram, Receipt, SendQueues, Socket};
+use crate::send_queue::{sender, Datagram, Receipt, SendQueues, Socket, Via, PIECE};
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{poll, PollFd, PollFlags};
@@ -12,7 +13,8 @@ use nix::sys::socket::{getsockname, SockaddrLike, SockaddrStorage};
 use parking_lot::{Condvar, Mutex};
 use shoal_bridge_core::time::now;
 use std::cell::RefCell;
-use std::net::{SocketAddr, UdpSocket};
+use std::collections::{HashMap, HashSet};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::sync::{Arc, LazyLock};
 
@@ -36,8 +38,19 @@ const MAX_HELD: usize = 1024;
 #[derive(Default)]
 struct Sockets {
     queues: SendQueues<HostSocket>,
-    /// The datagrams that wait for the end of a [`Silence`], each with its socket and its address.
-    held: Option<Vec<(i32, SocketAddr, Vec<u8>)>>,
+    /// The participants whose [`Silence`] has ended.
+    revealed: HashSet<ParticipantId>,
+    /// The datagrams of the other participants, each with its socket and its address.
+    held: HashMap<ParticipantId, Vec<(i32, SocketAddr, Vec<u8>)>>,
+    /// The local address of each socket of Fast DDS.
+    addresses: HashMap<(ParticipantId, i32), Option<IpAddr>>,
+}
+
+impl Sockets {
+    fn via(&mut self, participant: ParticipantId, socket: i32, to: SocketAddr) -> Via {
+        let address = self.addresses.entry((participant, socket)).or_insert_with(|| Some(local_address(socket)?.ip()));
+        address.filter(|_| !to.ip().is_multicast()).map_or(Via::Socket(participant, socket), Via::Address)
+    }
 }
 
 static SOCKETS: LazyLock<Mutex<Sockets>> = LazyLock::new(Mutex::default);
@@ -69,8 +82,8 @@ fn send_backlogs() {
         if let Some(host) = delayed_host {
             has_warned = true;
             log::warn!(
-                "the link to {host} is so slow that short messages wait behind single datagrams of long ones. For shorter \
-                 datagrams, start the bridge with FASTDDS_BUILTIN_TRANSPORTS='DEFAULT?max_msg_size=4KB'"
+                "the link to {host} is so slow that short messages wait behind single datagrams of long ones. If an XML \
+                 profile sets the QoS of writers, give it the property fastdds.max_message_size with the value {PIECE}"
             );
         }
         let mut waits: Vec<_> = full.iter().map(|socket| PollFd::new(socket.as_fd(), PollFlags::POLLOUT)).collect();
@@ -81,26 +94,30 @@ fn send_backlogs() {
 
 /// Returns false if the caller has to send the datagram itself. `address` is a `sockaddr`.
 fn take_datagram(socket: i32, address: &[u8], bytes: &[u8]) -> bool {
-    if !is_rtps(bytes) {
-        return false;
-    }
+    let Some(participant) = sender(bytes) else { return false };
     // SAFETY: the function copies at most the given length, and checks the family.
     let address = unsafe { SockaddrStorage::from_raw(address.as_ptr().cast(), Some(address.len() as _)) };
     let Some(to) = address.as_ref().and_then(ip_address) else { return false };
     let mut sockets = SOCKETS.lock();
-    if let Some(held) = &mut sockets.held {
+    if !sockets.revealed.contains(&participant) {
+        let held = sockets.held.entry(participant).or_default();
         if held.len() < MAX_HELD {
             held.push((socket, to, bytes.to_vec()));
         }
         return true;
     }
+    let via = sockets.via(participant, socket, to);
     let is_taken = RECEIPT.with_borrow_mut(|receipt| {
-        sockets.queues.send(Datagram { socket, to, bytes }, receipt.as_mut(), now(), || HostSocket::open(socket, to))
+        sockets.queues.send(Datagram { via, to, bytes }, receipt.as_mut(), now(), || HostSocket::open(socket, to))
     });
     if !sockets.queues.is_idle() {
         HAS_BACKLOG.notify_one();
     }
     is_taken
+}
+
+fn local_address(socket: i32) -> Option<SocketAddr> {
+    ip_address(&getsockname(socket).ok()?)
 }
 
 fn ip_address(address: &SockaddrStorage) -> Option<SocketAddr> {
@@ -126,7 +143,7 @@ struct HostSocket {
 impl HostSocket {
     /// Opens a socket with the same local address as the socket `original` of Fast DDS.
     fn open(original: i32, host: SocketAddr) -> Option<Self> {
-        let mut local = ip_address(&getsockname(original).ok()?)?;
+        let mut local = local_address(original)?;
         if host.ip().is_multicast() {
             // Fast DDS has a socket for each interface's multicast, and only that socket knows the interface.
             // SAFETY: Fast DDS is sending through this descriptor, so it is open.
@@ -161,6 +178,16 @@ pub(super) fn with_receipt<R>(receipt: Receipt, write: impl FnOnce() -> R) -> (R
     (result, RECEIPT.take().unwrap_or_default())
 }
 
+/// Keeps the message with this number, which the writer is about to send, from these readers.
+pub(super) fn withhold(writer: Guid, sequence: u64, readers: Vec<Guid>) {
+    SOCKETS.lock().queues.withheld.add(writer, sequence, readers);
+}
+
+/// Call this after the writer was destroyed.
+pub(super) fn forget_withheld(writer: &Guid) {
+    SOCKETS.lock().queues.withheld.remove(writer);
+}
+
 /// Whether the writer of this message should pause.
 pub(super) fn is_congested(receipt: &Receipt) -> bool {
     SOCKETS.lock().queues.is_congested(receipt, now())
@@ -171,19 +198,22 @@ pub(super) fn is_queued(receipt: &Receipt) -> bool {
     SOCKETS.lock().queues.is_queued(receipt, now())
 }
 
-/// While this exists, no datagram leaves. So no peer discovers the bridge, and no remote reader matches its writers.
-pub(crate) struct Silence(());
+/// A participant sends no datagram from its start until this is dropped. So no peer discovers the participant, and no
+/// remote reader matches its writers. Drop this before the participant.
+pub(crate) struct Silence(ParticipantId);
 
 impl Silence {
-    pub(crate) fn begin() -> Self {
-        SOCKETS.lock().held.get_or_insert_default();
-        Self(())
+    pub(crate) fn of(participant: ParticipantId) -> Self {
+        Self(participant)
     }
 }
 
 impl Drop for Silence {
     fn drop(&mut self) {
-        let held = SOCKETS.lock().held.take();
+        let mut sockets = SOCKETS.lock();
+        sockets.revealed.insert(self.0);
+        let held = sockets.held.remove(&self.0);
+        drop(sockets);
         for (socket, to, bytes) in held.unwrap_or_default() {
             // Fast DDS repeats an announcement that is lost.
             let _ = send_directly(socket, to, &bytes);

@@ -3,7 +3,7 @@
 use super::listener::Listener;
 use super::participant::DdsNode;
 use super::plugin::{c_string, Handle};
-use super::{qos, sockets, sys, type_support};
+use super::{is_own, qos, sockets, sys, type_support};
 use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
 use crate::payload::Payload;
@@ -26,6 +26,8 @@ pub(crate) struct DdsWriter {
     node: Arc<DdsNode>,
     handle: Handle<sys::rmw_publisher_t>,
     last_message: Receipt,
+    /// How many messages were written, which is the number that the last one has on DDS.
+    written: u64,
     on_matches: Option<Box<Callback>>,
 }
 
@@ -44,7 +46,7 @@ impl DdsWriter {
             )
         };
         let handle = node.plugin.created(handle)?;
-        Ok(Self { node: node.clone(), handle, last_message: Receipt::default(), on_matches: None })
+        Ok(Self { node: node.clone(), handle, last_message: Receipt::default(), written: 0, on_matches: None })
     }
 
     /// Sets the function that is called when a reader has matched or left. It must not call into DDS.
@@ -75,7 +77,16 @@ impl Writer for DdsWriter {
         let (code, receipt) = sockets::with_receipt(Receipt::for_topic(), publish);
         plugin.check(code)?;
         self.last_message = receipt;
+        self.written += 1;
         Ok(self.last_message.skipped_host())
+    }
+
+    fn withhold_next(&mut self, readers: Vec<Guid>) -> Result<bool> {
+        let own = self.guid()?;
+        let are_remote = readers.iter().all(|reader| !reader.participant().shares_host_with(own.participant()));
+        sockets::withhold(own, self.written + 1, readers);
+        // On one computer, Fast DDS sends through its shared memory and not through sockets.
+        Ok(are_remote)
     }
 
     fn is_congested(&self) -> bool {
@@ -100,9 +111,12 @@ impl Writer for DdsWriter {
 
 impl Drop for DdsWriter {
     fn drop(&mut self) {
-        let plugin = self.node.plugin;
+        let (plugin, guid) = (self.node.plugin, self.guid());
         // SAFETY: the publisher is valid, and belongs to this node.
         plugin.destroyed(unsafe { plugin.0.rmw_destroy_publisher(self.node.handle.get(), self.handle.get()) });
+        if let Ok(guid) = guid {
+            sockets::forget_withheld(&guid);
+        }
     }
 }
 
@@ -137,7 +151,9 @@ impl DdsReader {
             let has_message = plugin.check(code).is_ok() && taken;
             if has_message {
                 let (writer, sequence) = (Guid(info.publisher_gid.data), info.publication_sequence_number);
-                on_message(SampleInfo { writer, sequence, source_timestamp: info.source_timestamp }, message);
+                if !is_own(writer.participant()) {
+                    on_message(SampleInfo { writer, sequence, source_timestamp: info.source_timestamp }, message);
+                }
             }
             has_message
         });

@@ -30,10 +30,14 @@ pub(super) struct Delivery {
 pub(super) struct Carriers {
     volatile: Option<Gid>,
     latched: Vec<Gid>,
-    /// The volatile carrier is best effort, and the latched carriers are reliable.
+    /// The latched carriers are reliable, and will get what the volatile carrier skips.
     is_volatile_lossy: bool,
     /// The first message that the volatile carrier has left to the latched carriers, because it came after a gap.
     live_from: Option<u64>,
+    /// The first message that the volatile carrier has received.
+    pub(super) first_volatile: Option<u64>,
+    /// The stand-in keeps a history, so the volatile carrier must not overtake the reliable latched ones.
+    keeps_history: bool,
     /// The last message that was published, and the last one that volatile subscriptions could take.
     pub(super) last: u64,
     last_live: u64,
@@ -46,6 +50,10 @@ pub(super) struct Carriers {
 }
 
 impl Carriers {
+    pub(super) fn new(keeps_history: bool) -> Self {
+        Self { keeps_history, ..Self::default() }
+    }
+
     /// Chooses among the readers that match the writer, which are sorted by age. Reliable readers are preferred.
     ///
     /// Only the oldest volatile reader carries: a newer one starts at the writer's latest message, and would skip those
@@ -58,8 +66,12 @@ impl Carriers {
             let best = of_kind.filter(|(_, qos)| is_reliable(qos) == has_reliable);
             (best.map(|(gid, _)| *gid).collect::<Vec<_>>(), has_reliable)
         });
-        (self.volatile, self.latched) = (volatile.first().copied(), latched);
-        self.is_volatile_lossy = is_latched_reliable && !is_volatile_reliable;
+        if self.volatile != volatile.first().copied() {
+            self.first_volatile = None;
+        }
+        self.volatile = volatile.first().copied();
+        self.latched = latched;
+        self.is_volatile_lossy = is_latched_reliable && (!is_volatile_reliable || self.keeps_history);
         self.late_joiners.retain(|joiner, _| readers.iter().any(|(gid, _)| gid == joiner));
         self.received.retain(|reader, _| readers.iter().any(|(gid, _)| gid == reader));
         self.is_following &= !self.is_empty();
@@ -70,10 +82,32 @@ impl Carriers {
         self.received.get(&reader).is_some_and(|last| sequence <= *last)
     }
 
+    pub(super) fn is_volatile(&self, reader: Gid) -> bool {
+        self.volatile == Some(reader)
+    }
+
+    pub(super) fn has_latched(&self) -> bool {
+        !self.latched.is_empty()
+    }
+
+    pub(super) fn has_volatile(&self) -> bool {
+        self.volatile.is_some()
+    }
+
+    /// Whether a newer message was published before this one of a late joiner's history. The joiner then skips this one.
+    pub(super) fn is_overtaken(&self, reader: Gid, sequence: u64) -> bool {
+        self.late_joiners.get(&reader).is_some_and(|before| sequence <= *before && *before < self.last)
+    }
+
     /// Forgets all messages, because the writer numbers them from 1 again.
     pub(super) fn restart(&mut self) {
         let latched = std::mem::take(&mut self.latched);
-        *self = Self { volatile: self.volatile, latched, is_volatile_lossy: self.is_volatile_lossy, ..Self::default() };
+        *self = Self {
+            volatile: self.volatile,
+            latched,
+            is_volatile_lossy: self.is_volatile_lossy,
+            ..Self::new(self.keeps_history)
+        };
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -94,6 +128,9 @@ impl Carriers {
     pub(super) fn receive(&mut self, reader: Gid, sequence: u64) -> Option<Delivery> {
         self.received.insert(reader, sequence);
         let is_volatile = self.volatile == Some(reader);
+        if is_volatile {
+            self.first_volatile.get_or_insert(sequence);
+        }
         if is_volatile && self.is_volatile_lossy && sequence.saturating_sub(self.last) > 1 {
             self.live_from.get_or_insert(sequence);
             return None;

@@ -22,6 +22,8 @@ struct Record {
     highest_timestamp: i64,
     /// A local subscription wants the messages after `last`.
     is_wanted: bool,
+    /// The last message for volatile subscriptions. Zero: none of them wants the next one.
+    last_live: u64,
 }
 
 /// The record outlasts the stand-in and the bridge.
@@ -37,7 +39,7 @@ impl Incarnation {
     pub(super) fn new(writer: Guid, is_latched: bool, ledger: &Ledger, unique: u64) -> Self {
         let section = if is_latched { Section::LatchedWriters } else { Section::VolatileWriters };
         let entry = ledger.entry(section, &writer.0);
-        let [number, last, last_timestamp, first_timestamp, highest_timestamp, is_wanted, _] = entry.load();
+        let [number, last, last_timestamp, first_timestamp, highest_timestamp, is_wanted, last_live] = entry.load();
         let record = Record {
             number: if is_latched { number } else { unique },
             last,
@@ -45,6 +47,7 @@ impl Incarnation {
             first_timestamp: first_timestamp as i64,
             highest_timestamp: highest_timestamp as i64,
             is_wanted: is_wanted != 0,
+            last_live,
         };
         Self { writer, is_latched, record, entry }
     }
@@ -59,6 +62,17 @@ impl Incarnation {
         }
     }
 
+    /// The last message that the volatile subscriptions of an earlier stand-in have got, if they want more.
+    pub(super) fn last_live(&self) -> Option<u64> {
+        Some(self.record.last_live).filter(|last| *last > 0 && self.record.is_wanted)
+    }
+
+    /// Records that the last volatile subscription has left.
+    pub(super) fn end_live(&mut self) {
+        self.record.last_live = 0;
+        self.store();
+    }
+
     /// Records that the last subscription has left.
     pub(super) fn set_unwanted(&mut self) {
         self.record.is_wanted = false;
@@ -70,8 +84,8 @@ impl Incarnation {
     }
 
     /// Records a message, and returns whether it is the first one of a new incarnation. `has_gone_back`: the same DDS
-    /// reader has already received this or a later message.
-    pub(super) fn observe(&mut self, info: &SampleInfo, has_gone_back: bool) -> bool {
+    /// reader has already received this or a later message. `is_live`: it is the reader for volatile subscriptions.
+    pub(super) fn observe(&mut self, info: &SampleInfo, has_gone_back: bool, is_live: bool) -> bool {
         let (before, sequence, timestamp) = (self.record, info.sequence, info.source_timestamp);
         let is_other_message = (sequence == before.last && timestamp != before.last_timestamp)
             || (sequence < before.last && timestamp > before.highest_timestamp)
@@ -88,6 +102,9 @@ impl Incarnation {
         if sequence == 1 {
             self.record.first_timestamp = timestamp;
         }
+        if is_live {
+            self.record.last_live = sequence;
+        }
         self.record.is_wanted = true;
         if self.record != before {
             self.store();
@@ -98,8 +115,9 @@ impl Incarnation {
     /// The message is published after this. If the bridge dies in between, the next bridge finds that message in the
     /// record, keeps the origin, and publishes it.
     fn store(&self) {
-        let Record { number, last, last_timestamp, first_timestamp, highest_timestamp, is_wanted } = self.record;
+        let Record { number, last, last_timestamp, first_timestamp, highest_timestamp, is_wanted, last_live } =
+            self.record;
         let [at_last, at_first, highest] = [last_timestamp, first_timestamp, highest_timestamp].map(|time| time as u64);
-        self.entry.store([number, last, at_last, at_first, highest, u64::from(is_wanted), 0]);
+        self.entry.store([number, last, at_last, at_first, highest, u64::from(is_wanted), last_live]);
     }
 }

@@ -9,10 +9,12 @@
 //!
 //! - `carriers`: decides which copy of a message is published
 //! - `incarnation`: notices that a writer has restarted under the same GUID
+//! - `forwarded`: the history of a latched writer that other bridges pass on
 //! - `stand_in`: publishes the messages of one writer
 //! - `topic`: the stand-ins of one topic, and the messages that wait for a stand-in
 
 mod carriers;
+mod forwarded;
 mod incarnation;
 mod stand_in;
 #[cfg(test)]
@@ -24,11 +26,12 @@ use crate::error::Result;
 use crate::fast_dds::{DdsNode, DdsReader};
 use crate::ledger::Ledger;
 use carriers::is_latched;
+use forwarded::MAX_DEPTH;
 use incarnation::Incarnation;
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::leases::Leases;
-use shoal_bridge_core::memory::{Account, Memory};
+use shoal_bridge_core::memory::Memory;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_core::traffic::Counters;
@@ -42,6 +45,8 @@ struct Mirror {
     reader: DdsReader,
     /// With the name in the domain.
     endpoint: Endpoint,
+    node: Arc<DdsNode>,
+    dds_name: String,
 }
 
 struct Follower {
@@ -96,6 +101,10 @@ impl Inward {
         node: &Arc<DdsNode>,
         endpoint: &Endpoint,
     ) -> Result<()> {
+        let forwarded = self.topics.get(topic).and_then(|shared| shared.lock().forwarded_qos());
+        if let Some(writer) = forwarded.filter(|_| !is_latched(&endpoint.qos)) {
+            self.add_companion(topic, node, endpoint, &writer);
+        }
         let shared = self.topics.get(topic).filter(|_| is_latched(&endpoint.qos) && self.can_follow(topic, endpoint));
         if !shared.is_some_and(|shared| shared.lock().repeat_large_history(now, &endpoint.qos)) {
             return self.add_mirror(gid, topic, node, endpoint);
@@ -121,8 +130,49 @@ impl Inward {
         let reader =
             DdsReader::new(node, &endpoint, move |info, message| shared.lock().receive(now(), gid, info, message));
         let reader = reader.inspect_err(|_| self.change(topic, |topic| topic.remove_reader(&gid)))?;
-        self.mirrors.insert(gid, Mirror { reader, endpoint: Endpoint { name: topic.to_owned(), ..endpoint } });
+        let dds_name = endpoint.name.clone();
+        let endpoint = Endpoint { name: topic.to_owned(), ..endpoint };
+        self.mirrors.insert(gid, Mirror { reader, endpoint, node: node.clone(), dds_name });
         Ok(())
+    }
+
+    /// Gives the topic its [companion](forwarded) if it has none. `subscription` has the name on DDS.
+    fn add_companion(&mut self, topic: &str, node: &Arc<DdsNode>, subscription: &Endpoint, writer: &Qos) {
+        if self.mirrors.contains_key(&companion_id(topic)) {
+            return;
+        }
+        let qos =
+            Qos { durability: writer.durability, reliability: writer.reliability, depth: MAX_DEPTH, ..Qos::DEFAULT };
+        if let Err(reason) =
+            self.add_mirror(companion_id(topic), topic, node, &Endpoint { qos, ..subscription.clone() })
+        {
+            log::warn!("{topic:?}: late joiners may miss a part of the history: {reason}");
+        }
+    }
+
+    /// Gives the companion to a volatile subscription of the topic, if there is one.
+    fn add_companion_if_needed(&mut self, topic: &str, writer: &Qos) {
+        let is_volatile = |mirror: &&Mirror| mirror.endpoint.name == topic && !is_latched(&mirror.endpoint.qos);
+        let Some(Mirror { endpoint, node, dds_name, .. }) = self.mirrors.values().find(is_volatile) else { return };
+        let (node, subscription) = (node.clone(), Endpoint { name: dds_name.clone(), ..endpoint.clone() });
+        self.add_companion(topic, &node, &subscription, writer);
+    }
+
+    /// Removes the companion unless a forwarded writer and a volatile subscription of its own node need it.
+    fn review_companion(&mut self, topic: &str) {
+        let Some(companion) = self.mirrors.get(&companion_id(topic)) else { return };
+        let writer = self.topics.get(topic).and_then(|shared| shared.lock().forwarded_qos());
+        let needs_it = |mirror: &Mirror| {
+            mirror.endpoint.name == topic
+                && !is_latched(&mirror.endpoint.qos)
+                && Arc::ptr_eq(&mirror.node, &companion.node)
+        };
+        if writer.is_none() || !self.mirrors.values().any(needs_it) {
+            self.remove_reader(&companion_id(topic), topic);
+            if let Some(writer) = writer {
+                self.add_companion_if_needed(topic, &writer);
+            }
+        }
     }
 
     pub(crate) fn remove_reader(&mut self, gid: &Gid, topic: &str) {
@@ -138,6 +188,7 @@ impl Inward {
             }
         }
         self.change(topic, |topic| topic.remove_reader(gid));
+        self.review_companion(topic);
     }
 
     /// `endpoint` has the name in the domain. `is_forwarded`: `node` counts as a local node.
@@ -150,12 +201,20 @@ impl Inward {
         is_forwarded: bool,
     ) -> Result<()> {
         let Endpoint { name, qos, .. } = endpoint;
-        let account = Account::new(&self.memory, &peer_name(guid.participant()), &Qos { depth: 1, ..*qos });
         let max_age = Policy::of(&self.settings, name, None).max_age;
-        let admission = Admission { counter: self.counters.of(name), max_age, is_forwarded };
+        let admission = Admission {
+            counter: self.counters.of(name),
+            memory: self.memory.clone(),
+            peer: peer_name(guid.participant()),
+            max_age,
+            is_forwarded,
+        };
         let incarnation = Incarnation::new(guid, is_latched(qos), &self.ledger, now.0);
-        let stand_in = StandIn::new(node, endpoint, incarnation, account, admission)?;
+        let stand_in = StandIn::new(node, endpoint, incarnation, admission)?;
         self.leases.add((guid, name.clone()), qos);
+        if stand_in.keeps_history() {
+            self.add_companion_if_needed(name, qos);
+        }
         self.topic(name).lock().add_stand_in(now, guid, stand_in);
         Ok(())
     }
@@ -163,6 +222,7 @@ impl Inward {
     pub(crate) fn remove_writer(&mut self, guid: Guid, topic: &str) {
         self.leases.remove(&(guid, topic.to_owned()));
         self.change(topic, |topic| drop(topic.stand_ins.remove(&guid)));
+        self.review_companion(topic);
     }
 
     fn change(&mut self, name: &str, change: impl FnOnce(&mut Topic)) {
@@ -223,6 +283,11 @@ impl Inward {
             }
         })
     }
+}
+
+/// Takes the place of a subscription's GID.
+fn companion_id(topic: &str) -> Gid {
+    Gid(xxhash_rust::xxh3::xxh3_128(topic.as_bytes()).to_le_bytes())
 }
 
 /// The QoS of a subscription's mirror. The bridge takes each message at once, so the history holds only the messages that

@@ -6,6 +6,7 @@
 //! joiner would get, the stand-in can repeat that message without the writer.
 
 use super::carriers::{is_latched, Carriers, Delivery};
+use super::forwarded::{depth_for, Forwarded, MAX_DEPTH};
 use super::incarnation::Incarnation;
 use crate::entity::SampleInfo;
 use crate::error::Result;
@@ -13,8 +14,9 @@ use crate::losses::Losses;
 use crate::payload::Payload;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::publisher::ProxyPublisher;
-use shoal_bridge_core::memory::Account;
-use shoal_bridge_core::time::{span, wall, Time};
+use shoal_bridge_core::memory::{Account, Memory};
+use shoal_bridge_core::rejections::Excess;
+use shoal_bridge_core::time::{self, span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_bridge_core::transit::Transit;
 use shoal_rmw::{kept, qos_compatible, Gid, Node, Qos, Relayed};
@@ -23,16 +25,35 @@ use std::time::Duration;
 
 const UNPUBLISHED: &str = "they exceeded a quota, or found no room in shared memory or in a KEEP_ALL subscription";
 
+const INTERRUPTED: &str = "they were published while no bridge ran, or during a long outage";
+
 /// The settings and counters for the messages of one writer.
 pub(super) struct Admission {
     pub(super) counter: Counter,
+    pub(super) memory: Arc<Memory>,
+    /// The writer's participant, as the quotas name it.
+    pub(super) peer: String,
     pub(super) max_age: Option<Duration>,
-    /// The stand-in counts as a local publisher, so that other bridges forward it. Subscriptions do not check the
-    /// messages of a local publisher for duplicates, so such a stand-in keeps its last message and repeats none.
+    /// The stand-in counts as a local publisher, so that other bridges forward it. It repeats no message.
     pub(super) is_forwarded: bool,
 }
 
+impl Admission {
+    fn exceeds_message_quota(&self, length: usize) -> bool {
+        matches!(Account::new(&self.memory, &self.peer, &Qos::DEFAULT).room_for(length), Err(Excess::Message))
+    }
+
+    fn proxy(&self, node: &Arc<Node>, writer: &Endpoint, depth: u32) -> Result<ProxyPublisher> {
+        let account = Account::new(&self.memory, &self.peer, &Qos { depth: depth.max(1), ..writer.qos });
+        let endpoint = Endpoint { qos: Qos { depth, ..writer.qos }, ..writer.clone() };
+        Ok(ProxyPublisher::new(node, endpoint, account, self.max_age)?)
+    }
+}
+
 pub(super) struct StandIn {
+    node: Arc<Node>,
+    /// `None`: the writer is volatile, or is not forwarded.
+    forwarded: Option<Forwarded>,
     pub(super) proxy: ProxyPublisher,
     admission: Admission,
     transit: Transit,
@@ -41,6 +62,14 @@ pub(super) struct StandIn {
     /// The newest message of a latched writer.
     newest: Option<(Relayed, Payload)>,
     has_received: bool,
+    /// When the newest latched subscription got its reader, and when the one before it did.
+    newest_join: Time,
+    previous_join: Time,
+    /// Up to which message the volatile subscriptions of an earlier stand-in have got or counted everything. `None`: they
+    /// have got a message from this one.
+    resumes_after: Option<u64>,
+    /// The losses of volatile subscriptions that are not in their lost event yet.
+    volatile_losses: u64,
     losses: Losses,
 }
 
@@ -49,19 +78,28 @@ impl StandIn {
         node: &Arc<Node>,
         writer: &Endpoint,
         incarnation: Incarnation,
-        account: Account,
         admission: Admission,
     ) -> Result<Self> {
-        let depth = if is_latched(&writer.qos) { admission.is_forwarded.into() } else { writer.qos.depth };
-        let endpoint = Endpoint { qos: Qos { depth, ..writer.qos }, ..writer.clone() };
+        let forwarded = (admission.is_forwarded && is_latched(&writer.qos)).then(Forwarded::default);
+        let depth = match forwarded {
+            Some(_) => MAX_DEPTH,
+            None if is_latched(&writer.qos) => 0,
+            None => writer.qos.depth,
+        };
         Ok(Self {
-            proxy: ProxyPublisher::new(node, endpoint, account, admission.max_age)?,
+            node: node.clone(),
+            carriers: Carriers::new(forwarded.is_some()),
+            forwarded,
+            proxy: admission.proxy(node, writer, depth)?,
             admission,
             transit: Transit::default(),
+            resumes_after: incarnation.last_live(),
             incarnation,
-            carriers: Carriers::default(),
             newest: None,
             has_received: false,
+            newest_join: time::now(),
+            previous_join: Time::default(),
+            volatile_losses: 0,
             losses: Losses::default(),
         })
     }
@@ -74,11 +112,26 @@ impl StandIn {
         qos_compatible(self.qos(), reader).is_ok()
     }
 
+    /// Call this before the carriers are chosen again.
+    pub(super) fn add_reader(&mut self, reader: Gid, qos: &Qos) {
+        self.carriers.add_reader(reader, qos);
+        if is_latched(qos) {
+            self.previous_join = std::mem::replace(&mut self.newest_join, time::now());
+        }
+    }
+
     /// `readers` are all readers of the topic, sorted by age.
     pub(super) fn choose_carriers(&mut self, readers: &[(Gid, Qos)]) {
         let matching: Vec<_> = readers.iter().filter(|(_, qos)| self.matches(qos)).copied().collect();
         let had_carriers = !self.carriers.is_empty();
+        let had_volatile = self.carriers.has_volatile();
         self.carriers.choose(&matching);
+        if had_volatile && !self.carriers.has_volatile() {
+            self.incarnation.end_live();
+            self.resumes_after = None;
+            self.volatile_losses = 0;
+        }
+        self.show_volatile_losses();
         if had_carriers && self.carriers.is_empty() {
             self.incarnation.set_unwanted();
             // The stand-in will not learn of newer messages.
@@ -86,9 +139,13 @@ impl StandIn {
         }
     }
 
+    pub(super) fn keeps_history(&self) -> bool {
+        self.forwarded.is_some()
+    }
+
     /// Whether the stand-in keeps a message for late joiners, but no longer learns of newer ones.
     pub(super) fn is_outdated(&self) -> bool {
-        self.admission.is_forwarded && is_latched(self.qos()) && self.carriers.last > 0 && self.carriers.is_empty()
+        self.forwarded.is_some() && self.carriers.last > 0 && self.carriers.is_empty()
     }
 
     /// The bytes of the history that the writer would send to a late joiner. `None`: only the writer knows that history.
@@ -100,7 +157,7 @@ impl StandIn {
     /// Publishes the [known history](Self::known_history) for a late joiner.
     pub(super) fn repeat_history(&mut self, now: Time) {
         // A message that still waits for room is the newest one, and the late joiner will get it.
-        let is_needed = !self.admission.is_forwarded && !self.proxy.has_waiting();
+        let is_needed = !self.proxy.has_waiting();
         if let Some((relayed, message)) = self.newest.as_ref().filter(|_| is_needed) {
             self.proxy.publish_or_keep(now, &message.outgoing(Some(Relayed { is_history: true, ..*relayed })));
         }
@@ -109,17 +166,25 @@ impl StandIn {
     /// Publishes a message that the DDS reader of the subscription `reader` has received, unless it is a duplicate.
     pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
         let SampleInfo { sequence, source_timestamp, .. } = info;
-        if !self.has_received {
-            self.has_received = true;
-            let missed = self.incarnation.missed_before(sequence);
-            self.count_lost(now, missed, "they were published while no bridge ran, or during a long outage");
-        }
-        if self.incarnation.observe(&info, self.carriers.has_gone_back(reader, sequence)) {
+        let is_volatile = self.carriers.is_volatile(reader);
+        self.count_interruption(now, sequence, is_volatile);
+        if self.incarnation.observe(&info, self.carriers.has_gone_back(reader, sequence), is_volatile) {
+            self.resumes_after = None;
             self.carriers.restart();
             self.transit = Transit::default();
         }
-        let delivery = self.carriers.receive(reader, sequence).filter(|it| it.is_new || !self.admission.is_forwarded);
+        let delivery = self.carriers.receive(reader, sequence);
+        if let (Some(forwarded), Some(first_live)) = (&mut self.forwarded, self.carriers.first_volatile) {
+            let decided = forwarded.decide(first_live);
+            self.publish_all(now, decided);
+        }
         let Some(Delivery { is_new, is_live, lost }) = delivery else { return };
+        if !is_new && self.admission.is_forwarded {
+            return self.count_missing_history(now, sequence, is_live);
+        }
+        if self.carriers.is_overtaken(reader, sequence) {
+            self.count(now, Traffic::dropped(1), "a new message has overtaken this part of a late joiner's history");
+        }
         self.count_lost(now, lost, "DDS has not delivered them. The link loses packets, or is too slow for the topic");
         let is_late = self.admission.max_age.is_some_and(|max_age| {
             if is_new {
@@ -130,14 +195,81 @@ impl StandIn {
         });
         let origin = self.incarnation.origin();
         let relayed = Relayed { origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
+        if self.forwarded.is_some() && !is_late {
+            return self.forward(now, sequence, relayed, message);
+        }
         let traffic = if is_late {
             Traffic::dropped(1)
+        } else if !is_new && !is_live && self.admission.exceeds_message_quota(message.0.len()) {
+            self.lose_for_late_joiner()
         } else {
             self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)))
         };
         self.count(now, traffic, if is_late { "they were older than max-age" } else { UNPUBLISHED });
         if sequence == self.carriers.last && is_latched(self.qos()) {
             self.newest = (traffic.dropped == 0).then_some((relayed, message));
+        }
+    }
+
+    /// Counts what was published between the previous stand-in's last message and this one.
+    fn count_interruption(&mut self, now: Time, sequence: u64, is_volatile: bool) {
+        if !self.has_received {
+            self.has_received = true;
+            let missed = self.incarnation.missed_before(sequence);
+            self.resumes_after = self.resumes_after.map(|last| last + missed);
+            self.count_lost(now, missed, INTERRUPTED);
+        }
+        // The messages in between may have come as history, which volatile subscriptions skip.
+        let Some(last) = self.resumes_after.take_if(|_| is_volatile) else { return };
+        let missed = sequence.saturating_sub(last + 1);
+        self.count(now, Traffic::dropped(missed), INTERRUPTED);
+        self.volatile_losses += missed;
+        self.show_volatile_losses();
+    }
+
+    /// The lost event reaches all subscriptions. So these losses wait while there are latched ones, which have the messages.
+    fn show_volatile_losses(&mut self) {
+        if !self.carriers.has_latched() {
+            self.proxy.count_lost(std::mem::take(&mut self.volatile_losses));
+        }
+    }
+
+    /// Publishes a new message of a [forwarded](super::forwarded) latched writer.
+    fn forward(&mut self, now: Time, sequence: u64, relayed: Relayed, message: Payload) {
+        let Some(forwarded) = &mut self.forwarded else { return };
+        let depth = depth_for(sequence, message.0.len());
+        if forwarded.note_message(sequence) && depth != MAX_DEPTH {
+            match self.admission.proxy(&self.node, self.proxy.endpoint(), depth) {
+                Ok(shallower) => self.proxy = shallower,
+                Err(reason) => log::warn!("{:?} keeps a long history: {reason}", self.proxy.endpoint().name),
+            }
+        }
+        let first_live = self.carriers.first_volatile;
+        let relayed = Relayed { is_history: first_live.is_none_or(|first| sequence < first), ..relayed };
+        if first_live.is_none() && (self.carriers.has_volatile() || forwarded.is_holding()) {
+            return forwarded.hold(now, relayed, message);
+        }
+        self.publish_all(now, vec![(relayed, message)]);
+    }
+
+    /// Counts a message that DDS has sent to a late joiner's reader, if the forwarded stand-in does not have it.
+    fn count_missing_history(&mut self, now: Time, sequence: u64, is_live: bool) {
+        let lacks = |forwarded: &Forwarded| forwarded.lacks(sequence, self.carriers.last, self.qos().depth);
+        if !is_live && self.forwarded.as_ref().is_some_and(lacks) {
+            let traffic = self.lose_for_late_joiner();
+            self.count(now, traffic, "a late joiner has missed them, because a forwarded history is incomplete");
+        }
+    }
+
+    /// Counts a message of the history as lost, but not for the older subscriptions, which have got or counted it.
+    fn lose_for_late_joiner(&mut self) -> Traffic {
+        self.proxy.count_lost_history(1, Some(time::now() - self.previous_join))
+    }
+
+    fn publish_all(&mut self, now: Time, messages: Vec<(Relayed, Payload)>) {
+        for (relayed, message) in messages {
+            let traffic = self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)));
+            self.count(now, traffic, UNPUBLISHED);
         }
     }
 
@@ -158,5 +290,7 @@ impl StandIn {
     pub(super) fn retry(&mut self, now: Time) {
         let traffic = self.proxy.retry(now);
         self.count(now, traffic, UNPUBLISHED);
+        let history = self.forwarded.as_mut().map(|forwarded| forwarded.expire(now));
+        self.publish_all(now, history.unwrap_or_default());
     }
 }

@@ -16,6 +16,7 @@ const LONGEST: usize = 100;
 
 struct Bridge {
     inward: Inward,
+    local: Arc<Node>,
     remote: Arc<Node>,
     subscription: Arc<Subscription>,
     ledger: Ledger,
@@ -36,6 +37,7 @@ impl Bridge {
         Self {
             inward: new_inward(&ledger, qos),
             subscription: subscription(&local, "/t", qos),
+            local,
             remote,
             ledger,
             millis: 0,
@@ -147,4 +149,70 @@ fn early_messages_that_find_no_room_or_no_stand_in_are_counted() {
     bridge.receive_one(20_000, 1, payload(0));
     bridge.inward.expire(at(60_000));
     assert_eq!(bridge.lost()[1], 4);
+}
+
+#[test]
+fn a_forwarded_history_is_kept_for_late_joiners_and_reaches_no_volatile_subscription() {
+    const LATCHED_READER: Gid = Gid([2; 16]);
+    let (local, remote) = nodes();
+    let volatile = subscription(&local, "/t", depth(10));
+    let mut inward = new_inward(&ledger(&remote), depth(10));
+    inward.topic("/t").lock().add_reader(LATCHED_READER, latched(10));
+    let node = Node::new_forwarded(remote.context(), "forwarded", "/").expect("a node");
+    inward.add_writer(at(0), WRITER, &node, &endpoint(Kind::Publisher, latched(10)), true).expect("a stand-in");
+    for (reader, number) in
+        [(LATCHED_READER, 1), (LATCHED_READER, 2), (LATCHED_READER, 3), (READER, 3), (LATCHED_READER, 4), (READER, 4)]
+    {
+        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+        inward.topic("/t").lock().receive(at(0), reader, info, payload(number));
+    }
+    assert_eq!(take_all(&volatile).concat(), [3, 4]);
+    assert_eq!(take_all(&subscription(&local, "/t", latched(10))).concat(), [1, 2, 3, 4]);
+}
+
+#[test]
+fn a_history_that_a_new_message_overtakes_is_counted() {
+    let (mut bridge, joiner) = (Bridge::new(latched(10)), Gid([2; 16]));
+    bridge.discover_writer();
+    assert_eq!(bridge.receive(&[(1, 1), (2, 2)]), [1, 2]);
+    bridge.inward.topic("/t").lock().add_reader(joiner, latched(10));
+    assert_eq!(bridge.receive(&[(3, 3)]), [3]);
+    for number in 1..=3 {
+        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+        bridge.inward.topic("/t").lock().receive(at(1), joiner, info, payload(number));
+    }
+    assert_eq!(bridge.lost(), [0, 2]);
+}
+
+#[test]
+fn a_volatile_subscription_counts_what_only_a_latched_one_has_got_after_a_restart() {
+    let (mut bridge, visitor) = (Bridge::new(depth(10)), Gid([2; 16]));
+    let writer = endpoint(Kind::Publisher, latched(10));
+    bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false).expect("a stand-in");
+    assert_eq!(bridge.receive(&[(1, 1)]), [1]);
+    bridge.inward = new_inward(&bridge.ledger, depth(10));
+    bridge.inward.add_writer(at(1), WRITER, &bridge.remote, &writer, false).expect("a stand-in");
+    bridge.inward.topic("/t").lock().add_reader(visitor, latched(2));
+    for number in [4, 5] {
+        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+        bridge.inward.topic("/t").lock().receive(at(1), visitor, info, payload(number));
+    }
+    assert_eq!(bridge.receive(&[(6, 6)]), [6]);
+    assert_eq!(bridge.lost(), [2, 4]);
+    bridge.inward.remove_reader(&visitor, "/t");
+    assert_eq!(bridge.lost(), [4, 4]);
+}
+
+#[test]
+fn a_history_beyond_the_quota_is_lost_once_for_each_subscription() {
+    let (mut bridge, joiner) = (Bridge::new(latched(10)), Gid([2; 16]));
+    bridge.discover_writer();
+    bridge.receive_one(1, 1, Payload(vec![0; LONGEST + 1]));
+    assert_eq!(bridge.lost()[0], 1);
+    let late = subscription(&bridge.local, "/t", latched(10));
+    bridge.inward.topic("/t").lock().add_reader(joiner, latched(10));
+    let info = SampleInfo { writer: WRITER, sequence: 1, source_timestamp: 1 };
+    bridge.inward.topic("/t").lock().receive(at(1), joiner, info, Payload(vec![0; LONGEST + 1]));
+    late.has_data();
+    assert_eq!([bridge.lost()[0], late.event(EventKind::MessageLost).happened()], [1, 1]);
 }

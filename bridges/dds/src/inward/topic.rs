@@ -65,7 +65,7 @@ impl Topic {
     pub(super) fn add_reader(&mut self, reader: Gid, qos: Qos) {
         self.readers.push((reader, qos));
         for stand_in in self.stand_ins.values_mut() {
-            stand_in.carriers.add_reader(reader, &qos);
+            stand_in.add_reader(reader, &qos);
             stand_in.choose_carriers(&self.readers);
         }
     }
@@ -99,6 +99,11 @@ impl Topic {
             stand_in.receive(now, reader, info, message);
         }
         self.stand_ins.insert(writer, stand_in);
+    }
+
+    /// The QoS of a writer whose stand-in keeps a history.
+    pub(super) fn forwarded_qos(&self) -> Option<Qos> {
+        self.stand_ins.values().find(|stand_in| stand_in.keeps_history()).map(|stand_in| *stand_in.qos())
     }
 
     pub(super) fn outdated_writers(&self) -> Vec<Guid> {

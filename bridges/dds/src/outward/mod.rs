@@ -7,9 +7,11 @@
 //! - `mirror`: the writers
 //! - `watchers`: the relays that stand for no DDS reader
 //! - `publication`: sends the messages of one publisher
+//! - `departed`: the writers of publishers that have left
 //! - `topic`: the relays and publishers of one topic
 //! - `threads`: which thread serves a topic
 
+mod departed;
 mod mirror;
 mod publication;
 #[cfg(test)]
@@ -98,6 +100,13 @@ impl Outward {
             self.unwatch(gid, &in_domain(&mirror.endpoint, topic));
         }
         self.wake(topic);
+    }
+
+    /// Makes the topic drop a writer that was [removed](Self::remove_writer), because its publisher will get another.
+    pub(crate) fn withdraw_writer(&mut self, gid: Gid, topic: &str) {
+        if let Some(handle) = self.topics.get(topic) {
+            handle.withdraw(gid);
+        }
     }
 
     /// Sends a publisher's messages from now on, because its writer has matched a reader that may have no stand-in yet.

@@ -1,10 +1,11 @@
 //! Sends the messages of one local publisher to its DDS writer.
 
+use super::departed::Departed;
 use super::mirror::Mirror;
 use crate::entity::{Guid, WRITER_DISCOVERY};
 use crate::error::Result;
 use crate::ledger::{Ledger, Section};
-use crate::losses::Losses;
+use crate::losses::{self, Losses};
 use crate::payload::Payload;
 use shoal_bridge_core::local::cursor::{Cursor, Limits};
 use shoal_bridge_core::local::leases::Heartbeat;
@@ -59,6 +60,8 @@ pub(super) struct Publication {
     pub(super) mirror: Option<Arc<Mirror>>,
     pub(super) cursor: Cursor,
     pub(super) has_written: bool,
+    /// [`continue_journal`](Self::continue_journal) has done its work.
+    is_continued: bool,
     /// `None`: the publisher's liveliness is automatic.
     heartbeat: Option<Heartbeat>,
     /// When the first message began to wait for the readers, and the last message of the burst that it belongs to.
@@ -74,6 +77,7 @@ impl Sending<ReaderId> for Publication {
             mirror: None,
             cursor: Cursor::without_days(publisher.progress.bound),
             has_written: false,
+            is_continued: false,
             heartbeat: Heartbeat::new(&publisher.qos).filter(|_| publisher.qos.liveliness != Liveliness::Automatic),
             first_burst: None,
             recorded: None,
@@ -95,8 +99,48 @@ impl Publication {
     /// Records that a relay has matched the publisher.
     pub(super) fn add_relay(&mut self, relay: &Relay) {
         // From its first message on, the DDS writer has the history for later readers.
-        if relay.qos().durability == Durability::TransientLocal && !self.has_written {
+        if relay.qos().durability == Durability::TransientLocal && !self.has_written && !self.is_continued {
             self.cursor.add_history(self.publisher.progress.head, history(&self.publisher.qos));
+        }
+    }
+
+    /// Drops the writer. The next one gets the history first.
+    pub(super) fn withdraw_writer(&mut self) {
+        self.mirror = None;
+        self.has_written = false;
+        self.cursor.add_history(self.publisher.progress.head, history(&self.publisher.qos));
+    }
+
+    /// Deals with the messages that earlier publishers have left in the journal. A new writer would send them to all
+    /// readers that DDS knows, as new messages.
+    pub(super) fn continue_journal(
+        &mut self,
+        now: Time,
+        departed: &mut Departed,
+        relays: &Relays<ReaderId>,
+        topic: &str,
+    ) {
+        let progress = self.publisher.progress;
+        let (Some(journal), Some(mirror), false) = (progress.journal, &self.mirror, self.is_continued) else { return };
+        self.is_continued = true;
+        if let Some((earlier, written)) = departed.take_over(journal, mirror) {
+            std::mem::swap(&mut *mirror.writer.lock(), &mut *earlier.writer.lock());
+            self.has_written = true;
+            self.cursor.go_to(written.min(progress.base), u64::MAX);
+            return;
+        }
+        if self.cursor.sequence >= progress.base || self.dds_readers().next().is_none() {
+            return;
+        }
+        if !self.volatile_readers(relays).is_empty() {
+            self.cursor.go_to(progress.base, u64::MAX);
+            losses::warn(
+                now,
+                topic,
+                "the journal's earlier messages stay off DDS, where a volatile reader would get them",
+            );
+        } else {
+            log::warn!("{topic:?}: latched DDS readers get the journal's history, also those that already have it");
         }
     }
 
@@ -108,6 +152,13 @@ impl Publication {
         })
     }
 
+    fn volatile_readers(&self, relays: &Relays<ReaderId>) -> Vec<Guid> {
+        let is_volatile = |reader: &Guid| {
+            relays.get(&ReaderId::Dds(*reader)).is_some_and(|relay| relay.qos().durability == Durability::Volatile)
+        };
+        self.dds_readers().copied().filter(is_volatile).collect()
+    }
+
     /// Whether the writer lacks messages that the publisher has sent.
     pub(super) fn is_behind(&self) -> bool {
         self.mirror.is_some() && self.cursor.sequence < self.publisher.progress.head
@@ -115,6 +166,13 @@ impl Publication {
 
     pub(super) fn is_complete(&self) -> bool {
         self.publisher.progress.has_left && self.cursor.sequence >= self.publisher.progress.head
+    }
+
+    /// Skips the messages from before the first relay, which an earlier writer may have sent. Returns whether any are left.
+    pub(super) fn skip_history(&mut self) -> bool {
+        let progress = self.publisher.progress;
+        self.cursor.sequence = self.cursor.sequence.max(progress.bound);
+        self.cursor.sequence < progress.head
     }
 
     /// Drops the messages that would be stale by the time that the publisher gets a writer.
@@ -138,7 +196,7 @@ impl Publication {
             if !self.is_behind() || pause.is_some() {
                 break;
             }
-            pause = self.send_next(now, &mirror, &ring, shared)?;
+            pause = self.send_next(now, &mirror, &ring, relays, shared)?;
         }
         self.record_progress(&shared.ledger);
         let dropped = self.count_dropped(&shared.counter);
@@ -218,7 +276,14 @@ impl Publication {
     }
 
     /// Writes or skips the next message. Returns when to try again if that is not possible now.
-    fn send_next(&mut self, now: Time, mirror: &Mirror, ring: &Ring<'_>, shared: &mut Shared) -> Result<Option<Time>> {
+    fn send_next(
+        &mut self,
+        now: Time,
+        mirror: &Mirror,
+        ring: &Ring<'_>,
+        relays: &Relays<ReaderId>,
+        shared: &mut Shared,
+    ) -> Result<Option<Time>> {
         let mut writer = mirror.writer.lock();
         let has_readers = self.dds_readers().next().is_some();
         // Without readers, a latched message only goes into the writer's history.
@@ -231,10 +296,12 @@ impl Publication {
         }
         shared.buffer.0.clear();
         let limits = self.limits(now, mirror, &shared.budget);
-        if self.cursor.message(ring, &limits, &mut shared.buffer.0)?.is_none() {
-            return Ok(None);
-        }
+        let Some(message) = self.cursor.message(ring, &limits, &mut shared.buffer.0)? else { return Ok(None) };
         let (topic, length) = (&shared.topic, shared.buffer.0.len());
+        let volatile_readers = if message.is_history { self.volatile_readers(relays) } else { Vec::new() };
+        if !volatile_readers.is_empty() && !writer.withhold_next(volatile_readers)? && !self.has_written {
+            losses::warn(now, topic, "volatile Fast DDS readers on this computer may get a forwarded history");
+        }
         match writer.write(&shared.buffer) {
             Ok(skipped_host) => {
                 self.has_written = true;

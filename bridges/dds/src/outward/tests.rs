@@ -3,12 +3,12 @@
 use super::*;
 use crate::entity::{ParticipantId, WRITER_DISCOVERY};
 use crate::payload::Payload;
-use crate::testing::{at, endpoint, ledger, nodes};
+use crate::testing::{at, endpoint, ledger, nodes, payload};
 use crate::writer::Writer;
 use parking_lot::Mutex;
 use shoal_bridge_core::time::now;
 use shoal_bridge_core::traffic::Counter;
-use shoal_rmw::{Kind, Publisher, Reliability};
+use shoal_rmw::{Kind, Publisher, Relayed, Reliability};
 use shoal_test_fixtures::callbacks::until;
 use shoal_test_fixtures::{bytes_type, depth, latched, publisher, send};
 use std::net::IpAddr;
@@ -19,7 +19,10 @@ const READER: Guid = Guid([3; 16]);
 struct Network {
     /// The first byte of each message.
     written: Vec<u8>,
+    /// For each withheld message: how many were written before it, and the readers.
+    withheld: Vec<(usize, Vec<Guid>)>,
     is_congested: bool,
+    is_unacknowledged: bool,
     /// The name of the thread that has written last.
     thread: Option<String>,
 }
@@ -32,6 +35,12 @@ impl Writer for Recorder {
         network.written.push(message.body()[0]);
         network.thread = std::thread::current().name().map(str::to_owned);
         Ok(None)
+    }
+
+    fn withhold_next(&mut self, readers: Vec<Guid>) -> Result<bool> {
+        let network = &mut *self.lock();
+        network.withheld.push((network.written.len(), readers));
+        Ok(true)
     }
 
     fn assert_liveliness(&self) -> Result<()> {
@@ -47,7 +56,7 @@ impl Writer for Recorder {
     }
 
     fn is_acknowledged(&self) -> bool {
-        true
+        !self.lock().is_unacknowledged
     }
 }
 
@@ -175,7 +184,9 @@ fn what_was_published_while_no_bridge_ran_is_counted_and_not_sent() {
 
 /// One topic without threads, whose writer was created at the time zero.
 struct Stepped {
-    _handle: TopicHandle,
+    handle: TopicHandle,
+    local: Arc<Node>,
+    remote: Arc<Node>,
     topic: Topic,
     publisher: Arc<Publisher>,
     network: Recorder,
@@ -192,7 +203,7 @@ impl Stepped {
             Topic::new("/t", remote.context(), mirrors, policy, Counter::default(), ledger(&remote));
         let relay = Relay::new(&remote, "/t", &bytes_type(), Qos { depth: RELAY_DEPTH, ..qos }).expect("a relay");
         handle.add(ReaderId::Dds(reader), relay, None);
-        Self { _handle: handle, topic, publisher, network }
+        Self { handle, local, remote, topic, publisher, network }
     }
 
     /// Publishes, and returns all that was written after a step at the given millisecond.
@@ -241,4 +252,54 @@ fn messages_wait_in_the_publisher_while_the_links_are_busy() {
     assert!(stepped.step(0, &[1, 2]).is_empty());
     stepped.network.lock().is_congested = false;
     assert_eq!(stepped.step(1, &[]), [1, 2]);
+}
+
+#[test]
+fn the_history_of_a_forwarded_publisher_is_withheld_from_volatile_readers() {
+    let mut stepped = Stepped::new(READER, latched(10));
+    let volatile = Guid([4; 16]);
+    let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(10)).expect("a relay");
+    stepped.handle.add(ReaderId::Dds(volatile), relay, None);
+    for (sequence, is_history) in [(1, true), (2, false)] {
+        let relayed = Relayed { origin: 1, sequence, is_history, source_timestamp: 0 };
+        stepped.publisher.publish(&payload(sequence as u8).outgoing(Some(relayed))).expect("published");
+    }
+    assert_eq!(stepped.step(0, &[]), [1, 2]);
+    assert_eq!(stepped.network.lock().withheld, [(0, vec![volatile])]);
+}
+
+#[test]
+fn the_writer_of_an_ended_publisher_stays_until_its_messages_are_acknowledged() {
+    let network = Recorder::default();
+    let mut departed = departed::Departed::default();
+    let mut writers_at = |millis, is_new| {
+        if is_new {
+            let mirror =
+                Mirror::new(&factory(&network), endpoint(Kind::Publisher, depth(1)), &Policy::default(), at(millis));
+            departed.add(at(millis), mirror.expect("a writer"), None);
+        }
+        departed.expire(at(millis), "/ended");
+        (!departed.is_empty(), crate::losses::recent(at(millis)).contains_key("/ended"))
+    };
+    network.lock().is_unacknowledged = true;
+    assert_eq!([writers_at(0, true), writers_at(8000, false)], [(true, false); 2]);
+    network.lock().is_unacknowledged = false;
+    assert_eq!(writers_at(8020, false), (false, false));
+    network.lock().is_unacknowledged = true;
+    assert_eq!([writers_at(10_000, true), writers_at(40_000, false)], [(true, false), (false, true)]);
+}
+
+#[test]
+fn the_history_of_a_publisher_that_has_left_gets_no_second_writer() {
+    let mut stepped = Stepped::new(READER, latched(10));
+    let unmirrored = publisher(&stepped.local, "/t", latched(10));
+    stepped.handle.remove(ReaderId::Dds(READER));
+    stepped.step(0, &[]);
+    send_all(&unmirrored, [1]);
+    let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), latched(10)).expect("a relay");
+    let fallback = Fallback { factory: factory(&stepped.network), reader: endpoint(Kind::Subscription, latched(10)) };
+    stepped.handle.add(ReaderId::Dds(READER), relay, Some(Box::new(fallback)));
+    send_all(&unmirrored, [2]);
+    drop(unmirrored);
+    assert_eq!(stepped.step(1, &[]), [2]);
 }

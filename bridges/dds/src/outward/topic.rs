@@ -1,5 +1,6 @@
 //! One topic on its way to DDS: its relays, and the publishers that match them.
 
+use super::departed::{Departed, JournalPosition};
 use super::mirror::{Lookup, Mirror, Mirrors};
 use super::publication::{Publication, ReaderId, Shared};
 use crate::entity::Guid;
@@ -13,18 +14,11 @@ use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, Time};
 use shoal_bridge_core::traffic::Counter;
-use shoal_rmw::{Context, GuardCondition, Kind, Relay, Waitable};
+use shoal_rmw::{Context, Gid, GuardCondition, Kind, Relay, Waitable};
 use std::collections::{HashMap, HashSet};
 use std::sync::mpsc::{channel, Receiver, Sender, TryRecvError};
 use std::sync::Arc;
 use std::time::Duration;
-
-/// The writer of a publisher that has left stays until its messages are acknowledged, but at most for this long after
-/// they were sent.
-const LINGER: Duration = Duration::from_secs(2);
-
-/// A best-effort reader acknowledges nothing, and drops a message that it handles after the news of its writer's end.
-const SHORTEST_LINGER: Duration = Duration::from_millis(200);
 
 /// How often a topic checks what does not wake it: acknowledgements, and the main loop's verdict on a publisher.
 const POLL: Duration = Duration::from_millis(20);
@@ -40,6 +34,8 @@ enum Change {
     /// The fallback is `None` if a rule might deny the node of such a publisher.
     Add(ReaderId, Relay, Option<Box<Fallback>>),
     Remove(ReaderId),
+    /// The writer of this publisher belongs to a participant that was replaced.
+    Withdraw(Gid),
     /// The topic keeps this token until its writers have all messages so far.
     CatchUp(Arc<()>),
 }
@@ -68,6 +64,10 @@ impl TopicHandle {
     /// The topic drops the token when its writers have all messages so far.
     pub(super) fn catch_up(&self, token: Arc<()>) {
         self.send(Change::CatchUp(token));
+    }
+
+    pub(super) fn withdraw(&self, publisher: Gid) {
+        self.send(Change::Withdraw(publisher));
     }
 
     pub(super) fn wake(&self) {
@@ -99,8 +99,7 @@ pub(super) struct Topic {
     outbound: Outbound<ReaderId, Publication>,
     fallbacks: HashMap<Guid, Box<Fallback>>,
     shared: Shared,
-    /// The writers of publishers that have left, and when each was last seen sending.
-    lingering: Vec<(Arc<Mirror>, Time)>,
+    departed: Departed,
     tokens: Vec<Arc<()>>,
 }
 
@@ -130,7 +129,7 @@ impl Topic {
                 counter,
                 buffer: Payload::default(),
             },
-            lingering: Vec::new(),
+            departed: Departed::default(),
             tokens: Vec::new(),
         };
         (handle, topic)
@@ -173,6 +172,10 @@ impl Topic {
                     self.poll()?;
                 }
                 Ok(Change::Remove(id)) => self.remove_relay(id),
+                Ok(Change::Withdraw(publisher)) => {
+                    self.departed.forget_journals();
+                    self.outbound.publications.get_mut(&publisher).into_iter().for_each(Publication::withdraw_writer);
+                }
                 Ok(Change::CatchUp(token)) => self.tokens.push(token),
                 Err(reason) => {
                     self.has_ended = reason == TryRecvError::Disconnected;
@@ -216,37 +219,39 @@ impl Topic {
 
     /// Sends the new messages of all publishers, and returns when there is more to do without a new message.
     pub(super) fn send(&mut self, now: Time) -> Result<Option<Time>> {
+        self.retire_publications(now);
         let Outbound { relays, publications } = &mut self.outbound;
         let mut due = None;
         for publication in publications.values_mut() {
+            publication.continue_journal(now, &mut self.departed, relays, &self.shared.topic);
             let next = publication.send(now, relays, &mut self.shared)?;
             due = least([due, next, publication.mirror.is_none().then(|| now + POLL)]);
             let sent = publication.cursor.sequence;
             publication.publisher.confirm(relays, |_| Some((sent, sent)));
         }
+        self.retire_publications(now);
+        self.departed.expire(now, &self.shared.topic);
+        if !self.tokens.is_empty() && !self.lacks_history() {
+            self.tokens.clear();
+        }
+        Ok(least([due, (!self.departed.is_empty()).then(|| now + POLL)]))
+    }
+
+    /// Ends the publications whose publishers have left, and whose messages are all written.
+    fn retire_publications(&mut self, now: Time) {
+        let Outbound { relays, publications } = &mut self.outbound;
         publications.retain(|_, publication| {
             if !publication.is_complete() {
                 return true;
             }
             publication.publisher.forget(relays);
+            let sequence = publication.cursor.sequence;
+            let journal = publication.publisher.progress.journal.filter(|_| publication.dds_readers().next().is_some());
             if let Some(mirror) = publication.mirror.take().filter(|_| publication.has_written) {
-                self.lingering.push((mirror, now));
+                self.departed.add(now, mirror, journal.map(|journal| JournalPosition { journal, sequence }));
             }
             false
         });
-        self.lingering.retain_mut(|(mirror, last_sending)| {
-            let writer = mirror.writer.lock();
-            if writer.is_sending() {
-                *last_sending = now;
-                return true;
-            }
-            let idle = now - *last_sending;
-            idle < SHORTEST_LINGER || (idle < LINGER && !writer.is_acknowledged())
-        });
-        if !self.tokens.is_empty() && !self.lacks_history() {
-            self.tokens.clear();
-        }
-        Ok(least([due, (!self.lingering.is_empty()).then(|| now + POLL)]))
     }
 
     /// Frees the memory of the last message.
@@ -275,7 +280,7 @@ fn attach_mirror(
             return !has_left;
         }
         // The publisher has left before the main loop saw it. Its messages cross through a writer of the bridge's node.
-        Lookup::Unknown if has_left && !publication.is_complete() => {
+        Lookup::Unknown if has_left && publication.skip_history() => {
             let Some(fallback) = publication.dds_readers().find_map(|reader| fallbacks.get(reader)) else {
                 return false;
             };

@@ -4,23 +4,26 @@
 //! all other writers, also those whose readers are on another interface. Here no send blocks. A writer that is faster
 //! than its links asks with its [`Receipt`] whether to pause.
 //!
-//! - `rtps`: what a datagram contains
+//! - `rtps`: what a datagram contains, and where it can be cut
+//! - `withheld`: the histories that volatile readers must not get
 //! - `path`: the queue for one host
 
 mod path;
 mod rtps;
 #[cfg(test)]
 mod tests;
+mod withheld;
 
-pub(crate) use path::Socket;
-pub(crate) use rtps::is_rtps;
+pub(crate) use path::{Socket, PIECE};
+pub(crate) use rtps::sender;
 
-use crate::entity::Guid;
+use crate::entity::{Guid, ParticipantId};
 use path::{Backlog, Path};
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
+use withheld::{Verdict, Withheld};
 
 /// A writer pauses while it has more than this many bytes queued for each of its hosts.
 const MAX_BACKLOG: usize = 16 << 10;
@@ -34,8 +37,16 @@ const IDLE_PATH: Duration = Duration::from_secs(30);
 /// Each path has a socket. Further hosts get their datagrams directly from Fast DDS.
 const MAX_PATHS: usize = 256;
 
-/// The socket through which Fast DDS wanted to send, and the host. Fast DDS may have a socket for each interface.
-type PathKey = (i32, IpAddr);
+/// How Fast DDS wanted to send a datagram.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Via {
+    /// From this local address. All participants share the path, because they share the link.
+    Address(IpAddr),
+    /// Through this socket. Only the socket knows the interface of a multicast.
+    Socket(ParticipantId, i32),
+}
+
+type PathKey = (Via, IpAddr);
 
 /// Where one message of a writer has gone.
 #[derive(Default)]
@@ -64,18 +75,19 @@ impl Receipt {
 
 pub(crate) struct SendQueues<S> {
     paths: HashMap<PathKey, Path<S>>,
+    pub(crate) withheld: Withheld,
 }
 
 impl<S> Default for SendQueues<S> {
     fn default() -> Self {
-        Self { paths: HashMap::new() }
+        Self { paths: HashMap::new(), withheld: Withheld::default() }
     }
 }
 
 /// A datagram that Fast DDS wants to send.
 #[derive(Clone, Copy)]
 pub(crate) struct Datagram<'a> {
-    pub(crate) socket: i32,
+    pub(crate) via: Via,
     pub(crate) to: SocketAddr,
     pub(crate) bytes: &'a [u8],
 }
@@ -90,7 +102,7 @@ impl<S: Socket> SendQueues<S> {
         now: Time,
         open: impl FnOnce() -> Option<S>,
     ) -> bool {
-        let key = (datagram.socket, datagram.to.ip());
+        let key = (datagram.via, datagram.to.ip());
         if !self.paths.contains_key(&key) {
             self.paths.retain(|_, path| !path.is_idle() || now - path.last_used < IDLE_PATH);
             if self.paths.len() < MAX_PATHS {
@@ -99,6 +111,12 @@ impl<S: Socket> SendQueues<S> {
         }
         let Some(path) = self.paths.get_mut(&key) else { return false };
         let writer = rtps::writer(datagram.bytes);
+        if let Some(Verdict { gaps, is_for_volatile_reader }) = self.withheld.judge(&writer, datagram.bytes) {
+            path.send(writer, datagram.to.port(), &gaps, now);
+            if is_for_volatile_reader || receipt.is_some() {
+                return true;
+            }
+        }
         if let Some(Receipt { destinations, may_skip }) = receipt {
             // The first datagram decides for the whole message.
             if destinations.iter().all(|known| known.path != key) {

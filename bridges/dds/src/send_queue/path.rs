@@ -2,7 +2,8 @@
 //!
 //! The kernel sends in order, so a command cannot overtake what the socket already holds. A path therefore gives the
 //! socket only what the link carries in [`WINDOW_TIME`], and queues the rest. The writers share the link equally, by
-//! bytes, so the few bytes of a command come before the next datagram of a camera.
+//! bytes, so the few bytes of a command come before the next datagram of a camera. And a long datagram is cut into
+//! [pieces](PIECE), unless the link has just taken one without a delay.
 
 use super::rtps::{self, Part};
 use crate::entity::Guid;
@@ -13,7 +14,15 @@ use std::time::Duration;
 const WINDOW_TIME: Duration = Duration::from_millis(10);
 
 /// The socket may always hold this many bytes, and one more datagram.
-const MIN_WINDOW: usize = 8 << 10;
+const MIN_WINDOW: usize = 4 << 10;
+
+/// The size into which datagrams are cut. A link of 1 Mbit/s needs 65 ms for that.
+pub(crate) const PIECE: usize = 8000;
+
+/// A link that has taken a datagram of this size without a delay gets whole datagrams for [`FAST_TIME`]. The size exceeds
+/// the burst that a traffic shaper usually allows.
+const FAST_DATAGRAM: usize = 48 << 10;
+const FAST_TIME: Duration = Duration::from_secs(1);
 
 /// If the socket has sent nothing for this long, the path lets the kernel queue or drop the datagrams.
 const STALL: Duration = Duration::from_secs(1);
@@ -72,6 +81,8 @@ pub(super) struct Path<S> {
     /// When the socket was last filled, and its unsent bytes after that.
     filled: (Time, usize),
     last_progress: Time,
+    /// Until when datagrams are not cut.
+    fast_until: Time,
     pub(super) last_used: Time,
     /// The socket has refused a datagram that was within the window.
     pub(super) is_socket_full: bool,
@@ -91,6 +102,7 @@ impl<S: Socket> Path<S> {
             window: 0,
             filled: (now, 0),
             last_progress: now,
+            fast_until: now,
             last_used: now,
             is_socket_full: false,
             has_delayed: false,
@@ -110,6 +122,23 @@ impl<S: Socket> Path<S> {
     /// Sends a datagram, or queues it.
     pub(super) fn send(&mut self, writer: Guid, port: u16, datagram: &[u8], now: Time) {
         self.last_used = now;
+        if datagram.len() <= PIECE {
+            return self.send_uncut(writer, port, datagram, now);
+        }
+        let is_fast = now < self.fast_until && self.is_idle() && self.socket.unsent() == 0;
+        if !(is_fast && self.socket.send(port, datagram)) {
+            for piece in rtps::cut(datagram, PIECE) {
+                self.send_uncut(writer, port, &piece, now);
+            }
+        }
+        if !self.is_idle() || self.socket.unsent() > 0 {
+            self.fast_until = now;
+        } else if datagram.len() >= FAST_DATAGRAM {
+            self.fast_until = now + FAST_TIME;
+        }
+    }
+
+    fn send_uncut(&mut self, writer: Guid, port: u16, datagram: &[u8], now: Time) {
         if self.is_idle() {
             let unsent = self.socket.unsent();
             if unsent < MIN_WINDOW + self.window && self.socket.send(port, datagram) {

@@ -1,13 +1,16 @@
 //! Reads from an RTPS datagram which writer has sent it, and which parts of messages it carries.
 
-use crate::entity::Guid;
+use crate::entity::{Guid, ParticipantId};
+use std::ops::RangeInclusive;
 
 const HEADER: usize = 20;
+const SUBMESSAGE_HEADER: usize = 4;
 
 const PAD: u8 = 0x01;
 const HEARTBEAT: u8 = 0x07;
 const GAP: u8 = 0x08;
 const INFO_TS: u8 = 0x09;
+const INFO_DST: u8 = 0x0e;
 const HEARTBEAT_FRAG: u8 = 0x13;
 const DATA: u8 = 0x15;
 const DATA_FRAG: u8 = 0x16;
@@ -20,22 +23,58 @@ pub(super) struct Part {
     fragment: [u8; 4],
 }
 
-pub(crate) fn is_rtps(datagram: &[u8]) -> bool {
-    datagram.len() >= HEADER && datagram.starts_with(b"RTPS")
+/// `None`: the datagram is not RTPS.
+pub(crate) fn sender(datagram: &[u8]) -> Option<ParticipantId> {
+    Some(ParticipantId(*datagram.strip_prefix(b"RTPS")?.get(4..)?.first_chunk()?))
+}
+
+/// Each submessage, with its header.
+fn whole_submessages(datagram: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let mut rest = datagram.get(HEADER..).unwrap_or_default();
+    std::iter::from_fn(move || {
+        let &[kind, flags, first, second] = rest.first_chunk()?;
+        let is_little_endian = flags & 1 == 1;
+        let length = u16::from_le_bytes(if is_little_endian { [first, second] } else { [second, first] });
+        let is_last = length == 0 && kind != PAD && kind != INFO_TS;
+        let end = if is_last { rest.len() } else { SUBMESSAGE_HEADER + usize::from(length) };
+        let (submessage, next) = rest.split_at_checked(end)?;
+        rest = next;
+        Some(submessage)
+    })
 }
 
 /// The kind and the body of each submessage.
 fn submessages(datagram: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
-    let mut rest = datagram.get(HEADER..).unwrap_or_default();
-    std::iter::from_fn(move || {
-        let (&[kind, flags, first, second], after) = rest.split_first_chunk()?;
-        let is_little_endian = flags & 1 == 1;
-        let length = u16::from_le_bytes(if is_little_endian { [first, second] } else { [second, first] });
-        let is_last = length == 0 && kind != PAD && kind != INFO_TS;
-        let (body, next) = after.split_at_checked(if is_last { after.len() } else { length.into() })?;
-        rest = next;
-        Some((kind, body))
-    })
+    whole_submessages(datagram).map(|submessage| (submessage[0], &submessage[SUBMESSAGE_HEADER..]))
+}
+
+/// Cuts a datagram between its messages and fragments, into datagrams that carry about `size` bytes of them. Each piece
+/// repeats the destination and the timestamp that hold at its start. An encrypted datagram has nothing to cut at.
+pub(super) fn cut(datagram: &[u8], size: usize) -> Vec<Vec<u8>> {
+    let header = datagram.get(..HEADER).unwrap_or(datagram);
+    let mut pieces = Vec::new();
+    let mut piece = header.to_vec();
+    let mut destination: &[u8] = &[];
+    let mut timestamp: &[u8] = &[];
+    let mut carried = 0;
+    for submessage in whole_submessages(datagram) {
+        match submessage[0] {
+            INFO_DST => destination = submessage,
+            INFO_TS => timestamp = submessage,
+            DATA | DATA_FRAG if carried > 0 && carried + submessage.len() > size => {
+                pieces.push(std::mem::replace(&mut piece, [header, destination, timestamp].concat()));
+                carried = submessage.len();
+            }
+            DATA | DATA_FRAG => carried += submessage.len(),
+            _ => {}
+        }
+        piece.extend_from_slice(submessage);
+    }
+    if pieces.is_empty() {
+        return vec![datagram.to_vec()];
+    }
+    pieces.push(piece);
+    pieces
 }
 
 /// The datagrams of readers, and encrypted datagrams, have the GUID of their participant with an entity ID of zero.
@@ -63,6 +102,42 @@ pub(super) fn parts(datagram: &[u8]) -> Vec<Part> {
     submessages(datagram).filter_map(part).collect()
 }
 
+/// The sequence number of each message or fragment, and the reader to which it is addressed. A part of that GUID is zero
+/// if there are several readers.
+pub(super) fn messages(datagram: &[u8]) -> Vec<(u64, Guid)> {
+    let mut destination = ParticipantId([0; 12]);
+    let message = |submessage: &[u8]| {
+        let body = &submessage[SUBMESSAGE_HEADER..];
+        if submessage[0] == INFO_DST {
+            destination = ParticipantId(*body.first_chunk()?);
+        }
+        let word = |at: usize| {
+            let bytes = *body.get(at..)?.first_chunk()?;
+            Some(u64::from(if submessage[1] & 1 == 1 { u32::from_le_bytes(bytes) } else { u32::from_be_bytes(bytes) }))
+        };
+        let found = (word(12)? << 32 | word(16)?, destination.guid(*body.get(4..)?.first_chunk()?));
+        matches!(submessage[0], DATA | DATA_FRAG).then_some(found)
+    };
+    whole_submessages(datagram).filter_map(message).collect()
+}
+
+/// A datagram with the header of `model`, in which a writer tells readers that these messages are not for them.
+pub(super) fn gaps(model: &[u8], writer: &Guid, readers: &[Guid], messages: &RangeInclusive<u64>) -> Vec<u8> {
+    let mut datagram = model[..HEADER].to_vec();
+    for reader in readers {
+        datagram.extend([INFO_DST, 0, 0, 12]);
+        datagram.extend(reader.participant().0);
+        datagram.extend([GAP, 0, 0, 28]);
+        datagram.extend(&reader.0[12..]);
+        datagram.extend(&writer.0[12..]);
+        datagram.extend(messages.start().to_be_bytes());
+        // The end of the range, and an empty list of further messages.
+        datagram.extend((messages.end() + 1).to_be_bytes());
+        datagram.extend([0; 4]);
+    }
+    datagram
+}
+
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
@@ -74,6 +149,32 @@ pub(super) mod tests {
         datagram.extend([0, 0, 0, 0, sequence, 0, 0, 0, number, 0, 0, 0]);
         datagram.resize(length, 0);
         datagram
+    }
+
+    /// A datagram with a destination, a timestamp and eight fragments, as Fast DDS fills it.
+    pub(in crate::send_queue) fn full_datagram(writer: u8, sequence: u8, first: u8) -> Vec<u8> {
+        let mut datagram = fragment(writer, sequence, 0, HEADER + 12);
+        datagram.splice(HEADER..HEADER, [&[INFO_DST, 1, 12, 0][..], &[9; 12]].concat());
+        for number in first..first + 8 {
+            let mut submessage = fragment(writer, sequence, number, 8032).split_off(HEADER + 12);
+            submessage[2..4].copy_from_slice(&7996_u16.to_le_bytes());
+            datagram.extend(submessage);
+        }
+        datagram
+    }
+
+    #[test]
+    fn each_piece_has_the_destination_and_the_timestamp_and_no_fragment_is_lost() {
+        let whole = full_datagram(1, 1, 1);
+        let pieces = cut(&whole, 17_000);
+        assert_eq!(pieces.len(), 4);
+        assert!(pieces.iter().all(|piece| piece[..HEADER + 28] == whole[..HEADER + 28]));
+        assert_eq!(
+            Vec::from_iter(pieces.iter().flat_map(|piece| &piece[HEADER + 28..])),
+            Vec::from_iter(&whole[HEADER + 28..])
+        );
+        let single = fragment(1, 1, 1, 64_000);
+        assert_eq!(cut(&single, 8000), [single]);
     }
 
     pub(in crate::send_queue) fn heartbeat(writer: u8) -> Vec<u8> {
@@ -94,6 +195,7 @@ pub(super) mod tests {
         assert_eq!(parts(&whole).len(), 1);
         for length in 0..whole.len() {
             writer(&whole[..length]);
+            assert_eq!(cut(&whole[..length], 10), [&whole[..length]]);
             assert!(parts(&whole[..length]).is_empty());
         }
     }

@@ -1,6 +1,6 @@
 //! Simulated links. Time passes in steps of a millisecond.
 
-use super::rtps::tests::{fragment, heartbeat};
+use super::rtps::tests::{fragment, full_datagram, heartbeat};
 use super::*;
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -59,7 +59,7 @@ impl Network {
     }
 
     fn send(&mut self, host: usize, bytes: &[u8], receipt: Option<&mut Receipt>) {
-        let datagram = Datagram { socket: 3, to: ([10, 0, 0, host as u8], 7400).into(), bytes };
+        let datagram = Datagram { via: Via::Address([0; 4].into()), to: ([10, 0, 0, host as u8], 7400).into(), bytes };
         assert!(self.queues.send(datagram, receipt, self.now, || self
             .links
             .get(host)
@@ -111,6 +111,19 @@ fn a_command_waits_for_nothing_on_another_link_and_for_one_datagram_on_the_same_
     for sequence in 1..=20 {
         assert_eq!(network.steps_of_command(1, sequence), 1);
         assert!(network.steps_of_command(0, sequence) < 150);
+    }
+    assert!(!network.queues.is_idle());
+    assert_eq!(network.queues.delayed_host(), None);
+}
+
+#[test]
+fn a_command_waits_for_one_piece_of_a_full_datagram() {
+    let mut network = Network::new(&[1]);
+    for first in [1, 9, 17, 25] {
+        network.send(0, &full_datagram(CAMERA, 1, first), None);
+    }
+    for sequence in 1..=20 {
+        assert!(network.steps_of_command(0, sequence) < 110);
     }
     assert!(!network.queues.is_idle());
     assert_eq!(network.queues.delayed_host(), None);
@@ -171,6 +184,24 @@ fn a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() {
     network.steps_until(|network| network.queues.is_idle() && network.links[0].unsent() == 0);
     assert!(skipped > 25);
     assert_eq!([network.arrived(0), network.arrived(1)], [4 * (50 - skipped), 4 * 50]);
+}
+
+#[test]
+fn a_withheld_history_leaves_only_when_a_latched_reader_asks_for_it() {
+    let mut network = Network::new(&[1000]);
+    let (history, live) = (full_datagram(CAMERA, 1, 1), fragment(CAMERA, 2, 1, 100));
+    let (writer, addressed) = (rtps::writer(&history), rtps::messages(&history)[0].1);
+    for (volatile, is_first, arrives) in
+        [(Guid([1; 16]), true, false), (addressed, false, false), (Guid([1; 16]), false, true)]
+    {
+        network.queues.withheld.add(writer, 1, vec![volatile]);
+        network.send(0, &history, is_first.then(Receipt::for_topic).as_mut());
+        network.send(0, &live, None);
+        network.steps_until(|network| network.links[0].borrow().arrived.contains(&live));
+        let arrived = std::mem::take(&mut network.links[0].borrow_mut().arrived);
+        assert_eq!(arrived[0], rtps::gaps(&history, &writer, &[volatile], &(1..=1)));
+        assert_eq!(arrived.len() > 2, arrives);
+    }
 }
 
 #[test]

@@ -74,7 +74,7 @@ impl Stream for Publisher {
             let end = out.len() + self.messages[sequence as usize - 1].1;
             out.extend(sequence.to_le_bytes());
             out.resize(end, 0);
-            Peeked { sequence, source_timestamp: 0, age: age(sequence) }
+            Peeked { sequence, source_timestamp: 0, age: age(sequence), is_history: false }
         }))
     }
 

@@ -12,7 +12,7 @@ use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::{Source, SourceId, SourceStatus, Sources, ALL_CLASSES};
 use super::streams::Streams;
-use crate::domain::matching::{are_both_remote, kept, offer_is_enough};
+use crate::domain::matching::{are_both_remote, kept, offer_is_enough, FLAG_FORWARDED};
 use crate::values::start::Start;
 
 /// With this many sources, a scan of all classes costs more than a scan of at most [`FEW_CLASSES`].
@@ -117,7 +117,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     });
     let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, bound);
     (source.context, source.endpoint) = found.hot.owner();
-    source.is_remote = offered.is_remote();
+    source.is_remote = offered.is_remote() || registry.flags_of(found.slot).is_some_and(|it| it & FLAG_FORWARDED != 0);
     let is_latched = offered.durability() == Durability::TransientLocal;
     if let Some(history) = history.filter(|_| source.is_remote && !is_new) {
         let window = if setup.start != Start::Now && is_latched { history } else { 0 };

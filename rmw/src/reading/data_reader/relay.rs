@@ -12,6 +12,7 @@ use super::DataReader;
 use crate::domain::marks::class_bit;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
+use crate::values::relayed::Related;
 
 /// How often a peek searches for the oldest sample while a fast publisher overwrites that sample.
 const SEARCHES: usize = 4;
@@ -25,6 +26,8 @@ pub struct Peeked {
     pub source_timestamp: i64,
     /// How long ago the sample was published, by the monotonic clock.
     pub age: Duration,
+    /// The sample came from another computer, and is only for subscriptions that ask for history.
+    pub is_history: bool,
 }
 
 /// How far a publisher has come, as a relay sees it.
@@ -134,7 +137,13 @@ impl RelayReader {
                     let age = mono_ns().saturating_sub(meta.sent_at);
                     source.lifespan.is_none_or(|lifespan| age < lifespan).then(|| {
                         out.into_iter().for_each(|out| message.append_to(out));
-                        Peeked { sequence, source_timestamp: meta.source_timestamp, age: Duration::from_nanos(age) }
+                        let is_history = matches!(Related::of_sample(&meta), Related::Relayed(it) if it.is_history);
+                        Peeked {
+                            sequence,
+                            source_timestamp: meta.source_timestamp,
+                            age: Duration::from_nanos(age),
+                            is_history,
+                        }
                     })
                 });
                 found.map(Option::flatten)

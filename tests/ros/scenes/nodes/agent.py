@@ -169,6 +169,9 @@ class Agent:
         names = self.node.get_node_names_and_namespaces()
         return sorted(f"{namespace.rstrip('/')}/{name}" for name, namespace in names if not name.startswith("_"))
 
+    def hidden_nodes(self) -> list[str]:
+        return [name for name in self.node.get_node_names() if name.startswith("_")]
+
     def topics(self) -> list[str]:
         return sorted(name for name, _ in self.node.get_topic_names_and_types())
 

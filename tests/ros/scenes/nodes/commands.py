@@ -1,4 +1,5 @@
 """The nodes of scenes/commands.py."""
+import itertools
 import time
 from typing import Any
 
@@ -15,7 +16,7 @@ GOAL_PERIOD = 0.1
 GOAL_TIME = 0.3
 
 
-def drive() -> None:
+def drive(action: str = "drive") -> None:
     """Serves goals. One with an odd number runs until it is canceled."""
     node = ros.start("driver")
     started: list[int] = []
@@ -32,7 +33,7 @@ def drive() -> None:
             goal.succeed()
         return Fibonacci.Result()
 
-    ActionServer(node, Fibonacci, "drive", end, handle_accepted_callback=begin, result_timeout=900,
+    ActionServer(node, Fibonacci, action, end, handle_accepted_callback=begin, result_timeout=900,
                  cancel_callback=lambda _: CancelResponse.ACCEPT)
     while True:
         ros.spin(0.02)
@@ -44,10 +45,10 @@ def drive() -> None:
             tell(started)
 
 
-def order() -> None:
+def order(action: str = "drive") -> None:
     """Sends as many more goals as the scene asks for, and tells for each goal with a result whether it was canceled."""
     node = ros.start("operator")
-    client = ActionClient(node, Fibonacci, "drive")
+    client = ActionClient(node, Fibonacci, action)
     results: dict[int, bool] = {}
     unsent: list[int] = []
     count = 0
@@ -67,11 +68,21 @@ def order() -> None:
 
         client.send_goal_async(Fibonacci.Goal(order=number)).add_done_callback(follow)
 
+    def is_answered() -> bool:
+        """Whether a goal and its result cross now. Such a goal has a negative number."""
+        accepted = client.send_goal_async(Fibonacci.Goal(order=next(probes)))
+        if not ros.spin_until(accepted.done, 2):
+            return False
+        return bool(ros.spin_until(accepted.result().get_result_async().done, 2))
+
+    probes = itertools.count(-2, -2)
     node.create_timer(GOAL_PERIOD, send_next)
     while True:
         ros.spin(0.02)
         if (request := hear(0)) == "results":
             tell(results)
+        elif request == "probe":
+            tell(is_answered())
         elif request:
             spin_until(client.server_is_ready, "the action server")
             unsent += range(count, count + request)

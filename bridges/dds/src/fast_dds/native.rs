@@ -1,0 +1,104 @@
+//! What the RMW API cannot express. These functions call Fast DDS by its C++ names, because the program links no ROS
+//! library. The mangled names fix the parameters.
+
+use super::participant::DdsNode;
+use super::plugin::function;
+use super::sys;
+use crate::entity::ParticipantId;
+use crate::error::{Error, Result};
+use crate::send_queue::PIECE;
+use std::ffi::c_void;
+
+type Object = *const c_void;
+
+const GET_PARTICIPANT: &str = "_ZN16rmw_fastrtps_cpp22get_domain_participantEP10rmw_node_s";
+const GET_QOS: &str = "_ZNK8eprosima7fastdds3dds17DomainParticipant7get_qosEv";
+const SET_QOS: &str = "_ZNK8eprosima7fastdds3dds17DomainParticipant7set_qosERKNS1_20DomainParticipantQosE";
+const GET_FACTORY: &str = "_ZN8eprosima7fastdds3dds24DomainParticipantFactory12get_instanceEv";
+const LOAD_PROFILES: &str = "_ZN8eprosima7fastdds3dds24DomainParticipantFactory24load_XML_profiles_stringEPKcm";
+
+/// `DomainParticipant::ignore_participant` in Fast DDS 2, and in later versions.
+const IGNORE_2: &str =
+    "_ZN8eprosima7fastdds3dds17DomainParticipant18ignore_participantERKNS_8fastrtps4rtps16InstanceHandle_tE";
+const IGNORE_3: &str = "_ZN8eprosima7fastdds3dds17DomainParticipant18ignore_participantERKNS0_4rtps16InstanceHandle_tE";
+
+/// A reader notices the loss of a writer's last message only at the next heartbeat, by default after 3 seconds. This is
+/// the default of Cyclone DDS. A writer sends heartbeats only while a message is unacknowledged.
+const HEARTBEAT_NANOS: u32 = 100_000_000;
+
+/// The entity ID of a participant itself.
+const PARTICIPANT_ENTITY: [u8; 4] = [0, 0, 1, 0xc1];
+
+#[repr(C)]
+struct InstanceHandle {
+    guid: [u8; 16],
+    is_set: bool,
+}
+
+fn check(code: u32) -> Result<()> {
+    if code != 0 {
+        return Err(Error::Dds(format!("Fast DDS has returned the error {code}")));
+    }
+    Ok(())
+}
+
+/// Sets the defaults of all writers. Call this before a participant exists: a default in the user's XML profiles is
+/// loaded later, and replaces this one.
+///
+/// A writer cuts its messages into fragments that fit a [`PIECE`]. Fast DDS still fills each datagram with as many
+/// fragments as fit, so only a slow link gets short datagrams.
+pub(crate) fn set_writer_defaults() -> Result<()> {
+    // SAFETY: the function is not called.
+    let is_version_2 = unsafe { function::<unsafe extern "C" fn()>(IGNORE_2) }.is_ok();
+    let period = if is_version_2 { "heartbeatPeriod" } else { "heartbeat_period" };
+    let profile = format!(
+        r#"<profiles xmlns="http://www.eprosima.com">
+        <data_writer profile_name="shoal_bridge" is_default_profile="true">
+          <times><{period}><sec>0</sec><nanosec>{HEARTBEAT_NANOS}</nanosec></{period}></times>
+          <propertiesPolicy><properties>
+            <property><name>fastdds.max_message_size</name><value>{PIECE}</value></property>
+          </properties></propertiesPolicy>
+        </data_writer></profiles>"#
+    );
+    // SAFETY: the results are a pointer and a 32-bit code in all versions. The factory lives as long as the process.
+    check(unsafe {
+        let get_factory: unsafe extern "C" fn() -> Object = function(GET_FACTORY)?;
+        let load: unsafe extern "C" fn(Object, *const u8, usize) -> u32 = function(LOAD_PROFILES)?;
+        load(get_factory(), profile.as_ptr(), profile.len())
+    })
+}
+
+impl DdsNode {
+    /// The `DomainParticipant`, which lives at least as long as this node.
+    fn native_participant(&self) -> Result<Object> {
+        // SAFETY: the node is valid, and the result is a pointer.
+        unsafe {
+            let get_participant: unsafe extern "C" fn(*mut sys::rmw_node_t) -> Object = function(GET_PARTICIPANT)?;
+            Ok(get_participant(self.handle.get()))
+        }
+    }
+
+    /// Makes the participant use the network interfaces that exist now. Fast DDS does that when its QoS is set, even to
+    /// the same value. Its endpoints stay matched.
+    pub(crate) fn update_interfaces(&self) -> Result<()> {
+        let participant = self.native_participant()?;
+        // SAFETY: the results are a reference and a 32-bit code in all versions. No other thread changes the QoS.
+        check(unsafe {
+            let get_qos: unsafe extern "C" fn(Object) -> Object = function(GET_QOS)?;
+            let set_qos: unsafe extern "C" fn(Object, Object) -> u32 = function(SET_QOS)?;
+            set_qos(participant, get_qos(participant))
+        })
+    }
+
+    /// Makes the participant forget another one for good.
+    pub(crate) fn ignore(&self, other: ParticipantId) -> Result<()> {
+        let participant = self.native_participant()?;
+        let handle = InstanceHandle { guid: other.guid(PARTICIPANT_ENTITY).0, is_set: true };
+        // SAFETY: an `InstanceHandle_t` has this layout in all versions, and the result is a 32-bit code.
+        check(unsafe {
+            let ignore: unsafe extern "C" fn(Object, *const InstanceHandle) -> u32 =
+                function(IGNORE_2).or_else(|_| function(IGNORE_3))?;
+            ignore(participant, &handle)
+        })
+    }
+}

@@ -1,0 +1,74 @@
+//! What the stand-in of a latched writer needs with `--forward`.
+//!
+//! Another bridge passes on each message that it reads from a stand-in. So this stand-in publishes each message once,
+//! and keeps a history itself. It also has to know then whether a message is for volatile subscriptions. Only a volatile
+//! DDS reader shows that, by receiving the message too.
+//!
+//! A history can only grow at its end. So a volatile subscription gets a *companion*, a latched DDS reader that fetches
+//! the history before the first new message is published.
+
+use crate::payload::Payload;
+use shoal_bridge_core::time::Time;
+use shoal_rmw::Relayed;
+use std::time::Duration;
+
+/// DDS does not announce how many messages a writer keeps. The stand-in keeps as many as fit into these limits.
+pub(super) const MAX_DEPTH: u32 = 100;
+const MAX_BYTES: usize = 128 << 20;
+
+/// The limit for a writer that has already dropped its first message. If its messages are large, it probably keeps one.
+const MAX_BYTES_OF_FULL_WRITER: usize = 8 << 20;
+
+/// A message is history if the volatile reader has not received it this long after a latched reader.
+const LONGEST_LAG: Duration = Duration::from_millis(100);
+
+/// The history depth of a stand-in whose first message has this number and this length.
+pub(super) fn depth_for(sequence: u64, length: usize) -> u32 {
+    let bytes = if sequence == 1 { MAX_BYTES } else { MAX_BYTES_OF_FULL_WRITER };
+    ((bytes / length.max(1)) as u32).clamp(1, MAX_DEPTH)
+}
+
+#[derive(Default)]
+pub(super) struct Forwarded {
+    /// The messages of which it is not known yet whether they are history, and when each arrived.
+    undecided: Vec<(Time, Relayed, Payload)>,
+    /// The number of the first message that the stand-in has got.
+    first: Option<u64>,
+}
+
+impl Forwarded {
+    /// Records a new message, and returns whether it is the first.
+    pub(super) fn note_message(&mut self, sequence: u64) -> bool {
+        let is_first = self.first.is_none();
+        self.first.get_or_insert(sequence);
+        is_first
+    }
+
+    /// Whether a late joiner misses this message, if the stand-in keeps `depth` messages up to the number `last`.
+    pub(super) fn lacks(&self, sequence: u64, last: u64, depth: u32) -> bool {
+        self.first.is_some_and(|first| sequence < first) || sequence + u64::from(depth) <= last
+    }
+
+    pub(super) fn hold(&mut self, now: Time, relayed: Relayed, message: Payload) {
+        self.undecided.push((now, relayed, message));
+    }
+
+    /// Takes all held messages, because the volatile reader has begun with the message `first_live`.
+    pub(super) fn decide(&mut self, first_live: u64) -> Vec<(Relayed, Payload)> {
+        let decide = |(_, relayed, message): (Time, Relayed, Payload)| {
+            let is_history = (relayed.sequence.wrapping_sub(first_live as u32) as i32) < 0;
+            (Relayed { is_history, ..relayed }, message)
+        };
+        self.undecided.drain(..).map(decide).collect()
+    }
+
+    /// Takes the held messages that the volatile reader would have received by now.
+    pub(super) fn expire(&mut self, now: Time) -> Vec<(Relayed, Payload)> {
+        let overdue = self.undecided.partition_point(|(arrived, ..)| now - *arrived >= LONGEST_LAG);
+        self.undecided.drain(..overdue).map(|(_, relayed, message)| (relayed, message)).collect()
+    }
+
+    pub(super) fn is_holding(&self) -> bool {
+        !self.undecided.is_empty()
+    }
+}

@@ -1,0 +1,69 @@
+//! The mirrors of local nodes, and the participants that have them.
+
+use crate::error::Result;
+use crate::fast_dds::DdsNode;
+use crate::participants::Participants;
+use shoal_bridge_core::time::now;
+use shoal_rmw::Gid;
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+
+/// The namespace and the name.
+type Name = (String, String);
+
+#[derive(Default)]
+pub(crate) struct Nodes {
+    mirrors: HashMap<Gid, (Name, Arc<DdsNode>)>,
+    /// The place of each node's participant. It outlasts a mirror whose participant is replaced.
+    places: HashMap<Gid, usize>,
+    /// The mirrors of nodes that have left, with their places. A writer may keep such a mirror on DDS for a while, so a
+    /// restarted node takes it over.
+    departed: HashMap<Name, (usize, Weak<DdsNode>)>,
+}
+
+impl Nodes {
+    pub(crate) fn get(&self, gid: &Gid) -> Option<&Arc<DdsNode>> {
+        self.mirrors.get(gid).map(|(_, node)| node)
+    }
+
+    pub(crate) fn place_of(&self, gid: &Gid) -> Option<usize> {
+        self.places.get(gid).copied()
+    }
+
+    pub(crate) fn add(&mut self, gid: Gid, namespace: &str, name: &str, participants: &mut Participants) -> Result<()> {
+        let key = (namespace.to_owned(), name.to_owned());
+        let earlier = self.departed.remove(&key).and_then(|(place, node)| Some((place, node.upgrade()?)));
+        let (place, node) = match earlier {
+            Some(earlier) => earlier,
+            None => {
+                let load = |place: &usize| self.places.values().filter(|other| *other == place).count();
+                let emptiest = || participants.open_places(now()).into_iter().min_by_key(load);
+                let place = self.place_of(&gid).or_else(emptiest).unwrap_or(0);
+                (place, participants.create_node(place, namespace, name)?)
+            }
+        };
+        self.places.insert(gid, place);
+        self.mirrors.insert(gid, (key, node));
+        Ok(())
+    }
+
+    /// Records which nodes have left the domain. Call this before their successors are added.
+    pub(crate) fn note_departures(&mut self, is_living: impl Fn(&Gid) -> bool) {
+        self.departed.retain(|_, (_, node)| node.strong_count() > 0);
+        self.places.retain(|gid, place| {
+            if let Some((name, node)) = self.mirrors.get(gid).filter(|_| !is_living(gid)) {
+                self.departed.insert(name.clone(), (*place, Arc::downgrade(node)));
+            }
+            is_living(gid)
+        });
+    }
+
+    pub(crate) fn remove(&mut self, gid: &Gid) {
+        self.mirrors.remove(gid);
+    }
+
+    /// Lets no new node take over a mirror of a participant that was replaced.
+    pub(crate) fn forget_departed(&mut self, replaced: usize) {
+        self.departed.retain(|_, (place, _)| *place != replaced);
+    }
+}

@@ -1,0 +1,93 @@
+//! The writers of publishers that have left. Such a writer stays until it has delivered its last messages.
+
+use super::mirror::Mirror;
+use crate::losses;
+use shoal_bridge_core::time::Time;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A writer waits at most this long for acknowledgements after it has sent everything. That is more than the lease of a
+/// Fast DDS reader, so a writer outlasts each outage after which DDS would still deliver.
+pub(super) const LINGER: Duration = Duration::from_secs(30);
+
+/// A best-effort reader acknowledges nothing, and drops a message that it handles after the news of its writer's end.
+const SHORTEST_LINGER: Duration = Duration::from_millis(200);
+
+/// Fast DDS counts a message as acknowledged when the lease of its reader ends. A writer that has waited this long may
+/// have waited for that.
+const SUSPECT_WAIT: Duration = Duration::from_secs(10);
+
+/// A stalled reader keeps at most this many writers of one topic.
+const MAX_WRITERS: usize = 64;
+
+const UNACKNOWLEDGED: &str =
+    "the last messages of a publisher that has ended may be lost, because a DDS reader has not acknowledged them";
+
+/// How far the messages of a journal (a topic on disk) were written.
+#[derive(Clone, Copy)]
+pub(super) struct JournalPosition {
+    pub(super) journal: u64,
+    pub(super) sequence: u64,
+}
+
+struct Entry {
+    mirror: Arc<Mirror>,
+    /// When the writer was last seen sending.
+    last_sending: Time,
+    /// A journal's writer stays for all of [`LINGER`], so that the next publisher can continue with it.
+    position: Option<JournalPosition>,
+}
+
+#[derive(Default)]
+pub(super) struct Departed(Vec<Entry>);
+
+impl Departed {
+    pub(super) fn add(&mut self, now: Time, mirror: Arc<Mirror>, position: Option<JournalPosition>) {
+        self.0.push(Entry { mirror, last_sending: now, position });
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Takes the writer that has the messages of a journal, if it is like `successor`. Also returns its last message.
+    pub(super) fn take_over(&mut self, journal: u64, successor: &Mirror) -> Option<(Arc<Mirror>, u64)> {
+        let fits = |entry: &Entry| {
+            entry.position.is_some_and(|it| it.journal == journal) && entry.mirror.endpoint == successor.endpoint
+        };
+        let entry = self.0.remove(self.0.iter().position(fits)?);
+        Some((entry.mirror, entry.position?.sequence))
+    }
+
+    /// Lets no publisher continue with one of these writers.
+    pub(super) fn forget_journals(&mut self) {
+        for entry in &mut self.0 {
+            entry.position = None;
+        }
+    }
+
+    /// Drops the writers that are done. `topic` is the name in the domain.
+    pub(super) fn expire(&mut self, now: Time, topic: &str) {
+        let mut surplus = self.0.len().saturating_sub(MAX_WRITERS);
+        let mut has_given_up = false;
+        self.0.retain_mut(|Entry { mirror, last_sending, position }| {
+            let writer = mirror.writer.lock();
+            if writer.is_sending() {
+                *last_sending = now;
+            }
+            let idle = now - *last_sending;
+            let is_overdue = idle >= LINGER || (surplus > 0 && now - mirror.created >= 10 * SHORTEST_LINGER);
+            surplus = surplus.saturating_sub(1);
+            if is_overdue {
+                has_given_up |= !writer.is_acknowledged();
+                return false;
+            }
+            let stays = idle < SHORTEST_LINGER || position.is_some() || !writer.is_acknowledged();
+            has_given_up |= !stays && idle >= SUSPECT_WAIT;
+            stays
+        });
+        if has_given_up {
+            losses::warn(now, topic, UNACKNOWLEDGED);
+        }
+    }
+}

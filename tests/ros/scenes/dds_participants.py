@@ -1,0 +1,64 @@
+"""`shoal bridge --dds` spreads many nodes over several participants, and replaces participants while it runs."""
+from pathlib import Path
+
+from .dds import LATCHED, Agent, connect, repeat_until_received, robot_and_laptop, running_link, send, start_bridge
+from .stage import Stage
+
+#: With the agent, these are enough nodes for three participants.
+CROWD = 40
+
+#: Fast DDS resolves these names only when it creates a participant.
+INTERFACES = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Profiles">
+<transport_descriptors><transport_descriptor><transport_id>listed</transport_id><type>UDPv4</type>
+<interfaceWhiteList><interface>link1</interface><interface>link2</interface></interfaceWhiteList>
+</transport_descriptor></transport_descriptors>
+<participant profile_name="listed" is_default_profile="true"><rtps><useBuiltinTransports>false</useBuiltinTransports>
+<userTransports><transport_id>listed</transport_id></userTransports></rtps></participant></profiles>"""
+
+
+def several_and_replaced(stage: Stage) -> None:
+    robot, base_host, _ = robot_and_laptop(stage)
+    profile = Path(stage.options.logs, "interfaces.xml")
+    profile.write_text(INTERFACES)
+    start_bridge(stage, robot, variables={"FASTRTPS_DEFAULT_PROFILES_FILE": str(profile)})
+    first, base = Agent(stage, robot, "first"), Agent(stage, base_host, "base")
+    connect(first, base, "/early", {})
+    stage.node(robot, "crowd.stand", "robot", "nowhere", list(range(CROWD))).answer()
+    stage.wait(lambda: (found := own_participants(base)) != 3 and f"the bridge has {found} participants")
+    workers = stage.workers()
+
+    last = Agent(stage, robot, "last")
+    last.do("advertise", "/arm", LATCHED)
+    last.do("publish", "/arm", -1)
+    last.do("serve", "/double")
+    base.expect(2, "call", "/double", 1, 1)
+    base.do("subscribe", "/arm", {})
+    last.expect(1, "matched", "/arm")
+    send(last, base, "/arm", 1)
+    # Both ends of this topic are local, and it is on DDS too.
+    last.do("subscribe", "/early", {})
+    first.expect(2, "matched", "/early")
+    send(first, base, "/early", 1, 2)
+    names = sorted(["/base", "/first", "/last", *(f"/robot/node_{number}" for number in range(CROWD))])
+    base.expect(names, "nodes")
+
+    laptop_host = stage.host("laptop", foreign=True)
+    running_link(stage, robot, laptop_host)
+    laptop = Agent(stage, laptop_host, "laptop")
+    laptop.do("subscribe", "/arm", LATCHED)
+    laptop.expect([[1]], "received", "/arm")
+    repeat_until_received(last, base, "/arm", 2)
+    repeat_until_received(first, base, "/early", 3)
+    for remote in (base, laptop):
+        remote.expect(4, "call", "/double", 2, 1)
+    base.expect(names, "nodes")
+    (commands,), (early,) = base.do("received", "/arm"), last.do("received", "/early")
+    stage.check(commands[:2] == [1, 2], f"the volatile subscription has received {commands}")
+    stage.check(early[:3] == [1, 2, 3], f"the local subscription has received {early}")
+    stage.check(stage.workers() == workers, "the bridge has restarted")
+    stage.note("three participants show each node once, and their replacements use a new interface")
+
+
+def own_participants(remote: Agent) -> int:
+    """Each participant of the bridge has a hidden node."""
+    return sum(name.startswith("_shoal_bridge_dds") for name in remote.do("hidden_nodes"))
