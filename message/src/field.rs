@@ -1,7 +1,9 @@
 //! The type of one field, as REP 2011 and `type_description_interfaces/msg/FieldType` describe it.
 
+use serde::{Deserialize, Serialize};
+
 /// A number, a character or a boolean.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Scalar {
     Int8,
@@ -78,7 +80,7 @@ impl Scalar {
 }
 
 /// The type of a field's value, or of each of its elements.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Element {
     /// A number, a character or a boolean.
     Scalar(Scalar),
@@ -97,7 +99,7 @@ pub enum Element {
 }
 
 /// How many elements a field has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Container {
     /// One value.
     Single,
@@ -111,7 +113,7 @@ pub enum Container {
 }
 
 /// The type of a field.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FieldType {
     /// The type of the elements.
     pub element: Element,
@@ -200,7 +202,7 @@ impl FieldType {
 }
 
 /// A field of a message type.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Field {
     /// For example `frame_id`.
     pub name: String,

@@ -3,13 +3,14 @@
 //! **Types**
 //! - `field`: the type of one field, with the numbers of REP 2011
 //! - `model`: a type with all types that it uses, and its hash
-//! - [`msg`]: reads a model from the text of `.msg` files
+//! - [`msg`], [`idl`]: read a model from `.msg` files and from IDL
 //! - `versions`: what differs between two versions of a type
 //! - `path`: names one field of a message, such as `poses[0].position`
 //!
 //! **Serialized messages**
 //! - `incoming`: a serialized message in the memory of its publisher
 //! - `cursor`: checked reading of plain CDR in both byte orders, for all code that has no type support
+//! - `key`: the key of a message, for types with `@key` fields
 //! - [`cdr`]: compiled plans that convert between C or C++ messages and CDR. This is the fast path of nodes, and the
 //!   only unsafe code
 //! - [`filter`]: content filters
@@ -20,7 +21,9 @@ pub mod cdr;
 mod cursor;
 mod field;
 pub mod filter;
+pub mod idl;
 mod incoming;
+mod key;
 mod model;
 pub mod msg;
 mod path;
@@ -29,6 +32,7 @@ mod versions;
 pub use cursor::{ByteOrder, CdrCursor, Number, MAX_NESTING};
 pub use field::{Container, Element, Field, FieldType, Scalar};
 pub use incoming::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
+pub use key::{Key, KeyEncoding, KeyFields};
 pub use model::{TypeModel, PLACEHOLDER};
 pub use path::{FieldPath, PathStep, Segment};
 pub use shoal_registry::TypeHash;

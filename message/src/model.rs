@@ -1,7 +1,11 @@
 //! A type with all types that it uses, and its hash. Constants and default values are left out, as in REP 2011.
+//!
+//! Nodes describe their keyed types to bridges of other releases in the serialized form of a model. So the order of the
+//! members and variants here and in `field` stays as it is.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use shoal_registry::TypeHash;
 
@@ -26,7 +30,7 @@ pub const PLACEHOLDER: &str = "structure_needs_at_least_one_member";
 /// let clock = TypeModel::new("rosgraph_msgs/msg/Clock", vec![field], [time]);
 /// assert!(clock.hash().to_string().starts_with("RIHS01_692f7a66"));
 /// ```
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TypeModel {
     name: String,
     types: BTreeMap<String, Vec<Field>>,

@@ -19,18 +19,21 @@ pub enum Capability {
     ProxyLiveliness = 3,
     /// The context's subscriptions, services and clients record how many samples they have lost.
     Losses = 4,
+    /// The context's publishers and subscriptions count their depth for each key.
+    Keys = 5,
     /// The context's clients understand marked responses. Only the build of `cargo xtask mixed` has this capability.
     TestOnly = 31,
 }
 
 impl Capability {
     /// The capabilities of this release, each with what a context without it cannot do.
-    pub const RELEASED: [(Capability, &'static str); 5] = [
+    pub const RELEASED: [(Capability, &'static str); 6] = [
         (Capability::LockStep, "take part in lock-step replay"),
         (Capability::MemoryShortage, "give memory back when /dev/shm is short"),
         (Capability::Ages, "report the age of messages"),
         (Capability::ProxyLiveliness, "pass on the leases of remote publishers"),
         (Capability::Losses, "report lost messages"),
+        (Capability::Keys, "keep messages by their keys"),
     ];
 
     const fn bit(self) -> u32 {

@@ -64,9 +64,12 @@ pub(crate) const BACKLOG: u64 = 1 << 26;
 /// A publisher sets this bit while it keeps its first samples for a recorder. Only evictors read it.
 pub(crate) const FIRST_SAMPLES: u64 = 1 << 27;
 
+/// A publisher sets this bit before its first sample if it has a [key table](crate::Registry::key_table).
+pub(crate) const KEYED: u64 = 1 << 28;
+
 /// The QoS word of a hot cell. From the low bit up: `{reliability:2, durability:2, history:2, liveliness:3,
 /// has_deadline:1, has_lifespan:1, has_lease:1, interest:4, finished:1, asks:1, bounded:1, waits:1, days:1, arrays:2,
-/// journaled:1, remote:1, copy:1, backlog:1, first_samples:1, spare:4, depth:32}`.
+/// journaled:1, remote:1, copy:1, backlog:1, first_samples:1, keyed:1, spare:3, depth:32}`.
 ///
 /// The fields from `interest` to `first_samples` are not part of the QoS profile. The owner sets `remote` when it
 /// registers the endpoint, and the other fields later.
@@ -176,6 +179,11 @@ impl HotQos {
     /// What the endpoint does with long arrays of numbers.
     pub fn array_use(self) -> ArrayUse {
         [ArrayUse::None, ArrayUse::Copied, ArrayUse::FellBack, ArrayUse::ZeroCopy][(self.0 >> ARRAYS & 3) as usize]
+    }
+
+    /// Whether the publisher has a [key table](crate::Registry::key_table).
+    pub fn is_keyed(self) -> bool {
+        self.0 & KEYED != 0
     }
 
     /// Whether the publisher's messages are in a journal on disk, too.

@@ -5,13 +5,13 @@
 //! the request there at once, or when they next search the topic.
 
 use crate::ask::ask;
-use crate::hot_qos::{ArrayUse, ARRAYS, ASKS, BOUNDED, INTEREST, JOURNALED, WAITS};
+use crate::hot_qos::{ArrayUse, ARRAYS, ASKS, BOUNDED, INTEREST, JOURNALED, KEYED, WAITS};
 use crate::ident::SlotId;
 use crate::interest::Interest;
 use crate::layout::HotCell;
 use crate::registry::Registry;
 use shoal_shm::doorbell::DoorbellId;
-use shoal_shm::sync::Ordering;
+use shoal_shm::sync::{AtomicU64, Ordering};
 
 impl Registry {
     /// From now on, the changes that `interest` names wake this context (ring its *doorbell*, a futex word). `s` must
@@ -96,6 +96,17 @@ impl Registry {
     /// in the same way as with [`ask_progress`](Self::ask_progress).
     pub fn tell_journal(&self, s: SlotId) {
         self.tell_readers(s, JOURNALED);
+    }
+
+    /// Tells the readers of a publisher of this context that it has got a key table, in the same way.
+    pub fn tell_keys(&self, s: SlotId) {
+        self.tell_readers(s, KEYED);
+    }
+
+    /// The word that locates a publisher's table with a ring for each key. Only the publisher writes it. It is valid
+    /// only if the publisher [has keys](crate::HotQos::is_keyed), and for a reader that has seen one of its samples.
+    pub fn key_table(&self, s: SlotId) -> Option<&AtomicU64> {
+        self.map.key_table(s.index)
     }
 
     fn tell_readers(&self, s: SlotId, bit: u64) {

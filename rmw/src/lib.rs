@@ -27,6 +27,7 @@ pub use domain::adaptive_spin::sleep_at_once;
 pub use domain::callbacks::Callback;
 pub use domain::changed_types::{advice_on_changed_type, changed_fields, describe_process, FindType, TypeUser};
 pub use domain::context::{Context, ContextOptions, Discovery};
+pub use domain::keys::{installed_keys, MAX_KEYS};
 pub use domain::lock_step::driver::{LockStep, StepError, StepOptions};
 pub use domain::lock_step::gate::StepState;
 pub use domain::matching::{ignores_own_context, is_lossless, kept, remote_identity};
@@ -53,7 +54,7 @@ pub use entities::service::Service;
 pub use entities::subscription::{Subscription, SubscriptionOptions};
 pub use journal::stored::{JournalFile, JournalMessage, JournalTopic};
 pub use reading::data_reader::bounds::SourceLag;
-pub use reading::data_reader::relay::{Peeked, PublisherProgress};
+pub use reading::data_reader::relay::{Peeked, PublisherProgress, Replaced};
 pub use reading::data_reader::streams::StreamEvent;
 pub use reading::data_reader::tapped::Origin;
 pub use reading::data_reader::work::WorkItem;
@@ -61,7 +62,7 @@ pub use reading::loan::{Copier, Held, Holder};
 pub use reading::newest::Newest;
 pub use reading::observe;
 pub use reading::send_times::SendTimes;
-pub use shoal_message::{cdr, filter, Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
+pub use shoal_message::{cdr, filter, Encapsulation, Incoming, Key, KeyFields, CDR_LITTLE_ENDIAN};
 pub use shoal_registry::{
     qos_compatible, ArrayUse, Detail, Durability, Ending, Gid, History, Kind, Liveliness, PolicyKind, Qos, Reliability,
     TypeHash,

@@ -26,6 +26,7 @@ from scenes import (
     faults,
     fleet,
     history,
+    keys,
     speed,
 )
 from scenes.stage import Stage
@@ -60,6 +61,8 @@ SCENES: dict[str, Callable[[Stage], None]] = {
     "dds-nodes": dds_speed.many_nodes,
     "dds-speed": dds_speed.compared_with_dds,
     "dds-viewer-speed": dds_speed.stopped_viewer,
+    "keys": keys.across_zenoh,
+    "dds-keys": keys.as_on_fast_dds,
 }
 
 #: The option, its value in a full run and in a short one, and its meaning.

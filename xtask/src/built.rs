@@ -22,6 +22,7 @@ pub struct Built {
     dds_bridge: Once<PathBuf>,
     kilted: Once<Prefix>,
     kilted_plugin: Once<PathBuf>,
+    kilted_dds_bridge: Once<PathBuf>,
 }
 
 impl Built {
@@ -40,6 +41,7 @@ impl Built {
             dds_bridge: Once::new(),
             kilted: Once::new(),
             kilted_plugin: Once::new(),
+            kilted_dds_bridge: Once::new(),
         })
     }
 
@@ -90,7 +92,16 @@ impl Built {
         let kilted = self.kilted()?;
         // The two plugins share all other crates.
         self.plugin()?;
+        // So do the two DDS bridges.
+        self.dds_bridge()?;
         self.release(&self.kilted_plugin, || plugin::build_apart(kilted))
+    }
+
+    /// The program `shoal-bridge-dds` for Kilted (release).
+    pub fn kilted_dds_bridge(&self) -> Result<&Path, Failure> {
+        let kilted = self.kilted()?;
+        self.kilted_plugin()?;
+        self.release(&self.kilted_dds_bridge, || plugin::build_dds_bridge_apart(kilted))
     }
 
     /// Runs a build that does not use target/release, when no other such build runs.

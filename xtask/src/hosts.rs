@@ -15,7 +15,7 @@ use std::time::Duration;
 #[derive(clap::Args, Default)]
 pub struct Choice {
     /// Run only scenes whose name contains one of these words, separated by commas: answers, link-down, killed,
-    /// two-bridges, ring, goals, slow-link, slow-history, crowded, robots, discovery, speed, dds (default: all)
+    /// two-bridges, ring, goals, slow-link, slow-history, crowded, robots, discovery, speed, keys, dds (default: all)
     #[arg(long, default_value = "")]
     only: String,
     /// Use small sizes, as the tests do
@@ -33,6 +33,9 @@ pub struct Choice {
     /// The program ros2, whose output has to be the same on both hosts
     #[arg(long)]
     ros2: Option<PathBuf>,
+    /// The program shoal, if it is built already
+    #[arg(skip)]
+    shoal: Option<PathBuf>,
     /// Sizes of the scenes. `-- --help` lists them
     #[arg(last = true)]
     sizes: Vec<OsString>,
@@ -58,6 +61,9 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 /// `cargo xtask test` leaves out the scenes with these words, because they measure something or need the whole machine.
 const NOT_IN_TESTS: &str = "churn,crowded,discovery,slow-link,speed,dds-nodes";
 
+/// The scenes with this word need Kilted or newer, so the stage `kilted` runs them.
+const WITH_KEYS: &str = "keys";
+
 /// A short run of the scenes, as a stage of `cargo xtask test`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     install_programs()?;
@@ -67,7 +73,19 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
         return Ok(vec![Job::skip("hosts", "the program shoal-bridge was not built")]);
     };
     let choice = Choice { short: true, ..Choice::default() };
-    scenes(&built.prefix, lib, &[bridge, dds_bridge], &choice, |scene| !cases::is_chosen(scene, NOT_IN_TESTS))
+    let is_chosen = |scene: &str| !cases::is_chosen(scene, NOT_IN_TESTS) && !scene.contains(WITH_KEYS);
+    scenes(&built.prefix, lib, &[bridge, dds_bridge], &choice, is_chosen)
+}
+
+/// The scenes about topics with keys, on Kilted.
+pub fn jobs_with_keys(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    install_programs()?;
+    let Some(bridge) = built.zenoh_bridge()? else {
+        return Ok(vec![Job::skip("hosts", "the program shoal-bridge was not built")]);
+    };
+    let bridges = [bridge, built.kilted_dds_bridge()?.to_owned()];
+    let choice = Choice { short: true, shoal: Some(built.shoal()?.to_owned()), ..Choice::default() };
+    scenes(built.kilted()?, built.kilted_plugin()?, &bridges, &choice, |scene| scene.contains(WITH_KEYS))
 }
 
 /// Installs the programs that create networks, and Cyclone DDS. For users other than root, each scene reports why it is
@@ -106,6 +124,9 @@ fn scenes(
             if let Some(path) = path {
                 command.arg(option).arg(at(path, path.canonicalize())?);
             }
+        }
+        if scene.contains(WITH_KEYS) {
+            command.env("SHOAL_PROGRAM", choice.shoal.clone().map_or_else(plugin::build_cli, Ok)?);
         }
         if scene.ends_with("speed") {
             command.arg("--compare").arg(bench::build(prefix)?);

@@ -82,6 +82,15 @@ pub fn build_dds_bridge(prefix: &Prefix) -> Result<PathBuf, Failure> {
     Ok(paths::built("release/shoal-bridge-dds"))
 }
 
+/// Like [`build_dds_bridge`], in the folder that [`build_apart`] has made.
+pub fn build_dds_bridge_apart(prefix: &Prefix) -> Result<PathBuf, Failure> {
+    let target = paths::target().join(prefix.distro.name());
+    let mut cargo = cargo_build("--bin=shoal-bridge-dds");
+    with_prefix(cargo.arg("--target-dir").arg(&target), prefix)?;
+    run::run(&mut cargo)?;
+    Ok(paths::output(&target).join("release/shoal-bridge-dds"))
+}
+
 /// Builds the program `shoal-bridge` (release) and returns its path.
 pub fn compile_bridge() -> Result<PathBuf, Failure> {
     run::run(run::cargo().args(["build", "--release", "--package", "shoal-bridge", "--bin", "shoal-bridge"]))?;

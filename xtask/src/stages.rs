@@ -106,7 +106,7 @@ fn packages(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
 }
 
 /// The C and C++ programs on Kilted, the smoke cases, the cases of content filters, which Jazzy's rclpy lacks, a
-/// plugin that is loaded by the wrong distribution, and nodes of Jazzy and Kilted in one domain.
+/// plugin that is loaded by the wrong distribution, nodes of Jazzy and Kilted in one domain, and topics with keys.
 fn kilted(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     if !built.prefix.wheels {
         return Ok(vec![Job::skip("kilted", "a ROS 2 is sourced, so only that distribution is tested")]);
@@ -120,6 +120,7 @@ fn kilted(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     )?);
     jobs.extend(cases::mixed(&built.prefix, kilted));
     jobs.extend(cases::pairs(&built.prefix, kilted, built.shoal()?));
+    jobs.extend(hosts::jobs_with_keys(built)?);
     Ok(jobs)
 }
 

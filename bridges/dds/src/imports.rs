@@ -4,6 +4,7 @@ use crate::announcement::AnnouncedNode;
 use crate::discovery::{is_ros_name, Graph};
 use crate::entity::{Guid, ParticipantId, ANNOUNCEMENT_DELAY};
 use crate::exports::{Exports, SITE_BITS};
+use crate::keys;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
@@ -20,7 +21,6 @@ pub(crate) const DDS_NODE: &str = "_shoal_bridge_dds";
 /// The node of the endpoints that belong to no ROS node. ROS uses the same name for them.
 const BARE_NODE: &str = "_CREATED_BY_BARE_DDS_APP_";
 
-const KEYED: &str = "its type has a key on DDS, and such topics do not cross. Use a type without @key";
 const TWO_VENDORS: &str =
     "both Fast DDS and Cyclone DDS offer it, and only one of them can read the requests. Rename one of the services";
 
@@ -189,8 +189,8 @@ impl Imports {
         let (mut troubles, mut vendors) = (BTreeMap::new(), HashMap::new());
         for (guid, Import { endpoint, .. }) in &self.endpoints {
             let (name, is_cyclone) = (&*endpoint.name, guid.participant().is_cyclone());
-            if guid.has_key() {
-                troubles.insert(name, KEYED);
+            if let Some(trouble) = keys::trouble(guid, endpoint) {
+                troubles.insert(name, trouble);
             } else if endpoint.kind == Kind::Service && *vendors.entry(name).or_insert(is_cyclone) != is_cyclone {
                 troubles.insert(name, TWO_VENDORS);
             }
@@ -232,7 +232,9 @@ mod tests {
     #[test]
     fn a_keyed_topic_and_a_service_of_two_vendors_are_reported() {
         assert!(troubles(&[(Kind::Publisher, 0x0f, 3), (Kind::Subscription, 0x10, 4)]).is_empty());
-        assert_eq!(troubles(&[(Kind::Publisher, 0x0f, 2)]), [KEYED]);
+        // A bridge with keys has no trouble with a type that it has not shown on DDS.
+        let keyed = troubles(&[(Kind::Publisher, 0x0f, 2)]);
+        assert_eq!(keyed.iter().any(|trouble| trouble.contains("has a key on DDS")), !crate::fast_dds::supports_keys());
         assert_eq!(troubles(&[(Kind::Service, 0x0f, 4), (Kind::Service, 0x10, 4)]), [TWO_VENDORS]);
     }
 }

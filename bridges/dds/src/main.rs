@@ -41,7 +41,8 @@ cfg_if::cfg_if! {
         mod imports;
         mod interrupted;
         mod inward;
-        mod ledger;
+        mod keys;
+mod ledger;
         mod losses;
         mod mirrors;
         mod nodes;

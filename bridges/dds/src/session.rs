@@ -12,6 +12,7 @@ use crate::fast_dds::ParticipantFactory;
 use crate::imports::{bridges, Import, Imports, Situation};
 use crate::interrupted::Interrupted;
 use crate::inward::Inward;
+use crate::keys;
 use crate::ledger::Ledger;
 use crate::losses;
 use crate::mirrors::Mirrors;
@@ -220,6 +221,7 @@ impl Session {
         }
         report_interruptions(&mut self.interrupted, before, &imports, exports);
         let known = before.troubles();
+        keys::learn(&member.context, &exports.wanted);
         for (name, trouble) in imports.troubles().into_iter().filter(|(name, _)| !known.contains_key(name)) {
             log::warn!("{name:?}: {trouble}");
         }

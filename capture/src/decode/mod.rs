@@ -2,16 +2,14 @@
 //!
 //! - `value`: a decoded message
 //! - `cdr`: reads the bytes of a message
-//! - `idl`: reads the definitions that bags store in OMG IDL
 
 mod cdr;
-pub(crate) mod idl;
 pub(crate) mod value;
 
 use crate::topic::types;
 use mcap::Channel;
 use shoal_message::msg::parse_definition;
-use shoal_message::{FieldPath, Segment, TypeHash, TypeModel};
+use shoal_message::{idl, FieldPath, Segment, TypeHash, TypeModel};
 use std::collections::HashMap;
 use std::sync::Arc;
 use value::{DecodeError, Value};
@@ -65,7 +63,7 @@ impl Decoder {
             // An empty text is either a type without fields, or a recorder's way to store no definition.
             "ros2msg" if text.is_empty() && !schema.name.ends_with("/Empty") => None,
             "ros2msg" => parse_definition(&schema.name, &text),
-            "ros2idl" => idl::parse(&schema.name, &text),
+            "ros2idl" => idl::parse_definition(&schema.name, &text),
             _ => None,
         };
         let hash = channel.metadata.get("topic_type_hash").and_then(|text| types::recorded(text));

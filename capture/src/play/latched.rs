@@ -1,6 +1,7 @@
 //! Keeps the latched messages from before the start offset, because a node that joined at that time would get them.
 
 use crate::read::message::Message;
+use shoal_rmw::Key;
 use std::collections::{BTreeMap, VecDeque};
 
 /// The most bytes that are kept. Beyond this, the kept messages are published at once instead of being thinned out.
@@ -11,19 +12,19 @@ const MOST: usize = 128 << 20;
 pub(super) struct Latched {
     /// The kept messages, keyed by their position in the bag.
     messages: BTreeMap<u64, Message>,
-    /// For each topic, the keys of its entries in `messages`.
-    topics: BTreeMap<usize, VecDeque<u64>>,
+    /// For each topic, and each key if its type has keys, the positions of its entries in `messages`.
+    topics: BTreeMap<(usize, Option<Key>), VecDeque<u64>>,
     count: u64,
     size: usize,
 }
 
 impl Latched {
-    /// Keeps the newest `depth` messages of the message's topic. If the kept messages of all topics exceed [`MOST`]
-    /// bytes, removes and returns them all, and the caller publishes them.
-    pub(super) fn add(&mut self, message: Message, depth: u32) -> Vec<Message> {
+    /// Keeps the newest `depth` messages of the message's topic and key. If the kept messages of all topics exceed
+    /// [`MOST`] bytes, removes and returns them all, and the caller publishes them.
+    pub(super) fn add(&mut self, message: Message, key: Option<Key>, depth: u32) -> Vec<Message> {
         self.count += 1;
         self.size += message.data.len();
-        let of_topic = self.topics.entry(message.topic).or_default();
+        let of_topic = self.topics.entry((message.topic, key)).or_default();
         of_topic.push_back(self.count);
         self.messages.insert(self.count, message);
         if of_topic.len() > depth as usize {
@@ -55,11 +56,11 @@ mod tests {
         let mut latched = Latched::default();
         for (time, topic) in [(1, 0), (2, 1), (3, 0), (4, 1), (5, 0)] {
             let message = Message { time, topic, data: vec![0; 100], ..Message::default() };
-            assert_eq!(latched.add(message, if topic == 0 { 2 } else { 1 }), []);
+            assert_eq!(latched.add(message, None, if topic == 0 { 2 } else { 1 }), []);
         }
         assert_eq!(latched.take().iter().map(|message| message.time).collect::<Vec<_>>(), [3, 4, 5]);
         let long = Message { time: 6, data: vec![0; MOST + 1], ..Message::default() };
-        assert_eq!(latched.add(long, 1).len(), 1, "memory is bounded");
+        assert_eq!(latched.add(long, None, 1).len(), 1, "memory is bounded");
         assert_eq!(latched.take(), []);
     }
 }

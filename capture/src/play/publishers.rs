@@ -62,7 +62,16 @@ impl Offer {
             _ => None,
         };
         let hash = topic.hash.or(installed).unwrap_or_default();
-        Offer::new(node, name.to_owned(), type_name, hash, topic.offer()).map(|offer| (offer, note))
+        let ty = TypeInfo { name: type_name.clone(), hash, fixed_size: None, loanable_size: None };
+        let keys = topic.keys.clone().or_else(|| node.context().key_fields(name, &ty).map(Arc::new));
+        if let Some(keys) = &keys {
+            node.context().describe_keys(keys)?;
+        }
+        let offer = Offer::new(node, name.to_owned(), type_name, hash, topic.offer())?;
+        if let Some((publisher, keys)) = offer.publisher.as_ref().zip(keys) {
+            publisher.keep_by_key(keys)?;
+        }
+        Ok((offer, note))
     }
 
     /// Publishes a serialized message. Returns false if publishing failed.

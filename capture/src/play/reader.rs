@@ -126,8 +126,10 @@ impl Prefetcher {
             self.queue_news()?;
             match next {
                 Some(message) if message.time < start => {
-                    let depth = self.merge.topics.list[message.topic].offer().depth;
-                    self.play(latched.add(message, depth), start)?;
+                    let topic = &self.merge.topics.list[message.topic];
+                    let key = topic.keys.as_ref().map(|fields| fields.key(&message.data));
+                    let depth = topic.offer().depth;
+                    self.play(latched.add(message, key, depth), start)?;
                 }
                 Some(message) => self.play(latched.take().into_iter().chain([message]), start)?,
                 None => return self.play(latched.take(), start),

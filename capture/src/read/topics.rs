@@ -7,9 +7,11 @@ use crate::topic::overrides::Overrides;
 use crate::topic::selection::{Seen, Selection};
 use crate::topic::types;
 use mcap::records::{Channel, Record};
+use shoal_message::idl;
 use shoal_message::msg::{full_type_name, parse_definition};
-use shoal_rmw::{Durability, Qos, TypeHash};
+use shoal_rmw::{installed_keys, Durability, KeyFields, Qos, TypeHash, TypeInfo};
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 /// A topic of the bags that are read. For CDR messages, the name and the type are in their full ROS form.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +27,8 @@ pub(crate) struct Topic {
     /// For example `cdr`.
     pub(crate) encoding: String,
     pub(crate) schema: Option<Schema>,
+    /// The key fields of the type, from the bag's definition or else from the installed one.
+    pub(crate) keys: Option<Arc<KeyFields>>,
 }
 
 impl Topic {
@@ -97,7 +101,8 @@ impl Topics {
         let overridden = self.overrides.get(&name).map(|wanted| wanted.qos);
         let mut schema = schema.cloned();
         schema.iter_mut().for_each(|(header, _)| header.name.clone_from(&type_name));
-        Some(self.add(Topic { name, type_name, hash, profiles, overridden, encoding, schema }))
+        let keys = if self.is_for_nodes { keys_of(&type_name, hash, schema.as_ref()).map(Arc::new) } else { None };
+        Some(self.add(Topic { name, type_name, hash, profiles, overridden, encoding, schema, keys }))
     }
 
     fn add(&mut self, topic: Topic) -> usize {
@@ -118,6 +123,13 @@ impl Topics {
     pub(super) fn is_latched(&self, topic: usize) -> bool {
         self.latched[topic]
     }
+}
+
+fn keys_of(type_name: &str, hash: Option<TypeHash>, schema: Option<&Schema>) -> Option<KeyFields> {
+    let in_idl = schema.filter(|(header, _)| header.encoding == "ros2idl");
+    let recorded = in_idl.and_then(|(_, text)| idl::parse_definition(type_name, std::str::from_utf8(text).ok()?));
+    let ty = TypeInfo { name: type_name.into(), hash: hash.unwrap_or_default(), fixed_size: None, loanable_size: None };
+    recorded.and_then(KeyFields::of).or_else(|| installed_keys(&ty))
 }
 
 /// Why ROS nodes cannot read messages of this encoding and type. `None`: they can.

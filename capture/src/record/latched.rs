@@ -4,18 +4,23 @@
 //! publishers that have left, because those may still describe the robot, as `/robot_description` does.
 
 use crate::file::chunk::{Chunk, Stamp};
-use shoal_rmw::Gid;
-use std::collections::VecDeque;
+use shoal_rmw::{Gid, Key, MAX_KEYS};
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 /// The most departed publishers whose messages are kept, per topic.
 const MAX_DEPARTED: usize = 16;
 
+/// The most bytes that are kept of one publisher with keys. Its own history is bounded by its share of shared memory.
+const MAX_KEYED_BYTES: usize = 512 << 20;
+
 /// A message of a TRANSIENT_LOCAL publisher.
 #[derive(Clone)]
 pub(super) struct Latched {
     pub(super) publisher: Gid,
-    /// How many messages the publisher keeps.
+    /// `None`: the publisher has no keys.
+    pub(super) key: Option<Key>,
+    /// How many messages the publisher keeps of each key.
     pub(super) depth: usize,
     /// The wall-clock time at which the message's lifespan ends.
     pub(super) expires: u64,
@@ -31,22 +36,57 @@ impl Latched {
     }
 }
 
+/// The latched messages of one publisher.
+#[derive(Clone, Default)]
+struct PublisherHistory {
+    by_key: HashMap<Option<Key>, VecDeque<Latched>>,
+    bytes: usize,
+}
+
+impl PublisherHistory {
+    fn add(&mut self, message: Latched) {
+        let messages = self.by_key.entry(message.key).or_default();
+        let replaced = messages.drain(..messages.len().saturating_sub(message.depth.saturating_sub(1)));
+        self.bytes -= replaced.map(|message| message.data.len()).sum::<usize>();
+        self.bytes += message.data.len();
+        messages.push_back(message);
+        // The limits are exceeded by a margin first, so that the keys are not sorted for each message.
+        if self.by_key.len() > MAX_KEYS + MAX_KEYS / 8 || self.bytes > MAX_KEYED_BYTES + MAX_KEYED_BYTES / 8 {
+            self.forget_oldest_keys();
+        }
+    }
+
+    fn forget_oldest_keys(&mut self) {
+        let newest = |messages: &VecDeque<Latched>| messages.back().map(|message| message.number);
+        let mut keys: Vec<_> = self.by_key.iter().map(|(key, messages)| (newest(messages), *key)).collect();
+        keys.sort_unstable();
+        keys.pop();
+        for (_, key) in keys {
+            if self.by_key.len() <= MAX_KEYS && self.bytes <= MAX_KEYED_BYTES {
+                break;
+            }
+            self.bytes -= self.by_key.remove(&key).iter().flatten().map(|message| message.data.len()).sum::<usize>();
+        }
+    }
+}
+
 /// The latched messages of a topic at one moment.
 #[derive(Clone, Default)]
 pub(super) struct LatchedHistory {
     /// In the order in which the recorder first saw them.
-    publishers: Vec<(Gid, VecDeque<Latched>)>,
+    publishers: Vec<(Gid, PublisherHistory)>,
 }
 
 impl LatchedHistory {
     /// Adds a message. `living` lists the topic's current publishers, and is called only if there are many.
     pub(super) fn add(&mut self, message: Latched, living: impl FnOnce() -> Vec<Gid>) {
-        if let Some((_, messages)) = self.publishers.iter_mut().find(|(gid, _)| *gid == message.publisher) {
-            messages.drain(..messages.len().saturating_sub(message.depth.saturating_sub(1)));
-            messages.push_back(message);
+        if let Some((_, history)) = self.publishers.iter_mut().find(|(gid, _)| *gid == message.publisher) {
+            history.add(message);
             return;
         }
-        self.publishers.push((message.publisher, VecDeque::from([message])));
+        let (publisher, mut history) = (message.publisher, PublisherHistory::default());
+        history.add(message);
+        self.publishers.push((publisher, history));
         if self.publishers.len() > MAX_DEPARTED {
             self.forget_departed(&living());
         }
@@ -64,7 +104,7 @@ impl LatchedHistory {
 
     /// The messages that have not expired at this wall-clock time, in the order of their arrival.
     pub(super) fn valid_at(&self, time: u64) -> Vec<Latched> {
-        let all = self.publishers.iter().flat_map(|(_, messages)| messages);
+        let all = self.publishers.iter().flat_map(|(_, history)| history.by_key.values().flatten());
         let mut valid: Vec<Latched> = all.filter(|message| message.expires > time).cloned().collect();
         valid.sort_unstable_by_key(|message| message.number);
         valid

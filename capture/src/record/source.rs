@@ -7,7 +7,7 @@ use super::options::MAX_DEPTH;
 use super::output::Output;
 use super::snapshot::SegmentStart;
 use crate::file::chunk::{Chunk, Stamp};
-use shoal_rmw::{graph, Error, Gid, Kind, LagBounds, Origin, Result, Tap};
+use shoal_rmw::{graph, Error, Gid, KeyFields, Kind, LagBounds, Origin, Result, Tap};
 
 /// How many messages a publisher keeps for the recorder until their size is known, and at least.
 const FIRST_DEPTH: u32 = 1024;
@@ -18,6 +18,8 @@ pub(super) struct RecordedTopic {
     pub(super) key: Key,
     pub(super) tap: Tap,
     channel: u16,
+    /// The key fields of the type, once a latched publisher with keys has sent something.
+    key_fields: Option<KeyFields>,
     latched: LatchedHistory,
     earlier: EarlierLatched,
     /// How many latched messages have arrived, and how many of the first of them no longer wait to be written.
@@ -58,6 +60,7 @@ impl RecordedTopic {
             key,
             tap,
             channel,
+            key_fields: None,
             latched: LatchedHistory::default(),
             earlier: EarlierLatched::default(),
             latched_count: 0,
@@ -127,6 +130,7 @@ impl RecordedTopic {
         if let Some(depth) = message.origin.latched {
             let latched = Latched {
                 publisher: message.publisher,
+                key: self.key_fields(&message.origin).map(|fields| fields.key(output.chunk.newest())),
                 depth: depth.max(1) as usize,
                 expires: message.stamp.published.saturating_add(message.origin.lifespan.unwrap_or(u64::MAX)),
                 number: self.latched_count,
@@ -146,6 +150,15 @@ impl RecordedTopic {
         } else {
             output.chunk.drop_newest();
         }
+    }
+
+    /// The key fields of a message's type. `None`: its publisher has no keys.
+    fn key_fields(&mut self, origin: &Origin) -> Option<&KeyFields> {
+        if origin.is_keyed && self.key_fields.is_none() {
+            let context = self.tap.subscriptions().first()?.context();
+            self.key_fields = context.key_fields(&self.key.name, &self.key.type_info());
+        }
+        self.key_fields.as_ref().filter(|_| origin.is_keyed)
     }
 
     fn add_latched(&mut self, message: Latched, output: &Output, is_written: bool) {

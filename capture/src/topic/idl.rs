@@ -28,7 +28,7 @@ fn write<'a>(model: &'a TypeModel, name: &'a str, written: &mut BTreeSet<&'a str
     let _ = writeln!(out, "{}\nIDL: {name}\nmodule {package} {{\n  module {kind} {{", "=".repeat(80));
     let _ = writeln!(out, "    struct {short} {{");
     for field in model.fields(name) {
-        let _ = writeln!(out, "      {};", member(field));
+        let _ = writeln!(out, "      {}{};", if field.is_key { "@key " } else { "" }, member(field));
     }
     out.push_str("    };\n  };\n};\n");
     Some(())

@@ -1,7 +1,7 @@
 //! Types from the `.idl` files that every interface package installs. Humble installs no other description of them.
 
 use super::name::is_word;
-use crate::decode::idl::parse_structs;
+use shoal_message::idl::parse_structs;
 use shoal_message::{Container, Element, Field, Scalar, TypeModel};
 use std::path::PathBuf;
 

@@ -4,7 +4,8 @@
 use super::idl_files;
 use super::name::is_word;
 use serde_json::Value;
-use shoal_message::{Field, FieldType, TypeHash, TypeModel};
+pub(crate) use shoal_message::idl::prefixes;
+use shoal_message::{idl, Field, FieldType, TypeHash, TypeModel};
 use shoal_rmw::TypeInfo;
 use std::path::PathBuf;
 
@@ -13,6 +14,13 @@ const LONGEST: u64 = 16 << 20;
 
 /// The type as it is installed below one of these prefixes.
 pub(crate) fn model(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> {
+    let described = described_model(prefixes, type_name)?;
+    // The description in JSON has no keys.
+    let keyed = idl::installed_keys(prefixes, type_name).filter(|keys| keys.model().hash() == described.hash());
+    Some(keyed.map_or(described, |keys| keys.model().clone()))
+}
+
+fn described_model(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> {
     let Some(description) = description(prefixes, type_name) else { return idl_files::model(prefixes, type_name) };
     let description = &description["type_description_msg"];
     let all = description["referenced_type_descriptions"].as_array()?;
@@ -43,11 +51,6 @@ pub(crate) fn installed(type_name: &str) -> Option<TypeHash> {
     let hashes = description.get("type_hashes")?.as_array()?;
     let own = hashes.iter().find(|one| one.get("type_name").is_some_and(|known| known == type_name))?;
     TypeHash::parse(own.get("hash_string")?.as_str()?)
-}
-
-/// The folders of `AMENT_PREFIX_PATH`.
-pub(crate) fn prefixes() -> Vec<PathBuf> {
-    std::env::split_paths(&std::env::var_os("AMENT_PREFIX_PATH").unwrap_or_default()).collect()
 }
 
 /// The JSON type description that the ROS interface generator has installed for a type.
@@ -125,6 +128,20 @@ mod tests {
                 assert_eq!(parse_definition(&name, &text).map(|model| model.hash()), installed(&name), "{name}");
                 let described = model(&prefixes(), &name);
                 assert_eq!(described.map(|model| model.hash()), installed(&name), "{name}");
+            }
+        }
+    }
+
+    /// In a shell with ROS: the files that rosbag2 copies into a bag.
+    #[test]
+    fn installed_idl_files_give_the_hashes_of_their_types() {
+        for prefix in prefixes() {
+            for (name, needed) in [("Arrays", &["BasicTypes", "Constants", "Defaults"][..]), ("Strings", &[])] {
+                let read =
+                    |name: &&str| std::fs::read_to_string(prefix.join(format!("share/test_msgs/msg/{name}.idl")));
+                let Ok(text) = [name].iter().chain(needed).map(read).collect::<Result<String, _>>() else { continue };
+                let name = format!("test_msgs/msg/{name}");
+                assert_eq!(idl::parse_definition(&name, &text).map(|model| model.hash()), installed(&name));
             }
         }
     }

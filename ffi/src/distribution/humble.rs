@@ -25,6 +25,11 @@ pub unsafe fn service_hash(_: &sys::rosidl_service_type_support_t, compute: impl
     compute()
 }
 
+/// False, because Humble has no keys.
+pub fn is_key(_: &sys::rosidl_typesupport_introspection_c__MessageMember) -> bool {
+    false
+}
+
 /// NULL, because the type support of a service does not refer to those of its messages.
 pub fn service_messages(_: &sys::rosidl_service_type_support_t) -> [*const sys::rosidl_message_type_support_t; 2] {
     [std::ptr::null(); 2]

@@ -141,3 +141,8 @@ pub unsafe fn free_discovery(options: &mut rmw_init_options_t) -> rmw_ret_t {
 pub fn tracepoint(event: &str) -> Option<(String, Option<String>)> {
     Some((format!("ros_trace_do_{event}"), Some(format!("ros_trace_enabled_{event}"))))
 }
+
+/// Whether a field is a key. Jazzy marks keys too, but its middlewares ignore them.
+pub fn is_key(member: &sys::rosidl_typesupport_introspection_c__MessageMember) -> bool {
+    member.is_key_ && !super::IS_BEFORE_KILTED
+}

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_rmw::{Error, Kind, Qos, TypeInfo};
+use shoal_rmw::{Error, KeyFields, Kind, Node, Qos, TypeInfo};
 
 use super::refusals::refuse;
 use crate::boundary::{Failure, In};
@@ -66,4 +66,12 @@ pub(super) fn message_info(message: &MessageType) -> TypeInfo {
 /// A service type as the graph shows it, without the sizes of its request and response.
 pub(super) fn service_info(service: &ServiceType) -> TypeInfo {
     TypeInfo { name: service.name.clone(), hash: service.hash, fixed_size: None, loanable_size: None }
+}
+
+/// The key fields of a type, if it has any. They are described in the domain first, so that a bridge which finds an
+/// endpoint of the type also finds its keys.
+pub fn described_keys(node: &Node, message: &MessageType) -> shoal_rmw::Result<Option<KeyFields>> {
+    let Some(keys) = message.key_fields() else { return Ok(None) };
+    node.context().describe_keys(&keys)?;
+    Ok(Some(keys))
 }

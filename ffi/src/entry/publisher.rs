@@ -63,7 +63,14 @@ fn create(
     endpoints::check_options("rmw_create_publisher", topic, flow, options.rmw_specific_publisher_payload)?;
     let message = endpoints::message_type(type_support)?;
     let qos = settle(node, topic, profile)?;
-    let made = node.node.get().and_then(|node| Publisher::new(&node, topic, endpoints::message_info(&message), qos));
+    let made = node.node.get().and_then(|node| {
+        let keys = endpoints::described_keys(&node, &message)?;
+        let publisher = Publisher::new(&node, topic, endpoints::message_info(&message), qos)?;
+        if let Some(keys) = keys {
+            publisher.keep_by_key(keys.into())?;
+        }
+        Ok(publisher)
+    });
     let gid = to_gid(made.as_ref().map_or(Gid::default(), |publisher| publisher.gid()));
     let (publisher, profile, topic) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(topic)?);
     let type_support = type_support_at;

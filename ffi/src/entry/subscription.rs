@@ -60,7 +60,10 @@ fn create(
     let filter = condition.as_ref().map(|condition| condition.compile(&message)).transpose()?;
     let own = SubscriptionOptions { ignore_local_publications: options.ignore_local_publications, filter };
     let info = endpoints::message_info(&message);
-    let made = node.node.get().and_then(|node| Subscription::new(&node, topic, info, qos, own));
+    let made = node.node.get().and_then(|node| {
+        endpoints::described_keys(&node, &message)?;
+        Subscription::new(&node, topic, info, qos, own)
+    });
     if let Some(subscription) = made.as_ref().ok().filter(|_| message.has_numbers()) {
         subscription.tell_arrays(ArrayUse::Copied);
     }

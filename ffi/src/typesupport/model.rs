@@ -1,17 +1,24 @@
 //! The model of a type, from its introspection. Humble's types get their hashes from it, and a type that two nodes
 //! define differently is compared by it.
 
-use shoal_message::{Container, Element, Field, Scalar, TypeModel};
+use shoal_message::{Container, Element, Field, KeyFields, Scalar, TypeModel};
 
 use super::fields::{is_fixed, list, name_of};
 use super::introspection::{nested, type_name, Member, Members};
 use super::types::{MessageType, ServiceType};
+use crate::distribution::is_key;
 use crate::sys;
 
 impl MessageType {
     /// The fields of this type and of all types that it uses.
     pub fn model(&self) -> TypeModel {
         of_members(self.introspection.members())
+    }
+
+    /// `None`: the type has no key, or this distribution ignores keys.
+    pub fn key_fields(&self) -> Option<KeyFields> {
+        let has_key = list(self.introspection.members()).iter().any(is_key);
+        has_key.then(|| self.model()).and_then(KeyFields::of)
     }
 }
 
@@ -39,7 +46,7 @@ pub(super) fn of_members(members: &Members) -> TypeModel {
             }
             None => element(member),
         };
-        fields.push(Field::new(name_of(member), element, container(member)));
+        fields.push(Field { is_key: is_key(member), ..Field::new(name_of(member), element, container(member)) });
     }
     // SAFETY: both are string constants of the library.
     TypeModel::new(unsafe { type_name(members.message_namespace_, members.message_name_) }, fields, used)

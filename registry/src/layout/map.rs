@@ -3,7 +3,7 @@
 //! sample) and a *detail slot* (names and QoS).
 
 use super::context::ContextEntry;
-use super::detail::{CLOSED_AT, DAYS};
+use super::detail::{CLOSED_AT, DAYS, KEY_TABLE};
 use super::header::Header;
 use super::hot::HotCell;
 use super::record::Record;
@@ -252,6 +252,11 @@ impl Map {
     /// The graph generation at which a data writer closed. 0 before it closes.
     pub(crate) fn closed_at(&self, index: u32) -> Option<&AtomicU64> {
         self.detail(index)?.get(CLOSED_AT)
+    }
+
+    /// The descriptor of a publisher's key table.
+    pub(crate) fn key_table(&self, index: u32) -> Option<&AtomicU64> {
+        self.detail(index)?.get(KEY_TABLE)
     }
 
     /// The words in which a publisher records where its days (sessions within its stream) ended.

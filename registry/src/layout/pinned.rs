@@ -167,6 +167,11 @@ fn a_detail() {
 }
 
 #[test]
+fn the_key_table_of_a_publisher() {
+    assert_eq!((super::detail::KEY_TABLE * 8, crate::hot_qos::KEYED), (768, 1 << 28));
+}
+
+#[test]
 fn a_record() {
     let words = zeros(1024);
     let record = Record::of(&words).expect("a detail");

@@ -9,6 +9,7 @@ mod counters;
 mod eviction;
 pub mod graph;
 mod interest;
+pub(crate) mod keys;
 pub(crate) mod lock_step;
 pub(crate) mod marks;
 pub(crate) mod matching;

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::ptr::NonNull;
 use std::sync::Arc;
 
+use shoal_message::KeyFields;
 use shoal_registry::{gid, ArrayUse, Durability, Gid, Kind, Qos};
 
 use crate::domain::context::HasDays;
@@ -61,6 +62,14 @@ impl Publisher {
         let with_days: Arc<dyn HasDays> = publisher.clone();
         context.note_publisher(Arc::downgrade(&with_days));
         Ok(publisher)
+    }
+
+    /// Makes the depth of the history, and of each subscription, count for each key. Call this before the first publish.
+    ///
+    /// # Errors
+    /// The publisher has sent a message already, or there is no shared memory.
+    pub fn keep_by_key(&self, fields: Arc<KeyFields>) -> Result<()> {
+        self.data_writer.keep_by_key(fields)
     }
 
     /// Sends one sample to every matched subscription. Returns its sequence number, from 1.

@@ -18,6 +18,8 @@ mod discovery;
 mod filter;
 mod joining;
 mod journal;
+mod key_index;
+mod keyed;
 mod loans;
 mod orphaned_journals;
 pub(crate) mod relay;
@@ -95,10 +97,12 @@ impl DataReader {
     /// call. So each sample either is history that the reader finds now, or is sent by a data writer that knows the
     /// reader.
     pub(crate) fn join(
-        setup: ReaderSetup,
+        mut setup: ReaderSetup,
         filter: Option<Arc<dyn SampleFilter>>,
         limits: Option<Limits>,
     ) -> Result<Self> {
+        // Bounds count the samples of all keys together.
+        setup.has_key_history &= limits.is_none();
         let setup = Arc::new(setup);
         let _using = setup.context.using()?;
         let is_subscription = setup.data_writers == Kind::Publisher;
@@ -558,7 +562,7 @@ impl ReaderState {
                 if queue.poll() || is_first {
                     queue.counter.count(&mut queue.sources);
                 }
-                counting::available(&queue.sources)
+                counting::available(&queue.sources, &mut queue.samples)
             }
             Delivery::Filtered(filtered) => filtered.count(queue),
             Delivery::Work(work) => work.count(queue),

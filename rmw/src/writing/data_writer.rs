@@ -5,6 +5,7 @@
 pub(crate) mod flow;
 mod items;
 mod journaled;
+mod keyed;
 mod loans;
 mod mode;
 pub(crate) mod progress;
@@ -27,6 +28,7 @@ use crate::values::relayed::Related;
 use crate::writing::back_pressure::{in_flight, BackPressure};
 use crate::writing::budget::{Budget, Promise, RingMemory};
 use crate::writing::early::FirstSamples;
+use crate::writing::key_table::KeyTable;
 use crate::writing::lent::{Lent, PublisherLoans};
 use crate::writing::readers::{Offer, Readers};
 use crate::writing::sample::{no_memory, stride_for, Prepared, Sample, Scratch};
@@ -50,6 +52,8 @@ struct WriterState {
     scratch: Scratch,
     loans: PublisherLoans,
     mode: Mode,
+    /// The newest samples of each key, if the type has keys.
+    keys: Option<Box<KeyTable>>,
     /// How many samples the data writer keeps for late joiners.
     history: u32,
     /// A bridge keeps the history within a quota, so waiting for readers frees the samples beyond it.
@@ -77,6 +81,7 @@ struct SendState<'a> {
     scratch: &'a mut Scratch,
     loans: &'a mut PublisherLoans,
     mode: &'a mut Mode,
+    keys: Option<&'a mut KeyTable>,
 }
 
 /// What a send does with the chunk of the previous sample.
@@ -114,6 +119,7 @@ impl DataWriter {
             scratch: Scratch::new(),
             loans: PublisherLoans::default(),
             mode: Mode::Plain,
+            keys: None,
             history,
             is_history_limited: false,
             finished: false,
@@ -221,11 +227,11 @@ impl DataWriter {
     #[inline]
     fn memory<'a>(&'a self, state: &'a mut WriterState, size: usize) -> (RingMemory<'a>, SendState<'a>) {
         let promise = self.promise(state);
-        let WriterState { writer, cache, budget, readers, scratch, loans, mode, .. } = state;
+        let WriterState { writer, cache, budget, readers, scratch, loans, mode, keys, .. } = state;
         let (context, offer) = (&*self.context, &self.offer);
         (
             RingMemory { context, offer, promise, size, writer, cache, readers, budget },
-            SendState { scratch, loans, mode },
+            SendState { scratch, loans, mode, keys: keys.as_deref_mut() },
         )
     }
 
@@ -235,7 +241,7 @@ impl DataWriter {
         let (registry, offer, hot) = (self.context.registry(), &self.offer, self.hot()?);
         let (window, last_chunk) = self.retention(state, size, content);
         let deepest = state.readers.deepest();
-        let (mut memory, SendState { scratch, loans, mode }) = self.memory(state, size);
+        let (mut memory, SendState { scratch, loans, mode, keys }) = self.memory(state, size);
         memory.writer.set_window(window + u32::from(last_chunk == LastChunk::FreeAfterwards));
         if last_chunk == LastChunk::Reuse {
             memory.retire_all();
@@ -245,7 +251,10 @@ impl DataWriter {
         }
         memory.make_slot(hot.ring()).map_err(|source| no_memory(size, source))?;
         let sample = prepare(content, size, &mut memory, scratch, loans)?;
-        let sequence = mode.commit(sample, &mut memory, scratch, hot)?;
+        let sequence = match keys {
+            None => mode.commit(sample, &mut memory, scratch, hot)?,
+            Some(keys) => mode.commit_keyed(keys, sample, &mut memory, scratch, hot)?,
+        };
         memory.readers.notify(registry, offer, memory.writer.head());
         memory.offer_samples();
         if last_chunk == LastChunk::FreeAfterwards {
@@ -394,7 +403,7 @@ fn prepare<'a>(
 impl Drop for DataWriter {
     fn drop(&mut self) {
         let endpoint = self.hot().ok().map(|hot| hot.owner().1);
-        let WriterState { writer, cache, loans, mode, .. } = self.state.get_mut();
+        let WriterState { writer, cache, loans, mode, keys, .. } = self.state.get_mut();
         loans.end_all().for_each(|reserved| writer.abandon(cache, reserved));
         let (queue, journal) = match std::mem::replace(mode, Mode::Plain) {
             Mode::Queue(_) => (endpoint, None),
@@ -402,8 +411,10 @@ impl Drop for DataWriter {
             Mode::Plain | Mode::Stream(_) => (None, None),
         };
         // The context keeps the ring until the readers have read it.
-        let writers = vec![std::mem::replace(writer, Writer::new(0, 0, 0))];
+        let (rings, table) = keys.take().map(|keys| keys.into_memory()).unzip();
+        let mut writers = vec![std::mem::replace(writer, Writer::new(0, 0, 0))];
+        writers.extend(rings.unwrap_or_default());
         let cache = std::mem::replace(cache, self.context.new_cache());
-        self.context.retire_writer(self.offer.slot, Memory { cache, writers, table: None, queue, journal });
+        self.context.retire_writer(self.offer.slot, Memory { cache, writers, table, queue, journal });
     }
 }

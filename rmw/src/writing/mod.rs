@@ -5,6 +5,7 @@ mod backlog;
 mod budget;
 pub(crate) mod data_writer;
 pub(crate) mod early;
+mod key_table;
 pub(crate) mod lent;
 pub(crate) mod readers;
 pub(crate) mod responses;

@@ -4,7 +4,7 @@
 //! a reader of unread samples), the bits of sleeping threads, and the words that say which memory a reader is reading.
 //! Only the acknowledgements of reliable KEEP_ALL readers are in their own memory ([`shoal_shm::credit`]).
 
-use shoal_registry::{Durability, Found, History, Kind, Qos, Registry, Reliability, SlotId, SlotState};
+use shoal_registry::{Durability, Found, History, Kind, Qos, Registry, Reliability, SlotId, SlotState, KEEP_ALL_DEPTH};
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
 use shoal_shm::unread::{self, Recheck};
@@ -308,6 +308,15 @@ impl Readers {
             hot.is_some_and(|hot| !is_drained(hot, bit))
         });
         unread.map(|reader| reader.depth).max().unwrap_or(0)
+    }
+
+    /// Works like [`deepest_unread`](Self::deepest_unread) for the readers whose depth counts for each key. The others
+    /// want every sample, and find them in the ring.
+    pub(crate) fn deepest_unread_by_key(&self, registry: &Registry, bit: u64) -> u32 {
+        let has_unread =
+            |reader: &&MatchedReader| registry.hot(reader.slot.index).is_some_and(|hot| !is_drained(hot, bit));
+        let depths = self.list.iter().filter(has_unread).map(|reader| reader.depth);
+        depths.filter(|depth| *depth < KEEP_ALL_DEPTH).max().unwrap_or(0)
     }
 
     /// Marks the data writer's class as pending with each reader, and wakes the threads that wait for those readers.

@@ -141,6 +141,13 @@ impl<'a> Prepared<'a> {
         Ok(undo)
     }
 
+    /// Calls `read` with the serialized message. `scratch` is the buffer with which the sample was prepared.
+    pub(crate) fn with_body(&mut self, cache: &Cache, scratch: &Scratch, read: impl FnOnce(Encapsulation, &[u8])) {
+        let size = self.reserved.size();
+        let chunk = self.reserved.body(cache);
+        read(self.encapsulation, chunk.as_deref().unwrap_or_else(|| scratch.get(..size).unwrap_or_default()));
+    }
+
     /// Frees the memory of a sample that was not committed.
     pub(crate) fn abandon(self, cache: &mut Cache, writer: &mut Writer) {
         writer.abandon(cache, self.reserved);

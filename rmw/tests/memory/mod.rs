@@ -2,6 +2,7 @@
 
 mod eviction;
 mod freeing;
+mod keys;
 mod mappings;
 mod services;
 mod shortage;

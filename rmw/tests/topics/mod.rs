@@ -3,6 +3,7 @@
 mod filters;
 mod held;
 mod joining;
+pub mod keys;
 mod loans;
 mod lossless;
 mod many_publishers;

@@ -6,6 +6,8 @@
 //! unique in the whole domain. A word in the service's cell of the registry says where the table is, as if it were a
 //! ring of such entries. An entry keeps its index when the table grows.
 //!
+//! A publisher with keys has such a table too, with a ring for each key.
+//!
 //! Only the service writes the table. If it dies between any two stores, a client sees an entry that is not in use, or
 //! a head from before the response.
 
@@ -120,6 +122,20 @@ impl ResponseTable {
         crash_point!("responses.entry_named");
     }
 
+    /// Gives an entry another name, and leaves its ring as it is. The caller has retired all samples of that ring.
+    pub fn rename(&self, arena: &impl Memory, index: usize, name: [u8; 16]) {
+        self.rename_with::<Full>(arena, index, name);
+    }
+
+    fn rename_with<S: Strength>(&self, arena: &impl Memory, index: usize, name: [u8; 16]) {
+        let entry = self.entry(arena, index);
+        let (low, high) = words_of(name);
+        // ORDERING(responses.entry): Release: a reader that sees the new name sees that the samples of the old name are
+        // retired. Pairs with `Entry::name`.
+        entry[0].store(low, S::ENTERED);
+        entry[1].store(high, S::ENTERED);
+    }
+
     /// Frees a client's entry.
     pub fn leave(&self, arena: &impl Memory, index: usize) {
         self.entry(arena, index)[IN_USE].store(0, Ordering::Release);
@@ -192,6 +208,17 @@ impl Entry<'_> {
         &self.words[RING]
     }
 
+    /// The number of the ring's last sample.
+    pub fn head(&self) -> u64 {
+        plausible(self.words[HEAD].load(Full::SEEN))
+    }
+
+    /// The entry's name. It is a mixture of two names while the entry is [renamed](ResponseTable::rename).
+    pub fn name(&self) -> [u8; 16] {
+        let [low, high] = [0, 1].map(|word| u128::from(self.words[word].load(Full::SEEN)));
+        (high << 64 | low).to_le_bytes()
+    }
+
     /// Whether the table has not been replaced since this entry was found, so that what was read through the entry is
     /// valid. `name` is the word that locates the service's table.
     pub fn is_current(&self, name: &AtomicU64) -> bool {
@@ -199,6 +226,42 @@ impl Entry<'_> {
         // location.
         fence(Ordering::Acquire);
         name.load(Ordering::Relaxed) == self.table
+    }
+}
+
+/// The table that a peer's word locates at one moment.
+pub struct TableView<'a> {
+    words: &'a [AtomicU64],
+    table: u64,
+}
+
+impl<'a> TableView<'a> {
+    /// `None`: there is no valid table, or it has just been replaced. Checks every size, because a peer wrote the table.
+    pub fn open(segments: &'a dyn Segments, name: &AtomicU64) -> Option<Self> {
+        // ORDERING(responses.table): Acquire: a new table's entries come before its location in `name`. Pairs with
+        // ResponseTable::replaced.
+        let table = name.load(Ordering::Acquire);
+        let desc = RingDesc::checked(table)?;
+        if desc.stride() != ENTRY_BYTES || desc.capacity() > ENTRIES_MAX {
+            return None;
+        }
+        let entries = usize::try_from(desc.capacity()).ok()?;
+        Some(Self { words: segments.words(desc.segment(), desc.offset(), entries * ENTRY_WORDS)?, table })
+    }
+
+    /// The number of entries, used or not.
+    pub fn capacity(&self) -> usize {
+        self.words.len() / ENTRY_WORDS
+    }
+
+    /// One entry, used or not.
+    pub fn entry(&self, index: usize) -> Option<Entry<'a>> {
+        Some(Entry { words: self.words.get(index * ENTRY_WORDS..(index + 1) * ENTRY_WORDS)?, table: self.table })
+    }
+
+    /// Works like [`Entry::is_current`].
+    pub fn is_current(&self, name: &AtomicU64) -> bool {
+        Entry { words: &[], table: self.table }.is_current(name)
     }
 }
 
@@ -232,33 +295,22 @@ fn find_head_with<'a, S: Strength>(
     None
 }
 
-/// Finds the entry of `client`. Checks every size, because a peer wrote the table.
+/// Finds the entry of `client`.
 fn find_entry<'a, S: Strength>(
     segments: &'a dyn Segments,
     name: &AtomicU64,
     client: [u8; 16],
     hint: &mut usize,
 ) -> Option<Entry<'a>> {
-    // ORDERING(responses.table): Acquire: a new table's entries come before its location in `name`. Pairs with
-    // ResponseTable::replaced.
-    let table = name.load(Ordering::Acquire);
-    let desc = RingDesc::checked(table)?;
-    if desc.stride() != ENTRY_BYTES || desc.capacity() > ENTRIES_MAX {
-        return None;
-    }
-    let entries = usize::try_from(desc.capacity()).ok()?;
-    let words = segments.words(desc.segment(), desc.offset(), entries * ENTRY_WORDS)?;
+    let view = TableView::open(segments, name)?;
     let wanted = words_of(client);
-    let is_own = |entry: &&[AtomicU64]| {
-        entry[IN_USE].load(S::SEEN) == 1 && (entry[0].load(S::SEEN), entry[1].load(S::SEEN)) == wanted
+    let is_own = |Entry { words, .. }: &Entry<'_>| {
+        words[IN_USE].load(S::SEEN) == 1 && (words[0].load(S::SEEN), words[1].load(S::SEEN)) == wanted
     };
-    let at = |index: usize| words.get(index * ENTRY_WORDS..(index + 1) * ENTRY_WORDS);
-    let hinted = at(*hint).filter(is_own);
-    let found = hinted.or_else(|| {
-        *hint = (0..entries).find(|index| at(*index).filter(is_own).is_some())?;
-        at(*hint)
-    })?;
-    Some(Entry { words: found, table })
+    view.entry(*hint).filter(is_own).or_else(|| {
+        *hint = (0..view.capacity()).find(|index| view.entry(*index).filter(is_own).is_some())?;
+        view.entry(*hint)
+    })
 }
 
 #[cfg(test)]

@@ -45,6 +45,21 @@ fn growing_table<S: Strength + 'static>(word: usize) {
     service.join().expect("the service");
 }
 
+/// An entry passes to another key after its sample was retired. One word stands for the state of that sample's slot.
+fn next_key<S: Strength + 'static>() {
+    let (memory, name, table) = service();
+    let (peer, retired) = (memory.peer(), Arc::new(AtomicU64::new(0)));
+    let state = retired.clone();
+    let publisher = thread::spawn(move || {
+        state.store(1, Ordering::Relaxed);
+        table.rename_with::<S>(&memory.arena, 0, NEXT);
+    });
+    let entry = TableView::open(&peer, &name).and_then(|view| view.entry(0)).expect("an entry");
+    assert!(entry.name() == LAST || retired.load(Ordering::Relaxed) == 1, "{OTHER_KEY}");
+    publisher.join().expect("the publisher");
+}
+
+const OTHER_KEY: &str = "a sample under another key";
 const FOREIGN: &str = "another client's head";
 const ASTRAY: &str = "a client does not find its responses";
 
@@ -87,5 +102,14 @@ model! {
             "the fence before the old table's memory is used again": || growing_table::<NoFenceOfTheService>(HEAD) => ASTRAY,
             "the Acquire of the look at an entry": || growing_table::<WeakLoad>(HEAD) => ASTRAY,
         ],
+    }
+}
+
+model! {
+    a_sample_is_never_found_under_the_next_key_of_its_entry {
+        edges: ["responses.entry"],
+        claim: "a reader that sees the new name of an entry sees that the samples of the old name are retired",
+        scenes: [next_key::<Full>],
+        twins: ["the Releases of the name": next_key::<WeakEntry> => OTHER_KEY],
     }
 }

@@ -97,6 +97,14 @@ impl<'a> Payload<'a> {
         unsafe { std::ptr::copy_nonoverlapping(self.ptr, out.as_mut_ptr(), self.len.min(out.len())) }
     }
 
+    /// The first 8 bytes, and the rest of the body. `None` if the body is shorter.
+    pub fn split_word(self) -> Option<([u8; 8], Self)> {
+        let mut word = [0; 8];
+        let len = self.len.checked_sub(word.len())?;
+        self.copy_to(&mut word);
+        Some((word, Self { ptr: self.ptr.wrapping_add(word.len()), len, memory: PhantomData }))
+    }
+
     /// A copy of the body.
     pub fn to_vec(self) -> Vec<u8> {
         let mut copy = vec![0; self.len];

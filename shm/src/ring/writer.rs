@@ -3,7 +3,7 @@
 
 use super::desc::{ChunkRef, LINE, MAX_STRIDE};
 use super::memory::Memory;
-use super::slot::{Slot, HEADER};
+use super::slot::{Header, Slot, SlotMeta, HEADER};
 use super::strength::{Full, Strength};
 use crate::arena::{AllocError, Block};
 use crate::sync::AtomicU64;
@@ -103,6 +103,11 @@ impl<S: Strength> Writer<S> {
     /// The last committed sequence number. 0 before the first one.
     pub fn head(&self) -> u64 {
         self.head
+    }
+
+    /// The metadata of the last sample. `None` before the first commit.
+    pub fn last_meta(&self, arena: &impl Memory) -> Option<SlotMeta> {
+        self.slot(arena, self.head).map(|slot| Header::load(slot.header).meta)
     }
 
     /// The longest inline body, in bytes.

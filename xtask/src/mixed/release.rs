@@ -9,7 +9,8 @@ use crate::{paths, plugin};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The crates of the plugin and of `shoal` in the old releases.
+/// The crates of the plugin and of `shoal` in the old releases. They have no `shoal-message`: a later release needs
+/// that crate here too.
 const CRATES: [&str; 6] = ["shoal-shm", "shoal-registry", "shoal-rmw", "shoal-capture", "shoal-cli", "rmw_shoal"];
 
 /// A release that is built.

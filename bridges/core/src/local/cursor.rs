@@ -42,6 +42,8 @@ pub struct Cursor {
     pub bound: u64,
     /// How many messages after `bound` were left out since the caller last took this count.
     pub dropped: u64,
+    /// How many messages of each key the history has. 0: the history is not read by key.
+    key_history: u64,
     has_ended: bool,
     has_left: bool,
 }
@@ -59,14 +61,28 @@ impl Cursor {
 
     /// Moves the cursor to the position after message `sequence`, and after `days` ends of days.
     pub fn go_to(&mut self, sequence: u64, days: u64) {
-        *self = Self { bound: self.bound, ..Self::new(sequence, days) };
+        *self = Self { bound: self.bound, key_history: self.key_history, ..Self::new(sequence, days) };
     }
 
     /// Makes the current position the end of the history, and goes back far enough to read the `history` newest
-    /// messages up to `head`.
-    pub fn add_history(&mut self, head: u64, history: u64) {
+    /// messages up to `head`. With `is_keyed`, that is so many messages of each key.
+    pub fn add_history(&mut self, head: u64, history: u64, is_keyed: bool) {
         self.bound = self.sequence;
         self.sequence = self.sequence.min(head.saturating_sub(history));
+        if is_keyed && history > 0 {
+            self.key_history = history;
+            self.sequence = 0;
+        }
+    }
+
+    /// Leaves out all messages up to `head` except the history. See [`add_history`](Self::add_history).
+    pub fn drop_to_history(&mut self, head: u64, history: u64, is_keyed: bool) {
+        if is_keyed && history > 0 {
+            self.key_history = history;
+            self.bound = self.bound.max(head);
+        } else {
+            self.drop_to(head.saturating_sub(history));
+        }
     }
 
     /// Goes back before the message that was just read, because the network had no room for it.
@@ -115,7 +131,10 @@ impl Cursor {
     pub fn message(&mut self, stream: &impl Stream, limits: &Limits, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
         let head = stream.head();
         let last = stream.end_of_day(self.days.saturating_add(1)).map_or(head, |last| last.min(head));
-        let replaced = limits.newest.map_or(0, |newest| head.saturating_sub(newest).min(last));
+        let mut replaced = limits.newest.map_or(0, |newest| head.saturating_sub(newest).min(last));
+        if stream.is_keyed() {
+            replaced = self.replaced_by_key(stream, limits, replaced, last)?;
+        }
         if limits.burst.is_none() {
             self.drop_to(replaced);
         }
@@ -137,5 +156,17 @@ impl Cursor {
         }
         out.truncate(before);
         Ok(None)
+    }
+
+    /// Moves past the history that newer messages of the same keys have replaced, up to `last`. Returns how far the
+    /// next messages are beyond `limits` too, which is at most `replaced`.
+    fn replaced_by_key(&mut self, stream: &impl Stream, limits: &Limits, replaced: u64, last: u64) -> Result<u64> {
+        if self.key_history > 0 && self.sequence < self.bound {
+            let history = stream.replaced(self.sequence, self.bound, self.key_history)?;
+            self.dropped += history.dropped;
+            self.sequence = history.last.min(last).max(self.sequence);
+        }
+        let Some(newest) = limits.newest.filter(|_| replaced > self.sequence) else { return Ok(0) };
+        Ok(stream.replaced(self.sequence, stream.head(), newest)?.last.min(replaced))
     }
 }

@@ -7,7 +7,7 @@ use crate::rejections::Excess;
 use crate::time::{span, Time};
 use crate::traffic::Traffic;
 use shoal_rmw::{
-    kept, Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result,
+    kept, Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result, MAX_KEYS,
 };
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -53,6 +53,8 @@ pub struct ProxyPublisher {
     /// The quota `memory` has cost the history a message.
     is_history_limited: bool,
     gaps: Gaps,
+    /// The publisher keeps its messages by key. `None`: no message has come yet.
+    is_keyed: Option<bool>,
     max_age: Option<Duration>,
     /// A failure to publish was logged, and no message has been published since.
     has_warned: bool,
@@ -83,6 +85,7 @@ impl ProxyPublisher {
             account,
             is_history_limited: false,
             gaps: Gaps::new(depth.into()),
+            is_keyed: None,
             max_age,
             has_warned: false,
             stall: None,
@@ -141,6 +144,25 @@ impl ProxyPublisher {
         Some(room)
     }
 
+    /// Looks for the key fields of the type when the first message has come. A subscription exists by then, and has
+    /// described them.
+    fn find_keys(&mut self) {
+        if self.is_keyed.is_some() {
+            return;
+        }
+        let keys = self.node.context().key_fields(&self.endpoint.name, &self.endpoint.type_info());
+        let kept = keys.map(|keys| self.publisher.keep_by_key(keys.into()));
+        if let Some(Err(reason)) = &kept {
+            log::warn!("{:?} keeps its newest messages whatever their keys are: {reason}", self.endpoint.name);
+        }
+        self.is_keyed = Some(matches!(kept, Some(Ok(()))));
+    }
+
+    /// Whether the proxy has published, and keeps its messages by key.
+    pub fn is_keyed(&self) -> bool {
+        self.is_keyed == Some(true)
+    }
+
     /// Publishes a message, and returns the proxy's sequence number for it. The caller [counts](Self::count_lost) a
     /// message that it gives up.
     ///
@@ -150,6 +172,7 @@ impl ProxyPublisher {
         if self.is_stalled(now) {
             return Err(Unpublished::NoRoom);
         }
+        self.find_keys();
         let length = length_of(message);
         let room = self.admit(length).ok_or(Unpublished::Refused)?;
         self.stall = None;
@@ -197,7 +220,8 @@ impl ProxyPublisher {
         if message.write(&mut bytes[HEADER..]).is_err() {
             return self.give_up(message.relayed());
         }
-        let depth = kept(self.endpoint.qos.history, self.endpoint.qos.depth).max(1) as usize;
+        let qos = &self.endpoint.qos;
+        let depth = if self.is_keyed() { MAX_KEYS } else { kept(qos.history, qos.depth).max(1) as usize };
         let mut replaced = 0;
         while self.waiting.len() >= depth || self.waiting_bytes > MAX_WAITING_BYTES {
             self.waiting_bytes -= self.waiting.pop_front().map_or(self.waiting_bytes, |oldest| oldest.bytes.len());

@@ -1,7 +1,7 @@
 //! The messages of a local publisher, as a bridge reads them.
 
 use crate::time::slept_since_boot;
-use shoal_rmw::{Ending, Peeked, PublisherProgress, Relay, RelayedQueue, Result};
+use shoal_rmw::{Ending, Peeked, PublisherProgress, Relay, RelayedQueue, Replaced, Result};
 use std::ops::RangeInclusive;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -22,6 +22,14 @@ pub trait Stream {
     fn asserted_ago(&self) -> Option<Duration>;
     /// Appends the first of these messages that the publisher still has.
     fn peek(&self, messages: RangeInclusive<u64>, out: &mut Vec<u8>) -> Result<Option<Peeked>>;
+    /// Whether the publisher keeps the newest messages of each key.
+    fn is_keyed(&self) -> bool {
+        false
+    }
+    /// For a stream with keys: see [`Relay::replaced`].
+    fn replaced(&self, after: u64, _last: u64, _depth: u64) -> Result<Replaced> {
+        Ok(Replaced { last: after, dropped: 0 })
+    }
     /// The publisher's work queue, if it has one.
     fn queue(&self) -> Result<Option<Box<dyn Queue>>>;
 }
@@ -78,6 +86,14 @@ impl Stream for Ring<'_> {
         let unexplained = by_wall.unwrap_or_default().saturating_sub(found.age);
         let slept = if unexplained > SHORTEST_SUSPEND { unexplained.min(slept_since_boot()) } else { Duration::ZERO };
         Ok(Some(Peeked { age: found.age + slept, ..found }))
+    }
+
+    fn is_keyed(&self) -> bool {
+        self.progress.is_keyed
+    }
+
+    fn replaced(&self, after: u64, last: u64, depth: u64) -> Result<Replaced> {
+        self.relay.replaced(self.progress.slot, after, last, depth)
     }
 
     fn queue(&self) -> Result<Option<Box<dyn Queue>>> {

@@ -38,3 +38,4 @@ pub(crate) use plugin::{prepare_environment, Plugin};
 pub(crate) use services::{DdsClient, DdsService};
 pub(crate) use sockets::Silence;
 pub(crate) use topics::{DdsReader, DdsWriter};
+pub(crate) use type_support::supports_keys;

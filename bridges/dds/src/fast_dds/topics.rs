@@ -6,10 +6,12 @@ use super::plugin::{c_string, Handle};
 use super::{is_own, qos, sockets, sys, type_support};
 use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
+use crate::keys;
 use crate::payload::Payload;
 use crate::send_queue::Receipt;
 use crate::writer::Writer;
 use shoal_bridge_core::endpoint::Endpoint;
+use shoal_rmw::KeyFields;
 use std::ffi::c_void;
 use std::net::IpAddr;
 use std::ptr::{from_mut, from_ref, null_mut};
@@ -25,6 +27,7 @@ unsafe extern "C" fn call_back(callback: *const c_void, _count: usize) {
 pub(crate) struct DdsWriter {
     node: Arc<DdsNode>,
     handle: Handle<sys::rmw_publisher_t>,
+    keys: Option<Arc<KeyFields>>,
     last_message: Receipt,
     /// How many messages were written, which is the number that the last one has on DDS.
     written: u64,
@@ -34,9 +37,10 @@ pub(crate) struct DdsWriter {
 impl DdsWriter {
     pub(crate) fn new(node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<Self> {
         let (rmw, name, qos) = (&node.plugin.0, c_string(&endpoint.name)?, qos::to_rmw(endpoint));
-        let ty = type_support::message(&endpoint.type_name, endpoint.type_hash);
+        let keys = keys::of(&endpoint.type_name);
+        let ty = type_support::message(&endpoint.type_name, endpoint.type_hash, keys.is_some());
         // SAFETY: the node is valid, the type support is never freed, and the plugin copies the other arguments.
-        let handle = unsafe {
+        let handle = type_support::with_keys(&keys, || unsafe {
             rmw.rmw_create_publisher(
                 node.handle.get(),
                 ty,
@@ -44,9 +48,9 @@ impl DdsWriter {
                 &qos,
                 &rmw.rmw_get_default_publisher_options(),
             )
-        };
+        });
         let handle = node.plugin.created(handle)?;
-        Ok(Self { node: node.clone(), handle, last_message: Receipt::default(), written: 0, on_matches: None })
+        Ok(Self { node: node.clone(), handle, keys, last_message: Receipt::default(), written: 0, on_matches: None })
     }
 
     /// Sets the function that is called when a reader has matched or left. It must not call into DDS.
@@ -74,7 +78,8 @@ impl Writer for DdsWriter {
         let plugin = self.node.plugin;
         // SAFETY: the publisher is valid, and the messages of its type support are `Payload`s.
         let publish = || unsafe { plugin.0.rmw_publish(self.handle.get(), from_ref(message).cast(), null_mut()) };
-        let (code, receipt) = sockets::with_receipt(Receipt::for_topic(), publish);
+        let (code, receipt) =
+            sockets::with_receipt(Receipt::for_topic(), || type_support::with_keys(&self.keys, publish));
         plugin.check(code)?;
         self.last_message = receipt;
         self.written += 1;
@@ -135,27 +140,39 @@ impl DdsReader {
         mut on_message: impl FnMut(SampleInfo, Payload) + Send + 'static,
     ) -> Result<Self> {
         let (plugin, rmw, name, qos) = (node.plugin, &node.plugin.0, c_string(&endpoint.name)?, qos::to_rmw(endpoint));
-        let ty = type_support::message(&endpoint.type_name, endpoint.type_hash);
+        let keys = keys::of(&endpoint.type_name);
+        let ty = type_support::message(&endpoint.type_name, endpoint.type_hash, keys.is_some());
         // SAFETY: the node is valid, the type support is never freed, and the plugin copies the other arguments.
-        let handle = plugin.created(unsafe {
+        let handle = plugin.created(type_support::with_keys(&keys, || unsafe {
             let mut options = rmw.rmw_get_default_subscription_options();
             options.ignore_local_publications = true;
             rmw.rmw_create_subscription(node.handle.get(), ty, name.as_ptr(), &qos, &options)
-        })?;
+        }))?;
         let source = handle.clone();
-        let listener = Listener::new(move || {
+        let take = move || {
             let (mut message, mut taken, mut info) = (Payload::default(), false, sys::rmw_message_info_t::default());
             let out = from_mut(&mut message).cast();
             // SAFETY: the listener is stopped before the subscription is destroyed. Its messages are `Payload`s.
             let code = unsafe { rmw.rmw_take_with_info(source.get(), out, &mut taken, &mut info, null_mut()) };
-            let has_message = plugin.check(code).is_ok() && taken;
-            if has_message {
-                let (writer, sequence) = (Guid(info.publisher_gid.data), info.publication_sequence_number);
-                if !is_own(writer.participant()) {
-                    on_message(SampleInfo { writer, sequence, source_timestamp: info.source_timestamp }, message);
-                }
+            let (writer, sequence) = (Guid(info.publisher_gid.data), info.publication_sequence_number);
+            let info = SampleInfo { writer, sequence, source_timestamp: info.source_timestamp };
+            (plugin.check(code).is_ok() && taken).then_some((info, message))
+        };
+        let mut handle_message = move |(info, message): (SampleInfo, Payload)| {
+            if !is_own(info.writer.participant()) {
+                on_message(info, message);
             }
-            has_message
+        };
+        let listener = Listener::new(move || {
+            if keys.is_none() {
+                return take().map(&mut handle_message).is_some();
+            }
+            // Fast DDS returns the waiting messages key by key, and not in the order in which they were written.
+            let mut waiting: Vec<_> = std::iter::from_fn(&take).collect();
+            waiting.sort_by_key(|(info, _)| info.sequence);
+            let has_messages = !waiting.is_empty();
+            waiting.into_iter().for_each(&mut handle_message);
+            has_messages
         });
         let reader = Self { node: node.clone(), handle, listener };
         // SAFETY: the subscription is valid, and is destroyed before the listener is dropped.

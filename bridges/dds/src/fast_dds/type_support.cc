@@ -79,6 +79,34 @@ size_t max_size(char & bounds)
   return HEADER;
 }
 
+// The headers of Jazzy have the callbacks for keys, but its plugin ignores them.
+#if __has_include(<rmw/localhost.h>)
+#define SHOAL_HAS_KEYS 0
+#else
+#define SHOAL_HAS_KEYS 1
+
+size_t max_key_size(bool & is_unbounded)
+{
+  const size_t length = max_key_length();
+  is_unbounded = length == 0;
+  return length;
+}
+
+size_t key_size(const void * payload)
+{
+  return serialized_key(*static_cast<const Payload *>(payload), false, 8).size();
+}
+
+bool serialize_key(const void * payload, Cdr & stream)
+{
+  const bool is_big_endian = stream.endianness_ == Cdr::BIG_ENDIANNESS;
+  const rust::Vec<uint8_t> key = serialized_key(*static_cast<const Payload *>(payload), is_big_endian, stream.align64_);
+  return overwrite(stream, 0, key.data(), key.size());
+}
+
+message_type_support_key_callbacks_t key_callbacks = {max_key_size, key_size, serialize_key};
+#endif
+
 struct MessageType : rosidl_message_type_support_t
 {
   std::string scope;
@@ -142,7 +170,13 @@ bool has_fast_dds_headers()
   return true;
 }
 
-const uint8_t * new_message_type(rust::Str scope, rust::Str name, uint8_t version, const std::array<uint8_t, 32> & hash)
+bool supports_keys()
+{
+  return SHOAL_HAS_KEYS;
+}
+
+const uint8_t * new_message_type(
+  rust::Str scope, rust::Str name, uint8_t version, const std::array<uint8_t, 32> & hash, [[maybe_unused]] bool has_key)
 {
   auto & type = *new MessageType();
   type.scope = std::string(scope);
@@ -156,6 +190,9 @@ const uint8_t * new_message_type(rust::Str scope, rust::Str name, uint8_t versio
   type.callbacks.cdr_deserialize = deserialize;
   type.callbacks.get_serialized_size = body_size;
   type.callbacks.max_serialized_size = max_size;
+#if SHOAL_HAS_KEYS
+  type.callbacks.key_callbacks = has_key ? &key_callbacks : nullptr;
+#endif
 
   type.member.name_ = "opaque";
   type.member.type_id_ = rosidl_typesupport_introspection_c__ROS_TYPE_UINT8;
@@ -212,7 +249,12 @@ bool has_fast_dds_headers()
   return false;
 }
 
-const uint8_t * new_message_type(rust::Str, rust::Str, uint8_t, const std::array<uint8_t, 32> &)
+bool supports_keys()
+{
+  return false;
+}
+
+const uint8_t * new_message_type(rust::Str, rust::Str, uint8_t, const std::array<uint8_t, 32> &, bool)
 {
   return nullptr;
 }

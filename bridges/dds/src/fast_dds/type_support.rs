@@ -7,9 +7,13 @@ use super::sys;
 use crate::announcement::widen_gids;
 use crate::payload::Payload;
 use parking_lot::Mutex;
+use shoal_message::{ByteOrder, KeyEncoding, KeyFields};
 use shoal_rmw::TypeHash;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+pub(crate) use ffi::supports_keys;
 pub(super) use ffi::{announce_for_humble, has_fast_dds_headers};
 
 #[allow(clippy::missing_safety_doc)]
@@ -21,6 +25,8 @@ mod ffi {
         fn bytes(self: &Payload) -> &[u8];
         fn assign(self: &mut Payload, bytes: &[u8]);
         fn widen_gids(body: &[u8]) -> Vec<u8>;
+        fn serialized_key(message: &Payload, is_big_endian: bool, max_alignment: usize) -> Vec<u8>;
+        fn max_key_length() -> usize;
     }
 
     unsafe extern "C++" {
@@ -28,8 +34,10 @@ mod ffi {
 
         /// Whether the headers of Fast DDS were installed when this program was built.
         fn has_fast_dds_headers() -> bool;
+        /// Whether the plugin of this distribution has topics with keys.
+        fn supports_keys() -> bool;
         /// Returns a `rosidl_message_type_support_t` whose messages are `Payload`s. `scope` is like `std_msgs::msg`.
-        fn new_message_type(scope: &str, name: &str, version: u8, hash: &[u8; 32]) -> *const u8;
+        fn new_message_type(scope: &str, name: &str, version: u8, hash: &[u8; 32], has_key: bool) -> *const u8;
         /// Returns a `rosidl_service_type_support_t`. Both arguments have to come from `new_message_type`.
         unsafe fn new_service_type(request: *const u8, response: *const u8) -> *const u8;
         /// Makes the plugin write its announcements with 24-byte GIDs. The argument has to be the Fast DDS type support
@@ -43,9 +51,9 @@ static MESSAGES: Mutex<BTreeMap<(String, TypeHash), usize>> = Mutex::new(BTreeMa
 static SERVICES: Mutex<BTreeMap<(String, TypeHash), usize>> = Mutex::new(BTreeMap::new());
 
 /// The type support for a ROS type name such as `std_msgs/msg/String`.
-pub(super) fn message(type_name: &str, hash: TypeHash) -> *const sys::rosidl_message_type_support_t {
+pub(super) fn message(type_name: &str, hash: TypeHash, has_key: bool) -> *const sys::rosidl_message_type_support_t {
     let (scope, name) = type_name.rsplit_once('/').unwrap_or(("", type_name));
-    let create = || ffi::new_message_type(&scope.replace('/', "::"), name, hash.version, &hash.value) as usize;
+    let create = || ffi::new_message_type(&scope.replace('/', "::"), name, hash.version, &hash.value, has_key) as usize;
     *MESSAGES.lock().entry((type_name.to_owned(), hash)).or_insert_with(create) as *const _
 }
 
@@ -54,9 +62,38 @@ pub(super) fn message(type_name: &str, hash: TypeHash) -> *const sys::rosidl_mes
 /// would log a warning for each endpoint without one.
 pub(super) fn service(type_name: &str, hash: TypeHash) -> *const sys::rosidl_service_type_support_t {
     let create = || {
-        let [request, response] = ["Request", "Response"].map(|part| message(&format!("{type_name}_{part}"), hash));
+        let [request, response] =
+            ["Request", "Response"].map(|part| message(&format!("{type_name}_{part}"), hash, false));
         // SAFETY: both pointers come from `new_message_type`, and are never freed.
         unsafe { ffi::new_service_type(request.cast(), response.cast()) as usize }
     };
     *SERVICES.lock().entry((type_name.to_owned(), hash)).or_insert_with(create) as *const _
+}
+
+thread_local! {
+    /// The key fields of the type with which this thread is calling the plugin. The callbacks of a type support get no
+    /// argument that says which type they are for.
+    static CURRENT_KEYS: RefCell<Option<Arc<KeyFields>>> = const { RefCell::new(None) };
+}
+
+/// A key that may be longer than this counts as unbounded.
+const MAX_BOUNDED_KEY: usize = 1 << 16;
+
+/// Makes a call of the plugin that may ask for the keys of a type: the creation of an endpoint, or a publish.
+pub(super) fn with_keys<R>(keys: &Option<Arc<KeyFields>>, call: impl FnOnce() -> R) -> R {
+    let outer = CURRENT_KEYS.replace(keys.clone());
+    let result = call();
+    CURRENT_KEYS.set(outer);
+    result
+}
+
+/// The key fields of a message. The result is empty if the message is not valid.
+fn serialized_key(message: &Payload, is_big_endian: bool, max_alignment: usize) -> Vec<u8> {
+    let encoding = KeyEncoding { order: if is_big_endian { ByteOrder::Big } else { ByteOrder::Little }, max_alignment };
+    CURRENT_KEYS.with_borrow(|keys| keys.as_ref()?.serialize(message.bytes(), encoding)).unwrap_or_default()
+}
+
+/// The greatest length of the key fields, or 0 if there is no bound.
+fn max_key_length() -> usize {
+    CURRENT_KEYS.with_borrow(|keys| keys.as_ref()?.max_length(MAX_BOUNDED_KEY)).unwrap_or(0)
 }

@@ -19,7 +19,7 @@ use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::time::{self, span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_bridge_core::transit::Transit;
-use shoal_rmw::{kept, qos_compatible, Gid, Node, Qos, Relayed};
+use shoal_rmw::{kept, qos_compatible, Gid, Node, Qos, Relayed, Reliability};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -151,7 +151,8 @@ impl StandIn {
     /// The bytes of the history that the writer would send to a late joiner. `None`: only the writer knows that history.
     pub(super) fn known_history(&self, joiner: &Qos) -> Option<usize> {
         let (_, message) = self.newest.as_ref().filter(|_| span(self.qos().lifespan).is_none())?;
-        (self.carriers.last == 1 || kept(joiner.history, joiner.depth) == 1).then_some(message.0.len())
+        let wants_only_newest = kept(joiner.history, joiner.depth) == 1 && !self.proxy.is_keyed();
+        (self.carriers.last == 1 || wants_only_newest).then_some(message.0.len())
     }
 
     /// Publishes the [known history](Self::known_history) for a late joiner.
@@ -185,6 +186,9 @@ impl StandIn {
         if self.carriers.is_overtaken(reader, sequence) {
             self.count(now, Traffic::dropped(1), "a new message has overtaken this part of a late joiner's history");
         }
+        // A reliable writer with keys leaves out the messages that newer ones of the same keys have replaced.
+        let has_replaced = info.writer.has_key() && self.qos().reliability == Reliability::Reliable;
+        let lost = if has_replaced { 0 } else { lost };
         self.count_lost(now, lost, "DDS has not delivered them. The link loses packets, or is too slow for the topic");
         let is_late = self.admission.max_age.is_some_and(|max_age| {
             if is_new {

@@ -100,7 +100,8 @@ impl Publication {
     pub(super) fn add_relay(&mut self, relay: &Relay) {
         // From its first message on, the DDS writer has the history for later readers.
         if relay.qos().durability == Durability::TransientLocal && !self.has_written && !self.is_continued {
-            self.cursor.add_history(self.publisher.progress.head, history(&self.publisher.qos));
+            let progress = &self.publisher.progress;
+            self.cursor.add_history(progress.head, history(&self.publisher.qos), progress.is_keyed);
         }
     }
 
@@ -108,7 +109,8 @@ impl Publication {
     pub(super) fn withdraw_writer(&mut self) {
         self.mirror = None;
         self.has_written = false;
-        self.cursor.add_history(self.publisher.progress.head, history(&self.publisher.qos));
+        let progress = &self.publisher.progress;
+        self.cursor.add_history(progress.head, history(&self.publisher.qos), progress.is_keyed);
     }
 
     /// Deals with the messages that earlier publishers have left in the journal. A new writer would send them to all
@@ -177,7 +179,8 @@ impl Publication {
 
     /// Drops the messages that would be stale by the time that the publisher gets a writer.
     pub(super) fn skip_all_but_history(&mut self, counter: &Counter) {
-        self.cursor.drop_to(self.publisher.progress.head.saturating_sub(history(&self.publisher.qos)));
+        let progress = &self.publisher.progress;
+        self.cursor.drop_to_history(progress.head, history(&self.publisher.qos), progress.is_keyed);
         self.count_dropped(counter);
     }
 

@@ -81,7 +81,8 @@ impl SampleSender {
     }
 
     fn read_history(&mut self, stream: &impl Stream, depth: u64, max_age: Option<Duration>) -> Result<Vec<Message>> {
-        self.cursor.add_history(stream.head(), depth);
+        // `rmw_zenoh_cpp` has no keys.
+        self.cursor.add_history(stream.head(), depth, false);
         let (bound, mut kept) = (self.cursor.bound, Vec::new());
         while self.cursor.sequence < bound.min(stream.head()) {
             let message = self.read(stream, &Limits { max_age, ..Limits::default() })?;

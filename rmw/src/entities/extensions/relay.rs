@@ -10,7 +10,7 @@ use shoal_registry::{Gid, Kind, Qos, SlotId};
 use crate::entities::endpoint::{enter, Entry};
 use crate::entities::node::Node;
 use crate::entities::publisher::Publisher;
-use crate::reading::data_reader::relay::{Peeked, PublisherProgress, RelayReader};
+use crate::reading::data_reader::relay::{Peeked, PublisherProgress, RelayReader, Replaced};
 use crate::reading::data_reader::setup::ReaderSetup;
 use crate::reading::data_reader::DataReader;
 use crate::values::clock::mono_ns;
@@ -46,7 +46,11 @@ impl Relay {
     /// A name is over-long, or the registry is full.
     pub fn hidden(node: &Arc<Node>, topic: &str, ty: &TypeInfo, qos: Qos) -> Result<Self> {
         let entered = enter(node, Entry { kind: Kind::Subscription, name: topic, ty, qos: &qos, flags: 0 })?;
-        let setup = ReaderSetup::new(node.context(), entered.slot, entered.channel, qos);
+        // The user of a relay decides how far it goes back.
+        let setup = ReaderSetup {
+            has_key_history: false,
+            ..ReaderSetup::new(node.context(), entered.slot, entered.channel, qos)
+        };
         let reader = RelayReader::new(DataReader::join(setup, None, None)?)?;
         Ok(Self { reader, _node: node.clone() })
     }
@@ -72,6 +76,15 @@ impl Relay {
     /// This process cannot map the sample now, or the context was shut down.
     pub fn peek(&self, publisher: SlotId, samples: RangeInclusive<u64>, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
         self.reader.peek(publisher, *samples.start(), *samples.end(), out)
+    }
+
+    /// For a [publisher with keys](PublisherProgress::is_keyed): the samples directly after sample `after` that are not
+    /// among the `depth` newest of their keys. Samples after `last` do not count.
+    ///
+    /// # Errors
+    /// This process cannot map the samples now, or the context was shut down.
+    pub fn replaced(&self, publisher: SlotId, after: u64, last: u64, depth: u64) -> Result<Replaced> {
+        self.reader.replaced(publisher, after, last, depth)
     }
 
     /// Reports the last sample that the remote subscription has `taken`, and the last sample that has `arrived` on its

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use shoal_registry::{qos_compatible, Durability, Qos, Reliability};
 
 use super::recorder::FoundPublisher;
+use crate::domain::keys::installed_keys;
 use crate::entities::node::Node;
 use crate::entities::subscription::{Subscription, SubscriptionOptions};
 use crate::reading::data_reader::setup::TapScope;
@@ -46,6 +47,9 @@ pub struct Tap {
 impl Tap {
     /// A tap without a subscription. [`cover`](Self::cover) subscribes.
     pub fn new(node: &Arc<Node>, topic: &str, ty: TypeInfo, options: TapOptions) -> Tap {
+        if let Some(Err(reason)) = installed_keys(&ty).map(|keys| node.context().describe_keys(&keys)) {
+            log::warn!("{topic}: {reason}");
+        }
         Tap { node: node.clone(), topic: topic.to_owned(), ty, options, bounds: None, subscriptions: Vec::new() }
     }
 

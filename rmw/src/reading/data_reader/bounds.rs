@@ -51,6 +51,7 @@ impl BoundsCheck {
     pub(super) fn set(&mut self, sources: &mut Sources, limits: Limits) {
         self.limits = Some(limits);
         self.fitting.clear();
+        sources.is_bounded = true;
         sources.overflow = if limits.sheds { Overflow::Shed } else { Overflow::Skip };
     }
 

@@ -4,6 +4,8 @@
 //! to the newest sample of each data writer (*source*), before it releases the reader's lock (see `waiting/notify`). A
 //! filter and a work queue do their own counting, and add to the same total.
 
+use super::keyed;
+use super::samples::Samples;
 use super::sources::{Overflow, Sources};
 
 #[derive(Default)]
@@ -27,14 +29,16 @@ impl ArrivalCounter {
 }
 
 /// How many samples the user can take. KEEP_LAST limits the samples of each source, and of all sources together.
-pub(super) fn available(sources: &Sources) -> u64 {
-    let unread = sources.iter().filter(|source| source.is_reading()).filter_map(|source| {
-        let unread = sources.head(source)?.saturating_sub(source.watermark());
-        Some(if sources.reads_whole_journal(source) { unread } else { unread.min(sources.window) })
-    });
+pub(super) fn available(sources: &Sources, samples: &mut Samples) -> u64 {
+    let by_key = if sources.has_keys { keyed::available(sources, samples) } else { 0 };
+    let unread =
+        sources.iter().filter(|source| source.is_reading() && !sources.reads_by_key(source)).filter_map(|source| {
+            let unread = sources.head(source)?.saturating_sub(source.watermark());
+            Some(if sources.reads_whole_journal(source) { unread } else { unread.min(sources.window) })
+        });
     let unread = unread.fold(0, u64::saturating_add);
-    match sources.overflow {
+    by_key.saturating_add(match sources.overflow {
         Overflow::Skip => unread.min(sources.depth),
         Overflow::ReadJournal | Overflow::Shed => unread,
-    }
+    })
 }

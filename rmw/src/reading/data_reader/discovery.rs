@@ -86,6 +86,7 @@ impl Scan<'_> {
             for source in gone {
                 streams.note_gone(setup, source);
                 samples.journals.note_gone(source);
+                samples.forget_keys(source);
             }
             let has = |sources: &[Source], context| sources.iter().any(|source| source.context_id == context);
             let is_needed = |context| !has(gone, context) || has(remaining, context);
@@ -95,6 +96,7 @@ impl Scan<'_> {
         let result = sources.scan(classes, |setup, found| new_source(setup, found, history), on_gone);
         sources.has_remote = sources.iter().any(|source| source.is_remote);
         sources.has_lifespan = sources.iter().any(|source| source.lifespan.is_some());
+        sources.find_keyed();
         streams.make_room(sources);
         if result.has_journal {
             samples.journals.read_notices(sources);
@@ -115,7 +117,10 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
         let start = if is_new { 0 } else { setup.start_at(found.hot.qos(), head, history) };
         (start, head)
     });
+    let has_key_history = history.is_some() && !is_new && setup.wants_key_history(found.hot);
+    let start = if has_key_history { 0 } else { start };
     let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, bound);
+    source.has_key_history = has_key_history;
     (source.context, source.endpoint) = found.hot.owner();
     source.is_remote = offered.is_remote() || registry.flags_of(found.slot).is_some_and(|it| it & FLAG_FORWARDED != 0);
     let is_latched = offered.durability() == Durability::TransientLocal;

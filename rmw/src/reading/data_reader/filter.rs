@@ -13,13 +13,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use shoal_message::filter::SampleFilter;
+use shoal_message::Key;
 use shoal_registry::KEEP_ALL_DEPTH;
 
+use super::keyed;
+use super::samples::Samples;
 use super::sources::{SourceId, SourceStatus, Sources};
 use super::take::{ReadOne, SampleQueue, Taken};
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
-use shoal_message::filter::SampleFilter;
 
 /// A filtered reader has its publishers keep this many times its depth, and at least [`LEAST_WINDOW`] samples.
 const WINDOW_FACTOR: u64 = 4;
@@ -46,6 +49,10 @@ struct Passed {
     expires_at: Option<u64>,
     /// The sample passed an earlier filter, so the current filter has to decide again.
     is_stale: bool,
+    /// The sample's source is read by key.
+    is_keyed: bool,
+    /// The sample's key, if that is known. The depth counts the samples that have the same value here.
+    key: Option<Key>,
 }
 
 impl Filtered {
@@ -92,11 +99,14 @@ impl Filtered {
         while let Some((index, sequence)) = self.front(queue)? {
             let read = read(&mut queue.samples, &queue.sources, &queue.sources[index], sequence)?;
             let taken = read.map(|read| read.map(|meta| queue.deliver(index, sequence, meta)));
-            self.pop_front(&mut queue.sources);
+            if taken.is_none() {
+                self.count_front_unreadable(&mut queue.sources, &mut queue.samples, index);
+            }
+            self.remove(0, &mut queue.sources);
             match taken {
                 Some(Err(Error::Decode(reason))) => queue.sources.count_undecodable(reason),
                 Some(taken) => return taken.map(Some),
-                None => queue.sources.count_unreadable(index, sequence),
+                None => {}
             }
         }
         Ok(None)
@@ -116,6 +126,9 @@ impl Filtered {
             }
             if !queue.skip_relayed(index) {
                 self.filter_next(queue, index)?;
+            }
+            if index < queue.sources.len() {
+                queue.skip_replaced(index);
             }
             queue.sources.find_ready();
         }
@@ -138,34 +151,53 @@ impl Filtered {
         };
         relayed.note(source, &meta);
         let expires_at = source.lifespan.map(|lifespan| meta.sent_at.saturating_add(lifespan));
+        let is_keyed = sources.reads_by_key(source);
+        let key = if is_keyed && passes { keyed::key_of(sources, samples, source, sequence) } else { None };
         let is_new = sources.count_to(index, sequence) > 0;
         if passes {
             counter.arrived = counter.arrived.saturating_add(is_new.into());
             sources.add_waiting(index, sequence);
-            self.passed.push_back(Passed { source: sources[index].id, sequence, expires_at, is_stale: false });
+            self.passed.push_back(Passed {
+                source: sources[index].id,
+                sequence,
+                expires_at,
+                is_stale: false,
+                is_keyed,
+                key,
+            });
         } else if let Some(record) = sources.registry.record(sources.setup.slot) {
             record.rejected();
         }
         sources.advance(index, sequence);
-        if self.passed.len() as u64 > sources.depth && sources.skips_beyond_depth() {
-            self.pop_front(sources);
-            sources.count_skipped(1);
+        if passes && self.passed.len() as u64 > sources.depth && sources.skips_beyond_depth() {
+            self.skip_beyond_depth(sources, key);
         }
         Ok(())
+    }
+
+    /// Removes the oldest sample with this key, if more than the reader's depth have passed.
+    fn skip_beyond_depth(&mut self, sources: &mut Sources, key: Option<Key>) {
+        let has_key = |passed: &Passed| passed.key == key;
+        if sources.has_keys && self.passed.iter().filter(|passed| has_key(passed)).count() as u64 <= sources.depth {
+            return;
+        }
+        self.remove(self.passed.iter().position(has_key).unwrap_or(0), sources);
+        sources.count_skipped(1);
     }
 
     /// The index of the source, and the number, of the oldest sample that has passed and can still be taken.
     fn front(&mut self, queue: &mut SampleQueue) -> Result<Option<(usize, u64)>> {
         let SampleQueue { sources, samples, .. } = queue;
-        while let Some(&Passed { source, sequence, expires_at, is_stale }) = self.passed.front() {
+        while let Some(&Passed { source, sequence, expires_at, is_stale, is_keyed, .. }) = self.passed.front() {
             let Some(index) = sources.find(source).filter(|index| sources[*index].status != SourceStatus::Shed) else {
                 self.passed.pop_front();
                 continue;
             };
             let source = &sources[index];
             // The publisher may overwrite a sample that is older than its newest `window` samples. A journal on disk
-            // still has such a sample.
-            let is_kept = source.journal_id().is_some()
+            // or a table of keys still has such a sample.
+            let is_kept = is_keyed
+                || source.journal_id().is_some()
                 || sources.head(source).is_some_and(|head| head.saturating_sub(sources.window) < sequence);
             // `None`: the sample is gone.
             let passes = match &self.filter {
@@ -178,17 +210,27 @@ impl Filtered {
                 self.passed[0].is_stale = false;
                 return Ok(Some((index, sequence)));
             }
-            self.pop_front(sources);
             if passes.is_none() {
-                sources.count_unreadable(index, sequence);
+                self.count_front_unreadable(sources, samples, index);
             }
+            self.remove(0, sources);
         }
         Ok(None)
     }
 
-    /// Removes the oldest sample that has passed, so that its publisher need not keep it for this reader.
-    fn pop_front(&mut self, sources: &mut Sources) {
-        let Some(Passed { source, .. }) = self.passed.pop_front() else { return };
+    /// Counts the oldest sample that has passed, which its source at `index` no longer has.
+    fn count_front_unreadable(&self, sources: &mut Sources, samples: &mut Samples, index: usize) {
+        let Some(&Passed { sequence, is_keyed, .. }) = self.passed.front() else { return };
+        if is_keyed {
+            keyed::count_passed(sources, samples, index, sequence - 1, sequence);
+        } else {
+            sources.count_unreadable(index, sequence);
+        }
+    }
+
+    /// Removes a sample that has passed, so that its publisher need not keep it for this reader.
+    fn remove(&mut self, position: usize, sources: &mut Sources) {
+        let Some(Passed { source, .. }) = self.passed.remove(position) else { return };
         let Some(index) = sources.find(source) else { return };
         let next = self.passed.iter().find(|passed| passed.source == source);
         sources.release_waiting(index, next.map(|passed| passed.sequence));

@@ -28,7 +28,8 @@ impl Joiner<'_> {
     fn begin_at(&mut self, index: usize, head: u64) {
         let SampleQueue { sources, samples, .. } = self.queue;
         let Some(cell) = sources.cell(&sources[index]) else { return };
-        let start = sources.setup.start_at(cell.qos(), head, sources.window);
+        let has_key_history = sources[index].has_key_history && !sources.is_bounded;
+        let start = if has_key_history { 0 } else { sources.setup.start_at(cell.qos(), head, sources.window) };
         // Drop the samples that have passed the content filter and were not taken. They may return as history.
         self.filtered.iter_mut().for_each(|filtered| filtered.forget(sources[index].id));
         samples.journals.begin(sources, index, (start, head), None);

@@ -28,7 +28,8 @@ pub(super) fn lend(
     let memory = samples.views.memory(source.context_id, context.peers());
     let Ok(loan) = ring::read_loan(&memory, cell.ring(), source.context, source.in_ring(sequence), hazard) else {
         memory.granted()?;
-        return samples.journals.visit(sources, source, sequence, |meta, message| holder(message, None).map(|()| meta));
+        return samples
+            .visit_outside_ring(sources, source, sequence, |meta, message| holder(message, None).map(|()| meta));
     };
     let meta = loan.meta();
     if !is_wanted_sample(sources, source, &meta, sequence) {

@@ -30,6 +30,15 @@ pub struct Peeked {
     pub is_history: bool,
 }
 
+/// A run of samples of a publisher with keys that no reader of some depth gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Replaced {
+    /// The last sample of the run.
+    pub last: u64,
+    /// How many of them were not replaced, but dropped by the publisher for lack of room.
+    pub dropped: u64,
+}
+
 /// How far a publisher has come, as a relay sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct PublisherProgress {
@@ -49,6 +58,8 @@ pub struct PublisherProgress {
     pub head: u64,
     /// How the publisher's stream (its sequence of samples) has ended, after sample `head`.
     pub ending: Option<Ending>,
+    /// The publisher keeps the newest samples of each key.
+    pub is_keyed: bool,
     /// The publisher has left the graph.
     pub has_left: bool,
     days: Option<Days>,
@@ -65,7 +76,7 @@ impl PublisherProgress {
         let head = sources.head(source).or(last).unwrap_or(source.watermark());
         let days = sources.registry.days_after(slot, context_id, 0);
         let (gid, journal) = (source.gid(), source.journal_id());
-        Self { slot, gid, journal, base, bound, days_before, head, ending, has_left, days }
+        Self { slot, gid, journal, base, bound, days_before, head, ending, is_keyed: source.is_keyed, has_left, days }
     }
 
     /// The last sample of a day. Days count from 1. `None`: the day has not ended.
@@ -76,6 +87,7 @@ impl PublisherProgress {
     /// Merges the result of a later poll. By then the registry may know less about a publisher that has left.
     pub fn update(&mut self, later: PublisherProgress) {
         (self.head, self.has_left) = (self.head.max(later.head), later.has_left);
+        self.is_keyed |= later.is_keyed;
         (self.ending, self.days) = (self.ending.or(later.ending), later.days.or(self.days));
     }
 }
@@ -148,6 +160,22 @@ impl RelayReader {
                 });
                 found.map(Option::flatten)
             };
+            if source.is_keyed {
+                samples.update_key_index(sources, source)?;
+            }
+            // A table of keys has samples that are older than all samples in the ring.
+            while let Some(stored) = first_stored(samples, source, from).filter(|stored| *stored <= to) {
+                if samples.slot_of(sources, source, stored).is_some() {
+                    break;
+                }
+                if let Some(found) = peek_at(samples, stored, Some(out))? {
+                    return Ok(Some(found));
+                }
+                from = stored + 1;
+            }
+            if from > to {
+                return Ok(None);
+            }
             for _ in 0..SEARCHES {
                 // Eviction takes only large samples, so any sample that still has its slot may be the first one left.
                 while from < to {
@@ -174,6 +202,27 @@ impl RelayReader {
         })
     }
 
+    /// The samples after sample `after` that `depth` newer samples of the same key, up to sample `last`, have replaced.
+    pub(crate) fn replaced(&self, slot: SlotId, after: u64, last: u64, depth: u64) -> Result<Replaced> {
+        self.data_reader.locked(|state| {
+            let (sources, samples) = (&state.queue.sources, &mut state.queue.samples);
+            let Some(source) = sources.find(SourceId::Writer(slot)).map(|index| &sources[index]) else {
+                return Ok(Replaced { last: after, dropped: 0 });
+            };
+            samples.update_key_index(sources, source)?;
+            let next = samples.key_index(source).map_or(0, |index| {
+                let mut listed =
+                    index.after(source.in_ring(after)).take_while(|(number, _)| *number <= index.complete());
+                let kept =
+                    listed.find(|(number, stored)| index.newer_up_to(*number, stored, source.in_ring(last)) < depth);
+                kept.map_or(index.complete() + 1, |(number, _)| number)
+            });
+            let last = (source.base() + next).saturating_sub(1).min(last).max(after);
+            let dropped = if last > after { samples.new_drops(sources, source, after, last) } else { 0 };
+            Ok(Replaced { last, dropped })
+        })
+    }
+
     /// Tells a publisher how far its samples are `taken`, and how far they have `arrived` on the other computer. If
     /// `taken` is `None`, the relay wants nothing more of the publisher.
     pub(crate) fn confirm(&self, slot: SlotId, taken: Option<u64>, arrived: u64) {
@@ -186,4 +235,10 @@ impl RelayReader {
         queue.report_intake();
         queue.prune();
     }
+}
+
+/// The first sample from `from` on that a source has in its table of keys.
+fn first_stored(samples: &Samples, source: &Source, from: u64) -> Option<u64> {
+    let (number, _) = samples.key_index(source)?.after(source.in_ring(from).saturating_sub(1)).next()?;
+    Some(source.base() + number)
 }

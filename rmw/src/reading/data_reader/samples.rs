@@ -1,10 +1,13 @@
 //! Reading one sample of a *source* (a data writer as this reader sees it): from the data writer's ring buffer, or else
-//! from its *journal* on disk.
+//! from its *journal* on disk or from its table of keys.
+
+use std::collections::HashMap;
 
 use shoal_shm::ring::{self, InlineBuf, SlotMeta};
 
 use super::journal::Journals;
-use super::sources::{JournalLink, SendTime, Source, Sources};
+use super::key_index::{self, KeyIndex, Stored};
+use super::sources::{JournalLink, SendTime, Source, SourceId, Sources};
 use crate::domain::peers::{AllViews, LoanViews};
 use crate::reading::hazard::hazard;
 use crate::values::error::Result;
@@ -23,6 +26,8 @@ pub(super) struct Samples {
     /// The mappings that contain messages on loan.
     pub(super) loan_views: LoanViews,
     pub(super) journals: Journals,
+    /// What the sources with keys have in their tables.
+    keys: HashMap<SourceId, KeyIndex>,
     /// Holds the copy of a short sample. The first read allocates it: most endpoints of a system never read a sample.
     buffer: Option<Box<InlineBuf>>,
 }
@@ -62,17 +67,50 @@ impl Samples {
                 Err(_) => memory.granted()?,
             }
         }
+        visitor.map_or(Ok(None), |visitor| self.visit_outside_ring(sources, source, sequence, visitor))
+    }
+
+    /// Works like [`visit`](Self::visit), for a sample that the ring no longer has.
+    pub(super) fn visit_outside_ring<R>(
+        &mut self,
+        sources: &Sources,
+        source: &Source,
+        sequence: u64,
+        visitor: impl FnOnce(SlotMeta, Incoming<'_>) -> R,
+    ) -> Result<Option<R>> {
+        let mut visitor = Some(visitor);
+        if let (Some(stored), Some(table)) = (self.stored(sources, source, sequence)?, sources.key_table(source)) {
+            let hazard = hazard(&sources.registry)?;
+            let memory = self.views.memory(source.context_id, sources.setup.context.peers());
+            let buffer = self.buffer.get_or_insert_default();
+            let found = key_index::with_entry(&memory, table, stored.entry, |entry| {
+                let read =
+                    ring::read(&memory, entry.ring(), source.context, stored.number, &hazard, buffer, |meta, body| {
+                        let (number, body) = body.split_word()?;
+                        let is_wanted = u64::from_le_bytes(number) == source.in_ring(sequence)
+                            && entry.is_current(table)
+                            && is_registered(sources, source);
+                        Some(visitor.take_if(|_| is_wanted)?(meta, Incoming::of(&meta, body)))
+                    });
+                read.ok().flatten()
+            });
+            if found.is_some() {
+                return Ok(found);
+            }
+            memory.granted()?;
+        }
         visitor.map_or(Ok(None), |visitor| self.journals.visit(sources, source, sequence, visitor))
     }
 
-    /// The header of a sample that is in the ring. An error: this process cannot map the ring now.
+    /// The header of a sample that is in shared memory. An error: this process cannot map the ring now.
     pub(super) fn meta(&mut self, sources: &Sources, source: &Source, sequence: u64) -> Result<Option<SlotMeta>> {
         let Some(cell) = sources.cell(source) else { return Ok(None) };
         let memory = self.views.memory(source.context_id, sources.setup.context.peers());
         match ring::read_meta(&memory, cell.ring(), source.in_ring(sequence)) {
-            None => memory.granted().map(|()| None),
-            meta => Ok(meta),
+            None => memory.granted()?,
+            meta => return Ok(meta),
         }
+        Ok(self.stored(sources, source, sequence)?.map(|stored| stored.meta))
     }
 
     /// The header of a sample whose slot the ring has not yet reused, even if the sample's body is gone.
@@ -130,6 +168,55 @@ impl Samples {
             }
         }
         to
+    }
+}
+
+/// The tables of the sources with keys.
+impl Samples {
+    /// What a source's table had at the last [update](Self::update_key_index).
+    pub(super) fn key_index(&self, source: &Source) -> Option<&KeyIndex> {
+        self.keys.get(&source.id)
+    }
+
+    /// # Errors
+    /// This process cannot map the table now.
+    pub(super) fn update_key_index(&mut self, sources: &Sources, source: &Source) -> Result<()> {
+        let (Some(table), Some(head)) = (sources.key_table(source), sources.head(source)) else { return Ok(()) };
+        let memory = self.views.memory(source.context_id, sources.setup.context.peers());
+        self.keys.entry(source.id).or_default().update(&memory, table, source.in_ring(head));
+        // A sample that could not be mapped looks like one that is gone, so the list has to be made again.
+        memory.granted().inspect_err(|_| self.keys.entry(source.id).or_default().clear())
+    }
+
+    /// Where a sample is in its source's table. `None`: it is not there, or the source has no keys.
+    pub(super) fn stored(&mut self, sources: &Sources, source: &Source, sequence: u64) -> Result<Option<Stored>> {
+        if !source.is_keyed {
+            return Ok(None);
+        }
+        let number = source.in_ring(sequence);
+        if self.key_index(source).is_none_or(|index| index.complete() < number) {
+            self.update_key_index(sources, source)?;
+        }
+        Ok(self.key_index(source).and_then(|index| index.get(number)).copied())
+    }
+
+    /// How many of the samples above `after` and up to `last` the source has dropped from its table for lack of room.
+    /// The source does not say which samples it has dropped, so the count may include some that were replaced. No drop
+    /// is counted twice.
+    pub(super) fn new_drops(&mut self, sources: &Sources, source: &Source, after: u64, last: u64) -> u64 {
+        let Some(table) = sources.key_table(source) else { return last - after };
+        let memory = self.views.memory(source.context_id, sources.setup.context.peers());
+        let drops = key_index::drops(&memory, table).filter(|_| is_registered(sources, source));
+        let Some(drops) = drops else { return last - after };
+        let known = &mut self.keys.entry(source.id).or_default().known_drops;
+        let among_these = source.in_ring(last).min(drops.newest).saturating_sub(source.in_ring(after));
+        let new = drops.count.saturating_sub(*known).min(among_these);
+        *known = if drops.newest <= source.in_ring(last) { drops.count } else { *known + new };
+        new
+    }
+
+    pub(super) fn forget_keys(&mut self, source: &Source) {
+        self.keys.remove(&source.id);
     }
 }
 

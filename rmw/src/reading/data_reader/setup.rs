@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Durability, HotQos, Kind, Qos, SlotId};
+use shoal_registry::{Durability, HotCell, HotQos, Kind, Qos, SlotId};
 use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
 
 use crate::domain::context::Context;
@@ -24,6 +24,8 @@ pub(crate) struct ReaderSetup {
     pub(crate) depth: u32,
     /// How many unread samples the reader keeps of each data writer.
     pub(crate) depth_per_writer: u32,
+    /// The reader gets the history of each key from a publisher with keys.
+    pub(crate) has_key_history: bool,
     pub(crate) ignore_local: bool,
     pub(crate) tap: TapScope,
     /// When the reader joined, in ns of CLOCK_MONOTONIC.
@@ -66,6 +68,7 @@ impl ReaderSetup {
             start: Start::of(&qos),
             depth,
             depth_per_writer: depth,
+            has_key_history: true,
             ignore_local: false,
             tap: TapScope::default(),
             joined_at: mono_ns(),
@@ -85,6 +88,14 @@ impl ReaderSetup {
     /// A counter that moves whenever a data writer of the topic appears, changes or leaves.
     pub(super) fn writers_generation(&self) -> u64 {
         self.context.registry().writers_generation(self.channel.topic)
+    }
+
+    /// Whether the reader starts at the first sample of a data writer that it joins, to find the history of each key.
+    /// The caller has loaded the data writer's head.
+    pub(super) fn wants_key_history(&self, writer: &HotCell) -> bool {
+        let offered = writer.qos();
+        let is_latched = self.start == Start::Latched && offered.durability() == Durability::TransientLocal;
+        is_latched && self.has_key_history && offered.is_keyed() && !offered.is_journaled()
     }
 
     /// The last sample that the reader skips if it joins a data writer whose newest sample is `head`. The reader gets

@@ -16,10 +16,12 @@ use std::cell::Cell;
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
-use shoal_registry::{gid, Found, Gid, History, HotCell, Kind, Registry, SlotId, SlotState, SERVICE_DEPTH};
+use shoal_registry::{
+    gid, Found, Gid, History, HotCell, Kind, Registry, SlotId, SlotState, KEEP_ALL_DEPTH, SERVICE_DEPTH,
+};
 use shoal_shm::arena::Cache;
 use shoal_shm::credit::{self, AckTable};
-use shoal_shm::sync::Ordering;
+use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::{ring, unread};
 
 use super::remote_losses::RemoteLosses;
@@ -125,6 +127,10 @@ pub(super) struct Source {
     pub(super) lifespan: Option<u64>,
     /// How many samples the data writer keeps for late joiners, if it is TRANSIENT_LOCAL.
     pub(super) latched: Option<u32>,
+    /// The data writer has a table with the newest samples of each key.
+    pub(super) is_keyed: bool,
+    /// The reader chooses the history by key too, and not only the samples after `bound`.
+    pub(super) has_key_history: bool,
     pub(super) status: SourceStatus,
     pub(super) journal: JournalLink,
     /// The watermark with which the reader began.
@@ -162,6 +168,8 @@ impl Source {
             remote_losses: RemoteLosses::default(),
             lifespan: None,
             latched: None,
+            is_keyed: false,
+            has_key_history: false,
             status: SourceStatus::Reading,
             journal: JournalLink::Absent,
             start,
@@ -249,6 +257,10 @@ pub(super) struct Sources {
     pub(super) has_remote: bool,
     /// The samples of some source expire.
     pub(super) has_lifespan: bool,
+    /// Some source has keys.
+    pub(super) has_keys: bool,
+    /// The user has limited how far the reader may lag.
+    pub(super) is_bounded: bool,
     list: Vec<Source>,
     /// The *active* classes, one bit each: those that may have unread samples.
     active: u64,
@@ -287,6 +299,8 @@ impl Sources {
             missed: 0,
             has_remote: false,
             has_lifespan: false,
+            has_keys: false,
+            is_bounded: false,
             list: Vec::new(),
             active: 0,
             ready: Vec::new(),
@@ -405,6 +419,39 @@ impl Sources {
     pub(super) fn reads_whole_journal(&self, source: &Source) -> bool {
         self.overflow == Overflow::ReadJournal && source.journal_id().is_some()
     }
+
+    /// Notes which data writers have keys. A data writer may get them after the reader has found it.
+    pub(super) fn find_keyed(&mut self) {
+        for source in &mut self.list {
+            let cell = source.id.slot().and_then(|slot| self.registry.hot(slot.index));
+            source.is_keyed = cell.is_some_and(|cell| cell.qos().is_keyed());
+        }
+        self.has_keys = self.list.iter().any(|source| source.is_keyed);
+    }
+
+    /// The word that locates the key table of a source with keys.
+    pub(super) fn key_table(&self, source: &Source) -> Option<&AtomicU64> {
+        self.registry.key_table(source.id.slot()?)
+    }
+
+    /// The watermarks of a keyed source at which the reader chooses the next sample by key. A reader that wants every
+    /// sample, or that has bounds, does so only for the history that the data writer's ring no longer has.
+    pub(super) fn key_range(&self, source: &Source) -> Range<u64> {
+        let start = if source.has_key_history { 0 } else { source.bound };
+        if self.is_bounded || self.window >= KEEP_ALL_DEPTH.into() {
+            return start..source.bound.saturating_sub(source.latched.unwrap_or(0).into());
+        }
+        start..u64::MAX
+    }
+
+    /// Whether the reader chooses the source's next sample by key. The user of a relay does that itself.
+    #[inline]
+    pub(super) fn reads_by_key(&self, source: &Source) -> bool {
+        source.is_keyed
+            && source.is_reading()
+            && !self.acks_arrivals
+            && self.key_range(source).contains(&source.watermark)
+    }
 }
 
 /// The active classes.
@@ -480,7 +527,7 @@ impl Sources {
                 let source = &self.list[index];
                 let head = self.head(source).filter(|head| source.is_reading() && *head > source.watermark);
                 let Some(head) = head else { continue };
-                let is_too_far = head - source.watermark > self.window;
+                let is_too_far = head - source.watermark > self.window && !self.reads_by_key(source);
                 if is_too_far && self.overflow != Overflow::Shed && !self.reads_whole_journal(source) {
                     self.skip_to(index, head - self.window);
                 }
@@ -604,7 +651,7 @@ impl Sources {
         }
     }
 
-    fn count_missed(&mut self, count: u64, is_lost: bool) {
+    pub(super) fn count_missed(&mut self, count: u64, is_lost: bool) {
         self.missed = self.missed.wrapping_add(count);
         if is_lost {
             self.lost = self.lost.saturating_add(count);

@@ -16,11 +16,11 @@ use super::bounds::{self, BoundsCheck};
 use super::counting::ArrivalCounter;
 use super::credit::HeldCredit;
 use super::discovery::Scan;
-use super::journal;
 use super::relayed::RelayedSeen;
 use super::samples::{ReadResult, Samples};
 use super::sources::{bits, JournalLink, SendTime, Source, SourceId, Sources};
 use super::streams::Streams;
+use super::{journal, keyed};
 use crate::values::clock::{mono_ns, wall_at};
 use crate::values::error::{Error, Result};
 use crate::values::relayed::Related;
@@ -142,6 +142,10 @@ impl SampleQueue {
             }
             let (index, time) = self.oldest()?;
             let sequence = self.sources[index].watermark() + 1;
+            if self.sources.reads_by_key(&self.sources[index]) {
+                return Some((index, sequence));
+            }
+            let total = if self.sources.has_keys { total.saturating_sub(self.unread_by_key()) } else { total };
             let surplus = surplus.get_or_insert(total.saturating_sub(depth));
             // A sample that cannot be mapped has an unknown age, so it may be one of the newest, and is not skipped.
             if total <= depth || *surplus == 0 || time == SendTime::Unmappable || !self.sources.skips_beyond_depth() {
@@ -165,10 +169,11 @@ impl SampleQueue {
         self.sources.deactivate_read(|sources, source| self.streams.note_end(sources, source));
     }
 
-    /// Skips the samples that have expired, that came from another computer before, or that exceed the bounds.
+    /// Skips the samples that have expired, that came from another computer before, that newer samples of their keys
+    /// have replaced, or that exceed the bounds.
     #[inline]
     fn skip_unwanted(&mut self) {
-        if self.sources.has_lifespan || self.sources.has_remote || self.bounds.is_set() {
+        if self.sources.has_lifespan || self.sources.has_keys || self.sources.has_remote || self.bounds.is_set() {
             self.skip_unwanted_slow();
         }
     }
@@ -177,11 +182,32 @@ impl SampleQueue {
     fn skip_unwanted_slow(&mut self) {
         for bit in bits(self.sources.active()) {
             for index in self.sources.class(bit) {
+                self.skip_replaced(index);
                 self.skip_expired(index);
                 self.skip_relayed(index);
                 self.bounds.enforce(&mut self.sources, &mut self.samples, &mut self.streams, index);
             }
         }
+    }
+
+    /// Moves the watermark of a source that is read by key to a sample that the user may get.
+    pub(super) fn skip_replaced(&mut self, index: usize) {
+        while self.sources.reads_by_key(&self.sources[index]) {
+            keyed::skip_replaced(&mut self.sources, &mut self.samples, index);
+            let before = self.sources[index].watermark();
+            self.skip_expired(index);
+            self.skip_relayed(index);
+            if self.sources[index].watermark() == before {
+                break;
+            }
+        }
+    }
+
+    /// How many unread samples of the [ready](Sources::ready) sources are counted by key, and not against the depth.
+    fn unread_by_key(&self) -> u64 {
+        let sources = &self.sources;
+        let by_key = sources.ready().iter().map(|index| &sources[*index]).filter(|source| sources.reads_by_key(source));
+        by_key.filter_map(|source| Some(sources.head(source)?.saturating_sub(source.watermark()))).sum()
     }
 
     fn skip_expired(&mut self, index: usize) {
@@ -206,7 +232,7 @@ impl SampleQueue {
 
     /// Moves the read position past a sample that could not be read. Returns false if the cause was a journal (a
     /// publisher's messages on disk) that the reader did not know yet. The indices of the sources may then have
-    /// changed, and the caller chooses a sample again.
+    /// changed, and the caller chooses a sample again. It also returns false for a sample that is counted by key.
     #[cold]
     pub(super) fn pass_unreadable(&mut self, index: usize, sequence: u64) -> Result<bool> {
         let source = &self.sources[index];
@@ -214,6 +240,11 @@ impl SampleQueue {
             let id = source.id;
             self.scan().all();
             return journal::check_not_postponed(&self.sources, id).map(|()| false);
+        }
+        if self.sources.reads_by_key(source) {
+            keyed::count_passed(&mut self.sources, &mut self.samples, index, sequence - 1, sequence);
+            self.sources.advance(index, sequence);
+            return Ok(false);
         }
         let last = self.samples.end_of_gap(&self.sources, source, sequence);
         self.sources.advance(index, sequence);

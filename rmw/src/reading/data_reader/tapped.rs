@@ -10,6 +10,8 @@ pub struct Origin {
     pub is_history: bool,
     /// How many messages the publisher keeps for late joiners, if it is TRANSIENT_LOCAL.
     pub latched: Option<u32>,
+    /// The publisher keeps that many messages of each key.
+    pub is_keyed: bool,
     /// The age in ns at which the publisher's messages expire.
     pub lifespan: Option<u64>,
 }
@@ -18,5 +20,10 @@ pub struct Origin {
 pub(super) fn origin(sources: &Sources, taken: &Taken) -> Origin {
     let Some(index) = sources.find(taken.source) else { return Origin::default() };
     let source = &sources[index];
-    Origin { is_history: taken.sequence <= source.bound, latched: source.latched, lifespan: source.lifespan }
+    Origin {
+        is_history: taken.sequence <= source.bound,
+        latched: source.latched,
+        is_keyed: source.is_keyed,
+        lifespan: source.lifespan,
+    }
 }

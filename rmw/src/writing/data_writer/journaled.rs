@@ -40,6 +40,9 @@ impl DataWriter {
         let (_, endpoint) = self.hot()?.owner();
         Notice { journal: journal.journal(), base, folder }.write(registry.dir(), registry.context_id(), endpoint)?;
         state.mode = Mode::Journal(Box::new(Journaled { journal, base }));
+        if state.keys.is_some() {
+            self.warn_of_keyed_journal();
+        }
         // Set the journal flag and alert the readers before the first sample. So a reader that finds the sample knows
         // that it has to read the notice, the file that says where the journal is.
         registry.tell_journal(self.offer.slot);

@@ -6,7 +6,8 @@ use shoal_shm::work_cell::Table;
 
 use crate::journal::writer::Writer as Journal;
 use crate::values::error::{Error, Result};
-use crate::writing::budget::RingMemory;
+use crate::writing::budget::{Promise, RingMemory};
+use crate::writing::key_table::{Depths, KeyTable, TableMemory};
 use crate::writing::sample::{Prepared, Scratch};
 
 /// What a data writer does in addition to sending samples.
@@ -56,6 +57,33 @@ impl Mode {
         if let Mode::Stream(flow) = self {
             flow.peak = flow.peak.max(sequence.saturating_sub(memory.readers.known_read()));
         }
+        Ok(sequence)
+    }
+
+    /// Works like [`commit`](Self::commit), and then stores a copy of the sample with its key.
+    #[inline(never)]
+    pub(super) fn commit_keyed(
+        &mut self,
+        keys: &mut KeyTable,
+        mut sample: Prepared<'_>,
+        memory: &mut RingMemory<'_>,
+        scratch: &Scratch,
+        hot: &HotCell,
+    ) -> Result<u64> {
+        let (registry, offer) = (memory.context.registry(), memory.offer);
+        let history = if let Promise::History(history) = memory.promise { history } else { 0 };
+        // This is read before the commit. A reader that has read everything by then needs no earlier sample.
+        let is_all_read = memory.readers.deepest_unread(registry, offer.bit()) == 0;
+        let depths = Depths { history, readers: memory.readers.deepest_unread_by_key(registry, offer.bit()) };
+        sample.with_body(memory.cache, scratch, |encapsulation, body| keys.prepare(encapsulation, body));
+        let sequence = self.commit(sample, memory, scratch, hot)?;
+        let meta = memory.writer.last_meta(memory.cache).unwrap_or_default();
+        let hold = &mut |chunk| memory.readers.hold(registry, offer, chunk);
+        let table_memory = &mut TableMemory { registry, slot: offer.slot, cache: memory.cache, hold };
+        if is_all_read {
+            keys.keep_only_history(history, table_memory);
+        }
+        keys.store(memory.writer.head(), meta, depths, table_memory);
         Ok(sequence)
     }
 }

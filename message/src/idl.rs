@@ -1,27 +1,84 @@
-//! Reads a definition in OMG IDL, as bags store it (`ros2idl`).
+//! Reads definitions in OMG IDL, as packages install them and as bags store them (`ros2idl`). Only IDL can have keys.
 //!
-//! Only the subset that rosidl writes is understood. Constants and all annotations but `@key` are skipped.
+//! Only the subset that rosidl reads is understood. Constants and all annotations but `@key` are skipped.
 
-use regex::Regex;
-use shoal_message::msg::full_type_name;
-use shoal_message::{Container, Element, Field, FieldType, Scalar, TypeModel};
 use std::collections::HashMap;
+use std::path::PathBuf;
 
-/// Matches what is skipped (comments, separator lines, preprocessor lines, literals), or captures one token.
-const TOKEN: &str = r#"(?m)//.*|/\*(?s:.)*?\*/|^(?:===|IDL:|\s*#).*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])'|([\w:]+|\S)"#;
+use crate::field::{Container, Element, Field, FieldType, Scalar};
+use crate::key::KeyFields;
+use crate::model::TypeModel;
+use crate::msg::full_type_name;
 
-/// The type `type_name`. `None`: the IDL is not understood, or lacks a type.
-pub(crate) fn parse(type_name: &str, idl: &str) -> Option<TypeModel> {
+/// Parses a text that defines the type `type_name` and all types that it uses. `None`: the IDL is not understood, or
+/// lacks a type.
+pub fn parse_definition(type_name: &str, idl: &str) -> Option<TypeModel> {
     let mut structs = parse_structs(idl)?;
     let main = structs.remove(&full_type_name(type_name))?;
     structs.insert(type_name.to_owned(), main);
     TypeModel::collect(type_name, |name| structs.remove(name))
 }
 
+/// The folders of `AMENT_PREFIX_PATH`.
+pub fn prefixes() -> Vec<PathBuf> {
+    std::env::split_paths(&std::env::var_os("AMENT_PREFIX_PATH").unwrap_or_default()).collect()
+}
+
+/// The key fields of a message type that is installed below one of these prefixes. `None`: the type has no key, or is
+/// not installed.
+pub fn installed_keys(prefixes: &[PathBuf], type_name: &str) -> Option<KeyFields> {
+    let read = |name: &str| {
+        let is_plain =
+            name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '/') && !name.starts_with('/');
+        let file = is_plain.then(|| format!("share/{name}.idl"))?;
+        prefixes.iter().find_map(|prefix| std::fs::read_to_string(prefix.join(&file)).ok())
+    };
+    read(type_name).filter(|text| text.contains("@key"))?;
+    KeyFields::of(TypeModel::collect(type_name, |name| parse_structs(&read(name)?)?.remove(name))?)
+}
+
+/// Splits a text into words and single symbols. Comments, literals in quotes, preprocessor lines and the lines with
+/// which bags separate files are left out.
+fn tokens(mut text: &str) -> Vec<&str> {
+    let is_in_word = |c: char| c.is_alphanumeric() || c == '_' || c == ':';
+    let mut tokens = Vec::new();
+    loop {
+        text = text.trim_start();
+        let Some(first) = text.chars().next() else { return tokens };
+        let past = |end: &str| text.find(end).map_or(text.len(), |at| at + end.len());
+        let length = if ["//", "#", "===", "IDL: "].iter().any(|start| text.starts_with(start)) {
+            past("\n")
+        } else if text.starts_with("/*") {
+            past("*/")
+        } else if first == '"' || first == '\'' {
+            literal_length(text, first)
+        } else {
+            let word = text.find(|c| !is_in_word(c)).unwrap_or(text.len());
+            let length = word.max(first.len_utf8());
+            tokens.push(&text[..length]);
+            length
+        };
+        text = &text[length..];
+    }
+}
+
+/// The length of the literal with which `text` begins, including its quotes.
+fn literal_length(text: &str, quote: char) -> usize {
+    let mut characters = text.char_indices().skip(1);
+    while let Some((at, character)) = characters.next() {
+        if character == quote {
+            return at + 1;
+        }
+        if character == '\\' {
+            characters.next();
+        }
+    }
+    text.len()
+}
+
 /// The fields of all structs, by the full names of their types. `None`: the IDL is not understood.
-pub(crate) fn parse_structs(idl: &str) -> Option<HashMap<String, Vec<Field>>> {
-    let pattern = Regex::new(TOKEN).ok()?;
-    let mut tokens: Vec<&str> = pattern.captures_iter(idl).filter_map(|found| Some(found.get(1)?.as_str())).collect();
+pub fn parse_structs(idl: &str) -> Option<HashMap<String, Vec<Field>>> {
+    let mut tokens = tokens(idl);
     tokens.reverse();
     let mut parser = IdlParser { tokens, ..IdlParser::default() };
     while !parser.tokens.is_empty() {
@@ -134,10 +191,13 @@ impl IdlParser<'_> {
     fn annotations(&mut self) -> Option<bool> {
         let mut is_key = false;
         while self.accept("@") {
-            is_key |= self.tokens.pop()? == "key";
+            let mut is_set = self.tokens.pop()? == "key";
             if self.accept("(") {
+                let mut arguments = self.tokens.iter().rev().take_while(|token| **token != ")");
+                is_set = is_set && !arguments.any(|token| token.eq_ignore_ascii_case("false"));
                 self.skip_past(")")?;
             }
+            is_key |= is_set;
         }
         Some(is_key)
     }
@@ -167,8 +227,6 @@ fn contained(ty: FieldType, container: Container) -> Option<FieldType> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::topic::types;
-    use shoal_message::msg::parse_definition;
 
     #[test]
     fn typedefs_sequences_and_annotations_are_understood() {
@@ -185,25 +243,11 @@ module a { module msg {
   struct C { @key long id; };
 }; };"#;
         let msg = "float64[9] k\nstring<=3[<=2] names\nuint64 n\nC[2] c\nMSG: a/C\nint32 id";
-        let model = parse("a/msg/B", idl).expect("a type");
-        assert_eq!(Some(model.hash()), parse_definition("a/msg/B", msg).map(|model| model.hash()));
+        let model = parse_definition("a/msg/B", idl).expect("a type");
+        assert_eq!(Some(model.hash()), crate::msg::parse_definition("a/msg/B", msg).map(|model| model.hash()));
         assert!(model.fields("a/msg/C")[0].is_key);
         for wrong in ["", "module a { struct B { long", "enum E { A };"] {
-            assert_eq!(parse("a/msg/B", wrong), None, "{wrong}");
-        }
-    }
-
-    /// In a shell with ROS: the files that rosbag2 copies into a bag.
-    #[test]
-    fn installed_idl_files_give_the_hashes_of_their_types() {
-        for prefix in types::prefixes() {
-            for (name, needed) in [("Arrays", &["BasicTypes", "Constants", "Defaults"][..]), ("Strings", &[])] {
-                let read =
-                    |name: &&str| std::fs::read_to_string(prefix.join(format!("share/test_msgs/msg/{name}.idl")));
-                let Ok(idl) = [name].iter().chain(needed).map(read).collect::<Result<String, _>>() else { continue };
-                let name = format!("test_msgs/msg/{name}");
-                assert_eq!(parse(&name, &idl).map(|model| model.hash()), types::installed(&name));
-            }
+            assert_eq!(parse_definition("a/msg/B", wrong), None, "{wrong}");
         }
     }
 }

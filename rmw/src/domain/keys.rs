@@ -1,0 +1,85 @@
+//! What the processes of a domain agree on about topics with keys.
+//!
+//! A keyed publisher has a *key table* besides its ring: a [table of rings](shoal_shm::responses) with one small ring
+//! for each key, which holds copies of that key's newest samples. The body of a copy begins with a word, the sample's
+//! sequence number in the publisher's ring. `docs/extension-protocols.md` has the protocol.
+
+use std::collections::BTreeSet;
+
+use shoal_message::{idl, KeyFields};
+use shoal_registry::{match_key, Kind, TopicHash, TypeHash};
+use shoal_shm::ring::SlotMeta;
+
+use crate::domain::context::Context;
+use crate::domain::notes::read_note;
+use crate::values::error::{Error, Result};
+use crate::values::message::TypeInfo;
+
+/// The most keys for which a publisher keeps samples. A table has at most 65,536 entries, and the first is for the
+/// [`Drops`].
+pub const MAX_KEYS: usize = 65_535;
+
+/// The entry of the key table whose ring has the [`Drops`] in the header of its newest sample.
+pub(crate) const DROPS_ENTRY: usize = 0;
+
+/// The samples that a publisher has removed from its key table for lack of room, although no newer sample of their key
+/// had replaced them.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Drops {
+    pub(crate) count: u64,
+    /// The highest sequence number among them.
+    pub(crate) newest: u64,
+}
+
+impl Drops {
+    pub(crate) fn of(meta: &SlotMeta) -> Self {
+        Self { count: meta.related, newest: meta.sent_at }
+    }
+
+    pub(crate) fn meta(self) -> SlotMeta {
+        SlotMeta { related: self.count, sent_at: self.newest, source_timestamp: 0, encapsulation: 0 }
+    }
+}
+
+/// The name of the note that describes the keys of a type.
+fn note_name(type_name: &str) -> String {
+    format!("keys{:016x}", match_key("", type_name, &TypeHash::NONE))
+}
+
+impl Context {
+    /// Describes the keys of a type to the bridges and players of the domain, which have no type support.
+    ///
+    /// # Errors
+    /// Shared memory is full, or the context was shut down.
+    pub fn describe_keys(&self, keys: &KeyFields) -> Result<()> {
+        let _using = self.using()?;
+        let name = keys.model().name();
+        let failed = |reason: String| Error::Other(format!("the keys of {name} cannot be described: {reason}"));
+        let bytes = postcard::to_extend(keys, Vec::new()).map_err(|error| failed(error.to_string()))?;
+        self.write_note(&note_name(name), &bytes).map_err(|error| failed(error.to_string()))
+    }
+
+    /// The key fields of a topic's type, as the process of one of its endpoints describes them, or else as the type is
+    /// installed. `None`: the type has no key, or its definition is not at hand.
+    pub fn key_fields(&self, topic: &str, ty: &TypeInfo) -> Option<KeyFields> {
+        let mut contexts = BTreeSet::new();
+        if let Ok(_using) = self.using() {
+            let (kinds, key) = ([Kind::Publisher, Kind::Subscription], match_key(topic, &ty.name, &ty.hash));
+            self.registry().for_each_matching(&kinds, TopicHash::of(topic), key, &mut |found| {
+                contexts.insert(found.hot.ctx_id());
+            });
+        }
+        let name = note_name(&ty.name);
+        let read = |context| postcard::from_bytes(&read_note(self.dir(), context, &name)?).ok();
+        contexts.into_iter().filter_map(read).find(|keys| fits(keys, ty)).or_else(|| installed_keys(ty))
+    }
+}
+
+/// The key fields of a type in the packages of `AMENT_PREFIX_PATH`.
+pub fn installed_keys(ty: &TypeInfo) -> Option<KeyFields> {
+    idl::installed_keys(&idl::prefixes(), &ty.name).filter(|keys| fits(keys, ty))
+}
+
+fn fits(keys: &KeyFields, ty: &TypeInfo) -> bool {
+    !ty.hash.is_known() || keys.model().hash() == ty.hash
+}

@@ -1,0 +1,199 @@
+//! The reading side of a [key table](crate::domain::keys): a private list of the samples that the table has.
+//!
+//! The publisher stores sample n in the table before it publishes sample n + 1. So a reader that has loaded the head n
+//! and then reads the table finds each sample before n, unless that sample was replaced or dropped. Sample n itself may
+//! not be there yet, and is in the publisher's ring then.
+//!
+//! The list may name samples that have gone since. Each read checks the sequence number before the body.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+
+use shoal_message::Key;
+use shoal_shm::responses::{Entry, TableView};
+use shoal_shm::ring::{self, Segments, SlotMeta};
+use shoal_shm::sync::AtomicU64;
+
+use crate::domain::keys::{Drops, DROPS_ENTRY};
+
+/// How often a read is repeated because the publisher has changed the table. A table is replaced at most 14 times.
+const MAX_TRIES: usize = 32;
+
+/// Where a sample is in the table.
+#[derive(Clone, Copy)]
+pub(super) struct Stored {
+    pub(super) key: Key,
+    pub(super) meta: SlotMeta,
+    pub(super) entry: usize,
+    /// The sample's number in the ring of its entry.
+    pub(super) number: u64,
+}
+
+/// What the reader knows of one entry.
+#[derive(Default)]
+struct KnownEntry {
+    /// The ring's last sample that was listed or is gone.
+    number: u64,
+    /// The sequence numbers of the listed samples, oldest first.
+    samples: VecDeque<u64>,
+}
+
+/// The samples in the key table of one publisher, by their numbers in the publisher's ring.
+#[derive(Default)]
+pub(super) struct KeyIndex {
+    samples: BTreeMap<u64, Stored>,
+    entries: Vec<KnownEntry>,
+    by_key: HashMap<Key, usize>,
+    /// The list is complete up to this sample.
+    complete: u64,
+    /// How many of the publisher's drops the reader has counted as lost, or has not suffered from.
+    pub(super) known_drops: u64,
+}
+
+impl KeyIndex {
+    /// Lists the samples up to `head`, which the caller has loaded before. `table` is the word that locates the table.
+    pub(super) fn update(&mut self, memory: &dyn Segments, table: &AtomicU64, head: u64) {
+        if self.complete >= head {
+            return;
+        }
+        for _ in 0..MAX_TRIES {
+            let Some(view) = TableView::open(memory, table) else { continue };
+            if self.entries.len() < view.capacity() {
+                self.entries.resize_with(view.capacity(), KnownEntry::default);
+            }
+            let mut entries = (DROPS_ENTRY + 1..view.capacity()).filter_map(|index| Some((index, view.entry(index)?)));
+            if entries.all(|(index, entry)| self.update_entry(memory, table, index, &entry, head))
+                && view.is_current(table)
+            {
+                self.complete = if self.samples.contains_key(&head) { head } else { head - 1 };
+                return;
+            }
+        }
+    }
+
+    /// Returns false if the entry has passed to another key meanwhile, or if the table was replaced.
+    fn update_entry(
+        &mut self,
+        memory: &dyn Segments,
+        table: &AtomicU64,
+        index: usize,
+        entry: &Entry<'_>,
+        head: u64,
+    ) -> bool {
+        let newest = entry.head();
+        if newest <= self.entries[index].number {
+            return true;
+        }
+        // The name is loaded before and after the samples. A sample is retired before its entry is renamed, so the
+        // samples that are found in between have this key.
+        let key = Key(entry.name());
+        let mut found = Vec::new();
+        let mut listed_up_to = newest;
+        for number in (self.entries[index].number + 1..=newest).rev() {
+            let Some((sequence, meta)) = header(memory, entry, number) else { break };
+            if sequence > head {
+                listed_up_to = number - 1;
+            } else {
+                found.push((sequence, Stored { key, meta, entry: index, number }));
+            }
+        }
+        let known = &self.entries[index].samples;
+        let is_gone = |sequence: &&u64| {
+            let stored = self.samples.get(sequence);
+            stored.is_none_or(|stored| stored.key != key || header(memory, entry, stored.number).is_none())
+        };
+        let gone = known.iter().take_while(is_gone).count();
+        if !entry.is_current(table) || Key(entry.name()) != key {
+            return false;
+        }
+        self.remove_oldest(index, gone);
+        self.entries[index].number = listed_up_to;
+        for (sequence, stored) in found.into_iter().rev() {
+            self.entries[index].samples.push_back(sequence);
+            self.samples.insert(sequence, stored);
+            self.by_key.insert(key, index);
+        }
+        true
+    }
+
+    fn remove_oldest(&mut self, index: usize, count: usize) {
+        let known = &mut self.entries[index].samples;
+        let mut key = None;
+        for sequence in known.drain(..count) {
+            key = self.samples.remove(&sequence).map(|stored| stored.key);
+        }
+        if let Some(key) = key.filter(|key| known.is_empty() && self.by_key.get(key) == Some(&index)) {
+            self.by_key.remove(&key);
+        }
+    }
+
+    pub(super) fn clear(&mut self) {
+        *self = Self { known_drops: self.known_drops, ..Self::default() };
+    }
+
+    /// The list is complete up to this sample.
+    pub(super) fn complete(&self) -> u64 {
+        self.complete
+    }
+
+    pub(super) fn get(&self, sequence: u64) -> Option<&Stored> {
+        self.samples.get(&sequence)
+    }
+
+    /// The listed samples after sample `after`, oldest first.
+    pub(super) fn after(&self, after: u64) -> impl Iterator<Item = (u64, &Stored)> {
+        self.samples.range(after.saturating_add(1)..).map(|(sequence, stored)| (*sequence, stored))
+    }
+
+    /// How many samples of the same key follow a listed sample, up to sample `last`.
+    pub(super) fn newer_up_to(&self, sequence: u64, stored: &Stored, last: u64) -> u64 {
+        let known = &self.entries[stored.entry].samples;
+        let count_up_to = |limit: u64| known.partition_point(|other| *other <= limit);
+        count_up_to(last).saturating_sub(count_up_to(sequence)) as u64
+    }
+
+    /// How many samples of a key came after sample `after` and were sent after `time`.
+    pub(super) fn count_later(&self, key: Key, after: u64, time: u64) -> u64 {
+        let Some(known) = self.by_key.get(&key).map(|index| &self.entries[*index].samples) else { return 0 };
+        let is_earlier = |sequence: &u64| {
+            *sequence <= after || self.samples.get(sequence).is_none_or(|stored| stored.meta.sent_at <= time)
+        };
+        (known.len() - known.partition_point(is_earlier)) as u64
+    }
+}
+
+/// The sequence number and the header of a sample in an entry's ring. `None`: the sample is gone.
+fn header(memory: &dyn Segments, entry: &Entry<'_>, number: u64) -> Option<(u64, SlotMeta)> {
+    let preview = ring::preview(memory, entry.ring(), number)?;
+    Some((u64::from_le_bytes(preview.start?), preview.meta))
+}
+
+/// Calls `read` with an entry of the table. A result of `None` counts only if the table was not replaced meanwhile.
+pub(super) fn with_entry<R>(
+    memory: &dyn Segments,
+    table: &AtomicU64,
+    index: usize,
+    mut read: impl FnMut(&Entry<'_>) -> Option<R>,
+) -> Option<R> {
+    for _ in 0..MAX_TRIES {
+        let Some(view) = TableView::open(memory, table) else { continue };
+        let result = view.entry(index).and_then(|entry| read(&entry));
+        if result.is_some() || view.is_current(table) {
+            return result;
+        }
+    }
+    None
+}
+
+/// The samples that the publisher has dropped. `None`: it changes the record faster than this process reads it.
+pub(super) fn drops(memory: &dyn Segments, table: &AtomicU64) -> Option<Drops> {
+    (0..MAX_TRIES).find_map(|_| {
+        with_entry(memory, table, DROPS_ENTRY, |entry| {
+            let drops = match entry.head() {
+                0 => Drops::default(),
+                // A record that was just replaced still has its header.
+                head => Drops::of(&ring::preview(memory, entry.ring(), head)?.meta),
+            };
+            entry.is_current(table).then_some(drops)
+        })
+    })
+}

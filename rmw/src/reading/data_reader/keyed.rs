@@ -1,0 +1,102 @@
+//! Reading publishers of a type with keys: the depth counts for each key, over all such publishers together.
+//!
+//! The reader moves its watermark past the samples that newer ones of the same key have replaced. It needs no
+//! definition of the type, because the publisher's [key table](crate::domain::keys) says which sample has which key.
+//! History and live samples take the same path: a late joiner starts at sample 0.
+
+use shoal_message::Key;
+
+use super::key_index::{KeyIndex, Stored};
+use super::samples::Samples;
+use super::sources::{Source, Sources};
+
+/// Moves the watermark of a source to just before the next sample that the reader has to read.
+pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index: usize) {
+    let source = &sources[index];
+    if !sources.reads_by_key(source) {
+        return;
+    }
+    let unread = sources.head(source).map_or(0, |head| head.saturating_sub(source.watermark()));
+    let is_alone = sources.iter().all(|other| other.id == source.id || !sources.is_behind(other));
+    if unread == 0 || (is_alone && unread <= sources.window && source.watermark() >= source.bound) {
+        return;
+    }
+    update_all(sources, samples);
+    let Some(own) = samples.key_index(source) else { return };
+    let next = wanted(sources, samples, source, own).next().unwrap_or(source.base() + own.complete() + 1);
+    let last = (next - 1).min(sources.key_range(source).end);
+    if last > source.watermark() {
+        count_passed(sources, samples, index, sources[index].watermark(), last);
+        sources.advance(index, last);
+    }
+}
+
+/// How many samples of the sources that are read by key the user can take.
+pub(super) fn available(sources: &Sources, samples: &mut Samples) -> u64 {
+    update_all(sources, samples);
+    let of_source = |source: &Source| {
+        let (own, head) = (samples.key_index(source)?, sources.head(source)?);
+        let listed = (source.base() + own.complete()).min(sources.key_range(source).end);
+        let by_key = wanted(sources, samples, source, own).take_while(|sequence| *sequence <= listed).count();
+        Some(by_key as u64 + head.saturating_sub(listed.max(source.watermark())))
+    };
+    sources.iter().filter(|source| sources.reads_by_key(source)).filter_map(of_source).sum()
+}
+
+/// The key of an unread sample. `None`: the publisher is about to store the sample in its table.
+pub(super) fn key_of(sources: &Sources, samples: &mut Samples, source: &Source, sequence: u64) -> Option<Key> {
+    samples.stored(sources, source, sequence).ok().flatten().map(|stored| stored.key)
+}
+
+/// Counts the samples above `after` and up to `last`, which the reader will not get. They are lost as far as the
+/// publisher has dropped samples among them, and were replaced otherwise. Replaced history does not count at all.
+pub(super) fn count_passed(sources: &mut Sources, samples: &mut Samples, index: usize, after: u64, last: u64) {
+    let source = &sources[index];
+    let lost = samples.new_drops(sources, source, after, last);
+    let live = last.saturating_sub(after.max(source.bound));
+    sources.count_missed(live.saturating_sub(lost), false);
+    if lost > 0 {
+        sources.count_missed(lost, true);
+    }
+}
+
+fn update_all(sources: &Sources, samples: &mut Samples) {
+    for source in sources.iter().filter(|source| source.is_keyed && sources.is_behind(source)) {
+        // If the table cannot be mapped, nothing is skipped, and the next read reports the error.
+        let _ = samples.update_key_index(sources, source);
+    }
+}
+
+/// The unread samples in a source's table that no newer samples have replaced, oldest first.
+fn wanted<'a>(
+    sources: &'a Sources,
+    samples: &'a Samples,
+    source: &'a Source,
+    own: &'a KeyIndex,
+) -> impl Iterator<Item = u64> + 'a {
+    let bound = source.in_ring(source.bound);
+    let is_wanted = move |(sequence, stored): &(u64, &Stored)| {
+        let is_history = *sequence <= bound;
+        if is_history && own.newer_up_to(*sequence, stored, bound) >= source.latched.unwrap_or(0).into() {
+            return false;
+        }
+        own.newer_up_to(*sequence, stored, u64::MAX) + newer_elsewhere(sources, samples, source, stored)
+            < sources.window
+    };
+    let unread = own.after(source.in_ring(source.watermark())).take_while(|(sequence, _)| *sequence <= own.complete());
+    unread.filter(is_wanted).map(|(sequence, _)| source.base() + sequence)
+}
+
+/// How many unread samples of other sources have the same key and were sent later.
+fn newer_elsewhere(sources: &Sources, samples: &Samples, source: &Source, stored: &Stored) -> u64 {
+    let others = sources.iter().filter(|other| other.id != source.id && other.is_keyed && other.is_reading());
+    let count = |other: &Source| {
+        let index = samples.key_index(other)?;
+        let later_after = |after| index.count_later(stored.key, other.in_ring(after), stored.meta.sent_at);
+        let live = later_after(other.watermark().max(other.bound));
+        // For a deeper reader, the table may have more old samples than the history gives to this one.
+        let history = later_after(other.watermark()).saturating_sub(live).min(other.latched.unwrap_or(0).into());
+        Some(live + history)
+    };
+    others.filter_map(count).sum()
+}

@@ -1,0 +1,37 @@
+//! A publisher with keys stays within its share of shared memory.
+
+use super::shortage::{film, in_small_memory, lost, process, SIZE};
+use crate::common::*;
+use crate::topics::keys::{keyed_publisher, send_pair, take_pairs};
+
+#[test]
+fn ever_new_keys_leave_room_for_other_topics_and_the_oldest_ones_count_as_lost() {
+    in_small_memory(|domain| {
+        for (sent, padding) in [(10_000, 0), (100, 300_000)] {
+            let publisher = keyed_publisher(&process(domain), latched(1));
+            let stopped = subscription(&process(domain), "/t", depth(1));
+            (0..sent).for_each(|key| send_pair(&publisher, (key, 1), padding));
+            assert!(usage(domain) < SIZE as u64 * 2 / 3, "{} bytes", usage(domain));
+            film(&crate::common::publisher(&process(domain), "/image", depth(1)), 1..=3);
+            for reader in [stopped, subscription(&process(domain), "/t", latched(1))] {
+                let keys: Vec<_> = take_pairs(&reader).into_iter().map(|(key, _)| key).collect();
+                let dropped = keys[0];
+                assert!(dropped > 0 && keys.len() > 5 && keys.into_iter().eq(dropped..sent));
+                assert_eq!(lost(&reader), u64::from(dropped));
+            }
+        }
+    });
+}
+
+#[test]
+fn a_deep_reader_of_a_frequent_key_does_not_cost_a_rare_key_its_history() {
+    in_small_memory(|domain| {
+        let publisher = keyed_publisher(&process(domain), latched(1));
+        let stopped = subscription(&process(domain), "/t", depth(100));
+        send_pair(&publisher, (1, 0), 300_000);
+        (1..=100).for_each(|value| send_pair(&publisher, (2, value), 300_000));
+        let taken = take_pairs(&stopped);
+        assert_eq!((taken[0], taken.last(), taken.len() as u64 + lost(&stopped)), ((1, 0), Some(&(2, 100)), 101));
+        assert_eq!(take_pairs(&subscription(&process(domain), "/t", latched(1))), [(1, 0), (2, 100)]);
+    });
+}
