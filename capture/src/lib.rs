@@ -46,6 +46,7 @@ pub use play::error::PlayError;
 pub use play::options::{ClockOptions, PlayOptions, Remap};
 pub use play::player::Player;
 pub use play::report::{PlayEnd, PlayEvent, PlayProgress, PlayReport, Undelivered};
+pub use play::state::PlayerState;
 pub use read::bag::{files, Files};
 pub use record::control::Control;
 pub use record::options::{BlackBoxOptions, RecordOptions, Snapshots};

@@ -22,6 +22,9 @@ pub enum Problem {
     /// `play` has already reported which messages are missing.
     #[error("not all of the bag was played")]
     NotAllPlayed,
+    /// `play` has already reported the node and the cause.
+    #[error("the lock-step run has failed")]
+    RunFailed,
     /// `play` has already reported which subscriptions have lost messages.
     #[error("not all messages have arrived")]
     NotAllDelivered,
@@ -90,6 +93,7 @@ impl Problem {
             | Problem::BagsDiffer
             | Problem::DiskFull { .. }
             | Problem::NotAllPlayed
+            | Problem::RunFailed
             | Problem::NotAllDelivered
             | Problem::NothingPlayed
             | Problem::NotClosed { .. }

@@ -123,7 +123,7 @@ pub use identity::{Gid, TypeHash};
 pub use intake::Intake;
 pub use interest::Interest;
 pub use layout::{Gone, HotCell, Record, SlotState};
-pub use lock_step::PlayerLock;
+pub use lock_step::{PlayerLock, RunView};
 pub use newcomers::NEWCOMERS;
 pub use observe::{has_survivors, layout_version, ContextLife, ContextView, ObserveError, Observer};
 pub use presence::JoinOptions;

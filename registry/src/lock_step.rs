@@ -5,10 +5,12 @@
 //! [`shoal_shm::turn`] has the protocol. The player locks one byte of the lock file. So a domain has at most one run,
 //! and the kernel tells the other contexts when the player has died.
 
-use crate::layout::{LOCK, MAX_CONTEXTS};
+use crate::ident::SlotId;
+use crate::layout::{ContextState, LOCK, MAX_CONTEXTS};
+use crate::observe::{ContextLife, ContextView, Observer};
 use crate::registry::Registry;
 use shoal_shm::lock::LockFile;
-use shoal_shm::turn::TurnCell;
+use shoal_shm::turn::{ReportCell, TurnCell};
 use std::io;
 
 /// The player's byte in the lock file, after the bytes of all contexts.
@@ -16,6 +18,39 @@ const PLAYER_BYTE: u64 = 1 + MAX_CONTEXTS as u64;
 
 /// The right to give turns. It ends when this is dropped, or when the process dies.
 pub struct PlayerLock(#[expect(dead_code, reason = "closing the file releases the lock")] LockFile);
+
+/// A lock-step run at one moment, as an observer sees it. Contexts are given by their ids.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RunView {
+    /// The context that gives the turns.
+    pub player: u64,
+    /// The contexts that take turns.
+    pub members: Vec<u64>,
+    /// The context that has the turn. `None`: the run is between two turns.
+    pub holder: Option<u64>,
+}
+
+impl Observer {
+    /// The lock-step run among these contexts of the domain. `None`: no living player gives turns.
+    pub fn lock_step(&self, contexts: &[ContextView]) -> Option<RunView> {
+        if !self.lock.is_held_by_another(PLAYER_BYTE).unwrap_or(false) {
+            return None;
+        }
+        let alive = || contexts.iter().filter(|context| context.life == ContextLife::Alive);
+        let mut run = None;
+        for context in alive() {
+            let Some(entry) = self.map.context(usize::from(context.index)) else { continue };
+            let Some(turn) = entry.turn_cell().given().turn() else { continue };
+            let player = alive().find(|other| other.index == turn.player())?.id;
+            let run = run.get_or_insert(RunView { player, members: Vec::new(), holder: None });
+            run.members.push(context.id);
+            if entry.turn_cell().end_of(turn).is_none() {
+                run.holder = Some(context.id);
+            }
+        }
+        run
+    }
+}
 
 impl Registry {
     /// Whether this context is in a lock-step run, or has still to clean up after one. One load of shared memory.
@@ -27,6 +62,19 @@ impl Registry {
     /// The turn cell of any context. `None` for an index that was never used.
     pub fn turn_cell(&self, ctx: u16) -> Option<TurnCell<'_>> {
         self.map.context(usize::from(ctx)).map(|entry| entry.turn_cell())
+    }
+
+    /// The report cell of any context. `None` for an index that was never used.
+    pub fn report_cell(&self, ctx: u16) -> Option<ReportCell<'_>> {
+        self.map.context(usize::from(ctx)).map(|entry| entry.report_cell())
+    }
+
+    /// Whether a context that is no longer in the graph has left it by a shutdown. `node` is the slot of one of its
+    /// nodes. False also if the slot has a new owner, and so does not tell any more.
+    pub fn has_shut_down(&self, ctx: u16, ctx_id: u64, node: SlotId) -> bool {
+        let entry = self.map.context(usize::from(ctx)).filter(|entry| entry.id() == ctx_id);
+        let is_leaving = entry.is_some_and(|entry| entry.word().state() == Some(ContextState::Left));
+        is_leaving || self.map.record(node.index).and_then(|record| record.gone()).is_some_and(|gone| !gone.died)
     }
 
     /// Makes this context the player of the domain. `None`: the domain has a player already.

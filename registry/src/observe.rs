@@ -120,7 +120,7 @@ pub struct ContextView {
 /// A read-only view of one domain.
 pub struct Observer {
     pub(crate) map: Map,
-    lock: LockFile,
+    pub(crate) lock: LockFile,
     dir: Arc<DomainDir>,
     registry: Metadata,
     has_names: bool,

@@ -84,17 +84,34 @@ pub(super) fn across_episodes(options: &PlayOptions) -> Vec<String> {
     effects.into_iter().map(note).collect()
 }
 
+/// The warning for a step back of the log times by so many ns, in a bag that does not tell of a reset of the clock.
+pub(super) fn step_back(nanoseconds: u64) -> String {
+    format!(
+        "the log times go back by {:.1} s, so the playback begins another episode there, and sets its clock back. To \
+         merge the files of a bag by time instead, name each of them",
+        nanoseconds as f64 / 1e9
+    )
+}
+
+/// The warning for a gap of so many ns without a message, which ends `offset` ns into the bag. `None`: the gap takes no
+/// time, and no clock jumps.
+pub(super) fn gap(options: &PlayOptions, nanoseconds: u64, offset: u64) -> Option<String> {
+    let hours = nanoseconds as f64 / 3600e9;
+    let length = if hours < 48.0 { format!("{hours:.1} hours") } else { format!("{:.0} days", hours / 24.0) };
+    let effect = match (&options.lock_step, &options.clock) {
+        (None, _) => format!("the player waits; --start-offset {} skips the gap", offset / 1_000_000_000),
+        (Some(_), Some(ClockOptions::Rate(_))) => "/clock jumps over it, so each timer fires once for all of it".into(),
+        (Some(_), _) => return None,
+    };
+    Some(format!("the played messages have a gap of {length}, and {effect}"))
+}
+
 /// A warning for each policy in which the player's publisher differs from what a user expects of the override.
 fn surprises(topic: &Topic, wanted: &Override) -> Vec<String> {
     let name = &topic.name;
     let depth = topic.offer().depth;
     let mut notes = Vec::new();
-    if wanted.qos.history == History::KeepAll {
-        notes.push(format!(
-            "the QoS override of {name}: history keep_all is played as keep_last with depth {depth}, so that no \
-             subscription holds up the player; --lock-step waits for subscriptions"
-        ));
-    } else if wanted.has_depth && depth != wanted.qos.depth {
+    if wanted.qos.history != History::KeepAll && wanted.has_depth && depth != wanted.qos.depth {
         let why = if depth < wanted.qos.depth {
             "which is the largest depth"
         } else {

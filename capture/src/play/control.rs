@@ -57,6 +57,8 @@ pub(super) enum Item {
         time: u64,
         data: Vec<u8>,
     },
+    /// The time that is played lasts until this log time, although no message follows.
+    Until(u64),
     /// A warning for the user. No message is missing because of it.
     Note(String),
     /// A warning that messages are missing or damaged.

@@ -1,39 +1,63 @@
 //! Playing in lock-step: the next message is due when the nodes have handled the previous one.
 
 use super::clock::Clock;
-use super::control::Control;
+use super::control::{Control, Item};
 use super::position::Position;
 use super::report::{PlayEnd, PlayEvent};
+use super::ticks::Ticks;
 use shoal_rmw::{LockStep, StepError};
 use std::time::{Duration, Instant};
 
 /// During a pause, the nodes get turns this often, so that they answer service calls.
 const PAUSED_PERIOD: Duration = Duration::from_millis(10);
 
+/// During the first pause, the nodes get the clock this often.
+const FIRST_PAUSE_PERIOD: Duration = Duration::from_millis(25);
+
 /// The callback that receives the player's events.
 type OnEvent<'a> = &'a mut dyn FnMut(PlayEvent);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    /// The nodes that the user has named may not spin yet.
+    Waiting,
+    /// They spin, and all nodes run freely. This lasts as long as the first pause.
+    Ready,
+    Stepping,
+}
 
 /// Paces a player by a lock-step run.
 pub(super) struct Stepper {
     run: LockStep,
-    /// The nodes that the user has named are spinning.
-    has_nodes: bool,
-    /// The bag time of the next periodic message of `/clock`. `None`: the time of the next bag message.
-    next_tick: Option<u64>,
+    phase: Phase,
+    ticks: Ticks,
+    /// The nodes have handled all that the player has published, and know of all its publishers.
+    is_settled: bool,
+    /// The participants that the user was told of.
+    announced: Option<Vec<String>>,
 }
 
 impl Stepper {
-    pub(super) fn new(run: LockStep) -> Stepper {
-        Stepper { run, has_nodes: false, next_tick: None }
+    /// `period` is that of `/clock`.
+    pub(super) fn new(run: LockStep, period: Option<Duration>) -> Stepper {
+        Stepper { run, phase: Phase::Waiting, ticks: Ticks::new(period), is_settled: false, announced: None }
     }
 
-    /// The playback continues at another time of the bag.
-    pub(super) fn restart_clock(&mut self) {
-        self.next_tick = None;
+    pub(super) fn waits_for_nodes(&self) -> bool {
+        self.phase == Phase::Waiting
     }
 
-    /// Lets the nodes handle what was published. Returns true if the next message is due then. Otherwise this has
-    /// published the next tick of the clock, or has slept because there is nothing to play.
+    /// Follows an item of the queue that is not a message.
+    pub(super) fn hear(&mut self, item: &Item) {
+        match item {
+            Item::Begin(Some(time)) | Item::Jump(time) => self.ticks.restart(*time),
+            Item::Topic(_) => self.is_settled = false,
+            _ => {}
+        }
+    }
+
+    /// Returns true if the next message is due. The caller then sends it, and calls [`settle`](Self::settle). Otherwise
+    /// this has done something else: waited for the nodes, made a step with a tick of the clock, or slept.
     ///
     /// # Errors
     /// The playback ends like this. The reason has been reported.
@@ -44,44 +68,132 @@ impl Stepper {
         control: &Control,
         on_event: OnEvent<'_>,
     ) -> Result<bool, PlayEnd> {
-        let is_stopped = &|| control.is_stopped();
-        let has_nodes = std::mem::replace(&mut self.has_nodes, true);
-        let waited = if has_nodes { Ok(()) } else { self.run.wait_for_nodes(is_stopped) };
-        let settled = waited.and_then(|()| self.run.settle(is_stopped));
-        self.report(settled, on_event)?;
-        if !has_nodes {
-            on_event(PlayEvent::InLockStep(self.run.participants()));
-        }
-        let is_playing = !at.requests.paused || at.requests.steps > 0;
-        let Some(time) = at.next.as_ref().filter(|_| is_playing).map(|message| message.time) else {
-            control.wait(Some(Instant::now() + PAUSED_PERIOD), at.next.is_none());
+        let Some(next) = &at.next else {
+            control.wait(None, true);
             return Ok(false);
         };
-        let tick = *self.next_tick.get_or_insert(time);
-        let ticking = clock.filter(|_| tick <= time).and_then(|clock| Some((clock.period()?, clock)));
-        let Some((period, clock)) = ticking else {
+        // Only now is it known whether the node has ended before the last message.
+        if let Some(node) = self.run.ended().first().filter(|_| next.topic.is_some()) {
+            return self.report(Err(StepError::Gone(node.name.clone())), on_event).map(|()| false);
+        }
+        let time = next.time;
+        let is_playing = !at.requests.paused || at.requests.steps > 0;
+        if self.phase == Phase::Waiting {
+            self.wait_for_nodes(clock, control, on_event)?;
+        } else if self.phase == Phase::Ready && !is_playing {
+            self.let_nodes_run(clock, control, on_event)?;
+        } else if !self.is_settled {
+            self.settle(control, on_event)?;
+        } else if !is_playing {
+            control.wait(Some(Instant::now() + PAUSED_PERIOD), false);
+            self.settle(control, on_event)?;
+        } else if let (Some(tick), Some(clock)) = (self.ticks.towards(time), clock) {
+            clock.tell(tick);
+            at.jump(tick, Instant::now());
+            self.settle(control, on_event)?;
+        } else {
             at.jump(time, Instant::now());
             return Ok(true);
-        };
-        clock.tell(tick);
-        self.next_tick = Some(tick.saturating_add(u64::try_from(period.as_nanos()).unwrap_or(u64::MAX).max(1)));
-        at.jump(tick, Instant::now());
+        }
         Ok(false)
     }
 
-    /// Lets the nodes handle the last message, and then run freely. Fails as [`advance`](Self::advance) does.
+    fn wait_for_nodes(
+        &mut self,
+        mut clock: Option<&mut Clock>,
+        control: &Control,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), PlayEnd> {
+        let mut has_started = false;
+        let waited = self.run.wait_for_nodes_with_clock(&|| control.is_stopped(), &mut |node| {
+            let Some(clock) = &mut clock else { return };
+            if !std::mem::replace(&mut has_started, true) {
+                let text = format!("{node} waits for /clock before it spins, so the clock starts before the steps");
+                on_event(PlayEvent::Remark(text));
+            }
+            clock.tell(self.ticks.early());
+        });
+        self.phase = Phase::Ready;
+        self.report(waited, on_event)
+    }
+
+    /// One round of the first pause. The nodes have the time of the first step, as in an ordinary playback.
+    fn let_nodes_run(
+        &mut self,
+        clock: Option<&mut Clock>,
+        control: &Control,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), PlayEnd> {
+        let checked = self.run.check_nodes();
+        self.report(checked, on_event)?;
+        if self.announced.is_none() {
+            self.announce(on_event);
+        }
+        if let Some(clock) = clock {
+            clock.tell(self.ticks.early());
+        }
+        control.wait(Some(Instant::now() + FIRST_PAUSE_PERIOD), false);
+        Ok(())
+    }
+
+    fn announce(&mut self, on_event: OnEvent<'_>) {
+        let participants = self.run.participants();
+        if self.announced.as_ref() != Some(&participants) {
+            on_event(PlayEvent::InLockStep(self.announced.insert(participants).clone()));
+        }
+    }
+
+    /// Lets the nodes handle what was published. Fails as [`advance`](Self::advance) does.
+    pub(super) fn settle(&mut self, control: &Control, on_event: OnEvent<'_>) -> Result<(), PlayEnd> {
+        let settled = self.run.settle(&|| control.is_stopped());
+        self.is_settled = settled.is_ok();
+        if matches!(settled, Err(StepError::Gone(_))) {
+            return self.report(Ok(()), on_event);
+        }
+        self.report(settled, on_event)?;
+        if std::mem::replace(&mut self.phase, Phase::Stepping) != Phase::Stepping {
+            self.announce(on_event);
+            for node in self.run.unchecked() {
+                let text = format!("{node} runs on an older rmw_shoal, which reports no threads and wall timers");
+                on_event(PlayEvent::Remark(text));
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the run after the last message, so the nodes run freely again. Fails as [`advance`](Self::advance) does.
     pub(super) fn finish(mut self, control: &Control, on_event: OnEvent<'_>) -> Result<(), PlayEnd> {
-        let finished = self.run.finish(&|| control.is_stopped());
+        if self.phase == Phase::Waiting {
+            self.wait_for_nodes(None, control, on_event)?;
+        }
+        let finished = loop {
+            // The other nodes may be waiting for the one that has crashed.
+            if let Some(node) = self.run.ended().iter().find(|node| !node.has_shut_down) {
+                let text =
+                    format!("{} has ended during the run, after the last message and without a shutdown", node.name);
+                on_event(PlayEvent::Note(text));
+                return Err(PlayEnd::Failed);
+            }
+            match self.run.finish(&|| control.is_stopped()) {
+                Err(StepError::Gone(_)) => {}
+                finished => break finished,
+            }
+        };
+        for node in self.run.ended() {
+            on_event(PlayEvent::Note(format!("{} has shut down after the last message was sent", node.name)));
+        }
         self.report(finished, on_event)
     }
 
     fn report(&mut self, result: Result<(), StepError>, on_event: OnEvent<'_>) -> Result<(), PlayEnd> {
-        self.run.take_warnings().into_iter().for_each(|warning| on_event(PlayEvent::Note(warning)));
+        for warning in self.run.take_warnings() {
+            on_event(PlayEvent::Note(warning));
+        }
         result.map_err(|error| match error {
             StepError::Stopped => PlayEnd::Stopped,
             error => {
                 on_event(PlayEvent::Note(error.to_string()));
-                PlayEnd::Incomplete
+                PlayEnd::Failed
             }
         })
     }

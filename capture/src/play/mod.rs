@@ -5,7 +5,8 @@
 //! - `error`, `options`, `report`: the settings, errors and events of a player
 //! - `control`, `services`: what the two threads share, and how others control them
 //! - `latched`, `checks`, `versions`, `reader`: the thread that reads
-//! - `pace`, `position`, `publishers`, `delivery`, `clock`, `lock_step`, `player`: the thread that publishes
+//! - `pace`, `position`, `publishers`, `delivery`, `clock`, `ticks`, `lock_step`, `player`: the thread that publishes
+//! - `state`: what `shoal why` reads of a player
 
 mod checks;
 mod clock;
@@ -22,6 +23,8 @@ mod publishers;
 mod reader;
 pub(crate) mod report;
 mod services;
+pub(crate) mod state;
 #[cfg(test)]
 mod tests;
+mod ticks;
 mod versions;

@@ -11,6 +11,7 @@ use super::publishers::Offer;
 use super::reader::Prefetcher;
 use super::report::{PlayEnd, PlayEvent, PlayProgress, PlayReport};
 use super::services::{self, PlayerHandle};
+use super::state::PlayerState;
 use crate::read::topics::Topic;
 use crate::services::server::Server;
 use crate::topic::types;
@@ -24,6 +25,9 @@ const REPORT: Duration = Duration::from_secs(1);
 
 /// If a sleep lasts this much longer than requested, the player assumes that its process was stopped (Ctrl-Z).
 const STOPPED: Duration = Duration::from_secs(1);
+
+/// If a KEEP_ALL subscription holds up a message for longer than this, all later messages are delayed, too.
+const HELD_UP: Duration = Duration::from_millis(50);
 
 /// Publishes what a bag has.
 pub struct Player {
@@ -61,7 +65,7 @@ impl Player {
         let (reader, times) = Prefetcher::open(&options, control.clone())?;
         let (domain_id, enclave, discovery) = (options.domain_id, "/".into(), Discovery::SystemDefault);
         let context = Context::new(ContextOptions { domain_id, enclave, discovery, security_enforced: false })?;
-        let node = Node::new(&context, "shoal_play", "/")?;
+        let node = Node::new(&context, PlayerState::NODE, "/")?;
         let clock = options.clock.as_ref().map(|clock| Clock::new(&node, clock)).transpose()?;
         let run = options.lock_step.clone().map(|options| LockStep::new(&context, options)).transpose()?;
         Ok(Player {
@@ -71,8 +75,8 @@ impl Player {
             times,
             offers: Vec::new(),
             installed: HashMap::new(),
+            stepper: run.map(|run| Stepper::new(run, clock.as_ref().and_then(Clock::period))),
             clock,
-            stepper: run.map(Stepper::new),
             messages: 0,
             is_whole: true,
             reported: Instant::now(),
@@ -126,6 +130,7 @@ impl Player {
 
     fn play(&mut self, tell: Tell<'_>) -> PlayEnd {
         let mut at = Position::new(self.options.rate, self.options.paused);
+        let mut published = None;
         loop {
             let (requests, now) = (self.control.requests(), Instant::now());
             if requests.stop {
@@ -134,9 +139,16 @@ impl Player {
             if at.obey(requests, now) {
                 tell(if requests.paused { PlayEvent::Paused } else { PlayEvent::Resumed });
             }
+            let state = self.state(requests.paused);
+            if published.replace(state) != Some(state) {
+                state.publish(self.node.context());
+            }
             match at.next.is_none().then(|| self.control.pop()).flatten() {
                 Some(Item::Message { topic, time, data }) => {
-                    at.take(Message { topic, time, data }, now, self.options.delay)
+                    at.take(Message { topic: Some(topic), time, data }, now, self.options.delay);
+                }
+                Some(Item::Until(time)) => {
+                    at.take(Message { topic: None, time, data: Vec::new() }, now, self.options.delay);
                 }
                 Some(Item::End) => {
                     let failure = self.stepper.take().and_then(|stepper| stepper.finish(&self.control, tell).err());
@@ -148,22 +160,44 @@ impl Player {
                 }
                 None => {}
             }
-            match self.stepper.as_mut().map(|steps| steps.advance(&mut at, self.clock.as_mut(), &self.control, tell)) {
-                None => self.send_or_wait(&mut at, now, tell),
-                Some(Err(end)) => return end,
-                Some(Ok(is_due)) => {
-                    self.progress(&at, now, tell);
-                    is_due.then(|| self.send(&mut at, now));
-                }
+            if self.stepper.is_none() {
+                self.send_or_wait(&mut at, now, tell);
+            } else if let Err(end) = self.step(&mut at, now, tell) {
+                return end;
             }
         }
+    }
+
+    fn state(&self, is_paused: bool) -> PlayerState {
+        if self.stepper.as_ref().is_some_and(Stepper::waits_for_nodes) {
+            PlayerState::WaitsForNodes
+        } else if is_paused {
+            PlayerState::Paused
+        } else {
+            PlayerState::Playing
+        }
+    }
+
+    /// Does the next thing of a lock-step run. A request for a step is confirmed when the nodes have handled the message.
+    fn step(&mut self, at: &mut Position, now: Instant, tell: Tell<'_>) -> std::result::Result<(), PlayEnd> {
+        self.progress(at, now, tell);
+        let Some(stepper) = &mut self.stepper else { return Ok(()) };
+        if !stepper.advance(at, self.clock.as_mut(), &self.control, tell)? {
+            return Ok(());
+        }
+        let is_message = at.next.take().is_some_and(|message| self.send(&message));
+        if let Some(stepper) = self.stepper.as_mut().filter(|_| is_message) {
+            stepper.settle(&self.control, tell)?;
+            self.count_step(at);
+        }
+        Ok(())
     }
 
     fn send_or_wait(&mut self, at: &mut Position, now: Instant, tell: Tell<'_>) {
         let clock_due = self.clock.as_mut().zip(at.pace).and_then(|(clock, pace)| clock.tick(pace.time_at(now), now));
         let due = at.due(now);
         if due.is_some_and(|due| due <= now) {
-            return self.send(at, now);
+            return self.send_due(at, now);
         }
         self.progress(at, now, tell);
         let until = [due, clock_due].into_iter().flatten().fold(self.reported + REPORT, Instant::min);
@@ -177,8 +211,8 @@ impl Player {
 
     /// Handles a queue item that is not a message.
     fn hear(&mut self, item: Item, at: &mut Position, tell: Tell<'_>) {
-        if let (Item::Begin(_) | Item::Jump(_), Some(stepper)) = (&item, &mut self.stepper) {
-            stepper.restart_clock();
+        if let Some(stepper) = &mut self.stepper {
+            stepper.hear(&item);
         }
         match item {
             Item::Topic(topic) => {
@@ -199,7 +233,7 @@ impl Player {
                 tell(PlayEvent::Note(what));
             }
             Item::Note(what) => tell(PlayEvent::Note(what)),
-            Item::Message { .. } | Item::End => {}
+            Item::Message { .. } | Item::Until(_) | Item::End => {}
         }
     }
 
@@ -224,15 +258,42 @@ impl Player {
         }
     }
 
-    fn send(&mut self, at: &mut Position, now: Instant) {
-        let Some(Message { topic, time, data }) = at.next.take() else { return };
-        let Some(Some(offer)) = self.offers.get_mut(topic) else { return };
-        if let Some(clock) = self.clock.as_mut().filter(|_| offer.moves_clock) {
-            clock.tell(time);
+    /// Sends the next message of an ordinary playback.
+    fn send_due(&mut self, at: &mut Position, now: Instant) {
+        let Some(message) = at.next.take() else { return };
+        if let Some(clock) = self.clock.as_mut().filter(|_| message.topic.is_none()) {
+            clock.tell(message.time);
         }
-        self.messages += u64::from(offer.send(&data));
+        let is_message = self.send(&message);
+        let waited = now.elapsed();
+        if let Some(pace) = &mut at.pace {
+            if at.requests.steps > 0 {
+                pace.skip_to(message.time, now);
+            } else if waited > HELD_UP && self.offer_of(&message).is_some_and(Offer::keeps_all) {
+                pace.hold(waited);
+            }
+        }
+        if is_message {
+            self.count_step(at);
+        }
+    }
+
+    fn offer_of(&self, message: &Message) -> Option<&Offer> {
+        self.offers.get(message.topic?)?.as_ref()
+    }
+
+    /// False: the message belongs to no topic that is played.
+    fn send(&mut self, message: &Message) -> bool {
+        let Some(Some(offer)) = message.topic.and_then(|topic| self.offers.get_mut(topic)) else { return false };
+        if let Some(clock) = self.clock.as_mut().filter(|_| offer.moves_clock) {
+            clock.tell(message.time);
+        }
+        self.messages += u64::from(offer.send(&message.data, &|| self.control.is_stopped()));
+        true
+    }
+
+    fn count_step(&self, at: &Position) {
         if at.requests.steps > 0 {
-            at.pace.iter_mut().for_each(|pace| pace.skip_to(time, now));
             self.control.has_stepped();
         }
     }

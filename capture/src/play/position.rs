@@ -9,7 +9,8 @@ const SHORTEST_ROUND: Duration = Duration::from_millis(100);
 
 /// A message that was read, and is not sent yet.
 pub(super) struct Message {
-    pub(super) topic: usize,
+    /// `None`: there is nothing to send, and only the clock runs up to this time.
+    pub(super) topic: Option<usize>,
     pub(super) time: u64,
     pub(super) data: Vec<u8>,
 }

@@ -4,12 +4,15 @@ use super::versions::changed_fields;
 use crate::read::topics::Topic;
 use crate::topic::name::is_valid;
 use crate::topic::serialized::Serialized;
-use shoal_rmw::{Error, Node, Outcome, Publisher, Qos, Result, TypeHash, TypeInfo};
+use shoal_rmw::{Error, History, Node, Outcome, Publisher, Qos, Result, TypeHash, TypeInfo};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// While waiting for acknowledgments, the player checks this often whether the user has stopped it.
 const POLL_PERIOD: Duration = Duration::from_millis(50);
+
+/// How long the player waits for a KEEP_ALL subscription that takes nothing.
+const MAX_STALL: Duration = Duration::from_secs(10);
 
 /// A topic that is played.
 pub(super) struct Offer {
@@ -21,6 +24,8 @@ pub(super) struct Offer {
     /// How many messages could not be sent. `reason` is the error of the first one.
     pub(super) unsent: u64,
     pub(super) reason: String,
+    /// The last message was not sent, so the next one is tried only once.
+    has_failed: bool,
     /// Whether `/clock` is published before each message of this topic.
     pub(super) moves_clock: bool,
 }
@@ -29,12 +34,16 @@ impl Offer {
     pub(super) fn new(node: &Arc<Node>, name: String, type_name: &str, hash: TypeHash, qos: Qos) -> Result<Offer> {
         let ty = TypeInfo { name: type_name.to_owned(), hash, fixed_size: None, loanable_size: None };
         let publisher = Publisher::new(node, &name, ty, qos)?;
-        Ok(Offer { name, publisher: Some(publisher), bytes: 0, unsent: 0, reason: String::new(), moves_clock: false })
+        Ok(Offer::with(name, Some(publisher), String::new()))
+    }
+
+    fn with(name: String, publisher: Option<Arc<Publisher>>, reason: String) -> Offer {
+        Offer { name, publisher, bytes: 0, unsent: 0, reason, has_failed: false, moves_clock: false }
     }
 
     /// A topic whose publisher could not be created. Its messages are counted as unsent.
     pub(super) fn refused(name: String, reason: Error) -> Offer {
-        Offer { name, publisher: None, bytes: 0, unsent: 0, reason: reason.to_string(), moves_clock: false }
+        Offer::with(name, None, reason.to_string())
     }
 
     /// Creates the publisher of a bag topic under `name`. `installed` is the type's hash on this machine. Also returns
@@ -74,12 +83,19 @@ impl Offer {
         Ok((offer, note))
     }
 
-    /// Publishes a serialized message. Returns false if publishing failed.
-    pub(super) fn send(&mut self, data: &[u8]) -> bool {
-        let sent = match &self.publisher {
-            Some(publisher) => publisher.publish(&Serialized(data)).map_err(|error| error.to_string()),
-            None => Err(self.reason.clone()),
+    /// Publishes a serialized message. Returns false if publishing failed. With KEEP_ALL, this waits for reliable
+    /// KEEP_ALL subscriptions that are far behind.
+    pub(super) fn send(&mut self, data: &[u8], is_stopped: &dyn Fn() -> bool) -> bool {
+        let mut until = None;
+        let sent = loop {
+            let Some(publisher) = &self.publisher else { break Err(self.reason.clone()) };
+            let sent = publisher.publish(&Serialized(data));
+            let is_held_up = matches!(sent, Err(Error::Timeout(_))) && !self.has_failed && !is_stopped();
+            if !is_held_up || *until.get_or_insert_with(|| Instant::now() + MAX_STALL) <= Instant::now() {
+                break sent.map_err(|error| error.to_string());
+            }
         };
+        self.has_failed = sent.is_err();
         let Err(reason) = sent else {
             self.bytes += data.len() as u64;
             return true;
@@ -89,6 +105,11 @@ impl Offer {
         }
         self.unsent += 1;
         false
+    }
+
+    /// Whether subscriptions can hold up the player.
+    pub(super) fn keeps_all(&self) -> bool {
+        self.publisher.as_ref().is_some_and(|publisher| publisher.qos().history == History::KeepAll)
     }
 
     /// Whether the topic's subscriptions have missed a message because publishing failed.

@@ -4,19 +4,26 @@ use super::checks;
 use super::control::{Control, Item};
 use super::error::{PlayError, Result};
 use super::latched::Latched;
-use super::options::PlayOptions;
+use super::options::{ClockOptions, PlayOptions};
 use super::versions::FirstMessages;
-use crate::read::bag::Bag;
+use crate::read::bag::{is_own, Bag};
 use crate::read::merge::Merge;
 use crate::read::message::Message;
 use crate::read::topics::Topics;
 use crate::topic::overrides;
+use shoal_rmw::Durability;
 
 /// The most damage reports that the user sees. Further ones are only counted.
 const MOST_TROUBLES: usize = 10;
 
 /// A step back of more than this many nanoseconds begins another episode. Files of one episode may overlap a little.
 const MAX_OVERLAP_NS: u64 = 50_000_000;
+
+/// The same limit for the files of other recorders, which overlap by as much as their queues delay a message.
+const MAX_FOREIGN_OVERLAP_NS: u64 = 1_000_000_000;
+
+/// A longer time without a message is reported, and a lock-step run skips it.
+const MAX_GAP_NS: u64 = 3600 * 1_000_000_000;
 
 /// Reads the messages of bags in time order, and queues them for the player.
 pub(super) struct Prefetcher {
@@ -33,10 +40,12 @@ pub(super) struct Prefetcher {
     messages: u64,
     /// No round has reached the end of the bag yet. Damage is reported only in the first round.
     is_first_round: bool,
-    /// The recorder's clock was set back, so the log times begin again in a later file.
-    has_episodes: bool,
-    /// The log time of the last message that this round has queued.
-    queued_time: u64,
+    /// The bag says that the recorder's clock was set back, so the log times begin again in a later file.
+    has_clock_resets: bool,
+    /// `shoal record` has written the bag.
+    is_own: bool,
+    /// The log time that this round has reached. `None`: the round begins with its first message.
+    queued_time: Option<u64>,
     first_messages: FirstMessages,
 }
 
@@ -61,9 +70,13 @@ impl Prefetcher {
             checks::has_topics(&merge.topics, options)?;
         }
         checks::spares_journals(&bags, &merge.topics, options)?;
-        let ((start, until), options) = (checks::span(options, times)?, options.clone());
+        let (mut start, until) = checks::span(options, times)?;
+        if start.is_none() && options.lock_step.is_some() {
+            // So the clock has the same ticks, whichever topics are played.
+            start = merge.course.ends.map(|(begin, _)| begin);
+        }
         let prefetcher = Prefetcher {
-            options,
+            options: options.clone(),
             merge,
             control,
             start,
@@ -72,8 +85,9 @@ impl Prefetcher {
             troubles: 0,
             messages: 0,
             is_first_round: true,
-            has_episodes: bags.iter().any(Bag::has_clock_resets),
-            queued_time: 0,
+            has_clock_resets: bags.iter().any(Bag::has_clock_resets),
+            is_own: bags.iter().all(|bag| bag.files().next().is_some_and(|file| is_own(file))),
+            queued_time: None,
             first_messages: FirstMessages::default(),
         };
         Ok((prefetcher, times))
@@ -101,8 +115,10 @@ impl Prefetcher {
     fn rounds(&mut self, mut seek: Option<u64>) -> Queued {
         loop {
             self.push(seek.map_or(Item::Begin(self.start), Item::Jump))?;
+            self.queued_time = seek.or(self.start);
             let before = self.messages;
-            self.round(seek.or(self.start).unwrap_or(0))?;
+            let skips = self.options.start_offset.is_some();
+            self.round(seek.or(self.start.filter(|_| skips)).unwrap_or(0))?;
             if std::mem::take(&mut self.is_first_round) {
                 self.queue_unused(!self.merge.is_described)?;
                 if let more @ 1.. = self.troubles.saturating_sub(MOST_TROUBLES) {
@@ -119,12 +135,15 @@ impl Prefetcher {
     fn round(&mut self, start: u64) -> Queued {
         self.merge.topics.start = start;
         self.merge.rewind();
-        self.queued_time = 0;
         let mut latched = Latched::default();
         loop {
-            let next = self.merge.next().filter(|message| message.time <= self.until);
+            let next = self.merge.next();
             self.queue_news()?;
             match next {
+                Some(message) if message.time > self.until => {
+                    self.play(latched.take(), start)?;
+                    return self.run_clock_to(self.until);
+                }
                 Some(message) if message.time < start => {
                     let topic = &self.merge.topics.list[message.topic];
                     let key = topic.keys.as_ref().map(|fields| fields.key(&message.data));
@@ -132,9 +151,60 @@ impl Prefetcher {
                     self.play(latched.add(message, key, depth), start)?;
                 }
                 Some(message) => self.play(latched.take().into_iter().chain([message]), start)?,
-                None => return self.play(latched.take(), start),
+                None => {
+                    self.play(latched.take(), start)?;
+                    let end = self.merge.course.ends.map_or(0, |(_, end)| end);
+                    return self.run_clock_to(end.min(self.until));
+                }
             }
         }
+    }
+
+    /// Lets a periodic clock run on after the last message. An ordinary playback does so only if the user has given an
+    /// end, because it takes real time.
+    fn run_clock_to(&mut self, end: u64) -> Queued {
+        let has_ticks = matches!(self.options.clock, Some(ClockOptions::Rate(_)));
+        let is_wanted = self.options.lock_step.is_some() || self.until != u64::MAX;
+        if !has_ticks || !is_wanted || self.queued_time.is_none_or(|time| time >= end) {
+            return Ok(());
+        }
+        self.move_to(end)?;
+        self.push(Item::Until(end))
+    }
+
+    fn max_overlap(&self) -> u64 {
+        if self.has_clock_resets || self.is_own {
+            MAX_OVERLAP_NS
+        } else {
+            MAX_FOREIGN_OVERLAP_NS
+        }
+    }
+
+    /// Whether this is a latched message that another tool has repeated in a later file, with its first log time.
+    fn is_repeated(&self, topic: usize, time: u64) -> bool {
+        let is_earlier = self.queued_time.is_some_and(|before| time < before);
+        let is_latched = || self.merge.topics.list[topic].offer().durability == Durability::TransientLocal;
+        is_earlier && !self.has_clock_resets && !self.is_own && is_latched()
+    }
+
+    /// Queues a jump if the next item, at `time`, begins another episode or follows a gap.
+    fn move_to(&mut self, time: u64) -> Queued {
+        let before = self.queued_time.replace(time).unwrap_or(time);
+        if before.saturating_sub(time) > self.max_overlap() {
+            if self.is_first_round && !self.has_clock_resets {
+                self.push(Item::Note(checks::step_back(before - time)))?;
+            }
+            self.push(Item::Jump(time))?;
+        } else if time.saturating_sub(before) > MAX_GAP_NS {
+            let offset = time.saturating_sub(self.merge.times.map_or(0, |(first, _)| first));
+            if let Some(note) = checks::gap(&self.options, time - before, offset).filter(|_| self.is_first_round) {
+                self.push(Item::Note(note))?;
+            }
+            if self.options.lock_step.is_some() {
+                self.push(Item::Jump(time))?;
+            }
+        }
+        Ok(())
     }
 
     fn push(&self, item: Item) -> Queued {
@@ -146,9 +216,8 @@ impl Prefetcher {
         for Message { topic, time, data, .. } in messages {
             self.messages += 1;
             let time = time.max(start);
-            let step_back = std::mem::replace(&mut self.queued_time, time).saturating_sub(time);
-            if self.has_episodes && step_back > MAX_OVERLAP_NS {
-                self.push(Item::Jump(time))?;
+            if !self.is_repeated(topic, time) {
+                self.move_to(time)?;
             }
             if let Some(warning) = self.first_messages.check(topic, &self.merge.topics.list[topic], &data) {
                 self.push(Item::Note(warning))?;
@@ -183,7 +252,7 @@ impl Prefetcher {
             return Ok(());
         }
         let mut notes = checks::without_effect(&self.merge.topics, &self.options);
-        if self.has_episodes {
+        if self.has_clock_resets || self.merge.course.step_back > self.max_overlap() {
             notes.extend(checks::across_episodes(&self.options));
         }
         notes.into_iter().try_for_each(|note| self.push(Item::Note(note)))

@@ -14,6 +14,8 @@ pub enum PlayEvent {
     },
     /// A warning for the user. Playback continues.
     Note(String),
+    /// Something unusual that is no problem.
+    Remark(String),
     /// The bag begins again.
     Again,
     /// A lock-step run has begun with these nodes, in the order of their turns.
@@ -90,6 +92,8 @@ pub enum PlayEnd {
     Finished,
     /// Something is missing in the bag, or could not be sent.
     Incomplete,
+    /// A lock-step run has failed. The reason was reported as a note.
+    Failed,
     /// The user stopped the playback.
     Stopped,
 }

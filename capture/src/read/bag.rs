@@ -138,10 +138,19 @@ fn recordings(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(entries(folder)?.into_iter().filter(|path| is_plain(path) || is_packed(path)).collect())
 }
 
-/// The tracks of a folder without `metadata.yaml`: one per recording or, if there is no recording, one per journal.
+/// The tracks of a folder without `metadata.yaml`: one per recording or, if there is no recording, one per journal. The
+/// numbered files of `shoal record` are one recording, because its clock may have been set back between them.
 fn loose(folder: &Path, recordings: Vec<PathBuf>) -> Result<Vec<Vec<PathBuf>>> {
     if !recordings.is_empty() {
-        return Ok(recordings.into_iter().map(|file| vec![file]).collect());
+        let mut tracks: Vec<Vec<PathBuf>> = Vec::new();
+        for file in recordings {
+            let previous = numbered(&file, -1).filter(|previous| is_own(previous) && is_own(&file));
+            match tracks.iter_mut().find(|track| track.last() == previous.as_ref()) {
+                Some(track) => track.push(file),
+                None => tracks.push(vec![file]),
+            }
+        }
+        return Ok(tracks);
     }
     let mut files = journals(folder, 2)?;
     files.sort();

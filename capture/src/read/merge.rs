@@ -21,6 +21,7 @@ pub(crate) struct Merge {
     pub(crate) topics: Topics,
     /// The log times of the first and the last message.
     pub(crate) times: Option<(u64, u64)>,
+    pub(crate) course: Course,
     /// Whether all topics are known before the messages are read.
     pub(crate) is_described: bool,
     /// Damage found so far, because of which messages may be missing. The caller may drain this list.
@@ -34,6 +35,16 @@ pub(crate) struct Merge {
     /// the file again when playback starts and at each loop.
     unpacked: Option<(PathBuf, Store)>,
     repeats: Repeats,
+}
+
+/// How the log times run when the files are read in their order. If a clock was set back, the first message is not the
+/// earliest one, and the last message is not the latest one.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Course {
+    /// The log times at which reading begins and ends, whichever topics are selected.
+    pub(crate) ends: Option<(u64, u64)>,
+    /// The largest step back from the end of a file to the start of the next one, in ns.
+    pub(crate) step_back: u64,
 }
 
 /// Files that are read one after the other.
@@ -57,6 +68,7 @@ impl Merge {
         let mut merge = Merge {
             topics,
             times: None,
+            course: Course::default(),
             is_described: true,
             troubles: Vec::new(),
             tracks: Vec::new(),
@@ -78,6 +90,7 @@ impl Merge {
         for files in &bag.tracks {
             let is_new = |path: &&PathBuf| known.insert(path.canonicalize().unwrap_or_else(|_| path.to_path_buf()));
             let (files, mut times): (Vec<_>, _) = (files.iter().filter(is_new).cloned().collect(), None);
+            let mut ends: Option<(u64, u64)> = None;
             for path in &files {
                 let survey = self.survey(path, bag.metadata.as_ref());
                 is_readable |= survey.is_ok();
@@ -86,7 +99,13 @@ impl Merge {
                     Survey::default()
                 });
                 (times, self.is_described) = (span(times, survey.times), self.is_described && survey.is_described);
+                let Some((first, last)) = survey.times else { continue };
+                if let Some((_, end)) = ends.filter(|_| survey.is_described) {
+                    self.course.step_back = self.course.step_back.max(end.saturating_sub(first));
+                }
+                ends = Some((ends.map_or(first, |(begin, _)| begin), last));
             }
+            self.course.ends = span(self.course.ends, ends);
             self.times = span(self.times, times);
             let first = times.map_or(0, |(first, _)| first);
             self.tracks.push(Track { files, first, ..Track::default() });

@@ -34,8 +34,10 @@ pub(crate) struct Topic {
 impl Topic {
     /// The QoS profile with which the player publishes the topic.
     pub(crate) fn offer(&self) -> Qos {
-        let profiles = if self.overridden.is_some() { self.overridden.as_slice() } else { &self.profiles };
-        offer::offer(&self.name, &self.type_name, profiles)
+        match self.overridden {
+            Some(wanted) => Qos { history: wanted.history, ..offer::offer(&self.name, &self.type_name, &[wanted]) },
+            None => offer::offer(&self.name, &self.type_name, &self.profiles),
+        }
     }
 
     /// An MCAP channel record with the topic's name, encoding and type hash.

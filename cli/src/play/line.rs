@@ -22,6 +22,7 @@ impl Reporter {
         match event {
             PlayEvent::Note(text) => self.line.print(text),
             _ if self.quiet => {}
+            PlayEvent::Remark(text) => self.line.print(text),
             PlayEvent::Offered { topic, type_name } => self.line.print(&format!("plays {topic} ({type_name})")),
             PlayEvent::InLockStep(nodes) if nodes.is_empty() => self.line.print("in lock-step, but no node spins"),
             PlayEvent::InLockStep(nodes) => self.line.print(&format!("in lock-step with {}", nodes.join("; "))),
@@ -77,7 +78,7 @@ fn undelivered(reader: &Undelivered) -> String {
 pub fn summary(report: &PlayReport, warnings: &[String]) -> Value {
     let end = match report.end {
         PlayEnd::Finished => "finished",
-        PlayEnd::Incomplete => "incomplete",
+        PlayEnd::Incomplete | PlayEnd::Failed => "incomplete",
         PlayEnd::Stopped => "stopped",
     };
     let unsent =

@@ -44,7 +44,9 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         // A closed pipe must not turn a loss into success.
         let _ = writeln!(std::io::stdout(), "{}", plain_json(&line::summary(&report, &warnings)));
     }
-    if report.end == PlayEnd::Incomplete || report.behind > 0 || !report.unsent.is_empty() {
+    if report.end == PlayEnd::Failed {
+        Err(Problem::RunFailed)
+    } else if report.end == PlayEnd::Incomplete || report.behind > 0 || !report.unsent.is_empty() {
         Err(Problem::NotAllPlayed)
     } else if report.undelivered.iter().any(Undelivered::is_loss) {
         Err(Problem::NotAllDelivered)

@@ -6,6 +6,7 @@
 //!         1        ctx_id        2   pid | uid << 32 (for people to read; no code depends on them)
 //!         3, 4     turn cell of a lock-step run (the player writes word 3)
 //!         5        capabilities
+//!         6, 7     report cell of a lock-step run (the player writes word 7)
 //!         8..16    doorbells (two a word; any peer may ring)
 //!        16..80    hazard words (the context's own)
 //!        80..112   enclave, NUL-padded
@@ -20,11 +21,12 @@ use crate::capability::Capabilities;
 use crate::distribution;
 use shoal_shm::doorbell::{Doorbells, DOORBELLS};
 use shoal_shm::sync::{fence, halves, AtomicU64, Ordering, EXHAUSTIVE};
-use shoal_shm::turn::TurnCell;
+use shoal_shm::turn::{ReportCell, TurnCell};
 
 const WORDS: usize = CONTEXT_LEN / 8;
 const TURN_AT: usize = 3;
 const CAPABILITIES: usize = 5;
+const REPORT_AT: usize = 6;
 const DOORBELLS_AT: usize = 8;
 const DOORBELL_WORDS: usize = DOORBELLS / 2;
 const HAZARD: usize = 16;
@@ -172,6 +174,10 @@ impl<'a> ContextEntry<'a> {
     #[inline]
     pub(crate) fn turn_cell(&self) -> TurnCell<'a> {
         TurnCell::new(&self.0[TURN_AT], &self.0[TURN_AT + 1])
+    }
+
+    pub(crate) fn report_cell(&self) -> ReportCell<'a> {
+        ReportCell::new(&self.0[REPORT_AT], &self.0[REPORT_AT + 1])
     }
 
     pub(crate) fn hazards(&self) -> &'a [AtomicU64] {

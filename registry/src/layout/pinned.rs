@@ -11,7 +11,7 @@ use crate::{gid, Intake, Interest, Kind, Registration, SlotId, TopicHash, FLAG_R
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::segment::{Access, DomainDir, Segment};
 use shoal_shm::sync::{AtomicU64, Ordering};
-use shoal_shm::turn::{Turn, TurnEnd};
+use shoal_shm::turn::{Concern, Concerns, Turn, TurnEnd};
 use shoal_test_support::TempDir;
 
 const QOS: Qos = Qos {
@@ -104,11 +104,15 @@ fn a_context_entry() {
     let turn = Turn::first(9, 0xabc);
     entry.turn_cell().give(turn);
     entry.turn_cell().finish(turn, TurnEnd::Blocked);
+    let mut concerns = Concerns::default();
+    concerns.insert(Concern::OwnThread);
+    entry.report_cell().report(turn, concerns);
+    entry.report_cell().ask_for_inspection(turn);
     let capabilities = 0xcccc_dddd << 32 | Capabilities::OWN.word(0);
     let head = [(0, 0x12_3402), (8, 0xaaaa_bbbb_cccc_dddd), (16, 6 << 32 | 5)];
-    let rest =
-        [(24, 0x9_abc0_0002), (32, 0x9_abc0_0003), (40, capabilities), (640, 0x652f), (896, 0xaaaa_bbbb_cccc_dddd)];
-    assert_eq!(written(&words), [&head[..], &rest].concat());
+    let rest = [(24, 0x9_abc0_0002), (32, 0x9_abc0_0003), (40, capabilities)];
+    let last = [(48, 9 << 32 | 4), (56, 0x9_abc0_0002), (640, 0x652f), (896, 0xaaaa_bbbb_cccc_dddd)];
+    assert_eq!(written(&words), [&head[..], &rest, &last].concat());
     let doorbells = entry.doorbells().expect("doorbells").0;
     assert_eq!((offset(&words[0], &doorbells[0]), doorbells.len()), (64, 16));
     assert_eq!((offset(&words[0], &entry.hazards()[0]), entry.hazards().len()), (128, 64));

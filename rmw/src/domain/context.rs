@@ -365,6 +365,11 @@ impl Context {
         self.using().map_or(StepState::Free, |_using| self.gate.step_state(&self.registry))
     }
 
+    /// Tells later lock-step runs which threads are older than the context's nodes.
+    pub(crate) fn note_node(&self) {
+        self.gate.note_node();
+    }
+
     /// Tells a lock-step run that this thread takes from an endpoint. Call this before each take, without holding the
     /// endpoint's lock.
     #[inline]

@@ -26,7 +26,9 @@ impl Node {
     /// # Errors
     /// A name is over-long, or the registry is full.
     pub fn new(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
-        Self::enter(context, name, namespace, 0)
+        let node = Self::enter(context, name, namespace, 0)?;
+        context.note_node();
+        Ok(node)
     }
 
     /// Works like [`new`](Self::new), for a node on another computer that this process represents. The node's endpoints

@@ -2,22 +2,36 @@
 //! context's *gate*, which holds the thread until its turn, and reports only what the gate allows.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use shoal_registry::SlotId;
 use shoal_shm::doorbell::DoorbellId;
+use shoal_shm::futex::Deadline;
 use shoal_shm::wait::Outcome;
 use smallvec::{smallvec, SmallVec};
 
 use crate::domain::callbacks::Countable;
 use crate::domain::context::Context;
+use crate::domain::lock_step::countdown::TimedWait;
 use crate::domain::lock_step::gate::{Gate, Passed, Scope, Waiter};
-use crate::domain::lock_step::schedule::Interest;
+use crate::domain::lock_step::thread::Interest;
 use crate::entities::events::status::EventKind;
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::waitable::{collect_ready, Waitable};
 
-/// Waits until an item may be reported, at most until the time `at`. `None`: the run is over, or the wait was
+/// Registers the thread as a waiter on each endpoint, also if the thread finds work and never sleeps. A run that begins
+/// later learns from this that the thread spins. After the first wait it is one load for each endpoint.
+#[inline]
+pub(super) fn announce(items: &[Waitable<'_>]) {
+    let doorbell = DoorbellId::of_thread();
+    for item in items {
+        if matches!(item, Waitable::Subscription(_) | Waitable::Service(_) | Waitable::Client(_)) {
+            item.listen(doorbell);
+        }
+    }
+}
+
+/// Waits until an item may be reported, or until the `limit`: the caller's timeout, and when that ends. `None`: the run is over, or the wait was
 /// interrupted or shut down; the caller goes on as usual.
 #[cold]
 pub(super) fn wait(
@@ -26,24 +40,21 @@ pub(super) fn wait(
     context: &Context,
     items: &[Waitable<'_>],
     ready: &mut [bool],
-    at: Option<Instant>,
+    limit: Option<(Duration, Deadline)>,
 ) -> Option<Outcome> {
+    let timed = limit.map(|(timeout, end)| {
+        let waited = timeout.saturating_sub(end.remaining());
+        let now = Instant::now();
+        TimedWait { timeout, began: now.checked_sub(waited).unwrap_or(now) }
+    });
     // Register this thread as a waiter on each item. The process that drives the run gives turns only for endpoints
     // that have a waiter.
     items.iter().for_each(|item| item.listen(DoorbellId::of_thread()));
     ready.fill(false);
-    match gate.pass(context.registry(), &mut GatedWait { mode, context, items, ready, at }) {
+    match gate.pass(context.registry(), &mut GatedWait { mode, context, items, ready, timed }) {
         Passed::Found(outcome) => Some(outcome),
         Passed::TimedOut => Some(Outcome::TimedOut),
         Passed::Released => None,
-    }
-}
-
-/// Registers the thread as a waiter if its poll has found nothing but guard conditions. `rclpy.spin_once` triggers a
-/// guard condition before each wait, so a loop around it never sleeps here, and a run would not know that it spins.
-pub(super) fn announce_poll(items: &[Waitable<'_>], ready: &[bool]) {
-    if items.iter().zip(ready).all(|(item, is_ready)| !is_ready || matches!(item, Waitable::Guard(_))) {
-        items.iter().for_each(|item| item.listen(DoorbellId::of_thread()));
     }
 }
 
@@ -58,7 +69,7 @@ struct GatedWait<'a> {
     context: &'a Context,
     items: &'a [Waitable<'a>],
     ready: &'a mut [bool],
-    at: Option<Instant>,
+    timed: Option<TimedWait>,
 }
 
 impl GatedWait<'_> {
@@ -89,11 +100,12 @@ impl Waiter for GatedWait<'_> {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.at
+        self.timed?.end()
     }
 
     fn interest(&self) -> Interest {
-        let mut interest = Interest { is_poll: self.at.is_some_and(|at| at <= Instant::now()), ..Interest::default() };
+        let is_poll = self.deadline().is_some_and(|at| at <= Instant::now());
+        let mut interest = Interest { timed: self.timed, is_poll, ..Interest::default() };
         let generation = self.context.registry().graph_generation();
         for item in self.items {
             match (item, self.endpoint(item)) {

@@ -8,7 +8,7 @@
 //! So one of the two sees the other. Nothing is consumed before the wait ends, and only what is reported is consumed.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use shoal_shm::futex::Deadline;
 use shoal_shm::wait::Outcome;
@@ -70,16 +70,14 @@ pub fn wait_in(
         // A caller that asks why a wait ended wants to know of streams that end.
         items.iter().for_each(Waitable::watch_streams);
     }
-    // A busy executor finds work at once, and need not ask for wake-ups.
-    match step_or_collect(mode, context, items, ready, at) {
+    // A busy executor finds work at once, and need not prepare to sleep.
+    match step_or_collect(mode, context, items, ready, timeout, at) {
         Some(outcome) => {
-            if timeout == Some(Duration::ZERO) {
-                lock_step::announce_poll(items, ready);
-            }
+            lock_step::announce(items);
             adaptive_spin::end_wait(None, true);
             Ok(outcome)
         }
-        None => wait_slow(mode, context, items, ready, at),
+        None => wait_slow(mode, context, items, ready, timeout, at),
     }
 }
 
@@ -89,6 +87,7 @@ fn wait_slow(
     context: &Arc<Context>,
     items: &[Waitable<'_>],
     ready: &mut [bool],
+    timeout: Option<Duration>,
     at: Option<Deadline>,
 ) -> Result<Outcome> {
     let mut sleeper = Sleeper::new(mode, context, items, at);
@@ -109,7 +108,7 @@ fn wait_slow(
         if !found {
             sleeper.sleep();
         }
-        if let Some(outcome) = step_or_collect(mode, context, items, ready, at) {
+        if let Some(outcome) = step_or_collect(mode, context, items, ready, timeout, at) {
             adaptive_spin::end_wait(pause, outcome != Outcome::Interrupted);
             return Ok(outcome);
         }
@@ -124,12 +123,12 @@ fn step_or_collect(
     context: &Context,
     items: &[Waitable<'_>],
     ready: &mut [bool],
+    timeout: Option<Duration>,
     at: Option<Deadline>,
 ) -> Option<Outcome> {
     context.registry().heed_alert();
     if let Some(gate) = context.gate() {
-        let at = at.and_then(|at| Instant::now().checked_add(at.remaining()));
-        if let Some(outcome) = lock_step::wait(gate, mode, context, items, ready, at) {
+        if let Some(outcome) = lock_step::wait(gate, mode, context, items, ready, timeout.zip(at)) {
             return Some(outcome);
         }
     }

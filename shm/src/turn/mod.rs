@@ -19,12 +19,17 @@
 //! 5. The context also clears `given` when the player is dead. It clears by compare-and-swap, so it cannot erase a turn
 //!    that the next player has given.
 //!
+//! A [`ReportCell`] beside the turn cell carries what the context has noticed about its own threads.
+//!
 //! # When a process dies
 //! Each change is one store. A dead player leaves turns in the cells, and each context clears its own (rule 5). A dead
 //! context leaves a turn open, and the player, which checks whether the context lives, ends the run.
 
 #[cfg(test)]
 mod models;
+mod report;
+
+pub use report::{Concern, Concerns, ReportCell};
 
 use crate::crash_point;
 use crate::sync::{AtomicU64, Ordering};

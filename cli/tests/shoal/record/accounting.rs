@@ -2,6 +2,7 @@
 
 use super::bag::{messages, numbers};
 use super::robot::{clock, files, latched, number, publish, Commanded, Number, Robot};
+use super::written::{self, Mode};
 use nix::sys::signal::Signal;
 use serde_json::{json, Value};
 use shoal_registry::Observer;
@@ -204,6 +205,26 @@ fn the_player_sets_its_clock_back_for_each_episode() {
         assert!(said.contains(note), "{option}: {said}");
     }
     assert!(!robot.says(&["play", "bag", "--rate", "1000"]).contains("episode"));
+    // As after a repair, or a reindex.
+    std::fs::remove_file(robot.bag().join("metadata.yaml")).expect("the description");
+    let ticks = robot.clock();
+    assert_eq!(robot.played("/scan", &["bag", "--lock-step", "--clock", "1"]), [0, 1, 2, 3, 4]);
+    assert_eq!(std::iter::from_fn(|| ticks.take()).collect::<Vec<_>>(), seconds);
+}
+
+#[test]
+fn the_player_finds_the_episodes_of_a_bag_that_does_not_list_them() {
+    const SECOND: u64 = 1_000_000_000;
+    let robot = Robot::new();
+    let files = written::bag(&robot.bag(), &["a.mcap", "b.mcap", "c.mcap"], Mode::Plain);
+    let at = |topic, second: u64| (topic, second * SECOND, second);
+    written::file(&files[0], Mode::Plain, &[at("/map", 5), at("/a", 7)]);
+    written::file(&files[1], Mode::Plain, &[at("/map", 5), at("/a", 8)]);
+    written::file(&files[2], Mode::Plain, &[at("/a", 2), at("/a", 4)]);
+    let ticks = robot.clock();
+    let said = robot.says(&["play", "bag", "--lock-step", "--clock", "1"]);
+    assert_eq!(said.matches("the log times go back by").count(), 1, "a repeated latched message is no episode: {said}");
+    assert_eq!(std::iter::from_fn(|| ticks.take()).collect::<Vec<_>>(), [5, 6, 7, 8, 2, 3, 4]);
 }
 
 #[test]

@@ -34,7 +34,6 @@ fn an_override_takes_effect_however_an_editor_has_saved_it() {
 fn each_part_of_an_override_that_does_not_take_effect_is_reported() {
     let robot = robot_with_a_bag();
     for (text, status, report) in [
-        ("/a: {history: keep_all}", 0, "keep_all is played as keep_last with depth 65535"),
         ("/a: {depth: 100000}", 0, "depth 100000 is played as depth 65535"),
         ("/a: {history: keep_last, depth: 0}", 0, "depth 0 of /a has no effect"),
         ("/a: {avoid_ros_namespace_conventions: true}", 0, "conventions of /a has no effect"),

@@ -5,7 +5,7 @@ use super::written::{self, five, Mode};
 use mcap::records::MessageHeader;
 use nix::sys::signal::Signal;
 use serde_json::Value;
-use shoal_rmw::{wait, Context, ContextOptions, Discovery, Node, Publisher, Qos, Subscription, Waitable};
+use shoal_rmw::{wait, Context, ContextOptions, Discovery, History, Node, Publisher, Qos, Subscription, Waitable};
 use shoal_test_support::{domain_root, isolated, mount, own_mounts, until, Process};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -23,14 +23,14 @@ fn in_small_memory(test: impl FnOnce(&Robot)) {
 }
 
 /// A node in a context of its own.
-fn node(robot: &Robot, name: &str) -> Arc<Node> {
+pub fn node(robot: &Robot, name: &str) -> Arc<Node> {
     let (enclave, discovery) = ("/".into(), Discovery::SystemDefault);
     let options = ContextOptions { domain_id: robot.domain, enclave, discovery, security_enforced: false };
     Node::new(&Context::new(options).expect("the domain can be joined"), name, "/").expect("a node")
 }
 
 /// Calls `callback` for each message of the topic, until `is_over` is set.
-fn spin(node: &Arc<Node>, topic: &str, is_over: &AtomicBool, callback: impl Fn()) {
+pub fn spin(node: &Arc<Node>, topic: &str, is_over: &AtomicBool, callback: impl Fn()) {
     let subscription = Subscription::new(node, topic, number(), Qos::default(), Default::default());
     let subscription = subscription.expect("a subscription");
     while !is_over.load(Ordering::Relaxed) {
@@ -155,4 +155,20 @@ fn a_subscription_that_is_only_behind_is_named_and_is_no_failure() {
     let listener = robot.listener("/a", Qos::default());
     assert!(robot.says(&["play", "x.mcap"]).contains("/robot has not taken all messages of /a yet"));
     assert_eq!(listener.hear_all().0, [0, 1, 2, 3, 4]);
+}
+
+#[test]
+fn with_a_keep_all_override_the_player_waits_for_a_subscription_and_loses_nothing() {
+    in_small_memory(|robot| {
+        write_frames(robot);
+        std::fs::write(robot.folder.join("qos.yaml"), "/frames: {history: keep_all}").expect("a file");
+        let listener = robot.listener("/frames", Qos { history: History::KeepAll, ..Qos::default() });
+        let mut player =
+            robot.start(&["play", "x.mcap", "--topics", "/frames", "--qos-profile-overrides-path", "qos.yaml"]);
+        assert_eq!(listener.hear_up_to(0).len(), 1);
+        // Longer than one call of `publish` waits. The frames do not all fit into the memory.
+        std::thread::sleep(Duration::from_millis(500));
+        assert_eq!(listener.hear_all().0, (1..20).collect::<Vec<_>>());
+        assert_eq!(player.wait(), Some(0), "{:#?}", player.said());
+    });
 }

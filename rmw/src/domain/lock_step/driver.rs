@@ -2,19 +2,20 @@
 //! that publishes recorded messages. After each message it gives *turns* (the right to handle messages) to one context
 //! after the other, until nothing is unread. That is one *step*.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use shoal_registry::{Capability, PlayerLock, Registry};
-use shoal_shm::doorbell::DoorbellId;
+use shoal_registry::{Capability, PlayerLock};
 use shoal_shm::futex::Deadline;
 use shoal_shm::turn::{Turn, TurnEnd};
 
+use super::error::{Result, StepError};
 use super::losses::{Loss, Losses};
-use super::members::{matches, Member};
+use super::members::Member;
 use super::schedule::CHECK_PERIOD;
-use crate::domain::adaptive_spin::{self, SlowWait};
+use super::startup::Startup;
+use super::turn::{run_turn, StepTimer, MAX_GAP};
+use super::warnings::{Warnings, USE_SIM};
 use crate::domain::context::Context;
 
 /// The sleep between two attempts while no context takes its messages.
@@ -22,6 +23,18 @@ const RETRY: Duration = Duration::from_millis(1);
 
 /// How often the player checks all contexts, also those without messages.
 const AUDIT_PERIOD: Duration = Duration::from_millis(100);
+
+/// How often the player checks the clocks and concerns of the nodes during a long run. It also does so at the end.
+const REVIEW_PERIOD: Duration = Duration::from_secs(1);
+
+/// A node that has ended during a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EndedNode {
+    /// The name of the node, or of the nodes of its process.
+    pub name: String,
+    /// False: its process was killed, has crashed, or has exited without a shutdown.
+    pub has_shut_down: bool,
+}
 
 /// The settings of a lock-step run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,72 +45,6 @@ pub struct StepOptions {
     pub leave_out: Vec<String>,
     /// The limit for one step, and for the wait for nodes. `None`: no limit.
     pub timeout: Option<Duration>,
-}
-
-/// Why a lock-step run cannot begin or go on.
-#[derive(Debug, thiserror::Error)]
-pub enum StepError {
-    /// Another process is the player.
-    #[error("another player runs in lock-step in this domain; wait for it, or use another ROS_DOMAIN_ID")]
-    OtherPlayer,
-    /// The system has refused the player's lock.
-    #[error("cannot lock the domain for a lock-step run: {0}")]
-    Lock(#[from] std::io::Error),
-    /// These nodes were not spinning after this time.
-    #[error(
-        "{0} did not start to spin within {1:?}; check the names with `shoal ls`, or give a longer --step-timeout"
-    )]
-    Missing(String, Duration),
-    /// This node had the turn when this time was over.
-    #[error(
-        "{0} has not finished a step within {1:?}; give a longer --step-timeout, or name it with --leave-out. Simulated \
-         time stands still during a step, so a callback must not poll the clock, as a tf2 lookup with a timeout does"
-    )]
-    Hung(String, Duration),
-    /// This node had not taken the messages of this topic or service after this time.
-    #[error(
-        "{0} has not taken its messages of {1} within {2:?}; a callback is blocked, or the node has stopped spinning"
-    )]
-    Unread(String, String, Duration),
-    /// This node has lost this many messages of this topic or service, for this reason.
-    #[error("{0} has lost {1} messages of {2}: {3}; make /dev/shm larger (docker run --shm-size)")]
-    Lost(String, u64, String, &'static str),
-    /// This node has died or left.
-    #[error("{0} has ended during the run; if that is expected, name it with --leave-out")]
-    Gone(String),
-    /// This node cannot take turns.
-    #[error("{0} runs on an older rmw_shoal without lock-step replay; update it, or name it with --leave-out")]
-    Older(String),
-    /// The caller has asked to stop.
-    #[error("the run was stopped")]
-    Stopped,
-}
-
-type Result<T> = std::result::Result<T, StepError>;
-
-/// The time that a step has taken, and whether the caller has asked to stop.
-struct StepTimer<'a> {
-    timeout: Option<Duration>,
-    spent: Duration,
-    counted: Instant,
-    is_stopped: &'a dyn Fn() -> bool,
-}
-
-impl<'a> StepTimer<'a> {
-    fn new(timeout: Option<Duration>, is_stopped: &'a dyn Fn() -> bool) -> Self {
-        StepTimer { timeout, spent: Duration::ZERO, counted: Instant::now(), is_stopped }
-    }
-
-    /// Fails with `error` after the timeout.
-    fn check(&mut self, error: impl FnOnce(Duration) -> StepError) -> Result<()> {
-        // A longer gap means that the player was stopped, which is no fault of a node.
-        self.spent += std::mem::replace(&mut self.counted, Instant::now()).elapsed().min(AUDIT_PERIOD);
-        match self.timeout {
-            _ if (self.is_stopped)() => Err(StepError::Stopped),
-            Some(timeout) if self.spent > timeout => Err(error(timeout)),
-            _ => Ok(()),
-        }
-    }
 }
 
 /// A lock-step run, for its player. Dropping it lets all nodes run freely again.
@@ -115,10 +62,10 @@ pub struct LockStep {
     generation: Option<u64>,
     /// When [`audit`](Self::audit) last ran. `None`: the first step has not begun.
     audited: Option<Instant>,
-    /// The warnings that the caller has not taken yet.
-    warnings: Vec<String>,
-    /// All warnings so far. Each is given once.
-    warned: BTreeSet<String>,
+    /// When the clocks and concerns of the nodes were last checked, or else when the first step ended.
+    reviewed: Option<Instant>,
+    warnings: Warnings,
+    ended: Vec<EndedNode>,
 }
 
 impl LockStep {
@@ -142,37 +89,80 @@ impl LockStep {
             losses: Losses::default(),
             generation: None,
             audited: None,
-            warnings: Vec::new(),
-            warned: BTreeSet::new(),
+            reviewed: None,
+            warnings: Warnings::default(),
+            ended: Vec::new(),
         })
     }
 
-    /// Waits until all nodes of [`StepOptions::wait_for`] spin.
+    /// Waits until all nodes of [`StepOptions::wait_for`] spin, in a run without a clock.
     ///
     /// # Errors
     /// The timeout is over, or `is_stopped` has returned true.
     pub fn wait_for_nodes(&mut self, is_stopped: &dyn Fn() -> bool) -> Result<()> {
+        self.wait_for_nodes_with_clock(is_stopped, &mut |_| {})
+    }
+
+    /// As [`wait_for_nodes`](Self::wait_for_nodes). While a node waits for `/clock` before it spins, this keeps calling
+    /// `publish_clock` with the node's name.
+    ///
+    /// # Errors
+    /// As [`wait_for_nodes`](Self::wait_for_nodes).
+    pub fn wait_for_nodes_with_clock(
+        &mut self,
+        is_stopped: &dyn Fn() -> bool,
+        publish_clock: &mut dyn FnMut(&str),
+    ) -> Result<()> {
+        let registry = self.context.registry().clone();
         let mut timer = StepTimer::new(self.options.timeout, is_stopped);
+        let mut startup = Startup::new(&self.options.wait_for, self.options.timeout);
+        let mut waiter = None;
         loop {
             self.read_graph()?;
-            let spins = |name: &str| self.members.iter().any(|member| member.spins(self.context.registry(), name));
-            let missing: Vec<_> =
-                self.options.wait_for.iter().map(String::as_str).filter(|name| !spins(name)).collect();
-            if missing.is_empty() {
-                return Ok(());
+            if startup.is_over(&registry, &self.members, &self.options.wait_for) {
+                break;
             }
-            timer.check(|timeout| StepError::Missing(missing.join(", "), timeout))?;
-            std::thread::sleep(CHECK_PERIOD / 4);
+            timer.check(|timeout| startup.failure(&registry, &self.members, timeout))?;
+            waiter = waiter.or_else(|| startup.waiter_for_clock(&registry, &self.members));
+            if let Some(waiter) = &waiter {
+                publish_clock(waiter);
+            }
+            std::thread::sleep(if waiter.is_some() { CHECK_PERIOD } else { CHECK_PERIOD / 4 });
+        }
+        for member in &mut self.members {
+            member.is_named = !member.is_left_out && member.has_node_of(&self.options.wait_for);
+        }
+        Ok(())
+    }
+
+    /// Checks that the named nodes, and those that take part, still run. This does not begin the steps.
+    ///
+    /// # Errors
+    /// A node has ended.
+    pub fn check_nodes(&mut self) -> Result<()> {
+        if self.audited.is_none() {
+            self.read_graph()?;
+        }
+        let registry = self.context.registry();
+        let has_ended = |member: &Member| member.is_needed() && !registry.context_alive(member.index, member.id);
+        match self.members.iter().position(has_ended) {
+            Some(index) => Err(self.remove(index)),
+            None => Ok(()),
         }
     }
 
     /// Lets the nodes work, one at a time, until they have handled all that was published.
     ///
     /// # Errors
-    /// A node hangs, has ended or has lost messages, or `is_stopped` has returned true. The run cannot go on after
-    /// that.
+    /// A node hangs, has ended or has lost messages, or `is_stopped` has returned true. The run can go on only
+    /// after [`StepError::Gone`].
     pub fn settle(&mut self, is_stopped: &dyn Fn() -> bool) -> Result<()> {
         let timer = &mut StepTimer::new(self.options.timeout, is_stopped);
+        if self.audited.is_none() {
+            // A process that was killed before the first step has not changed the graph's counter, and is no member.
+            self.generation = None;
+            self.read_graph()?;
+        }
         let mut with_ignored = true;
         loop {
             self.admit_newcomers(timer)?;
@@ -185,7 +175,7 @@ impl LockStep {
             // The graph has changed. Threads that wait for the graph, such as a bag recorder's, are told only during a
             // turn. So give a turn to each context that takes part.
             for index in 0..self.members.len() {
-                if self.members[index].last_turn.is_some() {
+                if self.members[index].takes_part() {
                     self.give_turn(index, u16::MAX, timer)?;
                 }
             }
@@ -194,7 +184,11 @@ impl LockStep {
             if let Some(cause) = cause {
                 return Err(StepError::Lost(node, count, name, cause));
             }
-            self.warn(format!("{node} misses messages of {name}, because its queue overflows; give it a larger depth"));
+            self.warnings
+                .add(format!("{node} misses messages of {name}, because its queue overflows; give it a larger depth"));
+        }
+        for member in self.members.iter_mut().filter(|member| member.takes_part()) {
+            self.warnings.check_new_inputs(self.context.registry(), member);
         }
         if self.audited.is_none_or(|audited| audited.elapsed() >= AUDIT_PERIOD) {
             self.audit()?;
@@ -202,35 +196,68 @@ impl LockStep {
         Ok(())
     }
 
-    /// As [`settle`](Self::settle), and checks that all nodes have lived up to here.
+    /// As [`settle`](Self::settle). Also checks that all nodes have lived up to here, and warns of unfinished work.
     ///
     /// # Errors
     /// As [`settle`](Self::settle).
     pub fn finish(&mut self, is_stopped: &dyn Fn() -> bool) -> Result<()> {
         self.settle(is_stopped)?;
-        self.audit()?;
-        if self.members.iter().all(|member| member.last_turn.is_none()) {
-            self.warn(
-                "no node has taken part in the steps; start the nodes first, or name them with --wait-for".into(),
-            );
+        let registry = self.context.registry().clone();
+        let timer = &mut StepTimer::new(self.options.timeout, is_stopped);
+        for index in 0..self.members.len() {
+            let member = &self.members[index];
+            let (Some((last, _)), Some(cell)) = (member.last_turn, registry.report_cell(member.index)) else {
+                continue;
+            };
+            if member.is_application() {
+                cell.ask_for_inspection(last.next());
+                self.give_turn(index, u16::MAX, timer)?;
+            }
         }
+        self.settle(is_stopped)?;
+        self.audit()?;
+        if self.ended.is_empty() && !self.members.iter().any(Member::takes_part) {
+            self.warnings
+                .add("no node has taken part in the steps; start the nodes first, or name them with --wait-for".into());
+        }
+        self.warnings.check_nodes(&registry, &self.members);
+        self.warnings.check_absent(&registry, &self.members);
         Ok(())
     }
 
-    /// The nodes that take part, by process, in the order of their turns.
+    /// The nodes that take part, or will do so in the next step: by process, in the order of their turns.
     pub fn participants(&self) -> Vec<String> {
-        self.members.iter().filter(|member| member.last_turn.is_some()).map(Member::name).collect()
+        let takes_part = |member: &&Member| member.takes_part() || member.is_newcomer(self.context.registry());
+        self.members.iter().filter(takes_part).map(Member::name).collect()
     }
 
-    /// What the user should know because results may differ between runs. Each warning is returned once.
+    /// The nodes that take part, but whose release does not report their threads and wall timers.
+    pub fn unchecked(&self) -> Vec<String> {
+        let applications = self.members.iter().filter(|member| member.takes_part() && member.is_application());
+        applications.filter(|member| member.concerns(self.context.registry()).is_none()).map(Member::name).collect()
+    }
+
+    /// The nodes that have ended during the run.
+    pub fn ended(&self) -> &[EndedNode] {
+        &self.ended
+    }
+
+    /// What the user should know because results may be wrong or differ between runs. Each warning is returned once.
     pub fn take_warnings(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.warnings)
+        self.warnings.take()
     }
 
-    fn warn(&mut self, text: String) {
-        if self.warned.insert(text.clone()) {
-            self.warnings.push(text);
-        }
+    /// Removes a context that has ended from `members`.
+    fn remove(&mut self, index: usize) -> StepError {
+        let member = self.members.remove(index);
+        self.note_end(&member)
+    }
+
+    fn note_end(&mut self, member: &Member) -> StepError {
+        let registry = self.context.registry();
+        let has_shut_down = member.node_slot.is_some_and(|node| registry.has_shut_down(member.index, member.id, node));
+        self.ended.push(EndedNode { name: member.name(), has_shut_down });
+        StepError::Gone(member.name())
     }
 
     /// Updates the list of the other contexts (`members`). Returns false if the graph has not changed.
@@ -242,8 +269,11 @@ impl LockStep {
         }
         let mut earlier = std::mem::take(&mut self.members);
         self.members = Member::all(registry, &mut earlier, &self.options.leave_out);
-        let gone = earlier.iter().find(|member| member.last_turn.is_some());
-        gone.map_or(Ok(true), |member| Err(StepError::Gone(member.name())))
+        let mut result = Ok(true);
+        for member in earlier.iter().filter(|member| member.is_needed()) {
+            result = Err(self.note_end(member));
+        }
+        result
     }
 
     /// Gives a first turn to each context that has begun to wait for messages.
@@ -256,13 +286,15 @@ impl LockStep {
             let Member { index: ctx, id, .. } = self.members[index];
             if !self.context.registry().capabilities_of(ctx, id).has(Capability::LockStep) {
                 let is_alive = self.context.registry().context_alive(ctx, id);
-                return Err(if is_alive { StepError::Older(name) } else { StepError::Gone(name) });
+                return Err(if is_alive { StepError::Older(name) } else { self.remove(index) });
             }
             if self.audited.is_some() {
-                self.warn(format!("{name} has joined after the first step; name it with --wait-for or --leave-out"));
+                self.warnings
+                    .add(format!("{name} has joined after the first step; name it with --wait-for or --leave-out"));
             }
-            if self.members.iter().any(|other| other.last_turn.is_some() && other.order() == order) {
-                self.warn(format!("two processes have the node {name}, so their order may differ between runs"));
+            if self.members.iter().any(|other| other.takes_part() && other.order() == order) {
+                self.warnings
+                    .add(format!("two processes have the node {name}, so their order may differ between runs"));
             }
             self.give_turn(index, u16::MAX, timer)?;
         }
@@ -292,7 +324,7 @@ impl LockStep {
     fn wait_for_unread(&mut self) {
         let before = Instant::now();
         std::thread::sleep(RETRY);
-        let (slept, mut warnings) = (before.elapsed().min(AUDIT_PERIOD), Vec::new());
+        let (slept, mut warnings) = (before.elapsed().min(MAX_GAP), Vec::new());
         for member in &mut self.members {
             let is_idle = member.last_turn.is_some_and(|(_, end)| end == TurnEnd::Idle);
             let left = member.inputs.iter_mut().filter(|input| input.was_left_unread);
@@ -305,7 +337,7 @@ impl LockStep {
                 }
             }
         }
-        warnings.into_iter().for_each(|warning| self.warn(warning));
+        warnings.into_iter().for_each(|warning| self.warnings.add(warning));
     }
 
     /// Gives a context its next turn, wakes its threads that sleep on the futex words in the mask `doorbells`, and
@@ -314,7 +346,7 @@ impl LockStep {
         self.check_outputs(index);
         let (registry, member) = (self.context.registry(), &mut self.members[index]);
         let turn = member.last_turn.map_or(self.first_turn, |(last, _)| last.next());
-        let end = run_turn(registry, member, turn, doorbells, timer)?;
+        let Some(end) = run_turn(registry, member, turn, doorbells, timer)? else { return Err(self.remove(index)) };
         member.last_turn = Some((turn, end));
         for output in &mut member.outputs {
             output.has_moved(registry);
@@ -333,10 +365,10 @@ impl LockStep {
                 continue;
             }
             let output = &self.members[index].outputs[at];
-            if self.members.iter().any(|member| member.last_turn.is_some() && member.subscribes_to(&output.name)) {
-                self.warn(format!(
+            if self.members.iter().any(|member| member.takes_part() && member.subscribes_to(&output.name)) {
+                self.warnings.add(format!(
                     "{} publishes {} outside the steps, for example from a wall timer or a thread of its own; results \
-                     that depend on it may differ between runs",
+                     that depend on it may differ between runs; {USE_SIM}",
                     output.node, output.name
                 ));
             }
@@ -346,17 +378,19 @@ impl LockStep {
     /// Warns of contexts that have published outside their turns. Fails if a context that takes part has died.
     fn audit(&mut self) -> Result<()> {
         (0..self.members.len()).for_each(|index| self.check_outputs(index));
-        if self.audited.replace(Instant::now()).is_none() {
-            let nodes: Vec<_> = self.members.iter().flat_map(|member| member.nodes.clone()).collect();
-            for name in self.options.leave_out.clone() {
-                if !nodes.iter().any(|node| matches(&name, node)) {
-                    self.warn(format!("--leave-out {name} matches no node at the start of the run"));
+        let now = Instant::now();
+        if self.audited.replace(now).is_none() {
+            for name in &self.options.leave_out {
+                if !self.members.iter().any(|member| member.has_node_of(std::slice::from_ref(name))) {
+                    self.warnings.add(format!("--leave-out {name} matches no node at the start of the run"));
                 }
             }
         }
-        let mut taking_part = self.members.iter().filter(|member| member.last_turn.is_some());
-        let gone = taking_part.find(|member| !self.context.registry().context_alive(member.index, member.id));
-        gone.map_or(Ok(()), |member| Err(StepError::Gone(member.name())))
+        if now.duration_since(*self.reviewed.get_or_insert(now)) >= REVIEW_PERIOD {
+            self.reviewed = Some(now);
+            self.warnings.check_nodes(self.context.registry(), &self.members);
+        }
+        self.check_nodes()
     }
 }
 
@@ -365,41 +399,5 @@ impl Drop for LockStep {
         // The contexts also notice when the player's lock is free. So if the player dies before this call, they only
         // lose one `CHECK_PERIOD`.
         self.context.registry().end_lock_step(&self.lock);
-    }
-}
-
-fn run_turn(
-    registry: &Registry,
-    member: &Member,
-    turn: Turn,
-    doorbells: u16,
-    timer: &mut StepTimer<'_>,
-) -> Result<TurnEnd> {
-    let cell = registry.turn_cell(member.index).ok_or_else(|| StepError::Gone(member.name()))?;
-    cell.give(turn);
-    // If a blocked thread has left messages unread, wake all threads of the context: another one has to finish the
-    // turn.
-    registry.waker().wake_named(member.index, if member.blocked_input().is_some() { u16::MAX } else { doorbells });
-    let slow_wait = SlowWait::begin();
-    slow_wait.poll(|| cell.end_of(turn).is_some());
-    loop {
-        // Check the timeout after a quick turn, too. Otherwise two nodes that keep answering each other would never let
-        // the step end.
-        timer.check(|timeout| match member.blocked_input() {
-            Some(input) => StepError::Unread(input.node.clone(), input.name.clone(), timeout),
-            None => StepError::Hung(member.name(), timeout),
-        })?;
-        if let Some(end) = cell.end_of(turn) {
-            adaptive_spin::end_wait(Some(slow_wait), true);
-            return Ok(end);
-        }
-        // The player's own waits do not use this doorbell, so the end of a turn wakes only this thread.
-        let parked = registry.park_at(DoorbellId::CALLBACKS);
-        if cell.end_of(turn).is_none() {
-            parked.sleep(Some(Deadline::after(CHECK_PERIOD)));
-        }
-        if cell.end_of(turn).is_none() && !registry.context_alive(member.index, member.id) {
-            return Err(StepError::Gone(member.name()));
-        }
     }
 }

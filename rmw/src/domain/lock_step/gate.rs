@@ -8,11 +8,15 @@ use shoal_registry::{Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Mutex;
-use shoal_shm::turn::Turn;
+use shoal_shm::turn::{Turn, TurnEnd};
 
-use super::schedule::{Interest, Next, Schedule, CHECK_PERIOD};
-use super::threads::{all_asleep, this_thread};
+use super::process::{all_asleep, other_threads, this_thread, user_threads, ThreadId};
+use super::schedule::{Next, Schedule, CHECK_PERIOD};
+use super::thread::Interest;
 use crate::domain::adaptive_spin::{self, SlowWait};
+
+/// How often a context inspects its threads during a long run. The player asks for one more inspection at the end.
+const INSPECTION_PERIOD: Duration = Duration::from_secs(1);
 
 /// What a thread may report to its user.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,7 +64,7 @@ pub enum StepState {
     Ended,
 }
 
-/// Holds the threads of one context during a run. Outside a run nothing touches it.
+/// Holds the threads of one context during a run. Outside a run no wait or take touches it.
 #[derive(Default)]
 pub(crate) struct Gate(Mutex<State>);
 
@@ -70,6 +74,10 @@ struct State {
     /// When the player was last found alive.
     player_seen: Option<Instant>,
     has_run: bool,
+    /// When the threads of the process were last listed.
+    inspected: Option<Instant>,
+    /// The other threads of the process when the context's first node was created.
+    early_threads: Option<Vec<ThreadId>>,
 }
 
 impl State {
@@ -84,7 +92,30 @@ impl State {
             return None;
         };
         self.has_run = true;
-        Some((self.schedule.get_or_insert_with(|| Schedule::new(registry, turn.run())), turn))
+        let schedule = self.schedule.get_or_insert_with(|| {
+            let now = *self.inspected.insert(Instant::now());
+            Schedule::new(registry, now, turn.run(), &user_threads(&[]))
+        });
+        Some((schedule, turn))
+    }
+
+    /// Reports the concerns, closes the turn, and wakes the player.
+    fn finish(&mut self, registry: &Registry, now: Instant, turn: Turn, end: TurnEnd) {
+        let report = registry.report_cell(registry.context_index());
+        let (Some(schedule), Some(cell), Some(report)) = (&mut self.schedule, registry.own_turn_cell(), report) else {
+            return;
+        };
+        let is_last = report.is_inspected(turn);
+        if is_last || self.inspected.is_none_or(|at| now.duration_since(at) >= INSPECTION_PERIOD) {
+            self.inspected = Some(now);
+            schedule.inspect(&user_threads(self.early_threads.as_deref().unwrap_or_default()));
+        }
+        if is_last {
+            schedule.inspect_timeouts();
+        }
+        report.report(turn, schedule.concerns);
+        cell.finish(turn, end);
+        registry.waker().wake_named(turn.player(), DoorbellId::CALLBACKS.name());
     }
 
     fn has_player(&mut self, registry: &Registry) -> bool {
@@ -139,8 +170,9 @@ impl Gate {
             let must_leave = waiter.must_leave();
             let mut state = self.0.lock();
             let Some((schedule, turn)) = state.current(registry) else { return Answer::Leave(Passed::Released) };
+            let now = Instant::now();
             if must_leave {
-                schedule.leave(registry, id);
+                schedule.leave(registry, now, id);
                 return Answer::Leave(Passed::Released);
             }
             if !schedule.is_waiting(id) {
@@ -149,39 +181,49 @@ impl Gate {
             let is_in_vain = checked.take().is_some_and(|(changes, sleepers): (u64, Option<Vec<_>>)| {
                 !sleepers.is_some_and(|sleepers| schedule.accept_sleepers(changes, &sleepers))
             });
-            let has_timed_out = waiter.deadline().is_some_and(|end| end <= Instant::now());
-            let longest = match schedule.next(registry, turn, id) {
-                Next::Run(endpoint) => {
+            let has_timed_out = waiter.deadline().is_some_and(|end| end <= now);
+            let is_open = registry.own_turn_cell().is_some_and(|cell| cell.end_of(turn).is_none());
+            let longest = match is_open.then(|| schedule.next(registry, now, turn, id)) {
+                Some(Next::Run(endpoint)) => {
                     let found = waiter.collect(Scope::Turn(endpoint));
                     // A wait that times out in its turn keeps the turn, because the caller may have a timer to run.
                     if found.is_none() && (endpoint.is_some() || !has_timed_out) {
                         schedule.decline(id, endpoint, waiter.interest());
                         continue;
                     }
-                    schedule.start(registry, id, endpoint);
+                    schedule.start(registry, now, id, endpoint);
                     return Answer::Leave(found.map_or(Passed::TimedOut, Passed::Found));
                 }
-                Next::BetweenTurns => match waiter.collect(Scope::BetweenTurns) {
+                Some(Next::Finish(end)) => {
+                    state.finish(registry, now, turn, end);
+                    continue;
+                }
+                None => match waiter.collect(Scope::BetweenTurns) {
                     Some(found) => {
-                        schedule.leave(registry, id);
+                        schedule.leave(registry, now, id);
                         return Answer::Leave(Passed::Found(found));
                     }
                     None => CHECK_PERIOD,
                 },
-                Next::Watch(_) if is_in_vain => schedule.watch_period(),
-                Next::Watch(changes) => {
+                Some(Next::Watch(_)) if is_in_vain => schedule.watch_period(now),
+                Some(Next::Watch(changes)) => {
                     drop(state);
                     checked = Some((changes, all_asleep()));
                     continue;
                 }
-                Next::Hold => CHECK_PERIOD,
+                Some(Next::Hold) => CHECK_PERIOD,
             };
             if has_timed_out {
-                schedule.leave(registry, id);
+                schedule.leave(registry, now, id);
                 return Answer::Leave(Passed::TimedOut);
             }
             return Answer::Sleep(longest);
         }
+    }
+
+    /// The calling thread creates a node.
+    pub(crate) fn note_node(&self) {
+        self.0.lock().early_threads.get_or_insert_with(|| other_threads().unwrap_or_default());
     }
 
     /// The calling thread is about to take from this endpoint. It holds no lock of the endpoint.

@@ -2,14 +2,15 @@
 //! recorded messages. After each message it gives the contexts *turns* to handle their messages, one at a time, until
 //! nothing is unread. That is one *step*.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use shoal_registry::{Detail, Kind, Registry, SlotId, SlotState};
+use shoal_registry::{Detail, Intake, Kind, Registry, SlotId, SlotState};
+use shoal_shm::ring;
 use shoal_shm::sync::Ordering;
-use shoal_shm::turn::{Turn, TurnEnd};
+use shoal_shm::turn::{Concerns, Turn, TurnEnd};
 
-use super::schedule::has_unread;
+use super::view::{View, CLOCK};
 use crate::domain::matching::remote_identity;
 
 /// The name prefix of tf2's listener nodes. tf2 appends a memory address, which differs between runs, so these nodes do
@@ -33,6 +34,8 @@ pub(super) struct Input {
     pub(super) was_left_unread: bool,
     /// How long the steps have waited for the input's messages while its context had nothing to do.
     pub(super) neglected: Duration,
+    /// A thread had waited for the input by the end of the last step.
+    pub(super) was_awaited: bool,
 }
 
 impl Input {
@@ -41,9 +44,26 @@ impl Input {
         registry.hot(self.slot.index).map_or(0, |hot| hot.doorbells())
     }
 
+    /// Whether a thread has ever waited for this input.
+    pub(super) fn is_awaited(&self, registry: &Registry) -> bool {
+        self.doorbells(registry) != 0
+    }
+
+    /// Whether the input has messages, and its node has neither waited for it nor taken from it.
+    pub(super) fn is_untouched(&self, registry: &Registry) -> bool {
+        let taken =
+            registry.hot(self.slot.index).map_or(0, |hot| Intake::of(hot.intake().load(Ordering::Relaxed)).taken);
+        taken == 0 && !self.is_awaited(registry) && registry.has_unread(self.slot)
+    }
+
+    /// Whether this is a subscription that the node's own code has created.
+    pub(super) fn is_topic(&self) -> bool {
+        self.kind == Kind::Subscription && self.name != CLOCK && !self.is_bookkeeping()
+    }
+
     /// Whether the input has messages that a thread is expected to take.
     pub(super) fn is_due(&self, registry: &Registry) -> bool {
-        has_unread(registry, self.slot) && self.doorbells(registry) != 0
+        registry.has_unread(self.slot) && self.is_awaited(registry)
     }
 
     /// Whether the steps have stopped waiting for this input's messages. That lasts until a thread has taken them.
@@ -66,6 +86,10 @@ pub(super) struct Output {
 }
 
 impl Output {
+    pub(super) fn is_bookkeeping(&self) -> bool {
+        BOOKKEEPING.contains(&self.name.as_str())
+    }
+
     /// Whether the publisher has published since the last call.
     pub(super) fn has_moved(&mut self, registry: &Registry) -> bool {
         let head = registry.hot(self.slot.index).map_or(0, |hot| hot.head().load(Ordering::Relaxed));
@@ -80,9 +104,14 @@ pub(super) struct Member {
     pub(super) id: u64,
     /// The full names of its nodes, sorted.
     pub(super) nodes: Vec<String>,
+    /// The slot of one of its nodes, whose record tells how the context has ended.
+    pub(super) node_slot: Option<SlotId>,
     /// The context is a network bridge, with nodes that stand for those of another computer.
     is_bridge: bool,
     pub(super) is_left_out: bool,
+    /// The user has named one of its nodes, and that node has begun to spin.
+    pub(super) is_named: bool,
+    pub(super) has_finished_a_step: bool,
     pub(super) inputs: Vec<Input>,
     pub(super) outputs: Vec<Output>,
     /// The context's last turn, and how that ended. `None`: the context does not take part in the run.
@@ -120,21 +149,69 @@ impl Member {
         for Detail { slot, kind, name, node, .. } in entries {
             let Some(node) = node.and_then(|node| nodes.get(&node)).cloned() else { continue };
             if kind != Kind::Publisher && self.inputs.iter().all(|input| input.slot != slot) {
-                self.inputs.push(Input { slot, kind, name, node, was_left_unread: false, neglected: Duration::ZERO });
+                let neglected = Duration::ZERO;
+                self.inputs.push(Input {
+                    slot,
+                    kind,
+                    name,
+                    node,
+                    was_left_unread: false,
+                    neglected,
+                    was_awaited: false,
+                });
             } else if kind == Kind::Publisher && self.outputs.iter().all(|output| output.slot != slot) {
                 let mut output = Output { slot, name, node, head: 0 };
                 output.has_moved(registry);
                 self.outputs.push(output);
             }
         }
-        self.nodes = nodes.into_values().collect();
-        self.nodes.sort();
+        // A context that is shutting down keeps its name.
+        if !nodes.is_empty() {
+            self.node_slot = nodes.keys().next().copied();
+            self.nodes = nodes.into_values().collect();
+            self.nodes.sort();
+        }
+    }
+
+    pub(super) fn takes_part(&self) -> bool {
+        self.last_turn.is_some()
+    }
+
+    /// Whether the end of this context is an error.
+    pub(super) fn is_needed(&self) -> bool {
+        self.takes_part() || self.is_named
+    }
+
+    /// Whether one of the context's nodes matches one of the patterns.
+    pub(super) fn has_node_of(&self, patterns: &[String]) -> bool {
+        self.nodes.iter().any(|node| patterns.iter().any(|pattern| matches(pattern, node)))
+    }
+
+    /// Whether the context has nodes of a ROS client library that use topics. Those may have timers and a clock. That
+    /// leaves out `shoal record` and the node of `ros2 launch`, whose threads do not affect a result.
+    pub(super) fn is_application(&self) -> bool {
+        let is_parameter_service =
+            |input: &Input| input.kind == Kind::Service && input.name.ends_with("/get_parameters");
+        let has_library =
+            self.outputs.iter().any(Output::is_bookkeeping) || self.inputs.iter().any(is_parameter_service);
+        let uses_topics = self.inputs.iter().any(Input::is_topic) || !self.outputs.iter().all(Output::is_bookkeeping);
+        has_library && uses_topics
+    }
+
+    /// What the context has reported in this run. `None`: it has had no turn, or its release does not report.
+    pub(super) fn concerns(&self, registry: &Registry) -> Option<Concerns> {
+        registry.report_cell(self.index)?.concerns(self.last_turn?.0)
+    }
+
+    /// The topics and called services that threads of the context have waited for.
+    pub(super) fn awaited_names(&self, registry: &Registry) -> BTreeSet<&str> {
+        let inputs = self.inputs.iter().filter(|input| input.kind != Kind::Service && !input.is_bookkeeping());
+        inputs.filter(|input| input.is_awaited(registry)).map(|input| input.name.as_str()).collect()
     }
 
     /// Whether the context runs freely: a bridge, a tool with hidden nodes, or a process that the user has named.
     fn is_viewer(&self, leave_out: &[String]) -> bool {
-        let is_named = |node: &String| leave_out.iter().any(|pattern| matches(pattern, node));
-        self.is_bridge || self.nodes.iter().all(|node| node.contains("/_")) || self.nodes.iter().any(is_named)
+        self.is_bridge || self.nodes.iter().all(|node| node.contains("/_")) || self.has_node_of(leave_out)
     }
 
     /// The key by which contexts are sorted: the names of the nodes, and then those of the endpoints.
@@ -164,7 +241,7 @@ impl Member {
 
     /// Whether the context should take part in the run, and has not had its first turn.
     pub(super) fn is_newcomer(&self, registry: &Registry) -> bool {
-        let waits = || self.inputs.iter().any(|input| input.doorbells(registry) != 0);
+        let waits = || self.inputs.iter().any(|input| input.is_awaited(registry));
         self.last_turn.is_none() && !self.is_left_out && waits()
     }
 
@@ -172,10 +249,10 @@ impl Member {
     /// waits for `/clock` in a thread of its own, which starts before the node's constructor has ended.
     pub(super) fn spins(&self, registry: &Registry, pattern: &str) -> bool {
         let inputs = || self.inputs.iter().filter(|input| matches(pattern, &input.node));
-        let is_spun = |input: &Input| input.doorbells(registry) != 0;
+        let is_spun = |input: &Input| input.is_awaited(registry);
         let has_services = inputs().any(|input| input.kind == Kind::Service);
         inputs().any(|input| (input.kind == Kind::Service || !has_services) && is_spun(input))
-            && inputs().filter(|input| input.name == "/clock").all(is_spun)
+            && inputs().filter(|input| input.name == CLOCK).all(is_spun)
     }
 
     /// The doorbells of the threads that have unread messages. Ignored inputs count only if `with_ignored` is true.
@@ -197,9 +274,15 @@ impl Member {
     }
 }
 
+/// Whether a publisher of this topic has sent a message.
+pub(super) fn has_published(registry: &Registry, topic: &str) -> bool {
+    let mut publishers = registry.entries_of(&[Kind::Publisher]).filter(|publisher| publisher.name == topic);
+    publishers.any(|publisher| registry.hot(publisher.slot.index).is_some_and(|hot| ring::newest(hot.head()) > 0))
+}
+
 /// Whether a node's full name matches what the user has given: the first slash is optional, and `*` at the end stands
 /// for any text.
-pub(super) fn matches(pattern: &str, node: &str) -> bool {
+fn matches(pattern: &str, node: &str) -> bool {
     let (pattern, node) = (pattern.trim_start_matches('/'), node.trim_start_matches('/'));
     pattern.strip_suffix('*').map_or(pattern == node, |start| node.starts_with(start))
 }

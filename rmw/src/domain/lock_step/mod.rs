@@ -23,13 +23,26 @@
 //! A thread never sleeps in the gate for longer than [`CHECK_PERIOD`](schedule::CHECK_PERIOD). After that it asks the
 //! kernel whether the player lives. No lock is shared between processes.
 //!
-//! Files, lowest first: `threads` (what the kernel reports of this process), `schedule` (which thread runs next),
-//! `gate` (where threads wait for that), `members` (the contexts as the player sees them), `losses` (what they have not
-//! received), `driver` (the player).
+//! # Why no wrong result is silent
+//! Real nodes break the assumption above: they have threads of their own, wall timers and sleeps. A run cannot control
+//! those, and does not try to. Each context reports what it notices as *concerns*, and the player adds what it sees in
+//! the registry. Nothing of this changes the order of a run; it only becomes a warning that names the node.
+//!
+//! Files of a context, lowest first: `process` (what the kernel reports of its threads), `view` (what it needs of the
+//! registry), `countdown` (finds wall timers), `thread`, `schedule` (which thread runs next), `gate` (where threads wait
+//! for that). Files of the player: `error`, `members` (the contexts as the player sees them), `startup` (the wait for
+//! them), `losses` (what they have not received), `warnings`, `turn`, `driver`.
 
+pub(crate) mod countdown;
 pub(crate) mod driver;
+pub(crate) mod error;
 pub(crate) mod gate;
 mod losses;
 mod members;
-pub(crate) mod schedule;
-mod threads;
+mod process;
+mod schedule;
+mod startup;
+pub(crate) mod thread;
+mod turn;
+mod view;
+mod warnings;

@@ -10,7 +10,7 @@ use super::notifier::Notifier;
 use super::state::{first_key, Due};
 use crate::domain::callbacks::{CallbackKind, Key};
 use crate::domain::lock_step::gate::{Passed, Scope, Waiter};
-use crate::domain::lock_step::schedule::Interest;
+use crate::domain::lock_step::thread::Interest;
 
 /// Waits for the next call that the gate allows, and begins it. `None`: the run is over, the callbacks have changed, or
 /// the notifier stops.
@@ -25,7 +25,8 @@ pub(super) fn next_call(notifier: &Notifier, registry: &Registry) -> Option<Due>
 
 struct GatedCalls<'a> {
     notifier: &'a Notifier,
-    /// The number of `set` calls when the thread entered the gate. A later `set` makes the thread leave the gate.
+    /// How often callbacks had been set or removed when the thread entered the gate. After a further change the thread
+    /// leaves the gate, and enters it again with the new endpoints.
     settings: u64,
 }
 

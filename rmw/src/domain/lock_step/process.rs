@@ -1,4 +1,4 @@
-//! Whether all other threads of this process sleep, according to `/proc`.
+//! What the threads of this process do, according to `/proc`.
 //!
 //! Events executors and multi-threaded executors run callbacks in threads that do not return to a wait of the
 //! middleware. Only the kernel knows when those threads are done.
@@ -16,8 +16,39 @@ pub(super) enum Sleep {
     ForThread,
     /// The same with a timeout.
     ForThreadOrTimeout,
-    /// Anything else, such as a file or the end of `sleep`.
+    /// The end of `sleep`.
+    ForTime,
+    /// Anything else, such as a file.
     Other,
+    /// The kernel does not report it to a process that has file capabilities or has changed its user.
+    Unknown,
+}
+
+/// A thread of this process at one moment.
+pub(super) struct Sighting {
+    pub(super) id: ThreadId,
+    /// How often the thread has left the CPU.
+    pub(super) switches: u64,
+    /// `None`: the thread runs.
+    pub(super) sleep: Option<Sleep>,
+}
+
+/// The other threads of this process, except those of the middleware.
+///
+/// `early` are the threads that existed before the first node. One of them is left out while it runs or sleeps on a
+/// condition variable with a timeout: that is the thread with which ROS flushes the log file of every process.
+pub(super) fn user_threads(early: &[ThreadId]) -> Vec<Sighting> {
+    let sighting = |id: ThreadId| {
+        let status = read_to_string(path(id, "status")).ok()?;
+        let name = field(&status, "Name:")?;
+        let sleep = sleep_of(id);
+        let may_flush_logs = early.contains(&id) && matches!(sleep, None | Some(Sleep::ForThreadOrTimeout));
+        if name.starts_with("shoal-") || may_flush_logs {
+            return None;
+        }
+        Some(Sighting { id, switches: switches(&status)?, sleep })
+    };
+    other_threads().unwrap_or_default().into_iter().filter_map(sighting).collect()
 }
 
 /// The calling thread.
@@ -46,34 +77,47 @@ pub(super) fn all_asleep() -> Option<Vec<(ThreadId, Sleep)>> {
 
 /// How often each other thread has left the CPU. `None`: a thread does not sleep, or `/proc` cannot be read.
 fn switch_counts() -> Option<Vec<(ThreadId, u64)>> {
+    let count = |id| Some((id, switches_if_asleep(&read_to_string(path(id, "status")).ok()?)?));
+    other_threads()?.into_iter().map(count).collect()
+}
+
+/// `None`: `/proc` cannot be read.
+pub(super) fn other_threads() -> Option<Vec<ThreadId>> {
     let ids = read_dir("/proc/self/task").ok()?.map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-    let others = ids.filter(|id| *id != Some(this_thread()));
-    others.map(|id| Some((id?, switches_if_asleep(&read_to_string(path(id?, "status")).ok()?)?))).collect()
+    ids.filter(|id| *id != Some(this_thread())).collect()
+}
+
+fn field<'a>(status: &'a str, name: &str) -> Option<&'a str> {
+    status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim)
+}
+
+fn switches(status: &str) -> Option<u64> {
+    let count = |name| field(status, name)?.parse::<u64>().ok();
+    Some(count("voluntary_ctxt_switches:")? + count("nonvoluntary_ctxt_switches:")?)
 }
 
 fn switches_if_asleep(status: &str) -> Option<u64> {
-    let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
-    let count = |name| field(name).and_then(|count| count.parse::<u64>().ok());
     // A main thread that has ended before the other threads stays as a zombie.
-    let is_asleep = field("State:")?.starts_with(['S', 'Z']);
-    is_asleep.then_some(count("voluntary_ctxt_switches:")? + count("nonvoluntary_ctxt_switches:")?)
+    let is_asleep = field(status, "State:")?.starts_with(['S', 'Z']);
+    switches(status).filter(|_| is_asleep)
 }
 
 /// `None`: the thread runs.
 fn sleep_of(id: ThreadId) -> Option<Sleep> {
-    // A process with file capabilities may not read this file. Any sleep of its threads then counts as waiting for
-    // another thread.
-    read_to_string(path(id, "syscall")).map_or(Some(Sleep::ForThread), |call| sleep_in(&call))
+    read_to_string(path(id, "syscall")).map_or(Some(Sleep::Unknown), |call| sleep_in(&call))
 }
 
 /// Parses a line with the number of a system call and its arguments, such as `202 0x55d0 0x189 0x0 0x0 …`.
 fn sleep_in(call: &str) -> Option<Sleep> {
     let mut words = call.split_whitespace();
     let number: libc::c_long = words.next()?.parse().ok()?;
-    Some(match (number == libc::SYS_futex, words.nth(3)) {
-        (true, Some("0x0")) => Sleep::ForThread,
-        (true, _) => Sleep::ForThreadOrTimeout,
-        (false, _) => Sleep::Other,
+    Some(match number {
+        libc::SYS_futex if words.nth(3) == Some("0x0") => Sleep::ForThread,
+        libc::SYS_futex => Sleep::ForThreadOrTimeout,
+        libc::SYS_nanosleep | libc::SYS_clock_nanosleep => Sleep::ForTime,
+        // Python before 3.11 sleeps in `select` without descriptors.
+        libc::SYS_pselect6 if words.next() == Some("0x0") => Sleep::ForTime,
+        _ => Sleep::Other,
     })
 }
 
@@ -103,7 +147,7 @@ mod tests {
         let expected = [
             (sleeper(std::thread::park), Sleep::ForThread),
             (sleeper(|| std::thread::park_timeout(Duration::from_secs(1000))), Sleep::ForThreadOrTimeout),
-            (sleeper(|| std::thread::sleep(Duration::from_secs(1000))), Sleep::Other),
+            (sleeper(|| std::thread::sleep(Duration::from_secs(1000))), Sleep::ForTime),
         ];
         for (id, sleep) in expected {
             until("the thread sleeps as expected", || sleep_of(id) == Some(sleep));

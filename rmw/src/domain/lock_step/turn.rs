@@ -1,0 +1,78 @@
+//! One turn, as the player sees it, and the time limit of a step.
+
+use std::time::{Duration, Instant};
+
+use shoal_registry::Registry;
+use shoal_shm::doorbell::DoorbellId;
+use shoal_shm::futex::Deadline;
+use shoal_shm::turn::{Turn, TurnEnd};
+
+use super::error::{Result, StepError};
+use super::members::Member;
+use super::schedule::CHECK_PERIOD;
+use crate::domain::adaptive_spin::{self, SlowWait};
+
+/// A longer gap between two readings of the clock means that the player was stopped, which is no fault of a node.
+pub(super) const MAX_GAP: Duration = Duration::from_millis(100);
+
+/// The time that a step has taken, and whether the caller has asked to stop.
+pub(super) struct StepTimer<'a> {
+    timeout: Option<Duration>,
+    spent: Duration,
+    counted: Instant,
+    is_stopped: &'a dyn Fn() -> bool,
+}
+
+impl<'a> StepTimer<'a> {
+    pub(super) fn new(timeout: Option<Duration>, is_stopped: &'a dyn Fn() -> bool) -> Self {
+        StepTimer { timeout, spent: Duration::ZERO, counted: Instant::now(), is_stopped }
+    }
+
+    /// Fails with `error` after the timeout.
+    pub(super) fn check(&mut self, error: impl FnOnce(Duration) -> StepError) -> Result<()> {
+        self.spent += std::mem::replace(&mut self.counted, Instant::now()).elapsed().min(MAX_GAP);
+        match self.timeout {
+            _ if (self.is_stopped)() => Err(StepError::Stopped),
+            Some(timeout) if self.spent > timeout => Err(error(timeout)),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Gives the turn, wakes the threads that sleep on the futex words in the mask `doorbells`, and waits until the turn is
+/// finished. `None`: the context has ended.
+pub(super) fn run_turn(
+    registry: &Registry,
+    member: &Member,
+    turn: Turn,
+    doorbells: u16,
+    timer: &mut StepTimer<'_>,
+) -> Result<Option<TurnEnd>> {
+    let Some(cell) = registry.turn_cell(member.index) else { return Ok(None) };
+    cell.give(turn);
+    // If a blocked thread has left messages unread, wake all threads of the context: another one has to finish the
+    // turn.
+    registry.waker().wake_named(member.index, if member.blocked_input().is_some() { u16::MAX } else { doorbells });
+    let slow_wait = SlowWait::begin();
+    slow_wait.poll(|| cell.end_of(turn).is_some());
+    loop {
+        // Check the timeout after a quick turn, too. Otherwise two nodes that keep answering each other would never let
+        // the step end.
+        timer.check(|timeout| match member.blocked_input() {
+            Some(input) => StepError::Unread(input.node.clone(), input.name.clone(), timeout),
+            None => StepError::Hung(member.name(), timeout),
+        })?;
+        if let Some(end) = cell.end_of(turn) {
+            adaptive_spin::end_wait(Some(slow_wait), true);
+            return Ok(Some(end));
+        }
+        // The player's own waits do not use this doorbell, so the end of a turn wakes only this thread.
+        let parked = registry.park_at(DoorbellId::CALLBACKS);
+        if cell.end_of(turn).is_none() {
+            parked.sleep(Some(Deadline::after(CHECK_PERIOD)));
+        }
+        if cell.end_of(turn).is_none() && !registry.context_alive(member.index, member.id) {
+            return Ok(None);
+        }
+    }
+}

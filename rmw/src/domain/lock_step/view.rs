@@ -1,0 +1,72 @@
+//! What the schedule of a context needs from the registry. Unit tests replace the registry with a table.
+
+use shoal_registry::{Kind, Registry, SlotId};
+use shoal_shm::doorbell::DoorbellId;
+
+use crate::domain::marks::is_drained;
+
+/// The topic of simulated time.
+pub(super) const CLOCK: &str = "/clock";
+
+/// The order of a context's endpoints. `/clock` comes first, so a node handles each message at the current time.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Rank {
+    is_not_clock: bool,
+    name: String,
+    /// Namespace and name.
+    node: (String, String),
+    /// The order of creation.
+    number: u32,
+}
+
+impl Rank {
+    pub(super) fn new(name: String, node: (String, String), number: u32) -> Rank {
+        Rank { is_not_clock: name != CLOCK, name, node, number }
+    }
+}
+
+/// The registry, as the schedule of one context sees it.
+pub(super) trait View {
+    /// Whether a subscription, service or client is marked as having unread messages.
+    fn has_unread(&self, slot: SlotId) -> bool;
+    /// Whether the endpoint still exists.
+    fn exists(&self, slot: SlotId) -> bool;
+    /// `None`: the endpoint is gone.
+    fn rank(&self, slot: SlotId) -> Option<Rank>;
+    /// The graph's change counter.
+    fn generation(&self) -> u64;
+    /// The subscriptions and services of this context that a thread has waited for.
+    fn spun_endpoints(&self) -> Vec<SlotId>;
+    /// Wakes the threads of this context that sleep on this futex word.
+    fn wake_threads(&self, doorbell: DoorbellId);
+}
+
+impl View for Registry {
+    fn has_unread(&self, slot: SlotId) -> bool {
+        self.hot(slot.index).is_some_and(|hot| !is_drained(hot, u64::MAX)) && self.exists(slot)
+    }
+
+    fn exists(&self, slot: SlotId) -> bool {
+        self.slot_state(slot).is_some()
+    }
+
+    fn rank(&self, slot: SlotId) -> Option<Rank> {
+        let endpoint = self.detail(slot)?;
+        let node = self.detail(endpoint.node?)?;
+        Some(Rank::new(endpoint.name, (node.type_name, node.name), endpoint.endpoint))
+    }
+
+    fn generation(&self) -> u64 {
+        self.graph_generation()
+    }
+
+    fn spun_endpoints(&self) -> Vec<SlotId> {
+        let all = self.entries_of(&[Kind::Subscription, Kind::Service]);
+        let own = all.filter(|entry| entry.ctx_id == self.context_id()).map(|entry| entry.slot);
+        own.filter(|slot| self.hot(slot.index).is_some_and(|hot| hot.doorbells() != 0)).collect()
+    }
+
+    fn wake_threads(&self, doorbell: DoorbellId) {
+        self.doorbell().at(doorbell).wake();
+    }
+}

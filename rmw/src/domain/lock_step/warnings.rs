@@ -1,0 +1,131 @@
+//! Tells the user why the result of a run may be wrong, or may differ from that of the next run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shoal_registry::{Kind, Registry};
+use shoal_shm::turn::Concern;
+
+use super::members::{has_published, Member};
+use super::view::CLOCK;
+
+/// The advice for everything that a middleware cannot control.
+pub(super) const USE_SIM: &str = "`shoal sim` controls that, and lock-step does not";
+
+/// What each concern means, after the name of the node.
+const CONCERNS: [(Concern, &str); 4] = [
+    (
+        Concern::SleepsInTurn,
+        "sleeps on the wall clock in a callback, as a tf2 lookup with a timeout does. No message arrives during a \
+         callback, so a wait for one fails",
+    ),
+    (
+        Concern::WallTimer,
+        "has a wall timer, or spins until a deadline of the wall clock. That does not follow the time of the bag, so \
+         results may be missing or differ between runs",
+    ),
+    (
+        Concern::OwnThread,
+        "has a thread of its own, for which the steps do not wait. Its work may be cut off at the end, and may differ \
+         between runs",
+    ),
+    (
+        Concern::UnknownSleep,
+        "may not read /proc/self/task/*/syscall, because it has file capabilities or has changed its user. So a callback \
+         that sleeps counts as done, and callbacks may end in any order",
+    ),
+];
+
+#[derive(Default)]
+pub(super) struct Warnings {
+    /// The warnings that the caller has not taken yet.
+    new: Vec<String>,
+    /// All warnings so far. Each is given once.
+    given: BTreeSet<String>,
+}
+
+impl Warnings {
+    pub(super) fn add(&mut self, text: String) {
+        if self.given.insert(text.clone()) {
+            self.new.push(text);
+        }
+    }
+
+    pub(super) fn take(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.new)
+    }
+
+    /// Warns of the nodes whose clocks, timers and threads the run does not control.
+    pub(super) fn check_nodes(&mut self, registry: &Registry, members: &[Member]) {
+        let has_clock = registry.entries_of(&[Kind::Publisher]).any(|publisher| publisher.name == CLOCK);
+        for member in members.iter().filter(|member| member.takes_part() && member.is_application()) {
+            if has_clock {
+                self.check_sim_time(member);
+            } else if let Some(input) = member.inputs.iter().find(|input| input.name == CLOCK) {
+                self.add(format!(
+                    "{} uses simulated time, but /clock is not played, so its timers never fire; add --clock",
+                    input.node
+                ));
+            }
+            let concerns = member.concerns(registry).unwrap_or_default();
+            for (_, text) in CONCERNS.iter().filter(|(concern, _)| concerns.has(*concern)) {
+                self.add(format!("{} {text}; {USE_SIM}", member.name()));
+            }
+        }
+    }
+
+    /// A helper node without publishers needs no clock, if another node of its process has one.
+    fn check_sim_time(&mut self, member: &Member) {
+        let clocked: Vec<_> =
+            member.inputs.iter().filter(|input| input.name == CLOCK).map(|input| &input.node).collect();
+        let mut nodes = BTreeSet::new();
+        if clocked.is_empty() {
+            nodes.insert(member.name());
+        } else {
+            let outputs = member.outputs.iter().filter(|output| !output.is_bookkeeping());
+            nodes.extend(outputs.filter(|output| !clocked.contains(&&output.node)).map(|output| output.node.clone()));
+        }
+        for node in nodes {
+            self.add(format!(
+                "{node} does not subscribe to /clock, so its timers and stamps follow the wall clock and not the bag; \
+                 start it with use_sim_time:=true, or under `shoal sim`"
+            ));
+        }
+    }
+
+    /// Warns of the subscriptions that a node has begun to wait for during the last step, although their topics had
+    /// messages before.
+    pub(super) fn check_new_inputs(&mut self, registry: &Registry, member: &mut Member) {
+        let is_new = !std::mem::replace(&mut member.has_finished_a_step, true);
+        for input in member.inputs.iter_mut().filter(|input| !input.was_awaited) {
+            input.was_awaited = input.is_awaited(registry);
+            if input.was_awaited && !is_new && input.is_topic() && has_published(registry, &input.name) {
+                self.add(format!(
+                    "{} has begun to take {} only after its first messages. If the node was still starting, name it \
+                     with --wait-for; if a thread of its own subscribes, run it under `shoal sim`",
+                    input.node, input.name
+                ));
+            }
+        }
+    }
+
+    /// At the end of the run, warns of the nodes and subscriptions that have never waited for their messages.
+    pub(super) fn check_absent(&mut self, registry: &Registry, members: &[Member]) {
+        for member in members.iter().filter(|member| !member.is_left_out) {
+            if !member.takes_part() && !member.inputs.is_empty() {
+                let name = member.name();
+                self.add(format!("{name} has not spun during the run; name it with --wait-for or --leave-out"));
+                continue;
+            }
+            let mut topics = BTreeMap::<&str, Vec<&str>>::new();
+            for input in member.inputs.iter().filter(|input| input.is_topic() && input.is_untouched(registry)) {
+                topics.entry(&input.node).or_default().push(&input.name);
+            }
+            for (node, names) in topics {
+                self.add(format!(
+                    "{node} has taken no message of {}. If the node was still starting, name it with --wait-for",
+                    names.join(", ")
+                ));
+            }
+        }
+    }
+}
