@@ -2,7 +2,8 @@
 
 use crate::finding::{wrong, Finding};
 use crate::format::span;
-use crate::observe::Endpoint;
+use crate::observe::{header_stamp, Endpoint, SimTime};
+use shoal_registry::Kind;
 use shoal_rmw::Newest;
 
 /// A time stamp that is off by more ns than this is not explained by latency, so a clock must be wrong.
@@ -10,6 +11,8 @@ const WRONG_BY: u64 = 2_000_000_000;
 /// The same limit for `header.stamp`. It is higher, because a header may have the time at which a slow sensor began to
 /// measure, or at which a map was made.
 const HEADER_WRONG_BY: u64 = 60_000_000_000;
+/// The same limit with simulated time, which may have run far or started again since the message was sent.
+const SIMULATED_WRONG_BY: u64 = 3_600_000_000_000;
 /// Only messages younger than this many ns are checked. The clock may have been set since an older message was sent.
 const FRESH: u64 = 5_000_000_000;
 /// The year 1980 in ns. Earlier stamps are taken for simulated time, which begins at 0.
@@ -32,55 +35,35 @@ fn own_clock(sender: Endpoint<'_>, newest: &Newest) -> Option<Finding> {
 }
 
 fn header(sender: Endpoint<'_>, newest: &Newest) -> Option<Finding> {
-    let stamp = stamp(newest.start.filter(|_| begins_with_header(&sender.detail.type_name))?);
-    let (by, way) = difference(stamp, newest.sent_by_our_clock(), HEADER_WRONG_BY).filter(|_| stamp > REAL)?;
+    let stamp = header_stamp(sender)?;
     let (node, name) = (sender.node(), &sender.detail.name);
-    let what = format!("the messages of {node} on {name} have a time (header.stamp) that is {by} {way} the clock");
+    let start = format!("the messages of {node} on {name} have a time (header.stamp) that is");
+    let sim_time = SimTime::of(sender.domain);
+    let readers = || sender.domain.endpoints(Kind::Subscription, name).filter(|end| !end.node().contains("/_"));
+    if let Some(sim_time) = sim_time.filter(|_| readers().any(Endpoint::uses_sim_time)) {
+        if let Some((by, way)) = difference(stamp, sim_time.now, SIMULATED_WRONG_BY) {
+            let advice = format!(
+                "start {node} with use_sim_time:=true. A bag whose stamps do not fit its log times needs the /clock \
+                 that it was recorded with"
+            );
+            return Some(wrong(format!("{start} {by} {way} the simulated time"), advice).cause("stamp"));
+        }
+    }
+    let (by, way) = difference(stamp, newest.sent_by_our_clock(), HEADER_WRONG_BY).filter(|_| stamp > REAL)?;
+    if sim_time.is_some_and(|time| stamp.abs_diff(time.now) <= SIMULATED_WRONG_BY) {
+        let reader = readers().find(|end| !end.uses_sim_time() && end.has_client_library())?.node();
+        let what = format!("{start} {by} {way} the clock of {reader}, which does not use simulated time");
+        return Some(wrong(what, format!("start {reader} with use_sim_time:=true")).cause("stamp"));
+    }
     let advice = "stamp them with the node's clock (get_clock()->now()), or set the clock of the sensor (NTP, PTP). A \
                   bag: ros2 bag play --clock, and use_sim_time:=true in every node";
-    Some(wrong(what, advice).cause("stamp"))
+    Some(wrong(format!("{start} {by} {way} the clock"), advice).cause("stamp"))
 }
 
 /// How far `time` is from `right`, and in which direction. `None` if the difference is at most `least`.
 fn difference(time: i64, right: i64, least: u64) -> Option<(String, &'static str)> {
     let by = time.abs_diff(right);
     (by > least).then(|| (span(by), if time > right { "ahead of" } else { "behind" }))
-}
-
-/// The time in a serialized header: seconds and nanoseconds of 32 bits each.
-fn stamp(start: [u8; 8]) -> i64 {
-    let word = u64::from_le_bytes(start);
-    i64::from(word as u32 as i32) * 1_000_000_000 + ((word >> 32) as i64)
-}
-
-/// Whether the first field of this type is a `std_msgs/Header`.
-fn begins_with_header(ty: &str) -> bool {
-    const SENSORS: [&str; 18] = [
-        "BatteryState",
-        "CameraInfo",
-        "CompressedImage",
-        "FluidPressure",
-        "Illuminance",
-        "Image",
-        "Imu",
-        "JointState",
-        "Joy",
-        "LaserScan",
-        "MagneticField",
-        "MultiEchoLaserScan",
-        "NavSatFix",
-        "PointCloud",
-        "PointCloud2",
-        "Range",
-        "RelativeHumidity",
-        "Temperature",
-    ];
-    match ty.split_once("/msg/") {
-        Some(("geometry_msgs", name)) => name.ends_with("Stamped"),
-        Some(("nav_msgs", name)) => matches!(name, "Odometry" | "OccupancyGrid" | "Path" | "GridCells"),
-        Some(("sensor_msgs", name)) => SENSORS.contains(&name),
-        _ => false,
-    }
 }
 
 #[cfg(test)]
@@ -93,15 +76,5 @@ mod tests {
         assert_eq!(difference(REAL + hour, REAL, WRONG_BY), Some(("1 h".to_owned(), "ahead of")));
         assert_eq!(difference(REAL, REAL + hour, WRONG_BY), Some(("1 h".to_owned(), "behind")));
         assert_eq!(difference(REAL, REAL + 1_000_000, WRONG_BY), None);
-    }
-
-    #[test]
-    fn a_stamp_is_read_as_it_is_serialized() {
-        let mut start = [0; 8];
-        start[..4].copy_from_slice(&1_700_000_000_i32.to_le_bytes());
-        start[4..].copy_from_slice(&250_000_000_u32.to_le_bytes());
-        assert_eq!(stamp(start), 1_700_000_000_250_000_000);
-        assert!(begins_with_header("sensor_msgs/msg/Image") && !begins_with_header("std_msgs/msg/String"));
-        assert!(begins_with_header("geometry_msgs/msg/PoseStamped") && !begins_with_header("geometry_msgs/msg/Pose"));
     }
 }

@@ -1,6 +1,7 @@
 //! Findings for endpoints that match, when not every message arrives: a process is stopped, a reader is too slow, a
 //! filter rejects everything, or the messages were sent too early.
 
+use super::replay::held_by_run;
 use crate::finding::{note, wrong, Finding};
 use crate::format::{count, distinct, latency, list, rate, span, things};
 use crate::observe::{Endpoint, Process, Received};
@@ -134,6 +135,9 @@ impl<'a> Pairing<'a> {
             _ => format!("for {}", span(idle)),
         };
         let what = format!("{node} has taken nothing from {name} {since}, although messages wait");
+        if let Some(finding) = held_by_run(self.reader, &what) {
+            return Some(finding);
+        }
         let hint = self
             .reader
             .process()
@@ -275,6 +279,6 @@ pub fn described(process: &Process) -> String {
     format!("{} ({})", process.pid, process.name)
 }
 
-fn how_to_continue(process: &Process) -> String {
+pub fn how_to_continue(process: &Process) -> String {
     format!("let it continue: kill -CONT {} (or `fg` in the terminal where Ctrl-Z stopped it)", process.pid)
 }

@@ -3,9 +3,9 @@
 use super::absent::MissingPeer;
 use super::delivery::{earlier_losses, Pairing};
 use super::pair::{ignores_its_own, is_match, obstacle};
-use super::{clock, logging};
+use super::{clock, logging, replay};
 use crate::finding::{joined, Finding};
-use crate::observe::{Domain, Endpoint, Host};
+use crate::observe::{Domain, Endpoint, Host, CLOCK};
 use crate::usual::is_usual;
 use shoal_registry::Kind;
 use std::collections::BTreeSet;
@@ -85,10 +85,14 @@ impl<'a> Topic<'a> {
     pub fn troubles(&self, is_asked: bool) -> Vec<Finding> {
         let mut found: Vec<Finding> =
             self.pairings().iter().flat_map(|pairing| self.reader_findings(pairing, is_asked)).collect();
+        if self.name == CLOCK {
+            found.extend(replay::missing_clock(self.home, |node| self.readers.iter().any(|end| end.node() == node)));
+        }
         found.extend(self.absence(is_asked));
         found.extend(self.senders.iter().filter_map(|sender| clock::trouble(*sender)));
         if is_asked {
             found.extend(self.endpoints().filter_map(earlier_losses));
+            found.extend(replay::idle_player(&self.senders));
         }
         if self.name == logging::ROSOUT {
             found.extend(logging::floods(self.home));

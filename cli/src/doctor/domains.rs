@@ -3,7 +3,7 @@
 use crate::cause::absent::{other_shm, SHARE};
 use crate::cause::topic::domain_findings;
 use crate::cause::version::{older, unreadable};
-use crate::cause::{apart, removed};
+use crate::cause::{apart, removed, replay};
 use crate::clean::names;
 use crate::copies;
 use crate::finding::{note, ok, wrong, Finding, Level};
@@ -59,6 +59,7 @@ fn deserted(place: &Place, name: &str) -> Option<Finding> {
 /// The findings for a domain with running nodes.
 fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
     let mut findings = domain_findings(host, domain, |_| true);
+    findings.extend(replay::notes(domain));
     for finding in findings.iter_mut().filter(|_| host.domains.len() > 1) {
         finding.what += &format!(" (domain {})", domain.name);
     }

@@ -1,6 +1,7 @@
 //! Tables that fit the width of the terminal.
 
 use super::lines::{fit, width_of};
+use std::collections::HashSet;
 
 /// The alignment of a column.
 #[derive(Copy, Clone, PartialEq, Eq)]
@@ -29,16 +30,36 @@ impl Table {
         self.rows.is_empty()
     }
 
-    /// Removes columns from the right until the flexible column has room for its cells, or for `enough` characters.
-    /// At least `least` columns stay.
-    pub fn drop_columns(&mut self, width: usize, enough: usize, least: usize) {
-        let needed = self.widths(usize::MAX)[self.flexible].min(enough);
-        while self.columns.len() > least && {
-            let widths = self.widths(width);
-            widths[self.flexible] < needed || widths.iter().sum::<usize>() + 2 * (widths.len() - 1) > width
-        } {
-            self.columns.pop();
+    /// Removes the column with this heading, if there is one.
+    pub fn drop_column(&mut self, heading: &str) {
+        let Some(index) = self.columns.iter().position(|(name, _)| *name == heading) else { return };
+        self.columns.remove(index);
+        for row in &mut self.rows {
+            row.remove(index);
         }
+        if index < self.flexible {
+            self.flexible -= 1;
+        }
+    }
+
+    /// Removes the columns with these headings, in this order, until the flexible column has room: for its cells or for
+    /// `enough` characters, and so that different cells stay different.
+    pub fn drop_columns(&mut self, width: usize, enough: usize, headings: &[&str]) {
+        let whole = self.widths(usize::MAX)[self.flexible];
+        for heading in headings {
+            let widths = self.widths(width);
+            let fits = widths.iter().sum::<usize>() + 2 * (widths.len() - 1) <= width;
+            let room = widths[self.flexible];
+            if fits && room >= whole.min(enough) && self.distinct_cells(room) == self.distinct_cells(whole) {
+                return;
+            }
+            self.drop_column(heading);
+        }
+    }
+
+    /// How many different cells the flexible column has at this width.
+    fn distinct_cells(&self, width: usize) -> usize {
+        self.rows.iter().map(|row| fit(&row[self.flexible], width)).collect::<HashSet<_>>().len()
     }
 
     /// The lines, each at most `width` characters long.
@@ -74,6 +95,20 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn columns_go_in_the_given_order_until_the_names_can_be_told_apart() {
+        let heading = |names: [&str; 2]| {
+            let mut table = Table::new(&["NAME", "DISPENSABLE", "AGE"].map(|name| (name, Side::Left)), 0);
+            for name in names {
+                table.row(vec![name.into(), "1".into(), "2".into()]);
+            }
+            table.drop_columns(36, 10, &["DISPENSABLE", "AGE"]);
+            table.lines(36)[0].split_whitespace().collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(heading(["/left/camera_front/image_raw", "/right/camera_front/image_raw"]), "NAME DISPENSABLE AGE");
+        assert_eq!(heading(["/robot/camera_left/image_raw", "/robot/camera_rear/image_raw"]), "NAME AGE");
+    }
 
     #[test]
     fn no_line_is_wider_than_asked_and_short_ones_stay_whole() {

@@ -3,9 +3,11 @@
 use super::counters::{ContextActivity, Counters, Received, Sent};
 use super::domains::OpenDomain;
 use super::process::Process;
-use super::snapshot::{owner, Snapshot};
+use super::snapshot::{full_name, owner, Snapshot};
+use super::time::CLOCK;
 use serde_json::Value;
-use shoal_registry::{ContextLife, Departed, Detail, Kind, Observer, SlotId};
+use shoal_capture::PlayerState;
+use shoal_registry::{ContextLife, Departed, Detail, Kind, Observer, RunView, SlotId};
 use shoal_rmw::neighbours::NodeOwner;
 use shoal_rmw::observe::{Lag, Peek};
 use shoal_rmw::{read_note, remote_identity, Newest};
@@ -21,6 +23,8 @@ pub struct Domain {
     pub snapshot: Snapshot,
     /// Nodes and endpoints that have left the graph, and whose slots are not reused yet.
     pub departed: Vec<Departed>,
+    /// The lock-step run in this domain.
+    pub run: Option<RunView>,
     node_names: HashMap<SlotId, String>,
     /// For each name, the indices of its endpoints in `snapshot.live`.
     by_name: HashMap<String, Vec<usize>>,
@@ -53,7 +57,23 @@ impl Domain {
         let now = Rc::new(Counters::read(&observer, &peek, &snapshot, &processes));
         let (departed, node_names, before) =
             (observer.departed(), snapshot.node_names(), before.unwrap_or(now.clone()));
-        Domain { name, owner, is_ours, snapshot, departed, node_names, by_name, processes, observer, peek, before, now }
+        let views: Vec<_> = snapshot.contexts.iter().map(|context| context.view.clone()).collect();
+        let run = observer.lock_step(&views);
+        Domain {
+            name,
+            owner,
+            is_ours,
+            snapshot,
+            departed,
+            run,
+            node_names,
+            by_name,
+            processes,
+            observer,
+            peek,
+            before,
+            now,
+        }
     }
 
     /// Whether the previous measurement had this domain, too. Otherwise no rates are known.
@@ -98,6 +118,23 @@ impl Domain {
             .collect()
     }
 
+    /// The full names of a context's nodes, sorted.
+    pub fn nodes_of(&self, context: u64) -> Vec<String> {
+        let mut nodes: Vec<_> = self.snapshot.nodes().filter(|node| node.ctx_id == context).map(full_name).collect();
+        nodes.sort();
+        nodes
+    }
+
+    /// The process of a context. `None` if `/proc` does not show that process to this user.
+    pub fn process_of(&self, context: u64) -> Option<&Process> {
+        self.processes.get(&context)
+    }
+
+    /// `None`: the context is no player, or one of an older release.
+    pub fn player_state(&self, context: u64) -> Option<PlayerState> {
+        PlayerState::of_note(&read_note(self.observer.dir(), context, PlayerState::NOTE)?)
+    }
+
     pub fn observer(&self) -> &Observer {
         &self.observer
     }
@@ -133,7 +170,17 @@ impl<'a> Endpoint<'a> {
 
     /// The endpoint's process. `None` if `/proc` does not show that process to this user.
     pub fn process(self) -> Option<&'a Process> {
-        self.domain.processes.get(&self.detail.ctx_id)
+        self.domain.process_of(self.detail.ctx_id)
+    }
+
+    /// Whether a node of the endpoint's context subscribes to `/clock`.
+    pub fn uses_sim_time(self) -> bool {
+        self.domain.endpoints(Kind::Subscription, CLOCK).any(|end| end.detail.ctx_id == self.detail.ctx_id)
+    }
+
+    /// Whether the endpoint belongs to a node of rclcpp or rclpy, and not to a tool such as the recorder.
+    pub fn has_client_library(self) -> bool {
+        self.domain.endpoints(Kind::Publisher, "/rosout").any(|end| end.detail.ctx_id == self.detail.ctx_id)
     }
 
     /// The PID of the endpoint's process, in the PID namespace of that process.
@@ -161,6 +208,11 @@ impl<'a> Endpoint<'a> {
     /// The newest message of this publisher or client.
     pub fn newest(self) -> Option<Newest> {
         self.domain.now.newest(self.detail.slot)
+    }
+
+    /// The newest message of this publisher or client at the previous measurement.
+    pub(super) fn newest_before(self) -> Option<Newest> {
+        self.domain.before.newest(self.detail.slot)
     }
 
     /// The standard deviation of the time between the recent messages of this publisher or client, in ns.

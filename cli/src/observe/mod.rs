@@ -5,6 +5,7 @@
 //! - `snapshot`: the graph of one domain at one moment
 //! - `counters`: the message counters of one domain at one moment, and the rates between two moments
 //! - `domain`: one domain with its endpoints and their rates
+//! - `time`: simulated time, and the stamps in headers
 //! - `monitor`: measures all domains, once or repeatedly
 
 mod counters;
@@ -13,6 +14,7 @@ mod domains;
 mod monitor;
 mod process;
 mod snapshot;
+mod time;
 
 pub use counters::Received;
 pub use domain::{Domain, Endpoint};
@@ -20,3 +22,4 @@ pub use domains::domain_names;
 pub use monitor::{Host, Monitor, WINDOW};
 pub use process::{is_ros2_daemon, Process};
 pub use snapshot::{full_name, owner, Snapshot};
+pub use time::{header_stamp, stamp_age, SimTime, CLOCK};

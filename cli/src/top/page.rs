@@ -5,6 +5,7 @@ use super::memory::Growth;
 use super::rows::{rows, Rows};
 use super::view::{Table, View};
 use crate::format::{bytes, count, fit, folded, rate, width_of};
+use crate::observe::SimTime;
 use crate::traffic::{bridges, Traffic};
 use crate::usual::is_usual;
 use std::collections::HashMap;
@@ -62,7 +63,22 @@ fn summary(traffic: &Traffic, width: usize) -> Vec<Line> {
         bytes(traffic.memory)
     );
     let bridges = traffic.bridges.iter().map(|status| Line::new(fit(&bridges::summary(status), width), Tone::Plain));
-    [Line::new(fit(&text, width), Tone::Heading)].into_iter().chain(bridges).collect()
+    let mut lines = vec![Line::new(fit(&text, width), Tone::Heading)];
+    lines.extend(traffic.sim_time.map(|time| Line::new(fit(&sim_time(time), width), Tone::Plain)));
+    for note in &traffic.replay {
+        lines.extend(folded(&note.what, "", width).into_iter().map(|text| Line::new(text, Tone::Plain)));
+    }
+    lines.extend(bridges);
+    lines
+}
+
+fn sim_time(time: SimTime) -> String {
+    let speed = match time.factor {
+        None => String::new(),
+        Some(0.0) => ", standing still".to_owned(),
+        Some(factor) => format!(", real-time factor {factor:.2}; rates are per real second"),
+    };
+    format!("simulated time {:.1} s{speed}", time.now as f64 / 1e9)
 }
 
 /// The lines above the table: at most `most` findings, drops of bridges, and warnings of growing memory.

@@ -10,8 +10,12 @@ use crate::traffic::{ContextTraffic, TopicTraffic, Traffic};
 use crate::usual::is_usual;
 use std::collections::HashMap;
 
-/// Columns on the right are left out rather than cutting names to fewer characters than this.
-const NAME_WIDTH: usize = 16;
+/// Columns are left out rather than cutting names to fewer characters than this.
+const NAME_WIDTH: usize = 24;
+
+/// The columns that a narrow table does without, in this order.
+const DISPENSABLE: [&str; 12] =
+    ["JITTER", "WAKE-UPS", "DATA", "SIZE", "PID", "FROM", "MEMORY", "CPU", "STAMP", "MISSES", "TO", "AGE"];
 
 /// The lines of a table without its heading, each with its colour, and the heading.
 pub struct Rows {
@@ -25,7 +29,7 @@ pub fn rows(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>, widt
         Table::Topics => topics(traffic, view, width),
         Table::Nodes => nodes(traffic, view, growing),
     };
-    table.drop_columns(width, NAME_WIDTH, 2);
+    table.drop_columns(width, NAME_WIDTH, &DISPENSABLE);
     let mut lines = table.lines(width).into_iter();
     let heading = lines.next().unwrap_or_default();
     Rows { heading, lines: lines.zip(tones).collect() }
@@ -33,7 +37,8 @@ pub fn rows(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>, widt
 
 fn topics(traffic: &Traffic, view: &View, width: usize) -> (crate::format::Table, Vec<Tone>) {
     let columns = [("TOPIC", Left), ("SENT", Right), ("FROM", Left), ("TO", Left), ("SIZE", Right), ("DATA", Right)];
-    let mut table = crate::format::Table::new(&[&columns[..], &[("AGE", Right), ("JITTER", Right)]].concat(), 0);
+    let mut table =
+        crate::format::Table::new(&[&columns[..], &[("AGE", Right), ("STAMP", Right), ("JITTER", Right)]].concat(), 0);
     let mut topics: Vec<(&TopicTraffic, bool)> = traffic.topics.iter().map(|topic| (topic, false)).collect();
     topics.extend(traffic.services.iter().map(|topic| (topic, true)));
     topics.retain(|(topic, is_service)| is_shown(topic, *is_service, view));
@@ -43,6 +48,7 @@ fn topics(traffic: &Traffic, view: &View, width: usize) -> (crate::format::Table
         Sort::Size => topics.sort_by(|a, b| b.0.bytes_per_second().total_cmp(&a.0.bytes_per_second())),
         Sort::Cpu | Sort::Name => topics.sort_by(|a, b| natural_order(&a.0.name, &b.0.name)),
     }
+    let has_stamps = topics.iter().any(|(topic, _)| topic.stamp_age().is_some());
     let mut tones = Vec::new();
     let longest = (width / 5).max(8);
     for (topic, is_service) in topics {
@@ -56,6 +62,7 @@ fn topics(traffic: &Traffic, view: &View, width: usize) -> (crate::format::Table
             topic.size().map_or_else(String::new, |size| bytes(size.into())),
             if data > 0.0 { format!("{}/s", bytes(data as u64)) } else { String::new() },
             topic.receivers.iter().filter_map(|receiver| receiver.age).max().map(latency).unwrap_or_default(),
+            topic.stamp_age().map(signed_latency).unwrap_or_default(),
             topic.senders.iter().filter_map(|sender| sender.jitter).max().map(latency).unwrap_or_default(),
         ];
         table.row(row);
@@ -68,7 +75,14 @@ fn topics(traffic: &Traffic, view: &View, width: usize) -> (crate::format::Table
             Tone::Faint
         });
     }
+    if !has_stamps {
+        table.drop_column("STAMP");
+    }
     (table, tones)
+}
+
+fn signed_latency(ns: i64) -> String {
+    format!("{}{}", if ns < 0 { "-" } else { "" }, latency(ns.unsigned_abs()))
 }
 
 fn is_shown(topic: &TopicTraffic, is_service: bool, view: &View) -> bool {

@@ -30,6 +30,7 @@ fn sender(s: &SenderTraffic) -> Value {
     json!({
         "node": s.node, "context": format!("{:016x}", s.context), "per_second": s.per_second, "total": s.total,
         "bytes": s.size, "dropped_per_second": s.dropped_per_second, "jitter_ns": s.jitter,
+        "stamp_age_ns": s.stamp_age,
     })
 }
 

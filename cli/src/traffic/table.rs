@@ -1,9 +1,10 @@
 //! The traffic of a domain between two measurements, with the same findings that `doctor` reports.
 
 use crate::cause::delivery::lag_rank;
+use crate::cause::replay;
 use crate::cause::topic::{domain_findings, Topic, TopicKind};
 use crate::finding::{Finding, Level};
-use crate::observe::{full_name, Domain, Endpoint, Host};
+use crate::observe::{full_name, stamp_age, Domain, Endpoint, Host, SimTime};
 use crate::selection::Selected;
 use shoal_rmw::observe::Lag;
 use std::collections::HashMap;
@@ -24,6 +25,10 @@ pub struct Traffic {
     pub bridges: Vec<serde_json::Value>,
     /// What `doctor` reports as wrong between the nodes of the domain.
     pub findings: Vec<Finding>,
+    /// `None`: nothing is published on `/clock`.
+    pub sim_time: Option<SimTime>,
+    /// The lock-step run, and the players that send nothing now.
+    pub replay: Vec<Finding>,
 }
 
 /// A topic or service.
@@ -49,6 +54,8 @@ pub struct SenderTraffic {
     pub total: u64,
     /// The bytes of its newest message.
     pub size: Option<u32>,
+    /// How old the `header.stamp` of its newest message was when the message was sent, in ns.
+    pub stamp_age: Option<i64>,
 }
 
 /// A subscription or service.
@@ -92,8 +99,9 @@ pub struct ContextTraffic {
 impl Traffic {
     /// The traffic of the selected nodes and endpoints of a domain.
     pub fn of(host: &Host, domain: &Domain, selected: &Selected) -> Traffic {
+        let sim_time = SimTime::of(domain);
         let [topics, services] = [TopicKind::Topic, TopicKind::Service].map(|kind| {
-            let all = Topic::all(host, domain, kind).map(|topic| TopicTraffic::of(&topic, selected));
+            let all = Topic::all(host, domain, kind).map(|topic| TopicTraffic::of(&topic, selected, sim_time));
             let mut shown: Vec<_> = all.filter(|row| !row.senders.is_empty() || !row.receivers.is_empty()).collect();
             shown.sort_by(|a, b| b.per_second().total_cmp(&a.per_second()));
             shown
@@ -110,18 +118,20 @@ impl Traffic {
             contexts: contexts(domain, selected),
             bridges: domain.bridges().into_iter().map(|(status, _)| status).collect(),
             findings,
+            sim_time,
+            replay: replay::notes(domain),
         }
     }
 }
 
 impl TopicTraffic {
-    fn of(topic: &Topic<'_>, selected: &Selected) -> TopicTraffic {
+    fn of(topic: &Topic<'_>, selected: &Selected, sim_time: Option<SimTime>) -> TopicTraffic {
         let is_selected = |end: &&Endpoint<'_>| selected.has(end.detail);
         TopicTraffic {
             name: topic.name.to_owned(),
             // Nodes may use one name with several types.
             type_name: topic.endpoints().map(|end| &end.detail.type_name).min().cloned().unwrap_or_default(),
-            senders: topic.senders.iter().filter(is_selected).map(|end| sender(*end)).collect(),
+            senders: topic.senders.iter().filter(is_selected).map(|end| sender(*end, sim_time)).collect(),
             receivers: topic.readers.iter().filter(is_selected).map(|end| receiver(topic, *end)).collect(),
         }
     }
@@ -134,6 +144,12 @@ impl TopicTraffic {
     /// The bytes of the newest message. With several senders: the largest of their newest messages.
     pub fn size(&self) -> Option<u32> {
         self.senders.iter().filter_map(|sender| sender.size).max()
+    }
+
+    /// The age of `header.stamp` that is furthest from zero, among the senders that send now.
+    pub fn stamp_age(&self) -> Option<i64> {
+        let sending = self.senders.iter().filter(|sender| sender.per_second > 0.0);
+        sending.filter_map(|sender| sender.stamp_age).max_by_key(|age| age.unsigned_abs())
     }
 
     pub fn bytes_per_second(&self) -> f64 {
@@ -152,7 +168,7 @@ impl TopicTraffic {
     }
 }
 
-fn sender(end: Endpoint<'_>) -> SenderTraffic {
+fn sender(end: Endpoint<'_>, sim_time: Option<SimTime>) -> SenderTraffic {
     let sent = end.sent();
     SenderTraffic {
         node: end.node(),
@@ -162,6 +178,7 @@ fn sender(end: Endpoint<'_>) -> SenderTraffic {
         dropped_per_second: sent.dropped_per_second,
         total: sent.total,
         size: end.newest().map(|newest| newest.size),
+        stamp_age: stamp_age(end, sim_time),
     }
 }
 

@@ -8,6 +8,7 @@ use crate::cause::apart;
 use crate::cause::bridge::{obstacles, quotas};
 use crate::cause::dds::bridge_troubles;
 use crate::cause::delivery::Pairing;
+use crate::cause::replay;
 use crate::cause::topic::{Topic, TopicKind};
 use crate::finding::{joined, note, Finding, Level};
 use crate::format::{distinct, list, rate, span, things};
@@ -65,8 +66,9 @@ impl Answer {
         let quotas = question.home.into_iter().flat_map(|home| quotas(home, &question.name));
         let mut findings: Vec<Finding> = full.into_iter().chain(quotas).chain(topic.troubles(true)).collect();
         findings.extend(question.home.into_iter().flat_map(|home| bridge_troubles(home, &question.name)));
-        if findings.is_empty() {
-            findings.extend(silence(&topic));
+        if let Some(silence) = silence(&topic).filter(|_| findings.is_empty()) {
+            let is_sender = |node: &str| silence.nodes.iter().any(|sender| sender == node);
+            findings.push(replay::missing_clock(topic.home, is_sender).unwrap_or(silence));
         }
         match findings.is_empty() {
             true => Answer { more: bridges(question).collect(), ..Answer::fine(all_is_well(&topic)) },
@@ -97,6 +99,14 @@ impl Answer {
         Answer::of(serious, self.verdict != Verdict::No)
     }
 
+    /// Adds the notes whose causes are not among the findings yet.
+    pub fn with_notes(mut self, notes: impl IntoIterator<Item = Finding>) -> Answer {
+        let is_new = |note: &Finding| self.first.iter().chain(&self.more).all(|finding| finding.cause != note.cause);
+        let notes: Vec<Finding> = notes.into_iter().filter(is_new).collect();
+        self.more.extend(notes);
+        self
+    }
+
     fn fine(text: String) -> Answer {
         Answer { verdict: Verdict::Yes, text, advice: String::new(), more: Vec::new(), first: None }
     }
@@ -106,8 +116,10 @@ impl Answer {
         findings.sort_by_key(|finding| finding.level);
         let first = findings.remove(0);
         let verdict = match Verdict::of(first.cause) {
-            // A full file system and a silent publisher affect every reader, so the verdict stays "No" for them.
-            Verdict::No if gets_something && !["full", "silent"].contains(&first.cause) => Verdict::Partly,
+            // A full file system and a publisher that sends nothing affect every reader, so the verdict stays "No" for them.
+            Verdict::No if gets_something && !["full", "silent", "player", "no-clock"].contains(&first.cause) => {
+                Verdict::Partly
+            }
             verdict => verdict,
         };
         Answer { verdict, text: first.what.clone(), advice: first.advice.clone(), more: findings, first: Some(first) }

@@ -11,7 +11,7 @@ mod nothing;
 mod question;
 mod sides;
 
-use crate::cause::removed;
+use crate::cause::{removed, replay};
 use crate::format::{folded, width};
 use crate::observe::{Host, WINDOW};
 use crate::place;
@@ -39,6 +39,8 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let node = NodeReport::of(&question);
     let answer = node.as_ref().map_or_else(|| Answer::to(&question, &found), Answer::about);
     let answer = answer.with(removed::of_domain(&found, &host, place.domain()));
+    let answer = answer.with_notes(question.home.map(replay::notes).unwrap_or_default());
+    let answer = answer.with_notes(question.home.and_then(|home| replay::missing_clock(home, |_| true)));
     let mut out = std::io::stdout().lock();
     if options.json {
         let endpoints = match (&node, question.topic()) {

@@ -23,4 +23,5 @@ mod robot;
 mod services;
 mod short_memory;
 mod splits;
+mod stepping;
 mod written;

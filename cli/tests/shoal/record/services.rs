@@ -27,7 +27,7 @@ impl Outgoing for Body<'_> {
 }
 
 /// Calls a service, which has to have this type of `rosbag2_interfaces`. Returns the body of the response.
-fn call(robot: &Robot, name: &str, short_type: &str, request: &[u8]) -> Vec<u8> {
+pub fn call(robot: &Robot, name: &str, short_type: &str, request: &[u8]) -> Vec<u8> {
     let servers = || graph::endpoints(robot.node.context(), Kind::Service, name).expect("the graph");
     until(name, || !servers().is_empty());
     let (type_name, hash) = (format!("rosbag2_interfaces/srv/{short_type}"), servers()[0].type_hash);
