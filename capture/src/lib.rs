@@ -10,12 +10,14 @@
 //! - `read`: reading bags of every kind, in the order of time
 //! - `follow`: reading a file or a bag while it is written
 //! - `check`, `info`: the contents and the faults of a file or a bag
+//! - `diff`: comparing two bags
 //! - `repair`: closing a file whose recorder was killed, and updating `metadata.yaml`
 //! - `play`: the player
 #![forbid(unsafe_code)]
 
 mod check;
 mod decode;
+mod diff;
 mod error;
 mod file;
 mod follow;
@@ -32,6 +34,9 @@ pub use check::faults::Fault;
 pub use check::validate;
 pub use decode::value::{Array, DecodeError, Value};
 pub use decode::{Decoder, Decoders};
+pub use diff::report::{Deviation, DiffError, DiffReport, Difference, ShowValue, TopicReport};
+pub use diff::rules::{FieldPattern, Tolerance};
+pub use diff::{diff, DiffOptions};
 pub use error::{Error, Result};
 pub use file::format::Storage;
 pub use file::packed::Packing;

@@ -71,6 +71,8 @@ pub enum Problem {
     /// `why` has answered that messages do not arrive.
     #[error("messages do not arrive")]
     DoNotArrive,
+    #[error(transparent)]
+    Diff(#[from] shoal_capture::DiffError),
     /// `diff` has printed the differences.
     #[error("the bags differ")]
     BagsDiffer,

@@ -79,6 +79,22 @@ impl<'a> Array<'a> {
         matches!(self.0, Elements::Numbers(NumberFormat { scalar: Scalar::Float32 | Scalar::Float64, .. }, _))
     }
 
+    /// The serialized elements, if they are numbers or `bool`s.
+    pub(crate) fn bytes(&self) -> Option<&'a [u8]> {
+        match self.0 {
+            Elements::Numbers(_, bytes) => Some(bytes),
+            Elements::Decoded(_) => None,
+        }
+    }
+
+    /// The elements, if they are strings or messages.
+    pub(crate) fn decoded(&self) -> Option<&[Value<'a>]> {
+        match &self.0 {
+            Elements::Numbers(..) => None,
+            Elements::Decoded(values) => Some(values),
+        }
+    }
+
     /// The element at `index`.
     pub fn get(&self, index: usize) -> Option<Cow<'_, Value<'a>>> {
         match &self.0 {

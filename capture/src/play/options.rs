@@ -86,8 +86,8 @@ pub enum ClockOptions {
 /// A topic of the bag, and the name that it gets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remap {
-    pub(super) from: String,
-    pub(super) to: String,
+    pub(crate) from: String,
+    pub(crate) to: String,
 }
 
 impl Remap {

@@ -15,9 +15,13 @@ fn track(name: &[u8; 3], points: &[(i32, f32)]) -> Vec<u8> {
 
 /// Writes a bag whose log times count up from `start`, and returns its path.
 fn bag(root: &Root, name: &str, start: u64, messages: &[(&str, Vec<u8>)]) -> String {
+    bag_of(root, name, TRACK, start, messages)
+}
+
+fn bag_of(root: &Root, name: &str, definition: &str, start: u64, messages: &[(&str, Vec<u8>)]) -> String {
     let path = root.path().join(format!("{name}.mcap"));
     let mut writer = mcap::Writer::new(std::fs::File::create(&path).expect("a file")).expect("a writer");
-    let schema = writer.add_schema("test/msg/Track", "ros2msg", TRACK.as_bytes()).expect("a type");
+    let schema = writer.add_schema("test/msg/Track", "ros2msg", definition.as_bytes()).expect("a type");
     for (log_time, (topic, data)) in (start..).zip(messages) {
         let channel_id = writer.add_channel(schema, topic, "cdr", &Default::default()).expect("a channel");
         let header = MessageHeader { channel_id, sequence: 0, log_time, publish_time: log_time };
@@ -82,6 +86,98 @@ fn missing_messages_topics_and_elements_are_differences() {
         check(&root, &["diff", &short, &other], 1, text);
         check(&root, &["diff", &other, &short], 1, text);
     }
+}
+
+/// Runs `shoal diff` on two bags, with options that have no spaces in them.
+#[track_caller]
+fn check_diff(root: &Root, bags: [&str; 2], options: &str, status: i32, text: &str) {
+    check(root, &["diff"].into_iter().chain(bags).chain(options.split_whitespace()).collect::<Vec<_>>(), status, text);
+}
+
+#[test]
+fn a_drift_is_reported_with_the_counts_and_its_largest_deviation() {
+    let root = Root::new();
+    let drift = |step: f32| [0.0, 1.0, 4.0, 2.0].map(|n| ("/x", track(b"one", &[(0, 0.0), (0, 4.0 + n * step)])));
+    let (a, b) = (bag(&root, "a", 0, &drift(0.0)), bag(&root, "b", 0, &drift(0.25)));
+    let largest = "largest deviation of points[1].x: 1.0 in message 3 (4.0 and 5.0)";
+    check_diff(&root, [&a, &b], "", 1, &format!("  4 and 4 messages; 3 of 4 pairs differ\n  {largest}\n"));
+    check_diff(&root, [&a, &b], "--tolerance 1 --deviations", 0, &format!("{largest}, within the tolerance"));
+    let json: Value = serde_json::from_str(&run(&root, &["diff", &a, &b, "--json"]).1).expect("JSON");
+    let (topic, deviation) = (&json["compared"][0], &json["compared"][0]["deviations"][0]);
+    assert_eq!([&json["equal_messages"], &topic["messages_b"], &topic["differing"]], [1, 4, 3]);
+    assert_eq!((&deviation["field"], &deviation["largest"]), (&"points.x".into(), &1.0.into()));
+}
+
+#[test]
+fn each_field_has_the_tolerance_of_the_innermost_rule() {
+    let root = Root::new();
+    let a = bag(&root, "a", 0, &[("/x", track(b"one", &[(1, 1.0)]))]);
+    let b = bag(&root, "b", 0, &[("/x", track(b"one", &[(3, 1.5)]))]);
+    for (options, status, text) in [
+        ("--tolerance 9", 1, "points[0].stamp"),
+        ("--tolerance points=2", 0, "equal"),
+        ("--tolerance points.x=0.4 --tolerance points=2", 1, "points[0].x"),
+        ("--tolerance 0.5 --tolerance /x:*.stamp=2", 0, "equal"),
+        ("--tolerance /y:points=2", 1, "--tolerance /y:points had no effect"),
+        ("--tolerance points=much", 2, "'much' is not a tolerance"),
+    ] {
+        check_diff(&root, [&a, &b], options, status, text);
+    }
+}
+
+#[test]
+fn topics_are_compared_under_other_names_also_within_one_bag() {
+    let root = Root::new();
+    let point = |topic, x| (topic, track(b"one", &[(0, x)]));
+    let both = bag(&root, "both", 0, &[point("/p", 1.0), point("/p_new", 1.5), point("/q", 0.0)]);
+    for (options, status, text) in [
+        ("--remap /p:=/p_new", 1, "/p against /p_new, message 1"),
+        ("--remap p:=p_new --tolerance p_new:points=0.5", 0, "equal: 2 messages on 2 topics"),
+        ("--remap /p:=/typo", 1, "/p against /typo, message 1 at 0.000000000: (number of messages)"),
+        ("--remap /typo:=/other", 2, "no message of /typo"),
+        ("--remap /p:=/p_new /q:=/p_new", 2, "/p_new is remapped twice"),
+    ] {
+        check_diff(&root, [&both, &both], options, status, text);
+    }
+}
+
+/// A serialized message of 32-bit words.
+fn words(words: &[u32]) -> Vec<u8> {
+    [0, 1, 0, 0].into_iter().chain(words.iter().flat_map(|word| word.to_le_bytes())).collect()
+}
+
+#[test]
+fn tolerances_know_times_and_rotations() {
+    let root = Root::new();
+    let definition = "Time stamp\nQuaternion turn\n===\nMSG: test/Time\nint32 sec\nuint32 nanosec\n===\n\
+                      MSG: test/Quaternion\nfloat32 x\nfloat32 y\nfloat32 z\nfloat32 w";
+    let pose = |name, sec, nanosec, z: f32, w: f32| {
+        bag_of(&root, name, definition, 0, &[("/x", words(&[sec, nanosec, 0, 0, z.to_bits(), w.to_bits()]))])
+    };
+    let a = pose("a", 1, 999_000_000, 0.6, 0.8);
+    let (same, inverse) = (pose("same", 2, 0, -0.6, -0.8), pose("inverse", 2, 0, 0.6, -0.8));
+    check_diff(&root, [&a, &same], "--tolerance stamp=0.002 --tolerance 1e-6", 0, "equal");
+    check_diff(&root, [&a, &same], "--tolerance stamp=0.0005 --tolerance 1e-6", 1, ": stamp\n");
+    check_diff(&root, [&a, &same], "--ignore stamp", 1, ": turn.z\n");
+    check_diff(&root, [&a, &inverse], "--ignore stamp --tolerance 1e-6", 1, ": turn.z\n");
+}
+
+#[test]
+fn a_point_cloud_is_compared_point_by_point_without_its_padding() {
+    let root = Root::new();
+    let definition = "uint32 height\nuint32 width\nPointField[] fields\nbool is_bigendian\nuint32 point_step\n\
+                      uint8[] data\n===\nMSG: test/PointField\nstring name\nuint32 offset\nuint8 datatype\nuint32 count";
+    let cloud = |name, x: f32, colour, padding| {
+        let [x_name, rgb_name] = [*b"x\0\0\0", *b"rgb\0"].map(u32::from_le_bytes);
+        let layout = [1, 2, 2, 2, x_name, 0, 7, 1, 4, rgb_name, 4, 7, 1, 0, 12, 24];
+        let points = [0, 0, padding, x.to_bits(), colour, padding];
+        bag_of(&root, name, definition, 0, &[("/x", words(&[&layout[..], &points].concat()))])
+    };
+    let (a, moved) = (cloud("a", 1.0, 1, 0), cloud("moved", 1.25, 1, 9));
+    check_diff(&root, [&a, &moved], "", 1, ": data[1].x\n");
+    check_diff(&root, [&a, &moved], "--tolerance 0.25", 0, "equal");
+    check_diff(&root, [&a, &moved], "--ignore data.x", 0, "equal");
+    check_diff(&root, [&a, &cloud("red", 1.0, 2, 0)], "--tolerance 0.25", 1, ": data[1].rgb\n");
 }
 
 #[test]

@@ -295,3 +295,15 @@ fn options_that_another_option_makes_pointless_are_reported() {
         std::fs::remove_dir_all(robot.bag()).expect("it is there");
     }
 }
+
+#[test]
+fn diff_does_not_call_empty_results_equal_without_a_word() {
+    let robot = Robot::new();
+    let [log, _pose] = ["/rosout", "/pose"].map(|topic| robot.publisher(topic, Qos::default()));
+    let mut recorder = robot.record_on_command(&["-a"]);
+    publish(&log, 0..1);
+    recorder.finish();
+    let said = robot.says(&["diff", "bag", "bag"]);
+    assert!(said.starts_with("equal: 1 message on 1 topic; neither bag has a message of /pose\n"), "{said}");
+    assert!(said.contains("only /rosout had messages, so no result of a node was compared"), "{said}");
+}
