@@ -90,8 +90,9 @@ pub fn diff(options: &DiffOptions) -> Result<DiffReport> {
         let Some(names) = options.names(side, &full_topic(&message.channel.topic)) else { continue };
         let other_total = bags[1 - side].totals.get(&names[1 - side]).copied().unwrap_or(0);
         let [first, second] = names;
-        let topic =
-            open.entry(first).or_insert_with_key(|first| TopicDiff::new(first.clone(), second, options, &rules));
+        let topic = open
+            .entry(first)
+            .or_insert_with_key(|first| TopicDiff::new(first.clone(), second, options.show, options.times, &rules));
         bags[side].paired += u64::from(topic.add(side, message, other_total));
     }
     let mut report = DiffReport { topics: BTreeMap::new(), empty_topics: Vec::new(), notes: rules.without_effect() };

@@ -1,16 +1,17 @@
 //! Pairs the messages that two bags have on one topic.
 
 use super::fields::Walk;
-use super::report::{Difference, TopicReport};
+use super::report::{Difference, ShowValue, TopicReport};
 use super::rules::Rules;
-use super::DiffOptions;
 use crate::{Decoders, Message};
 use std::collections::VecDeque;
 
 /// The state of the comparison of one topic. Index 0 is the first bag, index 1 the second.
 pub(super) struct TopicDiff<'a> {
     name: String,
-    options: &'a DiffOptions,
+    show: ShowValue,
+    /// Whether log times are compared.
+    times: bool,
     rules: &'a Rules,
     report: TopicReport,
     /// How many pairs of messages were compared.
@@ -21,9 +22,15 @@ pub(super) struct TopicDiff<'a> {
 }
 
 impl<'a> TopicDiff<'a> {
-    pub(super) fn new(name: String, second_name: String, options: &'a DiffOptions, rules: &'a Rules) -> TopicDiff<'a> {
+    pub(super) fn new(
+        name: String,
+        second_name: String,
+        show: ShowValue,
+        times: bool,
+        rules: &'a Rules,
+    ) -> TopicDiff<'a> {
         let report = TopicReport { second_name, ..TopicReport::default() };
-        TopicDiff { name, options, rules, report, pairs: 0, waiting: VecDeque::new(), decoders: Default::default() }
+        TopicDiff { name, show, times, rules, report, pairs: 0, waiting: VecDeque::new(), decoders: Default::default() }
     }
 
     /// Adds the next message of bag `side`. The other bag has `other_total` messages on this topic. Returns whether the
@@ -68,7 +75,7 @@ impl<'a> TopicDiff<'a> {
             return Some(("(type)".into(), types.map(str::to_owned)));
         }
         let in_time = || ("(log time)".into(), [a, b].map(|message| message.log_time.to_string()));
-        self.compare_contents(pair).or_else(|| (self.options.times && a.log_time != b.log_time).then(in_time))
+        self.compare_contents(pair).or_else(|| (self.times && a.log_time != b.log_time).then(in_time))
     }
 
     fn compare_contents(&mut self, pair: &[Message<'static>; 2]) -> Option<(String, [String; 2])> {
@@ -80,7 +87,7 @@ impl<'a> TopicDiff<'a> {
         let b = second.or(first).and_then(|decoder| decoder.decode(&pair[1].data).ok());
         if let (Some(a), Some(b)) = (&a, &b) {
             let topics = [self.name.as_str(), self.report.second_name.as_str()];
-            return Walk::new(self.rules, self.options.show, topics, self.pairs, &mut self.report.deviations).run(a, b);
+            return Walk::new(self.rules, self.show, topics, self.pairs, &mut self.report.deviations).run(a, b);
         }
         let [a, b] = [&pair[0].data, &pair[1].data];
         let at = a.iter().zip(b.iter()).take_while(|(a, b)| a == b).count();

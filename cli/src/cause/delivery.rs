@@ -1,6 +1,7 @@
 //! Findings for endpoints that match, when not every message arrives: a process is stopped, a reader is too slow, a
 //! filter rejects everything, or the messages were sent too early.
 
+use super::process::{described, how_to_continue};
 use super::replay::held_by_run;
 use crate::finding::{note, wrong, Finding};
 use crate::format::{count, distinct, latency, list, rate, span, things};
@@ -272,13 +273,4 @@ pub fn lag_rank(lag: &Lag) -> u64 {
         Lag::Some => 1,
         Lag::Samples(n) => n.saturating_add(1),
     }
-}
-
-/// The PID and name of a process: `4711 (python3)`.
-pub fn described(process: &Process) -> String {
-    format!("{} ({})", process.pid, process.name)
-}
-
-pub fn how_to_continue(process: &Process) -> String {
-    format!("let it continue: kill -CONT {} (or `fg` in the terminal where Ctrl-Z stopped it)", process.pid)
 }

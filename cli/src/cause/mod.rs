@@ -9,6 +9,7 @@
 //! - `dds`: a DDS bridge cannot carry the topic, or has lost messages
 //! - `delivery`: the endpoints match, but not every message arrives
 //! - `clock`: messages have a wrong time stamp
+//! - `process`: how findings name a process
 //! - `replay`: a player, a lock-step run or a missing `/clock` keeps nodes from working
 //! - `logging`: a node floods `/rosout`
 //! - `version`: nodes that run on another version of the plugin
@@ -23,6 +24,7 @@ pub mod dds;
 pub mod delivery;
 pub mod logging;
 pub mod pair;
+pub mod process;
 pub mod removed;
 pub mod replay;
 pub mod topic;

@@ -1,6 +1,6 @@
 //! Findings for players, lock-step runs and simulated time, which make healthy nodes look stuck or silent.
 
-use super::delivery::{described, how_to_continue};
+use super::process::{described, how_to_continue};
 use crate::finding::{note, wrong, Finding};
 use crate::format::{distinct, list};
 use crate::observe::{Domain, Endpoint, CLOCK};

@@ -4,7 +4,6 @@ use super::counters::{ContextActivity, Counters, Received, Sent};
 use super::domains::OpenDomain;
 use super::process::Process;
 use super::snapshot::{full_name, owner, Snapshot};
-use super::time::CLOCK;
 use serde_json::Value;
 use shoal_capture::PlayerState;
 use shoal_registry::{ContextLife, Departed, Detail, Kind, Observer, RunView, SlotId};
@@ -14,6 +13,9 @@ use shoal_rmw::{read_note, remote_identity, Newest};
 use shoal_shm::segment::DomainDir;
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
+
+/// The topic of simulated time.
+pub const CLOCK: &str = "/clock";
 
 pub struct Domain {
     pub name: String,

@@ -17,9 +17,9 @@ mod snapshot;
 mod time;
 
 pub use counters::Received;
-pub use domain::{Domain, Endpoint};
+pub use domain::{Domain, Endpoint, CLOCK};
 pub use domains::domain_names;
 pub use monitor::{Host, Monitor, WINDOW};
 pub use process::{is_ros2_daemon, Process};
 pub use snapshot::{full_name, owner, Snapshot};
-pub use time::{header_stamp, stamp_age, SimTime, CLOCK};
+pub use time::{header_stamp, stamp_age, SimTime};

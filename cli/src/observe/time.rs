@@ -1,11 +1,8 @@
 //! Simulated time, and the time stamps in the headers of messages.
 
-use super::domain::{Domain, Endpoint};
+use super::domain::{Domain, Endpoint, CLOCK};
 use shoal_registry::Kind;
 use shoal_rmw::Newest;
-
-/// The topic of simulated time.
-pub const CLOCK: &str = "/clock";
 
 /// The newest message of `/clock`.
 #[derive(Clone, Copy, Debug)]

@@ -2,8 +2,8 @@
 
 use super::copying::Copying;
 use super::question::Question;
-use crate::cause::delivery::described;
 use crate::cause::pair::obstacle;
+use crate::cause::process::described;
 use crate::cause::topic::{Topic, TopicKind};
 use crate::format::{bytes, count, distinct, history, latency, list, number, rate, span, whose};
 use crate::json;

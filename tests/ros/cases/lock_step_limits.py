@@ -1,4 +1,4 @@
-"""`shoal play --lock-step` with nodes that start slowly, or have threads, sleeps and timers that a run does not control."""
+"""`shoal play --lock-step` with nodes that start slowly, or have threads, sleeps and timers of their own."""
 import json
 import queue
 import signal
