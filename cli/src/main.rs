@@ -31,6 +31,7 @@ mod repair;
 mod ros2_bag;
 mod seconds;
 mod selection;
+mod sim;
 mod space;
 mod status_line;
 mod tail;
@@ -87,6 +88,8 @@ enum Command {
     Validate(validate::Options),
     /// Close a bag whose recorder was killed
     Repair(repair::Options),
+    /// Run a command with all its nodes on a virtual clock: the same run each time, or many seeds to find races
+    Sim(Box<shoal_sim::Options>),
     /// Connect a domain with other computers over Eclipse Zenoh, in the format of rmw_zenoh_cpp, or with DDS (--dds)
     #[command(disable_help_flag = true)]
     Bridge(bridge::Options),
@@ -144,6 +147,10 @@ fn main() -> std::process::ExitCode {
         Command::Diff(options) => diff::run(options),
         Command::Validate(options) => validate::run(options),
         Command::Repair(options) => repair::run(options),
+        Command::Sim(options) => match sim::run(&cli.place, options) {
+            Ok(status) => return status,
+            Err(problem) => Err(problem),
+        },
         Command::Bridge(options) => bridge::run(&cli.place, options),
         Command::WritePages(options) => pages::run(Cli::command(), options),
     };

@@ -5,6 +5,7 @@ pub mod payload;
 pub mod points;
 pub mod process;
 pub mod record;
+pub mod relay;
 #[cfg(feature = "crash-steps")]
 pub mod storm;
 pub mod stream;

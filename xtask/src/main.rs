@@ -39,6 +39,7 @@ mod realtime;
 mod run;
 mod rust_tests;
 mod scale;
+mod sim;
 mod soak;
 mod stages;
 mod stops;
@@ -154,6 +155,8 @@ enum Task {
     Mixed(mixed::Choice),
     /// Run hardened services under a real systemd, restart them, and log a user out. Needs root
     Systemd(systemd::Choice),
+    /// Run the cases of `shoal sim` at full size: 100 runs of its example, and the plugin's stress with 1,000 seeds
+    Sim(sim::Choice),
     /// Run the loom models, which check the memory orderings, and print a table of the results
     Loom,
     /// Fuzz shared memory, messages, filters and files: each target of tests/fuzz for some time
@@ -204,6 +207,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Hosts(choice) => hosts::run(&choice),
         Task::Mixed(choice) => mixed::run(&choice),
         Task::Systemd(choice) => systemd::run(&choice),
+        Task::Sim(choice) => sim::run(&choice),
         Task::Loom => loom::run(),
         Task::Fuzz(choice) => fuzz::run(&choice),
         Task::Arm64(choice) => arm64::run(&choice),

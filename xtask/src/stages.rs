@@ -8,7 +8,7 @@ use crate::jobs::Job;
 use crate::run::Failure;
 use crate::{
     capi, cases, checks, combinations, containers, demo, hosts, instructions, lint, loom, mixed, oldest_rust, package,
-    rust_tests, scale, soak, stops, storm, systemd,
+    rust_tests, scale, sim, soak, stops, storm, systemd,
 };
 
 /// A part of the checks that can be run by its name.
@@ -60,6 +60,7 @@ pub const STAGES: &[Stage] = &[
     tests("soak", Set::Tests, |built| Ok(vec![soak::job(&built.prefix, built.plugin()?)?])),
     tests("hosts", Set::Tests, hosts::jobs),
     tests("systemd", Set::Tests, systemd::jobs),
+    tests("sim", Set::Tests, sim::jobs),
     tests("storm", Set::Tests, |built| built.test_programs().map(|_| vec![storm::job()])),
     tests("stops", Set::Tests, |built| Ok(vec![stops::job(&built.prefix, built.plugin()?)?])),
     tests("packages", Set::Tests, packages),
@@ -78,7 +79,7 @@ pub const STAGES: &[Stage] = &[
 ];
 
 /// The stages that `--ros-only` leaves out, because they run programs of the Rust tests.
-pub const NEED_RUST_TESTS: [&str; 3] = ["rust", "containers", "storm"];
+pub const NEED_RUST_TESTS: [&str; 4] = ["rust", "containers", "sim", "storm"];
 
 fn all_cases(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     let programs = (built.plugin()?, built.shoal()?);

@@ -1,0 +1,84 @@
+//! The clocks, and sleeping.
+
+use crate::protocol::{from_clock, offset_of_clock, Timespec, SECOND, WALL_OFFSET};
+use crate::supervisor::{now, page, point, sleep_until};
+use crate::system::{EINTR, EINVAL};
+use core::ffi::c_int;
+use core::sync::atomic::Ordering::Relaxed;
+
+/// How long it takes to read a clock. So no two readings are equal.
+const READING_TIME: u64 = 100;
+
+/// A `timeval`.
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub struct Timeval {
+    seconds: i64,
+    microseconds: i64,
+}
+
+impl Timeval {
+    pub fn new(nanoseconds: u64) -> Self {
+        let time = Timespec::new(nanoseconds);
+        Self { seconds: time.seconds, microseconds: time.nanoseconds / 1000 }
+    }
+
+    pub fn to_timespec(self) -> Timespec {
+        let seconds = self.seconds.saturating_add(self.microseconds / 1_000_000);
+        Timespec { seconds, nanoseconds: self.microseconds % 1_000_000 * 1000 }
+    }
+}
+
+fn read_clock() -> u64 {
+    point();
+    page().now.fetch_add(READING_TIME, Relaxed) + READING_TIME
+}
+
+#[no_mangle]
+pub extern "C" fn clock_gettime(clock: c_int, result: &mut Timespec) -> c_int {
+    *result = Timespec::new(read_clock() + offset_of_clock(clock));
+    0
+}
+
+#[no_mangle]
+extern "C" fn gettimeofday(result: Option<&mut Timeval>, zone: Option<&mut [c_int; 2]>) -> c_int {
+    if let Some(result) = result {
+        *result = Timeval::new(read_clock() + WALL_OFFSET);
+    }
+    if let Some(zone) = zone {
+        *zone = [0; 2];
+    }
+    0
+}
+
+#[no_mangle]
+extern "C" fn time(result: Option<&mut i64>) -> i64 {
+    let seconds = ((read_clock() + WALL_OFFSET) / SECOND) as i64;
+    if let Some(result) = result {
+        *result = seconds;
+    }
+    seconds
+}
+
+/// `sleep`, `usleep` and `nanosleep` of the C library end here, too. `time` and `left` may be the same.
+#[no_mangle]
+pub unsafe extern "C" fn clock_nanosleep(
+    clock: c_int,
+    flags: c_int,
+    time: *const Timespec,
+    left: *mut Timespec,
+) -> c_int {
+    const TIMER_ABSTIME: c_int = 1;
+    // SAFETY: the caller passes a `timespec`.
+    let Some(time) = unsafe { time.as_ref() }.and_then(|time| time.total()) else { return -EINVAL as c_int };
+    let is_absolute = flags & TIMER_ABSTIME != 0;
+    let until = if is_absolute { from_clock(clock, time) } else { now().saturating_add(time) };
+    if sleep_until(until) {
+        return 0;
+    }
+    if !is_absolute && !left.is_null() {
+        // SAFETY: the caller passes room for a `timespec`.
+        unsafe { left.write(Timespec::new(until.saturating_sub(now()))) };
+    }
+    -EINTR as c_int
+}

@@ -1,0 +1,45 @@
+//! The part of `shoal sim` that runs inside each process, through `LD_PRELOAD`.
+//!
+//! It serves the clocks from the page that it shares with the supervisor. It also turns each call that could sleep in
+//! the kernel into a loop: try without waiting; if nothing came, report to the supervisor that this thread is idle; try
+//! again when the supervisor answers. A thread that slept in the kernel would wake up out of turn.
+//!
+//! The exported functions replace those of the C library, and have the same contracts. They run in signal handlers,
+//! after `fork` and before the C library is initialized, so they never allocate or lock.
+#![no_std]
+
+mod clock;
+mod cost;
+#[cfg(target_arch = "x86_64")]
+mod cycles;
+mod descriptors;
+mod isolation;
+mod programs;
+#[allow(dead_code, reason = "the supervisor uses the rest")]
+#[path = "../../src/protocol.rs"]
+mod protocol;
+mod random;
+mod redirect;
+mod sockets;
+mod start;
+mod supervisor;
+mod system;
+mod waits;
+
+/// Other CPUs cannot trap their cycle counter.
+#[cfg(not(target_arch = "x86_64"))]
+mod cycles {
+    pub fn trap() {}
+
+    pub fn release() {}
+
+    pub fn untrapped<T>(work: impl FnOnce() -> T) -> T {
+        work()
+    }
+}
+
+#[cfg(panic = "abort")]
+#[panic_handler]
+fn panic(_: &core::panic::PanicInfo) -> ! {
+    system::kill_self()
+}

@@ -1,0 +1,59 @@
+//! The start of a program.
+
+use crate::protocol::CPUS;
+use crate::redirect::redirect;
+use crate::supervisor::page;
+use crate::system::{call, hidden, number};
+use crate::{clock, cycles, descriptors, programs, random, sockets, waits};
+use core::ffi::c_int;
+use core::sync::atomic::Ordering::Relaxed;
+
+/// The library is linked with `-z initfirst`, so this runs before the constructors of all other libraries.
+#[used]
+#[link_section = ".init_array"]
+static CONSTRUCTOR: extern "C" fn() = start;
+
+extern "C" fn count_cpus() -> c_int {
+    CPUS as c_int
+}
+
+extern "C" fn start() {
+    if page().allows_debugger.load(Relaxed) {
+        const PR_SET_PTRACER: usize = 0x5961_6d61;
+        const ANY_PROCESS: usize = usize::MAX;
+        // SAFETY: there are no pointers.
+        unsafe { call(number::PRCTL, [PR_SET_PTRACER, ANY_PROCESS]) };
+    }
+    programs::prepare();
+    let replacements = [
+        (c"clock_gettime", clock::clock_gettime as *const ()),
+        (c"clock_nanosleep", clock::clock_nanosleep as _),
+        (c"connect", sockets::connect as _),
+        (c"execve", programs::execve as _),
+        (c"get_nprocs", count_cpus as _),
+        (c"get_nprocs_conf", count_cpus as _),
+        (c"getrandom", random::getrandom as _),
+        (c"poll", waits::poll as _),
+        (c"ppoll", waits::ppoll as _),
+        (c"read", descriptors::read as _),
+        (c"recv", sockets::recv as _),
+        (c"recvfrom", sockets::recvfrom as _),
+        (c"sigtimedwait", waits::sigtimedwait as _),
+        (c"wait4", waits::wait4 as _),
+        (c"write", descriptors::write as _),
+    ];
+    for (name, replacement) in replacements {
+        // SAFETY: each replacement has the contract of its name, and no constructor has started a thread yet.
+        unsafe { redirect(name, replacement) };
+    }
+    cycles::trap();
+}
+
+/// Runs after the constructors of all libraries.
+#[no_mangle]
+unsafe extern "C" fn __libc_start_main(a: usize, b: usize, c: usize, d: usize, e: usize, f: usize, g: usize) -> c_int {
+    type Start = unsafe extern "C" fn(usize, usize, usize, usize, usize, usize, usize) -> c_int;
+    cycles::release();
+    // SAFETY: the C library has this function, and these are the caller's arguments.
+    unsafe { core::mem::transmute::<usize, Start>(hidden(c"__libc_start_main"))(a, b, c, d, e, f, g) }
+}

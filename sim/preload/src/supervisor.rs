@@ -1,0 +1,127 @@
+//! Requests to the supervisor, and the loop that replaces a sleep in the kernel.
+
+use crate::protocol::{event, request, Page, Timespec, NEVER, RESTARTED};
+use crate::system::{self, call, number, EINTR, ENOSYS};
+use core::sync::atomic::{AtomicPtr, AtomicUsize, Ordering::Relaxed};
+
+#[link(name = "pthread")]
+extern "C" {
+    fn pthread_testcancel();
+}
+
+/// Sends a request, and returns the answer or `EINTR`. Ends the process if the supervisor is gone.
+pub fn ask_once(request: i32, [a, b, c]: [usize; 3]) -> isize {
+    static SERIAL: AtomicUsize = AtomicUsize::new(0);
+    // SAFETY: the kernel refuses a negative PID without using the other arguments, and the supervisor only reads.
+    let answer = unsafe { call(number::SCHED_GETPARAM, [request as usize, a, b, c, SERIAL.fetch_add(1, Relaxed)]) };
+    if answer == ENOSYS {
+        system::kill_self();
+    }
+    answer
+}
+
+/// Sends a request, and repeats it if a signal interrupts it.
+pub fn ask(request: i32, arguments: [usize; 3]) -> isize {
+    loop {
+        let answer = ask_once(request, arguments);
+        if answer != EINTR {
+            return answer;
+        }
+    }
+}
+
+/// The shared page. The first call maps it.
+pub fn page() -> &'static Page {
+    static PAGE: AtomicPtr<Page> = AtomicPtr::new(core::ptr::null_mut());
+    if PAGE.load(Relaxed).is_null() {
+        PAGE.store(map_page(), Relaxed);
+    }
+    // SAFETY: the page stays mapped, and consists of atomics.
+    unsafe { &*PAGE.load(Relaxed) }
+}
+
+#[cold]
+fn map_page() -> *mut Page {
+    const READ_WRITE: usize = 3;
+    const SHARED: usize = 1;
+    let descriptor = ask(request::HELLO, [0; 3]) as usize;
+    // SAFETY: the kernel chooses the address, and nothing else knows the descriptor.
+    let address = unsafe {
+        let address = call(number::MMAP, [0, size_of::<Page>(), READ_WRITE, SHARED, descriptor, 0]);
+        call(number::CLOSE, [descriptor]);
+        address
+    };
+    if address < 0 {
+        system::kill_self();
+    }
+    address as *mut Page
+}
+
+pub fn now() -> u64 {
+    page().now.load(Relaxed)
+}
+
+/// A scheduling point: here the supervisor may let another thread run.
+pub fn point() {
+    let fuel = page().fuel.load(Relaxed).saturating_sub(1);
+    page().fuel.store(fuel, Relaxed);
+    if fuel == 0 {
+        ask_once(request::POINT, [0; 3]);
+    }
+}
+
+/// Makes the threads that wait for descriptors try again.
+pub fn report_io() {
+    page().has_io.store(true, Relaxed);
+}
+
+/// How a call waits.
+#[derive(Clone, Copy)]
+pub struct Wait {
+    pub until: u64,
+    /// One of [`event`].
+    pub event: usize,
+    /// Whether the call continues after a signal handler with `SA_RESTART`.
+    pub restarts: bool,
+}
+
+impl Wait {
+    /// The wait of `poll` and its relatives. `None` if the timeout is invalid.
+    pub fn for_io(timeout: Option<&Timespec>) -> Option<Self> {
+        let length = timeout.map_or(Some(NEVER), |timeout| timeout.total())?;
+        Some(Self { until: now().saturating_add(length), event: event::IO, restarts: false })
+    }
+
+    /// A wait without a timeout, or none at all.
+    pub fn blocking(is_blocking: bool, event: usize) -> Self {
+        Self { until: if is_blocking { NEVER } else { 0 }, event, restarts: true }
+    }
+
+    /// Calls `attempt` until it returns something other than `nothing`, or the time is up, or a signal interrupts.
+    pub fn retry(self, nothing: isize, mut attempt: impl FnMut() -> isize) -> isize {
+        point();
+        let mut is_interrupted = false;
+        loop {
+            let result = attempt();
+            if result != nothing || now() >= self.until {
+                return result;
+            }
+            if is_interrupted {
+                return EINTR;
+            }
+            // SAFETY: each call that waits is a cancellation point, and no frame of this library has a destructor.
+            unsafe { pthread_testcancel() };
+            let answer = ask_once(request::IDLE, [self.until as usize, self.event, 0]);
+            is_interrupted = answer == EINTR || (answer == RESTARTED && !self.restarts);
+            // Only a wait for a child prefers its result to the signal, which is SIGCHLD.
+            if is_interrupted && self.event != event::CHILD {
+                return EINTR;
+            }
+        }
+    }
+}
+
+/// Sleeps until a virtual time. Returns false if a signal has interrupted the sleep.
+pub fn sleep_until(until: u64) -> bool {
+    Wait { until, event: event::NONE, restarts: false }.retry(0, || 0) == 0
+}

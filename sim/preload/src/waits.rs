@@ -1,0 +1,161 @@
+//! Waits for several descriptors, for signals, for children and for file locks.
+
+use crate::clock::Timeval;
+use crate::protocol::{event, Timespec};
+use crate::supervisor::{now, report_io, Wait};
+use crate::system::{call, input, number, output, to_c, EAGAIN, EINVAL, SIGSET_SIZE};
+use core::ffi::{c_int, c_uint};
+
+const WNOHANG: c_int = 1;
+
+fn from_milliseconds(timeout: c_int) -> Option<Timespec> {
+    u64::try_from(timeout).ok().map(|milliseconds| Timespec::new(milliseconds * 1_000_000))
+}
+
+/// Repeats `attempt`, which gets the address of a timeout of zero, until it returns something other than `nothing`.
+fn with_timeout(timeout: Option<&Timespec>, nothing: isize, mut attempt: impl FnMut(usize) -> isize) -> c_int {
+    let retry = |wait: Wait| wait.retry(nothing, || attempt(output(&mut Timespec::default())));
+    to_c(Wait::for_io(timeout).map_or(EINVAL, retry)) as c_int
+}
+
+#[no_mangle]
+pub unsafe extern "C" fn ppoll(descriptors: usize, count: usize, timeout: Option<&Timespec>, mask: usize) -> c_int {
+    // SAFETY: these are the caller's arguments, with another timeout.
+    with_timeout(timeout, 0, |zero| unsafe { call(number::PPOLL, [descriptors, count, zero, mask, SIGSET_SIZE]) })
+}
+
+#[no_mangle]
+pub unsafe extern "C" fn poll(descriptors: usize, count: usize, timeout: c_int) -> c_int {
+    // SAFETY: these are the caller's arguments.
+    unsafe { ppoll(descriptors, count, from_milliseconds(timeout).as_ref(), 0) }
+}
+
+#[no_mangle]
+unsafe extern "C" fn sigsuspend(mask: usize) -> c_int {
+    // SAFETY: this is the caller's mask.
+    unsafe { ppoll(0, 0, None, mask) }
+}
+
+#[no_mangle]
+extern "C" fn pause() -> c_int {
+    // SAFETY: there are no pointers.
+    unsafe { ppoll(0, 0, None, 0) }
+}
+
+#[no_mangle]
+unsafe extern "C" fn epoll_pwait2(
+    epoll: c_int,
+    events: usize,
+    count: c_int,
+    timeout: Option<&Timespec>,
+    mask: usize,
+) -> c_int {
+    // With a timeout of zero, `epoll_pwait` does not deliver the signals that the mask unblocks. `ppoll` does.
+    // SAFETY: these are the caller's arguments, with another timeout.
+    with_timeout(timeout, 0, |zero| unsafe {
+        match call(number::EPOLL_PWAIT, [epoll as usize, events, count as usize, 0, 0, SIGSET_SIZE]) {
+            0 if mask != 0 => call(number::PPOLL, [0, 0, zero, mask, SIGSET_SIZE]),
+            result => result,
+        }
+    })
+}
+
+#[no_mangle]
+unsafe extern "C" fn epoll_pwait(epoll: c_int, events: usize, count: c_int, timeout: c_int, mask: usize) -> c_int {
+    // SAFETY: these are the caller's arguments.
+    unsafe { epoll_pwait2(epoll, events, count, from_milliseconds(timeout).as_ref(), mask) }
+}
+
+#[no_mangle]
+unsafe extern "C" fn epoll_wait(epoll: c_int, events: usize, count: c_int, timeout: c_int) -> c_int {
+    // SAFETY: these are the caller's arguments.
+    unsafe { epoll_pwait(epoll, events, count, timeout, 0) }
+}
+
+#[no_mangle]
+unsafe extern "C" fn pselect(
+    count: c_int,
+    read: *mut u64,
+    write: *mut u64,
+    except: *mut u64,
+    timeout: Option<&Timespec>,
+    mask: usize,
+) -> c_int {
+    const MAX_WORDS: usize = 64;
+    let words = (count.max(0) as usize).div_ceil(64).min(MAX_WORDS);
+    let count = (count as usize).min(MAX_WORDS * 64);
+    // Each attempt clears the sets.
+    let mut sets = [read, write, except].map(|set| (set, [0_u64; MAX_WORDS]));
+    for (set, saved) in sets.iter_mut().filter(|(set, _)| !set.is_null()) {
+        // SAFETY: the caller's set has a bit for each of `count` descriptors.
+        unsafe { set.copy_to(saved.as_mut_ptr(), words) };
+    }
+    let mask = [mask, SIGSET_SIZE];
+    // SAFETY: as above, and these are the caller's arguments with another timeout.
+    with_timeout(timeout, 0, |zero| unsafe {
+        for (set, saved) in sets.iter().filter(|(set, _)| !set.is_null()) {
+            set.copy_from(saved.as_ptr(), words);
+        }
+        call(number::PSELECT6, [count, read as usize, write as usize, except as usize, zero, input(&mask)])
+    })
+}
+
+#[no_mangle]
+unsafe extern "C" fn select(
+    count: c_int,
+    read: *mut u64,
+    write: *mut u64,
+    except: *mut u64,
+    timeout: Option<&mut Timeval>,
+) -> c_int {
+    let start = now();
+    let length = timeout.as_ref().map(|timeout| timeout.to_timespec());
+    // SAFETY: these are the caller's arguments.
+    let result = unsafe { pselect(count, read, write, except, length.as_ref(), 0) };
+    if let Some((timeout, length)) = timeout.zip(length.and_then(Timespec::total)) {
+        *timeout = Timeval::new(length.saturating_sub(now() - start));
+    }
+    result
+}
+
+#[no_mangle]
+pub unsafe extern "C" fn sigtimedwait(set: usize, info: usize, timeout: Option<&Timespec>) -> c_int {
+    // SAFETY: these are the caller's arguments, with another timeout.
+    with_timeout(timeout, EAGAIN, |zero| unsafe { call(number::RT_SIGTIMEDWAIT, [set, info, zero, SIGSET_SIZE]) })
+}
+
+#[no_mangle]
+pub unsafe extern "C" fn wait4(pid: c_int, status: usize, options: c_int, usage: usize) -> c_int {
+    // SAFETY: these are the caller's arguments, with WNOHANG.
+    let attempt = || unsafe { call(number::WAIT4, [pid as usize, status, (options | WNOHANG) as usize, usage]) };
+    to_c(Wait::blocking(options & WNOHANG == 0, event::CHILD).retry(0, attempt)) as c_int
+}
+
+/// A `siginfo_t`.
+type SignalInfo = [c_int; 32];
+
+#[no_mangle]
+extern "C" fn waitid(kind: c_uint, id: c_uint, info: Option<&mut SignalInfo>, options: c_int) -> c_int {
+    const PID_FIELD: usize = 4;
+    let mut own_info = [0; 32];
+    let info = info.unwrap_or(&mut own_info);
+    let attempt = || {
+        // SAFETY: `info` is a `siginfo_t`.
+        match unsafe { call(number::WAITID, [kind as usize, id as usize, output(info), (options | WNOHANG) as usize]) }
+        {
+            0 => info[PID_FIELD] as isize,
+            error => error,
+        }
+    };
+    to_c(Wait::blocking(options & WNOHANG == 0, event::CHILD).retry(0, attempt).min(0)) as c_int
+}
+
+#[no_mangle]
+extern "C" fn flock(descriptor: c_int, operation: c_int) -> c_int {
+    const LOCK_NB: c_int = 4;
+    // SAFETY: there are no pointers.
+    let attempt = || unsafe { call(number::FLOCK, [descriptor as usize, (operation | LOCK_NB) as usize]) };
+    let result = Wait::blocking(operation & LOCK_NB == 0, event::IO).retry(EAGAIN, attempt);
+    report_io();
+    to_c(result) as c_int
+}

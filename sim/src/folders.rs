@@ -1,0 +1,79 @@
+//! The folders of a run. Their paths have the same length in each run, because a longer path would move what a process
+//! allocates.
+
+use crate::error::{Context, Error};
+use crate::terminal;
+use std::fs::{create_dir, remove_dir, remove_dir_all};
+use std::path::{Path, PathBuf};
+
+/// Removes the folders when it is dropped.
+pub struct Folders {
+    /// A new folder in shared memory.
+    memory: PathBuf,
+    /// A new folder for temporary files.
+    pub disk: PathBuf,
+    is_kept: bool,
+}
+
+fn create_in(parent: &Path) -> Result<PathBuf, Error> {
+    let what = || format!("create a folder in {}", parent.display());
+    nix::unistd::mkdtemp(&std::path::absolute(parent).to(what())?.join("shoal-sim-XXXXXX")).to(what())
+}
+
+impl Folders {
+    pub fn create(domains: &Path) -> Result<Self, Error> {
+        let mut folders = Self { memory: create_in(domains)?, disk: PathBuf::new(), is_kept: false };
+        folders.disk = create_in(&std::env::temp_dir())?;
+        for folder in [folders.domains(), folders.temporary()] {
+            create_dir(&folder).to(format_args!("create {}", folder.display()))?;
+        }
+        Ok(folders)
+    }
+
+    /// The command's `SHOAL_DIR`.
+    pub fn domains(&self) -> PathBuf {
+        self.memory.join("domains")
+    }
+
+    /// What the command sees when it lists `/proc`. A tmpfs lists its entries in the same order each time.
+    pub fn process_list(&self) -> PathBuf {
+        self.memory.join("proc")
+    }
+
+    /// The command's `TMPDIR`.
+    pub fn temporary(&self) -> PathBuf {
+        self.disk.join("tmp")
+    }
+
+    /// Replaces the names of the folders in a line of output, so that lines of two runs can be compared.
+    pub fn anonymize(&self, line: &str) -> String {
+        let names = [&self.memory, &self.disk].into_iter().filter_map(|folder| folder.file_name()?.to_str());
+        names.fold(line.into(), |line, name| line.replace(name, "shoal-sim-XXXXXX"))
+    }
+
+    /// Keeps the folder on the disk.
+    pub fn keep(&mut self) {
+        self.is_kept = true;
+    }
+
+    /// Keeps the folder on the disk if the command has left something in its `TMPDIR`.
+    pub fn keep_results(&mut self) {
+        if remove_dir(self.temporary()).is_err() && self.temporary().exists() {
+            terminal::say(format_args!("the command has left files in its TMPDIR, {}", self.temporary().display()));
+            self.keep();
+        }
+    }
+
+    pub fn remove(&self) {
+        let _ = remove_dir_all(&self.memory);
+        if !self.is_kept {
+            let _ = remove_dir_all(&self.disk);
+        }
+    }
+}
+
+impl Drop for Folders {
+    fn drop(&mut self) {
+        self.remove();
+    }
+}

@@ -1,0 +1,78 @@
+//! Child processes.
+
+use super::procfs::{self, Status};
+use nix::errno::Errno;
+use nix::sys::signal::{kill, Signal};
+use nix::sys::wait::waitpid;
+use nix::unistd::{ForkResult, Pid};
+use std::panic::{catch_unwind, AssertUnwindSafe};
+
+/// Runs `body` in a new process, which exits with the result. The calling process must have a single thread.
+pub fn fork(body: impl FnOnce() -> i32) -> nix::Result<Pid> {
+    // SAFETY: no other thread can hold a lock, so the child may do everything.
+    match unsafe { nix::unistd::fork() }? {
+        ForkResult::Parent { child } => Ok(child),
+        ForkResult::Child => {
+            let status = catch_unwind(AssertUnwindSafe(body)).unwrap_or(101);
+            // SAFETY: this ends the process, without the destructors of what belongs to the parent.
+            unsafe { libc::_exit(status) }
+        }
+    }
+}
+
+/// Makes this process the parent of its descendants whose parents have died.
+pub fn adopt_orphans() -> nix::Result<()> {
+    nix::sys::prctl::set_child_subreaper(true)
+}
+
+pub fn children() -> Vec<Pid> {
+    procfs::processes().into_iter().filter(|pid| Status::of(*pid).pid("PPid") == Some(Pid::this())).collect()
+}
+
+/// Kills and reaps all children except `spared`, then the children that they leave, and so on.
+pub fn kill_descendants(spared: &[Pid]) {
+    loop {
+        let mut doomed = children();
+        doomed.retain(|child| !spared.contains(child));
+        if doomed.is_empty() {
+            return;
+        }
+        for child in &doomed {
+            let _ = kill(*child, Signal::SIGKILL);
+        }
+        for child in doomed {
+            while waitpid(child, None) == Err(Errno::EINTR) {}
+        }
+    }
+}
+
+pub enum Reaped {
+    /// A child with its status as a shell shows it.
+    Child(Pid, u8),
+    AllAlive,
+    NoChildren,
+}
+
+/// Reaps a child that has ended. The kernel answers under the lock with which it reports a death to a parent. So after
+/// this call, SIGCHLD has been sent for each process that was seen dead before.
+pub fn reap() -> Reaped {
+    let mut status = 0;
+    // SAFETY: the kernel writes an `int`. nix cannot decode the status after a real-time signal.
+    match unsafe { libc::waitpid(-1, &mut status, libc::WNOHANG) } {
+        0 => Reaped::AllAlive,
+        ..0 => Reaped::NoChildren,
+        pid if libc::WIFEXITED(status) => Reaped::Child(Pid::from_raw(pid), libc::WEXITSTATUS(status) as u8),
+        pid => Reaped::Child(Pid::from_raw(pid), 128 + libc::WTERMSIG(status) as u8),
+    }
+}
+
+/// Sends any signal, also a real-time one, to a process or to one of its threads.
+pub fn send_signal(pid: Pid, tid: Option<Pid>, signal: i32) {
+    // SAFETY: these calls take no pointers.
+    unsafe {
+        match tid {
+            Some(tid) => libc::syscall(libc::SYS_tgkill, pid.as_raw(), tid.as_raw(), signal),
+            None => libc::kill(pid.as_raw(), signal).into(),
+        }
+    };
+}

@@ -1,0 +1,9 @@
+//! The interfaces of Linux that the supervisor uses. All unsafe code of the crate is here.
+
+pub mod family;
+pub mod filter;
+pub mod interrupts;
+pub mod launch;
+pub mod listener;
+pub mod page;
+pub mod procfs;

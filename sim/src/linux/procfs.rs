@@ -1,0 +1,165 @@
+//! What `/proc` shows of a thread or a process.
+
+use crate::protocol::Timespec;
+use nix::unistd::Pid;
+use std::fs::{read, read_to_string, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::time::Duration;
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Activity {
+    /// Running, waiting for the disk, or on its way out.
+    Busy,
+    /// Asleep in the system call with this number.
+    Sleeping(i64),
+    Stopped,
+    /// Stopped by a debugger.
+    Traced,
+    Dead,
+}
+
+/// The fields of `/proc/TID/stat` from the state on.
+fn stat(tid: Pid) -> Option<Vec<String>> {
+    let text = read(format!("/proc/{tid}/task/{tid}/stat")).ok()?;
+    let text = String::from_utf8_lossy(&text);
+    Some(text.rsplit_once(") ")?.1.split(' ').take(13).map(String::from).collect())
+        .filter(|all: &Vec<_>| all.len() == 13)
+}
+
+/// What a thread does. `Dead` means that its files are closed, and that its parent is being told.
+pub fn activity(tid: Pid, is_leader: bool) -> Activity {
+    const EXITING_OR_SIGNALED: u64 = 0x604;
+    let Some(fields) = stat(tid) else { return Activity::Dead };
+    match fields[0].as_str() {
+        "Z" if is_leader => Activity::Dead,
+        "T" => Activity::Stopped,
+        "t" => Activity::Traced,
+        // A thread that was preempted on its way to sleep has this state, too. The second file tells the two apart.
+        "S" if fields[6].parse().is_ok_and(|flags: u64| flags & EXITING_OR_SIGNALED == 0) => {
+            let call = read_to_string(format!("/proc/{tid}/syscall")).unwrap_or_default();
+            let number = call.split(' ').next().and_then(|number| number.parse().ok());
+            number.filter(|number| *number >= 0).map_or(Activity::Busy, Activity::Sleeping)
+        }
+        _ => Activity::Busy,
+    }
+}
+
+fn numbers_in(folder: &str) -> Vec<Pid> {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).map(Pid::from_raw).collect()
+}
+
+/// All processes of the machine.
+pub fn processes() -> Vec<Pid> {
+    numbers_in("/proc")
+}
+
+pub fn threads(pid: Pid) -> Vec<Pid> {
+    numbers_in(&format!("/proc/{pid}/task"))
+}
+
+/// The CPU time of a thread.
+pub fn cpu_time(tid: Pid) -> Duration {
+    let ticks = stat(tid).map_or(0, |fields| fields[11..].iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum());
+    Duration::from_millis(ticks * 10)
+}
+
+/// The contents of `/proc/TID/status`. Empty if the thread is gone.
+pub struct Status(String);
+
+impl Status {
+    pub fn of(tid: Pid) -> Self {
+        Self(String::from_utf8_lossy(&read(format!("/proc/{tid}/status")).unwrap_or_default()).into_owned())
+    }
+
+    fn field(&self, name: &str) -> Option<&str> {
+        self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
+    }
+
+    /// `Tgid`, `PPid` or `TracerPid`.
+    pub fn pid(&self, name: &str) -> Option<Pid> {
+        self.field(name)?.parse().ok().filter(|pid| *pid != 0).map(Pid::from_raw)
+    }
+
+    /// Whether `SigCgt`, `SigIgn` or `SigBlk` has a signal.
+    pub fn has_signal(&self, set: &str, signal: i32) -> bool {
+        let bits = self.field(set).and_then(|bits| u64::from_str_radix(bits, 16).ok());
+        bits.is_some_and(|bits| bits >> (signal - 1) & 1 != 0)
+    }
+}
+
+/// The name of a process's program. For an interpreter, that is the name of the script.
+pub fn program(pid: Pid) -> String {
+    let line = read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    let line = String::from_utf8_lossy(&line);
+    let mut words = line.split_terminator('\0').map(|word| word.rsplit('/').next().unwrap_or(word));
+    let program = words.next().unwrap_or("a process");
+    let is_interpreter = program.starts_with("python") || ["sh", "bash", "dash"].contains(&program);
+    let script = words.take_while(|word| *word != "-c").find(|word| !word.starts_with('-'));
+    script.filter(|_| is_interpreter).unwrap_or(program).into()
+}
+
+/// A mapping with `MAP_SHARED`.
+pub struct SharedMapping {
+    pub addresses: std::ops::Range<u64>,
+    pub device: (u32, u32),
+    pub inode: u64,
+    pub offset: u64,
+}
+
+pub fn shared_mappings(tid: Pid) -> Vec<SharedMapping> {
+    let parse = |line: &str| {
+        let mut fields = line.splitn(6, ' ');
+        let (start, end) = fields.next()?.split_once('-')?;
+        fields.next().filter(|mode| mode.ends_with('s'))?;
+        let hex = |text| u64::from_str_radix(text, 16).ok();
+        let offset = hex(fields.next()?)?;
+        let (major, minor) = fields.next()?.split_once(':')?;
+        let device = (hex(major)? as u32, hex(minor)? as u32);
+        Some(SharedMapping { addresses: hex(start)?..hex(end)?, device, inode: fields.next()?.parse().ok()?, offset })
+    };
+    String::from_utf8_lossy(&read(format!("/proc/{tid}/maps")).unwrap_or_default()).lines().filter_map(parse).collect()
+}
+
+/// The memory of a process, until its next `execve`. Docker refuses `process_vm_readv`, but allows this file.
+pub struct Memory(File);
+
+impl Memory {
+    pub fn open(tid: Pid) -> io::Result<Self> {
+        File::options().read(true).write(true).open(format!("/proc/{tid}/mem")).map(Self)
+    }
+
+    pub fn read<const N: usize>(&self, address: u64) -> Option<[u8; N]> {
+        let mut bytes = [0; N];
+        self.0.read_exact_at(&mut bytes, address).ok().map(|()| bytes)
+    }
+
+    pub fn word(&self, address: u64) -> Option<u32> {
+        self.read(address).map(u32::from_ne_bytes)
+    }
+
+    pub fn long(&self, address: u64) -> Option<u64> {
+        self.read(address).map(u64::from_ne_bytes)
+    }
+
+    pub fn timespec(&self, address: u64) -> Option<Timespec> {
+        let both = u128::from_le_bytes(self.read(address)?);
+        Some(Timespec { seconds: both as i64, nanoseconds: (both >> 64) as i64 })
+    }
+
+    /// A C string of at most 511 bytes.
+    pub fn string(&self, address: u64) -> Option<String> {
+        let mut bytes = [0; 512];
+        self.0.read_at(&mut bytes[..511], address).ok()?;
+        Some(std::ffi::CStr::from_bytes_until_nul(&bytes).ok()?.to_string_lossy().into_owned())
+    }
+
+    pub fn write(&self, address: u64, bytes: &[u8]) -> Option<()> {
+        self.0.write_all_at(bytes, address).ok()
+    }
+
+    pub fn write_timespec(&self, address: u64, time: Timespec) -> Option<()> {
+        self.write(address, [time.seconds, time.nanoseconds].map(i64::to_ne_bytes).as_flattened())
+    }
+}

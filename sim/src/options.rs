@@ -1,0 +1,182 @@
+//! The command line.
+
+use crate::protocol::SECOND;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+/// The options of `shoal sim`. Times are in nanoseconds.
+#[derive(clap::Args)]
+pub struct Options {
+    /// Decides the random numbers, and the delays and the order of threads. Seed 0, the default, delays nothing. With
+    /// --seeds, this is the first seed (default: 1)
+    #[arg(long, value_name = "N")]
+    pub(crate) seed: Option<u64>,
+    /// Search for races: run so many seeds, and print the command that repeats each failure
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(conflicts_with_all = ["check", "debug", "trace"])]
+    pub(crate) seeds: Option<u64>,
+    /// How many seeds run at a time (default: the number of CPUs)
+    #[arg(long, short, value_name = "N", requires = "seeds")]
+    pub(crate) jobs: Option<std::num::NonZeroUsize>,
+    /// Start no more seeds after the first failure
+    #[arg(long, requires = "seeds")]
+    pub(crate) fail_fast: bool,
+    /// Run twice, and name the first difference
+    #[arg(long, conflicts_with_all = ["debug", "trace"])]
+    pub(crate) check: bool,
+    /// Send SIGINT to all processes after so much virtual time, such as 90s
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub(crate) duration: Option<u64>,
+    /// Let each callback of a topic or service take so much virtual time, such as /scan=30ms. Can be repeated
+    #[arg(long, value_name = "NAME=TIME", value_parser = cost)]
+    pub(crate) cost: Vec<Cost>,
+    /// Kill the process of a node, or a program, at a virtual time, such as planner@12s. Can be repeated
+    #[arg(long, value_name = "NODE@TIME", value_parser = target)]
+    pub(crate) kill: Vec<Target>,
+    /// Pause the run at a virtual time, until a debugger has attached to the process of a node or to a program
+    #[arg(long, value_name = "NODE@TIME", value_parser = target)]
+    pub(crate) debug: Option<Target>,
+    /// The longest time for which a seed stalls a thread
+    #[arg(long, value_name = "TIME", value_parser = time, default_value = "1s")]
+    pub(crate) max_stall: u64,
+    /// The longest time by which a seed delays the start of a program
+    #[arg(long, value_name = "TIME", value_parser = time, default_value = "3s")]
+    pub(crate) max_start_delay: u64,
+    /// After so much CPU time without a system call, a thread counts as spinning, and the others run beside it
+    #[arg(long, value_name = "TIME", value_parser = time, default_value = "10s")]
+    pub(crate) spin_limit: u64,
+    /// Write the schedule to a file, with a line for each call
+    #[arg(long, value_name = "FILE")]
+    pub(crate) trace: Option<PathBuf>,
+    /// Print no progress
+    #[arg(long, short)]
+    pub(crate) quiet: bool,
+    /// The script, launch file or test to run, with its arguments
+    #[arg(required = true, trailing_var_arg = true, value_name = "COMMAND")]
+    pub(crate) command: Vec<OsString>,
+}
+
+/// What `shoal sim` needs to know of the middleware.
+pub struct Host {
+    /// The directory in which each run gets its own `SHOAL_DIR`.
+    pub domains: PathBuf,
+    /// Lists the running nodes below a `SHOAL_DIR`.
+    pub find_nodes: fn(&Path) -> Vec<Node>,
+}
+
+/// A running node.
+pub struct Node {
+    /// The name, with its namespace.
+    pub name: String,
+    /// The node's process.
+    pub pid: u32,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Cost {
+    pub name: String,
+    pub time: u64,
+}
+
+/// A node or a program at a time after the start.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Target {
+    pub name: String,
+    pub time: u64,
+}
+
+impl Options {
+    /// The command line that runs one seed with these options.
+    pub(crate) fn repeating(&self, seed: u64) -> String {
+        let mut words = vec![format!("--seed={seed}")];
+        words.push(format!("--max-stall={}", exact(self.max_stall)));
+        words.push(format!("--max-start-delay={}", exact(self.max_start_delay)));
+        words.extend(self.duration.map(|time| format!("--duration={}", exact(time))));
+        words.extend(self.cost.iter().map(|cost| format!("--cost={}={}", cost.name, exact(cost.time))));
+        words.extend(self.kill.iter().map(|kill| format!("--kill={}@{}", kill.name, exact(kill.time))));
+        if self.spin_limit != 10 * SECOND {
+            words.push(format!("--spin-limit={}", exact(self.spin_limit)));
+        }
+        words.push("--".into());
+        words.extend(self.command.iter().map(|word| word.to_string_lossy().into_owned()));
+        format!("shoal sim {}", words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" "))
+    }
+}
+
+fn quoted(word: &str) -> String {
+    if word.starts_with("--") && word.chars().all(|c| c.is_ascii_alphanumeric() || "-=./@_".contains(c)) {
+        return word.into();
+    }
+    shlex::try_quote(word).unwrap_or_default().into_owned()
+}
+
+/// A time as [`time`] reads it.
+pub fn exact(nanoseconds: u64) -> String {
+    format!("{}s", nanoseconds as f64 / SECOND as f64)
+}
+
+fn time(text: &str) -> Result<u64, String> {
+    const YEAR: f64 = 365.0 * 86400e9;
+    let number = text.trim_end_matches(char::is_alphabetic);
+    let unit = match &text[number.len()..] {
+        "us" => Some(1e3),
+        "ms" => Some(1e6),
+        "s" | "" => Some(1e9),
+        "min" => Some(60e9),
+        "h" => Some(3600e9),
+        _ => None,
+    };
+    match number.parse::<f64>().ok().zip(unit).map(|(number, unit)| number * unit) {
+        Some(time) if (0.0..=YEAR).contains(&time) => Ok(time.round() as u64),
+        Some(_) => Err(format!("'{text}' is not between zero and a year")),
+        None => Err(format!("'{text}' is not a time; give a number with us, ms, s, min or h, such as 30ms")),
+    }
+}
+
+fn cost(text: &str) -> Result<Cost, String> {
+    match text.rsplit_once('=') {
+        Some((name, length)) if !name.is_empty() => {
+            Ok(Cost { name: format!("/{}", name.trim_start_matches('/')), time: time(length)? })
+        }
+        _ => Err("give a topic or service and a time, such as /scan=30ms".into()),
+    }
+}
+
+fn target(text: &str) -> Result<Target, String> {
+    match text.rsplit_once('@') {
+        Some((name, moment)) if !name.is_empty() => Ok(Target { name: name.into(), time: time(moment)? }),
+        _ => Err("give a node or program and a time, such as planner@12s".into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+
+    #[derive(Parser)]
+    struct Cli {
+        #[command(flatten)]
+        options: Options,
+    }
+
+    #[test]
+    fn times_have_units() {
+        assert_eq!(["30ms", "1.5", "2min", "7us"].map(time), [30_000_000, 1_500_000_000, 120 * SECOND, 7000].map(Ok));
+        for wrong in ["", "ms", "5 s", "5m", "nan", "-1s", "9000h"] {
+            assert!(time(wrong).is_err_and(|text| text.contains(wrong)), "{wrong}");
+        }
+        assert_eq!(cost("scan=1s"), Ok(Cost { name: "/scan".into(), time: SECOND }));
+        assert!(cost("=1s").is_err() && cost("/scan").is_err() && target("@1s").is_err() && target("amcl").is_err());
+    }
+
+    #[test]
+    fn the_printed_command_has_the_same_options() {
+        let line = "sim --seeds 9 --cost /a=33ms --kill b@0.1 --duration 1h --max-stall 7us -- sh -c 'echo \"$X\"' ''";
+        let first = Cli::parse_from(shlex::split(line).unwrap()).options;
+        let second = Cli::parse_from(&shlex::split(&first.repeating(4)).unwrap()[1..]).options;
+        assert_eq!((second.seed, second.seeds), (Some(4), None));
+        assert_eq!((first.cost, first.kill, first.command), (second.cost, second.kill, second.command));
+        assert_eq!((first.duration, first.max_stall), (second.duration, second.max_stall));
+    }
+}

@@ -1,0 +1,120 @@
+//! What the supervisor and the preloaded library agree on. Both crates compile this file.
+
+use core::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
+
+/// Times are nanoseconds of the virtual `CLOCK_MONOTONIC`. This time never comes.
+pub const NEVER: u64 = u64::MAX;
+pub const SECOND: u64 = 1_000_000_000;
+/// The time at which each run starts.
+pub const START: u64 = 1000 * SECOND;
+/// How far the virtual `CLOCK_REALTIME` is ahead. A run starts on 15 January 2027 at 08:00 UTC.
+pub const WALL_OFFSET: u64 = 1_800_000_000 * SECOND - START;
+/// How many CPUs the processes see, so that their thread pools are the same on every machine.
+pub const CPUS: u32 = 4;
+
+/// The memory that all processes share with the supervisor. One thread runs at a time, and the kernel orders the turns,
+/// so `Relaxed` is enough for every access.
+#[repr(C)]
+pub struct Page {
+    pub now: AtomicU64,
+    /// How many more scheduling points the running thread may pass before it has to send [`request::POINT`].
+    pub fuel: AtomicU32,
+    /// Set after a call that may have ended another thread's wait for a descriptor.
+    pub has_io: AtomicBool,
+    /// Set while the running thread is in a call on one of the `outer` files. Virtual time stands still meanwhile.
+    pub is_outside: AtomicBool,
+    pub has_costs: AtomicBool,
+    pub allows_debugger: AtomicBool,
+    /// The pipes and sockets that the command has inherited.
+    pub outer: [FileId; 16],
+}
+
+#[repr(C)]
+pub struct FileId {
+    pub major: AtomicU32,
+    pub minor: AtomicU32,
+    pub inode: AtomicU64,
+}
+
+/// A request is a call of `sched_getparam` with one of these numbers in place of a PID. Container runtimes allow that
+/// call. Up to three arguments follow, and then a serial number, by which the supervisor recognizes a restarted call.
+pub mod request {
+    /// A program has started. Returns a descriptor of the [`Page`](super::Page).
+    pub const HELLO: i32 = -7001;
+    /// The thread has nothing to do until a time (first argument) or an [`event`](super::event) (second argument).
+    /// Returns 0, [`RESTARTED`](super::RESTARTED) or `EINTR`.
+    pub const IDLE: i32 = -7002;
+    /// The thread has used up its fuel.
+    pub const POINT: i32 = -7003;
+    /// The thread is about to call `execve`.
+    pub const EXEC: i32 = -7004;
+    pub const EXEC_FAILED: i32 = -7005;
+    /// The thread has taken a message or a request. The argument points to the name. Returns the cost in nanoseconds.
+    pub const TAKEN: i32 = -7006;
+    /// The thread uses a descriptor (the argument) whose data come from outside the run.
+    pub const OUTSIDE: i32 = -7007;
+    /// The thread uses a socket. The arguments point to its own [`Address`](super::Address) and to that of the peer.
+    /// The third argument is the PID of the peer of a Unix socket.
+    pub const SOCKET: i32 = -7008;
+    /// Returns a descriptor of a directory that is like `/proc`, but has only the processes of the run.
+    pub const PROCESSES: i32 = -7009;
+}
+
+/// What ends [`request::IDLE`] before its time.
+pub mod event {
+    #[allow(dead_code, reason = "only the library names it")]
+    pub const NONE: usize = 0;
+    pub const IO: usize = 1;
+    pub const CHILD: usize = 2;
+}
+
+/// A signal handler with `SA_RESTART` has run during [`request::IDLE`].
+pub const RESTARTED: isize = 1;
+
+/// A `sockaddr_storage`. All zero stands for no address.
+pub type Address = [u8; 128];
+
+/// What a clock of `clock_gettime` adds to the virtual time.
+pub fn offset_of_clock(clock: i32) -> u64 {
+    const REALTIME: i32 = 0;
+    const REALTIME_COARSE: i32 = 5;
+    const REALTIME_ALARM: i32 = 8;
+    const TAI: i32 = 11;
+    match clock {
+        REALTIME | REALTIME_COARSE | REALTIME_ALARM | TAI => WALL_OFFSET,
+        _ => 0,
+    }
+}
+
+/// A `timespec`.
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub struct Timespec {
+    pub seconds: i64,
+    pub nanoseconds: i64,
+}
+
+impl Timespec {
+    pub fn new(nanoseconds: u64) -> Self {
+        Self { seconds: (nanoseconds / SECOND) as i64, nanoseconds: (nanoseconds % SECOND) as i64 }
+    }
+
+    /// `None` if the kernel would refuse this value. More than 250 years count as [`NEVER`].
+    pub fn total(self) -> Option<u64> {
+        if self.seconds < 0 || !(0..SECOND as i64).contains(&self.nanoseconds) {
+            return None;
+        }
+        if self.seconds > 8_000_000_000 {
+            return Some(NEVER);
+        }
+        Some(self.seconds as u64 * SECOND + self.nanoseconds as u64)
+    }
+}
+
+/// The virtual time at which `clock` shows `time`.
+pub fn from_clock(clock: i32, time: u64) -> u64 {
+    if time == NEVER {
+        return NEVER;
+    }
+    time.saturating_sub(offset_of_clock(clock))
+}

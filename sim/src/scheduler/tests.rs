@@ -1,0 +1,143 @@
+use super::*;
+use std::collections::HashSet;
+
+const LIMITS: Limits = Limits { stall: SECOND, start_delay: 3 * SECOND };
+const ANY: u32 = u32::MAX;
+
+fn with_threads<const N: usize>(seed: u64) -> (Scheduler, [ThreadId; N]) {
+    let mut scheduler = Scheduler::new(Strategy::draw(seed, LIMITS));
+    let threads = std::array::from_fn(|_| scheduler.add());
+    (scheduler, threads)
+}
+
+fn key(address: u64) -> FutexKey {
+    FutexKey::Private { process: 1, address }
+}
+
+fn futex(addresses: &[u64]) -> Cause {
+    Cause::Futex { keys: addresses.iter().copied().map(key).collect(), bits: ANY }
+}
+
+#[test]
+fn the_clock_jumps_to_the_earliest_timeout() {
+    let (mut scheduler, [late, early]) = with_threads(0);
+    scheduler.wait(late, Cause::Time, START + 9 * SECOND, START);
+    scheduler.wait(early, futex(&[4]), START + SECOND, START);
+    assert_eq!(scheduler.next(START), Next::Idle(START + SECOND));
+    assert_eq!(scheduler.next(START + 10 * SECOND), Next::Run(early, Wake::TimedOut));
+    assert_eq!(scheduler.next(START + 10 * SECOND), Next::Run(late, Wake::TimedOut));
+}
+
+#[test]
+fn a_timeout_of_decades_never_comes() {
+    let (mut scheduler, [thread]) = with_threads(0);
+    scheduler.wait(thread, Cause::Time, START + 100 * 365 * 86_400 * SECOND, START);
+    assert_eq!(scheduler.next(START), Next::Idle(NEVER));
+}
+
+#[test]
+fn a_futex_wakes_its_longest_waiters_and_names_itself() {
+    let (mut scheduler, [second, first, other, masked]) = with_threads(0);
+    scheduler.wait(masked, Cause::Futex { keys: vec![key(4)], bits: 2 }, NEVER, START);
+    scheduler.wait(first, futex(&[8, 4]), NEVER, START);
+    scheduler.wait(other, futex(&[12]), NEVER, START);
+    scheduler.wait(second, futex(&[4]), NEVER, START);
+    assert_eq!(scheduler.wake_futex(key(4), 1, 1, START), 1);
+    assert_eq!(scheduler.next(START), Next::Run(first, Wake::Futex(1)));
+    assert_eq!(scheduler.wake_futex(key(4), 1, 9, START), 1);
+    assert_eq!(scheduler.next(START), Next::Run(second, Wake::Futex(0)));
+    assert_eq!(scheduler.next(START), Next::Idle(NEVER));
+}
+
+#[test]
+fn a_publisher_goes_on_after_the_chain_that_it_has_started() {
+    let (mut scheduler, [player, filter, sink]) = with_threads(0);
+    scheduler.wait(filter, futex(&[4]), NEVER, START);
+    scheduler.wait(sink, futex(&[8]), NEVER, START);
+    for (publisher, address, subscriber) in [(player, 4, filter), (filter, 8, sink)] {
+        scheduler.wake_futex(key(address), ANY, 1, START);
+        scheduler.defer_to_woken(publisher, START);
+        assert_eq!(scheduler.next(START), Next::Run(subscriber, Wake::Futex(0)));
+    }
+    assert_eq!(scheduler.next(START), Next::Run(filter, Wake::Turn));
+    assert_eq!(scheduler.next(START), Next::Run(player, Wake::Turn));
+}
+
+#[test]
+fn threads_that_keep_each_other_busy_do_not_starve_a_publisher() {
+    let (mut scheduler, [publisher, busy]) = with_threads(0);
+    scheduler.defer_to_woken(publisher, START);
+    scheduler.make_ready(busy, START, Wake::Turn);
+    assert_eq!(scheduler.next(START + MAX_COURTESY), Next::Run(publisher, Wake::Turn));
+}
+
+#[test]
+fn a_busy_loop_lets_more_and_more_time_pass_until_it_sleeps() {
+    let (mut scheduler, [thread]) = with_threads(0);
+    assert!(!scheduler.preempt(thread, START));
+    let fuel = scheduler.fuel(thread);
+    scheduler.count_work(thread, fuel);
+    let pauses = [(); 9].map(|()| {
+        assert!(scheduler.preempt(thread, START));
+        let Next::Idle(until) = scheduler.next(START) else { panic!("the thread runs at once") };
+        until - START
+    });
+    assert!(pauses.is_sorted() && pauses[0] < pauses[8] && pauses[8] == MAX_BUSY_PAUSE, "{pauses:?}");
+    scheduler.wait(thread, Cause::Time, START + SECOND, START);
+    assert_eq!(scheduler.fuel(thread), BUSY_WORK);
+}
+
+#[test]
+fn waits_for_descriptors_are_retried_once_before_a_long_jump() {
+    let (mut scheduler, [reader, worker]) = with_threads(0);
+    scheduler.wait(reader, Cause::Io, NEVER, START);
+    scheduler.make_ready(worker, START, Wake::Turn);
+    assert_eq!(scheduler.next(START), Next::Run(worker, Wake::Turn));
+    scheduler.wait(worker, Cause::Time, START + SECOND, START);
+    assert_eq!(scheduler.next(START), Next::Run(reader, Wake::Retry));
+    scheduler.wait(reader, Cause::Io, NEVER, START);
+    assert_eq!(scheduler.next(START), Next::Idle(START + SECOND));
+}
+
+#[test]
+fn a_stopped_thread_keeps_its_wake_up() {
+    let (mut scheduler, [thread]) = with_threads(0);
+    scheduler.wait(thread, futex(&[4]), START + SECOND, START);
+    scheduler.set_stopped(thread, true);
+    assert_eq!(scheduler.wake_futex(key(4), ANY, 1, START), 1);
+    assert_eq!(scheduler.next(START), Next::Idle(NEVER));
+    scheduler.set_stopped(thread, false);
+    assert_eq!(scheduler.next(START), Next::Run(thread, Wake::Futex(0)));
+}
+
+/// The turns of three programs that do nothing but give way. Fails if a delay exceeds its limit.
+fn turns(seed: u64) -> Vec<(ThreadId, u64)> {
+    let (mut scheduler, threads) = with_threads::<3>(seed);
+    threads.iter().for_each(|thread| scheduler.start_program(*thread, START));
+    let mut latest = [START + LIMITS.start_delay + LIMITS.stall; 3];
+    let mut now = START;
+    let mut turns = Vec::new();
+    while turns.len() < 200 {
+        match scheduler.next(now) {
+            Next::Idle(until) => now = until,
+            Next::Run(thread, _) => {
+                assert!(now <= latest[thread.0 as usize], "seed {seed}");
+                latest[thread.0 as usize] = now + LIMITS.stall;
+                turns.push((thread, now));
+                scheduler.make_ready(thread, now, Wake::Turn);
+            }
+        }
+    }
+    turns
+}
+
+#[test]
+fn a_seed_repeats_its_schedule_and_other_seeds_have_other_schedules() {
+    assert!((0..50).all(|seed| turns(seed) == turns(seed)));
+    assert!((1..=50).map(turns).collect::<HashSet<_>>().len() > 40);
+}
+
+#[test]
+fn seed_zero_takes_turns_without_delays() {
+    assert!(turns(0).into_iter().zip(0..).all(|(turn, number)| turn == (ThreadId(number % 3), START)));
+}

@@ -1,0 +1,127 @@
+//! The main loop of a run.
+
+use super::ending::Ending;
+use super::futex;
+use super::members::Stage;
+use super::server::Server;
+use super::staging::Staging;
+use super::watch::{self, Restarts};
+use super::world::World;
+use crate::linux::interrupts;
+use crate::linux::procfs::{self, Activity};
+use crate::outcome::Reason;
+use crate::protocol::NEVER;
+use crate::scheduler::{Next, ThreadId};
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+/// How often waiting threads try again while the run depends on something outside.
+const REAL_TIME_STEP: Duration = Duration::from_millis(5);
+
+pub struct Course<'a> {
+    pub world: World,
+    pub server: Server<'a>,
+    pub staging: Staging<'a>,
+    /// The virtual time at which `--duration` ends the run.
+    pub limit: u64,
+    pub ending: Option<Ending>,
+}
+
+impl Course<'_> {
+    /// Returns when all processes have ended, or when they have to be killed.
+    pub fn run(&mut self) {
+        watch::await_command(&mut self.world);
+        while !self.world.is_aborted() && !self.world.members.threads.is_empty() && self.do_what_is_due() {
+            self.world.show_progress(|_| String::new());
+            if self.server.signals.deliver(&mut self.world) {
+                continue;
+            }
+            self.world.admit_strays();
+            self.world.report_io();
+            match self.world.scheduler.next(self.world.now()) {
+                Next::Run(id, wake) => self.server.run_turn(&mut self.world, id, wake),
+                Next::Idle(until) => self.pass_time(until),
+            }
+        }
+    }
+
+    fn end(&mut self, reason: Reason) {
+        if self.ending.is_none() {
+            self.ending = Some(Ending::begin(&mut self.world, reason));
+        }
+    }
+
+    /// Returns false if the processes have survived all signals.
+    fn do_what_is_due(&mut self) -> bool {
+        self.server.timers.fire(&self.world, &mut self.server.signals);
+        if self.ending.is_none() {
+            if self.world.command_status.is_some() {
+                self.end(Reason::CommandEnded);
+            } else if interrupts::count() > 0 {
+                self.end(Reason::Interrupt);
+            } else if let Err(mistake) = self.staging.perform(&mut self.world, &mut self.server.signals) {
+                self.world.journal.say(mistake);
+                self.end(Reason::Mistake);
+            } else if self.world.now() >= self.limit {
+                self.end(Reason::Duration);
+            }
+        }
+        self.ending.as_mut().is_none_or(|ending| ending.escalate(&mut self.world, &mut self.server.signals))
+    }
+
+    /// No thread can run before `until`.
+    fn pass_time(&mut self, until: u64) {
+        let staged = self.ending.as_ref().map_or(self.limit.min(self.staging.next_kill()), |ending| ending.next_time);
+        let until = until.min(self.server.timers.next_expiry()).min(staged);
+        let threads = self.world.members.threads.iter();
+        let loose: Vec<ThreadId> =
+            threads.filter(|(_, thread)| thread.stage == Stage::Loose).map(|(id, _)| *id).collect();
+        if self.world.is_connected || !loose.is_empty() {
+            self.pass_real_time(until, &loose);
+        } else if until == NEVER {
+            if !self.notice_outside_signals() {
+                self.end(Reason::Deadlock);
+            }
+        } else {
+            self.world.page.now.fetch_max(until, Relaxed);
+        }
+    }
+
+    /// Returns whether a signal from outside has ended a wait or a process.
+    fn notice_outside_signals(&mut self) -> bool {
+        let world = &mut self.world;
+        let before = world.changes;
+        for pid in world.members.pids() {
+            let Some(program) = world.members.processes.get(&pid).map(|process| process.program.clone()) else {
+                continue;
+            };
+            watch::settle(world, pid, Restarts::ByHandlers);
+            if world.changes != before {
+                world.journal.mark_uncontrolled(format!("{program} has got a signal from outside the run"));
+                futex::recheck(world, pid);
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Lets virtual time follow real time for a moment, so that no timeout ends before an answer from outside can come.
+    fn pass_real_time(&mut self, until: u64, loose: &[ThreadId]) {
+        let world = &mut self.world;
+        let now = world.now();
+        let start = Instant::now();
+        world.receive(Duration::from_nanos(until.saturating_sub(now)).min(REAL_TIME_STEP));
+        world.page.now.fetch_max(until.min(now + start.elapsed().as_nanos() as u64), Relaxed);
+        for id in loose {
+            let Some(thread) = world.members.threads.get(id) else { continue };
+            let pid = thread.pid;
+            if procfs::activity(thread.tid, thread.tid == pid) == Activity::Dead {
+                watch::settle(world, pid, Restarts::ByHandlers);
+                futex::recheck(world, pid);
+            }
+        }
+        watch::reap(world);
+        world.admit_strays();
+        world.retry_all();
+    }
+}

@@ -1,0 +1,164 @@
+//! Futexes. The supervisor keeps the waiters, and the words stay in the memory of the processes.
+
+use super::members::Watched;
+use super::step::{value, Served, Step};
+use super::world::World;
+use crate::linux::listener::Answer;
+use crate::protocol::{from_clock, NEVER};
+use crate::scheduler::{Cause, FutexKey, ThreadId, Wake};
+use libc::{CLOCK_MONOTONIC, CLOCK_REALTIME};
+use nix::errno::Errno;
+use nix::unistd::Pid;
+
+const ALL_BITS: u32 = u32::MAX;
+// The parts of the word of a priority-inheriting lock.
+const HAS_WAITERS: u32 = 1 << 31;
+const OWNER_DIED: u32 = 1 << 30;
+const OWNER: u32 = OWNER_DIED - 1;
+
+/// The virtual time of the timeout at `address`: an absolute time on a clock, or else a relative one.
+pub fn deadline(world: &World, id: ThreadId, address: u64, clock: Option<i32>) -> Result<u64, Errno> {
+    if address == 0 {
+        return Ok(NEVER);
+    }
+    let time = world.members.memory(id).timespec(address).ok_or(Errno::EFAULT)?.total().ok_or(Errno::EINVAL)?;
+    Ok(clock.map_or(world.now().saturating_add(time), |clock| from_clock(clock, time)))
+}
+
+pub fn serve(world: &mut World, id: ThreadId, [address, operation, number, timeout, _, bits]: [u64; 6]) -> Served {
+    let operation = operation as i32;
+    let key = world.members.futex_key(id, address, operation & libc::FUTEX_PRIVATE_FLAG != 0);
+    let clock = if operation & libc::FUTEX_CLOCK_REALTIME != 0 { CLOCK_REALTIME } else { CLOCK_MONOTONIC };
+    let word = || vec![(key, Watched { address, expected: Some(number as u32) })];
+    match operation & libc::FUTEX_CMD_MASK {
+        libc::FUTEX_WAIT => wait(world, id, word(), ALL_BITS, deadline(world, id, timeout, None)?),
+        libc::FUTEX_WAIT_BITSET => wait(world, id, word(), bits as u32, deadline(world, id, timeout, Some(clock))?),
+        libc::FUTEX_WAKE => wake(world, id, key, ALL_BITS, number as u32),
+        libc::FUTEX_WAKE_BITSET => wake(world, id, key, bits as u32, number as u32),
+        // Each waiter has to expect spurious wake-ups, so waking all is as good as moving them.
+        libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => wake(world, id, key, ALL_BITS, u32::MAX),
+        libc::FUTEX_LOCK_PI => lock(world, id, key, address, deadline(world, id, timeout, Some(CLOCK_REALTIME))?),
+        libc::FUTEX_LOCK_PI2 => lock(world, id, key, address, deadline(world, id, timeout, Some(clock))?),
+        libc::FUTEX_TRYLOCK_PI if try_lock(world, id, key, address)? => value(0),
+        libc::FUTEX_TRYLOCK_PI => Err(Errno::EAGAIN),
+        libc::FUTEX_UNLOCK_PI => unlock(world, id, key, address),
+        other => {
+            world.mark(id, format_args!("uses the futex operation {other}, which shoal sim does not model"));
+            Err(Errno::ENOSYS)
+        }
+    }
+}
+
+/// `futex_waitv`.
+pub fn serve_vector(world: &mut World, id: ThreadId, [list, count, _, timeout, clock, _]: [u64; 6]) -> Served {
+    const ENTRY_SIZE: u64 = 24;
+    if !(1..=128).contains(&(count as u32)) {
+        return Err(Errno::EINVAL);
+    }
+    let mut words = Vec::new();
+    for entry in (0..u64::from(count as u32)).map(|index| list + index * ENTRY_SIZE) {
+        let field = |offset| world.members.memory(id).long(entry + offset).ok_or(Errno::EFAULT);
+        let [expected, address, flags] = [field(0)?, field(8)?, field(16)?];
+        let key = world.members.futex_key(id, address, flags as i32 & libc::FUTEX_PRIVATE_FLAG != 0);
+        words.push((key, Watched { address, expected: Some(expected as u32) }));
+    }
+    wait(world, id, words, ALL_BITS, deadline(world, id, timeout, Some(clock as i32))?)
+}
+
+fn read(world: &World, id: ThreadId, address: u64) -> Result<u32, Errno> {
+    world.members.memory(id).word(address).ok_or(Errno::EFAULT)
+}
+
+fn write(world: &World, id: ThreadId, address: u64, word: u32) -> Result<(), Errno> {
+    world.members.memory(id).write(address, &word.to_ne_bytes()).ok_or(Errno::EFAULT)
+}
+
+/// Answers at a scheduling point.
+fn after_point(world: &mut World, id: ThreadId, answer: Answer) -> Served {
+    Ok(if world.scheduler.preempt(id, world.now()) { Step::Hold(answer) } else { Step::Go(answer) })
+}
+
+fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, Watched)>, bits: u32, until: u64) -> Served {
+    for (_, Watched { address, expected }) in &words {
+        if expected.is_some() && *expected != Some(read(world, id, *address)?) {
+            return after_point(world, id, Answer::Error(Errno::EAGAIN));
+        }
+    }
+    let (keys, watched) = words.into_iter().unzip();
+    world.members.thread(id).watched = watched;
+    world.scheduler.wait(id, Cause::Futex { keys, bits }, until, world.now());
+    Ok(Step::Hold(Answer::Error(Errno::ETIMEDOUT)))
+}
+
+fn wake(world: &mut World, id: ThreadId, key: FutexKey, bits: u32, count: u32) -> Served {
+    let woken = world.scheduler.wake_futex(key, bits, count.max(1) as usize, world.now());
+    let answer = Answer::Value(woken as i64);
+    if woken > 0 && matches!(key, FutexKey::Shared { .. }) {
+        world.scheduler.defer_to_woken(id, world.now());
+        return Ok(Step::Hold(answer));
+    }
+    after_point(world, id, answer)
+}
+
+/// Takes a priority-inheriting lock if it has no owner.
+fn try_lock(world: &mut World, id: ThreadId, key: FutexKey, address: u64) -> Result<bool, Errno> {
+    let word = read(world, id, address)?;
+    let tid = world.members.thread(id).tid.as_raw() as u32;
+    if word & OWNER == tid {
+        return Err(Errno::EDEADLK);
+    }
+    if word & OWNER != 0 {
+        return Ok(false);
+    }
+    let has_others = world.scheduler.waiters(key, ALL_BITS).iter().any(|(waiter, _)| *waiter != id);
+    write(world, id, address, tid | (word & OWNER_DIED) | if has_others { HAS_WAITERS } else { 0 })?;
+    Ok(true)
+}
+
+fn lock(world: &mut World, id: ThreadId, key: FutexKey, address: u64, until: u64) -> Served {
+    if try_lock(world, id, key, address)? {
+        return value(0);
+    }
+    write(world, id, address, read(world, id, address)? | HAS_WAITERS)?;
+    wait(world, id, vec![(key, Watched { address, expected: None })], ALL_BITS, until)
+}
+
+fn unlock(world: &mut World, id: ThreadId, key: FutexKey, address: u64) -> Served {
+    if read(world, id, address)? & OWNER != world.members.thread(id).tid.as_raw() as u32 {
+        return Err(Errno::EPERM);
+    }
+    write(world, id, address, 0)?;
+    if let Some(&(heir, _)) = world.scheduler.waiters(key, ALL_BITS).first() {
+        recheck_thread(world, heir);
+    }
+    after_point(world, id, Answer::Value(0))
+}
+
+/// Wakes the waiters whose words the kernel has changed when a thread ended: for `pthread_join`, and for robust
+/// mutexes. Only waiters of this process, and waiters on shared words, can be affected.
+pub fn recheck(world: &mut World, pid: Pid) {
+    let is_affected = |id: ThreadId| match world.scheduler.cause(id) {
+        Some(Cause::Futex { keys, .. }) => {
+            world.members.threads[&id].pid == pid || keys.iter().any(|key| matches!(key, FutexKey::Shared { .. }))
+        }
+        _ => false,
+    };
+    let affected: Vec<ThreadId> = world.members.threads.keys().copied().filter(|id| is_affected(*id)).collect();
+    affected.into_iter().for_each(|id| recheck_thread(world, id));
+}
+
+fn recheck_thread(world: &mut World, id: ThreadId) {
+    let Some(Cause::Futex { keys, .. }) = world.scheduler.cause(id) else { return };
+    let key = keys[0];
+    let Watched { address, expected } = world.members.threads[&id].watched[0];
+    let is_free = match expected {
+        // If a process has changed a shared word and died before its wake-up, that wake-up stays lost, as in the kernel.
+        Some(expected) => read(world, id, address).is_ok_and(|word| {
+            word != expected && (matches!(key, FutexKey::Private { .. }) || word & !HAS_WAITERS == OWNER_DIED)
+        }),
+        None => try_lock(world, id, key, address) == Ok(true),
+    };
+    if is_free {
+        world.scheduler.make_ready(id, world.now(), Wake::Futex(0));
+    }
+}

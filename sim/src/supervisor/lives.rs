@@ -1,0 +1,107 @@
+//! The start and the end of threads, processes and programs.
+
+use super::members::{Control, Stage};
+use super::step::{Served, Step, PROCEED};
+use super::watch::{self, Restarts};
+use super::world::{Birth, World};
+use super::{futex, signals};
+use crate::error::Error;
+use crate::linux::listener::{Answer, Call};
+use crate::linux::procfs::{self, Memory};
+use crate::protocol::request;
+use crate::scheduler::{ThreadId, Wake};
+use nix::errno::Errno;
+use std::fs::File;
+use std::os::fd::AsFd;
+
+/// How long the end of a process is put off while SIGCHLD would break a call of its parent.
+const EXIT_PAUSE: u64 = 100_000;
+
+pub fn serve_clone(world: &mut World, id: ThreadId, flags: i32) -> Served {
+    if flags & libc::CLONE_NEWPID != 0 {
+        return refuse_namespace(world, id);
+    }
+    world.birth = if flags & libc::CLONE_VFORK != 0 { Birth::Spawn } else { Birth::Clone };
+    PROCEED
+}
+
+/// The supervisor could not tell which process a PID of another namespace means.
+pub fn refuse_namespace(world: &mut World, id: ThreadId) -> Served {
+    world.journal.say(format_args!("{} may not create a PID namespace inside a run", world.members.program(id)));
+    Err(Errno::EPERM)
+}
+
+/// Notes that a process may have loaded another program, which has new memory and only this thread.
+pub fn reload(world: &mut World, id: ThreadId) {
+    let pid = world.members.thread(id).pid;
+    let others: Vec<_> = world.members.threads_of(pid).filter(|other| *other != id).collect();
+    others.into_iter().for_each(|other| world.remove(other));
+    let process = world.members.process_of(id);
+    process.program = procfs::program(pid);
+    process.mappings = None;
+    match Memory::open(pid) {
+        Ok(memory) => process.memory = memory,
+        Err(source) => world.failure = Some(Error::Memory { program: process.program.clone(), source }),
+    }
+    // The descriptors with `O_CLOEXEC` are closed now.
+    world.retry_all();
+}
+
+/// The preloaded library reports, and gets the page.
+pub fn serve_hello(world: &mut World, id: ThreadId, page: &File) -> Served {
+    reload(world, id);
+    world.members.process_of(id).control = Control::Full;
+    let notification = world.members.thread(id).notification;
+    let descriptor = world.listener.give(notification.id, page.as_fd(), true).inspect_err(|error| {
+        if *error == Errno::EINVAL {
+            world.failure = Some(Error::Filter("the kernel cannot pass descriptors".into()));
+        }
+    })?;
+    if world.members.thread(id).pid == world.command {
+        return Ok(Step::Go(Answer::Value(descriptor)));
+    }
+    world.scheduler.start_program(id, world.now());
+    Ok(Step::Hold(Answer::Value(descriptor)))
+}
+
+/// Lets a program run freely if this call shows that it lacks the preloaded library. Returns whether it does.
+pub fn release_if_unprepared(world: &mut World, id: ThreadId, call: &Call) -> bool {
+    let is_of_loader = matches!(call.number, libc::SYS_set_robust_list | libc::SYS_getrandom | libc::SYS_mmap)
+        || matches!(call.request(), Some(request::HELLO | request::EXEC_FAILED));
+    if world.members.process_of(id).control != Control::Loading || is_of_loader {
+        return false;
+    }
+    reload(world, id);
+    let is_exit = call.number == libc::SYS_exit_group;
+    // Python starts `ldconfig` to find a library. It is a static program, but reads no clock.
+    if !(is_exit && world.members.program(id).starts_with("ldconfig")) {
+        world.mark(id, "is a static program, or does not use glibc. It runs freely, on the real clock");
+    }
+    if is_exit {
+        world.members.process_of(id).control = Control::Full;
+        return false;
+    }
+    world.members.process_of(id).control = Control::None;
+    world.answer(id, Answer::Proceed);
+    world.let_loose(id);
+    true
+}
+
+/// `exit`, which ends a thread, and `exit_group`.
+pub fn serve_exit(world: &mut World, id: ThreadId, ends_process: bool) -> Served {
+    let pid = world.members.thread(id).pid;
+    let ends_process = ends_process || world.members.threads_of(pid).count() == 1;
+    if ends_process && world.members.would_break_parent(pid) {
+        world.members.thread(id).stage = Stage::Arrived;
+        world.scheduler.make_ready(id, world.now() + EXIT_PAUSE, Wake::Turn);
+        return Ok(Step::Leave);
+    }
+    signals::prepare_for_handlers(world);
+    world.answer(id, Answer::Proceed);
+    watch::await_rest(world, id);
+    if ends_process {
+        watch::settle(world, pid, Restarts::ByHandlers);
+    }
+    futex::recheck(world, pid);
+    Ok(Step::Leave)
+}

@@ -1,0 +1,192 @@
+//! The threads and processes of a run.
+
+use crate::linux::listener::{Answer, Call, Notification};
+use crate::linux::procfs::{self, Memory, SharedMapping, Status};
+use crate::protocol::request;
+use crate::scheduler::{FutexKey, ThreadId};
+use nix::unistd::Pid;
+use std::collections::{BTreeMap, HashMap};
+
+/// Where a thread is, seen from the supervisor.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Stage {
+    /// It sleeps in a call that has not been served yet.
+    Arrived,
+    /// It sleeps in a call that has been served, and gets this answer in its turn.
+    Held(Answer),
+    /// A debugger or a signal took it out of its call before this answer came.
+    Unanswered(Answer),
+    Running,
+    /// It runs or sleeps outside of the schedule, until its next call.
+    Loose,
+}
+
+/// A futex word for which a thread waits.
+#[derive(Clone, Copy)]
+pub struct Watched {
+    pub address: u64,
+    /// The value at the start of the wait. `None` for a priority-inheriting lock.
+    pub expected: Option<u32>,
+}
+
+pub struct Thread {
+    pub tid: Pid,
+    pub pid: Pid,
+    pub stage: Stage,
+    /// The latest call.
+    pub notification: Notification,
+    /// The wait that a signal has interrupted. If it comes again, the handler had `SA_RESTART`.
+    pub interrupted: Option<Call>,
+    /// The futexes of the latest call.
+    pub watched: Vec<Watched>,
+    pub is_stopped: bool,
+    /// Whether a signal has taken the thread out of the call before this one.
+    pub was_held: bool,
+}
+
+impl Thread {
+    pub fn is_in_call(&self) -> bool {
+        matches!(self.stage, Stage::Arrived | Stage::Held(_))
+    }
+
+    /// Whether the thread sleeps in a call that must not fail with `EINTR`. glibc aborts if `FUTEX_WAKE` does.
+    fn is_fragile(&self) -> bool {
+        let Call { number, arguments } = self.notification.call;
+        let is_wait = match number {
+            libc::SYS_futex => {
+                matches!(arguments[1] as i32 & libc::FUTEX_CMD_MASK, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET)
+            }
+            libc::SYS_futex_waitv | libc::SYS_nanosleep | libc::SYS_clock_nanosleep | libc::SYS_sched_yield => true,
+            _ => self.notification.call.request().is_some_and(|request| request != request::HELLO),
+        };
+        self.is_in_call() && !self.is_stopped && !is_wait
+    }
+}
+
+/// How far the supervisor controls a process.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Control {
+    /// A program is being loaded, and the preloaded library has not reported yet.
+    Loading,
+    Full,
+    /// The program lacks the library. All its calls go to the kernel.
+    None,
+}
+
+pub struct Process {
+    pub program: String,
+    pub control: Control,
+    pub memory: Memory,
+    /// `None` if the mappings may have changed.
+    pub mappings: Option<Vec<SharedMapping>>,
+}
+
+#[derive(Default)]
+pub struct Members {
+    pub threads: BTreeMap<ThreadId, Thread>,
+    pub processes: HashMap<Pid, Process>,
+    /// The parent of each process. An entry stays until [`mourn`](Self::mourn) has seen the death.
+    pub parents: HashMap<Pid, Pid>,
+    ids: HashMap<Pid, ThreadId>,
+    /// The IDs of all threads so far, in the order of their creation.
+    pub history: Vec<i32>,
+}
+
+impl Members {
+    pub fn add(&mut self, id: ThreadId, pid: Pid, notification: Notification) {
+        let tid = notification.tid;
+        let stage = Stage::Arrived;
+        let thread = Thread {
+            tid,
+            pid,
+            stage,
+            notification,
+            interrupted: None,
+            watched: Vec::new(),
+            is_stopped: false,
+            was_held: false,
+        };
+        self.threads.insert(id, thread);
+        self.ids.insert(tid, id);
+        self.history.push(tid.as_raw());
+    }
+
+    /// Removes a thread, and its process if no other thread is left.
+    pub fn remove(&mut self, id: ThreadId) {
+        let Some(Thread { tid, pid, .. }) = self.threads.remove(&id) else { return };
+        self.ids.remove(&tid);
+        if self.threads_of(pid).next().is_none() {
+            self.processes.remove(&pid);
+        }
+    }
+
+    pub fn find(&self, tid: Pid) -> Option<ThreadId> {
+        self.ids.get(&tid).copied()
+    }
+
+    pub fn thread(&mut self, id: ThreadId) -> &mut Thread {
+        self.threads.get_mut(&id).expect("the thread is a member")
+    }
+
+    pub fn process_of(&mut self, id: ThreadId) -> &mut Process {
+        self.processes.get_mut(&self.threads[&id].pid).expect("each thread has a process")
+    }
+
+    pub fn memory(&self, id: ThreadId) -> &Memory {
+        &self.processes[&self.threads[&id].pid].memory
+    }
+
+    pub fn program(&self, id: ThreadId) -> &str {
+        &self.processes[&self.threads[&id].pid].program
+    }
+
+    pub fn threads_of(&self, pid: Pid) -> impl Iterator<Item = ThreadId> + '_ {
+        self.threads.iter().filter(move |(_, thread)| thread.pid == pid).map(|(id, _)| *id)
+    }
+
+    /// All processes, the oldest first.
+    pub fn pids(&self) -> Vec<Pid> {
+        let mut pids = Vec::new();
+        for thread in self.threads.values() {
+            if !pids.contains(&thread.pid) {
+                pids.push(thread.pid);
+            }
+        }
+        pids
+    }
+
+    /// Whether a signal would now make a call of this process fail that must not.
+    pub fn would_break(&self, pid: Pid, signal: i32) -> bool {
+        self.threads.values().any(|thread| thread.pid == pid && thread.is_fragile())
+            && Status::of(pid).has_signal("SigCgt", signal)
+    }
+
+    /// Whether the end of this process would now break a call of its parent.
+    pub fn would_break_parent(&self, pid: Pid) -> bool {
+        self.parents.get(&pid).is_some_and(|parent| self.would_break(*parent, libc::SIGCHLD))
+    }
+
+    /// Returns the parents and children of the processes that have died since the last call.
+    pub fn mourn(&mut self) -> Vec<Pid> {
+        let dead: Vec<Pid> = self.parents.keys().copied().filter(|pid| !self.processes.contains_key(pid)).collect();
+        let mut relatives: Vec<Pid> = dead.iter().filter_map(|pid| self.parents.remove(pid)).collect();
+        for (child, parent) in self.parents.iter_mut().filter(|(_, parent)| dead.contains(parent)) {
+            *parent = Status::of(*child).pid("PPid").unwrap_or(*parent);
+            relatives.push(*child);
+        }
+        relatives
+    }
+
+    pub fn futex_key(&mut self, id: ThreadId, address: u64, is_private: bool) -> FutexKey {
+        let &Thread { tid, pid, .. } = &self.threads[&id];
+        let private = FutexKey::Private { process: pid.as_raw(), address };
+        if is_private {
+            return private;
+        }
+        let mappings = self.process_of(id).mappings.get_or_insert_with(|| procfs::shared_mappings(tid));
+        mappings.iter().find(|mapping| mapping.addresses.contains(&address)).map_or(private, |mapping| {
+            let offset = address - mapping.addresses.start + mapping.offset;
+            FutexKey::Shared { device: mapping.device, inode: mapping.inode, offset }
+        })
+    }
+}

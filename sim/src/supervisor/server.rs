@@ -1,0 +1,207 @@
+//! Serves the calls of the thread whose turn it is.
+
+use super::contacts::{self, Contacts};
+use super::members::{Control, Stage};
+use super::signals::Signals;
+use super::step::{value, Served, Step, PROCEED};
+use super::timers::Timers;
+use super::world::{Birth, World};
+use super::{futex, lives, watch};
+use crate::linux::listener::{name_of, Answer, Call};
+use crate::options::Cost;
+use crate::protocol::{event, offset_of_clock, request, Timespec, CPUS, RESTARTED};
+use crate::scheduler::{Cause, ThreadId, Wake};
+use nix::errno::Errno;
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::os::fd::AsFd;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The virtual time that a supervised call takes. So time passes even if no thread ever sleeps.
+const CALL_TIME: u64 = 1000;
+
+pub struct Server<'a> {
+    pub signals: Signals,
+    pub timers: Timers,
+    /// The topics and services from which something has been taken, if there are costs.
+    pub taken: BTreeSet<String>,
+    contacts: Contacts,
+    costs: &'a [Cost],
+    random: fastrand::Rng,
+    page: File,
+    process_list: PathBuf,
+}
+
+impl<'a> Server<'a> {
+    pub fn new(seed: u64, costs: &'a [Cost], page: File, process_list: PathBuf) -> Self {
+        Self {
+            signals: Signals::default(),
+            timers: Timers::default(),
+            taken: BTreeSet::new(),
+            contacts: Contacts::default(),
+            costs,
+            random: fastrand::Rng::with_seed(!seed),
+            page,
+            process_list,
+        }
+    }
+
+    /// Lets a thread run until it gives way.
+    pub fn run_turn(&mut self, world: &mut World, id: ThreadId, wake: Wake) {
+        let pid = world.members.thread(id).pid;
+        world.is_turn_ending = false;
+        let mut answer = match (world.members.thread(id).stage, wake) {
+            (Stage::Held(_), Wake::Futex(index)) => Some(Answer::Value(index as i64)),
+            (Stage::Held(answer), _) => Some(answer),
+            _ => self.serve(world, id),
+        };
+        while let Some(given) = answer {
+            let is_urgent = world.is_turn_ending || world.birth != Birth::None;
+            let fuel = if is_urgent { 1 } else { world.scheduler.fuel(id) };
+            world.page.fuel.store(fuel, Relaxed);
+            world.restarted.clear();
+            world.answer(id, given);
+            if !watch::await_call(world, id) {
+                return futex::recheck(world, pid);
+            }
+            world.scheduler.count_work(id, fuel.saturating_sub(world.page.fuel.load(Relaxed)));
+            answer = self.serve(world, id);
+        }
+    }
+
+    /// Serves the call at which a thread has arrived. Returns the answer if the thread goes on at once.
+    fn serve(&mut self, world: &mut World, id: ThreadId) -> Option<Answer> {
+        let call = world.members.thread(id).notification.call;
+        if lives::release_if_unprepared(world, id, &call) {
+            return None;
+        }
+        let now = world.page.now.fetch_add(CALL_TIME, Relaxed);
+        world.journal.record(now, id, world.members.program(id), &call);
+        let served = match call.request() {
+            Some(request) => self.serve_request(world, id, request, &call),
+            None => self.serve_call(world, id, &call),
+        };
+        let held = match served.unwrap_or_else(|error| Step::Go(Answer::Error(error))) {
+            // The answer to a call that the kernel makes cannot wait: the supervisor has prepared for its effects.
+            Step::Go(Answer::Proceed) => return Some(Answer::Proceed),
+            Step::Go(answer) if !world.scheduler.interrupt_busy_loop(id, world.now()) => return Some(answer),
+            Step::Go(answer) | Step::Hold(answer) => answer,
+            Step::Leave => return None,
+        };
+        world.members.thread(id).stage = Stage::Held(held);
+        None
+    }
+
+    fn serve_request(&mut self, world: &mut World, id: ThreadId, request: i32, call: &Call) -> Served {
+        let [_, a, b, c, ..] = call.arguments;
+        match request {
+            request::HELLO => return lives::serve_hello(world, id, &self.page),
+            request::IDLE => return idle(world, id, call),
+            request::POINT if world.is_turn_ending => {
+                world.scheduler.make_ready(id, world.now(), Wake::Turn);
+                return Ok(Step::Hold(Answer::Value(0)));
+            }
+            request::POINT if world.scheduler.preempt(id, world.now()) => return Ok(Step::Hold(Answer::Value(0))),
+            request::POINT => {}
+            request::EXEC => world.members.process_of(id).control = Control::Loading,
+            request::EXEC_FAILED => world.members.process_of(id).control = Control::Full,
+            request::TAKEN => return self.cost_of(world.members.memory(id).string(a).ok_or(Errno::EFAULT)?),
+            request::OUTSIDE => contacts::check_descriptor(world, id, a as i32),
+            request::SOCKET => self.contacts.check_socket(world, id, [a, b, c]),
+            request::PROCESSES => return self.list_processes(world, id),
+            _ => return PROCEED,
+        }
+        value(0)
+    }
+
+    fn serve_call(&mut self, world: &mut World, id: ThreadId, call: &Call) -> Served {
+        let [a, b, c, ..] = call.arguments;
+        let memory = world.members.memory(id);
+        match call.number {
+            libc::SYS_futex => futex::serve(world, id, call.arguments),
+            libc::SYS_futex_waitv => futex::serve_vector(world, id, call.arguments),
+            libc::SYS_nanosleep => sleep(world, id, a, None),
+            libc::SYS_clock_nanosleep => sleep(world, id, c, (b as i32 & libc::TIMER_ABSTIME != 0).then_some(a as i32)),
+            libc::SYS_clock_gettime => {
+                let time = Timespec::new(world.now() + offset_of_clock(a as i32));
+                memory.write_timespec(b, time).map_or(Err(Errno::EFAULT), |()| value(0))
+            }
+            libc::SYS_sched_yield => {
+                world.scheduler.pause_busy_loop(id, world.now());
+                Ok(Step::Hold(Answer::Value(0)))
+            }
+            libc::SYS_getrandom => {
+                let mut bytes = vec![0; b.min(1 << 25) as usize];
+                self.random.fill(&mut bytes);
+                memory.write(a, &bytes).map_or(Err(Errno::EFAULT), |()| value(bytes.len() as i64))
+            }
+            libc::SYS_sched_getaffinity if (b as u32) < 8 => Err(Errno::EINVAL),
+            libc::SYS_sched_getaffinity => {
+                memory.write(c, &((1_u64 << CPUS) - 1).to_ne_bytes()).map_or(Err(Errno::EFAULT), |()| value(8))
+            }
+            // Only the scheduler of the run decides who runs.
+            libc::SYS_sched_setaffinity | libc::SYS_sched_setscheduler => value(0),
+            libc::SYS_mmap | libc::SYS_shmat => {
+                world.members.process_of(id).mappings = None;
+                PROCEED
+            }
+            // This is the first call of each thread, of a forked process, and of a program.
+            libc::SYS_set_robust_list => PROCEED,
+            libc::SYS_clone => lives::serve_clone(world, id, a as i32),
+            #[cfg(target_arch = "x86_64")]
+            libc::SYS_fork => lives::serve_clone(world, id, 0),
+            #[cfg(target_arch = "x86_64")]
+            libc::SYS_vfork => lives::serve_clone(world, id, libc::CLONE_VFORK),
+            libc::SYS_unshare => lives::refuse_namespace(world, id),
+            libc::SYS_exit => lives::serve_exit(world, id, false),
+            libc::SYS_exit_group => lives::serve_exit(world, id, true),
+            libc::SYS_kill => self.signals.serve_kill(world, id, a as i32, b as i32),
+            libc::SYS_tgkill => self.signals.serve_thread_kill(world, id, [a, b, c].map(|argument| argument as i32)),
+            // Programs fall back to `epoll`, as on an older kernel.
+            libc::SYS_io_uring_setup => Err(Errno::ENOSYS),
+            number => self.timers.serve(world, id, call).unwrap_or_else(|| {
+                world.mark(id, format_args!("calls {}, which shoal sim does not model", name_of(number)));
+                PROCEED
+            }),
+        }
+    }
+
+    fn cost_of(&mut self, name: String) -> Served {
+        let cost = self.costs.iter().rfind(|cost| cost.name == name).map_or(0, |cost| cost.time);
+        self.taken.insert(name);
+        value(cost as i64)
+    }
+
+    fn list_processes(&self, world: &mut World, id: ThreadId) -> Served {
+        let _ = std::fs::remove_dir_all(&self.process_list);
+        let link = |pid| std::os::unix::fs::symlink(format!("/proc/{pid}"), self.process_list.join(format!("{pid}")));
+        let filled =
+            std::fs::create_dir(&self.process_list).and_then(|()| world.members.pids().into_iter().try_for_each(link));
+        let list = filled.and_then(|()| File::open(&self.process_list)).map_err(|_| Errno::EIO)?;
+        let notification = world.members.thread(id).notification;
+        value(world.listener.give(notification.id, list.as_fd(), true)?)
+    }
+}
+
+fn idle(world: &mut World, id: ThreadId, call: &Call) -> Served {
+    if world.members.thread(id).interrupted.take_if(|interrupted| interrupted == call).is_some() {
+        return value(RESTARTED as i64);
+    }
+    let cause = match call.arguments[2] as usize {
+        event::IO => Cause::Io,
+        event::CHILD => Cause::Child,
+        _ => Cause::Time,
+    };
+    // The thread has seen all that has happened so far, so only the others have to try again.
+    world.report_io();
+    world.scheduler.wait(id, cause, call.arguments[1], world.now());
+    Ok(Step::Hold(Answer::Value(0)))
+}
+
+/// A sleep that has bypassed the preloaded library.
+fn sleep(world: &mut World, id: ThreadId, time: u64, clock: Option<i32>) -> Served {
+    let until = futex::deadline(world, id, time, clock)?;
+    world.scheduler.wait(id, Cause::Time, until, world.now());
+    Ok(Step::Hold(Answer::Value(0)))
+}

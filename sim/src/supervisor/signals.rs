@@ -1,0 +1,119 @@
+//! Signals between the processes of a run. They are queued, and sent while no thread runs.
+
+use super::futex;
+use super::step::{value, Served, PROCEED};
+use super::watch::{self, Restarts};
+use super::world::World;
+use crate::linux::family;
+use crate::linux::procfs::{self, Activity, Status};
+use crate::scheduler::ThreadId;
+use nix::errno::Errno;
+use nix::unistd::{getpgid, Pid};
+use std::sync::atomic::Ordering::Relaxed;
+
+#[derive(Clone, Copy, PartialEq)]
+pub struct Signal {
+    pub pid: Pid,
+    pub tid: Option<Pid>,
+    pub number: i32,
+}
+
+#[derive(Default)]
+pub struct Signals {
+    queue: Vec<Signal>,
+}
+
+impl Signals {
+    /// Like the kernel, this merges a signal with an equal one that is pending, unless they are real-time signals.
+    pub fn queue(&mut self, signal: Signal) {
+        if signal.number > libc::SIGSYS || !self.queue.contains(&signal) {
+            self.queue.push(signal);
+        }
+    }
+
+    /// Sends the oldest signal that breaks no call. Returns whether there was one.
+    pub fn deliver(&mut self, world: &mut World) -> bool {
+        if self.queue.is_empty() {
+            return false;
+        }
+        let members = &world.members;
+        self.queue.retain(|signal| members.processes.contains_key(&signal.pid));
+        let can_send = |index: &usize| {
+            let Signal { pid, number, .. } = self.queue[*index];
+            let is_first = self.queue[..*index].iter().all(|earlier| earlier.pid != pid);
+            (number == libc::SIGKILL || (is_first && !members.would_break(pid, number)))
+                && !members.would_break_parent(pid)
+        };
+        let Some(index) = (0..self.queue.len()).find(can_send) else { return false };
+        let Signal { pid, tid, number } = self.queue.remove(index);
+        prepare_for_handlers(world);
+        family::send_signal(pid, tid, number);
+        watch::settle(world, pid, if number == libc::SIGCONT { Restarts::Harmless } else { Restarts::ByHandlers });
+        futex::recheck(world, pid);
+        true
+    }
+
+    /// `kill`. It reaches only processes of the run.
+    pub fn serve_kill(&mut self, world: &mut World, id: ThreadId, target: i32, number: i32) -> Served {
+        if !(1..=libc::SIGRTMAX()).contains(&number) {
+            return PROCEED;
+        }
+        let sender = world.members.thread(id);
+        let own = sender.pid;
+        // A process expects to handle its own signal before `kill` returns. The kernel prefers the main thread.
+        let is_handled_here = sender.tid == own && !Status::of(own).has_signal("SigBlk", number);
+        let is_target = |pid: &Pid| match target {
+            -1 => *pid != own,
+            0 => getpgid(Some(*pid)) == getpgid(Some(own)),
+            ..-1 => getpgid(Some(*pid)).is_ok_and(|group| group.as_raw() == target.wrapping_neg()),
+            _ => pid.as_raw() == target,
+        };
+        let targets: Vec<Pid> = world.members.pids().into_iter().filter(is_target).collect();
+        if targets == [own] && target > 0 && (is_handled_here || number == libc::SIGKILL) {
+            return PROCEED;
+        }
+        if targets.is_empty() {
+            return outside(world, id, target);
+        }
+        targets.into_iter().for_each(|pid| self.queue(Signal { pid, tid: None, number }));
+        let_signal_arrive(world)
+    }
+
+    /// `tgkill`.
+    pub fn serve_thread_kill(&mut self, world: &mut World, id: ThreadId, [pid, tid, number]: [i32; 3]) -> Served {
+        let [pid, tid] = [pid, tid].map(Pid::from_raw);
+        if !(1..=libc::SIGRTMAX()).contains(&number) || tid == world.members.thread(id).tid {
+            return PROCEED;
+        }
+        if !world.members.processes.contains_key(&pid) {
+            return outside(world, id, pid.as_raw());
+        }
+        self.queue(Signal { pid, tid: Some(tid), number });
+        let_signal_arrive(world)
+    }
+}
+
+/// Ends the sender's turn at its next scheduling point, so that it cannot get far ahead of its signal.
+fn let_signal_arrive(world: &mut World) -> Served {
+    world.is_turn_ending = true;
+    value(0)
+}
+
+/// Makes each signal handler stop at its first scheduling point.
+pub fn prepare_for_handlers(world: &mut World) {
+    world.restarted.clear();
+    world.page.fuel.store(0, Relaxed);
+}
+
+/// Answers a signal to something that is not a running process of the run.
+fn outside(world: &mut World, id: ThreadId, target: i32) -> Served {
+    if target > 0 && procfs::activity(Pid::from_raw(target), true) != Activity::Dead {
+        world.mark(id, "has tried to signal a process outside the run, which was refused");
+        return Err(Errno::EPERM);
+    }
+    // A child that has not been reaped yet still exists.
+    if target > 0 && Status::of(Pid::from_raw(target)).pid("PPid").is_some() {
+        return value(0);
+    }
+    Err(Errno::ESRCH)
+}

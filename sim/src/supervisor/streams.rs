@@ -1,0 +1,85 @@
+//! The standard input and output of the command.
+//!
+//! The command always writes to pipes. A program that finds a terminal allocates and buffers differently, so a seed that
+//! has failed into a log file would not fail again on the screen.
+
+use crate::protocol::Page;
+use crate::terminal;
+use nix::fcntl::OFlag;
+use nix::sys::stat::{major, minor};
+use std::fs::{File, Metadata};
+use std::io::{self, IsTerminal, Read, Write};
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::process::{Command, Stdio};
+use std::sync::atomic::Ordering::Relaxed;
+use std::thread::JoinHandle;
+
+/// A pipe from the command, and where its bytes go.
+pub struct Stream {
+    pipe: File,
+    screen: Option<Box<dyn Write + Send>>,
+    log: Option<File>,
+}
+
+/// Connects the command with pipes, and lists in the page what it inherits.
+pub fn connect(command: &mut Command, page: &Page, is_shown: bool, log: Option<File>) -> io::Result<Vec<Stream>> {
+    // Runs that are compared or run in parallel cannot share an input.
+    if log.is_some() || io::stdin().is_terminal() {
+        command.stdin(Stdio::null());
+    }
+    let identity =
+        |descriptor| std::fs::metadata(format!("/proc/self/fd/{descriptor}")).map(|file| (file.dev(), file.ino()));
+    let is_merged = log.is_some() || identity(1).ok() == identity(2).ok();
+    let (pipe, writer) = nix::unistd::pipe2(OFlag::O_CLOEXEC)?;
+    let screen = is_shown.then(|| Box::new(io::stdout()) as _);
+    let mut streams = vec![Stream { pipe: pipe.into(), screen, log }];
+    if is_merged {
+        command.stderr(writer.try_clone()?);
+    } else {
+        let (pipe, writer) = nix::unistd::pipe2(OFlag::O_CLOEXEC)?;
+        streams.push(Stream { pipe: pipe.into(), screen: Some(Box::new(io::stderr())), log: None });
+        command.stderr(writer);
+    }
+    command.stdout(writer);
+    list_outer_files(page)?;
+    Ok(streams)
+}
+
+fn list_outer_files(page: &Page) -> io::Result<()> {
+    let files = std::fs::read_dir("/proc/self/fd")?.filter_map(|entry| entry.ok()?.path().metadata().ok());
+    let is_channel = |file: &Metadata| file.file_type().is_fifo() || file.file_type().is_socket();
+    let mut files: Vec<_> = files.filter(is_channel).map(|file| (file.dev(), file.ino())).collect();
+    // The newest come first, which are the pipes of this module.
+    files.sort_unstable_by_key(|(_, inode)| std::cmp::Reverse(*inode));
+    files.dedup();
+    for (entry, (device, inode)) in page.outer.iter().zip(files) {
+        entry.major.store(major(device) as u32, Relaxed);
+        entry.minor.store(minor(device) as u32, Relaxed);
+        entry.inode.store(inode, Relaxed);
+    }
+    Ok(())
+}
+
+impl Stream {
+    /// Copies in a thread, until all processes have closed the pipe. If the reader of the screen goes away, the pipe is
+    /// closed, as the command would see it without the supervisor.
+    pub fn forward(mut self) -> JoinHandle<()> {
+        std::thread::spawn(move || drop(self.copy()))
+    }
+
+    fn copy(&mut self) -> io::Result<()> {
+        let mut buffer = vec![0; 1 << 16];
+        loop {
+            let count = self.pipe.read(&mut buffer)?;
+            if count == 0 {
+                return Ok(());
+            }
+            if let Some(screen) = &mut self.screen {
+                terminal::show(screen, &buffer[..count])?;
+            }
+            if let Some(log) = &mut self.log {
+                log.write_all(&buffer[..count])?;
+            }
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! Waits in real time until threads have come to rest. No decision of the scheduler is made while a thread runs.
+
+use super::members::Stage;
+use super::world::{Birth, World};
+use crate::linux::family::{self, Reaped};
+use crate::linux::interrupts;
+use crate::linux::listener::name_of;
+use crate::linux::procfs::{self, Activity, Status};
+use crate::scheduler::ThreadId;
+use nix::unistd::Pid;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+/// The limits of the time between two checks in `/proc`.
+const MIN_PAUSE: Duration = Duration::from_micros(100);
+const MAX_PAUSE: Duration = Duration::from_millis(10);
+/// A thread that is found asleep in the kernel so many times in a row waits for something that is not modelled.
+const MAX_SLEEPING_CHECKS: u32 = 15;
+/// After Ctrl-C, a thread that computes is given this much time to reach its next call.
+const SPIN_LIMIT_AFTER_INTERRUPT: Duration = Duration::from_secs(1);
+
+/// Whether a call that comes again was interrupted by a signal handler.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Restarts {
+    ByHandlers,
+    /// The process was only stopped and continued.
+    Harmless,
+}
+
+/// Waits until the thread that has got an answer makes its next call, and until what it has created makes its first.
+/// Returns false if the thread has died, stopped or got loose instead.
+pub fn await_call(world: &mut World, id: ThreadId) -> bool {
+    let pid = world.members.threads[&id].pid;
+    let was_in_call = world.members.threads[&id].stage == Stage::Running;
+    let program = (!was_in_call).then(|| world.members.program(id).to_owned());
+    let has_arrived = |world: &World| world.members.threads.get(&id).is_some_and(|thread| thread.is_in_call());
+    while !has_arrived(world) && !world.is_aborted() && world.receive(MAX_PAUSE) {}
+    if !has_arrived(world) {
+        await_rest(world, id);
+    }
+    let is_back = has_arrived(world);
+    if is_back {
+        world.strays.retain(|stray| *stray != id);
+        name_outside_signals(world);
+    }
+    if let Some(program) = program.filter(|_| !world.members.threads.contains_key(&id)) {
+        world.journal.mark_uncontrolled(format!("{program} was killed from outside the run"));
+    }
+    await_birth(world);
+    if is_back {
+        world.admit_strays();
+    } else {
+        settle(world, pid, Restarts::ByHandlers);
+    }
+    is_back && has_arrived(world)
+}
+
+/// Names the threads that have left a wait although the supervisor has sent no signal.
+fn name_outside_signals(world: &mut World) {
+    for id in world.strays.clone() {
+        let thread = world.members.threads.get(&id);
+        if thread.is_some_and(|thread| thread.was_held) {
+            world.mark(id, "has got a signal from outside the run");
+        }
+    }
+}
+
+fn await_birth(world: &mut World) {
+    if world.birth == Birth::None {
+        return;
+    }
+    // A `clone` can fail. Then no thread of the run has a child that the supervisor does not know.
+    while world.birth != Birth::None && !world.is_aborted() {
+        if !world.receive(MAX_PAUSE) && !has_unknown_child(world) && !world.receive(Duration::ZERO) {
+            break;
+        }
+        world.show_progress(|_| "; a new process has not started yet".into());
+    }
+    world.birth = Birth::None;
+}
+
+fn has_unknown_child(world: &World) -> bool {
+    let is_unborn = |tid: Pid| {
+        world.members.find(tid).is_none() && matches!(procfs::activity(tid, true), Activity::Busy | Activity::Traced)
+    };
+    let has_unborn = |pid: Pid| {
+        let is_member = world.members.processes.contains_key(&pid);
+        if is_member {
+            return procfs::threads(pid).into_iter().any(is_unborn);
+        }
+        let parent = Status::of(pid).pid("PPid");
+        parent.is_some_and(|parent| parent == Pid::this() || world.members.processes.contains_key(&parent))
+            && is_unborn(pid)
+    };
+    procfs::processes().into_iter().any(has_unborn)
+}
+
+/// Waits for the first call of the command.
+pub fn await_command(world: &mut World) {
+    await_birth(world);
+    world.admit_strays();
+    reap(world);
+}
+
+/// Waits until a thread sleeps in a supervised call, is stopped, has died, or has got loose.
+pub fn await_rest(world: &mut World, id: ThreadId) {
+    let mut pause = MIN_PAUSE;
+    let mut sleeping_checks = 0;
+    let mut computing = None;
+    while let Some(thread) = world.members.threads.get(&id).filter(|_| !world.is_aborted()) {
+        let tid = thread.tid;
+        let activity = procfs::activity(tid, tid == thread.pid);
+        let is_held = thread.is_in_call() && world.listener.holds(thread.notification.id);
+        match activity {
+            Activity::Dead => return world.remove(id),
+            _ if thread.stage == Stage::Loose => return,
+            Activity::Stopped => return set_stopped(world, id, true),
+            Activity::Sleeping(_) if is_held => return set_stopped(world, id, false),
+            _ => {}
+        }
+        if world.receive(pause) {
+            sleeping_checks = 0;
+            continue;
+        }
+        pause = (pause * 2).min(MAX_PAUSE);
+        match activity {
+            Activity::Sleeping(number) if !world.page.is_outside.load(Relaxed) => {
+                sleeping_checks += 1;
+                if sleeping_checks == MAX_SLEEPING_CHECKS {
+                    world.mark(id, format_args!("waits in {}, which shoal sim does not model", name_of(number)));
+                    return world.let_loose(id);
+                }
+            }
+            Activity::Busy if pause == MAX_PAUSE => {
+                sleeping_checks = 0;
+                let start = computing.get_or_insert_with(|| (Instant::now(), procfs::cpu_time(tid)));
+                if is_spinning(world, id, *start) {
+                    return world.let_loose(id);
+                }
+            }
+            _ => sleeping_checks = 0,
+        }
+        world.show_progress(|members| {
+            let program = members.program(id);
+            match activity {
+                Activity::Traced => format!("; a debugger has stopped {program}"),
+                Activity::Sleeping(number) => format!("; {program} waits in {}", name_of(number)),
+                _ => format!("; {program} computes"),
+            }
+        });
+    }
+}
+
+fn is_spinning(world: &mut World, id: ThreadId, (since, cpu_time): (Instant, Duration)) -> bool {
+    if interrupts::count() > 0 && since.elapsed() > SPIN_LIMIT_AFTER_INTERRUPT {
+        return true;
+    }
+    let limit = world.spin_limit;
+    if since.elapsed() < limit || procfs::cpu_time(world.members.threads[&id].tid).saturating_sub(cpu_time) < limit {
+        return false;
+    }
+    let advice = "so the other threads run beside it. If it does not spin, raise --spin-limit";
+    world.mark(id, format_args!("has computed for {limit:?} without a system call, {advice}"));
+    true
+}
+
+fn set_stopped(world: &mut World, id: ThreadId, is_stopped: bool) {
+    world.members.thread(id).is_stopped = is_stopped;
+    world.scheduler.set_stopped(id, is_stopped);
+}
+
+/// Waits for all that follows from a signal to a process, or from its end: its handler has reached a call, or it has
+/// stopped, or it is dead; and the same holds for the relatives that the kernel signals in turn.
+pub fn settle(world: &mut World, pid: Pid, restarts: Restarts) {
+    let mut affected = vec![pid];
+    affected.extend(world.members.parents.get(&pid).copied());
+    loop {
+        let before = world.changes;
+        let threads: Vec<_> = affected.iter().flat_map(|pid| world.members.threads_of(*pid)).collect();
+        threads.into_iter().for_each(|id| await_rest(world, id));
+        reap(world);
+        for relative in world.members.mourn() {
+            if !affected.contains(&relative) {
+                affected.push(relative);
+            }
+        }
+        if world.changes == before {
+            break;
+        }
+    }
+    for id in std::mem::take(&mut world.restarted) {
+        if restarts == Restarts::ByHandlers && world.members.threads.contains_key(&id) {
+            world.interrupt(id);
+        }
+    }
+    world.admit_strays();
+    world.retry_all();
+}
+
+/// Reaps the children of the supervisor. Returns whether any are left.
+pub fn reap(world: &mut World) -> bool {
+    loop {
+        match family::reap() {
+            Reaped::Child(pid, status) if pid == world.command => world.command_status = Some(status),
+            Reaped::Child(..) => {}
+            Reaped::AllAlive => return true,
+            Reaped::NoChildren => return false,
+        }
+    }
+}

@@ -1,0 +1,1 @@
+"""The cases of `shoal sim`, and the programs that they run."""

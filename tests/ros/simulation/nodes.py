@@ -1,0 +1,179 @@
+"""Small nodes with the habits of real ones: `nodes.py ROLE`. A race ends with status 1 if it goes wrong."""
+import contextlib
+import sys
+import threading
+import time
+from collections.abc import Callable
+
+import rclpy
+from rclpy.callback_groups import ReentrantCallbackGroup
+from rclpy.executors import ExternalShutdownException, MultiThreadedExecutor, SingleThreadedExecutor
+from rclpy.node import Node
+from rclpy.parameter import Parameter
+from rclpy.qos import DurabilityPolicy, QoSProfile
+from rclpy.wait_for_message import wait_for_message
+from std_msgs.msg import String
+from std_srvs.srv import Empty
+
+LATCHED = QoSProfile(depth=1, durability=DurabilityPolicy.TRANSIENT_LOCAL)
+
+
+def spin_for(node: Node, seconds: float, is_done: Callable[[], object] = bool) -> None:
+    end = time.monotonic() + seconds
+    while not is_done() and time.monotonic() < end:
+        rclpy.spin_once(node, timeout_sec=max(0.0, end - time.monotonic()))
+
+
+def use_sim_time(node: Node) -> None:
+    node.set_parameters([Parameter("use_sim_time", value=True)])
+
+
+def sensors(node: Node) -> None:
+    """What the bag has: a calibration, and for 20 s scans at 10 Hz, each with its transform 10 ms later."""
+    info = node.create_publisher(String, "info", LATCHED)
+    scans, transforms, bursts = (node.create_publisher(String, topic, 100) for topic in ("scan", "tf", "burst"))
+    time.sleep(1)
+    info.publish(String(data="calibration"))
+    time.sleep(0.5)
+    for number in range(200):
+        scans.publish(String(data=str(number)))
+        time.sleep(0.01)
+        transforms.publish(String(data=str(number)))
+        time.sleep(0.09)
+    for number in range(50):
+        bursts.publish(String(data=str(number)))
+
+
+def calibrated(node: Node) -> None:
+    """Waits for its calibration before it subscribes."""
+    wait_for_message(String, node, "info")
+    time.sleep(0.1)
+    node.create_subscription(String, "scan", lambda _: print("scan"), 1)
+    node.create_subscription(String, "burst", lambda _: print("burst"), 1)
+    rclpy.spin(node)
+
+
+def looks_up(node: Node) -> None:
+    """Polls for the transform of each scan, as tf2 does, while another thread receives transforms."""
+    known: set[str] = set()
+
+    def look_up(scan: String) -> None:
+        end = time.monotonic() + 0.2
+        while scan.data not in known and time.monotonic() < end:
+            time.sleep(0.02)
+        print("found" if scan.data in known else "missed")
+    use_sim_time(node)
+    node.create_subscription(String, "tf", lambda tf: known.add(tf.data), 100, callback_group=ReentrantCallbackGroup())
+    node.create_subscription(String, "scan", look_up, 10)
+    rclpy.spin(node, MultiThreadedExecutor(2))
+
+
+def wall_timer(node: Node) -> None:
+    """Makes a map in each second in which a scan has come, without `use_sim_time`."""
+    scans: list[String] = []
+
+    def update() -> None:
+        if scans:
+            print("map")
+        scans.clear()
+    node.create_subscription(String, "scan", scans.append, 1)
+    node.create_timer(1.0, update)
+    rclpy.spin(node)
+
+
+def loops(node: Node) -> None:
+    """A port from ROS 1: takes what has come, and sleeps for 0.1 s on the clock of the bag. As in rclcpp, another
+    thread receives that clock."""
+    clock_node = rclpy.create_node("clock_of_loop")
+    use_sim_time(clock_node)
+    clock_executor, executor = SingleThreadedExecutor(), SingleThreadedExecutor()
+    clock_executor.add_node(clock_node)
+    executor.add_node(node)
+    threading.Thread(target=spin_quietly, args=[clock_executor.spin], daemon=True).start()
+    rate = clock_node.create_rate(10)
+    node.create_subscription(String, "scan", lambda _: print("polled"), 10)
+    while rclpy.ok():
+        # Two calls do the work of `spin_some`: one of them may only finish the previous wait.
+        executor.spin_once(timeout_sec=0)
+        executor.spin_once(timeout_sec=0)
+        print("round")
+        rate.sleep()
+
+
+def spin_quietly(spin: Callable[[], None]) -> None:
+    with contextlib.suppress(KeyboardInterrupt, ExternalShutdownException):
+        spin()
+
+
+def fast_scanner(node: Node) -> None:
+    scans = node.create_publisher(String, "scan", 1)
+    time.sleep(1)
+    for _ in range(300):
+        scans.publish(String())
+        time.sleep(0.01)
+
+
+def counts_scans(node: Node) -> None:
+    node.create_subscription(String, "scan", lambda _: print("scan"), 1)
+    rclpy.spin(node)
+
+
+def publishes_once(node: Node) -> None:
+    """Trusts that half a second is enough for the subscriber to start."""
+    commands = node.create_publisher(String, "command", 1)
+    time.sleep(0.5)
+    commands.publish(String())
+    time.sleep(100)
+
+
+def needs_the_command(node: Node) -> None:
+    commands: list[String] = []
+    node.create_subscription(String, "command", commands.append, 1)
+    spin_for(node, 30, lambda: commands)
+    sys.exit(0 if commands else "the command was lost")
+
+
+def serves_the_map(node: Node) -> None:
+    node.create_publisher(String, "map", LATCHED).publish(String())
+    time.sleep(100)
+
+
+def needs_the_map_first(node: Node) -> None:
+    """Trusts that the map is there before the first scan."""
+    maps: list[String] = []
+    node.create_subscription(String, "map", maps.append, LATCHED)
+    node.create_subscription(String, "scan", lambda _: sys.exit(0 if maps else "a scan came before the map"), 1)
+    scans = node.create_publisher(String, "scan", 1)
+    node.create_timer(0.5, lambda: scans.publish(String()))
+    rclpy.spin(node)
+
+
+def calls_impatiently(node: Node) -> None:
+    """Trusts that a service answers within 20 ms."""
+    node.create_service(Empty, "ping", lambda _, response: response)
+    client = node.create_client(Empty, "ping")
+    for _ in range(20):
+        call = client.call_async(Empty.Request())
+        spin_for(node, 0.02, call.done)
+        if not call.done():
+            sys.exit("the call has timed out")
+
+
+def starts_its_thread_early(node: Node) -> None:
+    """Trusts that its constructor is finished before its worker needs the publisher."""
+    parts: dict[str, object] = {}
+    found = []
+
+    def work() -> None:
+        time.sleep(0.005)
+        found.append("publisher" in parts)
+    worker = threading.Thread(target=work)
+    worker.start()
+    parts["publisher"] = node.create_publisher(String, "result", 1)
+    worker.join()
+    sys.exit(0 if found[0] else "the worker ran before the constructor had finished")
+
+
+if __name__ == "__main__":
+    rclpy.init()
+    spin_quietly(lambda: globals()[sys.argv[1]](rclpy.create_node(sys.argv[1])))

@@ -1,0 +1,140 @@
+"""Programs without ROS: what is modelled, and what is named as not repeatable."""
+import socket
+import subprocess
+from pathlib import Path
+
+from support.case import Trial, case
+
+from .runs import HERE, Run, compiled, finish, leftovers, passes, sim, start
+
+
+@case(limit=300)
+def waits_of_all_kinds_take_virtual_time_and_repeat(t: Trial) -> None:
+    run = passes(t, "--check", "python3", HERE / "calls.py")
+    t.check(run.seconds > 4000, f"{run}")
+
+
+@case(limit=300)
+def the_seed_decides_every_random_number(t: Trial) -> None:
+    first, again, other = (passes(t, f"--seed={seed}", "python3", HERE / "calls.py", "print") for seed in (5, 5, 6))
+    t.equal((again.output, again.schedule), (first.output, first.schedule), "the same seed")
+    chances = zip(first.output.splitlines()[0].split(), other.output.splitlines()[0].split())
+    t.check(all(one != two for one, two in chances), f"another seed: {first.output}{other.output}")
+
+
+JOBS = """
+trap 'echo trapped' USR1
+for n in 3 1 2; do (sleep $n; echo job $n | cat) & done
+(sleep 10; kill -USR1 $$) &
+sleep 1000 & victim=$!
+sleep 20; kill $victim; wait $victim; echo status $?; wait
+"""
+
+
+@case(limit=300)
+def a_script_with_jobs_and_signals_repeats_under_every_strategy(t: Trial) -> None:
+    run = passes(t, "bash", "-c", JOBS)
+    t.equal(run.output, "job 1\njob 2\njob 3\ntrapped\nstatus 143\n", "the output")
+    for seed in range(1, 7):
+        passes(t, "--check", f"--seed={seed}", "bash", "-c", JOBS)
+
+
+LOCKS = """
+#include <errno.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+pthread_mutex_t * lock;
+int count;
+void * add(void * unused) {
+  for (int i = 0; i < 20; i++) {
+    pthread_mutex_lock(lock);
+    int before = count;
+    usleep(1000);
+    count = before + 1;
+    pthread_mutex_unlock(lock);
+  }
+  return unused;
+}
+void * idle(void * unused) { pause(); return unused; }
+int main(void) {
+  for (int protocol = PTHREAD_PRIO_NONE; protocol <= PTHREAD_PRIO_INHERIT; protocol++) {
+    pthread_mutexattr_t kind;
+    pthread_mutexattr_init(&kind);
+    pthread_mutexattr_setprotocol(&kind, protocol);
+    pthread_mutexattr_setpshared(&kind, PTHREAD_PROCESS_SHARED);
+    pthread_mutexattr_setrobust(&kind, PTHREAD_MUTEX_ROBUST);
+    lock = mmap(0, sizeof *lock, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    pthread_mutex_init(lock, &kind);
+    pthread_t threads[3];
+    for (int i = 0; i < 3; i++) pthread_create(threads + i, 0, add, 0);
+    for (int i = 0; i < 3; i++) pthread_join(threads[i], 0);
+    if (!fork()) { pthread_mutex_lock(lock); sleep(200); _exit(0); }
+    sleep(100);
+    if (pthread_mutex_lock(lock) != EOWNERDEAD) return 2;
+  }
+  pthread_t thread;
+  pthread_create(&thread, 0, idle, 0);
+  sleep(10);
+  pthread_cancel(thread);
+  pthread_join(thread, 0);
+  return count != 120;
+}
+"""
+
+
+@case(limit=300)
+def robust_and_priority_inheriting_mutexes_work_under_every_strategy(t: Trial) -> None:
+    program = compiled(t, LOCKS, "-pthread")
+    passes(t, "--check", program)
+    passes(t, "--seeds=20", program)
+
+
+@case(limit=300)
+def a_library_is_still_found_through_the_runpath_of_its_caller(t: Trial) -> None:
+    compiled(t, "int plugin;", "-shared", name="libplugin.so")
+    source = '#include <dlfcn.h>\nint main(void) { return !dlopen("libplugin.so", RTLD_NOW); }'
+    passes(t, compiled(t, source, "-ldl", f"-Wl,--enable-new-dtags,-rpath,{t.work}"))
+
+
+def is_named(t: Trial, run: Run, cause: str) -> None:
+    t.check(run.status == 0 and cause in run.messages and "NOT REPEATABLE" in run.messages, f"{cause}: {run}")
+
+
+SPINNER = """
+#include <pthread.h>
+#include <unistd.h>
+volatile int is_set;
+void * set(void * unused) { usleep(1000); is_set = 1; return unused; }
+int main(void) { pthread_t thread; pthread_create(&thread, 0, set, 0); while (!is_set) {} }
+"""
+
+
+@case(limit=300)
+def what_cannot_be_controlled_is_named_and_the_run_goes_on(t: Trial) -> None:
+    static = compiled(t, "#include <unistd.h>\nint main(void) { return usleep(1000); }", "-static", name="static")
+    is_named(t, sim(t, "sh", "-c", f"{static} && sleep 100"), "static is a static program")
+    is_named(t, sim(t, "--spin-limit=100ms", compiled(t, SPINNER, "-pthread", name="spinner")), "spinner has computed")
+    is_named(t, sim(t, "sh", "-c", "mkfifo pipe; echo text > pipe & cat pipe"), "waits in open")
+    is_named(t, sim(t, "cat", stdin=subprocess.PIPE), "cat reads a pipe")
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
+        client = start(t, "bash", "-c", f"read -r line < /dev/tcp/127.0.0.1/{port} && test $line = answer")
+        server.accept()[0].sendall(b"answer\n")
+        is_named(t, finish(client), f"bash talks to port {port} of this computer")
+
+
+@case(limit=300)
+def check_names_the_first_difference(t: Trial) -> None:
+    def checked(script: str) -> Run:
+        Path(t.work, "runs").write_text("")
+        return sim(t, "--check", "sh", "-c", f"echo >> runs; {script}")
+    run = checked("sleep $(wc -l < runs)")
+    t.check(run.status == 1 and "the schedules differ at call" in run.messages and "(sleep)" in run.messages, f"{run}")
+    run = checked("echo same; wc -l < runs")
+    t.check(run.status == 1 and "the output differs at line 2" in run.messages, f"{run}")
+    run = checked("echo $$ $TMPDIR $SHOAL_DIR; exit 7")
+    t.check(run.status == 7 and "the same schedule" in run.messages, f"{run}")
+    t.equal(leftovers(t), [], "left in shared memory")

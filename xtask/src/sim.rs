@@ -1,0 +1,156 @@
+//! `cargo xtask sim`: the cases of `shoal sim` (tests/ros/sim.py), and faults that it has to find in the plugin.
+
+use crate::built::Built;
+use crate::jobs::{self, Job};
+use crate::logged::run_one;
+use crate::prefix::{self, Prefix};
+use crate::run::{self, at, Failure};
+use crate::{cases, machine, paths, plugin, python, storm};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The sizes of the cases.
+#[derive(clap::Args)]
+pub struct Choice {
+    /// Run only cases whose name contains one of these words, separated by commas (default: all)
+    #[arg(long, default_value = "")]
+    only: String,
+    /// How often the example runs
+    #[arg(long, default_value_t = 100)]
+    runs: u32,
+    /// How many busy loops run beside the example
+    #[arg(long, default_value_t = 2)]
+    busy_loops: u32,
+    /// With how many seeds each stress program runs
+    #[arg(long, default_value_t = 1000)]
+    seeds: u32,
+    /// Instead, plant faults in a copy of the plugin, one at a time, and check that the seeds find each
+    #[arg(long)]
+    faults: bool,
+}
+
+const IN_TESTS: Choice = Choice { only: String::new(), runs: 3, busy_loops: 0, seeds: 30, faults: false };
+
+/// Faults that need an unlucky schedule: what each does, its file, the correct code, and the faulty code.
+const FAULTS: [[&str; 4]; 2] = [
+    [
+        "a ringer clears PARKED although a thread has parked again",
+        "shm/src/doorbell/word.rs",
+        "let _ = self.0.compare_exchange(woken, woken & !(PARKED | RUNG), Ordering::Relaxed, Ordering::Relaxed);",
+        "self.0.store(woken & !(PARKED | RUNG), Ordering::Relaxed);",
+    ],
+    [
+        "a reaper frees the unread samples of a killed publisher",
+        "registry/src/reap.rs",
+        "if self.is_unwanted(search, index, word) {",
+        "if was_killed || self.is_unwanted(search, index, word) {",
+    ],
+];
+
+/// Runs the cases, or the search for the faults.
+pub fn run(choice: &Choice) -> Result<(), Failure> {
+    let prefix = prefix::find_or_make(None)?;
+    let shoal = plugin::build_cli()?;
+    if choice.faults {
+        return FAULTS.iter().try_for_each(|fault| find_fault(&shoal, fault, choice.seeds));
+    }
+    let stress = build_stress(&paths::workspace(), &paths::target())?;
+    jobs::run_in_turn(chosen(&prefix, &plugin::build(&prefix)?, &shoal, &stress, choice)?)?.close()
+}
+
+/// The cases at small sizes.
+pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    built.test_programs()?;
+    chosen(&built.prefix, built.plugin()?, built.shoal()?, &paths::built("debug"), &IN_TESTS)
+}
+
+fn chosen(
+    prefix: &Prefix,
+    lib: &Path,
+    shoal: &Path,
+    stress: &Path,
+    choice: &Choice,
+) -> Result<Vec<Job<'static>>, Failure> {
+    machine::ensure_compilers()?;
+    if !machine::has("gdb") && machine::can_install() {
+        machine::install(&["gdb"])?;
+    }
+    let mujoco = mujoco()?;
+    let command = || {
+        let mut command = cases::python(prefix, Some(lib), "sim.py");
+        command.env("SHOAL_PROGRAM", shoal).env("SHOAL_MUJOCO", &mujoco).env("SHOAL_STRESS", stress);
+        let sizes = [("RUNS", choice.runs), ("BUSY_LOOPS", choice.busy_loops), ("SEEDS", choice.seeds)];
+        command.envs(sizes.map(|(name, size)| (format!("SHOAL_SIM_{name}"), size.to_string())));
+        command
+    };
+    let job = |cases::Case { name, limit }| {
+        let mut command = command();
+        command.arg(&name);
+        let log = paths::target().join("sim-cases").join(format!("{name}.log"));
+        Job::new("shoal sim", move || run_one(&name, command, limit, &log))
+    };
+    let table = cases::table(command())?;
+    Ok(table.into_iter().filter(|case| cases::is_chosen(&case.name, &choice.only)).map(job).collect())
+}
+
+/// Installs MuJoCo, and returns its folder for `PYTHONPATH`.
+fn mujoco() -> Result<PathBuf, Failure> {
+    let home = paths::target().join("mujoco");
+    python::ensure_tools(&home, include_str!("../pins/mujoco.txt"))?;
+    Ok(home.join(format!("lib/python3.{}/site-packages", python::find()?.minor)))
+}
+
+/// Builds the stress programs, and returns their folder.
+fn build_stress(workspace: &Path, target: &Path) -> Result<PathBuf, Failure> {
+    let mut cargo = run::cargo();
+    cargo.current_dir(workspace).args([
+        "build",
+        "--package=shoal-tests",
+        "--bin=relay",
+        "--bin=work",
+        "--features",
+        storm::FEATURES,
+    ]);
+    run::run_as_is(cargo.arg("--target-dir").arg(target))?;
+    Ok(paths::output(target).join("debug"))
+}
+
+fn find_fault(shoal: &Path, [what, file, correct, faulty]: &[&str; 4], seeds: u32) -> Result<(), Failure> {
+    let home = paths::target().join("sim-faults");
+    let copy = home.join("source");
+    at(&copy, std::fs::create_dir_all(&copy))?;
+    let mut git = Command::new("git");
+    git.current_dir(paths::workspace()).args(["checkout-index", "--all", "--force"]);
+    run::run(git.arg(format!("--prefix={}/", copy.display())))?;
+    let path = copy.join(file);
+    at(&path, std::fs::write(&path, at(&path, std::fs::read_to_string(&path))?.replace(correct, faulty)))?;
+    let stress = build_stress(&copy, &home)?;
+
+    println!("planted: {what}");
+    let relay = |options: &[&str]| {
+        let mut command = Command::new(shoal);
+        command.env_remove("LD_PRELOAD").arg("sim").args(options).arg(stress.join("relay"));
+        command
+    };
+    // Without disturbances the fault does not show.
+    run::run(&mut relay(&[]))?;
+    let mut search = relay(&["--fail-fast", &format!("--seeds={seeds}")]);
+    let status = search.status().map_err(|source| Failure::Start { what: run::shown(&search), source })?;
+    if status.code() != Some(1) {
+        return Err(Failure::Advice(format!("{seeds} seeds have not found this fault: {what}")));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_fault_replaces_one_piece_of_the_code() {
+        for [what, file, correct, _] in FAULTS {
+            let code = std::fs::read_to_string(paths::workspace().join(file)).unwrap();
+            assert_eq!(code.matches(correct).count(), 1, "{what}");
+        }
+    }
+}
