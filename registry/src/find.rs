@@ -174,6 +174,11 @@ impl Registry {
         Some(self.words_of(s)?.has_name(name))
     }
 
+    /// Whether two visible slots have the same type name. It does not allocate.
+    pub fn have_same_type_name(&self, one: SlotId, other: SlotId) -> bool {
+        self.words_of(one).zip(self.words_of(other)).is_some_and(|(one, other)| one.has_type_name_of(&other))
+    }
+
     fn words_of(&self, s: SlotId) -> Option<DetailWords> {
         self.map.copy(s.index).filter(|copied| copied.word.incarnation() == s.incarnation).map(|copied| copied.words)
     }

@@ -70,6 +70,11 @@ impl DetailWords {
         bytes.take_while(|byte| *byte != 0).eq(name.bytes())
     }
 
+    /// Both must come from [`copy`](DetailWords::copy), which leaves zeros after a name.
+    pub(crate) fn has_type_name_of(&self, other: &DetailWords) -> bool {
+        self.0[TYPE..NODE] == other.0[TYPE..NODE]
+    }
+
     pub(crate) fn type_name(&self) -> Option<String> {
         read_text(&self.0[TYPE..NODE])
     }

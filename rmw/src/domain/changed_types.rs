@@ -126,12 +126,15 @@ fn role(kind: Kind) -> &'static str {
 #[cold]
 pub(crate) fn warn_of_changed_type(registry: &Registry, own: SlotId, peer: SlotId) {
     // The explanation allocates and reads files, which a real-time thread must not do in its wait.
-    if Scheduling::of_thread() == Scheduling::RealTime || FIND_TYPE.lock().is_none() {
+    if !registry.have_same_type_name(own, peer) || Scheduling::of_thread() == Scheduling::RealTime {
+        return;
+    }
+    if FIND_TYPE.lock().is_none() {
         return;
     }
     let Some((own, peer)) = registry.detail(own).zip(registry.detail(peer)) else { return };
     // A bridge is about to give a remote endpoint without a hash the hash of the local endpoints.
-    if own.type_name == peer.type_name && peer.type_hash.is_known() {
+    if peer.type_hash.is_known() {
         let (topic, why) = (&own.name, explain(registry, &own, &peer));
         log::warn!("messages on {topic} cannot be delivered: {why}. `shoal why {topic}` names the nodes");
     }
