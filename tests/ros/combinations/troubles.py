@@ -1,5 +1,6 @@
 """The troubles that do not depend on the kind of source and reader."""
 import contextlib
+import errno
 import os
 import shutil
 import time
@@ -57,7 +58,7 @@ def full_memory(world: World) -> Iterator[None]:
     if world.combination.memory == "64MB":
         path = f"/proc/{host.pid}/root/dev/shm/other-program"
         with open(path, "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, max(1, usage.free - 65536))
+            _fill(file.fileno())
         yield
         os.remove(path)
     else:
@@ -65,3 +66,20 @@ def full_memory(world: World) -> Iterator[None]:
         host.configure(f"mount -o remount,size={usage.used + 65536} /dev/shm")
         yield
         host.configure(f"mount -o remount,size={usage.total} /dev/shm")
+
+
+def _fill(descriptor: int) -> None:
+    """Nodes take memory meanwhile, so the file grows in steps, each of half the free memory."""
+    size = 0
+    while True:
+        usage = os.statvfs(descriptor)
+        spare = usage.f_bavail * usage.f_frsize - 65536
+        if spare <= 0:
+            return
+        step = max(4096, spare // 2)
+        try:
+            os.posix_fallocate(descriptor, size, step)
+            size += step
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
