@@ -54,7 +54,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     if choice.faults {
         return FAULTS.iter().try_for_each(|fault| find_fault(&shoal, fault, choice.seeds));
     }
-    let stress = build_stress(&paths::workspace(), &paths::target())?;
+    let stress = build_stress(paths::workspace(), &paths::target())?;
     jobs::run_in_turn(chosen(&prefix, &plugin::build(&prefix)?, &shoal, &stress, choice)?)?.close()
 }
 

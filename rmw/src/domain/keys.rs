@@ -11,7 +11,7 @@ use shoal_registry::{match_key, Kind, TopicHash, TypeHash};
 use shoal_shm::ring::SlotMeta;
 
 use crate::domain::context::Context;
-use crate::domain::notes::read_note;
+use crate::domain::note_file::read_note;
 use crate::values::error::{Error, Result};
 use crate::values::message::TypeInfo;
 
