@@ -78,12 +78,24 @@ impl Registry {
         if !closed.iter().all(|&index| self.may_lose_samples(index)) || !self.has_large_files(id) {
             return;
         }
+        for &index in closed {
+            self.remove_key_table(index);
+        }
         for hot in closed.iter().filter_map(|&index| self.map.hot(index)) {
             hot.ring().store(0, Ordering::Relaxed);
         }
         // An offer that stayed would make other evictors count on pages that are free already.
         self.evict_offers_of(ctx, id);
         self.empty_segments_of(ctx, id, 0);
+    }
+
+    /// Hides the key table of an ended publisher, before its samples are evicted. A reader would take the samples that
+    /// are missing in a table for replaced ones. Without a table, it counts them as lost.
+    pub fn remove_key_table(&self, index: u32) {
+        let is_keyed = self.map.hot(index).is_some_and(|hot| hot.qos().is_keyed());
+        if let Some(table) = self.map.key_table(index).filter(|_| is_keyed) {
+            table.store(0, Ordering::Relaxed);
+        }
     }
 
     /// Whether the files of a context take much memory.

@@ -142,6 +142,7 @@ impl ClosedWriters {
             };
             let evicts = unread == Unread::Evict && is_much && registry.may_lose_samples(slot.index);
             if let Some(hot) = registry.hot(slot.index).filter(|_| evicts) {
+                registry.remove_key_table(slot.index);
                 memory.close_rings(registry, hot.ring());
                 has_freed = true;
             }

@@ -1,6 +1,6 @@
 //! A publisher with keys stays within its share of shared memory.
 
-use super::shortage::{film, in_small_memory, lost, process, SIZE};
+use super::shortage::{film, in_small_memory, lost, process, IMAGE, SIZE};
 use crate::common::*;
 use crate::topics::keys::{keyed_publisher, send_pair, take_pairs};
 
@@ -33,5 +33,21 @@ fn a_deep_reader_of_a_frequent_key_does_not_cost_a_rare_key_its_history() {
         let taken = take_pairs(&stopped);
         assert_eq!((taken[0], taken.last(), taken.len() as u64 + lost(&stopped)), ((1, 0), Some(&(2, 100)), 101));
         assert_eq!(take_pairs(&subscription(&process(domain), "/t", latched(1))), [(1, 0), (2, 100)]);
+    });
+}
+
+#[test]
+fn the_evicted_messages_of_an_ended_publisher_count_as_lost() {
+    in_small_memory(|domain| {
+        for has_own_process in [false, true] {
+            let reader = subscription(&process(domain), "/t", depth(10));
+            let worker = process(domain);
+            let node = if has_own_process { process(domain) } else { worker.clone() };
+            let ended = keyed_publisher(&node, depth(10));
+            (0..4).for_each(|key| send_pair(&ended, (key, 1), 500_000));
+            drop((ended, node));
+            send(&publisher(&worker, "/map", depth(1)), vec![1; SIZE - IMAGE]);
+            assert_eq!(take_pairs(&reader).len() as u64 + lost(&reader), 4);
+        }
     });
 }

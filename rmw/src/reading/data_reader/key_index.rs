@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use shoal_message::Key;
 use shoal_shm::responses::{Entry, TableView};
 use shoal_shm::ring::{self, Segments, SlotMeta};
-use shoal_shm::sync::AtomicU64;
+use shoal_shm::sync::{AtomicU64, Ordering};
 
 use crate::domain::keys::{Drops, DROPS_ENTRY};
 
@@ -53,6 +53,11 @@ impl KeyIndex {
     /// Lists the samples up to `head`, which the caller has loaded before. `table` is the word that locates the table.
     pub(super) fn update(&mut self, memory: &dyn Segments, table: &AtomicU64, head: u64) {
         if self.complete >= head {
+            return;
+        }
+        if table.load(Ordering::Relaxed) == 0 {
+            // The publisher has ended, and its samples were evicted.
+            self.complete = head;
             return;
         }
         for _ in 0..MAX_TRIES {
