@@ -85,10 +85,19 @@ impl<'a> Interests<'a> {
             return UNWANTED;
         };
         match SlotId::of_word(route.addressee) {
+            Some(addressee) if addressee == sender => self.by_key_table(sender),
             Some(client) => self.by_client(sender, client),
             // A sender that cannot be read keeps everything.
             None => self.by_all_readers(sender).unwrap_or(Wanted { promised_after: 0, ..UNWANTED }),
         }
+    }
+
+    /// A reader would take an evicted copy in a key table for a replaced one, and count no loss. So all copies stay
+    /// while the publisher has a history or a reader has unread samples, until their lifespan ends.
+    fn by_key_table(&self, publisher: SlotId) -> Wanted {
+        let Some(ring) = self.by_all_readers(publisher) else { return Wanted { promised_after: 0, ..UNWANTED } };
+        let is_needed = ring.is_unread || ring.promised_after.min(ring.left_after) < u64::MAX;
+        Wanted { promised_after: if is_needed { 0 } else { u64::MAX }, lifespan: ring.lifespan, ..UNWANTED }
     }
 
     fn by_client(&self, service: SlotId, client: SlotId) -> Wanted {

@@ -241,7 +241,7 @@ impl DataWriter {
         let (registry, offer, hot) = (self.context.registry(), &self.offer, self.hot()?);
         let (window, last_chunk) = self.retention(state, size, content);
         let deepest = state.readers.deepest();
-        let (mut memory, SendState { scratch, loans, mode, keys }) = self.memory(state, size);
+        let (mut memory, SendState { scratch, loans, mode, mut keys }) = self.memory(state, size);
         memory.writer.set_window(window + u32::from(last_chunk == LastChunk::FreeAfterwards));
         if last_chunk == LastChunk::Reuse {
             memory.retire_all();
@@ -251,12 +251,15 @@ impl DataWriter {
         }
         memory.make_slot(hot.ring()).map_err(|source| no_memory(size, source))?;
         let sample = prepare(content, size, &mut memory, scratch, loans)?;
-        let sequence = match keys {
+        let sequence = match &mut keys {
             None => mode.commit(sample, &mut memory, scratch, hot)?,
             Some(keys) => mode.commit_keyed(keys, sample, &mut memory, scratch, hot)?,
         };
         memory.readers.notify(registry, offer, memory.writer.head());
         memory.offer_samples();
+        if let Some(keys) = keys {
+            keys.offer_newest(memory.cache, offer.slot);
+        }
         if last_chunk == LastChunk::FreeAfterwards {
             memory.writer.set_window(window);
             memory.retire_surplus();

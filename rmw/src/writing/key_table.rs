@@ -13,7 +13,7 @@ use std::sync::Arc;
 use shoal_message::{Key, KeyFields};
 use shoal_registry::{Registry, SlotId};
 use shoal_shm::arena::{AllocError, Block, Cache};
-use shoal_shm::offer::LARGE;
+use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::responses::ResponseTable;
 use shoal_shm::ring::{SlotMeta, Writer, HEADER};
 use shoal_shm::sync::AtomicU64;
@@ -162,6 +162,14 @@ impl KeyTable {
         self.by_sequence.insert(sequence, index);
         if !std::mem::replace(&mut entry.is_unread, true) {
             self.unread.push(index);
+        }
+    }
+
+    /// Lets other processes evict the newest copy, once no reader needs the table. The readers must have their marks.
+    pub(crate) fn offer_newest(&mut self, cache: &Cache, publisher: SlotId) {
+        if let Some((_, &index)) = self.by_sequence.last_key_value() {
+            let route = Route { sender: publisher.word(), addressee: publisher.word() };
+            self.entries[index].ring.offer(cache, route, |_| false);
         }
     }
 

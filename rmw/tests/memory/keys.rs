@@ -51,3 +51,17 @@ fn the_evicted_messages_of_an_ended_publisher_count_as_lost() {
         }
     });
 }
+
+#[test]
+fn an_idle_publisher_whose_messages_were_read_leaves_room_for_a_map() {
+    in_small_memory(|domain| {
+        let idle = keyed_publisher(&process(domain), depth(1));
+        let viewer = subscription(&process(domain), "/t", depth(1));
+        for value in 1..=2 {
+            send_pair(&idle, (1, value), SIZE / 4);
+            assert_eq!(take_pairs(&viewer), [(1, value)]);
+            send(&publisher(&process(domain), "/map", depth(1)), vec![1; SIZE - IMAGE]);
+        }
+        assert_eq!(lost(&viewer), 0);
+    });
+}

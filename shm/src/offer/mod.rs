@@ -132,7 +132,7 @@ impl Location {
 pub struct Route {
     /// The endpoint that has sent the sample.
     pub sender: u64,
-    /// The only endpoint that reads the sample, or 0.
+    /// The only endpoint that reads the sample, or 0. For a copy in a key table, this is the sender.
     pub addressee: u64,
 }
 
