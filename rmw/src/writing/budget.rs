@@ -36,7 +36,7 @@ const LEAST_IN_FLIGHT: u64 = 256 << 10;
 
 /// A data writer that wants a larger share takes only blocks that their owners have not used for this long. So it
 /// leaves a steady publisher its buffers.
-const UNUSED: Duration = Duration::from_secs(1);
+pub(crate) const UNUSED: Duration = Duration::from_secs(1);
 
 /// How much shared memory a data writer may use, as of the last time it asked the file system.
 #[derive(Default)]

@@ -18,11 +18,12 @@ use shoal_shm::responses::ResponseTable;
 use shoal_shm::ring::{SlotMeta, Writer, HEADER};
 use shoal_shm::sync::AtomicU64;
 
+use crate::domain::context::Context;
 use crate::domain::keys::{Drops, DROPS_ENTRY, MAX_KEYS};
 use crate::values::clock::mono_ns;
 use crate::values::message::Encapsulation;
 use crate::values::space;
-use crate::writing::budget::STEP;
+use crate::writing::budget::{STEP, UNUSED};
 
 /// The bytes before the body of a copy, which hold its sequence number.
 const PREFIX: usize = size_of::<u64>();
@@ -32,6 +33,7 @@ const RECHECK: u64 = 100_000_000;
 
 /// What the table borrows from its data writer for one call.
 pub(crate) struct TableMemory<'a> {
+    pub(crate) context: &'a Context,
     pub(crate) registry: &'a Registry,
     pub(crate) slot: SlotId,
     /// The data writer's memory, which also has its ring.
@@ -232,13 +234,18 @@ impl KeyTable {
 
     fn affords(&mut self, more: u64, memory: &TableMemory<'_>) -> bool {
         let needed = self.bytes + self.table.block().len + more;
-        self.allowance.admits(needed, self.bytes, self.copy.len() as u64, memory.registry)
+        self.allowance.admits(needed, self.bytes, self.copy.len() as u64, memory.context)
     }
 
     fn write(&mut self, index: usize, meta: SlotMeta, memory: &mut TableMemory<'_>) -> Result<(), AllocError> {
         let entry = &mut self.entries[index];
         let (bytes, chunk_bytes) = (entry.bytes(), entry.ring.kept_bytes());
-        let written = append(&self.table, index, &mut entry.ring, meta, &self.copy, memory);
+        let context = memory.context;
+        let mut search = context.room_for(self.copy.len() as u64);
+        let mut written = append(&self.table, index, &mut entry.ring, meta, &self.copy, memory);
+        while matches!(written, Err(AllocError::NoSpace { .. })) && search.make_room() {
+            written = append(&self.table, index, &mut entry.ring, meta, &self.copy, memory);
+        }
         self.bytes += entry.bytes() - bytes;
         self.chunk_bytes += entry.ring.kept_bytes() - chunk_bytes;
         written
@@ -343,7 +350,7 @@ struct Allowance {
 
 impl Allowance {
     /// Whether a table of `owned` bytes may grow to `needed` bytes, for a sample of `size` bytes.
-    fn admits(&mut self, needed: u64, owned: u64, size: u64, registry: &Registry) -> bool {
+    fn admits(&mut self, needed: u64, owned: u64, size: u64, context: &Context) -> bool {
         if needed <= self.granted {
             return true;
         }
@@ -351,7 +358,12 @@ impl Allowance {
         if needed <= self.share || self.share == 0 || now.saturating_sub(self.asked_at) >= RECHECK {
             let rule = if size < LARGE { space::share_of_small } else { space::share };
             // The last quarter is left to the publisher's ring.
-            self.share = registry.dir().space().map_or(u64::MAX, |found| rule(found, owned) / 4 * 3);
+            let share = || context.registry().dir().space().map_or(u64::MAX, |found| rule(found, owned) / 4 * 3);
+            self.share = share();
+            if needed > self.share {
+                context.free_unneeded_memory(UNUSED);
+                self.share = share();
+            }
             self.granted = self.share.min(needed + STEP);
             self.asked_at = now;
         }

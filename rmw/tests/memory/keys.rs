@@ -1,5 +1,7 @@
 //! A publisher with keys stays within its share of shared memory.
 
+use std::time::{Duration, Instant};
+
 use super::shortage::{film, in_small_memory, lost, process, IMAGE, SIZE};
 use crate::common::*;
 use crate::topics::keys::{keyed_publisher, send_pair, take_pairs};
@@ -63,5 +65,21 @@ fn an_idle_publisher_whose_messages_were_read_leaves_room_for_a_map() {
             send(&publisher(&process(domain), "/map", depth(1)), vec![1; SIZE - IMAGE]);
         }
         assert_eq!(lost(&viewer), 0);
+    });
+}
+
+#[test]
+fn a_history_takes_the_memory_of_an_idle_publisher_before_it_drops_keys() {
+    in_small_memory(|domain| {
+        let viewer = subscription(&process(domain), "/cloud", depth(1));
+        let lidar = publisher(&process(domain), "/cloud", depth(1));
+        send(&lidar, vec![1; SIZE * 3 / 4]);
+        assert_eq!(take_all(&viewer).len(), 1);
+        let read_at = Instant::now();
+        shoal_test_support::until("an idle lidar", || read_at.elapsed() > Duration::from_millis(1100));
+        let sensors = keyed_publisher(&process(domain), latched(1));
+        (0..300).for_each(|key| send_pair(&sensors, (key, 1), 0));
+        let late = subscription(&process(domain), "/t", latched(1));
+        assert_eq!((take_pairs(&late).len(), lost(&late)), (300, 0));
     });
 }

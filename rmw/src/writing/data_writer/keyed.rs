@@ -19,7 +19,8 @@ impl DataWriter {
             return Err(Error::InvalidArgument("a publisher gets its keys once, before its first message".into()));
         }
         let slot = self.offer.slot;
-        let memory = &mut TableMemory { registry, slot, cache: &mut state.cache, hold: &mut |_| false };
+        let context = &*self.context;
+        let memory = &mut TableMemory { context, registry, slot, cache: &mut state.cache, hold: &mut |_| false };
         let table = KeyTable::new(fields, state.writer.inline_capacity(), memory)
             .map_err(|source| Error::Alloc { what: "the table of a publisher's keys".into(), source })?;
         state.keys = Some(Box::new(table));

@@ -79,7 +79,8 @@ impl Mode {
         let sequence = self.commit(sample, memory, scratch, hot)?;
         let meta = memory.writer.last_meta(memory.cache).unwrap_or_default();
         let hold = &mut |chunk| memory.readers.hold(registry, offer, chunk);
-        let table_memory = &mut TableMemory { registry, slot: offer.slot, cache: memory.cache, hold };
+        let context = memory.context;
+        let table_memory = &mut TableMemory { context, registry, slot: offer.slot, cache: memory.cache, hold };
         if is_all_read {
             keys.keep_only_history(history, table_memory);
         }
