@@ -17,6 +17,7 @@
 //!    the reaper may [evict](Unread::Evict) the samples of the slots that stay.
 
 use crate::bitmap;
+use crate::hot_qos::FLAG_REMOTE;
 use crate::ident::Kind;
 use crate::layout::{ContextEntry, ContextState, SlotState, Word};
 use crate::liveness::{LivenessLock, LivenessProbe};
@@ -191,6 +192,9 @@ impl Registry {
     /// Records that the slot's process ended without a shutdown. Readers that watch a publisher's liveliness use this
     /// to tell a death from a deletion.
     fn mark_died(&self, index: u32, word: Word) {
+        if word.kind() == Some(Kind::Node) {
+            self.count_death(index);
+        }
         if let Some(record) = self.map.record(index) {
             record.died(Deadline::now().nanos());
         }
@@ -199,5 +203,20 @@ impl Registry {
             // first.
             hot.break_off();
         }
+    }
+
+    /// Counts a dead node, unless it is hidden or stands for a node of another computer.
+    fn count_death(&self, index: u32) {
+        let Some(node) = self.map.detail_of(index) else { return };
+        let is_hidden = node.name.starts_with('_') || node.type_name.contains("/_");
+        if !is_hidden && node.flags & FLAG_REMOTE == 0 {
+            self.map.header().deaths().fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// How many local nodes that are not hidden have ended without a shutdown. A node may count twice if its reaper has
+    /// died. The count changes before the graph does.
+    pub fn deaths(&self) -> u64 {
+        self.map.header().deaths().load(Ordering::Relaxed)
     }
 }

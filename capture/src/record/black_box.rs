@@ -115,6 +115,9 @@ impl BlackBox {
         for node in self.deaths.find(context)?.into_iter().filter(|node| !node.contains("/_")) {
             self.dead.get_or_insert_with(|| (Vec::new(), Instant::now())).0.push(node);
         }
+        if self.deaths.has_any(context)? {
+            self.note_failure();
+        }
         Ok(())
     }
 

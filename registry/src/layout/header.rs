@@ -7,6 +7,7 @@
 //!        16  slots committed    17  contexts high   (both only grow)
 //!        24  time of the domain's last sweep, ms
 //!        32  how many contexts have gone    33  how often a shortage of memory was reported
+//!        34  how many nodes have died
 //!        56  the alert word, which changes when a process finds that files of the domain were removed
 //!        57  1 once a process has alerted the others that the registry or the lock file has lost its name
 //!        64..128  bitmap of the contexts that watch the graph: bit i % 64 of word i / 64 is context i
@@ -133,6 +134,11 @@ impl<'a> Header<'a> {
     /// How often a context has reported that shared memory is short.
     pub(crate) fn shortages(&self) -> &'a AtomicU64 {
         &self.0[33]
+    }
+
+    /// How many local nodes that are not hidden have ended without a shutdown.
+    pub(crate) fn deaths(&self) -> &'a AtomicU64 {
+        &self.0[34]
     }
 
     /// Changes when a process finds that files of the domain were removed. If the file was a segment, the word is the id

@@ -74,6 +74,7 @@ fn the_header() {
     assert_eq!(written(&words), [(0, magic), (8, 11), (16, 76_066_816), (24, sizes), (128, 64), (136, 3)]);
     let counters = [header.graph_generation(), header.last_sweep(), header.departures(), header.shortages()];
     assert_eq!(counters.map(|word| offset(&words[0], word)), [64, 192, 256, 264]);
+    assert_eq!(offset(&words[0], header.deaths()), 272);
     assert_eq!(offset(&words[0], header.alert()), 448);
     assert_eq!(offset(&words[0], header.names_alerted()), 456);
     let bitmaps = [header.watch(), header.leavers(), header.taken(), header.keepers()];

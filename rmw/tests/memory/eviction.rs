@@ -97,6 +97,21 @@ fn the_last_images_of_a_killed_publisher_count_as_lost() {
 }
 
 #[test]
+fn a_node_that_dies_before_it_was_seen_counts_as_a_death() {
+    let domain = domain();
+    let observer = context(domain);
+    let mut deaths = shoal_rmw::Deaths::default();
+    assert!(!deaths.has_any(&observer).expect("the context lives"));
+    let mut camera = start_child("eviction::camera", domain);
+    camera.ask("film");
+    camera.kill();
+    until("the death", || {
+        shoal_rmw::graph::entries(&observer).expect("the context lives");
+        deaths.has_any(&observer).expect("the context lives")
+    });
+}
+
+#[test]
 fn the_longest_queue_pays_for_a_new_message() {
     in_small_memory(|domain| {
         let (scanner, camera) =

@@ -14,6 +14,8 @@ use crate::values::error::Result;
 pub struct Deaths {
     /// By the IDs of the contexts.
     known: BTreeMap<u64, Member>,
+    /// The domain's count of dead nodes at the last check.
+    counted: Option<u64>,
 }
 
 #[derive(Default)]
@@ -25,6 +27,22 @@ struct Member {
 }
 
 impl Deaths {
+    /// Whether a node that is not hidden has died since the last call, even one that [`find`](Self::find) has never
+    /// seen. The first call returns false.
+    ///
+    /// # Errors
+    /// The context was shut down or belongs to a parent process.
+    pub fn has_any(&mut self, context: &Context) -> Result<bool> {
+        let _using = context.using()?;
+        let registry = context.registry();
+        if self.counted.is_none() {
+            // Earlier deaths, such as that of the caller's predecessor, must be in the first count.
+            registry.sweep_now();
+        }
+        let count = registry.deaths();
+        Ok(self.counted.replace(count).is_some_and(|before| before != count))
+    }
+
     /// The full names of the nodes that have died since the last call. Call this after each change of the graph.
     ///
     /// # Errors
