@@ -130,7 +130,9 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
     if left_out.is_empty() && bag.metadata.as_ref().is_some_and(|metadata| is_right(metadata, &files, is_recorded)) {
         return Ok(());
     }
-    if bag.metadata.is_none() && !follow_each_other(&mut files) {
+    // The files of `shoal record` keep their order, because its clock may have been set back between them.
+    let is_one_recording = is_recorded && bag.tracks.len() == 1;
+    if bag.metadata.is_none() && !is_one_recording && !follow_each_other(&mut files) {
         tell(RepairEvent::Loose(folder.clone()));
         return Ok(());
     }

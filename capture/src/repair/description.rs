@@ -76,7 +76,9 @@ fn fresh(files: &[Contents]) -> Result<Node> {
         top.set("compression_mode", Node::Text(mode.into()));
         top.set("compression_format", Node::Text(format.into()));
     }
-    if let Some(embedded) = embedded_metadata(&first.path).and_then(|text| yaml::parse(&text).ok()) {
+    // Each file has the losses that were counted before it began, so the last file has the most.
+    let newest = files.iter().rev().find_map(|file| embedded_metadata(&file.path));
+    if let Some(embedded) = newest.and_then(|text| yaml::parse(&text).ok()) {
         for key in ["custom_data", "ros_distro"].into_iter().filter(|key| !embedded.root.at(key).is_nothing()) {
             top.set(key, embedded.root.at(key).clone());
         }

@@ -245,6 +245,25 @@ fn diff_keeps_the_order_of_episodes() {
 }
 
 #[test]
+fn repair_keeps_the_order_of_episodes() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let scan = robot.publisher("/scan", Qos::default());
+    let mut simulated = robot.record_on_command(&["/scan", "--use-sim-time"]);
+    let mut real = Commanded::start(robot.shoal(&["record", "/scan", "-o", "real", "--commands"]));
+    for (number, second) in (0..).zip([50, 51, 52, 4, 5]) {
+        publish(&time, second..second + 1);
+        publish(&scan, number..number + 1);
+    }
+    simulated.finish();
+    real.finish();
+    std::fs::remove_file(robot.bag().join("metadata.yaml")).expect("it is there");
+    assert!(robot.says(&["repair", "bag"]).contains("metadata.yaml was written"));
+    let said = robot.says(&["diff", "bag", "real"]);
+    assert!(said.contains("equal: 5 messages"), "{said}");
+}
+
+#[test]
 fn a_latched_message_of_a_pause_is_played_although_the_file_was_split_meanwhile() {
     let robot = Robot::new();
     let mode = robot.publisher("/mode", latched(1));
