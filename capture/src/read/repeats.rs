@@ -2,8 +2,10 @@
 //!
 //! The file says how many of its first messages are repeated, but that number is only a hint. A tool that filters or
 //! cuts files copies the number unchanged, and the earlier file may lack the message. So a reader skips a message only
-//! if the reader has really returned it before.
+//! if the reader has really returned it before. The message of a rare key may be older than all that the reader
+//! remembers. The hint is then trusted if the message was published in the time of the forgotten messages.
 
+use crate::file::index::span;
 use shoal_rmw::{Durability, Qos};
 use std::collections::{HashMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -16,13 +18,16 @@ const VOLATILE_MEMORY: usize = 1 << 10;
 
 /// What identifies a message on its topic. A repeated message differs from the original only in its log time.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Fingerprint(u64);
+pub(crate) struct Fingerprint {
+    hash: u64,
+    publish_time: u64,
+}
 
 impl Fingerprint {
     pub(crate) fn of(sequence: u32, publish_time: u64, data: &[u8]) -> Fingerprint {
         let mut hasher = DefaultHasher::new();
         (sequence, publish_time, crc32fast::hash(data)).hash(&mut hasher);
-        Fingerprint(hasher.finish())
+        Fingerprint { hash: hasher.finish(), publish_time }
     }
 }
 
@@ -33,6 +38,8 @@ pub(crate) struct Repeats(HashMap<String, TopicMemory>);
 struct TopicMemory {
     capacity: usize,
     newest: VecDeque<Fingerprint>,
+    /// The earliest and the latest publish time of the messages of a latched topic that have left `newest`.
+    forgotten: Option<(u64, u64)>,
 }
 
 impl Repeats {
@@ -49,15 +56,37 @@ impl Repeats {
             let profiles = profiles();
             let is_volatile = !profiles.is_empty() && profiles.iter().all(|qos| qos.durability == Durability::Volatile);
             let capacity = if is_volatile { VOLATILE_MEMORY } else { LATCHED_MEMORY };
-            self.0.insert(topic.to_owned(), TopicMemory { capacity, newest: [message].into() });
+            self.0.insert(topic.to_owned(), TopicMemory { capacity, newest: [message].into(), forgotten: None });
             return false;
         };
-        let is_repeated = may_be_repeated && memory.newest.contains(&message);
+        let is_forgotten = memory.forgotten.is_some_and(|(first, last)| (first..=last).contains(&message.publish_time));
+        let is_repeated = may_be_repeated && (is_forgotten || memory.newest.contains(&message));
         if memory.newest.len() == memory.capacity {
-            memory.newest.pop_front();
+            let oldest = memory.newest.pop_front().map(|oldest| (oldest.publish_time, oldest.publish_time));
+            if memory.capacity == LATCHED_MEMORY {
+                memory.forgotten = span(memory.forgotten, oldest);
+            }
         }
         // A repeated message is remembered again, because the next file repeats it, too.
         memory.newest.push_back(message);
         is_repeated
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_message_of_a_rare_key_is_recognized_after_many_others() {
+        let mut repeats = Repeats::default();
+        let mut is_skipped = |number: u32, may_be_repeated: bool| {
+            repeats.is_repeated("/t", Fingerprint::of(number, number.into(), &[]), may_be_repeated, Vec::new)
+        };
+        for number in 0..70_000 {
+            assert!(!is_skipped(number, false));
+        }
+        assert!(is_skipped(0, true));
+        assert!(!is_skipped(70_000, true), "the hint of a filtered file may be wrong");
     }
 }
