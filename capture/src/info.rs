@@ -7,7 +7,7 @@ use crate::file::index::span;
 use crate::file::packed::is_packed;
 use crate::read::bag::Bag;
 use crate::read::metadata::Metadata;
-use crate::record::report::Losses;
+use crate::record::report::{Losses, INCOMPLETE};
 use crate::topic::name::full_topic;
 use shoal_message::msg::full_type_name;
 use std::path::{Path, PathBuf};
@@ -106,6 +106,10 @@ pub fn info(path: &Path) -> Result<Info> {
         losses: metadata.map(losses).unwrap_or_default(),
         ..Info::default()
     };
+    let reason = metadata.map_or("", |found| found.at("custom_data").at(INCOMPLETE).text());
+    if !reason.is_empty() {
+        info.notes.push(format!("{} is incomplete: {reason}", path.display()));
+    }
     match metadata
         .filter(|found| found.times().is_some() && info.faults.is_empty() && files.iter().all(|file| is_packed(file)))
     {

@@ -159,6 +159,7 @@ fn as_json(path: &Path, info: &Info) -> Value {
         "files": files.collect::<Vec<_>>(),
         "topics": topics.collect::<Vec<_>>(),
         "faults": info.faults,
+        "notes": info.notes,
         "dropped": info.losses.dropped,
         "not_recorded": info.losses.failed,
     })

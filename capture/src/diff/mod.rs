@@ -126,6 +126,10 @@ fn note_what_is_missing(options: &DiffOptions, bags: &[BagInput<'_>; 2], report:
         for (name, count) in bag.losses.dropped.iter().filter(|(name, _)| options.names(side, name).is_some()) {
             report.notes.push(format!("the recorder of {} has lost messages of {name}: {count}", bag.path.display()));
         }
+        for (name, reason) in bag.losses.failed.iter().filter(|(name, _)| options.names(side, name).is_some()) {
+            report.notes.push(format!("the recorder of {} could not read {name}: {reason}", bag.path.display()));
+        }
+        report.notes.extend(bag.notes.iter().cloned());
     }
     report.empty_topics = empty.into_iter().filter(|name| !NO_RESULTS.contains(&name.as_str())).collect();
     if options.topics.is_empty() && report.topics.keys().all(|name| NO_RESULTS.contains(&name.as_str())) {
@@ -146,6 +150,8 @@ struct BagInput<'a> {
     /// How many messages each topic has, according to the index of the bag.
     totals: BTreeMap<String, u64>,
     losses: Losses,
+    /// What else the bag lacks, each as a sentence.
+    notes: Vec<String>,
     /// How many messages were read that have a counterpart in the other bag.
     paired: u64,
     has_ended: bool,
@@ -172,6 +178,7 @@ impl BagInput<'_> {
             feed: Feed::in_time_order(path)?,
             totals,
             losses: info.losses,
+            notes: info.notes,
             paired: 0,
             has_ended: false,
         })

@@ -12,7 +12,7 @@ use super::disk::answer;
 use super::intake::Intake;
 use super::options::RecordOptions;
 use super::output::{free_space, Output};
-use super::report::{End, Event, Losses, OnEvent, Progress, Report, CLOCK_RESETS};
+use super::report::{End, Event, Losses, OnEvent, Progress, Report, CLOCK_RESETS, INCOMPLETE};
 use super::services::{self, RecorderHandle};
 use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
@@ -323,7 +323,7 @@ impl Recorder {
         let mut notes = self.options.custom_data.clone();
         notes.extend(self.losses.notes());
         notes.extend((self.resets > 0).then(|| (CLOCK_RESETS.into(), self.resets.to_string())));
-        notes.extend(self.is_cut_off.then(|| ("incomplete".into(), Error::CutOff.to_string())));
+        notes.extend(self.is_cut_off.then(|| (INCOMPLETE.into(), Error::CutOff.to_string())));
         self.output.bag.set_notes(notes.into_iter().collect())
     }
 

@@ -12,6 +12,9 @@ const FAILED: &str = "not recorded ";
 /// The key under which `custom_data` says how often the recorder's clock was set back.
 pub(crate) const CLOCK_RESETS: &str = "clock resets";
 
+/// The key under which `custom_data` says why the bag lacks messages that the recorder could not count.
+pub(crate) const INCOMPLETE: &str = "incomplete";
+
 /// The callback that receives the recorder's events.
 pub(super) type OnEvent<'a> = &'a mut dyn FnMut(Event);
 

@@ -316,6 +316,18 @@ fn options_that_another_option_makes_pointless_are_reported() {
 }
 
 #[test]
+fn diff_and_info_report_what_the_recorder_could_not_count() {
+    let robot = Robot::new();
+    let scan = robot.publisher("/scan", Qos::default());
+    let mut recorder = robot.record_on_command(&["/scan", "--custom-data", "incomplete=a", "not recorded /scan=b"]);
+    publish(&scan, 0..1);
+    recorder.finish();
+    let said = robot.says(&["diff", "bag", "bag"]);
+    assert!(said.contains("bag is incomplete: a") && said.contains("could not read /scan: b"), "{said}");
+    assert!(robot.says(&["info", "bag"]).contains("bag is incomplete: a"));
+}
+
+#[test]
 fn diff_does_not_call_empty_results_equal_without_a_word() {
     let robot = Robot::new();
     let [log, _pose] = ["/rosout", "/pose"].map(|topic| robot.publisher(topic, Qos::default()));
