@@ -8,8 +8,8 @@ use crate::common::*;
 use shoal_message::idl::parse_definition;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
-    Callback, EventKind, History, Incoming, KeyFields, Node, Publisher, Qos, Relay, Status, Subscription,
-    SubscriptionOptions, MAX_KEYS,
+    Callback, EventKind, FirstMessages, History, Incoming, KeyFields, Node, Publisher, Qos, Relay, Reliability, Start,
+    Status, Subscription, SubscriptionOptions, Tap, TapOptions, TypeInfo, MAX_KEYS,
 };
 use shoal_test_support::Rng;
 
@@ -64,6 +64,25 @@ fn a_frequent_key_does_not_replace_a_rare_one() {
     assert_eq!(take_pairs(&early), [(1, 0), (2, 4999), (2, 5000)]);
     assert_eq!([lost(&early), lost(&late)], [0, 0]);
     assert_eq!(take_pairs(&subscription(&reading, "/t", depth(10))), [], "a volatile subscription has no history");
+}
+
+#[test]
+fn a_tap_with_a_short_queue_gets_each_key_of_a_new_publisher() {
+    let domain = domain();
+    let (publishing, reading) = (node(&context(domain), "p"), node(&context(domain), "r"));
+    let first_messages = FirstMessages::keep_for(&reading, None).expect("a slot");
+    let publisher = keyed_publisher(&publishing, latched(1));
+    let pairs: Vec<(u32, u32)> = (0..500).map(|key| (key, 0)).collect();
+    send_all(&publisher, &pairs);
+    let found = first_messages.publishers().expect("the graph");
+    let detail = &found[0].detail;
+    let ty = TypeInfo { name: detail.type_name.clone(), hash: detail.type_hash, fixed_size: None, loanable_size: None };
+    let since = Some(first_messages.since());
+    let options = TapOptions { start: Start::Oldest, since, depth: 101, reliability: Reliability::Reliable };
+    let mut tap = Tap::new(&reading, "/t", ty, options);
+    tap.cover(&found).expect("a subscription");
+    assert_eq!(take_pairs(&tap.subscriptions()[0]), pairs);
+    assert_eq!(tap.lost(), 0);
 }
 
 #[test]

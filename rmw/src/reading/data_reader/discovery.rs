@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use shoal_registry::{Durability, Found, SlotState};
+use shoal_registry::{Durability, Found, SlotState, KEEP_ALL_DEPTH};
 use shoal_shm::ring;
 
 use super::remote_losses::RemoteLosses;
@@ -119,11 +119,14 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     });
     let has_key_history = history.is_some() && !is_new && setup.wants_key_history(found.hot);
     let start = if has_key_history { 0 } else { start };
+    let is_latched = offered.durability() == Durability::TransientLocal;
+    // A tap with a short queue reads a new publisher as if it had subscribed first, so its depth counts for each key.
+    let is_read_by_key = is_new && is_latched && found.hot.qos().is_keyed() && setup.depth < KEEP_ALL_DEPTH;
+    let bound = if is_read_by_key { 0 } else { bound };
     let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, bound);
     source.has_key_history = has_key_history;
     (source.context, source.endpoint) = found.hot.owner();
     source.is_remote = offered.is_remote() || registry.flags_of(found.slot).is_some_and(|it| it & FLAG_FORWARDED != 0);
-    let is_latched = offered.durability() == Durability::TransientLocal;
     if let Some(history) = history.filter(|_| source.is_remote && !is_new) {
         let window = if setup.start != Start::Now && is_latched { history } else { 0 };
         let record = registry.record(found.slot);
