@@ -8,6 +8,7 @@ use super::report::{Event, Losses, OnEvent};
 use super::source::{Message, RecordedTopic};
 use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
+use crate::topic::idl;
 use shoal_rmw::{Node, Subscription, Tap};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -67,14 +68,19 @@ impl Intake {
     /// Subscribes to a topic that is new, or has publishers that its subscriptions do not cover.
     pub(super) fn join(&mut self, Found { key, publishers, new }: Found, output: &mut Output, on_event: OnEvent<'_>) {
         let mut joined = None;
-        if let (Some(NewTopic { topic, tap, warning }), Err(index)) = (new, self.find(&key)) {
+        if let (Some(NewTopic { mut topic, tap, warning }), Err(index)) = (new, self.find(&key)) {
+            if topic.definition.is_none() {
+                // A node that uses a type with keys describes the whole type, and a player needs the keys.
+                let keys = self.node.context().key_fields(&key.name, &key.type_info());
+                topic.definition = keys.and_then(|keys| idl::text(keys.model())).map(Arc::from);
+            }
             let is_defined = topic.definition.is_some();
             let Some(channel) = output.bag.add_topic(topic) else {
                 return self.add_trouble(&key.name, Error::TooManyTopics, on_event);
             };
             let tap = Tap::new(&self.node, &key.name, key.type_info(), tap);
             self.topics.insert(index, RecordedTopic::new(key.clone(), tap, channel, self.buffer));
-            warning.into_iter().for_each(|text| on_event(Event::Warning(text)));
+            warning.into_iter().filter(|_| !is_defined).for_each(|text| on_event(Event::Warning(text)));
             joined = Some(Event::Joined { topic: key.name.clone(), type_name: key.type_name.clone(), is_defined });
         }
         let Ok(index) = self.find(&key) else { return };

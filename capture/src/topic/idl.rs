@@ -12,7 +12,7 @@ pub(super) fn is_idl(text: &str) -> bool {
 }
 
 /// The IDL of a type. Each type comes after the types that it uses. `None`: a name is not a full type name.
-pub(super) fn text(model: &TypeModel) -> Option<String> {
+pub(crate) fn text(model: &TypeModel) -> Option<String> {
     let mut out = String::new();
     write(model, model.name(), &mut BTreeSet::new(), &mut out).map(|()| out)
 }

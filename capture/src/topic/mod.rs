@@ -6,7 +6,7 @@
 //! - `yaml`, `profile`, `offer`, `overrides`: QoS profiles: writing them, reading them, and those that a user sets
 
 pub(crate) mod definition;
-mod idl;
+pub(crate) mod idl;
 mod idl_files;
 pub(crate) mod name;
 pub(crate) mod offer;
