@@ -143,7 +143,11 @@ impl Carriers {
         if !is_new && !is_repeated {
             return None;
         }
-        let is_live = is_volatile || is_new && self.live_from.is_some_and(|first| sequence >= first);
+        // The volatile carrier would receive this message next. A second copy would take a place in each subscription's
+        // depth, and replace an unread message.
+        let is_next_live = self.first_volatile.is_some() && sequence == self.last_live.saturating_add(1);
+        let is_after_gap = self.live_from.is_some_and(|first| sequence >= first);
+        let is_live = is_volatile || is_new && (is_next_live || is_after_gap);
         let lost = if is_new && self.is_following { sequence - self.last - 1 } else { 0 };
         self.is_following |= is_new;
         (self.last, self.last_live) = (self.last.max(sequence), if is_live { sequence } else { self.last_live });
@@ -176,7 +180,7 @@ mod tests {
     #[test]
     fn a_best_effort_reader_does_not_overtake_a_message_that_is_sent_again() {
         let copies = [(1, 1), (0, 1), (1, 3), (1, 4), (0, 2), (0, 3), (0, 4), (0, 5), (1, 5)];
-        let expected = [(1, true), (2, false), (3, true), (4, true), (5, true)];
+        let expected = [(1, true), (2, true), (3, true), (4, true), (5, true)];
         assert_eq!(published(&[LATCHED, BEST_EFFORT], &copies), expected);
         assert_eq!(published(&[BEST_EFFORT], &[(0, 1), (0, 3)]), [(1, true), (3, true)]);
     }

@@ -171,6 +171,22 @@ fn a_forwarded_history_is_kept_for_late_joiners_and_reaches_no_volatile_subscrip
 }
 
 #[test]
+fn a_latched_reader_that_is_served_first_costs_a_volatile_subscription_no_message() {
+    let (mut bridge, visitor) = (Bridge::new(depth(10)), Gid([2; 16]));
+    let writer = endpoint(Kind::Publisher, latched(10));
+    bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false).expect("a stand-in");
+    bridge.inward.topic("/t").lock().add_reader(visitor, latched(10));
+    assert_eq!(bridge.receive(&[(1, 1)]), [1]);
+    for number in 2..=11_u8 {
+        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+        for reader in [visitor, READER] {
+            bridge.inward.topic("/t").lock().receive(at(0), reader, info, payload(number));
+        }
+    }
+    assert_eq!(take_all(&bridge.subscription).concat(), Vec::from_iter(2..=11_u8));
+}
+
+#[test]
 fn a_history_that_a_new_message_overtakes_is_counted() {
     let (mut bridge, joiner) = (Bridge::new(latched(10)), Gid([2; 16]));
     bridge.discover_writer();
