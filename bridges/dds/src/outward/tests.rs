@@ -290,6 +290,18 @@ fn the_writer_of_an_ended_publisher_stays_until_its_messages_are_acknowledged() 
 }
 
 #[test]
+fn a_watcher_that_comes_after_its_publisher_has_left_repeats_no_message() {
+    let mut stepped = Stepped::new(READER, latched(10));
+    assert_eq!(stepped.step(0, &[1]), [1]);
+    let watcher = Relay::hidden(&stepped.remote, "/t", &bytes_type(), latched(10)).expect("a relay");
+    // This ends the publisher of `/t`.
+    stepped.publisher = publisher(&stepped.local, "/other", depth(1));
+    stepped.step(1, &[]);
+    stepped.handle.add(ReaderId::Watcher(1), watcher, None);
+    assert_eq!(stepped.step(2, &[]), [1]);
+}
+
+#[test]
 fn the_history_of_a_publisher_that_has_left_gets_no_second_writer() {
     let mut stepped = Stepped::new(READER, latched(10));
     let unmirrored = publisher(&stepped.local, "/t", latched(10));

@@ -1,6 +1,6 @@
 //! One topic on its way to DDS: its relays, and the publishers that match them.
 
-use super::departed::{Departed, JournalPosition};
+use super::departed::{Departed, JournalPosition, LINGER};
 use super::mirror::{Lookup, Mirror, Mirrors};
 use super::publication::{Publication, ReaderId, Shared};
 use crate::entity::Guid;
@@ -100,6 +100,9 @@ pub(super) struct Topic {
     fallbacks: HashMap<Guid, Box<Fallback>>,
     shared: Shared,
     departed: Departed,
+    /// The publishers that have left and whose messages are written, and since when. A relay that has joined such a
+    /// publisher may reach the topic only afterwards, and then reports it as a new one.
+    retired: HashMap<Gid, Time>,
     tokens: Vec<Arc<()>>,
 }
 
@@ -130,6 +133,7 @@ impl Topic {
                 buffer: Payload::default(),
             },
             departed: Departed::default(),
+            retired: HashMap::new(),
             tokens: Vec::new(),
         };
         (handle, topic)
@@ -149,8 +153,9 @@ impl Topic {
     pub(super) fn update(&mut self, now: Time) -> Result<()> {
         self.apply_changes()?;
         let Outbound { relays, publications } = &mut self.outbound;
-        publications.retain(|_, publication| {
-            let crosses = attach_mirror(now, publication, &self.mirrors, &self.fallbacks, &self.shared);
+        publications.retain(|gid, publication| {
+            let crosses = !self.retired.contains_key(gid)
+                && attach_mirror(now, publication, &self.mirrors, &self.fallbacks, &self.shared);
             if !crosses {
                 publication.publisher.forget(relays);
             }
@@ -240,7 +245,7 @@ impl Topic {
     /// Ends the publications whose publishers have left, and whose messages are all written.
     fn retire_publications(&mut self, now: Time) {
         let Outbound { relays, publications } = &mut self.outbound;
-        publications.retain(|_, publication| {
+        publications.retain(|gid, publication| {
             if !publication.is_complete() {
                 return true;
             }
@@ -249,6 +254,8 @@ impl Topic {
             let journal = publication.publisher.progress.journal.filter(|_| publication.dds_readers().next().is_some());
             if let Some(mirror) = publication.mirror.take().filter(|_| publication.has_written) {
                 self.departed.add(now, mirror, journal.map(|journal| JournalPosition { journal, sequence }));
+                self.retired.retain(|_, since| now - *since < LINGER);
+                self.retired.insert(*gid, now);
             }
             false
         });
