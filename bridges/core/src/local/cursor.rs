@@ -75,6 +75,12 @@ impl Cursor {
         }
     }
 
+    /// Moves to the end of the history, if the cursor is within it. [`add_history`](Self::add_history) then keeps that
+    /// end.
+    pub fn leave_history(&mut self) {
+        self.sequence = self.sequence.max(self.bound);
+    }
+
     /// Leaves out all messages up to `head` except the history. See [`add_history`](Self::add_history).
     pub fn drop_to_history(&mut self, head: u64, history: u64, is_keyed: bool) {
         if is_keyed && history > 0 {

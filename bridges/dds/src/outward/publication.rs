@@ -100,6 +100,7 @@ impl Publication {
     pub(super) fn add_relay(&mut self, relay: &Relay) {
         // From its first message on, the DDS writer has the history for later readers.
         if relay.qos().durability == Durability::TransientLocal && !self.has_written && !self.is_continued {
+            self.cursor.leave_history();
             let progress = &self.publisher.progress;
             self.cursor.add_history(progress.head, history(&self.publisher.qos), progress.is_keyed);
         }
@@ -107,6 +108,7 @@ impl Publication {
 
     /// Drops the writer. The next one gets the history first.
     pub(super) fn withdraw_writer(&mut self) {
+        self.cursor.leave_history();
         self.mirror = None;
         self.has_written = false;
         let progress = &self.publisher.progress;

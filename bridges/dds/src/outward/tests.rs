@@ -125,6 +125,27 @@ fn a_latched_history_is_written_before_any_reader_comes_and_never_again() {
 }
 
 #[test]
+fn the_writer_of_a_replaced_participant_gets_the_history_of_each_key_and_nothing_is_lost() {
+    let idl = "module test { module msg { struct Bytes { @key uint32 key; }; }; };";
+    let model = shoal_message::idl::parse_definition("test/msg/Bytes", idl).expect("a type");
+    let keys = shoal_rmw::KeyFields::of(model).expect("a key");
+    let mut running = Running::new(latched(1));
+    running.publisher.keep_by_key(Arc::new(keys)).expect("nothing was sent");
+    running.add_writer();
+    running.add_reader(READER, latched(1));
+    for key in [1_u32, 2, 2, 2] {
+        send(&running.publisher, key.to_le_bytes());
+        running.written();
+    }
+    let gid = running.publisher.gid();
+    running.outward.remove_writer(&gid, "/t");
+    running.outward.withdraw_writer(gid, "/t");
+    running.add_writer();
+    assert_eq!(running.written(), [1, 2, 2, 2, 1, 2]);
+    assert_eq!(running.outward.counters.totals().map(|(_, traffic)| traffic.dropped).sum::<u64>(), 0);
+}
+
+#[test]
 fn a_reader_that_has_matched_gets_messages_before_it_has_a_stand_in() {
     let mut running = Running::new(depth(10));
     running.add_writer();
