@@ -258,7 +258,9 @@ impl StandIn {
 
     /// Counts a message that DDS has sent to a late joiner's reader, if the forwarded stand-in does not have it.
     fn count_missing_history(&mut self, now: Time, sequence: u64, is_live: bool) {
-        let lacks = |forwarded: &Forwarded| forwarded.lacks(sequence, self.carriers.last, self.qos().depth);
+        // The depth counts for each key, so the number of a message does not show whether it was replaced.
+        let depth = if self.proxy.is_keyed() { u32::MAX } else { self.qos().depth };
+        let lacks = |forwarded: &Forwarded| forwarded.lacks(sequence, self.carriers.last, depth);
         if !is_live && self.forwarded.as_ref().is_some_and(lacks) {
             let traffic = self.lose_for_late_joiner();
             self.count(now, traffic, "a late joiner has missed them, because a forwarded history is incomplete");

@@ -201,6 +201,32 @@ fn a_history_that_a_new_message_overtakes_is_counted() {
 }
 
 #[test]
+fn the_old_message_of_a_rare_key_in_a_forwarded_history_is_not_lost() {
+    const KEYED_WRITER: Guid = Guid([2; 16]);
+    const JOINER: Gid = Gid([2; 16]);
+    let idl = "module test { module msg { struct Bytes { @key uint32 key; }; }; };";
+    let model = shoal_message::idl::parse_definition("test/msg/Bytes", idl).expect("a type");
+    let keys = shoal_rmw::KeyFields::of(model).expect("a key");
+    let (_local, remote) = nodes();
+    remote.context().describe_keys(&keys).expect("described");
+    let mut inward = new_inward(&ledger(&remote), latched(1));
+    let node = Node::new_forwarded(remote.context(), "forwarded", "/").expect("a node");
+    let writer = Endpoint { type_hash: keys.model().hash(), ..endpoint(Kind::Publisher, latched(1)) };
+    inward.add_writer(at(0), KEYED_WRITER, &node, &writer, true).expect("a stand-in");
+    let topic = inward.topic("/t");
+    let receive_history = |reader: Gid| {
+        for key in [1_u8, 200] {
+            let info = SampleInfo { writer: KEYED_WRITER, sequence: key.into(), source_timestamp: key.into() };
+            topic.lock().receive(at(0), reader, info, Payload(vec![0, 1, 0, 0, key, 0, 0, 0]));
+        }
+    };
+    receive_history(READER);
+    topic.lock().add_reader(JOINER, latched(1));
+    receive_history(JOINER);
+    assert_eq!(inward.counters.totals().map(|(_, traffic)| traffic.dropped).sum::<u64>(), 0);
+}
+
+#[test]
 fn a_volatile_subscription_counts_what_only_a_latched_one_has_got_after_a_restart() {
     let (mut bridge, visitor) = (Bridge::new(depth(10)), Gid([2; 16]));
     let writer = endpoint(Kind::Publisher, latched(10));
