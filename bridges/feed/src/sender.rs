@@ -249,7 +249,7 @@ impl FeedSender {
         let arrived = self.arrived.get_or_insert(Position { days: self.cursor.days, ..Position::default() });
         (arrived.sequence, arrived.number, self.number) = (arrived.sequence.max(bound), 0, 0);
         self.cursor.go_to(arrived.sequence, arrived.days);
-        self.cursor.add_history(stream.head(), history(&self.qos), stream.is_keyed());
+        self.cursor.add_history(stream.head(), history(&self.qos), stream.has_key_history());
     }
 
     fn follow(&mut self, wishes: Vec<(Id, Demand)>) {

@@ -26,6 +26,10 @@ pub trait Stream {
     fn is_keyed(&self) -> bool {
         false
     }
+    /// Whether a late joiner gets the newest messages of each key.
+    fn has_key_history(&self) -> bool {
+        self.is_keyed()
+    }
     /// For a stream with keys: see [`Relay::replaced`].
     fn replaced(&self, after: u64, _last: u64, _depth: u64) -> Result<Replaced> {
         Ok(Replaced { last: after, dropped: 0 })
@@ -90,6 +94,10 @@ impl Stream for Ring<'_> {
 
     fn is_keyed(&self) -> bool {
         self.progress.is_keyed
+    }
+
+    fn has_key_history(&self) -> bool {
+        self.progress.has_key_history()
     }
 
     fn replaced(&self, after: u64, last: u64, depth: u64) -> Result<Replaced> {

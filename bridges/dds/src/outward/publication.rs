@@ -102,7 +102,7 @@ impl Publication {
         if relay.qos().durability == Durability::TransientLocal && !self.has_written && !self.is_continued {
             self.cursor.leave_history();
             let progress = &self.publisher.progress;
-            self.cursor.add_history(progress.head, history(&self.publisher.qos), progress.is_keyed);
+            self.cursor.add_history(progress.head, history(&self.publisher.qos), progress.has_key_history());
         }
     }
 
@@ -112,7 +112,7 @@ impl Publication {
         self.mirror = None;
         self.has_written = false;
         let progress = &self.publisher.progress;
-        self.cursor.add_history(progress.head, history(&self.publisher.qos), progress.is_keyed);
+        self.cursor.add_history(progress.head, history(&self.publisher.qos), progress.has_key_history());
     }
 
     /// Deals with the messages that earlier publishers have left in the journal. A new writer would send them to all
@@ -182,7 +182,7 @@ impl Publication {
     /// Drops the messages that would be stale by the time that the publisher gets a writer.
     pub(super) fn skip_all_but_history(&mut self, counter: &Counter) {
         let progress = &self.publisher.progress;
-        self.cursor.drop_to_history(progress.head, history(&self.publisher.qos), progress.is_keyed);
+        self.cursor.drop_to_history(progress.head, history(&self.publisher.qos), progress.has_key_history());
         self.count_dropped(counter);
     }
 

@@ -84,6 +84,11 @@ impl PublisherProgress {
         self.days.filter(|days| day <= days.count).map(|days| self.base.saturating_add(days.end_of(day)))
     }
 
+    /// Whether a late joiner gets the newest samples of each key. The history of a journal ignores the keys.
+    pub fn has_key_history(&self) -> bool {
+        self.is_keyed && self.journal.is_none()
+    }
+
     /// Merges the result of a later poll. By then the registry may know less about a publisher that has left.
     pub fn update(&mut self, later: PublisherProgress) {
         (self.head, self.has_left) = (self.head.max(later.head), later.has_left);
