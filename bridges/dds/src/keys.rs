@@ -36,6 +36,17 @@ pub(crate) fn learn(context: &Context, exports: &[(Gid, Export)]) {
     }
 }
 
+/// Looks for the keys of a publisher that has left before it became an export. Its process may have taken the
+/// definition with it, so a type whose keys are not found stays undecided. `topic` is the name in the domain.
+pub(crate) fn learn_of_departed(context: &Context, topic: &str, publisher: &Endpoint) {
+    if !supports_keys() || TYPES.lock().contains_key(&publisher.type_name) {
+        return;
+    }
+    if let Some(keys) = context.key_fields(topic, &publisher.type_info()) {
+        TYPES.lock().entry(publisher.type_name.clone()).or_insert(Some(Arc::new(keys)));
+    }
+}
+
 /// The key fields that a type has in the bridge's DDS endpoints.
 pub(crate) fn of(type_name: &str) -> Option<Arc<KeyFields>> {
     TYPES.lock().get(type_name).cloned().flatten()

@@ -22,6 +22,7 @@ mod watchers;
 
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
 use crate::error::Result;
+use crate::keys;
 use crate::ledger::Ledger;
 use crate::writer::WriterFactory;
 use mirror::{Lookup, Mirror, Mirrors};
@@ -150,10 +151,19 @@ impl Outward {
         let name = &endpoint.name;
         let relay = Relay::new(node, name, &endpoint.type_info(), Qos { depth: RELAY_DEPTH, ..endpoint.qos })?;
         let reader = Endpoint { name: dds_name, ..endpoint.clone() };
-        let fallback = Box::new(Fallback { factory: self.own_writers.clone(), reader });
+        let fallback = Box::new(Fallback { factory: self.fallback_writers(name), reader });
         let fallback = Some(fallback).filter(|_| !self.rules.depend_on_node(name));
         self.topic(name).add(ReaderId::Dds(guid), relay, fallback);
         Ok(())
+    }
+
+    /// The writers for publishers that have left before the bridge saw them. `topic` is the name in the domain.
+    fn fallback_writers(&self, topic: &str) -> WriterFactory {
+        let (context, writers, topic) = (self.own_node.context().clone(), self.own_writers.clone(), topic.to_owned());
+        Arc::new(move |endpoint: &Endpoint| {
+            keys::learn_of_departed(&context, &topic, endpoint);
+            writers(endpoint)
+        })
     }
 
     pub(crate) fn remove_reader(&mut self, guid: Guid, topic: &str) {
