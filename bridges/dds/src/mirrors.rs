@@ -130,6 +130,7 @@ impl Mirrors {
     pub(crate) fn replace_participant(&mut self, place: usize, routes: &mut Routes) -> Result<Vec<(Gid, Export)>> {
         self.participants.replace(place)?;
         self.nodes.forget_departed(place);
+        routes.outward.forget_journals();
         let mut moved = Vec::new();
         for (gid, Mirrored { export, .. }) in &self.mirrored {
             let node = if let Export::Endpoint { node, .. } = export { node } else { gid };

@@ -110,6 +110,13 @@ impl Outward {
         }
     }
 
+    /// Lets no publisher continue a journal with an earlier writer, which may belong to a replaced participant.
+    pub(crate) fn forget_journals(&self) {
+        for topic in self.topics.values() {
+            topic.forget_journals();
+        }
+    }
+
     /// Sends a publisher's messages from now on, because its writer has matched a reader that may have no stand-in yet.
     pub(crate) fn expect_reader(&mut self, now: Time, gid: Gid, topic: &str) {
         let Lookup::Mirrored(mirror) = self.mirrors.find(&gid) else { return };

@@ -36,6 +36,8 @@ enum Change {
     Remove(ReaderId),
     /// The writer of this publisher belongs to a participant that was replaced.
     Withdraw(Gid),
+    /// A participant was replaced, to which the writers of departed publishers may belong.
+    ForgetJournals,
     /// The topic keeps this token until its writers have all messages so far.
     CatchUp(Arc<()>),
 }
@@ -68,6 +70,10 @@ impl TopicHandle {
 
     pub(super) fn withdraw(&self, publisher: Gid) {
         self.send(Change::Withdraw(publisher));
+    }
+
+    pub(super) fn forget_journals(&self) {
+        self.send(Change::ForgetJournals);
     }
 
     pub(super) fn wake(&self) {
@@ -177,8 +183,8 @@ impl Topic {
                     self.poll()?;
                 }
                 Ok(Change::Remove(id)) => self.remove_relay(id),
+                Ok(Change::ForgetJournals) => self.departed.forget_journals(),
                 Ok(Change::Withdraw(publisher)) => {
-                    self.departed.forget_journals();
                     self.outbound.publications.get_mut(&publisher).into_iter().for_each(Publication::withdraw_writer);
                 }
                 Ok(Change::CatchUp(token)) => self.tokens.push(token),
