@@ -242,6 +242,7 @@ impl Bridge {
             self.requests.send_responses();
         }
         if has_requests {
+            self.show_departed_clients(taken);
             self.calls.send(taken, self.outbox.has_room_for_calls(), &mut self.callers, &self.exports, &self.inbox);
         }
         self.calls.save_if_due(taken);
@@ -276,6 +277,7 @@ impl Bridge {
         if let Some(lost) = self.outbox.links.lost() {
             self.calls.note_lost_link(now(), now() - lost.elapsed());
         }
+        self.exports.tidy(now());
         self.calls.tidy(now(), &self.exports);
         self.feeds.tidy(now());
         self.requests.tidy(now());

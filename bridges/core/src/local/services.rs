@@ -227,6 +227,11 @@ impl<Id: PartialEq> ProxyServices<Id> {
         self.sent.values().chain(self.unsent.values())
     }
 
+    /// The calls that wait to be sent.
+    pub fn unsent_calls(&self) -> impl Iterator<Item = &Call> {
+        self.unsent.values()
+    }
+
     /// The number of a client's oldest open call.
     pub fn oldest_of(&self, client: Gid) -> Option<i64> {
         let oldest = [&self.sent, &self.unsent].map(|calls| calls_of(calls, client).next());

@@ -140,6 +140,16 @@ impl Bridge {
         (!self.may_return(site, since) && !self.feeds.expects_more(entity.id())).then_some(RemovalCause::Left)
     }
 
+    /// Announces the local clients that have left before their requests to another bridge were sent.
+    pub(super) fn show_departed_clients(&mut self, now: Time) {
+        for (client, key) in self.calls.departed_clients(&self.exports) {
+            let mut services = self.network.entities.values().filter(|entity| entity.kind() == Kind::Service);
+            if let Some(service) = services.find(|service| service.site().is_some() && *service.topic == *key) {
+                self.exports.show_departed_client(now, &self.outbox.session, client, &service.original);
+            }
+        }
+    }
+
     /// Ends the streams of all remote publishers as broken, because this bridge is stopping.
     pub(super) fn cut_off_publishers(&mut self) {
         let publishers = self.network.entities.iter().filter(|(_, entity)| entity.kind() == Kind::Publisher);

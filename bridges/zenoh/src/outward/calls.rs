@@ -244,6 +244,13 @@ impl Calls {
         self.send_at.is_some_and(|at| at <= now)
     }
 
+    /// The clients that have left before their requests were sent, each with the key of its service.
+    pub(crate) fn departed_clients(&self, exports: &Exports) -> HashMap<Gid, Arc<str>> {
+        let departed = self.services.unsent_calls().filter(|call| !exports.knows(&call.info.client));
+        let wanted = departed.filter(|call| call.first_sent.is_none() && !is_result(call));
+        wanted.map(|call| (call.info.client, call.group.clone())).collect()
+    }
+
     /// Sends the calls that wait. The bridge has announced the graph as it was when they were taken, because a remote
     /// bridge needs to know their clients. With `has_room` false, the links are too busy.
     pub(crate) fn send(&mut self, now: Time, has_room: bool, callers: &mut Callers, exports: &Exports, inbox: &Inbox) {
@@ -252,7 +259,10 @@ impl Calls {
             let is_repeated = call.first_sent.is_some();
             let is_wanted = exports.knows(&client) || !is_repeated && !is_result(call);
             let Some(gid) = exports.client(&client).filter(|_| is_wanted) else {
-                return Attempt::GivenUp;
+                if exports.knows(&client) || is_result(call) {
+                    return Attempt::GivenUp;
+                }
+                return give_up(call, "its client has left, and it may not have been executed");
             };
             let is_tracked = !is_result(call) && services.members(&call.group).all(|service| service.has_bridge);
             let limit = if call.request.len() > LONG_REQUEST { MAX_FAILURES_OF_LONG } else { MAX_FAILURES };

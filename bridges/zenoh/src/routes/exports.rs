@@ -7,16 +7,29 @@ use super::tokens::{self, session_name};
 use crate::format::frame::{self, Site};
 use crate::format::token::{self, EndpointToken, NodeToken, Token};
 use shoal_bridge_core::local::graph::TypeHashes;
+use shoal_bridge_core::time::Time;
 use shoal_bridge_core::view::View;
 use shoal_bridge_feed::ends::LocalSubscription;
 use shoal_rmw::{qos_compatible, Demand, Detail, Gid, Kind, PolicyKind, Qos, TypeHash};
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::time::Duration;
 use zenoh::liveliness::LivelinessToken;
 use zenoh::session::{EntityGlobalId, ZenohId};
 use zenoh::{Session, Wait};
 
-/// The node name that is used for a publisher which has left again before the bridge saw it in the graph.
+/// The node name that is used for an endpoint which has left again before the bridge saw it in the graph.
 const UNKNOWN_NODE: &str = "_unknown";
+
+/// A client that has left is announced for this long after its last request was sent.
+const DEPARTED_LINGER: Duration = Duration::from_secs(10);
+
+/// A client that has left before its requests were sent. A remote bridge executes only requests of announced clients.
+struct DepartedClient {
+    /// On the network.
+    gid: Gid,
+    _token: LivelinessToken,
+    until: Time,
+}
 
 /// The identity that a local publisher's messages have on the network.
 pub(crate) struct ExportedPublisher {
@@ -33,6 +46,8 @@ pub(crate) struct Exports {
     site: Site,
     /// The declared tokens, keyed by the GIDs of their entities in the domain.
     shown: HashMap<Gid, (String, Option<LivelinessToken>)>,
+    /// By their GIDs in the domain.
+    departed: HashMap<Gid, DepartedClient>,
     /// The GIDs of all entities in the domain, including those that the rules hide.
     known: HashSet<Gid>,
     view: View,
@@ -106,6 +121,40 @@ impl Exports {
         }
     }
 
+    /// Announces a client that has left, unless a rule might deny its node. `service` is the token of its service.
+    pub(crate) fn show_departed_client(&mut self, now: Time, session: &Session, gid: Gid, service: &Token) {
+        let until = now + DEPARTED_LINGER;
+        if let Some(client) = self.departed.get_mut(&gid) {
+            client.until = until;
+            return;
+        }
+        if !self.is_stranger(&gid, None) {
+            return;
+        }
+        let (context, number) = (u128::from_le_bytes(gid.0) as u64, (u128::from_le_bytes(gid.0) >> 64) as u32);
+        let node = NodeToken {
+            session: session_name(context),
+            id: "0".into(),
+            namespace: "/".into(),
+            name: UNKNOWN_NODE.into(),
+            site: Some(self.site),
+            ..service.node.clone()
+        };
+        let client = |service: EndpointToken| EndpointToken { id: number.to_string(), kind: Kind::Client, ..service };
+        let key = Token { node, endpoint: service.endpoint.clone().map(client) }.to_key();
+        match session.liveliness().declare_token(key.clone()).wait() {
+            Ok(_token) => {
+                self.departed.insert(gid, DepartedClient { gid: token::gid(&key), _token, until });
+            }
+            Err(reason) => log::warn!("cannot show {key:?} to the network: {reason}"),
+        }
+    }
+
+    /// Withdraws the tokens of the clients that have left, once their requests have had time to arrive.
+    pub(crate) fn tidy(&mut self, now: Time) {
+        self.departed.retain(|_, client| now < client.until);
+    }
+
     pub(crate) fn readers(&self, key: &str) -> &[LocalSubscription] {
         self.read.get(key).map_or(&[], Vec::as_slice)
     }
@@ -147,7 +196,9 @@ impl Exports {
 
     /// Converts a local client's GID to its GID on the network. `None`: the rules hide the client.
     pub(crate) fn client(&self, gid: &Gid) -> Option<Gid> {
-        self.shown.get(gid).map(|(key, _)| token::gid(key)).or(self.is_stranger(gid, None).then_some(*gid))
+        let shown = self.shown.get(gid).map(|(key, _)| token::gid(key));
+        let departed = || self.departed.get(gid).map(|client| client.gid);
+        shown.or_else(departed).or(self.is_stranger(gid, None).then_some(*gid))
     }
 
     /// Finds a local publisher by its GID. `reader` is the token of a matching remote subscription. `None`: the rules

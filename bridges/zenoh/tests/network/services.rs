@@ -1,6 +1,6 @@
 //! Services are called from both sides, and each call is answered once.
 
-use crate::common::services::{echo, response};
+use crate::common::services::{echo, request, response};
 use crate::common::*;
 use crate::pair::pair;
 use crate::running::{until, Running};
@@ -57,6 +57,18 @@ fn an_answer_of_64_mib_arrives_whole() {
     client.send(&Bytes(vec![3; 64 << 20])).expect("sent");
     let (body, _) = until("the answer", || response(&client));
     assert!(body.len() == (64 << 20) + 1 && body[0] == 7 && body[1..].iter().all(|byte| *byte == 3));
+}
+
+#[test]
+fn the_request_of_a_client_that_leaves_at_once_arrives() {
+    let pair = pair(&[], &[]);
+    let (service, client) = (service(&pair.robot.node, "/stop"), client(&pair.laptop.node, "/stop"));
+    until_available(&client);
+    pair.laptop.while_stopped(|| {
+        client.send(&Bytes(vec![1])).expect("sent");
+        drop(client);
+    });
+    assert_eq!(until("the request", || request(&service)).0, [1]);
 }
 
 #[test]
