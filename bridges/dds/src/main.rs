@@ -42,7 +42,7 @@ cfg_if::cfg_if! {
         mod interrupted;
         mod inward;
         mod keys;
-mod ledger;
+        mod ledger;
         mod losses;
         mod mirrors;
         mod nodes;

@@ -21,7 +21,7 @@ use std::time::Duration;
 /// If a request has waited for this long and its client is not in the graph, the client has left.
 const UNDISCOVERED: Duration = Duration::from_millis(500);
 
-/// The stand-in of a client that has left stays for this long, because a service cannot take its requests afterwards.
+/// The stand-in of a client that has left stays for this long, so that a busy service still finds it in the graph.
 const TEMPORARY: Duration = Duration::from_secs(5);
 
 struct Mirror {
