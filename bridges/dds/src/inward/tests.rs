@@ -246,6 +246,21 @@ fn a_volatile_subscription_counts_what_only_a_latched_one_has_got_after_a_restar
 }
 
 #[test]
+fn a_late_joiner_gets_a_history_of_which_the_memory_quota_holds_one_message() {
+    let (mut bridge, joiner) = (Bridge::new(latched(10)), Gid([2; 16]));
+    bridge.inward.memory = Memory::new(1 << 20, Some(8), LONGEST, Arc::default());
+    bridge.discover_writer();
+    assert_eq!(bridge.receive(&[(1, 1), (2, 2), (3, 3)]), [1, 2, 3]);
+    let late = subscription(&bridge.local, "/t", latched(10));
+    bridge.inward.topic("/t").lock().add_reader(joiner, latched(10));
+    for number in 1..=3_u8 {
+        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+        bridge.inward.topic("/t").lock().receive(at(1), joiner, info, payload(number));
+    }
+    assert_eq!(take_all(&late).concat(), [1, 2, 3]);
+}
+
+#[test]
 fn a_history_beyond_the_quota_is_lost_once_for_each_subscription() {
     let (mut bridge, joiner) = (Bridge::new(latched(10)), Gid([2; 16]));
     bridge.discover_writer();
