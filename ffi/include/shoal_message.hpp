@@ -246,7 +246,7 @@ private:
     if (!is_written_ && (!is_described || *fields_ == *shown_fields_)) {
       refuse_frame();
     }
-    if (!is_described) {
+    if (!is_described || !is_written_) {
       RCUTILS_LOG_WARN_ONCE_NAMED(
         "rmw_shoal",
         "a zero-copy message for %s is sent with the elements at message.data(), even if message->data was cleared: "
