@@ -341,11 +341,10 @@ fn append(
 /// How many bytes the table may use, as of the last time it asked the file system.
 #[derive(Default)]
 struct Allowance {
-    share: u64,
     /// The table may use this many bytes without asking again.
     granted: u64,
-    /// In ns of CLOCK_MONOTONIC.
-    asked_at: u64,
+    /// After a refusal, the table does not ask before this time, in ns of CLOCK_MONOTONIC.
+    refused_until: u64,
 }
 
 impl Allowance {
@@ -355,18 +354,21 @@ impl Allowance {
             return true;
         }
         let now = mono_ns();
-        if needed <= self.share || self.share == 0 || now.saturating_sub(self.asked_at) >= RECHECK {
-            let rule = if size < LARGE { space::share_of_small } else { space::share };
-            // The last quarter is left to the publisher's ring.
-            let share = || context.registry().dir().space().map_or(u64::MAX, |found| rule(found, owned) / 4 * 3);
-            self.share = share();
-            if needed > self.share {
-                context.free_unneeded_memory(UNUSED);
-                self.share = share();
-            }
-            self.granted = self.share.min(needed + STEP);
-            self.asked_at = now;
+        if now < self.refused_until {
+            return false;
         }
-        needed <= self.share
+        let rule = if size < LARGE { space::share_of_small } else { space::share };
+        // The last quarter is left to the publisher's ring.
+        let find_share = || context.registry().dir().space().map_or(u64::MAX, |found| rule(found, owned) / 4 * 3);
+        let mut share = find_share();
+        if needed > share {
+            context.free_unneeded_memory(UNUSED);
+            share = find_share();
+        }
+        self.granted = share.min(needed + STEP);
+        if needed > share {
+            self.refused_until = now + RECHECK;
+        }
+        needed <= share
     }
 }
