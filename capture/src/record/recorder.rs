@@ -171,7 +171,9 @@ impl Recorder {
             requests.stop |= self.options.ends_with_lock_step && step_state == StepState::Ended;
             let is_asked = requests.stop || !flushes.is_empty() || !confirmations.is_empty();
             self.intake.clock.is_in_lock_step = matches!(step_state, StepState::Held | StepState::Running);
-            if is_asked || requests.snapshot || (step_state == StepState::Running && self.discovery.is_due) {
+            // A step does not wait for a scan that was put off, not even for one from before the run.
+            let is_stepped = self.options.ends_with_lock_step || step_state == StepState::Running;
+            if is_asked || requests.snapshot || (is_stepped && self.discovery.is_due) {
                 self.discovery.hurry();
             }
             // Outside its turn, the recorder could take a message before the `/clock` message that precedes it.
