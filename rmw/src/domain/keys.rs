@@ -16,7 +16,7 @@ use crate::values::error::{Error, Result};
 use crate::values::message::TypeInfo;
 
 /// The most keys for which a publisher keeps samples. A table has at most 65,536 entries, and the first is for the
-/// [`Drops`].
+/// count of dropped samples.
 pub const MAX_KEYS: usize = 65_535;
 
 /// The entry of the key table whose ring has the [`Drops`] in the header of its newest sample.

@@ -252,7 +252,8 @@ def a_lock_step_run_names_a_wall_timer_and_fails_with_a_node_that_raises(t: Tria
     played, _, node = bag(t, 10, 10), t.fork(restless), t.fork(fragile)
     player = shoal.start("play", played, "--lock-step", "--loop", "--quiet", "--wait-for", "restless", "fragile")
     assert player.stderr
-    t.check("/restless publishes /noise outside the steps" in (line := player.stderr.readline()), f"a warning: {line}")
+    # The order of the warnings depends on when the timer fires.
+    t.check(any("/restless publishes /noise outside the steps" in line for line in player.stderr), "no warning came")
     node.tell()
     said = player.communicate()[1]
     t.check(player.returncode == 1 and "/fragile has ended during the run" in said, f"{player.returncode}: {said}")

@@ -88,7 +88,7 @@ fn a_latched_message_that_is_first_written_at_the_start_of_a_later_file_is_playe
 #[test]
 fn bags_with_the_same_messages_at_the_same_times_are_equal_however_they_are_stored() {
     let robot = Robot::new();
-    let sent: Vec<Sent> = [1, 2, 0, 4, 3, 5].map(|number| ("/rosout", 10 + number, number)).into();
+    let sent: Vec<Sent> = [1, 2, 0, 4, 3, 5].map(|number| ("/odom", 10 + number, number)).into();
     let file = |name: &str, mode, sent| written::file(&robot.folder.join(name), mode, sent);
     file("a.db3", Mode::Plain, &sent);
     let plain = file("b.mcap", Mode::Plain, &sent);
