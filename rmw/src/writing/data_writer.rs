@@ -32,7 +32,7 @@ use crate::writing::key_table::KeyTable;
 use crate::writing::lent::{Lent, PublisherLoans};
 use crate::writing::readers::{Offer, Readers};
 use crate::writing::sample::{no_memory, stride_for, Prepared, Sample, Scratch};
-use mode::Mode;
+use mode::{Mode, Retention};
 
 /// Owns a ring in this context's memory, and a slot in the registry.
 pub(crate) struct DataWriter {
@@ -51,7 +51,9 @@ struct WriterState {
     early: FirstSamples,
     scratch: Scratch,
     loans: PublisherLoans,
+    /// Replaced through [`set_mode`](Self::set_mode), which also sets `retention`.
     mode: Mode,
+    retention: Retention,
     /// The newest samples of each key, if the type has keys.
     keys: Option<Box<KeyTable>>,
     /// How many samples the data writer keeps for late joiners.
@@ -69,8 +71,13 @@ struct WriterState {
 }
 
 impl WriterState {
+    fn set_mode(&mut self, mode: Mode) {
+        self.retention = mode.retention();
+        self.mode = mode;
+    }
+
     fn update_acknowledged(&mut self) {
-        if let Mode::Queue(queue) = &self.mode {
+        if let Some(queue) = self.mode.queue() {
             self.acknowledged = queue.done_up_to(self.acknowledged, self.writer.head());
         }
     }
@@ -119,6 +126,7 @@ impl DataWriter {
             scratch: Scratch::new(),
             loans: PublisherLoans::default(),
             mode: Mode::Plain,
+            retention: Mode::Plain.retention(),
             keys: None,
             history,
             is_history_limited: false,
@@ -174,8 +182,7 @@ impl DataWriter {
             return Err(Error::Finished);
         }
         state.readers.refresh_if_moved(self.context.registry(), &self.offer);
-        let is_lossless = self.offer.is_lossless() && !matches!(state.mode, Mode::Journal(_));
-        if is_lossless {
+        if self.offer.is_lossless() && !state.retention.is_on_disk {
             self.wait_for_lossless(state, size, content)?;
         }
         if state.readers.any_waited_for() {
@@ -187,9 +194,9 @@ impl DataWriter {
     /// Waits until the samples that may not be dropped leave room for one more, in number and in the share of memory.
     fn wait_for_lossless(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<()> {
         state.update_acknowledged();
-        let window = match &state.mode {
-            Mode::Queue(queue) => queue.window(),
-            mode => in_flight(mode.limit(state.readers.deepest().max(1)), size).into(),
+        let window = match state.retention.queue_window {
+            Some(window) => window,
+            None => in_flight(state.readers.deepest().max(1).min(state.retention.max_unread), size).into(),
         };
         let has_chunk = matches!(content, Content::OnLoan(..));
         let more = if has_chunk || size <= state.writer.inline_capacity() { 0 } else { size as u64 };
@@ -271,12 +278,10 @@ impl DataWriter {
     /// How many of the newest samples have to stay in the ring, including the one that is about to be sent. Those are
     /// the history for late joiners, and the samples that a matched reader has not read, up to that reader's depth.
     fn retention(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> (u32, LastChunk) {
-        let WriterState { writer, readers, early, mode, history, .. } = state;
+        let WriterState { writer, readers, early, retention, history, .. } = state;
         let backlog = readers.backlog(&self.context, &self.offer, writer.head(), size);
-        if let Mode::Queue(queue) = mode {
-            // In a work queue, keep as many samples as may be unacknowledged: a sample that one consumer has read may
-            // still pass to another consumer.
-            return (backlog.max(queue.window() as u32), LastChunk::Keep);
+        if let Some(window) = retention.queue_window {
+            return (backlog.max(window as u32), LastChunk::Keep);
         }
         let first_samples = early.kept(readers, writer.head(), size);
         self.show_kept(backlog > 0, first_samples > 0);
@@ -287,7 +292,7 @@ impl DataWriter {
             Kind::Service if readers.deepest() == 0 => kept(self.offer.qos.history, self.offer.qos.depth),
             _ if depth == 0 => 0,
             Kind::Service => depth.max(SERVICE_DEPTH),
-            _ => mode.limit(depth),
+            _ => depth.min(retention.max_unread),
         };
         let window = unread.max(backlog).max(*history).max(1);
         let last_chunk = match content {
@@ -295,8 +300,7 @@ impl DataWriter {
             Content::Message(_) => LastChunk::Reuse,
             Content::OnLoan(..) => LastChunk::FreeAfterwards,
         };
-        // With a journal, the ring keeps only a limited number of bytes, because readers find older samples on disk.
-        (if matches!(mode, Mode::Journal(_)) { in_flight(window, size) } else { window }, last_chunk)
+        (if retention.is_on_disk { in_flight(window, size) } else { window }, last_chunk)
     }
 
     /// Tells evictors of the samples that are kept for readers which may not be in the registry.
@@ -311,11 +315,14 @@ impl DataWriter {
 
     /// The samples that stay even when memory is short.
     fn promise(&self, state: &WriterState) -> Promise {
-        match state.mode {
-            Mode::Queue(_) => Promise::ItemsAfter(state.acknowledged),
-            Mode::Journal(_) => Promise::OnDisk,
-            _ if self.offer.readers == Kind::Service => Promise::Requests,
-            Mode::Plain | Mode::Stream(_) => Promise::History(state.history),
+        if state.retention.queue_window.is_some() {
+            Promise::ItemsAfter(state.acknowledged)
+        } else if state.retention.is_on_disk {
+            Promise::OnDisk
+        } else if self.offer.readers == Kind::Service {
+            Promise::Requests
+        } else {
+            Promise::History(state.history)
         }
     }
 

@@ -8,7 +8,7 @@ use crate::values::start::Start;
 
 /// Which losses of one proxy a reader has counted, or need not count.
 #[derive(Clone, Copy, Default)]
-pub(super) struct RemoteLosses {
+pub(crate) struct RemoteLosses {
     live: u64,
     history: u64,
     /// The losses from before the reader joined that it still has to count.

@@ -1,9 +1,5 @@
-//! The data writers that a reader knows (its *sources*), and how far the reader has read each. A source's *watermark*
-//! is the last sample that the reader has read or skipped. A data writer announces samples by setting (*marking*) one
-//! of 64 bits of the reader, and the sources that share a bit form a *class*. A *journal* holds a publisher's messages
-//! on disk. A user who holds a sample's *credit* has taken the sample, but lets the publisher count it as unread. The
-//! *table of acknowledgements* is in shared memory, and tells each data writer how far the reader has read. The
-//! *window* is how many of each source's newest samples the reader reads.
+//! The [`Source`]s that a reader knows, and how far the reader has read each. [`shoal_shm::unread`] explains marks and
+//! classes. A user who holds a sample's credit has taken the sample, but lets the publisher count it as unread.
 //!
 //! Other modules get only shared references to a [`Source`], so [`Sources`] alone keeps these invariants:
 //! 1. The sources are sorted by class, so the sources of one class are contiguous.
@@ -12,95 +8,25 @@
 //! 3. When a sample is taken or skipped, the table of acknowledgements is updated in the same call. The table never
 //!    includes a sample that has passed a filter and was not taken, or whose credit the user holds.
 
+mod acknowledgements;
+mod source;
+
 use std::cell::Cell;
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
-use shoal_registry::{
-    gid, Found, Gid, History, HotCell, Kind, Registry, SlotId, SlotState, KEEP_ALL_DEPTH, SERVICE_DEPTH,
-};
-use shoal_shm::arena::Cache;
-use shoal_shm::credit::{self, AckTable};
-use shoal_shm::sync::{AtomicU64, Ordering};
+use shoal_registry::{Found, History, HotCell, Kind, Registry, SlotState, KEEP_ALL_DEPTH, SERVICE_DEPTH};
+use shoal_shm::sync::AtomicU64;
 use shoal_shm::{ring, unread};
 
-use super::remote_losses::RemoteLosses;
 use super::setup::ReaderSetup;
-use crate::domain::marks::arrived_key;
 use crate::domain::matching::{is_lossless, Channel};
+use acknowledgements::Acknowledgements;
 use shoal_message::cdr::DecodeError;
 
+pub(super) use source::{JournalLink, SendTime, Source, SourceId, SourceStatus};
+
 pub(super) const ALL_CLASSES: u64 = u64::MAX;
-
-/// Identifies a source among the sources of one reader.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum SourceId {
-    /// A data writer, by its slot in the registry.
-    Writer(SlotId),
-    /// A journal whose publishers have all gone, by its identity. Such a source has no ring.
-    Journal(u64),
-}
-
-impl SourceId {
-    pub(crate) fn slot(self) -> Option<SlotId> {
-        match self {
-            Self::Writer(slot) => Some(slot),
-            Self::Journal(_) => None,
-        }
-    }
-
-    /// The number of the source's bit in the unread mask.
-    fn class(self) -> u32 {
-        self.slot().map_or(63, |slot| slot.index % 64)
-    }
-
-    /// The sort key. Journals come after all data writers.
-    fn order(self) -> (u32, u64) {
-        match self {
-            Self::Writer(slot) => (self.class(), slot.index.into()),
-            Self::Journal(journal) => (64, journal),
-        }
-    }
-}
-
-/// Whether the reader reads a source.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum SourceStatus {
-    Reading,
-    /// The reader never reads this source, for example because its QoS profile is incompatible.
-    Muted,
-    /// The reader fell behind by more than its bounds allow, and reads nothing until it joins the source again.
-    Shed,
-    /// The reader is a relay (it represents a subscription on another computer), and its user wants nothing more of
-    /// this source.
-    Forgotten,
-}
-
-/// What the reader knows of the journal of a source. A publisher describes its journal in a *notice* file.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum JournalLink {
-    /// The reader has not found a journal.
-    Absent,
-    /// The reader numbers the samples as the journal does: sample n of the ring is message `base` + n of the journal.
-    Found { id: u64, base: u64 },
-    /// This process lacked descriptors or memory to read the notice (the number is `errno`). The reader tries again.
-    Postponed(i32),
-    /// The notice was removed with its publisher. The reader gets the messages from the journal's next publisher.
-    PublisherGone,
-    /// The notice of a living publisher was removed or changed. The reader gets only the samples in the ring.
-    Damaged,
-}
-
-/// When a sample was sent. Samples without a time sort first, so that the next read finds out what is wrong.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum SendTime {
-    /// The sample no longer exists.
-    Gone,
-    /// This process cannot map the sample now.
-    Unmappable,
-    /// In ns of CLOCK_MONOTONIC.
-    At(u64),
-}
 
 /// What happens to a source's unread samples that are older than the reader's window.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -110,125 +36,6 @@ pub(super) enum Overflow {
     ReadJournal,
     /// The reader skips nothing silently. Its bounds disconnect it from the source instead, and the user is told.
     Shed,
-}
-
-/// One data writer, or one journal, as the reader knows it.
-#[derive(Clone)]
-pub(super) struct Source {
-    pub(super) id: SourceId,
-    pub(super) context: u16,
-    pub(super) context_id: u64,
-    pub(super) endpoint: u32,
-    /// The data writer passes on messages from another computer.
-    pub(super) is_remote: bool,
-    /// The messages that such a data writer has lost on the way.
-    pub(super) remote_losses: RemoteLosses,
-    /// The age in ns at which a sample expires.
-    pub(super) lifespan: Option<u64>,
-    /// How many samples the data writer keeps for late joiners, if it is TRANSIENT_LOCAL.
-    pub(super) latched: Option<u32>,
-    /// The data writer has a table with the newest samples of each key.
-    pub(super) is_keyed: bool,
-    /// The reader chooses the history by key too, and not only the samples after `bound`.
-    pub(super) has_key_history: bool,
-    pub(super) status: SourceStatus,
-    pub(super) journal: JournalLink,
-    /// The watermark with which the reader began.
-    pub(super) start: u64,
-    /// The source's last sample when the reader joined. Samples up to this one are history.
-    pub(super) bound: u64,
-    /// How many days (see `shoal_publisher_end_of_day` in `shoal.h`) the source had ended when the reader joined.
-    pub(super) days_before: u64,
-    /// The last sample whose send time the reader has looked up, and that time.
-    pub(super) cached_time: Cell<Option<(u64, SendTime)>>,
-    /// The last sample that the reader has taken, passed to its filter, or skipped.
-    watermark: u64,
-    /// The last sample that was counted as arrived, for the user's callback.
-    counted: u64,
-    /// The oldest sample that has passed the filter and was not taken yet.
-    waiting: Option<u64>,
-    /// The oldest sample that was taken and whose credit the user still holds.
-    held: Option<u64>,
-    /// Only for a relay, which represents a subscription on another computer: the last sample of the ring that has
-    /// arrived on that computer. `watermark` is the last sample that the subscription there has taken.
-    arrived: u64,
-    /// The current scan has found the source in the registry.
-    is_found: bool,
-}
-
-impl Source {
-    /// A source that the reader reads after sample `start`, and whose history ends with sample `bound`.
-    pub(super) fn new(id: SourceId, context_id: u64, start: u64, bound: u64) -> Self {
-        Self {
-            id,
-            context: 0,
-            context_id,
-            endpoint: 0,
-            is_remote: false,
-            remote_losses: RemoteLosses::default(),
-            lifespan: None,
-            latched: None,
-            is_keyed: false,
-            has_key_history: false,
-            status: SourceStatus::Reading,
-            journal: JournalLink::Absent,
-            start,
-            bound,
-            days_before: 0,
-            cached_time: Cell::new(None),
-            watermark: start,
-            counted: start,
-            waiting: None,
-            held: None,
-            arrived: 0,
-            is_found: true,
-        }
-    }
-
-    pub(super) fn gid(&self) -> Gid {
-        gid(self.context_id, Kind::Publisher, self.endpoint)
-    }
-
-    pub(super) fn is_reading(&self) -> bool {
-        self.status == SourceStatus::Reading
-    }
-
-    pub(super) fn is_muted(&self) -> bool {
-        self.status == SourceStatus::Muted
-    }
-
-    pub(super) fn journal_id(&self) -> Option<u64> {
-        let JournalLink::Found { id, .. } = self.journal else { return None };
-        Some(id)
-    }
-
-    /// The difference between the reader's number for a sample and the sample's number in the ring.
-    pub(super) fn base(&self) -> u64 {
-        let JournalLink::Found { base, .. } = self.journal else { return 0 };
-        base
-    }
-
-    /// A sample's number in the ring. Messages of the journal's earlier publishers get 0, which no ring has.
-    pub(super) fn in_ring(&self, sequence: u64) -> u64 {
-        sequence.saturating_sub(self.base())
-    }
-
-    pub(super) fn watermark(&self) -> u64 {
-        self.watermark
-    }
-
-    /// The last sample that was taken or skipped. With a filter it may be lower than the watermark.
-    pub(super) fn taken(&self) -> u64 {
-        self.waiting.map_or(self.watermark, |waiting| waiting - 1)
-    }
-
-    /// The last sample of the ring that the data writer need not keep for this reader.
-    fn acknowledged(&self) -> u64 {
-        if matches!(self.status, SourceStatus::Shed | SourceStatus::Forgotten) {
-            return u64::MAX;
-        }
-        self.in_ring(self.held.map_or(self.taken(), |held| self.taken().min(held - 1)))
-    }
 }
 
 /// What the data writers that a scan has found ask of the reader.
@@ -266,16 +73,7 @@ pub(super) struct Sources {
     active: u64,
     /// The result of [`find_ready`](Self::find_ready). It is kept, so that a take allocates nothing.
     ready: Vec<usize>,
-    /// `None` until a data writer needs to know how far the reader has read.
-    acks: Option<AckTable>,
-    /// The table of acknowledgements lists the current sources. Replacing the table takes the lock of the context's
-    /// allocator, so most scans must not do that.
-    are_acks_current: bool,
-    /// The reader is a relay, so its table of acknowledgements has a second entry for each source: how far the samples
-    /// have arrived on the other computer.
-    acks_arrivals: bool,
-    /// The shared memory of the table of acknowledgements.
-    cache: Cache,
+    acks: Acknowledgements,
 }
 
 impl Deref for Sources {
@@ -304,10 +102,7 @@ impl Sources {
             list: Vec::new(),
             active: 0,
             ready: Vec::new(),
-            acks: needs_acks.then(AckTable::default),
-            are_acks_current: false,
-            acks_arrivals: false,
-            cache: setup.context.new_cache(),
+            acks: Acknowledgements::new(setup.context.new_cache(), needs_acks),
             setup,
         }
     }
@@ -351,7 +146,9 @@ impl Sources {
             }
         }
         let (remaining, gone) = list.split_at_mut(count);
-        self.are_acks_current &= gone.is_empty() && !(has_new || result.needs_acks || result.has_journal);
+        if !gone.is_empty() || has_new || result.needs_acks || result.has_journal {
+            self.acks.mark_stale();
+        }
         if !gone.is_empty() {
             gone.sort_unstable_by_key(|source| source.id.order());
             on_gone(setup, gone, remaining);
@@ -449,7 +246,7 @@ impl Sources {
     pub(super) fn reads_by_key(&self, source: &Source) -> bool {
         source.is_keyed
             && source.is_reading()
-            && !self.acks_arrivals
+            && !self.acks.has_arrivals()
             && self.key_range(source).contains(&source.watermark)
     }
 }
@@ -667,7 +464,7 @@ impl Sources {
 /// The acknowledgements.
 impl Sources {
     pub(super) fn has_acks(&self) -> bool {
-        self.acks.is_some()
+        self.acks.is_enabled()
     }
 
     /// Keeps a sample unacknowledged that has passed the filter, until it is taken.
@@ -694,21 +491,16 @@ impl Sources {
 
     /// Writes a source's entry of the table of acknowledgements, and wakes the data writer if it waits for that entry.
     pub(super) fn acknowledge(&self, index: usize) {
-        let Some(acks) = &self.acks else { return };
-        let source = &self.list[index];
-        let (Some(slot), Some(cell)) = (source.id.slot(), self.cell(source)) else { return };
-        if acks.acknowledge(&self.cache, slot.word(), index, source.acknowledged(), cell.wake_at()) {
-            self.registry.wake_blocked(cell);
-        }
+        self.acks.acknowledge(&self.registry, &self.list, index);
     }
 
     /// Makes the reader keep a table of acknowledgements from its next [`rebuild_acks`](Self::rebuild_acks) on.
     pub(super) fn enable_acks(&mut self) {
-        self.acks.get_or_insert_default();
+        self.acks.enable();
     }
 
     pub(super) fn rebuild_acks_if_stale(&mut self) {
-        if !self.are_acks_current {
+        if !self.acks.is_current() {
             self.rebuild_acks();
         }
     }
@@ -716,34 +508,15 @@ impl Sources {
     /// Replaces the table of acknowledgements by one that lists the current sources, and notes whether the reader has
     /// to try again.
     pub(super) fn rebuild_acks(&mut self) {
-        let is_postponed = self.list.iter().any(|source| matches!(source.journal, JournalLink::Postponed(_)));
-        let (Some(acks), Some(own)) = (&mut self.acks, self.registry.hot(self.setup.slot.index)) else {
-            return self.setup.must_retry.store(is_postponed, Ordering::Relaxed);
-        };
-        let writers = || self.list.iter().filter_map(|source| Some((source.id.slot()?, source)));
-        let mut entries = Vec::with_capacity(self.list.len());
-        entries.extend(writers().map(|(slot, source)| (slot.word(), source.acknowledged())));
-        if self.acks_arrivals {
-            entries.extend(writers().map(|(slot, source)| (arrived_key(slot), source.arrived)));
-        }
-        let is_built = acks.rebuild(&mut self.cache, own.ack_table(), &entries).is_ok();
-        self.are_acks_current = is_built && !is_postponed;
-        self.setup.must_retry.store(!self.are_acks_current, Ordering::Relaxed);
-        if !is_built {
-            // The old table stays, and data writers that are not in it wait. The next poll tries again.
+        if self.acks.rebuild(&self.registry, &self.setup, &self.list).is_err() {
+            // The next poll tries again.
             self.generation = None;
-            return;
-        }
-        // Wake blocked data writers: they may have read the old table, with a lower acknowledgement or none.
-        for source in &self.list {
-            let cell = self.cell(source).filter(|cell| credit::is_awaited(source.acknowledged(), cell.wake_at()));
-            cell.inspect(|cell| self.registry.wake_blocked(cell));
         }
     }
 
     /// Frees the table of acknowledgements. The reader has left the registry.
     pub(super) fn free_acks(&mut self) {
-        self.acks.iter_mut().for_each(|acks| acks.free(&mut self.cache));
+        self.acks.free();
     }
 
     /// From now on only [`confirm`](Self::confirm) moves the watermarks. The remote subscription may be older than
@@ -757,8 +530,7 @@ impl Sources {
                 self.activate(index);
             }
         }
-        self.acks_arrivals = true;
-        self.enable_acks();
+        self.acks.enable_with_arrivals();
         self.rebuild_acks();
     }
 
@@ -767,16 +539,11 @@ impl Sources {
     pub(super) fn confirm(&mut self, index: usize, taken: Option<u64>, arrived: u64) {
         let source = &mut self.list[index];
         if !source.is_muted() {
-            source.status = taken.map_or(SourceStatus::Forgotten, |_| SourceStatus::Reading);
+            source.status = if taken.is_some() { SourceStatus::Reading } else { SourceStatus::Forgotten };
         }
         (source.watermark, source.arrived) = (taken.unwrap_or(source.watermark), source.in_ring(arrived));
         self.activate_if_behind(index);
-        let source = &self.list[index];
-        if let (Some(acks), Some(slot), Some(cell)) = (&self.acks, source.id.slot(), self.cell(source)) {
-            // Publishers never block on the `arrived` entry, so none has to be woken.
-            let _ =
-                acks.acknowledge(&self.cache, arrived_key(slot), self.len() + index, source.arrived, cell.wake_at());
-        }
+        self.acks.acknowledge_arrival(&self.registry, &self.list, index);
         self.acknowledge(index);
     }
 }

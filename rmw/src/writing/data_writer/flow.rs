@@ -68,7 +68,7 @@ impl DataWriter {
             if !matches!(state.mode, Mode::Plain) {
                 return Err(Error::InvalidArgument("this publisher carries a stream already, or a queue".into()));
             }
-            state.mode = Mode::Stream(Flow { window, peak: 0, wake_at: None, joined: false, deserted: false });
+            state.set_mode(Mode::Stream(Flow { window, peak: 0, wake_at: None, joined: false, deserted: false }));
         }
         // Consumers that come and go wake the threads that wait for credit.
         self.context.registry().want(self.offer.slot, Interest::MATCHED);
@@ -77,7 +77,7 @@ impl DataWriter {
 
     /// Undoes [`begin_stream`](Self::begin_stream). The publisher continues as an ordinary publisher.
     pub(crate) fn end_stream(&self) {
-        self.state.lock().mode = Mode::Plain;
+        self.state.lock().set_mode(Mode::Plain);
         if let (Ok(_using), Ok(hot)) = (self.context.using(), self.hot()) {
             credit::stop_asking(hot.wake_at());
         }

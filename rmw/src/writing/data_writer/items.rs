@@ -40,7 +40,7 @@ impl DataWriter {
         }
         let registry = self.context.registry();
         let (_, endpoint) = self.hot()?.owner();
-        state.mode = Mode::Queue(queue::create(registry.dir(), registry.context_id(), endpoint, window, lease)?);
+        state.set_mode(Mode::Queue(queue::create(registry.dir(), registry.context_id(), endpoint, window, lease)?));
         Ok(())
     }
 }

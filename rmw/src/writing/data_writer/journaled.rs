@@ -39,7 +39,7 @@ impl DataWriter {
         let (base, folder) = (journal.last(), journal.root().to_owned());
         let (_, endpoint) = self.hot()?.owner();
         Notice { journal: journal.journal(), base, folder }.write(registry.dir(), registry.context_id(), endpoint)?;
-        state.mode = Mode::Journal(Box::new(Journaled { journal, base }));
+        state.set_mode(Mode::Journal(Box::new(Journaled { journal, base })));
         if state.keys.is_some() {
             self.warn_of_keyed_journal();
         }
@@ -52,9 +52,9 @@ impl DataWriter {
 
     /// Closes the journal. The context has left the domain, so nothing is sent any more.
     pub(crate) fn end_journal(&self) {
-        let mode = &mut self.state.lock().mode;
-        if matches!(mode, Mode::Journal(_)) {
-            *mode = Mode::Plain;
+        let state = &mut *self.state.lock();
+        if matches!(state.mode, Mode::Journal(_)) {
+            state.set_mode(Mode::Plain);
         }
     }
 }

@@ -23,11 +23,29 @@ pub(super) enum Mode {
     Journal(Box<Journaled>),
 }
 
+/// The rules of a [`Mode`] for keeping samples. They do not change while the mode lasts.
+#[derive(Clone, Copy)]
+pub(super) struct Retention {
+    /// The most samples that stay for a reader, however deep the reader's queue is.
+    pub(super) max_unread: u32,
+    /// How many items of a work queue may be unacknowledged. So many stay, because an item that one consumer has read
+    /// may still pass to another consumer.
+    pub(super) queue_window: Option<u64>,
+    /// Readers find older samples on disk. So the ring keeps only a limited number of bytes, and a send does not wait
+    /// for reliable KEEP_ALL readers.
+    pub(super) is_on_disk: bool,
+}
+
 impl Mode {
-    /// The smaller of `most` and the window of the stream.
-    pub(super) fn limit(&self, most: u32) -> u32 {
-        let Mode::Stream(flow) = self else { return most };
-        flow.window.min(most)
+    /// What the mode changes about the samples that stay in the ring.
+    pub(super) fn retention(&self) -> Retention {
+        let plain = Retention { max_unread: u32::MAX, queue_window: None, is_on_disk: false };
+        match self {
+            Mode::Plain => plain,
+            Mode::Stream(flow) => Retention { max_unread: flow.window, ..plain },
+            Mode::Queue(table) => Retention { queue_window: Some(table.window()), ..plain },
+            Mode::Journal(_) => Retention { is_on_disk: true, ..plain },
+        }
     }
 
     /// If threads wait until the stream may send again: the sample whose acknowledgement has to wake them.

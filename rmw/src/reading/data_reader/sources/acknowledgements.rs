@@ -1,0 +1,128 @@
+//! How a reader reports its progress to the data writers.
+
+use shoal_registry::{Registry, SlotId};
+use shoal_shm::arena::Cache;
+use shoal_shm::credit::{self, AckTable};
+use shoal_shm::sync::Ordering;
+
+use super::source::{JournalLink, Source};
+use crate::domain::marks::arrived_key;
+use crate::reading::data_reader::setup::ReaderSetup;
+
+/// A reader's table of acknowledgements. The table is in shared memory, and tells each data writer how far the reader
+/// has read. Its entries are in the order of the reader's sources.
+pub(super) struct Acknowledgements {
+    /// `None` until a data writer needs to know how far the reader has read.
+    table: Option<AckTable>,
+    /// The table lists the current sources. Replacing the table takes the lock of the context's allocator, so most
+    /// scans must not do that.
+    is_current: bool,
+    /// The reader is a relay, so the table has a second entry for each source: how far the samples have arrived on the
+    /// other computer.
+    has_arrivals: bool,
+    /// The shared memory of the table.
+    cache: Cache,
+}
+
+/// There is no shared memory for a new table. The old table stays, and data writers that are not in it wait.
+pub(super) struct NoMemory;
+
+impl Acknowledgements {
+    pub(super) fn new(cache: Cache, is_enabled: bool) -> Self {
+        Self { table: is_enabled.then(AckTable::default), is_current: false, has_arrivals: false, cache }
+    }
+
+    pub(super) fn is_enabled(&self) -> bool {
+        self.table.is_some()
+    }
+
+    pub(super) fn is_current(&self) -> bool {
+        self.is_current
+    }
+
+    pub(super) fn has_arrivals(&self) -> bool {
+        self.has_arrivals
+    }
+
+    /// Keeps a table from the next [`rebuild`](Self::rebuild) on.
+    pub(super) fn enable(&mut self) {
+        self.table.get_or_insert_default();
+    }
+
+    /// Works like [`enable`](Self::enable), for a relay.
+    pub(super) fn enable_with_arrivals(&mut self) {
+        self.has_arrivals = true;
+        self.enable();
+    }
+
+    pub(super) fn mark_stale(&mut self) {
+        self.is_current = false;
+    }
+
+    /// Writes a source's entry, and wakes the data writer if it waits for that entry.
+    #[inline]
+    pub(super) fn acknowledge(&self, registry: &Registry, sources: &[Source], index: usize) {
+        let Some(table) = &self.table else { return };
+        let source = &sources[index];
+        let Some(slot) = source.id.slot() else { return };
+        let Some(cell) = registry.hot(slot.index) else { return };
+        if table.acknowledge(&self.cache, slot.word(), index, source.acknowledged(), cell.wake_at()) {
+            registry.wake_blocked(cell);
+        }
+    }
+
+    /// Writes the second entry that a relay has for a source.
+    pub(super) fn acknowledge_arrival(&self, registry: &Registry, sources: &[Source], index: usize) {
+        let Some(table) = &self.table else { return };
+        let source = &sources[index];
+        let Some(slot) = source.id.slot() else { return };
+        let Some(cell) = registry.hot(slot.index) else { return };
+        let entry = sources.len() + index;
+        // Publishers never block on this entry, so none has to be woken.
+        let _ = table.acknowledge(&self.cache, arrived_key(slot), entry, source.arrived, cell.wake_at());
+    }
+
+    /// Replaces the table by one that lists `sources`, and notes in `setup` whether the reader has to try again.
+    pub(super) fn rebuild(
+        &mut self,
+        registry: &Registry,
+        setup: &ReaderSetup,
+        sources: &[Source],
+    ) -> Result<(), NoMemory> {
+        let is_postponed = sources.iter().any(|source| matches!(source.journal, JournalLink::Postponed(_)));
+        let (Some(table), Some(own)) = (&mut self.table, registry.hot(setup.slot.index)) else {
+            setup.must_retry.store(is_postponed, Ordering::Relaxed);
+            return Ok(());
+        };
+        let mut entries = Vec::with_capacity(sources.len());
+        entries.extend(data_writers(sources).map(|(slot, source)| (slot.word(), source.acknowledged())));
+        if self.has_arrivals {
+            entries.extend(data_writers(sources).map(|(slot, source)| (arrived_key(slot), source.arrived)));
+        }
+        let is_built = table.rebuild(&mut self.cache, own.ack_table(), &entries).is_ok();
+        self.is_current = is_built && !is_postponed;
+        setup.must_retry.store(!self.is_current, Ordering::Relaxed);
+        if !is_built {
+            return Err(NoMemory);
+        }
+        // Wake blocked data writers: they may have read the old table, with a lower acknowledgement or none.
+        for (slot, source) in data_writers(sources) {
+            let Some(cell) = registry.hot(slot.index) else { continue };
+            if credit::is_awaited(source.acknowledged(), cell.wake_at()) {
+                registry.wake_blocked(cell);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn free(&mut self) {
+        if let Some(table) = &mut self.table {
+            table.free(&mut self.cache);
+        }
+    }
+}
+
+/// The sources that are data writers, with their slots in the registry.
+fn data_writers(sources: &[Source]) -> impl Iterator<Item = (SlotId, &Source)> {
+    sources.iter().filter_map(|source| Some((source.id.slot()?, source)))
+}
