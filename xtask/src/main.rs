@@ -17,6 +17,7 @@ mod demo;
 mod distro;
 mod env;
 mod fuzz;
+mod help;
 mod hosts;
 mod instructions;
 mod interrupt;
@@ -54,6 +55,7 @@ use run::Failure;
 
 #[derive(Parser)]
 #[command(name = "cargo xtask", about = "Set up, build, try and test rmw_shoal")]
+#[command(help_template = help::TEMPLATE, after_help = help::grouped::<Task>())]
 struct Cli {
     #[command(subcommand)]
     task: Task,
