@@ -13,9 +13,10 @@ pub fn find_prefixes(workspace: &Path) -> Result<Vec<PathBuf>, String> {
         env::var_os(name).map(|value| env::split_paths(&value).collect::<Vec<_>>())
     };
     if let Some(asked) = listed("ROS_PREFIX") {
-        return match asked.iter().any(|dir| has_rmw(dir)) {
-            true => Ok(asked),
-            false => Err(format!("ROS_PREFIX={} has no include/rmw; name a ROS 2 prefix there", shown(&asked))),
+        return if asked.iter().any(|dir| has_rmw(dir)) {
+            Ok(asked)
+        } else {
+            Err(format!("ROS_PREFIX={} has no include/rmw; name a ROS 2 prefix there", shown(&asked)))
         };
     }
     println!("cargo::rerun-if-env-changed=ROS_DISTRO");

@@ -76,10 +76,12 @@ fn load_tracetools(must_record: bool) -> Result<()> {
         std::mem::forget(library);
         records
     };
-    match records == must_record {
-        true => Ok(()),
-        false if records => Err("another session records the events; end it with `lttng destroy`".into()),
-        false => Err("LTTng does not reach this libtracetools; both must have the same version of LTTng".into()),
+    if records == must_record {
+        Ok(())
+    } else if records {
+        Err("another session records the events; end it with `lttng destroy`".into())
+    } else {
+        Err("LTTng does not reach this libtracetools; both must have the same version of LTTng".into())
     }
 }
 
@@ -97,9 +99,10 @@ fn compare() -> Result<()> {
     }
     let first = median(times[0].clone());
     for (state, times) in STATES.iter().zip(times) {
-        match times.is_empty() {
-            true => println!("{state:24} not measured"),
-            false => println!("{state:24} {:6.0} ns  x {:.3}", median(times.clone()), median(times) / first),
+        if times.is_empty() {
+            println!("{state:24} not measured");
+        } else {
+            println!("{state:24} {:6.0} ns  x {:.3}", median(times.clone()), median(times) / first);
         }
     }
     Ok(())
@@ -107,12 +110,11 @@ fn compare() -> Result<()> {
 
 /// Measures the CPU time per message in a new process; `None` if LTTng cannot record that process's events.
 fn in_a_process(state: &str) -> Result<Option<f64>> {
-    let _session = match state == STATES[2] {
-        true => match Recording::start() {
-            Some(session) => Some(session),
-            None => return Ok(None),
-        },
-        false => None,
+    let _session = if state == STATES[2] {
+        let Some(session) = Recording::start() else { return Ok(None) };
+        Some(session)
+    } else {
+        None
     };
     // With its own `SHOAL_DIR`, the process discovers no other nodes.
     let dir = TempDir::in_shared_memory();

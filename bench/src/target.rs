@@ -23,17 +23,15 @@ pub struct Target {
 impl Target {
     /// Whether the target is met; `None` if it was not measured.
     pub fn is_met(&self) -> Option<bool> {
-        self.measured.map(|measured| match self.at_least {
-            true => measured >= self.limit,
-            false => measured <= self.limit,
-        })
+        self.measured.map(|measured| if self.at_least { measured >= self.limit } else { measured <= self.limit })
     }
 
     /// The comparison operator for the report: ≤ or ≥.
     pub fn sign(&self) -> &'static str {
-        match self.at_least {
-            true => "≥",
-            false => "≤",
+        if self.at_least {
+            "≥"
+        } else {
+            "≤"
         }
     }
 
@@ -47,10 +45,12 @@ impl Target {
     /// baseline.
     pub fn line(&self) -> Option<String> {
         let (met, measured) = (self.is_met()?, self.measured?);
-        let verdict = match met {
-            true => "met",
-            false if self.is_below_baseline() => "BASELINE",
-            false => "NOT MET",
+        let verdict = if met {
+            "met"
+        } else if self.is_below_baseline() {
+            "BASELINE"
+        } else {
+            "NOT MET"
         };
         let baseline = self.baseline.filter(|_| !met).map_or(String::new(), |baseline| {
             format!("; baseline {}, ours {}× that", short(baseline), short(measured / baseline))

@@ -40,8 +40,12 @@ pub fn run(options: &Options) -> Result<()> {
         report_exited_nodes(&mut nodes);
     }
     // The nodes leave when their input ends. Close all inputs first, so that they leave together.
-    nodes.iter_mut().for_each(|node| drop(node.stdin.take()));
-    nodes.iter_mut().try_for_each(|node| at("waiting for a node", node.wait()).map(drop))?;
+    for node in &mut nodes {
+        drop(node.stdin.take());
+    }
+    for node in &mut nodes {
+        at("waiting for a node", node.wait())?;
+    }
     bridge.map(stop_bridge).transpose()?;
     if matches!(container.role, Role::Witness | Role::Bridge(Side::Remote)) {
         remains();

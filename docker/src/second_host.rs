@@ -46,7 +46,8 @@ fn wait(engine: &dyn Engine, missing: impl Fn(&Crossing) -> Option<String>) -> R
         let (mut missing_before, mut changed) = (String::new(), Instant::now());
         while let Some(what) = missing(&Crossing::of(&engine.written(container.name)?)) {
             if what != missing_before {
-                (missing_before, changed) = (what, Instant::now());
+                missing_before = what;
+                changed = Instant::now();
             }
             if changed.elapsed() > PATIENCE || begin.elapsed() > LIMIT {
                 faults.push(format!("after {} s, {} {missing_before}", begin.elapsed().as_secs(), container.name));

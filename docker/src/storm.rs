@@ -98,7 +98,9 @@ fn run_storm(options: &Options, engine: Box<dyn Engine>) -> Result<()> {
 impl Storm<'_> {
     fn run_phases(&mut self) -> Result<()> {
         self.act(Verb::Start, &["witness"])?;
-        self.bridged().iter().try_for_each(|container| self.act(Verb::Start, &[container.name]))?;
+        for container in self.bridged().iter() {
+            self.act(Verb::Start, &[container.name])?;
+        }
         let talkers: Vec<_> = containers::talkers().map(|container| container.name).collect();
         self.act(Verb::Start, &talkers)?;
         self.wait_for_all("at the start")?;
@@ -114,7 +116,9 @@ impl Storm<'_> {
         self.act(Verb::Stop, &talkers)?;
         self.wait_for("when all had left", |nodes| nodes.len() == 1)?;
         self.compare_graphs()?;
-        self.bridged().iter().rev().try_for_each(|container| self.act(Verb::Stop, &[container.name]))?;
+        for container in self.bridged().iter().rev() {
+            self.act(Verb::Stop, &[container.name])?;
+        }
         self.act(Verb::Stop, &["witness"])
     }
 
@@ -311,7 +315,9 @@ fn print(verdict: &Verdict) -> Result<()> {
         println!("{kind:<10} {sent:>8} sent {got:>8} read");
     }
     println!("{} messages refused while memory was full", verdict.refused);
-    verdict.faults.iter().take(20).for_each(|fault| println!("FAULT: {fault}"));
+    for fault in verdict.faults.iter().take(20) {
+        println!("FAULT: {fault}");
+    }
     match verdict.faults.len() {
         0 => Ok(()),
         n => Err(Problem::Faults(n)),

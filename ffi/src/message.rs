@@ -1,5 +1,5 @@
-//! Moves messages between the memory of C programs and shared memory. A *plan* is the list of steps that serializes and
-//! deserializes one message type. A *body* is a serialized message without its encapsulation header.
+//! Moves messages between the memory of C programs and shared memory, with the [`shoal_message::cdr::Plan`] of their
+//! type.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -185,7 +185,8 @@ impl<'a> Target<'a> {
         // SAFETY: an initialized message of the plan's type, which this call may write. `held` keeps the body alive as
         // long as the arrays are in the message: `shoal.h` requires the user to release the message before changing or
         // destroying it.
-        let placed = unsafe { self.plan.decode_in_place(encapsulation, ptr, len, self.message, in_place::LEAST) }?;
+        let placed =
+            unsafe { self.plan.decode_in_place(encapsulation, ptr, len, self.message, in_place::MIN_ARRAY_BYTES) }?;
         let any = !placed.is_empty();
         if any {
             in_place::note(self.message, Arrays::received(message_type, placed, held));

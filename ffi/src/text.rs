@@ -13,9 +13,10 @@ pub fn from_array(array: &[c_char]) -> String {
 /// # Safety
 /// `string` is NULL or points to a string that ends with NUL.
 pub unsafe fn from_pointer(string: *const c_char) -> String {
-    match string.is_null() {
-        true => "(null)".to_owned(),
+    if string.is_null() {
+        "(null)".to_owned()
+    } else {
         // SAFETY: the caller guarantees what `# Safety` of this function requires.
-        false => unsafe { CStr::from_ptr(string) }.to_string_lossy().into_owned(),
+        unsafe { CStr::from_ptr(string) }.to_string_lossy().into_owned()
     }
 }

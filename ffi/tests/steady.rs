@@ -192,8 +192,15 @@ fn publishing_to_a_running_receiver_makes_no_system_call() {
         topic.both(WARM_UP);
         assert_eq!(first_system_call(|| topic.both(100)), None, "of {length} bytes, in turns");
         // Now the ring holds its whole depth.
-        (0..WARM_UP).for_each(|_| topic.publish());
-        assert_eq!(first_system_call(|| (0..100).for_each(|_| topic.publish())), None, "of {length} bytes, unread");
+        for _ in 0..WARM_UP {
+            topic.publish();
+        }
+        let call = first_system_call(|| {
+            for _ in 0..100 {
+                topic.publish();
+            }
+        });
+        assert_eq!(call, None, "of {length} bytes, unread");
     }
 }
 
@@ -271,8 +278,15 @@ fn publishing_does_not_allocate_once_warm() {
         let code = unsafe { sys::rmw_publish(publisher, message.as_ptr(), null_mut()) };
         assert_eq!(code, sys::RMW_RET_OK);
     };
-    (0..50).for_each(|_| publish());
-    assert_eq!(allocations(|| (0..50).for_each(|_| publish())), 0);
+    for _ in 0..50 {
+        publish();
+    }
+    let allocated = allocations(|| {
+        for _ in 0..50 {
+            publish();
+        }
+    });
+    assert_eq!(allocated, 0);
     assert!(allocations(|| drop(std::hint::black_box(Box::new(1)))) > 0, "the count works");
     // SAFETY: as above.
     unsafe {

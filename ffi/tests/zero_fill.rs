@@ -25,10 +25,11 @@ thread_local! {
 /// Takes the place of C++'s `operator new`, in the plugin and in the libraries that this program loads.
 #[export_name = "_Znwm"]
 extern "C" fn operator_new(size: usize) -> *mut c_void {
-    match size >= LONG && !TARGET.get().is_null() {
-        true => TARGET.replace(null_mut()).cast(),
+    if size >= LONG && !TARGET.get().is_null() {
+        TARGET.replace(null_mut()).cast()
+    } else {
         // SAFETY: any size is allowed.
-        false => unsafe { libc::malloc(size.max(1)) },
+        unsafe { libc::malloc(size.max(1)) }
     }
 }
 

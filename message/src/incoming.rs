@@ -13,7 +13,7 @@ pub const CDR_LITTLE_ENDIAN: Encapsulation = [0, 1, 0, 0];
 pub struct Incoming<'a> {
     /// The encapsulation header.
     pub encapsulation: Encapsulation,
-    /// The CDR body.
+    /// The *body*: the CDR bytes without the encapsulation header, which a sample stores apart.
     pub body: Payload<'a>,
 }
 

@@ -126,10 +126,14 @@ fn time(text: &str) -> Result<u64, String> {
         "h" => Some(3600e9),
         _ => None,
     };
-    match number.parse::<f64>().ok().zip(unit).map(|(number, unit)| number * unit) {
-        Some(time) if (0.0..=YEAR).contains(&time) => Ok(time.round() as u64),
-        Some(_) => Err(format!("'{text}' is not between zero and a year")),
-        None => Err(format!("'{text}' is not a time; give a number with us, ms, s, min or h, such as 30ms")),
+    let (Ok(number), Some(unit)) = (number.parse::<f64>(), unit) else {
+        return Err(format!("'{text}' is not a time; give a number with us, ms, s, min or h, such as 30ms"));
+    };
+    let time: f64 = number * unit;
+    if (0.0..=YEAR).contains(&time) {
+        Ok(time.round() as u64)
+    } else {
+        Err(format!("'{text}' is not between zero and a year"))
     }
 }
 

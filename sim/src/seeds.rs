@@ -55,7 +55,9 @@ impl Tally {
 pub fn run(runner: &Runner, count: u64) -> Result<u8, Error> {
     let mut running = Vec::new();
     let result = run_all(runner, count, &mut running);
-    running.into_iter().for_each(|run| runner.abandon(run));
+    for run in running {
+        runner.abandon(run);
+    }
     let Tally { done, failed, unrepeatable, command_cpu_seconds, supervisor_cpu_seconds, .. } = result?;
     let mut text = format!("{failed} of {done} seeds failed");
     if unrepeatable > 0 {

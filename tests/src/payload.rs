@@ -3,7 +3,7 @@
 use shoal_rmw::{Encapsulation, Incoming, Outgoing, Result, TypeHash, TypeInfo, CDR_LITTLE_ENDIAN};
 
 /// The size of the shortest message, which holds only the sender's ID, the message number and the length.
-pub const LEAST: usize = 24;
+pub const MIN_MESSAGE_BYTES: usize = 24;
 
 /// A message. Its bytes are sent as they are.
 pub struct Message(pub Vec<u8>);
@@ -42,9 +42,9 @@ pub fn mix(x: u64) -> u64 {
 }
 
 impl Message {
-    /// Creates the message `mark` with `len` bytes, rounded up to whole words and at least [`LEAST`].
+    /// Creates the message `mark` with `len` bytes, rounded up to whole words and at least [`MIN_MESSAGE_BYTES`].
     pub fn new(mark: Mark, len: usize) -> Self {
-        let words = len.max(LEAST).div_ceil(8);
+        let words = len.max(MIN_MESSAGE_BYTES).div_ceil(8);
         let seed = mix(mark.life ^ mix(mark.number));
         let head = [mark.life, mark.number, 8 * words as u64];
         let body = (3..words as u64).map(|at| seed.wrapping_mul(at | 1));

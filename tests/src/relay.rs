@@ -46,7 +46,9 @@ pub fn run(seed: u64) -> bool {
     let is_whole = comes("the listeners", || board.listening.load(Relaxed) == LISTENERS as u64)
         && (0..TALKERS).all(|talker| live_and_die(board, talker, &mut random))
         && comes("the messages of the killed talkers", || (0..TALKERS).all(|talker| board.has_arrived(talker)));
-    listeners.into_iter().for_each(kill);
+    for listener in listeners {
+        kill(listener);
+    }
     println!("sent {:?}, heard {:?}", board.sent, board.heard);
     is_whole && board.disorders.load(Relaxed) == 0
 }

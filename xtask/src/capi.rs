@@ -127,9 +127,10 @@ impl Domain {
 
 fn files_below(dir: &Path, found: &mut Vec<String>) {
     for path in std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path()) {
-        match path.is_dir() {
-            true => files_below(&path, found),
-            false => found.push(path.display().to_string()),
+        if path.is_dir() {
+            files_below(&path, found);
+        } else {
+            found.push(path.display().to_string());
         }
     }
 }

@@ -75,8 +75,9 @@ fn in_namespaces(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
 }
 
 fn in_docker(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
-    match docker::is_there() {
-        true => docker::storm(built, choice),
-        false => Ok(Counts::skip("containers in docker", "Docker does not answer")),
+    if docker::is_there() {
+        docker::storm(built, choice)
+    } else {
+        Ok(Counts::skip("containers in docker", "Docker does not answer"))
     }
 }

@@ -16,7 +16,9 @@ const ROLE: &str = "role";
 pub fn count(output: &str) -> (Counts, Vec<(String, String)>) {
     let (mut counts, mut successes) = (Counts::default(), Successes::default());
     let lines: Vec<String> = output.lines().filter(|line| !successes.take(line)).map(String::from).collect();
-    lines.iter().for_each(|line| counts += result_line(line));
+    for line in &lines {
+        counts += result_line(line);
+    }
     counts.passed = counts.passed.saturating_sub(successes.skipped.len() as u32);
     successes.skipped.extend(lines.iter().filter_map(|line| ignored(line)));
     counts.reasons = reports(&lines);

@@ -52,7 +52,9 @@ impl Counts {
 
     /// Prints the failures again, and the totals. Returns an error if a test failed or none ran.
     pub fn close(self) -> Result<(), Failure> {
-        self.reasons.iter().for_each(|reason| println!("failed: {reason}"));
+        for reason in &self.reasons {
+            println!("failed: {reason}");
+        }
         println!("{} passed, {} failed, {} skipped", self.passed, self.failed, self.skipped.len());
         if self.failed > 0 {
             return Err(Failure::Advice(format!("{} failed", self.failed)));

@@ -66,7 +66,9 @@ mod tests {
             }
         };
         let _ = after::<()>(|| {
-            (when == "during").then(interrupt);
+            if when == "during" {
+                interrupt();
+            }
             after(|| Ok((when == "nested").then(interrupt)))?;
             println!("cleaned up");
             Err(Failure::Advice("something is left".into()))

@@ -10,10 +10,10 @@ use std::thread::{self, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 
 /// At least this many jobs run per core, however busy the machine is.
-const LEAST: usize = 2;
+const MIN_JOBS_PER_CORE: usize = 2;
 
 /// At most this many jobs run per core, because jobs that sleep now may all wake up together.
-const MOST: usize = 5;
+const MAX_JOBS_PER_CORE: usize = 5;
 
 /// The environment variable that limits the number of jobs.
 const JOBS: &str = "SHOAL_TEST_JOBS";
@@ -73,9 +73,9 @@ pub fn run(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
         Ok(text) => text.parse().map(NonZeroUsize::get).map_err(|_| {
             Failure::Advice(format!("{JOBS} is '{text}': set it to how many tests may run at a time, or unset it"))
         })?,
-        Err(_) => MOST * cores,
+        Err(_) => MAX_JOBS_PER_CORE * cores,
     };
-    run_while(jobs, |running| running < most && (running < LEAST * cores || has_idle_core(cores)))
+    run_while(jobs, |running| running < most && (running < MIN_JOBS_PER_CORE * cores || has_idle_core(cores)))
 }
 
 /// As [`run`], one job after the other.
@@ -108,9 +108,13 @@ fn run_while(jobs: Vec<Job<'_>>, has_room: impl Fn(usize) -> bool) -> Result<Cou
             ended.map(|done| done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect::<Vec<_>>()
         }))
     })?;
-    times(&done).iter().for_each(|line| println!("{line}"));
+    for line in times(&done) {
+        println!("{line}");
+    }
     let mut counts = Counts::default();
-    done.into_iter().for_each(|done| counts += done.counts);
+    for job in done {
+        counts += job.counts;
+    }
     Ok(counts)
 }
 

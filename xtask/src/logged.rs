@@ -25,9 +25,9 @@ impl Ended {
         const LINES: usize = 15;
         let lines: Vec<&str> = self.output.lines().collect();
         let mut counts = Counts::failure(reason);
-        lines[lines.len().saturating_sub(LINES)..]
-            .iter()
-            .for_each(|line| counts.reasons[0] += &format!("\n    {line}"));
+        for line in &lines[lines.len().saturating_sub(LINES)..] {
+            counts.reasons[0] += &format!("\n    {line}");
+        }
         counts
     }
 }

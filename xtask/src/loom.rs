@@ -35,12 +35,16 @@ pub fn run() -> Result<(), Failure> {
     let mut cargo = models();
     let (said, passed) = listen(&mut cargo)?;
     if !passed {
-        said.iter().for_each(|line| println!("{line}"));
+        for line in &said {
+            println!("{line}");
+        }
         return Err(Failure::Advice(format!("`{}` failed; see its output above", run::shown(&cargo))));
     }
     let mut rows: Vec<Row> = said.iter().filter_map(|line| Row::parse(line)).collect();
     rows.sort_by(|one, other| (&one.edges, &one.model).cmp(&(&other.edges, &other.model)));
-    table(&rows).iter().for_each(|line| println!("{line}"));
+    for line in table(&rows) {
+        println!("{line}");
+    }
     let executions: u64 = rows.iter().map(|row| row.executions).sum();
     println!("{} models, {executions} executions, every twin caught, in {} s", rows.len(), begin.elapsed().as_secs());
     Ok(())

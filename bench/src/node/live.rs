@@ -40,7 +40,9 @@ impl<'a> Node<'a> {
 
     /// Runs until the node has to end.
     pub fn run(mut self, commands: &Receiver<String>) -> Result<()> {
-        (0..self.options.events).for_each(|_| self.events.publish(self.entities, &mut self.counts));
+        for _ in 0..self.options.events {
+            self.events.publish(self.entities, &mut self.counts);
+        }
         if self.options.workload.greets() {
             self.publish();
         }

@@ -32,15 +32,17 @@ impl Profile {
         // SAFETY: integers and a bool, for which zeros are the defaults of the C headers.
         let zero: sys::rmw_qos_profile_t = unsafe { std::mem::zeroed() };
         sys::rmw_qos_profile_t {
-            history: match self.keep_all {
-                true => sys::RMW_QOS_POLICY_HISTORY_KEEP_ALL,
-                false => sys::RMW_QOS_POLICY_HISTORY_KEEP_LAST,
+            history: if self.keep_all {
+                sys::RMW_QOS_POLICY_HISTORY_KEEP_ALL
+            } else {
+                sys::RMW_QOS_POLICY_HISTORY_KEEP_LAST
             },
             depth: self.depth,
             reliability: sys::RMW_QOS_POLICY_RELIABILITY_RELIABLE,
-            durability: match self.latched {
-                true => sys::RMW_QOS_POLICY_DURABILITY_TRANSIENT_LOCAL,
-                false => sys::RMW_QOS_POLICY_DURABILITY_VOLATILE,
+            durability: if self.latched {
+                sys::RMW_QOS_POLICY_DURABILITY_TRANSIENT_LOCAL
+            } else {
+                sys::RMW_QOS_POLICY_DURABILITY_VOLATILE
             },
             ..zero
         }

@@ -53,9 +53,11 @@ impl Message {
         let layout = Layout::from_size_align(members.size_of_.max(1), 16).expect("messages are small");
         // SAFETY: a layout of at least a byte; the initialiser gets memory of the size that its type has.
         let at = unsafe {
-            let at = alloc_zeroed(layout).cast();
-            if let (false, Some(init)) = (std::ptr::eq(at, std::ptr::null()), members.init_function) {
-                init(at, sys::ROSIDL_RUNTIME_C_MSG_INIT_ALL);
+            let at = alloc_zeroed(layout).cast::<c_void>();
+            if let Some(init) = members.init_function {
+                if !at.is_null() {
+                    init(at, sys::ROSIDL_RUNTIME_C_MSG_INIT_ALL);
+                }
             }
             at
         };
@@ -120,9 +122,10 @@ impl Message {
             // SAFETY: an initialised sequence that is not empty has `size` bytes at `data`, and only this message
             // points to them.
             Some(bytes) => unsafe {
-                match (*bytes).data.is_null() {
-                    true => &mut [],
-                    false => std::slice::from_raw_parts_mut((*bytes).data, (*bytes).size),
+                if (*bytes).data.is_null() {
+                    &mut []
+                } else {
+                    std::slice::from_raw_parts_mut((*bytes).data, (*bytes).size)
                 }
             },
             None => &mut [],
@@ -135,9 +138,10 @@ impl Message {
         // SAFETY: an initialised sequence has `size` bytes at `data`. Zero-copy bytes do not change before the message
         // is released, which needs a mutable borrow of the message.
         unsafe {
-            match (*bytes).data.is_null() {
-                true => &[],
-                false => std::slice::from_raw_parts((*bytes).data, (*bytes).size),
+            if (*bytes).data.is_null() {
+                &[]
+            } else {
+                std::slice::from_raw_parts((*bytes).data, (*bytes).size)
             }
         }
     }

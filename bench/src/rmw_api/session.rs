@@ -96,9 +96,10 @@ impl Session {
             session.node = (api.rmw_create_node)(session.context.handle, name.as_ptr(), c"/load".as_ptr());
             session.wait_set = (api.rmw_create_wait_set)(session.context.handle, 0);
         }
-        match session.node.is_null() || session.wait_set.is_null() {
-            true => Err(failure("rmw_create_node or rmw_create_wait_set")),
-            false => Ok(session),
+        if session.node.is_null() || session.wait_set.is_null() {
+            Err(failure("rmw_create_node or rmw_create_wait_set"))
+        } else {
+            Ok(session)
         }
     }
 
@@ -123,9 +124,10 @@ impl Session {
             // SAFETY: an initialised context that stays where it is.
             self.guard = unsafe { (self.rmw.functions.rmw_create_guard_condition)(self.context.handle) };
         }
-        match self.guard.is_null() {
-            true => Err(failure("rmw_create_guard_condition")),
-            false => Ok(Guard { rmw: self.rmw, handle: self.guard }),
+        if self.guard.is_null() {
+            Err(failure("rmw_create_guard_condition"))
+        } else {
+            Ok(Guard { rmw: self.rmw, handle: self.guard })
         }
     }
 

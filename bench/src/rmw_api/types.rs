@@ -58,10 +58,12 @@ impl MessageType {
         };
         member.name_ = c"data".as_ptr();
         member.type_id_ = sys::rosidl_typesupport_introspection_c__ROS_TYPE_UINT8 as u8;
-        (member.is_array_, member.array_size_) = (true, size);
+        member.is_array_ = true;
+        member.array_size_ = size;
         members.message_namespace_ = c"bench_msgs__msg".as_ptr();
         members.message_name_ = CString::new(format!("Bytes{size}")).unwrap_or_default().into_raw();
-        (members.member_count_, members.size_of_) = (1, size);
+        members.member_count_ = 1;
+        members.size_of_ = size;
         members.members_ = Box::leak(Box::new(member));
         support.typesupport_identifier = INTROSPECTION.as_ptr();
         support.func = Some(find_itself);
@@ -117,9 +119,10 @@ unsafe extern "C" fn find_itself(
 ) -> *const sys::rosidl_message_type_support_t {
     // SAFETY: `support` is the handle that `fixed` created, and both identifiers end with NUL.
     let same = unsafe { CStr::from_ptr((*support).typesupport_identifier) == CStr::from_ptr(identifier) };
-    match same {
-        true => support,
-        false => std::ptr::null(),
+    if same {
+        support
+    } else {
+        std::ptr::null()
     }
 }
 

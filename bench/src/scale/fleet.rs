@@ -122,8 +122,12 @@ impl<'t> Fleet<'t> {
 impl Drop for Fleet<'_> {
     fn drop(&mut self) {
         // Tell all nodes first, so that they end at the same time.
-        self.nodes.iter_mut().flatten().for_each(ChildProcess::dismiss);
+        for node in self.nodes.iter_mut().flatten() {
+            node.dismiss();
+        }
         let end = Instant::now() + Duration::from_secs(30);
-        self.nodes.iter_mut().flatten().for_each(|node| node.wait_until(end));
+        for node in self.nodes.iter_mut().flatten() {
+            node.wait_until(end);
+        }
     }
 }

@@ -4,7 +4,7 @@ use super::error::{at, Error};
 use super::fleet::Fleet;
 use super::options::Client;
 use super::outcome::{Delivery, Outcome, Quantiles, Steady};
-use super::process::{self, Memory};
+use super::process::{self, MemoryUsage};
 use super::trial::Trial;
 use indicatif::ProgressBar;
 use shoal_registry::Observer;
@@ -38,7 +38,9 @@ impl Trial<'_> {
             doing("parameter events");
             out.events = Some(self.events(&mut fleet));
         }
-        pids.iter().for_each(|&pid| out.memory += Memory::of(pid));
+        for &pid in pids.iter() {
+            out.memory += MemoryUsage::of(pid);
+        }
         out.shared = match self.domain() {
             Some(domain) => process::files(domain.dir().path()),
             None => process::shared_memory(&self.root()).saturating_sub(shared),
@@ -139,7 +141,8 @@ impl Trial<'_> {
         let reports: Vec<_> = said.iter().filter(|(i, _)| *i < stay).map(|(_, words)| numbers(words)).collect();
         let sum = |i: usize| reports.iter().filter_map(|report| report.get(i)).sum::<u64>();
         steady.expected = sum(0) * self.options.workload.readers(self.nodes) as u64;
-        (steady.got, steady.errors) = (sum(1), sum(2));
+        steady.got = sum(1);
+        steady.errors = sum(2);
         steady.latency = self.latency(stay)?;
         out.load = Some(steady);
         Ok(())

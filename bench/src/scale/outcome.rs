@@ -2,7 +2,7 @@
 
 use super::error::{at, Error};
 use super::options::{Client, Options, BASELINE};
-use super::process::Memory;
+use super::process::MemoryUsage;
 use crate::target::Target;
 use serde_json::{json, Value};
 use std::path::Path;
@@ -70,7 +70,7 @@ pub struct Outcome {
     pub cpu_matched: f64,
     pub rings_matched: Option<u64>,
     pub wakeups_matched: u64,
-    pub memory: Memory,
+    pub memory: MemoryUsage,
     /// The memory of the same processes without a middleware, in bytes.
     pub baseline_memory: Option<u64>,
     /// The size of the domain's files in bytes. For other RMWs: how much the used shared memory has grown.
@@ -97,7 +97,7 @@ impl Outcome {
             cpu_matched: 0.0,
             rings_matched: None,
             wakeups_matched: 0,
-            memory: Memory::default(),
+            memory: MemoryUsage::default(),
             baseline_memory: None,
             shared: 0,
             events: None,
@@ -191,8 +191,11 @@ impl Outcome {
                 "latency_us": s.latency.map(|q| json!({"p50": q.p50, "p99": q.p99, "p99.9": q.p999})),
             })
         };
-        let memory =
-            |m: &Memory| json!({"pss": m.pss, "page_tables": m.tables, "mappings": m.mappings, "total": m.total()});
+        let memory = |m: &MemoryUsage| {
+            json!({
+                "pss": m.pss, "page_tables": m.tables, "mappings": m.mappings, "total": m.total(),
+            })
+        };
         json!({
             "rmw": self.rmw, "client": format!("{:?}", self.client).to_lowercase(), "nodes": self.nodes, "up": self.up, "matched": self.matched,
             "seconds_up": self.seconds_up, "seconds_matched": self.seconds_matched,

@@ -27,7 +27,7 @@ pub fn wakeups(pid: u32) -> u64 {
 
 /// The memory of a process.
 #[derive(Copy, Clone, Default, Debug)]
-pub struct Memory {
+pub struct MemoryUsage {
     /// The proportional set size in bytes: shared pages are divided among their processes.
     pub pss: u64,
     /// The size of the page tables in bytes.
@@ -40,11 +40,11 @@ pub struct Memory {
 /// share of the tree and the file.
 pub const BYTES_PER_MAPPING: u64 = 512;
 
-impl Memory {
+impl MemoryUsage {
     /// The memory of one process; zeros if it has ended.
-    pub fn of(pid: u32) -> Memory {
+    pub fn of(pid: u32) -> MemoryUsage {
         let proc = Path::new("/proc").join(pid.to_string());
-        Memory {
+        MemoryUsage {
             pss: field(&proc.join("smaps_rollup"), "Pss:") * 1024,
             tables: field(&proc.join("status"), "VmPTE:") * 1024,
             mappings: std::fs::read_to_string(proc.join("maps")).map_or(0, |maps| maps.lines().count() as u64),
@@ -57,8 +57,8 @@ impl Memory {
     }
 }
 
-impl std::ops::AddAssign for Memory {
-    fn add_assign(&mut self, o: Memory) {
+impl std::ops::AddAssign for MemoryUsage {
+    fn add_assign(&mut self, o: MemoryUsage) {
         self.pss += o.pss;
         self.tables += o.tables;
         self.mappings += o.mappings;

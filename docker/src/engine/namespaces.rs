@@ -157,7 +157,9 @@ impl Engine for Namespaces {
         }
         if matches!(verb, Verb::Kill | Verb::Stop) {
             let ended = names.iter().filter_map(|name| self.running.remove(*name)).collect::<Vec<_>>();
-            ended.into_iter().try_for_each(|running| running.wait(verb))?;
+            for running in ended {
+                running.wait(verb)?;
+            }
         }
         Ok(())
     }

@@ -60,7 +60,9 @@ impl Crossing {
         let mut crossing = Crossing::default();
         for line in records.lines().filter(|line| !line.starts_with("shoal bridge: ")) {
             match serde_json::from_str(line).map(|note: Record| note.what) {
-                Ok(Event::Joined { topic, .. }) => drop(crossing.topics.insert(topic)),
+                Ok(Event::Joined { topic, .. }) => {
+                    crossing.topics.insert(topic);
+                }
                 Ok(Event::Got { topic, from, number }) => crossing.got(&topic, from, number, droppable),
                 Ok(Event::Graph { nodes, .. }) => crossing.graph = nodes,
                 Ok(Event::Torn { .. } | Event::Remains { .. }) | Err(_) => {

@@ -102,9 +102,14 @@ impl Verdict {
         let life = lives.entry(note.life).or_default();
         match note.what {
             Event::Born { domain, node, at } => {
-                (life.container, life.domain, life.node, life.born) = (container.name, domain, node, at);
+                life.container = container.name;
+                life.domain = domain;
+                life.node = node;
+                life.born = at;
             }
-            Event::Joined { topic, history, during } => drop(life.joined.insert(topic, (during, history))),
+            Event::Joined { topic, history, during } => {
+                life.joined.insert(topic, (during, history));
+            }
             Event::Sent { topic, during, .. } => life.sent.entry(topic).or_default().push(during),
             Event::Got { topic, from, number } => {
                 life.got.entry(topic).or_default().entry(from).or_default().push(number);

@@ -42,7 +42,9 @@ pub fn run(session: &Session, input: &Input, notes: &mut RecordWriter, side: Sid
         readers.push(TextReceiver::new(topic, subscription, Message::new(ty)?));
     }
     while !input.has_ended() {
-        readers.iter_mut().try_for_each(|reader| reader.take_all(notes))?;
+        for reader in &mut readers {
+            reader.take_all(notes)?;
+        }
         let mut nodes = session.node_names()?;
         nodes.sort_unstable();
         if nodes != graph {

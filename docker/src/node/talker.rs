@@ -147,7 +147,9 @@ impl<'a> Talker<'a> {
     }
 
     fn take_all(&mut self, notes: &mut RecordWriter) -> Result<()> {
-        self.readers.iter_mut().try_for_each(|reader| reader.take_all(notes))?;
+        for reader in &mut self.readers {
+            reader.take_all(notes)?;
+        }
         self.serve(notes)?;
         while self.client[0].take(&mut self.answer)? {
             got(&answers_to(notes.life), &mut self.answer, notes);

@@ -46,7 +46,8 @@ impl Follower {
             }
             if !self.has_asked {
                 self.program.send("next")?;
-                (self.has_asked, is_fresh) = (true, true);
+                self.has_asked = true;
+                is_fresh = true;
             }
             if self.program.wait(None) == Outcome::Interrupted {
                 break;

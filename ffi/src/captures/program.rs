@@ -78,9 +78,10 @@ impl Program {
 
     /// Fails in a forked process, which would take the answers of its parent.
     pub fn check_process(&self) -> Result<()> {
-        match self.parent == std::process::id() {
-            true => Ok(()),
-            false => Err(format!("this handle belongs to process {}; create another one after fork()", self.parent)),
+        if self.parent == std::process::id() {
+            Ok(())
+        } else {
+            Err(format!("this handle belongs to process {}; create another one after fork()", self.parent))
         }
     }
 

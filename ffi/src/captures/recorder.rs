@@ -68,7 +68,11 @@ impl Recorder {
     /// Closes the bag, and logs the recorder's warnings about lost messages and missing topics.
     pub fn close(mut self) -> Result<()> {
         match self.program.end()? {
-            Ending::Finished(warnings) => warnings.lines().for_each(crate::log::warn),
+            Ending::Finished(warnings) => {
+                for warning in warnings.lines() {
+                    crate::log::warn(warning);
+                }
+            }
             Ending::Killed(how) => return Err(format!("{how}, without closing the bag; run `shoal repair`")),
         }
         Ok(())

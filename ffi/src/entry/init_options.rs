@@ -153,7 +153,10 @@ pub(super) fn release(options: &mut sys::rmw_init_options_t) -> Result<(), Failu
 }
 
 fn free_string(text: *mut c_char, allocator: &sys::rcutils_allocator_t) {
-    if let (false, Some(deallocate)) = (text.is_null(), allocator.deallocate) {
+    if text.is_null() {
+        return;
+    }
+    if let Some(deallocate) = allocator.deallocate {
         // SAFETY: this allocator allocated the string, and the options that owned it no longer use it.
         unsafe { deallocate(text.cast(), allocator.state) };
     }

@@ -58,12 +58,13 @@ exports! {
 
 /// Checks that the output pointer of a loan is NULL, so that no earlier loan is overwritten and lost.
 fn check_place(place: InOut<*mut c_void>) -> Result<(), Failure> {
-    match place.read()?.is_null() {
-        true => Ok(()),
-        false => Err(Failure::invalid(format!(
+    if place.read()?.is_null() {
+        Ok(())
+    } else {
+        Err(Failure::invalid(format!(
             "{} already points to a message; return that one and set the pointer to NULL first",
             place.shared().name()
-        ))),
+        )))
     }
 }
 
@@ -75,14 +76,15 @@ fn check_type(publisher: &PublisherData, type_support: In<sys::rosidl_message_ty
     }
     let given = endpoints::message_type(type_support)?;
     let own = &publisher.message;
-    match Arc::ptr_eq(&given, own) || (&given.name, given.hash, given.size_of) == (&own.name, own.hash, own.size_of) {
-        true => Ok(()),
-        false => Err(Failure::invalid(format!(
+    if Arc::ptr_eq(&given, own) || (&given.name, given.hash, given.size_of) == (&own.name, own.hash, own.size_of) {
+        Ok(())
+    } else {
+        Err(Failure::invalid(format!(
             "{} is that of {}, but the publisher's type is {}",
             type_support.name(),
             given.name,
             own.name
-        ))),
+        )))
     }
 }
 

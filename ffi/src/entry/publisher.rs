@@ -74,8 +74,17 @@ fn create(
     let gid = to_gid(made.as_ref().map_or(Gid::default(), |publisher| publisher.gid()));
     let (publisher, profile, topic) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(topic)?);
     let type_support = type_support_at;
-    let (late_loans, margins) = Default::default();
-    let made = PublisherData { publisher, profile, gid, late_loans, margins, message, type_support, context, topic };
+    let made = PublisherData {
+        publisher,
+        profile,
+        gid,
+        late_loans: Default::default(),
+        margins: Default::default(),
+        message,
+        type_support,
+        context,
+        topic,
+    };
     let made = made.expose(options);
     trace::publisher_init(made, gid_in(&gid.data));
     Ok(made)

@@ -91,7 +91,7 @@ pub(super) fn take_in_place(
     let holder: Holder =
         &mut |incoming, held| target.fill_in_place(&data.message, incoming, held).map(|any| stayed = any);
     let receiver = data.subscription.get()?;
-    let taken = receiver.take_held(in_place::LEAST, holder)?;
+    let taken = receiver.take_held(in_place::MIN_ARRAY_BYTES, holder)?;
     if taken.is_some() {
         receiver.tell_arrays(if stayed { ArrayUse::ZeroCopy } else { ArrayUse::FellBack });
     }
@@ -205,7 +205,8 @@ fn take_sequence(
     // the subscription's type, which this call may write.
     let number = unsafe { fill_sequence(subscription, data, count, messages_at, infos_at) }?;
     if number > 0 {
-        (message_sequence.size, info_sequence.size) = (number, number);
+        message_sequence.size = number;
+        info_sequence.size = number;
         messages.write(message_sequence)?;
         infos.write(info_sequence)?;
     }

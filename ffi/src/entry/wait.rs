@@ -268,9 +268,11 @@ pub(super) fn wait_in(
 
 /// Waits until the calls that triggered the `ready` guard conditions have returned.
 fn outlast_triggers(waitables: &[Waitable<'_>], ready: &[bool]) {
-    for entry in waitables.iter().zip(ready) {
-        if let (Waitable::Guard(guard), true) = entry {
-            guard.shared_trigger().outlast_pulls();
+    for (waitable, &is_ready) in waitables.iter().zip(ready) {
+        if let Waitable::Guard(guard) = waitable {
+            if is_ready {
+                guard.shared_trigger().outlast_pulls();
+            }
         }
     }
 }

@@ -40,7 +40,7 @@ enum Ownership {
 pub enum Owner {
     /// A node has a guard condition for changes of the graph.
     Node,
-    /// A stream (a publisher with flow control) has a guard condition that is set while it may send more.
+    /// A [`shoal_rmw::Stream`] has a guard condition that is set while it may send more.
     Stream,
 }
 

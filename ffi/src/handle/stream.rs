@@ -1,5 +1,4 @@
-//! `shoal_stream_t`. A *stream* sends bytes in chunks through a publisher. Its *credit* is how many more chunks it may
-//! send before the subscriptions have consumed some.
+//! `shoal_stream_t`, the handle of a [`shoal_rmw::Stream`].
 
 use std::sync::Arc;
 

@@ -13,11 +13,11 @@ pub struct Arrays {
     message_type: Arc<MessageType>,
     placed: Vec<Placed>,
     named: OnceLock<Vec<Named>>,
-    memory: Memory,
+    memory: ArrayStorage,
 }
 
 /// What keeps the shared memory of the arrays alive.
-enum Memory {
+enum ArrayStorage {
     /// The arrays of a received message. The publisher does not reuse their memory while it is held.
     Received(#[expect(dead_code, reason = "dropped to give the memory back")] Held),
     /// A publisher has lent the memory, so that the user can write an array there and publish it.
@@ -27,15 +27,15 @@ enum Memory {
 impl Arrays {
     /// The arrays that a take has left in the publisher's shared memory.
     pub fn received(message_type: &Arc<MessageType>, placed: Vec<Placed>, held: Held) -> Arc<Arrays> {
-        Arrays::new(message_type, placed, Memory::Received(held))
+        Arrays::new(message_type, placed, ArrayStorage::Received(held))
     }
 
     /// An array in lent memory, which the user writes.
     pub fn lent(message_type: &Arc<MessageType>, placed: Placed, room: Room) -> Arc<Arrays> {
-        Arrays::new(message_type, vec![placed], Memory::Lent(room))
+        Arrays::new(message_type, vec![placed], ArrayStorage::Lent(room))
     }
 
-    fn new(message_type: &Arc<MessageType>, placed: Vec<Placed>, memory: Memory) -> Arc<Arrays> {
+    fn new(message_type: &Arc<MessageType>, placed: Vec<Placed>, memory: ArrayStorage) -> Arc<Arrays> {
         Arc::new(Arrays { message_type: message_type.clone(), placed, named: OnceLock::new(), memory })
     }
 
@@ -57,8 +57,8 @@ impl Arrays {
     /// The memory that a publisher has lent for one array, with that array.
     pub fn room(&self) -> Option<(&Room, &Placed)> {
         match &self.memory {
-            Memory::Received(_) => None,
-            Memory::Lent(room) => Some((room, self.placed.first()?)),
+            ArrayStorage::Received(_) => None,
+            ArrayStorage::Lent(room) => Some((room, self.placed.first()?)),
         }
     }
 
@@ -67,7 +67,9 @@ impl Arrays {
     /// # Safety
     /// The message exists, and nothing else uses it during the call.
     pub unsafe fn empty(&self) {
-        // SAFETY: the caller guarantees what `# Safety` of this function requires.
-        self.placed.iter().for_each(|placed| unsafe { placed.empty() });
+        for placed in &self.placed {
+            // SAFETY: the caller guarantees what `# Safety` of this function requires.
+            unsafe { placed.empty() };
+        }
     }
 }

@@ -99,7 +99,11 @@ mod tests {
                 }
             }
         };
-        std::thread::scope(|scope| (0..3).for_each(|thread| drop(scope.spawn(move || play(thread)))));
+        std::thread::scope(|scope| {
+            for thread in 0..3 {
+                scope.spawn(move || play(thread));
+            }
+        });
         assert!(table.find(std::ptr::null()).is_none(), "NULL is no free entry");
     }
 

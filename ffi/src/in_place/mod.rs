@@ -18,7 +18,7 @@ use by_address::ByAddress;
 pub use room::{Around, Margins, Room};
 
 /// Arrays of fewer bytes are copied. `shoal.h` documents this limit.
-pub const LEAST: usize = crate::sys::SHOAL_IN_PLACE_BYTES as usize;
+pub const MIN_ARRAY_BYTES: usize = crate::sys::SHOAL_IN_PLACE_BYTES as usize;
 
 /// The zero-copy state of one message.
 #[derive(Default)]

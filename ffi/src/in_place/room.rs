@@ -104,8 +104,10 @@ impl Room {
     /// # Errors
     /// The process is a forked child of the process that borrowed the memory.
     pub fn keep(&self) -> Result<()> {
-        if let (Lender::Publisher(publisher, lent), false) = (&self.lender, self.is_kept()) {
-            publisher.keep_room(*lent)?;
+        if let Lender::Publisher(publisher, lent) = &self.lender {
+            if !self.is_kept() {
+                publisher.keep_room(*lent)?;
+            }
         }
         self.kept.store(true, Ordering::Relaxed);
         Ok(())

@@ -51,7 +51,9 @@ impl Conversion {
             for field in &recipe.fields {
                 set(field.name, self.field(field, at.add(field.offset))?.get())?;
             }
-            recipe.constants.iter().try_for_each(|[name, value]| set(*name, *value))?;
+            for [name, value] in &recipe.constants {
+                set(*name, *value)?;
+            }
             Some(message)
         }
     }

@@ -20,10 +20,10 @@ const NO_CONSTRUCTOR: c_uint = 1 << 7;
 struct Instance {
     /// Room for `PyObject`, whose size differs between builds of Python.
     _head: [usize; 8],
-    memory: Memory,
+    memory: ExportedBuffer,
 }
 
-struct Memory {
+struct ExportedBuffer {
     class: Class,
     first: *const u8,
     bytes: isize,
@@ -61,13 +61,13 @@ impl Class {
         // yet.
         unsafe {
             let object = self.api.own((self.api.PyType_GenericAlloc)(self.object, 0))?;
-            memory_of(object.get()).write(Memory { class: self, first, bytes, _arrays: arrays.clone() });
+            memory_of(object.get()).write(ExportedBuffer { class: self, first, bytes, _arrays: arrays.clone() });
             Some(object)
         }
     }
 }
 
-fn memory_of(object: Object) -> *mut Memory {
+fn memory_of(object: Object) -> *mut ExportedBuffer {
     object.wrapping_byte_add(std::mem::offset_of!(Instance, memory)).cast()
 }
 

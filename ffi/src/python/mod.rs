@@ -81,8 +81,9 @@ const fn functions<const ROW: usize, const COLUMN: usize>() -> Functions {
 /// rclpy for the type with this layout.
 pub unsafe fn in_place(layout: &Layout, description: *mut c_void, ordinary: Functions) -> Result<Functions, Failure> {
     let (api, name) = (Api::get()?, &layout.name);
-    let (create, destroy) =
-        ordinary.create.zip(ordinary.destroy).ok_or_else(|| Failure::invalid("a function is NULL"))?;
+    let (Some(create), Some(destroy)) = (ordinary.create, ordinary.destroy) else {
+        return Err(Failure::invalid("a function is NULL"));
+    };
     // SAFETY: the thread holds the GIL. `description` outlives the recipe, because `Py_IncRef` below adds a reference
     // that is never released.
     let recipe = unsafe { DescriptionParser::read(api, description, layout) }.ok_or_else(|| {

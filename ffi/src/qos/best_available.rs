@@ -34,21 +34,24 @@ struct Best {
 impl Best {
     fn fill(&self, profile: &mut sys::rmw_qos_profile_t) {
         if profile.reliability == sys::RMW_QOS_POLICY_RELIABILITY_BEST_AVAILABLE {
-            profile.reliability = match self.reliable {
-                true => sys::RMW_QOS_POLICY_RELIABILITY_RELIABLE,
-                false => sys::RMW_QOS_POLICY_RELIABILITY_BEST_EFFORT,
+            profile.reliability = if self.reliable {
+                sys::RMW_QOS_POLICY_RELIABILITY_RELIABLE
+            } else {
+                sys::RMW_QOS_POLICY_RELIABILITY_BEST_EFFORT
             };
         }
         if profile.durability == sys::RMW_QOS_POLICY_DURABILITY_BEST_AVAILABLE {
-            profile.durability = match self.transient_local {
-                true => sys::RMW_QOS_POLICY_DURABILITY_TRANSIENT_LOCAL,
-                false => sys::RMW_QOS_POLICY_DURABILITY_VOLATILE,
+            profile.durability = if self.transient_local {
+                sys::RMW_QOS_POLICY_DURABILITY_TRANSIENT_LOCAL
+            } else {
+                sys::RMW_QOS_POLICY_DURABILITY_VOLATILE
             };
         }
         if profile.liveliness == sys::RMW_QOS_POLICY_LIVELINESS_BEST_AVAILABLE {
-            profile.liveliness = match self.manual_by_topic {
-                true => sys::RMW_QOS_POLICY_LIVELINESS_MANUAL_BY_TOPIC,
-                false => sys::RMW_QOS_POLICY_LIVELINESS_AUTOMATIC,
+            profile.liveliness = if self.manual_by_topic {
+                sys::RMW_QOS_POLICY_LIVELINESS_MANUAL_BY_TOPIC
+            } else {
+                sys::RMW_QOS_POLICY_LIVELINESS_AUTOMATIC
             };
         }
         if is_best_available(profile.deadline) {

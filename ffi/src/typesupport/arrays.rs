@@ -60,7 +60,8 @@ impl MessageType {
                     let index = chosen(member, name, index, count)?;
                     // SAFETY: there are more messages than `index`.
                     at = unsafe { first.add(index * inner.size_of_) }.cast_mut();
-                    (members, owner) = (inner, inner_name.into());
+                    members = inner;
+                    owner = inner_name.into();
                 }
                 None if parts.peek().is_none() && index.is_none() => return numbers(binding, member, field, name),
                 _ => return Err(format!("'{path}' does not lead to an array of numbers")),

@@ -214,7 +214,8 @@ fn resolve(binding: &Binding, members: &Members, name: &str, path: &FieldPath) -
         match (unsafe { nested(member) }, last) {
             (Some((inner, inner_name)), false) => {
                 steps.extend(element(binding, member, part, inner.size_of_).map_err(wrong)?);
-                (members, owner) = (inner, inner_name);
+                members = inner;
+                owner = inner_name;
             }
             (None, true) => {
                 let leaf = leaf(binding, member, part).map_err(wrong)?;
@@ -238,10 +239,11 @@ fn resolve(binding: &Binding, members: &Members, name: &str, path: &FieldPath) -
 }
 
 pub(super) fn list(members: &Members) -> &[Member] {
-    match members.members_.is_null() {
-        true => &[],
+    if members.members_.is_null() {
+        &[]
+    } else {
         // SAFETY: the introspection has `member_count_` members at this address.
-        false => unsafe { std::slice::from_raw_parts(members.members_, members.member_count_ as usize) },
+        unsafe { std::slice::from_raw_parts(members.members_, members.member_count_ as usize) }
     }
 }
 

@@ -161,7 +161,7 @@ pub(super) unsafe fn nested(member: &Member) -> Option<(&Members, String)> {
 /// stack.
 const MAX_DEPTH: usize = 64;
 
-/// How messages of one language store their containers.
+/// How messages of one language, C or C++, store strings and sequences.
 #[derive(Debug)]
 pub(super) struct Binding {
     /// The identifier of the language's introspection type support.

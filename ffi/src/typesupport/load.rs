@@ -1,6 +1,5 @@
 //! From the type support handle of an endpoint to its *compiled type*: a `MessageType` or `ServiceType`, with the steps
-//! that serialize its messages. A *binding* describes how the messages of one language, C or C++, store strings and
-//! sequences.
+//! that serialize its messages.
 //!
 //! All endpoints of a process share one compiled type for each introspection type. The cache finds it by the address of
 //! the introspection data and does not keep it alive. So when a type support library was unloaded and another one was

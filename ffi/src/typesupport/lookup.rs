@@ -63,9 +63,10 @@ pub(super) unsafe fn find_introspection<T: Handle>(handle: *const T) -> Result<F
 /// The bindings (C and C++) in the order in which to try them. The caller's own language comes first, because asking
 /// for the other one loads another library or fails with an error text.
 fn bindings(given: &str) -> [&'static Binding; 2] {
-    match given.ends_with("_cpp") {
-        true => [&cpp::BINDING, &c::BINDING],
-        false => [&c::BINDING, &cpp::BINDING],
+    if given.ends_with("_cpp") {
+        [&cpp::BINDING, &c::BINDING]
+    } else {
+        [&c::BINDING, &cpp::BINDING]
     }
 }
 

@@ -1,5 +1,4 @@
-//! Message and service types: from a type support of rosidl to a *plan*, the list of steps that serializes and
-//! deserializes a message.
+//! Message and service types: from a type support of rosidl to a [`shoal_message::cdr::Plan`].
 //!
 //! rcl passes a type support handle of some kind. Each handle can find the other kinds for the same type. The plugin
 //! asks for introspection (C or C++), which describes where each field is. It compiles this once for each type and

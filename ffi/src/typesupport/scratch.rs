@@ -30,9 +30,10 @@ impl Scratch {
         let mut memory = vec![0_u128; message.size_of.div_ceil(size_of::<u128>()).max(1)].into_boxed_slice();
         // SAFETY: the type's own function, called with zeroed memory of the type's size, aligned for every type.
         let made = unsafe { (message.introspection.binding().call_init)(init, memory.as_mut_ptr().cast()) };
-        match made {
-            true => Ok(Scratch { message: message.clone(), memory }),
-            false => Err(missing("a message could not be initialised")),
+        if made {
+            Ok(Scratch { message: message.clone(), memory })
+        } else {
+            Err(missing("a message could not be initialised"))
         }
     }
 

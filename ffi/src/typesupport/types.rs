@@ -64,13 +64,12 @@ impl MessageType {
     /// `at` points to aligned, writable memory for one message. The type can be loaned, so all bytes are valid in every
     /// field but a boolean.
     pub unsafe fn init(&self, at: NonNull<u8>) {
-        let how = match self.size_of <= INITIALISED_WHOLE || !self.plan.readable_in_place() {
-            true => {
-                // SAFETY: the caller guarantees what `# Safety` of this function requires.
-                unsafe { at.write_bytes(0, self.size_of) };
-                sys::ROSIDL_RUNTIME_C_MSG_INIT_ALL
-            }
-            false => sys::ROSIDL_RUNTIME_C_MSG_INIT_DEFAULTS_ONLY,
+        let how = if self.size_of <= INITIALISED_WHOLE || !self.plan.readable_in_place() {
+            // SAFETY: the caller guarantees what `# Safety` of this function requires.
+            unsafe { at.write_bytes(0, self.size_of) };
+            sys::ROSIDL_RUNTIME_C_MSG_INIT_ALL
+        } else {
+            sys::ROSIDL_RUNTIME_C_MSG_INIT_DEFAULTS_ONLY
         };
         if let Some(init) = self.introspection.members().init_function {
             // SAFETY: the type's own function; types without strings and sequences allocate nothing and throw nothing.

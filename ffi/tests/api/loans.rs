@@ -51,10 +51,12 @@ fn made(size: usize) -> *const Support {
         unsafe { (zeroed::<Member>(), zeroed::<Members>(), zeroed::<Support>()) };
     member.name_ = c"x".as_ptr();
     member.type_id_ = sys::rosidl_typesupport_introspection_c__ROS_TYPE_UINT8 as u8;
-    (member.is_array_, member.array_size_) = (true, size);
+    member.is_array_ = true;
+    member.array_size_ = size;
     members.message_namespace_ = c"made_msgs__msg".as_ptr();
     members.message_name_ = CString::new(format!("Bytes{size}")).unwrap().into_raw();
-    (members.member_count_, members.size_of_) = (1, size);
+    members.member_count_ = 1;
+    members.size_of_ = size;
     members.init_function = Some(init);
     members.members_ = Box::leak(Box::new(member));
     support.typesupport_identifier = c"rosidl_typesupport_introspection_c".as_ptr();

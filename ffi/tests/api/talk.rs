@@ -94,9 +94,11 @@ fn a_sequence_takes_what_is_there_and_says_how_much() {
     // SAFETY: sequences over vectors that live across the calls.
     unsafe {
         let mut sequence = sys::rmw_get_zero_initialized_message_sequence();
-        (sequence.data, sequence.capacity) = (pointers.as_mut_ptr(), 4);
+        sequence.data = pointers.as_mut_ptr();
+        sequence.capacity = 4;
         let mut info_sequence = sys::rmw_get_zero_initialized_message_info_sequence();
-        (info_sequence.data, info_sequence.capacity) = (infos.as_mut_ptr(), 4);
+        info_sequence.data = infos.as_mut_ptr();
+        info_sequence.capacity = 4;
         let mut call = |count| {
             let (m, i) = (&raw mut sequence, &raw mut info_sequence);
             sys::rmw_take_sequence(pair.subscription, count, m, i, &mut taken, null_mut())
@@ -179,7 +181,8 @@ fn taken_bytes_are_padded_with_zeros_to_four_and_can_be_published_again() {
         // SAFETY: an array over a vector that outlives the call.
         unsafe {
             let mut again = sys::rcutils_get_zero_initialized_uint8_array();
-            (again.buffer, again.buffer_length) = (taken.as_mut_ptr(), taken.len());
+            again.buffer = taken.as_mut_ptr();
+            again.buffer_length = taken.len();
             assert_eq!(sys::rmw_publish_serialized_message(pair.publisher, &again, null_mut()), sys::RMW_RET_OK);
             assert_eq!(sys::rmw_publish_serialized_message(pair.publisher, &again, null_mut()), sys::RMW_RET_OK);
         }

@@ -192,9 +192,11 @@ fn messages_in_other_forms_are_traced_as_well() {
             pair.publish(&text);
             let (mut place, mut infos) = ([text.as_mut_ptr(); 2], [zero::<sys::rmw_message_info_t>(); 2]);
             let mut messages = sys::rmw_get_zero_initialized_message_sequence();
-            (messages.data, messages.capacity) = (place.as_mut_ptr(), 2);
+            messages.data = place.as_mut_ptr();
+            messages.capacity = 2;
             let mut info = sys::rmw_get_zero_initialized_message_info_sequence();
-            (info.data, info.capacity) = (infos.as_mut_ptr(), 2);
+            info.data = infos.as_mut_ptr();
+            info.capacity = 2;
             let mut count = 0;
             ok(sys::rmw_take_sequence(subscription, 2, &mut messages, &mut info, &mut count, null_mut()));
             let notes = tracetools.notes();

@@ -89,7 +89,8 @@ impl Message {
     /// The elements of a sequence of bytes, wherever they are.
     pub fn bytes(&mut self, field: &str) -> Vec<u8> {
         let member = self.ty.member(field);
-        let (size, get) = member.size_function.zip(member.get_const_function).expect("the functions of a sequence");
+        let size = member.size_function.expect("the size function of a sequence");
+        let get = member.get_const_function.expect("the get function of a sequence");
         // SAFETY: the member's functions, called with its field and with the indices of its elements.
         unsafe {
             let sequence = self.at().byte_add(member.offset_ as usize);

@@ -60,9 +60,13 @@ fn with_field(type_id: u32, identifier: &CStr, show: impl FnOnce(&Support)) {
     // SAFETY: NULL, zero, false and no function are values of every field.
     let (mut member, mut members, mut support) =
         unsafe { (zeroed::<Member>(), zeroed::<Members>(), zeroed::<Support>()) };
-    (member.name_, member.type_id_) = (c"x".as_ptr(), type_id as u8);
-    (members.message_namespace_, members.message_name_) = (c"made_msgs__msg".as_ptr(), c"One".as_ptr());
-    (members.member_count_, members.size_of_, members.members_) = (1, 2, &member);
+    member.name_ = c"x".as_ptr();
+    member.type_id_ = type_id as u8;
+    members.message_namespace_ = c"made_msgs__msg".as_ptr();
+    members.message_name_ = c"One".as_ptr();
+    members.member_count_ = 1;
+    members.size_of_ = 2;
+    members.members_ = &member;
     members.init_function = Some(init);
     members.fini_function = Some(fini);
     support.typesupport_identifier = identifier.as_ptr();

@@ -67,7 +67,9 @@ fn conditions_on_fields_of_every_kind_pass_what_they_should() {
         let types = Types::load();
         for language in Language::ALL {
             for (name, path, values, conditions) in CASES {
-                conditions.iter().for_each(|condition| passes(&types, language, name, path, values, condition));
+                for condition in conditions.iter() {
+                    passes(&types, language, name, path, values, condition);
+                }
             }
         }
     });
@@ -129,7 +131,9 @@ fn a_filter_is_set_got_changed_and_removed() {
         let known = ("int32_value = %0 OR int32_value=%1".to_owned(), vec!["4".to_owned(), "0x5".to_owned()]);
         assert_eq!(reader.get(), Ok(known.clone()));
         assert!(!reader.is_ready(&mut world), "1 was published before the filter, and not taken");
-        (3..7).for_each(publish);
+        for number in 3..7 {
+            publish(number);
+        }
         assert_eq!(typed(&reader, basic), [4, 5]);
         for wrong in
             ["int32_value = %7", "int32_value = ", "int33_value = 1", "string_value = 'a'", "int32_value = 'a'"]
@@ -138,14 +142,18 @@ fn a_filter_is_set_got_changed_and_removed() {
             assert!(take_error().contains("content filter, column"), "{wrong}");
             assert_eq!(reader.get(), Ok(known.clone()), "the filter stays as it was");
         }
-        (4..8).for_each(publish);
+        for number in 4..8 {
+            publish(number);
+        }
         assert_eq!(reader.set("int32_value > 5", &[]), sys::RMW_RET_OK);
         assert!(reader.is_ready(&mut world));
         assert_eq!(typed(&reader, basic), [6, 7]);
         assert_eq!(reader.set("", &[]), sys::RMW_RET_OK);
         assert_eq!((reader.is_filtered(), reader.get()), (false, Err(sys::RMW_RET_ERROR)));
         take_error();
-        (1..3).for_each(publish);
+        for number in 1..3 {
+            publish(number);
+        }
         assert_eq!(typed(&reader, basic), [1, 2]);
         assert_eq!(reader.set("", &[]), sys::RMW_RET_OK, "nothing to remove");
         drop((writer, reader));
@@ -161,9 +169,11 @@ fn typed(reader: &Reader, types: Handle) -> Vec<i32> {
     // SAFETY: sequences of four entries each that live across the call.
     let taken = unsafe {
         let mut message_sequence: sys::rmw_message_sequence_t = std::mem::zeroed();
-        (message_sequence.data, message_sequence.capacity) = (pointers.as_mut_ptr(), 4);
+        message_sequence.data = pointers.as_mut_ptr();
+        message_sequence.capacity = 4;
         let mut info_sequence: sys::rmw_message_info_sequence_t = std::mem::zeroed();
-        (info_sequence.data, info_sequence.capacity) = (infos.as_mut_ptr(), 4);
+        info_sequence.data = infos.as_mut_ptr();
+        info_sequence.capacity = 4;
         let mut taken = 0;
         let code =
             sys::rmw_take_sequence(reader.handle, 4, &mut message_sequence, &mut info_sequence, &mut taken, null_mut());

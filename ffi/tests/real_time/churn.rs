@@ -37,7 +37,9 @@ impl Loop {
         let (publisher, subscription) = (publisher(&own, "/t", qos), subscription(&own, "/t", qos));
         let (service, client, guard) = (service(&own, "/s"), client(&own, "/s"), GuardCondition::new(own.context()));
         let warm = Loop { own, other, publisher, subscription, client, service, guard, message: Bytes(vec![1; 8]) };
-        (0..WARM_UP).for_each(|_| warm.cycle());
+        for _ in 0..WARM_UP {
+            warm.cycle();
+        }
         warm
     }
 
@@ -124,7 +126,9 @@ fn a_reliable_keep_all_loop_keeps_its_tables_while_others_come_and_go() {
     warm.is_not_disturbed_by(publisher_of_another_type);
     // With this small window the publisher reads the subscription's table in each cycle.
     let _stream = Stream::new(&warm.publisher, 1, 8, &[]).expect("a stream");
-    (0..WARM_UP).for_each(|_| warm.cycle());
+    for _ in 0..WARM_UP {
+        warm.cycle();
+    }
     warm.is_not_disturbed_by(|node| subscription(node, "/t", depth(1)));
 }
 
@@ -134,7 +138,9 @@ fn a_publisher_allocates_nothing_when_its_subscription_catches_up() {
     let (publisher, subscription) = (publisher(&node, "/t", depth(100)), subscription(&node, "/t", depth(100)));
     let message = Bytes(vec![1; 1000]);
     let publish = || assert!(publisher.publish(&message).is_ok());
-    (0..100).for_each(|_| publish());
+    for _ in 0..100 {
+        publish();
+    }
     while subscription.take(&mut |_| Ok(())).expect("it lives").is_some() {}
     assert_eq!(allocations(publish), 0);
 }

@@ -87,7 +87,9 @@ impl Guards {
     fn wait(&mut self, sec: u64) -> bool {
         // SAFETY: handles and arrays that live across the call.
         unsafe {
-            self.entries.iter_mut().zip(&self.all).for_each(|(entry, guard)| *entry = (**guard).data);
+            for (entry, guard) in self.entries.iter_mut().zip(&self.all) {
+                *entry = (**guard).data;
+            }
             let (guard_condition_count, guard_conditions) = (self.entries.len(), self.entries.as_mut_ptr());
             let mut guards = sys::rmw_guard_conditions_t { guard_condition_count, guard_conditions };
             let time = sys::rmw_time_t { sec, nsec: 0 };
@@ -101,7 +103,9 @@ impl Drop for Guards {
     fn drop(&mut self) {
         // SAFETY: what `new` made.
         unsafe {
-            self.all.iter().for_each(|guard| assert_eq!(sys::rmw_destroy_guard_condition(*guard), sys::RMW_RET_OK));
+            for guard in &self.all {
+                assert_eq!(sys::rmw_destroy_guard_condition(*guard), sys::RMW_RET_OK);
+            }
             assert_eq!(sys::rmw_destroy_wait_set(self.set), sys::RMW_RET_OK);
         }
     }
@@ -132,7 +136,11 @@ fn a_real_time_wait_does_not_wait_for_the_thread_that_has_triggered_it() {
         let mut found = (None, true);
         Policy::fifo().during(|| {
             found.1 = round();
-            found.0 = first_call_but_futex(|| (1..ROUNDS).for_each(|_| found.1 &= round()));
+            found.0 = first_call_but_futex(|| {
+                for _ in 1..ROUNDS {
+                    found.1 &= round();
+                }
+            });
         });
         asked.store(ROUNDS, Ordering::Relaxed);
         assert_eq!(found, (None, true));
@@ -144,7 +152,12 @@ fn empty_waits_make_no_system_call(policy: Policy) {
     let mut guards = Guards::new(&world, 1);
     policy.during(|| {
         assert!(!guards.wait(0));
-        assert_eq!(first_call_but_futex(|| (0..20).for_each(|_| assert!(!guards.wait(0)))), None);
+        let call = first_call_but_futex(|| {
+            for _ in 0..20 {
+                assert!(!guards.wait(0));
+            }
+        });
+        assert_eq!(call, None);
     });
 }
 

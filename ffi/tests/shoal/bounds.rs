@@ -15,7 +15,9 @@ fn a_stopped_process_is_shed_while_another_gets_everything() {
     let other = stage.start("shoal_reader.c", &["/t", "0"]);
     other.expect("reading");
     let writer = stage.start("shoal_writer.c", &["/t", &COUNT.to_string(), "silent"]);
-    (1..=COUNT).for_each(|number| other.expect(&format!("sample {number}")));
+    for number in 1..=COUNT {
+        other.expect(&format!("sample {number}"));
+    }
     writer.expect("sent");
     slow.signal(libc::SIGCONT);
     slow.expect(&format!("shed behind 0, {COUNT} missing"));

@@ -7,7 +7,9 @@ use shoal_test_support::TempDir;
 fn prints(source: &str, arguments: &[&str], lines: &[&str]) {
     let (stage, folder) = (Stage::new(), TempDir::on_disk());
     let mut program = stage.start_with_shoal(source, &[arguments, &[folder.to_str().expect("text")]].concat());
-    lines.iter().for_each(|line| program.expect(line));
+    for line in lines {
+        program.expect(line);
+    }
     assert_eq!(program.end(), Some(0));
 }
 

@@ -9,7 +9,9 @@ fn example(stage: &Stage, name: &str) -> Program {
 fn prints(name: &str, lines: &[&str]) {
     let stage = Stage::new();
     let mut example = example(&stage, name);
-    lines.iter().for_each(|line| example.expect(line));
+    for line in lines {
+        example.expect(line);
+    }
     assert_eq!(example.end(), Some(0));
 }
 

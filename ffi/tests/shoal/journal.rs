@@ -18,7 +18,9 @@ fn a_late_joiner_gets_what_killed_publishers_have_sent_with_numbers_that_go_on()
     drop(publisher("shoal_journal.cpp"));
     let last = publisher("shoal_journal.c");
     let mut late = stage.start("shoal_journal.c", &["read", "/kept", "9"]);
-    (0..9).for_each(|taken| late.expect(&format!("{}: {}", taken + 1, taken % 3 + 1)));
+    for taken in 0..9 {
+        late.expect(&format!("{}: {}", taken + 1, taken % 3 + 1));
+    }
     late.expect("done");
     assert_eq!(late.end(), Some(0));
     drop(last);

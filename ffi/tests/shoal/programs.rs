@@ -102,9 +102,10 @@ impl Stage {
 
 fn walk(dir: &Path, found: &mut Vec<String>) {
     for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
-        match entry.path().is_dir() {
-            true => walk(&entry.path(), found),
-            false => found.push(entry.path().display().to_string()),
+        if entry.path().is_dir() {
+            walk(&entry.path(), found);
+        } else {
+            found.push(entry.path().display().to_string());
         }
     }
 }

@@ -68,7 +68,9 @@ fn no_tick_of_several_processes_is_lost() {
     let stage = Stage::new();
     let topics = ["/t0", "/t1", "/t2"];
     let readers = topics.map(|topic| stage.start("shoal_reader.c", &[topic, "0"]));
-    readers.iter().for_each(|reader| reader.expect("reading"));
+    for reader in &readers {
+        reader.expect("reading");
+    }
     let writers = topics.map(|topic| stage.start("shoal_progress.c", &[topic, "1", "30000"]));
     let counted = |writer: Program| -> u64 {
         writer.expect("flush READY 0");

@@ -16,7 +16,9 @@ fn write(stage: &Stage, roles: Roles, then: &str) -> Program {
 }
 
 fn expect_samples(reader: &Program) {
-    (1..=COUNT).for_each(|number| reader.expect(&format!("sample {number}")));
+    for number in 1..=COUNT {
+        reader.expect(&format!("sample {number}"));
+    }
 }
 
 fn end(stage: &Stage, mut reader: Program) {
@@ -56,7 +58,9 @@ fn days_end_in_order(roles: Roles) {
     let reader = read(&stage, roles, 0);
     let mut writer = write(&stage, roles, "days");
     expect_samples(&reader);
-    (0..2).for_each(|_| reader.expect(&format!("publisher END_OF_DAY {COUNT}")));
+    for _ in 0..2 {
+        reader.expect(&format!("publisher END_OF_DAY {COUNT}"));
+    }
     expect_samples(&reader);
     reader.expect(&format!("publisher END_OF_STREAM {}", 2 * COUNT));
     reader.expect("topic END_OF_STREAM");

@@ -30,7 +30,8 @@ fn compile(change: impl FnOnce(&mut Member, &mut Members)) -> Result<(), TypeSup
     member.type_id_ = sys::rosidl_typesupport_introspection_c__ROS_TYPE_DOUBLE as u8;
     members.message_namespace_ = c"odd_msgs__msg".as_ptr();
     members.message_name_ = c"Odd".as_ptr();
-    (members.member_count_, members.size_of_) = (1, 16);
+    members.member_count_ = 1;
+    members.size_of_ = 16;
     change(&mut member, &mut members);
     members.members_ = &member;
     support.typesupport_identifier = c"rosidl_typesupport_introspection_c".as_ptr();

@@ -10,7 +10,7 @@ use super::message::{Members, Message};
 type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
 
 /// Longest unbounded sequence and string; bounded ones go up to their bound.
-const MOST: usize = 5;
+const MAX_UNBOUNDED_LENGTH: usize = 5;
 
 /// A generator that gives a type the same values in each run.
 pub fn random(seed: u64, name: &str) -> Rng {
@@ -47,21 +47,23 @@ unsafe fn field(member: &Member, at: *mut u8, random: &mut Rng) {
     // SAFETY: the caller's promise; the functions are those of the field.
     unsafe {
         let len = if sequence {
-            let len = random.usize(..=if member.is_upper_bound_ { member.array_size_ } else { MOST });
+            let len = random.usize(..=if member.is_upper_bound_ { member.array_size_ } else { MAX_UNBOUNDED_LENGTH });
             assert!(member.resize_function.expect("resize")(at.cast(), len));
             len
         } else {
             member.array_size_
         };
         let get = member.get_function.expect("get");
-        (0..len).for_each(|i| value(member, get(at.cast(), i).cast(), random));
+        for i in 0..len {
+            value(member, get(at.cast(), i).cast(), random);
+        }
     }
 }
 
 /// # Safety
 /// `at` is an initialised value of the type of that field.
 unsafe fn value(member: &Member, at: *mut u8, random: &mut Rng) {
-    let bound = if member.string_upper_bound_ > 0 { member.string_upper_bound_ } else { MOST };
+    let bound = if member.string_upper_bound_ > 0 { member.string_upper_bound_ } else { MAX_UNBOUNDED_LENGTH };
     // SAFETY: the caller's promise, for each kind of field.
     unsafe {
         match u32::from(member.type_id_) {

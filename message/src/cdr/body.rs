@@ -1,4 +1,4 @@
-//! Copying a whole body (a serialized message without its 4-byte header) out of its publisher's memory, as it is.
+//! Copying a whole body out of its publisher's memory, as it is.
 
 use super::bulk;
 use crate::incoming::Incoming;

@@ -1,4 +1,4 @@
-//! Copying many bytes between messages and *bodies* (serialized messages).
+//! Copying many bytes between messages and bodies.
 //!
 //! `copy` works like [`std::ptr::copy_nonoverlapping`]. On x86-64 it avoids a slow case of the instruction that memcpy
 //! uses there.
@@ -12,4 +12,4 @@ pub(super) use std::ptr::copy_nonoverlapping as copy;
 pub(super) use x86::copy;
 
 /// Copies of more bytes than this do not stay within the CPU caches.
-pub(super) const LONGEST: usize = 512 << 10;
+pub(super) const MAX_CACHED_BYTES: usize = 512 << 10;

@@ -1,5 +1,4 @@
-//! Compiles the layout of a message into a *program*: a list of operations that convert the message to and from its CDR
-//! bytes (its *body*).
+//! Compiles the layout of a message into a `Program`.
 //!
 //! While the compiler emits operations, it tracks what it knows about the position in the body. So it knows where CDR
 //! inserts no padding. Only there may two fields that are neighbours in memory become one copy.
@@ -179,7 +178,9 @@ impl Compiler<'_> {
         if let Some(run) = body.as_repeated_run(stride).filter(|_| self.merge) {
             self.run(mem, Run { len: run.len * count, align: run.align }, &path);
         } else if body.ops.len().saturating_mul(count) <= UNROLL {
-            (0..count).try_for_each(|i| self.one(kind, mem + i * stride, &path))?;
+            for i in 0..count {
+                self.one(kind, mem + i * stride, &path)?;
+            }
         } else {
             self.ops.push(Op::Repeat { mem, count, stride, body });
             self.at = Position::UNKNOWN;

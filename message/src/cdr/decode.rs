@@ -1,6 +1,5 @@
-//! Decodes *bodies* (CDR bytes without the encapsulation header) into messages. Another process may change the body
-//! meanwhile, so each byte is copied once, and the copy is checked. Each count is compared with the number of remaining
-//! bytes before memory is allocated for it.
+//! Decodes bodies into messages. Another process may change the body meanwhile, so each byte is copied once, and the
+//! copy is checked. Each count is compared with the number of remaining bytes before memory is allocated for it.
 
 use super::access::{BoolVectorFunctions, StringAccess, StringFunctions};
 use super::bulk;
@@ -187,7 +186,9 @@ unsafe fn copy_values<const SWAP: bool>(from: *const u8, to: *mut u8, run: Run) 
     unsafe {
         bulk::copy(from, to, run.len);
         if SWAP && run.align > 1 {
-            std::slice::from_raw_parts_mut(to, run.len).chunks_exact_mut(run.align).for_each(<[u8]>::reverse);
+            for number in std::slice::from_raw_parts_mut(to, run.len).chunks_exact_mut(run.align) {
+                number.reverse();
+            }
         }
     }
 }
@@ -257,12 +258,13 @@ unsafe fn string<const SWAP: bool>(
     };
     // Only very long strings use `assign`. For a shorter string, zero-filling stays within the CPU caches, and
     // `bulk::copy` avoids a slow case of memcpy.
-    if let (StringAccess::Functions(StringFunctions { assign: Some(assign), .. }), true) = (access, len > bulk::LONGEST)
-    {
-        // SAFETY: the caller's promise, and the body has `len` bytes there.
-        return unsafe { assign(at.cast(), from, len) }
-            .then_some(())
-            .ok_or(Failure { field, cause: Cause::Allocation { len } });
+    if len > bulk::MAX_CACHED_BYTES {
+        if let StringAccess::Functions(StringFunctions { assign: Some(assign), .. }) = access {
+            // SAFETY: the caller's promise, and the body has `len` bytes there.
+            return unsafe { assign(at.cast(), from, len) }
+                .then_some(())
+                .ok_or(Failure { field, cause: Cause::Allocation { len } });
+        }
     }
     // SAFETY: `resize` makes room for `len` bytes, and the body has as many.
     unsafe {

@@ -1,5 +1,4 @@
-//! Encodes messages into *bodies* (CDR bytes without the encapsulation header). The same code measures a body without
-//! writing it.
+//! Encodes messages into bodies. The same code measures a body without writing it.
 
 use std::ffi::c_void;
 use std::ops::Range;

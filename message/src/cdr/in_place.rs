@@ -1,4 +1,4 @@
-//! Zero-copy decoding: decodes a *body* (a serialized message), but leaves its long arrays of numbers in the body.
+//! Zero-copy decoding: decodes a body, but leaves its long arrays of numbers in the body.
 
 use super::decode::{walk, Decoder};
 use super::error::DecodeError;
@@ -57,8 +57,10 @@ impl Plan {
         match read {
             Ok(()) => Ok(long.placed),
             Err(failure) => {
-                // SAFETY: the message still exists, and the caller promises that nobody else uses it.
-                long.placed.iter().for_each(|placed| unsafe { placed.empty() });
+                for placed in &long.placed {
+                    // SAFETY: the message still exists, and the caller promises that nobody else uses it.
+                    unsafe { placed.empty() };
+                }
                 Err(self.decode_error(failure))
             }
         }

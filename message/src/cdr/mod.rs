@@ -3,8 +3,7 @@
 //!
 //! A [`Layout`] says where the fields of a message are in memory. [`Plan::compile`] turns it into a flat list of
 //! operations, which [`Plan::encode`] and [`Plan::decode`] run. Neighbouring fields whose bytes in memory equal their
-//! CDR become one copy. The body of a sample does not include the 4-byte encapsulation header, which is stored apart.
-//! Alignment counts from the start of the body.
+//! CDR become one copy. Alignment counts from the start of the [body](crate::Incoming::body).
 //!
 //! The bound of a string (`string<=22`) is checked neither when encoding nor when decoding. C and C++ messages can
 //! contain longer strings, and the other ROS middlewares send them whole, so a program that works with those must not

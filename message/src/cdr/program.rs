@@ -1,5 +1,5 @@
 //! The compiled form of a message type: a flat list of operations, each at a fixed offset in its structure. The
-//! operations convert between the structure and its CDR bytes, its *body*.
+//! operations convert between the structure and its body.
 
 use super::access::{BoolVectorFunctions, SequenceAccess, StringAccess};
 use super::place::Words;

@@ -22,7 +22,8 @@ pub(super) unsafe fn resize_raw_string(raw: *mut RawSequence, len: usize, width:
             if width > 1 {
                 std::ptr::write_bytes(data.cast::<u8>(), 0, (len + 1) * width);
             }
-            ((*raw).data, (*raw).capacity) = (data, len + 1);
+            (*raw).data = data;
+            (*raw).capacity = len + 1;
         }
         (*raw).size = len;
         let data = (*raw).data.cast::<u8>();

@@ -163,9 +163,10 @@ impl Parser {
         while self.take_symbol(",") {
             members.push(self.operand()?);
         }
-        match self.take_symbol(")") {
-            true => Ok(Test::In(members)),
-            false => Err(self.expected("a comma or a closing parenthesis")),
+        if self.take_symbol(")") {
+            Ok(Test::In(members))
+        } else {
+            Err(self.expected("a comma or a closing parenthesis"))
         }
     }
 
@@ -208,9 +209,10 @@ impl Parser {
         let Lexeme::Integer(index) = *self.peek() else { return Err(self.expected("an index, from 0")) };
         let index = usize::try_from(index).map_err(|_| self.expected("an index, from 0"))?;
         self.advance();
-        match self.take_symbol("]") {
-            true => Ok(index),
-            false => Err(self.expected("a closing bracket")),
+        if self.take_symbol("]") {
+            Ok(index)
+        } else {
+            Err(self.expected("a closing bracket"))
         }
     }
 }

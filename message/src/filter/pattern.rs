@@ -45,10 +45,14 @@ impl Pattern {
                 Some(Part::Byte(byte)) => (text.get(at) == Some(byte)).then_some(at + 1),
             };
             match (advanced, &mut retry) {
-                (Some(next), _) => (part, at) = (part + 1, next),
+                (Some(next), _) => {
+                    part += 1;
+                    at = next;
+                }
                 (None, Some((after, from))) if *from < text.len() => {
                     *from = character_end(text, *from);
-                    (part, at) = (*after, *from);
+                    part = *after;
+                    at = *from;
                 }
                 (None, _) => return false,
             }

@@ -5,7 +5,7 @@ use crate::common::cdr::model::{layout, Count, Flavour, Type, Value};
 use crate::common::cdr::object::{encode, size, Object};
 use shoal_message::cdr::{DecodeError, Placed, Plan, RawSequence, Words, ENCAPSULATION};
 
-const LEAST: usize = 16;
+const MIN_ARRAY_BYTES: usize = 16;
 
 /// A text, bytes, and messages that each have a flag and numbers.
 fn scene(bytes: usize, numbers: usize) -> (Type, Value) {
@@ -40,12 +40,14 @@ impl Body {
 /// Decodes the first `len` bytes of the body.
 fn decode(plan: &Plan, body: &Body, len: usize, into: &mut Object) -> Result<Vec<Placed>, DecodeError> {
     // SAFETY: an object is a message of its type. The tests empty the containers before the body or the message goes.
-    unsafe { plan.decode_in_place(ENCAPSULATION, body.0.as_ptr().cast(), len, into.ptr_mut(), LEAST) }
+    unsafe { plan.decode_in_place(ENCAPSULATION, body.0.as_ptr().cast(), len, into.ptr_mut(), MIN_ARRAY_BYTES) }
 }
 
 fn empty(placed: &[Placed]) {
-    // SAFETY: the message of each test still exists.
-    placed.iter().for_each(|placed| unsafe { placed.empty() });
+    for placed in placed {
+        // SAFETY: the message of each test still exists.
+        unsafe { placed.empty() };
+    }
 }
 
 #[test]
@@ -85,15 +87,22 @@ fn other_byte_orders_and_alignments_are_copied() {
     let mut swapped = Object::empty(&ty, Flavour::Structs);
     let body = Body::new(&reference(&ty, &value, true));
     // SAFETY: as in `decode`.
-    let placed =
-        unsafe { plan.decode_in_place([0, 0, 0, 0], body.0.as_ptr().cast(), body.1, swapped.ptr_mut(), LEAST) };
+    let placed = unsafe {
+        plan.decode_in_place([0, 0, 0, 0], body.0.as_ptr().cast(), body.1, swapped.ptr_mut(), MIN_ARRAY_BYTES)
+    };
     assert_eq!((placed.expect("decodes").len(), swapped.value()), (0, value.clone()));
     let shifted = [&[0; 4][..], &reference(&ty, &value, false)].concat();
     let body = Body::new(&shifted);
     let mut into = Object::empty(&ty, Flavour::Structs);
     // SAFETY: as in `decode`. The body begins behind four other bytes.
     let placed = unsafe {
-        plan.decode_in_place(ENCAPSULATION, body.0.as_ptr().cast::<u8>().add(4), body.1 - 4, into.ptr_mut(), LEAST)
+        plan.decode_in_place(
+            ENCAPSULATION,
+            body.0.as_ptr().cast::<u8>().add(4),
+            body.1 - 4,
+            into.ptr_mut(),
+            MIN_ARRAY_BYTES,
+        )
     };
     let placed = placed.expect("decodes");
     assert_eq!((placed.len(), into.value()), (1, value), "bytes are always aligned, and numbers of 8 bytes are not");

@@ -35,14 +35,18 @@ impl Reference<'_> {
             }
             (Type::WString, Value::WString(units)) => {
                 self.number(units.len() as u64, 4);
-                units.iter().for_each(|unit| self.number(u64::from(*unit), 4));
+                for unit in units {
+                    self.number(u64::from(*unit), 4);
+                }
             }
             (Type::Message(fields), Value::Message(values)) => {
                 for ((ty, count), values) in fields.iter().zip(values) {
                     if matches!(count, Count::Sequence(_)) {
                         self.number(values.len() as u64, 4);
                     }
-                    values.iter().for_each(|value| self.put(ty, value));
+                    for value in values {
+                        self.put(ty, value);
+                    }
                 }
             }
             other => panic!("value and type differ: {other:?}"),

@@ -112,7 +112,7 @@ unsafe extern "C" fn select(
     let length = timeout.as_ref().map(|timeout| timeout.to_timespec());
     // SAFETY: these are the caller's arguments.
     let result = unsafe { pselect(count, read, write, except, length.as_ref(), 0) };
-    if let Some((timeout, length)) = timeout.zip(length.and_then(Timespec::total)) {
+    if let (Some(timeout), Some(length)) = (timeout, length.and_then(Timespec::total)) {
         *timeout = Timeval::new(length.saturating_sub(now() - start));
     }
     result

@@ -42,7 +42,9 @@ pub fn follow(parent: Pid) -> nix::Result<()> {
 /// For the command: undoes what a shell sets for a background job, which must not change the run.
 pub fn reset() -> nix::Result<()> {
     let signals = [Signal::SIGINT, Signal::SIGQUIT, Signal::SIGHUP, Signal::SIGTERM, Signal::SIGCHLD, ORPHANED];
-    signals.into_iter().try_for_each(|signal| set(signal, SigHandler::SigDfl))?;
+    for signal in signals {
+        set(signal, SigHandler::SigDfl)?;
+    }
     SigSet::empty().thread_set_mask()
 }
 

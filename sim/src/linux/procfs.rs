@@ -123,9 +123,9 @@ pub fn shared_mappings(tid: Pid) -> Vec<SharedMapping> {
 }
 
 /// The memory of a process, until its next `execve`. Docker refuses `process_vm_readv`, but allows this file.
-pub struct Memory(File);
+pub struct ProcessMemory(File);
 
-impl Memory {
+impl ProcessMemory {
     pub fn open(tid: Pid) -> io::Result<Self> {
         File::options().read(true).write(true).open(format!("/proc/{tid}/mem")).map(Self)
     }

@@ -113,7 +113,9 @@ fn a_stopped_thread_keeps_its_wake_up() {
 /// The turns of three programs that do nothing but give way. Fails if a delay exceeds its limit.
 fn turns(seed: u64) -> Vec<(ThreadId, u64)> {
     let (mut scheduler, threads) = with_threads::<3>(seed);
-    threads.iter().for_each(|thread| scheduler.start_program(*thread, START));
+    for thread in &threads {
+        scheduler.start_program(*thread, START);
+    }
     let mut latest = [START + LIMITS.start_delay + LIMITS.stall; 3];
     let mut now = START;
     let mut turns = Vec::new();

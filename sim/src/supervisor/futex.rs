@@ -144,7 +144,9 @@ pub fn recheck(world: &mut World, pid: Pid) {
         _ => false,
     };
     let affected: Vec<ThreadId> = world.members.threads.keys().copied().filter(|id| is_affected(*id)).collect();
-    affected.into_iter().for_each(|id| recheck_thread(world, id));
+    for id in affected {
+        recheck_thread(world, id);
+    }
 }
 
 fn recheck_thread(world: &mut World, id: ThreadId) {

@@ -49,7 +49,9 @@ impl Journal {
 
     pub fn say(&mut self, text: impl std::fmt::Display) {
         match &mut self.log {
-            Some(log) => drop(log.write_all(format!("shoal sim: {text}\n").as_bytes())),
+            Some(log) => {
+                let _ = log.write_all(format!("shoal sim: {text}\n").as_bytes());
+            }
             None => terminal::say(text),
         }
     }

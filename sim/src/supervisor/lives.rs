@@ -7,7 +7,7 @@ use super::world::{Birth, World};
 use super::{futex, signals};
 use crate::error::Error;
 use crate::linux::listener::{Answer, Call};
-use crate::linux::procfs::{self, Memory};
+use crate::linux::procfs::{self, ProcessMemory};
 use crate::protocol::request;
 use crate::scheduler::{ThreadId, Wake};
 use nix::errno::Errno;
@@ -35,11 +35,13 @@ pub fn refuse_namespace(world: &mut World, id: ThreadId) -> Served {
 pub fn reload(world: &mut World, id: ThreadId) {
     let pid = world.members.thread(id).pid;
     let others: Vec<_> = world.members.threads_of(pid).filter(|other| *other != id).collect();
-    others.into_iter().for_each(|other| world.remove(other));
+    for other in others {
+        world.remove(other);
+    }
     let process = world.members.process_of(id);
     process.program = procfs::program(pid);
     process.mappings = None;
-    match Memory::open(pid) {
+    match ProcessMemory::open(pid) {
         Ok(memory) => process.memory = memory,
         Err(source) => world.failure = Some(Error::Memory { program: process.program.clone(), source }),
     }
@@ -52,11 +54,11 @@ pub fn serve_hello(world: &mut World, id: ThreadId, page: &File) -> Served {
     reload(world, id);
     world.members.process_of(id).control = Control::Full;
     let notification = world.members.thread(id).notification;
-    let descriptor = world.listener.give(notification.id, page.as_fd(), true).inspect_err(|error| {
-        if *error == Errno::EINVAL {
-            world.failure = Some(Error::Filter("the kernel cannot pass descriptors".into()));
-        }
-    })?;
+    let given = world.listener.give(notification.id, page.as_fd(), true);
+    if given == Err(Errno::EINVAL) {
+        world.failure = Some(Error::Filter("the kernel cannot pass descriptors".into()));
+    }
+    let descriptor = given?;
     if world.members.thread(id).pid == world.command {
         return Ok(Step::Go(Answer::Value(descriptor)));
     }

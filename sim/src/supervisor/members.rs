@@ -1,7 +1,7 @@
 //! The threads and processes of a run.
 
 use crate::linux::listener::{Answer, Call, Notification};
-use crate::linux::procfs::{self, Memory, SharedMapping, Status};
+use crate::linux::procfs::{self, ProcessMemory, SharedMapping, Status};
 use crate::protocol::request;
 use crate::scheduler::{FutexKey, ThreadId};
 use nix::unistd::Pid;
@@ -76,7 +76,7 @@ pub enum Control {
 pub struct Process {
     pub program: String,
     pub control: Control,
-    pub memory: Memory,
+    pub memory: ProcessMemory,
     /// `None` if the mappings may have changed.
     pub mappings: Option<Vec<SharedMapping>>,
 }
@@ -132,7 +132,7 @@ impl Members {
         self.processes.get_mut(&self.threads[&id].pid).expect("each thread has a process")
     }
 
-    pub fn memory(&self, id: ThreadId) -> &Memory {
+    pub fn memory(&self, id: ThreadId) -> &ProcessMemory {
         &self.processes[&self.threads[&id].pid].memory
     }
 

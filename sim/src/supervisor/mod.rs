@@ -134,7 +134,9 @@ pub fn supervise(
         family::kill_descendants(&[]);
     }
     if !interrupts::is_orphan() {
-        copiers.into_iter().for_each(|copier| drop(copier.join()));
+        for copier in copiers {
+            let _ = copier.join();
+        }
         terminal::erase_progress();
     }
     conclude(course, options, seed, strategy_text)
@@ -166,7 +168,9 @@ fn conclude(course: Course, options: &Options, seed: u64, strategy: String) -> R
         let problem = format!("no node has taken a message or request of that name. Nodes have taken: [{taken}]");
         mistakes.push(Error::Target { option: format!("--cost {}", cost.name), problem });
     }
-    mistakes.iter().for_each(|mistake| world.journal.say(mistake));
+    for mistake in &mistakes {
+        world.journal.say(mistake);
+    }
     let status = match (reason, world.command_status.unwrap_or(128 + libc::SIGKILL as u8)) {
         (Reason::Deadlock, _) => DEADLOCKED,
         (Reason::Mistake, _) => FAILED,

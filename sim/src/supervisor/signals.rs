@@ -75,7 +75,9 @@ impl Signals {
         if targets.is_empty() {
             return outside(world, id, target);
         }
-        targets.into_iter().for_each(|pid| self.queue(Signal { pid, tid: None, number }));
+        for pid in targets {
+            self.queue(Signal { pid, tid: None, number });
+        }
         let_signal_arrive(world)
     }
 

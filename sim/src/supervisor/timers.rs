@@ -4,7 +4,7 @@ use super::signals::{Signal, Signals};
 use super::step::{value, Served, PROCEED};
 use super::world::World;
 use crate::linux::listener::Call;
-use crate::linux::procfs::Memory;
+use crate::linux::procfs::ProcessMemory;
 use crate::protocol::{from_clock, Timespec, NEVER, SECOND};
 use crate::scheduler::ThreadId;
 use nix::errno::Errno;
@@ -211,7 +211,7 @@ impl Timer {
     }
 }
 
-fn read_time(memory: &Memory, address: u64, unit: i64) -> Result<u64, Errno> {
+fn read_time(memory: &ProcessMemory, address: u64, unit: i64) -> Result<u64, Errno> {
     let time = memory.timespec(address).ok_or(Errno::EFAULT)?;
     Timespec { nanoseconds: time.nanoseconds.saturating_mul(unit), ..time }.total().ok_or(Errno::EINVAL)
 }

@@ -177,7 +177,9 @@ pub fn settle(world: &mut World, pid: Pid, restarts: Restarts) {
     loop {
         let before = world.changes;
         let threads: Vec<_> = affected.iter().flat_map(|pid| world.members.threads_of(*pid)).collect();
-        threads.into_iter().for_each(|id| await_rest(world, id));
+        for id in threads {
+            await_rest(world, id);
+        }
         reap(world);
         for relative in world.members.mourn() {
             if !affected.contains(&relative) {

@@ -5,7 +5,7 @@ use super::members::{Control, Members, Process, Stage};
 use crate::error::Error;
 use crate::linux::interrupts;
 use crate::linux::listener::{Answer, Listener, Notification};
-use crate::linux::procfs::{self, Memory, Status};
+use crate::linux::procfs::{self, ProcessMemory, Status};
 use crate::outcome::Elapsed;
 use crate::protocol::{request, Page, SECOND, START};
 use crate::scheduler::{Cause, Scheduler, ThreadId, Wake};
@@ -185,7 +185,7 @@ impl World {
             let is_fork = self.birth == Birth::Clone && parent_control == Some(Control::Full);
             let control = if is_fork { Control::Full } else { Control::Loading };
             let program = procfs::program(pid);
-            match Memory::open(notification.tid) {
+            match ProcessMemory::open(notification.tid) {
                 Ok(memory) => self.members.processes.insert(pid, Process { program, control, memory, mappings: None }),
                 Err(_) if !self.listener.holds(notification.id) => return,
                 Err(source) => {

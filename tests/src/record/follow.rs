@@ -72,7 +72,8 @@ fn follow(board: &Board, file: &Path) -> i32 {
             Next::Nothing(outcome) => break outcome,
         };
         let delay = (UNIX_EPOCH + Duration::from_nanos(message.publish_time)).elapsed().unwrap_or_default();
-        (sum, longest) = (sum + delay, longest.max(delay));
+        sum += delay;
+        longest = longest.max(delay);
         let mark = Mark::of(&message.data[4..]).expect("a whole message");
         assert_eq!(mark.number, board.followed.fetch_add(1, Relaxed), "each message, in order");
     };

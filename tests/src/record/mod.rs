@@ -111,8 +111,8 @@ fn write(options: &Options, bag: &Path) -> Option<Round> {
 /// memory that was free for some seconds costs several times as much. That would favour the recorder, which runs right
 /// after a bag was removed.
 fn warm_memory(options: &Options) {
-    const MOST: usize = 3 << 30;
-    std::hint::black_box(vec![1u8; MOST.min(2 * IMAGE * options.images() as usize)]);
+    const MAX_WARMED_BYTES: usize = 3 << 30;
+    std::hint::black_box(vec![1u8; MAX_WARMED_BYTES.min(2 * IMAGE * options.images() as usize)]);
 }
 
 /// Reads the bag with each reader, and finally repairs it.

@@ -68,7 +68,9 @@ pub(super) fn record(board: &Board, publishers: u32, bag: &Path) -> i32 {
     };
     let control = recorder.control();
     let report = recorder.run(&mut |event| match event {
-        Event::Joined { .. } => drop(board.joined.fetch_add(1, Relaxed)),
+        Event::Joined { .. } => {
+            board.joined.fetch_add(1, Relaxed);
+        }
         Event::Progress(_) if board.finished.load(Relaxed) == u64::from(publishers) => control.stop(),
         _ => {}
     });

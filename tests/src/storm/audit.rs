@@ -68,7 +68,9 @@ impl Audit {
 
     /// Stores the result for [`read`](Self::read).
     pub fn write(&self, board: &Board) {
-        board.audit.iter().zip(self.words()).for_each(|(word, value)| word.store(value, Ordering::Release));
+        for (word, value) in board.audit.iter().zip(self.words()) {
+            word.store(value, Ordering::Release);
+        }
     }
 
     /// The result that was stored last.

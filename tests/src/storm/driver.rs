@@ -105,9 +105,10 @@ impl Driver {
                 board.left.fetch_or(1 << index, Ordering::AcqRel);
                 0
             };
-            let child = match nested && self.namespaces {
-                true => process::fork_nested(|_| process::die_with_parent(), body),
-                false => process::fork_into(body),
+            let child = if nested && self.namespaces {
+                process::fork_nested(|_| process::die_with_parent(), body)
+            } else {
+                process::fork_into(body)
             };
             self.survivors.push(child.expect("a process for a survivor"));
         }
@@ -121,7 +122,8 @@ impl Driver {
         while now().zip(&goals).any(|(rounds, goal)| rounds < *goal) {
             let sum = now().sum();
             if sum != last {
-                (last, moved) = (sum, Instant::now());
+                last = sum;
+                moved = Instant::now();
             }
             if moved.elapsed() > PATIENCE || self.board.left.load(Ordering::Acquire) != 0 {
                 self.board.fault(
@@ -146,12 +148,15 @@ impl Driver {
             }
             std::thread::sleep(TICK);
             self.collect_statuses();
-            (0..SLOTS).for_each(|slot| self.check_victim(slot));
+            for slot in 0..SLOTS {
+                self.check_victim(slot);
+            }
             bar.set_position(self.counts.kills());
             bar.set_message(format!("{} rounds by the talker", self.board.rounds[0].load(Ordering::Relaxed)));
             let rounds = self.board.rounds[0].load(Ordering::Acquire);
             if rounds != last {
-                (last, moved) = (rounds, Instant::now());
+                last = rounds;
+                moved = Instant::now();
             }
             if moved.elapsed() > PATIENCE * 2 || self.board.left.load(Ordering::Acquire) != 0 {
                 self.board.fault(Fault::Hang, "the talker makes no progress");
@@ -159,7 +164,9 @@ impl Driver {
             }
         }
         bar.finish();
-        self.running.iter().flatten().for_each(|victim| process::signal(victim.pid, Signal::SIGKILL));
+        for victim in self.running.iter().flatten() {
+            process::signal(victim.pid, Signal::SIGKILL);
+        }
     }
 
     /// Starts victims in free slots.
@@ -173,9 +180,10 @@ impl Driver {
             }
             if self.running[slot].is_none() {
                 let landed = &self.counts.landed;
-                let plan = match self.explored < VICTIMS.len() {
-                    true => Plan::explore(self.explored),
-                    false => Plan::draw(&mut self.random, self.board, landed, self.namespaces, waiting < STOPPED),
+                let plan = if self.explored < VICTIMS.len() {
+                    Plan::explore(self.explored)
+                } else {
+                    Plan::draw(&mut self.random, self.board, landed, self.namespaces, waiting < STOPPED)
                 };
                 self.explored += 1;
                 self.running[slot] = Some(self.start(slot, plan));
@@ -207,9 +215,10 @@ impl Driver {
             // The kernel then takes the lowest free PID above 200, so that PIDs are reused often.
             let _ = std::fs::write("/proc/sys/kernel/ns_last_pid", "200");
         }
-        let pid = match plan.nested {
-            true => process::fork_nested(|init| slot.pid.store(init.as_raw() as u32, Ordering::Release), body),
-            false => process::fork_into(body),
+        let pid = if plan.nested {
+            process::fork_nested(|init| slot.pid.store(init.as_raw() as u32, Ordering::Release), body)
+        } else {
+            process::fork_into(body)
         };
         Running { plan, pid: pid.expect("a process for a victim"), born: Instant::now(), state: State::Alive }
     }

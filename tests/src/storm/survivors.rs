@@ -244,7 +244,9 @@ fn queue_producer(t: Talker, me: usize) {
             return t.board.fault(Fault::Hang, format_args!("the end does not arrive after {number} items"));
         }
     }
-    (number.saturating_sub(WINDOW)..=number).for_each(|item| was_claimed(&t, item));
+    for item in number.saturating_sub(WINDOW)..=number {
+        was_claimed(&t, item);
+    }
 }
 
 /// Sends an item as soon as there is room for it. Then an older item must have been acknowledged, so check that one.
@@ -302,8 +304,8 @@ fn watcher(t: Talker, me: usize) {
 /// Checks that each stream ends only once. It ends when the publisher says so, or when the publisher dies.
 fn check_stream_ends(t: &Talker, watched: &Subscription, ended: &mut HashSet<Gid>) {
     while let Some(event) = t.ok("take an event", watched.streams().take_event()) {
-        let (Some(publisher), false) = (event.publisher, event.outcome == Outcome::EndOfDay) else { continue };
-        if !ended.insert(publisher) {
+        let Some(publisher) = event.publisher else { continue };
+        if event.outcome != Outcome::EndOfDay && !ended.insert(publisher) {
             t.board.fault(Fault::Doubled, format_args!("a stream ended twice, the second time {:?}", event.outcome));
         }
     }

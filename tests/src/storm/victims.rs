@@ -95,7 +95,9 @@ impl VictimProcess {
     fn publish(&self, topic: &str, qos: Qos, count: usize, len: fn(u64) -> usize) {
         let (_context, node) = self.talk.start();
         let publisher = self.talk.publisher(&node, topic, qos);
-        (0..count).for_each(|_| self.send(&publisher, len(self.random())));
+        for _ in 0..count {
+            self.send(&publisher, len(self.random()));
+        }
         self.talk.ok("end a day", publisher.stream().end_of_day());
         self.talk.ok("end the stream", publisher.stream().finish());
     }
@@ -204,7 +206,11 @@ impl VictimProcess {
         let graph = node.graph_guard();
         std::thread::scope(|scope| {
             let (trigger, talk, other) = (guard.clone(), self.talk, &context);
-            scope.spawn(move || (0..200).for_each(|_| trigger.trigger()));
+            scope.spawn(move || {
+                for _ in 0..200 {
+                    trigger.trigger();
+                }
+            });
             scope.spawn(move || {
                 for _ in 0..50 {
                     talk.wait(other, &[Waitable::Guard(graph)], Duration::from_millis(5));

@@ -18,9 +18,10 @@ pub fn shared_memory(root: &Path) -> u64 {
     let (mut bytes, mut todo) = (0, vec![root.to_owned()]);
     while let Some(dir) = todo.pop() {
         for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
-            match entry.path().is_dir() {
-                true => todo.push(entry.path()),
-                false => bytes += entry.metadata().map_or(0, |found| found.blocks() * 512),
+            if entry.path().is_dir() {
+                todo.push(entry.path());
+            } else {
+                bytes += entry.metadata().map_or(0, |found| found.blocks() * 512);
             }
         }
     }

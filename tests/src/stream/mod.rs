@@ -83,7 +83,9 @@ impl<'a> Run<'a> {
         let goal = if self.killed == Killed::Nobody { self.options.chunks() } else { half };
         if !self.watch(goal, &mut memory) {
             failed.push(format!("the run makes no progress after chunk {}", self.board.consumed.load(Relaxed)));
-            [self.producer, self.consumer].into_iter().for_each(|pid| signal(pid, Signal::SIGKILL));
+            for pid in [self.producer, self.consumer] {
+                signal(pid, Signal::SIGKILL);
+            }
         }
         let seconds = self.start.elapsed().as_secs_f64();
         if matches!(self.killed, Killed::Producer | Killed::Both) {
@@ -104,7 +106,8 @@ impl<'a> Run<'a> {
         loop {
             let now = self.board.consumed.load(Relaxed);
             if now != before {
-                (moved, before) = (Instant::now(), now);
+                moved = Instant::now();
+                before = now;
             }
             if now > next && now < goal {
                 memory.add([rss(self.producer), rss(self.consumer), shared_memory(self.root)]);

@@ -14,15 +14,15 @@ use std::time::Duration;
 const RATES: [u64; 4] = [100, 1_000, 10_000, 100_000];
 
 /// The most samples of one run.
-const MOST: usize = 1 << 20;
+const MAX_SAMPLES: usize = 1 << 20;
 
 /// The longest time for one rate, in seconds. Slow rates send fewer samples.
-const LONGEST: u64 = 5;
+const MAX_SECONDS_PER_RATE: u64 = 5;
 
 struct Board {
     count: AtomicU64,
     cpu: AtomicU64,
-    times: [AtomicU64; MOST],
+    times: [AtomicU64; MAX_SAMPLES],
 }
 
 struct Measured {
@@ -35,7 +35,7 @@ struct Measured {
 pub fn run(samples: usize) -> bool {
     let mut good = true;
     for rate in RATES {
-        let count = (samples as u64).min(rate * LONGEST).min(MOST as u64);
+        let count = (samples as u64).min(rate * MAX_SECONDS_PER_RATE).min(MAX_SAMPLES as u64);
         let measured = [false, true].map(|sleeps| measure(rate, count, sleeps));
         let [Some(looks), Some(sleeps)] = measured else {
             println!("  {rate:6} a second: FAILED: samples are missing");
@@ -94,7 +94,7 @@ fn read(board: &Board, sleeps: bool) -> Result<()> {
             Ok(())
         })?;
         let at = board.count.load(Relaxed);
-        if taken.is_some() && at < MOST as u64 {
+        if taken.is_some() && at < MAX_SAMPLES as u64 {
             board.times[at as usize].store(now().saturating_sub(sent), Relaxed);
             board.count.store(at + 1, Relaxed);
         }

@@ -20,7 +20,7 @@ use std::sync::Barrier;
 use std::time::{Duration, Instant};
 
 const SIGNAL: Signal = Signal::SIGUSR1;
-const MOST: usize = 8;
+const MAX_WAITERS: usize = 8;
 
 /// How long a wait may take to return.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -32,7 +32,7 @@ struct Board {
     /// How often all waits have returned.
     rounds: AtomicU64,
     /// When each thread's wait returned last.
-    heard: [AtomicU64; MOST],
+    heard: [AtomicU64; MAX_WAITERS],
     over: AtomicU64,
     /// The flag of [`InterruptMethod::Flag`].
     flag: AtomicU64,
@@ -72,7 +72,7 @@ const CASES: [Case; 5] = [
 /// Measures and prints the times. Returns false if a wait did not return.
 pub fn run(signals: usize) -> bool {
     let mut good = true;
-    for waiters in [1, MOST] {
+    for waiters in [1, MAX_WAITERS] {
         for case in &CASES {
             let times = measure(case, waiters, signals);
             good &= times.is_some();
@@ -175,7 +175,9 @@ fn wait(board: &Board, waiters: usize, has_listener: bool) -> Result<()> {
         let items = [Waitable::Subscription(&subscriptions[index])];
         match wait_in(InterruptMode::UntilResumed, &context, &items, &mut [false], None).expect("waiting works") {
             Outcome::Interrupted => return,
-            _ => drop(subscriptions[index].take(&mut |_| Ok(())).expect("taking works")),
+            _ => {
+                subscriptions[index].take(&mut |_| Ok(())).expect("taking works");
+            }
         }
     };
     in_rounds(board, waiters, hear, || interrupt.resume());

@@ -38,7 +38,9 @@ pub fn run(options: Options, root: &Path) -> bool {
     let mut failed = Vec::new();
     if !run.disturb() {
         failed.push(format!("the run makes no progress after {} items", run.board.done.load(Relaxed)));
-        run.consumers.into_iter().chain([run.producer]).for_each(|pid| signal(pid, Signal::SIGKILL));
+        for pid in run.consumers.into_iter().chain([run.producer]) {
+            signal(pid, Signal::SIGKILL);
+        }
     }
     run.end(&mut failed);
     run.check(root, &mut failed);
@@ -54,7 +56,9 @@ pub fn run(options: Options, root: &Path) -> bool {
         ended.load(Relaxed),
         begin.elapsed().as_secs_f64()
     );
-    failed.iter().for_each(|what| println!("FAILED: {what}"));
+    for what in &failed {
+        println!("FAILED: {what}");
+    }
     failed.is_empty()
 }
 
@@ -102,7 +106,8 @@ impl Run {
             }
             let now = self.board.done.load(Relaxed);
             if now != before {
-                (before, moved) = (now, Instant::now());
+                before = now;
+                moved = Instant::now();
             }
             if moved.elapsed() > PATIENCE {
                 return false;

@@ -83,6 +83,8 @@ extern "C" fn clean_up_now() {
     // The calls fail only if a shell has ended already.
     let _ = (&janitor.pipe).write_all(b"\n");
     if let Ok(mut shells) = janitor.shells.lock() {
-        shells.iter_mut().for_each(|shell| drop(shell.wait()));
+        for shell in shells.iter_mut() {
+            let _ = shell.wait();
+        }
     }
 }

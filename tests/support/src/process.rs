@@ -158,7 +158,11 @@ impl Process {
 
     /// The exit status, if the process has ended.
     pub fn try_wait(&mut self) -> Option<ExitStatus> {
-        self.child.try_wait().expect("a child of this process").inspect(|_| self.is_reaped = true)
+        let status = self.child.try_wait().expect("a child of this process");
+        if status.is_some() {
+            self.is_reaped = true;
+        }
+        status
     }
 
     /// Closes the standard input, and waits until the process has ended.
@@ -187,7 +191,9 @@ impl Drop for Process {
         let _ = self.child.kill().and_then(|()| self.child.wait());
         if std::thread::panicking() {
             let lines = self.lines();
-            lines[lines.len().saturating_sub(100)..].iter().for_each(|line| eprintln!("process {}: {line}", self.id()));
+            for line in &lines[lines.len().saturating_sub(100)..] {
+                eprintln!("process {}: {line}", self.id());
+            }
         }
     }
 }

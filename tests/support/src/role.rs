@@ -88,5 +88,7 @@ pub fn isolated_with(prepare: impl FnOnce(Command) -> Command, body: impl FnOnce
     // Drop the lines of the inner test harness. A program that counts tests in the outer harness's output would count
     // them too.
     let is_own = |line: &&str| !["", ".", "running 1 test"].contains(line) && !line.starts_with("test result: ");
-    printed.lines().filter(is_own).for_each(|line| println!("{line}"));
+    for line in printed.lines().filter(is_own) {
+        println!("{line}");
+    }
 }

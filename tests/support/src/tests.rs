@@ -56,7 +56,9 @@ fn is_there(path: &str) -> bool {
 }
 
 fn until_gone(paths: &[String]) {
-    paths.iter().for_each(|path| until(&format!("the end of {path}"), || !is_there(path)));
+    for path in paths {
+        until(&format!("the end of {path}"), || !is_there(path));
+    }
 }
 
 #[test]

@@ -71,7 +71,9 @@ impl Selection<'_> {
             ended.output = format!("{before}; 0 filtered out{after}");
         }
         let mut counts = Counts::default();
-        self.skipped.iter().for_each(|(test, why)| counts += Counts::skip(&format!("{} {test}", self.name), why));
+        for (test, why) in self.skipped.iter() {
+            counts += Counts::skip(&format!("{} {test}", self.name), why);
+        }
         counts += rust_tests::report(&self.name, &ended, &settings::log(&self.name));
         counts
     }

@@ -97,7 +97,9 @@ fn stage(built: &Built, context: &Path, has_ros: bool) -> Result<(), Failure> {
     let [bin, lib] = ["bin", "lib"].map(|folder| context.join(folder));
     at(&bin, std::fs::create_dir_all(&bin))?;
     at(&lib, std::fs::create_dir_all(&lib))?;
-    built.programs.iter().try_for_each(|program| copy_into(&bin, program))?;
+    for program in built.programs.iter() {
+        copy_into(&bin, program)?;
+    }
     copy_into(&lib, &built.plugin)?;
     if let Some(bridge) = &built.bridge {
         at(bridge, std::fs::copy(bridge, bin.join("shoal-bridge")))?;

@@ -59,9 +59,10 @@ fn on_each_rmw(prefix: &Prefix, workspace: &Path) -> Command {
 }
 
 fn verdict(name: &str, passed: bool) -> Counts {
-    match passed {
-        true => Counts::pass(name),
-        false => Counts::failure(name.into()),
+    if passed {
+        Counts::pass(name)
+    } else {
+        Counts::failure(name.into())
     }
 }
 

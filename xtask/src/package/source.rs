@@ -25,7 +25,9 @@ pub fn build(out: &Path) -> Result<PathBuf, Failure> {
     export(&folder.join("commit.tar"), &tree)?;
     let mut vendor = run::cargo();
     run::run(vendor.current_dir(&tree).args(["vendor", "--locked", "--quiet", "--respect-source-config"]))?;
-    children(&tree.join("vendor"), |_| true).iter().try_for_each(|folder| forget_file_checksums(folder))?;
+    for folder in children(&tree.join("vendor"), |_| true).iter() {
+        forget_file_checksums(folder)?;
+    }
     let config = tree.join(".cargo/config.toml");
     at(&config, std::fs::read_to_string(&config).and_then(|text| std::fs::write(&config, text + VENDORED)))?;
     let archive = out.join(format!("{NAME}.tar.gz"));

@@ -37,7 +37,9 @@ impl Process {
     pub fn start_many(role: Role, job: &Job, count: usize) -> Result<Vec<Process>> {
         let start = |index| Process::start(role, &Job { index, ..job.clone() });
         let mut processes = (0..count).map(start).collect::<Result<Vec<_>>>()?;
-        processes.iter_mut().try_for_each(Process::ready)?;
+        for process in &mut processes {
+            process.ready()?;
+        }
         Ok(processes)
     }
 

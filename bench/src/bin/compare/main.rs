@@ -95,10 +95,7 @@ fn run(choice: &Choice) -> Result<()> {
     let folder = TempDir::in_shared_memory();
     // With its own `SHOAL_DIR`, the benchmark discovers no other nodes on this machine.
     std::env::set_var("SHOAL_DIR", folder.path());
-    let pace = match choice.quick {
-        true => Pace { seconds: 0.5, idle: 10.0 },
-        false => Pace { seconds: 2.0, idle: 60.0 },
-    };
+    let pace = if choice.quick { Pace { seconds: 0.5, idle: 10.0 } } else { Pace { seconds: 2.0, idle: 60.0 } };
     let domain = shoal_rmw::domain_id(&std::env::var("ROS_DOMAIN_ID").unwrap_or_default());
     let domain = domain.map_err(|e| Error::Other(e.to_string()))?;
     let runner = Runner { pace, domain, dir: folder.path().into(), python: choice.python.clone() };
@@ -149,7 +146,11 @@ fn is_worth_doing(work: Work, who: &str, round: usize) -> bool {
 
 fn note(figures: &mut Figures, row: &Row, who: &str, outcome: Result<Vec<work::Figure>>) {
     match outcome {
-        Ok(found) => found.iter().for_each(|(figure, value)| figures.add(&row.name, who, figure, *value)),
+        Ok(found) => {
+            for (figure, value) in &found {
+                figures.add(&row.name, who, figure, *value);
+            }
+        }
         Err(why) => figures.fail(&row.name, who, why.to_string()),
     }
 }

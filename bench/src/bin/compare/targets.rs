@@ -45,10 +45,7 @@ impl Checks<'_> {
     fn parts(&mut self, row: &str, copies: f64, limit: f64) {
         let baseline = |figure| self.figures.median(row, BASELINE, figure);
         let parts = baseline("fx").zip(baseline("mc")).map(|(fx, mc)| fx + copies * mc);
-        let text = match copies > 0.0 {
-            true => format!("p50 / (fx + {copies} mc)"),
-            false => "p50 / fx".into(),
-        };
+        let text = if copies > 0.0 { format!("p50 / (fx + {copies} mc)") } else { "p50 / fx".into() };
         self.ratio(row, "p50", text, parts, limit);
     }
 

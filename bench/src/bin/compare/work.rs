@@ -248,15 +248,21 @@ impl Runner {
     fn stream(&self, roles: (Role, Role), job: &Job, sources: usize, sinks: usize) -> Result<Vec<Figure>> {
         let (source, sink) = roles;
         let mut readers = Process::start_many(sink, &Job { peers: sources, ..job.clone() }, sinks)?;
-        readers.iter_mut().try_for_each(Process::tell)?;
+        for reader in &mut readers {
+            reader.tell()?;
+        }
         let mut writers = Process::start_many(source, &Job { peers: sinks, ..job.clone() }, sources)?;
         for reader in &mut readers {
             reader.answer()?;
         }
-        writers.iter_mut().try_for_each(Process::tell)?;
+        for writer in &mut writers {
+            writer.tell()?;
+        }
         let sent = writers.iter_mut().map(Process::answer).collect::<Result<Vec<_>>>()?;
         let received = readers.into_iter().map(Process::stop).collect::<Result<Vec<_>>>()?;
-        writers.into_iter().try_for_each(Process::end)?;
+        for writer in writers {
+            writer.end()?;
+        }
         let mut all = figures(&sent[0], "source ");
         // The slowest of the sinks.
         let slowest = received.iter().max_by(|a, b| number(a, "p50").total_cmp(&number(b, "p50")));
@@ -276,10 +282,16 @@ impl Runner {
         all.extend(Process::start_many(Role::Source, &once, 1)?);
         let memory = |all: &[Process]| all.iter().map(|process| system::data(process.id())).sum::<u64>();
         let before = memory(&all);
-        all.iter_mut().try_for_each(Process::tell)?;
-        all.iter_mut().try_for_each(|process| process.answer().map(drop))?;
+        for process in &mut all {
+            process.tell()?;
+        }
+        for process in &mut all {
+            process.answer()?;
+        }
         let grown = memory(&all).saturating_sub(before);
-        all.into_iter().try_for_each(Process::end)?;
+        for process in all {
+            process.end()?;
+        }
         Ok(vec![("copies".into(), grown as f64 / job.size as f64)])
     }
 
@@ -308,7 +320,9 @@ impl Runner {
         let wall = start.elapsed().as_secs_f64();
         let pss: u64 = members.iter().map(|member| system::pss(member.id())).sum();
         let shared = system::shared_memory().saturating_sub(before);
-        members.into_iter().try_for_each(Process::end)?;
+        for member in members {
+            member.end()?;
+        }
         let complete = answers.iter().filter(|answer| answer["complete"] == Value::Bool(true)).count();
         Ok(vec![
             ("wall s".into(), wall),

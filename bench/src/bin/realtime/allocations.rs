@@ -21,9 +21,10 @@ pub fn check_counting() -> Result<()> {
     let before = count();
     // SAFETY: the string ends with NUL, and the copy is freed once.
     unsafe { libc::free(std::hint::black_box(libc::strdup(std::hint::black_box(c"text".as_ptr()))).cast()) };
-    match count() > before {
-        true => Ok(()),
-        false => Err("libraries do not call this program's malloc, so it cannot count allocations".into()),
+    if count() > before {
+        Ok(())
+    } else {
+        Err("libraries do not call this program's malloc, so it cannot count allocations".into())
     }
 }
 

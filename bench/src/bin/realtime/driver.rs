@@ -52,10 +52,13 @@ pub fn run(options: &Options) -> Result<()> {
     }
     let targets = report::targets(&name_of(own_rmw), &own, &bare);
     println!();
-    targets.iter().filter_map(|target| target.line()).for_each(|line| println!("{line}"));
-    match targets.iter().all(|target| target.is_met() == Some(true)) {
-        true => Ok(()),
-        false => Err("a target was not met".into()),
+    for line in targets.iter().filter_map(|target| target.line()) {
+        println!("{line}");
+    }
+    if targets.iter().all(|target| target.is_met() == Some(true)) {
+        Ok(())
+    } else {
+        Err("a target was not met".into())
     }
 }
 

@@ -37,9 +37,9 @@ struct Arguments {
 
 fn main() -> ExitCode {
     let Arguments { options, role, plan } = Arguments::parse();
-    let result = match role.zip(plan) {
-        Some((role, plan)) => roles::play(role, &plan),
-        None => driver::run(&options),
+    let result = match (role, plan) {
+        (Some(role), Some(plan)) => roles::play(role, &plan),
+        _ => driver::run(&options),
     };
     result.map_or_else(
         |error| {

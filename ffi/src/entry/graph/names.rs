@@ -66,7 +66,9 @@ fn write_columns(columns: &[(InOut<sys::rcutils_string_array_t>, Vec<&str>)]) ->
         match string_array(column, &allocator) {
             Ok(built) => array.write(built)?,
             Err(failure) => {
-                columns[..index].iter().for_each(|(written, _)| take_back(*written));
+                for (written, _) in &columns[..index] {
+                    take_back(*written);
+                }
                 return Err(failure);
             }
         }

@@ -1,5 +1,4 @@
-//! shoal.h: streams with a bounded number of chunks in flight. A *stream* sends bytes through a publisher, one *chunk*
-//! per message. *Credit* is how many more chunks may be sent before the subscriptions have consumed some.
+//! shoal.h: streams with a bounded number of chunks in flight. See [`shoal_rmw::Stream`].
 
 use std::ffi::c_void;
 

@@ -191,8 +191,10 @@ impl Replaced {
 impl Drop for Replaced {
     fn drop(&mut self) {
         // Restore in reverse order, because the caller may have named a path twice.
-        // SAFETY: the publish has not returned yet, and nothing else has changed the message.
-        self.0.drain(..).rev().for_each(|placed| unsafe { placed.restore() });
+        for placed in self.0.drain(..).rev() {
+            // SAFETY: the publish has not returned yet, and nothing else has changed the message.
+            unsafe { placed.restore() };
+        }
     }
 }
 

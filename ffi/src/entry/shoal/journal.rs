@@ -1,4 +1,4 @@
-//! shoal.h: journals, the files in which a publisher keeps its messages.
+//! shoal.h: a publisher's journal.
 
 use std::ffi::{CStr, OsStr};
 use std::os::unix::ffi::OsStrExt;

@@ -1,5 +1,4 @@
-//! shoal.h: the ends of streams and of their sessions. A *stream* is the sequence of one publisher's messages. A
-//! session within a stream is called a *day*.
+//! shoal.h: the ends of streams and of their days.
 
 use shoal_rmw::StreamEvent;
 

@@ -7,12 +7,12 @@
 //! after the start of a page.
 //!
 //! So such copies run from the end to the start: then no load follows a store on which it seems to depend. Beyond
-//! [`LONGEST`], memcpy stores directly to memory, past the caches, which does not have this problem.
+//! [`MAX_CACHED_BYTES`], memcpy stores directly to memory, past the caches, which does not have this problem.
 
-use super::LONGEST;
+use super::MAX_CACHED_BYTES;
 
 /// Copies of fewer bytes than this are not affected by the slowdown.
-const SHORTEST: usize = 2048;
+const MIN_SLOW_BYTES: usize = 2048;
 
 /// How many bytes one step copies. A copy is slow if its target is less than this ahead of its source.
 const STEP: usize = 64;
@@ -27,12 +27,13 @@ const ALIAS: usize = 4096;
 #[inline]
 pub(crate) unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
     let ahead = to.addr().wrapping_sub(from.addr()) % ALIAS;
-    let suffers = matches!(len, SHORTEST..=LONGEST) && matches!(ahead, 1..STEP);
+    let suffers = matches!(len, MIN_SLOW_BYTES..=MAX_CACHED_BYTES) && matches!(ahead, 1..STEP);
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
     unsafe {
-        match suffers {
-            true => copy_backwards(from, to, len),
-            false => std::ptr::copy_nonoverlapping(from, to, len),
+        if suffers {
+            copy_backwards(from, to, len);
+        } else {
+            std::ptr::copy_nonoverlapping(from, to, len);
         }
     }
 }
@@ -62,9 +63,19 @@ mod tests {
     /// Tries all critical distances, and lengths on both sides of each limit. No byte outside the target may change.
     #[test]
     fn a_copy_is_the_same_whatever_the_distance_and_the_length() {
-        let source: Vec<u8> = (0..LONGEST + 9000).map(|i| (i * 31 % 251) as u8).collect();
+        let source: Vec<u8> = (0..MAX_CACHED_BYTES + 9000).map(|i| (i * 31 % 251) as u8).collect();
         let mut target = vec![0u8; source.len() + 2 * ALIAS];
-        for len in [0, 1, SHORTEST - 1, SHORTEST, SHORTEST + 1, 5000, LONGEST - 1, LONGEST, LONGEST + 65] {
+        for len in [
+            0,
+            1,
+            MIN_SLOW_BYTES - 1,
+            MIN_SLOW_BYTES,
+            MIN_SLOW_BYTES + 1,
+            5000,
+            MAX_CACHED_BYTES - 1,
+            MAX_CACHED_BYTES,
+            MAX_CACHED_BYTES + 65,
+        ] {
             for ahead in [0, 1, 4, STEP - 1, STEP, STEP + 1, ALIAS - 4, ALIAS - 1] {
                 let from = &source[3..3 + len];
                 let start = (from.as_ptr().addr() + ahead).wrapping_sub(target.as_ptr().addr()) % ALIAS;

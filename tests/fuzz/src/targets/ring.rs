@@ -63,7 +63,7 @@ fn images() -> &'static [Image] {
 
 /// The writer's memory as a reader sees it. Each allocation has the exact length. The memory may change before each
 /// access.
-struct Memory<'a> {
+struct WriterMemory<'a> {
     segments: Vec<Box<[AtomicU64]>>,
     image: &'a Image,
     desc: &'a AtomicU64,
@@ -71,7 +71,7 @@ struct Memory<'a> {
     accesses: Cell<u32>,
 }
 
-impl Memory<'_> {
+impl WriterMemory<'_> {
     fn damage(&self) {
         let input = &mut *self.input.borrow_mut();
         let place = input.byte();
@@ -98,7 +98,7 @@ impl Memory<'_> {
     }
 }
 
-impl Segments for Memory<'_> {
+impl Segments for WriterMemory<'_> {
     fn words(&self, segment: u16, offset: u64, n: usize) -> Option<&[AtomicU64]> {
         self.count_access();
         let from = usize::try_from(offset).ok().filter(|offset| offset % 8 == 0)? / 8;
@@ -124,8 +124,9 @@ fn touch(payload: Payload) -> usize {
     payload.len()
 }
 
-fn read_everywhere(memory: &Memory<'_>, hazards: &HazardTable<'_>, seq: u64) {
-    let bounded = |memory: &Memory<'_>| assert!(memory.accesses.replace(0) <= MOST_ACCESSES, "a read without end");
+fn read_everywhere(memory: &WriterMemory<'_>, hazards: &HazardTable<'_>, seq: u64) {
+    let bounded =
+        |memory: &WriterMemory<'_>| assert!(memory.accesses.replace(0) <= MOST_ACCESSES, "a read without end");
     let _ = read_meta(memory, memory.desc, seq);
     bounded(memory);
     if let Some(slot) = hazards.acquire() {
@@ -174,8 +175,10 @@ pub(super) fn run(bytes: &[u8]) {
     }
     ring_and_drain(&mut input, &words);
     let (before, odd) = (input.below(4), input.changed(image.head));
-    let memory = Memory { segments, image, desc: &desc, input: RefCell::new(input), accesses: Cell::new(0) };
-    (0..before).for_each(|_| memory.damage());
+    let memory = WriterMemory { segments, image, desc: &desc, input: RefCell::new(input), accesses: Cell::new(0) };
+    for _ in 0..before {
+        memory.damage();
+    }
     for seq in (image.head.saturating_sub(9)..=image.head + 1).chain([odd, 0, u64::MAX]) {
         read_everywhere(&memory, &hazards, seq);
     }

@@ -81,7 +81,9 @@ impl Consumer {
                 LagBounds { messages: Some(3), bytes: Some(900), age: Some(Duration::from_secs(9)), when_behind };
             subscription.bounds().set(bounds).expect("bounds that can be had");
         }
-        reader.all().into_iter().for_each(|subscription| subscription.streams().watch());
+        for subscription in reader.all() {
+            subscription.streams().watch();
+        }
         reader
     }
 

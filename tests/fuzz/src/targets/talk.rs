@@ -176,7 +176,9 @@ fn read(node: &Arc<Node>, client: &Client, damage: &mut dyn FnMut()) -> Option<(
     let items = [&plain, &filtered, &lent, &all].map(|one| Waitable::Subscription(one));
     let _ = wait(context, &items, &mut [false; 4], Some(Duration::ZERO));
     borrow_all(&lent);
-    [&plain, &filtered, &all].into_iter().for_each(|subscription| take_all(subscription));
+    for subscription in [&plain, &filtered, &all] {
+        take_all(subscription);
+    }
     let _ = (back.publish(&Bytes(20)), back.publish(&Bytes(2000)), back.matched_subscriptions());
     damage();
     let taken = (0..MOST_TAKES).any(|_| !client.has_data() || !matches!(client.take(&mut sink), Ok(Some(_))));

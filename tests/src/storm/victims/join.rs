@@ -40,7 +40,11 @@ impl VictimProcess {
         let options = JoinOptions { root, access: Access::Owner, domain: DOMAIN.to_string(), enclave: "/".into() };
         for _ in 0..20 {
             match Registry::join(&options) {
-                Ok(registry) => (0..20).for_each(|_| registry.sweep_now()),
+                Ok(registry) => {
+                    for _ in 0..20 {
+                        registry.sweep_now();
+                    }
+                }
                 Err(error) => self.board.fault(Fault::Failed, format_args!("a reaper cannot join: {error}")),
             }
         }
@@ -128,7 +132,9 @@ impl VictimProcess {
     pub(super) fn exec_other_program(&self) {
         let (_context, node) = self.talk.start();
         let publisher = self.talk.publisher(&node, "/v/latched", deep_latched());
-        (0..self.random() % 20).for_each(|_| self.send(&publisher, 100));
+        for _ in 0..self.random() % 20 {
+            self.send(&publisher, 100);
+        }
         let path = std::ffi::CString::new("/proc/self/exe").expect("no NUL");
         let arguments = ["storm", "--sleeper"].map(|argument| std::ffi::CString::new(argument).expect("no NUL"));
         let failed = nix::unistd::execv(&path, &arguments);

@@ -15,7 +15,9 @@ impl VictimProcess {
         let (context, node) = self.talk.start();
         let readers = streams().map(|(topic, qos)| stream_subscription(&self.talk, &node, topic, qos));
         if filter {
-            readers.iter().for_each(|reader| self.talk.ok("filter", reader.set_filter(Some(Arc::new(Even)))));
+            for reader in &readers {
+                self.talk.ok("filter", reader.set_filter(Some(Arc::new(Even))));
+            }
         }
         let items: Vec<_> = readers.iter().map(|reader| Waitable::Subscription(reader)).collect();
         let mut rows = [None::<Sequence>; STREAMS];
@@ -55,7 +57,9 @@ impl VictimProcess {
                 }
             }
         }
-        held.into_iter().for_each(|loan| self.give_back(&reader, loan));
+        for loan in held {
+            self.give_back(&reader, loan);
+        }
     }
 
     /// Holds zero-copy messages, even after the subscription that took them is destroyed.
@@ -80,7 +84,9 @@ impl VictimProcess {
                 }
             }
         }
-        held.into_iter().for_each(|message| self.let_go(message));
+        for message in held {
+            self.let_go(message);
+        }
     }
 
     fn let_go(&self, (hold, then): (Held, Vec<u8>)) {

@@ -5,7 +5,7 @@ use super::super::sequence::Sequence;
 use super::super::survivors::QUEUE;
 use super::super::talk::{keep_all, PATIENCE};
 use super::VictimProcess;
-use crate::payload::{Mark, Message, LEAST};
+use crate::payload::{Mark, Message, MIN_MESSAGE_BYTES};
 use shoal_rmw::{Offered, Stream, Waitable};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -20,7 +20,7 @@ impl VictimProcess {
         let publisher = t.publisher(&node, &topic, keep_all());
         t.ok("make a queue", publisher.stream().make_queue(8, Duration::from_secs(3600)));
         for number in 1..=40 {
-            t.send(&publisher, Mark { life: self.number, number }, LEAST);
+            t.send(&publisher, Mark { life: self.number, number }, MIN_MESSAGE_BYTES);
             while let Some((_, item)) = t.ok("claim", worker.work_queue().claim(&mut |_| Ok(()))) {
                 t.ok("acknowledge", worker.work_queue().acknowledge(&item));
             }

@@ -70,9 +70,10 @@ pub fn carry_ping(job: &Job, control: &Control) -> Result<()> {
 
 /// How many bytes of a payload its receiver copies out of shared memory.
 pub(super) fn read_of(job: &Job) -> usize {
-    match job.in_place {
-        true => size_of::<u64>(),
-        false => job.size,
+    if job.in_place {
+        size_of::<u64>()
+    } else {
+        job.size
     }
 }
 

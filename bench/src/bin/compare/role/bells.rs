@@ -52,10 +52,10 @@ pub fn source(job: &Job, control: &Control) -> Result<()> {
         message[..8].copy_from_slice(&now().to_le_bytes());
         // SAFETY: the mapping has room for the payload after the words. It does not matter what a sink reads meanwhile.
         unsafe { std::ptr::copy_nonoverlapping(message.as_ptr(), shared.payload(), message.len()) };
-        (0..job.peers).for_each(|sink| {
+        for sink in 0..job.peers {
             let word = shared.word(sink);
             send(word, word.load(Ordering::Relaxed).wrapping_add(1));
-        });
+        }
         sent += 1;
         let due = start + (sent as f64 / job.rate * 1e9) as u64;
         std::thread::sleep(Duration::from_nanos(due.saturating_sub(now())));

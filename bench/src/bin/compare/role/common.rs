@@ -14,9 +14,10 @@ const MATCHING: Duration = Duration::from_secs(30);
 pub fn bytes(job: &Job) -> Result<Message> {
     let (mut message, size) = (Message::new(job.payload.load()?)?, job.size);
     message.set_bytes(size);
-    match message.bytes().len() == size {
-        true => Ok(message),
-        false => Err(Error::Other(format!("there is no memory for a message of {size} bytes"))),
+    if message.bytes().len() == size {
+        Ok(message)
+    } else {
+        Err(Error::Other(format!("there is no memory for a message of {size} bytes")))
     }
 }
 

@@ -63,9 +63,10 @@ impl<'s> Pair<'s> {
         let end = now() + seconds(job.seconds).as_nanos() as u64;
         let mut last = now();
         while last < end {
-            match trip()? {
-                true => times.add(now() - last),
-                false => lost += 1,
+            if trip()? {
+                times.add(now() - last);
+            } else {
+                lost += 1;
             }
             last = now();
         }

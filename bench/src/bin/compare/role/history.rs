@@ -21,7 +21,9 @@ pub fn keeper(job: &Job, control: &Control) -> Result<()> {
     let session = job.session("keeper")?;
     let publisher = Publisher::new(&session, "/history", job.payload.load()?, Profile::latched(job.count))?;
     let message = bytes(job)?;
-    (0..job.count).try_for_each(|_| publisher.publish(&message))?;
+    for _ in 0..job.count {
+        publisher.publish(&message)?;
+    }
     control.ready()?;
     control.wait_for_stop();
     Ok(())

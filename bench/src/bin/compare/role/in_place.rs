@@ -21,9 +21,10 @@ struct Frame {
 impl Frame {
     fn new(job: &Job, pair: &Pair, ty: MessageType) -> Result<Frame> {
         let mut message = Message::new(ty)?;
-        match job.in_place {
-            true => pair.out.lend(&mut message, job.size)?,
-            false => message.set_bytes(job.size),
+        if job.in_place {
+            pair.out.lend(&mut message, job.size)?;
+        } else {
+            message.set_bytes(job.size);
         }
         Ok(Frame { message, size: job.size, in_place: job.in_place })
     }
@@ -74,9 +75,12 @@ pub fn holder(job: &Job, control: &Control) -> Result<()> {
     let subscription = Subscription::new(&session, "/stream", ty, job.profile())?;
     let mut message = Message::new(ty)?;
     control.ready()?;
-    until("a message arrives", || match job.in_place {
-        true => Ok(subscription.take_in_place(&mut message)?),
-        false => Ok(subscription.take(&mut message)?),
+    until("a message arrives", || {
+        if job.in_place {
+            Ok(subscription.take_in_place(&mut message)?)
+        } else {
+            Ok(subscription.take(&mut message)?)
+        }
     })?;
     say(&json!({ "sum": message.read_bytes().iter().map(|byte| u64::from(*byte)).sum::<u64>() }))?;
     control.wait_for_stop();

@@ -50,9 +50,10 @@ pub fn caller(job: &Job, control: &Control) -> Result<()> {
     let end = now() + seconds(job.seconds).as_nanos() as u64;
     let mut last = now();
     while last < end {
-        match trip()? {
-            true => times.add(now() - last),
-            false => lost += 1,
+        if trip()? {
+            times.add(now() - last);
+        } else {
+            lost += 1;
         }
         last = now();
     }

@@ -62,9 +62,12 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
     say(&json!("matched"))?;
     let (mut times, mut received, mut first, mut last) = (Times::new()?, 0u64, 0, 0);
     let mut spent = Steady::default();
-    let take = |message: &mut Message| match job.in_place {
-        true => subscription.take_in_place(message),
-        false => subscription.take(message),
+    let take = |message: &mut Message| {
+        if job.in_place {
+            subscription.take_in_place(message)
+        } else {
+            subscription.take(message)
+        }
     };
     loop {
         let ready = session.wait(&[&subscription], &[], &[], Some(QUIET))?;

@@ -29,13 +29,17 @@ pub fn sender(job: &Job, control: &Control) -> Result<()> {
     send()?;
     confirm()?;
     let (start, mut batches) = (now(), AHEAD);
-    (0..AHEAD).try_for_each(|_| send())?;
+    for _ in 0..AHEAD {
+        send()?;
+    }
     while now() - start < seconds(job.seconds).as_nanos() as u64 {
         confirm()?;
         send()?;
         batches += 1;
     }
-    (0..AHEAD).try_for_each(|_| confirm())?;
+    for _ in 0..AHEAD {
+        confirm()?;
+    }
     say(&json!({ "rate": (batches * job.count) as f64 * 1e9 / (now() - start) as f64 }))?;
     control.wait_for_stop();
     Ok(())
