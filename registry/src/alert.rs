@@ -83,7 +83,9 @@ impl Registry {
     pub fn report_survivors(&self) {
         let mut others = survivors::in_proc(self.dir.path());
         others.retain(|process| process.lock != self.lock.inode());
-        others.iter().for_each(survivors::Process::alert);
+        for other in &others {
+            other.alert();
+        }
         if !others.is_empty() || self.arrival == Arrival::Beside {
             self.note(Removal::Beside);
         }

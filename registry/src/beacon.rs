@@ -75,9 +75,8 @@ pub(crate) fn is_inhabited(path: &Path) -> bool {
 /// older releases, which have no beacon.
 pub(crate) fn is_advertised(path: &Path) -> bool {
     let number = path.file_name().and_then(|name| name.to_str()?.parse::<u64>().ok());
-    number.zip(path.parent()).is_some_and(|(number, parent)| {
-        LockFile::open_directory(parent).is_ok_and(|file| file.is_held_by_another(number).unwrap_or(false))
-    })
+    let (Some(number), Some(parent)) = (number, path.parent()) else { return false };
+    LockFile::open_directory(parent).is_ok_and(|file| file.is_held_by_another(number).unwrap_or(false))
 }
 
 /// Splits a domain's path into the directory of all domains, without symbolic links, and the two levels below it.

@@ -86,7 +86,10 @@ impl Registry {
         // Hold the lock throughout, as in `end`.
         let left = self.left.read();
         let held = !*left && self.slot_state(s).is_some() && self.owns(s.index);
-        if let Some((words, hot)) = self.map.day_words(s.index).zip(self.map.hot(s.index)).filter(|_| held) {
+        if !held {
+            return;
+        }
+        if let (Some(words), Some(hot)) = (self.map.day_words(s.index), self.map.hot(s.index)) {
             // Set the bit before the count changes: readers read the count only if they find the bit.
             hot.flags().fetch_or(DAYS, Ordering::Relaxed);
             ending::end_day(words, day, last);

@@ -176,7 +176,8 @@ impl Registry {
 
     /// Whether two visible slots have the same type name. It does not allocate.
     pub fn have_same_type_name(&self, one: SlotId, other: SlotId) -> bool {
-        self.words_of(one).zip(self.words_of(other)).is_some_and(|(one, other)| one.has_type_name_of(&other))
+        let (Some(one), Some(other)) = (self.words_of(one), self.words_of(other)) else { return false };
+        one.has_type_name_of(&other)
     }
 
     fn words_of(&self, s: SlotId) -> Option<DetailWords> {

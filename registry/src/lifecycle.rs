@@ -118,7 +118,9 @@ impl Registry {
                 kept += 1;
                 self.begin_closing(slot)
             };
-            changed.inspect(|changed| *word = *changed).is_some()
+            let Some(changed) = changed else { return false };
+            *word = changed;
+            true
         });
         self.finish_all(&slots);
         kept

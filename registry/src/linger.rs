@@ -30,7 +30,8 @@ impl Registry {
     /// Like [`is_drained`](Self::is_drained), for a slot whose directory word (state, kind and topic hash) the caller
     /// has just read.
     pub(crate) fn is_unwanted(&self, search: &Search, index: u32, word: Word) -> bool {
-        let Some((reader, hot)) = word.kind().and_then(Kind::lingers_for).zip(self.map.hot(index)) else { return true };
+        let Some(reader) = word.kind().and_then(Kind::lingers_for) else { return true };
+        let Some(hot) = self.map.hot(index) else { return true };
         // The readers of a bridge's proxy publisher also have to read how many messages it has lost.
         let record = self.map.record(index).filter(|_| hot.qos().is_remote());
         let has_losses = record.is_some_and(|it| it.lost_on_the_way() > 0 || it.lost_history() > 0);
@@ -65,7 +66,8 @@ impl Registry {
     /// does this, because the owner may have died between its last commit and its mark. If the data writer never
     /// committed anything, only the readers that watch for ends of streams are marked.
     pub(crate) fn mark_for(&self, search: &Search, index: u32, word: Word) {
-        let Some((reader, hot)) = word.kind().and_then(Kind::lingers_for).zip(self.map.hot(index)) else { return };
+        let Some(reader) = word.kind().and_then(Kind::lingers_for) else { return };
+        let Some(hot) = self.map.hot(index) else { return };
         let (samples, ended) = (hot.has_samples(), self.has_ended(word, hot));
         if !samples && !ended {
             return;
@@ -82,7 +84,9 @@ impl Registry {
             }
         });
         let waker = self.waker();
-        contexts.into_iter().for_each(|context| waker.wake(context));
+        for context in contexts {
+            waker.wake(context);
+        }
     }
 
     /// Calls `f` for every live reader with the data writer's topic and type.

@@ -194,9 +194,10 @@ fn settle(dir: &DomainDir, lock: &LockFile, arrival: Arrival) -> Result<Map, Joi
     map.header().seal();
     crash_point!("registry.join.sealed");
     let fail = |source| JoinError::Io { what: "share the lock", path: dir.path().to_owned(), source };
-    match lock.try_shared(PRESENCE).map_err(fail)? {
-        true => Ok(map),
-        false => Err(fail(io::Error::other("the exclusive lock was lost"))),
+    if lock.try_shared(PRESENCE).map_err(fail)? {
+        Ok(map)
+    } else {
+        Err(fail(io::Error::other("the exclusive lock was lost")))
     }
 }
 

@@ -87,7 +87,9 @@ impl Registry {
             bitmap::members(self.map.header().taken()).map(usize::from).filter(is_suspect).collect();
         // Mark all dead contexts before reaping the first one (step 1).
         let dead: Vec<usize> = suspects.into_iter().filter(|&i| self.mark_if_dead(i)).collect();
-        dead.into_iter().for_each(|i| self.reap(i, unread));
+        for i in dead {
+            self.reap(i, unread);
+        }
     }
 
     /// Marks a context as DEAD (step 1), after its life byte was found unlocked. Returns true if its entry is DEAD now.

@@ -109,7 +109,9 @@ impl Registry {
         self.turn_cell = unsafe { self.map.turn_cell_unbounded(usize::from(index)) };
         // SAFETY: it is a field declared before `map`, so it is dropped before the words are unmapped.
         self.enlisted = unsafe { self.map.enlist_doorbells(usize::from(index)) };
-        (self.index, self.incarnation, self.id) = (index, incarnation, id);
+        self.index = index;
+        self.incarnation = incarnation;
+        self.id = id;
         self.hint = AtomicUsize::new(usize::from(index) * 16);
         Ok(true)
     }

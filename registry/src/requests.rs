@@ -76,10 +76,11 @@ impl Registry {
     pub fn set_bound(&self, s: SlotId, samples: u32, waited_for: bool) {
         let held = self.slot_state(s).is_some() && self.owns(s.index);
         if let Some(hot) = self.hot(s.index).filter(|_| held && !self.is_forked()) {
-            match waited_for {
-                true => hot.flags().fetch_or(BOUNDED | WAITS, Ordering::Relaxed),
-                false => hot.flags().fetch_and(!WAITS, Ordering::Relaxed),
-            };
+            if waited_for {
+                hot.flags().fetch_or(BOUNDED | WAITS, Ordering::Relaxed);
+            } else {
+                hot.flags().fetch_and(!WAITS, Ordering::Relaxed);
+            }
             hot.flags().fetch_or(BOUNDED, Ordering::Relaxed);
         }
         self.set_kept_depth(s, samples);

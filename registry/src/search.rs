@@ -55,7 +55,8 @@ impl Registry {
         let mut index = Index { newcomers: self.classes_of_newcomers(), ..Index::default() };
         for slot in 0..self.map.slots() as u32 {
             let Some(word) = self.word(slot).filter(|word| word.is_readable()) else { continue };
-            let Some((kind, hot)) = word.kind().zip(self.map.hot(slot)) else { continue };
+            let Some(kind) = word.kind() else { continue };
+            let Some(hot) = self.map.hot(slot) else { continue };
             if word.state() == Some(SlotState::Closed) {
                 index.closed.push((key(word.topic(), kind), hot.match_key(), self.closing_order(slot)));
             } else if self.is_live_entry(hot.owner().0, hot.ctx_id()) {
@@ -237,7 +238,9 @@ mod tests {
         let registry = root.join();
         is_linear(|| {
             let slots: Vec<_> = (0..MANY).map(|i| enter(&registry, Kind::Publisher, &format!("/t{i}"), 1)).collect();
-            slots.into_iter().for_each(|slot| registry.withdraw(slot));
+            for slot in slots {
+                registry.withdraw(slot);
+            }
         });
     }
 }

@@ -39,10 +39,11 @@ impl Registry {
     /// request.
     pub fn ask_for_copies(&self, s: SlotId, asked: bool) {
         self.with_own(s, |hot| {
-            match asked {
-                true => hot.flags().fetch_or(COPY, Ordering::Relaxed),
-                false => hot.flags().fetch_and(!COPY, Ordering::Relaxed),
-            };
+            if asked {
+                hot.flags().fetch_or(COPY, Ordering::Relaxed);
+            } else {
+                hot.flags().fetch_and(!COPY, Ordering::Relaxed);
+            }
         });
     }
 

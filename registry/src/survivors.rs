@@ -129,7 +129,10 @@ fn examine(open: &Descriptors, root: &Path, dir: &Path) -> Option<Process> {
     // A process keeps the files open for some time after it has left.
     let lock = LockFile::reopen(&files.lock).ok().filter(|lock| lock.is_held_by_another(PRESENCE).unwrap_or(false))?;
     let theirs = open.only(dir).and_then(|dir| dir.metadata().ok());
-    let has_directory = theirs.zip(dir.metadata().ok()).is_some_and(|(theirs, ours)| is_same(&theirs, &ours));
+    let has_directory = match (theirs, dir.metadata()) {
+        (Some(theirs), Ok(ours)) => is_same(&theirs, &ours),
+        _ => false,
+    };
     Some(Process { files, lock: lock.inode(), has_directory })
 }
 

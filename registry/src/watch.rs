@@ -119,7 +119,8 @@ impl Registry {
 
     /// Rings the peers that want to know what just happened to this slot. The caller has announced the change.
     fn wake_interested(&self, search: &Search, index: u32, word: Word) {
-        let Some((peers, hot)) = word.kind().and_then(Kind::topic_peer).zip(self.map.hot(index)) else { return };
+        let Some(peers) = word.kind().and_then(Kind::topic_peer) else { return };
+        let Some(hot) = self.map.hot(index) else { return };
         let came = word.state() == Some(SlotState::Live);
         let own = SlotId { index, incarnation: word.incarnation() };
         self.for_each_peer(search, peers, word.topic(), 0, &mut |peer| {
@@ -127,12 +128,18 @@ impl Registry {
             if wants == Interest::default() || peer.state == SlotState::Closed {
                 return;
             }
-            let concern = match peer.hot.match_key() == hot.match_key() {
-                true if !came => Interest::WENT,
-                true if self.is_met(own, hot, peer.slot, peer.hot, peers) => Interest::MATCHED,
-                true => Interest::INCOMPATIBLE_QOS,
-                false if came => Interest::INCOMPATIBLE_TYPE,
-                false => Interest::default(),
+            let concern = if peer.hot.match_key() != hot.match_key() {
+                if came {
+                    Interest::INCOMPATIBLE_TYPE
+                } else {
+                    Interest::default()
+                }
+            } else if !came {
+                Interest::WENT
+            } else if self.is_met(own, hot, peer.slot, peer.hot, peers) {
+                Interest::MATCHED
+            } else {
+                Interest::INCOMPATIBLE_QOS
             };
             if wants.meets(concern) {
                 if let Some(doorbell) = self.doorbell_of(peer.hot.owner().0) {
@@ -146,7 +153,8 @@ impl Registry {
     /// changed.
     pub fn wake_matched(&self, s: SlotId) {
         let Some(word) = self.word(s.index).filter(|word| word.incarnation() == s.incarnation) else { return };
-        let Some((peers, hot)) = word.kind().and_then(Kind::topic_peer).zip(self.map.hot(s.index)) else { return };
+        let Some(peers) = word.kind().and_then(Kind::topic_peer) else { return };
+        let Some(hot) = self.map.hot(s.index) else { return };
         // ORDERING(registry.interest): the change is stored, then comes the fence, then the peers' wake-up requests are
         // read; pairs with the fence in `want`.
         fence(Ordering::SeqCst);

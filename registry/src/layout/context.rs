@@ -155,14 +155,18 @@ impl<'a> ContextEntry<'a> {
             word.store(value, Ordering::Relaxed);
         }
         // The entry's previous owner may have died in a lock-step run, which the new owner is not a member of.
-        self.0[TURN_AT..TURN_AT + 2].iter().for_each(|word| word.store(0, Ordering::Relaxed));
+        for word in &self.0[TURN_AT..TURN_AT + 2] {
+            word.store(0, Ordering::Relaxed);
+        }
         self.clear_hazards();
         true
     }
 
     /// Clears all hazards: no thread of this context reads a payload now.
     pub(crate) fn clear_hazards(&self) {
-        self.hazards().iter().for_each(|w| w.store(0, Ordering::Relaxed));
+        for w in self.hazards() {
+            w.store(0, Ordering::Relaxed);
+        }
     }
 
     /// The context's doorbells. `None` in models, which cannot split a word in two.

@@ -126,7 +126,9 @@ mod tests {
     #[test]
     fn a_detail_slot_gives_back_what_was_packed() {
         let mut hash = [0; 32];
-        (0..32).for_each(|i| hash[i] = i as u8 + 1);
+        for (i, byte) in hash.iter_mut().enumerate() {
+            *byte = i as u8 + 1;
+        }
         let r = Registration {
             kind: Kind::Publisher,
             name: "/chatter",

@@ -184,7 +184,9 @@ fn a_record() {
     record.died(3_000_000);
     record.end(Some(Kind::Publisher), 0);
     record.took(9);
-    (0..2).for_each(|_| record.rejected());
+    for _ in 0..2 {
+        record.rejected();
+    }
     record.dropped();
     record.lost(3);
     let age = record.last_age();

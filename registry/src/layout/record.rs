@@ -126,7 +126,9 @@ impl Record<'_> {
 impl Record<'_> {
     /// Resets the record for an entity that has just claimed the slot.
     pub(crate) fn begin(self, now_ns: u64) {
-        self.0.iter().for_each(|word| word.store(0, Ordering::Relaxed));
+        for word in self.0.iter() {
+            word.store(0, Ordering::Relaxed);
+        }
         self.store(SINCE, now_ns);
     }
 

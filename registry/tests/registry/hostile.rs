@@ -124,20 +124,28 @@ fn survive(seed: u64, noise: Noise, with_header: bool) {
 #[test]
 fn random_bytes_in_the_tables_harm_nobody() {
     watchdog(120);
-    (1..20).for_each(|seed| survive(seed, Noise::Random, false));
+    for seed in 1..20 {
+        survive(seed, Noise::Random, false);
+    }
 }
 
 #[test]
 fn plausible_nonsense_in_the_tables_harms_nobody() {
     watchdog(120);
-    (1..20).for_each(|seed| survive(seed, Noise::Plausible, false));
+    for seed in 1..20 {
+        survive(seed, Noise::Plausible, false);
+    }
 }
 
 #[test]
 fn random_bytes_in_the_header_harm_nobody() {
     watchdog(240);
-    (1..4).for_each(|seed| survive(seed, Noise::Random, true));
-    (1..4).for_each(|seed| survive(seed, Noise::Plausible, true));
+    for seed in 1..4 {
+        survive(seed, Noise::Random, true);
+    }
+    for seed in 1..4 {
+        survive(seed, Noise::Plausible, true);
+    }
 }
 
 #[test]

@@ -276,7 +276,9 @@ mod tests {
     #[test]
     fn a_loop_that_reads_a_burst_and_sends_a_command_does_not_poll_while_it_rests() {
         for _ in 0..1000 {
-            (0..20).for_each(|_| end_wait(Some(SlowWait::begin()), true));
+            for _ in 0..20 {
+                end_wait(Some(SlowWait::begin()), true);
+            }
             note_sent();
             let rest = SlowWait::begin();
             assert!(!rest.before.polls());

@@ -61,7 +61,7 @@ pub fn changed_fields(dir: &DomainDir, users: [TypeUser<'_>; 2], at_hand: Option
 pub fn advice_on_changed_type([first, second]: [TypeUser<'_>; 2]) -> String {
     let package = first.detail.type_name.split('/').next().unwrap_or_default();
     let build = format!("build both with the same version of {package}");
-    if first.distribution.zip(second.distribution).is_some_and(|(one, other)| one != other) {
+    if matches!((first.distribution, second.distribution), (Some(one), Some(other)) if one != other) {
         return format!("run both on one distribution, or {build}");
     }
     build
@@ -132,7 +132,8 @@ pub(crate) fn warn_of_changed_type(registry: &Registry, own: SlotId, peer: SlotI
     if FIND_TYPE.lock().is_none() {
         return;
     }
-    let Some((own, peer)) = registry.detail(own).zip(registry.detail(peer)) else { return };
+    let Some(own) = registry.detail(own) else { return };
+    let Some(peer) = registry.detail(peer) else { return };
     // A bridge is about to give a remote endpoint without a hash the hash of the local endpoints.
     if peer.type_hash.is_known() {
         let (topic, why) = (&own.name, explain(registry, &own, &peer));

@@ -47,10 +47,16 @@ impl Memory {
     fn free(&mut self, registry: &Registry) -> bool {
         // The real descriptor was in the registry slot, which is already released.
         self.close_rings(registry, &AtomicU64::new(0));
-        self.table.take().into_iter().for_each(|block| self.cache.free_later(block));
+        if let Some(block) = self.table.take() {
+            self.cache.free_later(block);
+        }
         let (dir, context) = (registry.dir(), registry.context_id());
-        self.queue.take().into_iter().for_each(|endpoint| queue::remove(dir, context, endpoint));
-        self.journal.take().into_iter().for_each(|endpoint| notice::remove(dir, context, endpoint));
+        if let Some(endpoint) = self.queue.take() {
+            queue::remove(dir, context, endpoint);
+        }
+        if let Some(endpoint) = self.journal.take() {
+            notice::remove(dir, context, endpoint);
+        }
         self.writers.is_empty()
     }
 }

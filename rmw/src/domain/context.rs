@@ -203,7 +203,9 @@ impl Context {
                 self.arena.lock().close();
             }
         });
-        publishers.iter().for_each(|publisher| publisher.end_journal());
+        for publisher in &publishers {
+            publisher.end_journal();
+        }
     }
 
     /// Calls [`StreamWriter::end_of_day`](crate::StreamWriter::end_of_day) for every publisher of this context whose

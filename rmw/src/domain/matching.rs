@@ -86,11 +86,14 @@ pub(crate) fn warn_of_mismatch(registry: &Registry, own: SlotId, peers: Kind, ch
                 && registry.context_alive(peer.hot.owner().0, peer.hot.ctx_id())
         };
         if warning.is_none() && !fits && counts() {
-            let ends = registry.detail(own).zip(registry.detail(peer.slot));
-            warning = ends.and_then(|(own, peer)| mismatch(registry, &own, &peer));
+            if let (Some(own), Some(peer)) = (registry.detail(own), registry.detail(peer.slot)) {
+                warning = mismatch(registry, &own, &peer);
+            }
         }
     });
-    warning.inspect(|warning| log::warn!("{warning}")).is_some()
+    let Some(warning) = warning else { return false };
+    log::warn!("{warning}");
+    true
 }
 
 /// Why a client and a service do not match, and what to do. `None` for two names that only have the same hash.

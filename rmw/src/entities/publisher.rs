@@ -108,8 +108,11 @@ impl Publisher {
         self.loanable.size()?;
         let found = self.data_writer.loan_at(at);
         let lent = found.as_ref().ok().copied();
-        self.sent(|| self.data_writer.send_loan(found?, None, stamped))
-            .inspect_err(|_| lent.into_iter().for_each(|lent| self.data_writer.return_loan(lent)))
+        let sent = self.sent(|| self.data_writer.send_loan(found?, None, stamped));
+        if let (Err(_), Some(lent)) = (&sent, lent) {
+            self.data_writer.return_loan(lent);
+        }
+        sent
     }
 
     /// Lends memory for a serialized message of at most `size` bytes. The user writes the message there, and then

@@ -88,7 +88,9 @@ impl Service {
         self.lost_requests.check_beyond(self.data_reader.undecodable(), self.registry(), self.slot());
         let Some(taken) = taken else { return Ok(None) };
         let client = gid(taken.context_id, Kind::Client, taken.endpoint);
-        taken.source.slot().inspect(|slot| self.responses.lock().remember(self.context(), client, *slot));
+        if let Some(slot) = taken.source.slot() {
+            self.responses.lock().remember(self.context(), client, slot);
+        }
         Ok(Some(ServiceInfo {
             source_timestamp: taken.meta.source_timestamp,
             received_timestamp: taken.received,

@@ -187,7 +187,8 @@ impl Subscription {
             });
             Ok(())
         })?;
-        Ok(taken.zip(loan).map(|(taken, loan)| (self.loans.add(loan), self.info(&taken))))
+        let (Some(taken), Some(loan)) = (taken, loan) else { return Ok(None) };
+        Ok(Some((self.loans.add(loan), self.info(&taken))))
     }
 
     /// Returns a message on loan. This also works after the context was shut down.

@@ -38,7 +38,8 @@ impl Cursor {
 
     /// Drops the buffered state, so that the next call reads the files again.
     pub(crate) fn forget(&mut self) {
-        (self.open, self.found) = (None, None);
+        self.open = None;
+        self.found = None;
     }
 
     /// Finds the first message whose number is at least `number`. `None` if the journal has no such message.
@@ -95,7 +96,8 @@ impl Cursor {
     }
 
     fn moment(&self) -> Option<Moment> {
-        let ((_, record), (_, reader)) = self.found.as_ref().zip(self.open.as_ref())?;
+        let (_, record) = self.found.as_ref()?;
+        let (_, reader) = self.open.as_ref()?;
         let Head { sent_at, source_timestamp, .. } = record.head;
         Some(Moment { boot: reader.header.made.boot, mono: sent_at, wall: source_timestamp })
     }

@@ -34,9 +34,10 @@ impl Moment {
     /// earlier boot is mapped to its seconds since 1970, read as nanoseconds. That keeps such moments in order, and
     /// puts them about two seconds after boot, before any program runs.
     pub(crate) fn sent_at(self) -> u64 {
-        match self.is_of_this_boot() {
-            true => self.mono,
-            false => u64::try_from(self.wall / 1_000_000_000).unwrap_or(0).max(1),
+        if self.is_of_this_boot() {
+            self.mono
+        } else {
+            u64::try_from(self.wall / 1_000_000_000).unwrap_or(0).max(1)
         }
     }
 

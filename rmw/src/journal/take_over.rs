@@ -51,7 +51,10 @@ fn take_over(folder: &Arc<Folder>, options: &JournalOptions, source: &TopicInfo)
             };
             match found {
                 Found::Free { last: number, lock } => {
-                    (journal, last, old, _lock) = (Some(own[0].journal), number, own, Some(lock));
+                    journal = Some(own[0].journal);
+                    last = number;
+                    old = own;
+                    _lock = Some(lock);
                     break;
                 }
                 Found::Changed if attempt < ATTEMPTS / 2 => continue 'again,

@@ -152,7 +152,11 @@ fn a_publisher_that_begins_does_not_disturb_one_that_begins_a_file() {
     let options = JournalOptions { bytes: Some(4), ..disk.options() };
     let mut writer = Writer::open(&options, &home(), &source("/t")).expect("it can be written");
     std::thread::scope(|scope| {
-        let others = scope.spawn(|| (0..1000).for_each(|_| drop(disk.writer())));
+        let others = scope.spawn(|| {
+            for _ in 0..1000 {
+                drop(disk.writer());
+            }
+        });
         while !others.is_finished() {
             put_many(&mut writer, 1);
         }

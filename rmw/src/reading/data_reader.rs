@@ -108,7 +108,9 @@ impl DataReader {
         let is_subscription = setup.data_writers == Kind::Publisher;
         let needs_acks = is_subscription && (is_lossless(&setup.qos) || limits.is_some_and(|limits| limits.waits));
         let mut queue = SampleQueue::new(Sources::new(setup.clone(), needs_acks));
-        limits.inspect(|limits| queue.bounds.set(&mut queue.sources, *limits));
+        if let Some(limits) = limits {
+            queue.bounds.set(&mut queue.sources, limits);
+        }
         let mut state = ReaderState { queue, delivery: Delivery::Direct, has_demand: false, least_depth: 1 };
         state.set_filter(filter)?;
         state.queue.scan().join();
@@ -118,7 +120,9 @@ impl DataReader {
         if is_subscription && setup.tap.earlier.is_empty() {
             orphaned_journals::add_all(&mut state.queue)?;
         }
-        (0..state.queue.sources.len()).for_each(|index| state.queue.sources.activate_if_behind(index));
+        for index in 0..state.queue.sources.len() {
+            state.queue.sources.activate_if_behind(index);
+        }
         Ok(Self { setup: setup.clone(), state: Arc::new(Mutex::new(state)) })
     }
 
@@ -353,12 +357,13 @@ impl DataReader {
 
     fn require_lossless(&self, feature: &str) -> Result<()> {
         let Qos { reliability, history, .. } = self.qos();
-        match is_lossless(self.qos()) {
-            true => Ok(()),
-            false => invalid(&format!(
+        if is_lossless(self.qos()) {
+            Ok(())
+        } else {
+            invalid(&format!(
                 "only a subscription that is reliable and KEEP_ALL {feature}; this one is {reliability:?} and \
                  {history:?}"
-            )),
+            ))
         }
     }
 }
@@ -389,7 +394,8 @@ impl DataReader {
                 return invalid(ONLY_WORK);
             }
             if !self.setup.shares_work.swap(true, Ordering::Relaxed) {
-                (state.delivery, state.queue.bounds.is_suspended) = (Delivery::Work(Work::default()), true);
+                state.delivery = Delivery::Work(Work::default());
+                state.queue.bounds.is_suspended = true;
                 state.set_demand(Some(Demand::Work));
             }
             // Wake the sleeping threads, because they now have to check for killed processes and for claims that
@@ -517,7 +523,9 @@ impl ReaderState {
             // Treat all filtered samples as counted for the user's callback. Otherwise direct delivery would later
             // report the rejected samples as new.
             let sources = &mut self.queue.sources;
-            (0..sources.len()).for_each(|index| _ = sources.count_to(index, sources[index].watermark()));
+            for index in 0..sources.len() {
+                sources.count_to(index, sources[index].watermark());
+            }
             if filtered.is_over() {
                 self.delivery = Delivery::Direct;
             }

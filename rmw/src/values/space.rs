@@ -71,14 +71,18 @@ mod tests {
     #[test]
     fn three_publishers_that_take_their_shares_leave_the_reserve() {
         let mut space = Space { free: 512 * MIB, total: 512 * MIB };
-        (0..3).for_each(|_| space.free -= share(space, 0));
+        for _ in 0..3 {
+            space.free -= share(space, 0);
+        }
         assert_eq!((space.free, is_short(space)), (176 * MIB, false));
     }
 
     #[test]
     fn twenty_queues_of_small_samples_leave_more_than_a_third() {
         let mut space = Space { free: 64 * MIB, total: 64 * MIB };
-        (0..20).for_each(|_| space.free -= share_of_small(space, 0));
+        for _ in 0..20 {
+            space.free -= share_of_small(space, 0);
+        }
         assert!(space.free > space.total / 3, "{space:?}");
     }
 

@@ -49,7 +49,9 @@ pub(super) fn wait(
     });
     // Register this thread as a waiter on each item. The process that drives the run gives turns only for endpoints
     // that have a waiter.
-    items.iter().for_each(|item| item.listen(DoorbellId::of_thread()));
+    for item in items {
+        item.listen(DoorbellId::of_thread());
+    }
     ready.fill(false);
     match gate.pass(context.registry(), &mut GatedWait { mode, context, items, ready, timed }) {
         Passed::Found(outcome) => Some(outcome),
@@ -133,7 +135,9 @@ impl Waiter for GatedWait<'_> {
         let (indices, items): (SmallVec<[_; 16]>, SmallVec<[_; 16]>) = allowed.unzip();
         let mut ready: SmallVec<[bool; 16]> = smallvec![false; items.len()];
         let outcome = collect_ready(self.mode, &items, &mut ready)?;
-        indices.into_iter().zip(ready).for_each(|(index, ready)| self.ready[index] = ready);
+        for (index, ready) in indices.into_iter().zip(ready) {
+            self.ready[index] = ready;
+        }
         Some(outcome)
     }
 }

@@ -68,7 +68,9 @@ pub fn wait_in(
     let at = timeout.map(|timeout| if timeout.is_zero() { Deadline::at(0) } else { Deadline::after(timeout) });
     if mode == InterruptMode::UntilResumed {
         // A caller that asks why a wait ended wants to know of streams that end.
-        items.iter().for_each(Waitable::watch_streams);
+        for item in items {
+            item.watch_streams();
+        }
     }
     // A busy executor finds work at once, and need not prepare to sleep.
     match step_or_collect(mode, context, items, ready, timeout, at) {

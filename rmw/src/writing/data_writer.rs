@@ -414,7 +414,9 @@ impl Drop for DataWriter {
     fn drop(&mut self) {
         let endpoint = self.hot().ok().map(|hot| hot.owner().1);
         let WriterState { writer, cache, loans, mode, keys, .. } = self.state.get_mut();
-        loans.end_all().for_each(|reserved| writer.abandon(cache, reserved));
+        for reserved in loans.end_all() {
+            writer.abandon(cache, reserved);
+        }
         let (queue, journal) = match std::mem::replace(mode, Mode::Plain) {
             Mode::Queue(_) => (endpoint, None),
             Mode::Journal(_) => (None, endpoint),

@@ -66,9 +66,10 @@ impl FirstSamples {
         let is_over = mono_ns() > self.until;
         // Once a recorder has subscribed, the publisher keeps these samples as it keeps any reader's unread samples.
         self.recorders.retain(|context| !is_over && !readers.has_joined_from(*context));
-        match self.recorders.is_empty() {
-            true => 0,
-            false => (head + 1).min(MOST).min(MOST_BYTES / size.max(1)) as u32,
+        if self.recorders.is_empty() {
+            0
+        } else {
+            (head + 1).min(MOST).min(MOST_BYTES / size.max(1)) as u32
         }
     }
 }

@@ -49,9 +49,16 @@ struct ClientRing {
 
 impl Responses {
     pub(crate) fn new(context: &Context, service: SlotId) -> Self {
-        let (clients, scratch, cache) = (HashMap::new(), Scratch::new(), context.new_cache());
-        let (free, closing, with_large) = Default::default();
-        Self { service, clients, table: None, free, scratch, cache, closing, with_large }
+        Self {
+            service,
+            clients: HashMap::new(),
+            table: None,
+            free: Vec::new(),
+            scratch: Scratch::new(),
+            cache: context.new_cache(),
+            closing: Vec::new(),
+            with_large: Vec::new(),
+        }
     }
 
     /// Notes the registry slot of a client whose request was taken, and forgets clients that are gone.

@@ -85,7 +85,9 @@ fn clearing_a_callback_waits_for_its_call_with_the_backlog() {
                 Some(Arc::new(move |_| {
                     entered.send(()).expect("the test waits");
                     // Gives the other thread time to return too early. A correct one waits, however long this takes.
-                    (0..1000).for_each(|_| std::thread::yield_now());
+                    for _ in 0..1000 {
+                        std::thread::yield_now();
+                    }
                     inner.fetch_add(1, Ordering::Release);
                 })),
             );

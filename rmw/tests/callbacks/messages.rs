@@ -187,7 +187,9 @@ fn flood_from(
             }
         });
         let senders: Vec<_> = writers.iter().map(|writer| scope.spawn(|| burst(writer, messages / 2))).collect();
-        senders.into_iter().for_each(|sender| sender.join().expect("the sender ran"));
+        for sender in senders {
+            sender.join().expect("the sender ran");
+        }
         done.store(true, Ordering::Release);
     });
     let last = Sum::new();
@@ -301,8 +303,12 @@ fn callbacks_that_clear_each_other_do_not_wait_for_each_other() {
         }
         send(&publisher, *b"x");
         until("a call", || calls.load(Ordering::Acquire) > round);
-        pair.iter().for_each(|subscription| drop(take_all(subscription)));
-        pair.iter().for_each(|subscription| set(subscription, None));
+        for subscription in pair.iter() {
+            drop(take_all(subscription));
+        }
+        for subscription in pair.iter() {
+            set(subscription, None);
+        }
         calls.store(round + 1, Ordering::Release);
     }
 }

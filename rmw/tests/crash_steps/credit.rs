@@ -59,7 +59,9 @@ pub fn read_slowly(stage: &Stage) {
     let reader = subscription(&node(&context, "victim"), "/t", keep_all());
     stage.say("ready");
     let [count] = stage.numbers();
-    (0..count).for_each(|_| assert!(take(&reader).is_some()));
+    for _ in 0..count {
+        assert!(take(&reader).is_some());
+    }
     stage.say("taken");
     stage.hear();
     stage.arm();
@@ -78,7 +80,9 @@ fn a_table_of_acknowledgements_whose_reader_dies_while_it_is_made_anew_is_whole_
         let mut victim = scene.start("slow reader", step);
         let first = publisher(&scene.node, "/t", keep_all());
         victim.expect("ready");
-        (1..=5).for_each(|number| assert_eq!(first.publish(&numbered(number)).expect("there is room"), number));
+        for number in 1..=5 {
+            assert_eq!(first.publish(&numbered(number)).expect("there is room"), number);
+        }
         victim.tell("3");
         victim.expect("taken");
         let second = publisher(&scene.node, "/t", keep_all());

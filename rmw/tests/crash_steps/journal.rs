@@ -20,7 +20,9 @@ pub fn keep(stage: &Stage) {
     let context = context(stage.domain);
     let publisher = publisher(&node(&context, "victim"), "/t", latched(1));
     make_journal(&publisher, folder.into());
-    (1..=2).for_each(|number: u8| assert_eq!(send(&publisher, [number]), number.into()));
+    for number in 1..=2_u8 {
+        assert_eq!(send(&publisher, [number]), number.into());
+    }
     stage.say("sent");
     stage.hear();
     stage.arm();

@@ -118,7 +118,9 @@ fn the_owner_goes_on_beside_a_stopped_evictor_and_the_next_evictor_finishes_for_
         victim.stops();
         // These samples make the ring move, and none of them may get the claimed block.
         let sent: Vec<_> = (2..=9).map(|number| vec![number; if number < 4 { SIZE } else { 8 }]).collect();
-        sent.iter().for_each(|body| assert!(send(&camera, body.clone()) > 0));
+        for body in &sent {
+            assert!(send(&camera, body.clone()) > 0);
+        }
         victim.dies_there();
         other.free_unneeded_memory(Duration::ZERO);
         assert!(usage(domain) < 3 * SIZE as u64, "{step}: {} bytes", usage(domain));

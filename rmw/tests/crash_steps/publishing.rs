@@ -20,7 +20,9 @@ pub fn publish(stage: &Stage) {
     let publisher = publisher(&node(&context, "victim"), "/t", qos);
     stage.say("ready");
     stage.hear();
-    (1..=count).for_each(|number| assert!(send(&publisher, body(number as u8, len)) > 0));
+    for number in 1..=count {
+        assert!(send(&publisher, body(number as u8, len)) > 0);
+    }
     stage.say("sent");
     stage.hear();
     stage.arm();
@@ -34,7 +36,9 @@ pub fn finish(stage: &Stage) {
     let publisher = publisher(&node(&context, "victim"), "/t", depth(10));
     stage.say("ready");
     stage.hear();
-    (1..=count).for_each(|number| assert!(send(&publisher, [number as u8]) > 0));
+    for number in 1..=count {
+        assert!(send(&publisher, [number as u8]) > 0);
+    }
     stage.say("sent");
     stage.hear();
     stage.arm();
@@ -48,7 +52,9 @@ pub fn end_day(stage: &Stage) {
     let publisher = publisher(&node(&context, "victim"), "/t", depth(10));
     stage.say("ready");
     stage.hear();
-    (1..=count).for_each(|number| assert!(send(&publisher, [number as u8]) > 0));
+    for number in 1..=count {
+        assert!(send(&publisher, [number as u8]) > 0);
+    }
     stage.say("sent");
     stage.hear();
     stage.arm();

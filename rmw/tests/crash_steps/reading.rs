@@ -68,7 +68,9 @@ fn what_a_dead_reader_has_not_read_is_given_back_after_the_next_look_for_the_dea
         let talker = publisher(&scene.node, "/t", depth(10));
         victim.expect("ready");
         let before = usage(scene.domain);
-        (0..3).for_each(|_| assert!(send(&talker, vec![1; SAMPLE]) > 0));
+        for _ in 0..3 {
+            assert!(send(&talker, vec![1; SAMPLE]) > 0);
+        }
         victim.tell("take");
         victim.dies();
         drop(talker);

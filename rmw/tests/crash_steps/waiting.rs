@@ -55,7 +55,9 @@ fn who_dies_going_to_sleep_costs_a_ring_and_keeps_nobody() {
     victim.tell("go on");
     victim.dies();
     assert_eq!(parked(), Some((true, 0)), "the dead one says that it sleeps");
-    (1..=3).for_each(|number| assert_eq!(send(&talker, [number]), u64::from(number)));
+    for number in 1..=3 {
+        assert_eq!(send(&talker, [number]), u64::from(number));
+    }
     assert_eq!(parked(), Some((false, 1)), "one futile ring, and then none");
     scene.is_clean_after_a_look(step);
 }

@@ -71,7 +71,9 @@ fn a_ring_with_its_slots_and_chunks() {
     let files = Files(context(domain()));
     let publisher = publisher(&node(&files.0, "n"), "/t", latched(2));
     let before = Deadline::now().nanos();
-    [vec![1; 8], vec![2; 8], vec![3; 5000]].into_iter().for_each(|body| _ = send(&publisher, body));
+    for body in [vec![1; 8], vec![2; 8], vec![3; 5000]] {
+        send(&publisher, body);
+    }
     let [retired, small, large] = [1, 2, 3].map(|sequence| ring_slot(files.hot(PUBLISHER, 3), sequence));
     assert_eq!((files.hot(PUBLISHER, 2), files.at(retired, 0) & !1), (3, 1 << 63 | 1 << 1));
     assert_eq!([0, 16, 24, 32, 48].map(|byte| files.at(small, byte)), [2 << 1, sized(8), 0, 0, 0x0202_0202_0202_0202]);
@@ -125,9 +127,13 @@ fn the_unread_mask_acknowledgements_and_ends_of_days() {
     let files = Files(context(domain()));
     let node = node(&files.0, "n");
     let (publisher, subscription) = (publisher(&node, "/t", keep_all()), subscription(&node, "/t", keep_all()));
-    (0..3).for_each(|_| _ = send(&publisher, "x"));
+    for _ in 0..3 {
+        send(&publisher, "x");
+    }
     assert_eq!(files.hot(SUBSCRIPTION, 0) | files.hot(SUBSCRIPTION, 1), 1 << files.slot(PUBLISHER));
-    (0..3).for_each(|_| _ = take(&subscription).expect("a message"));
+    for _ in 0..3 {
+        take(&subscription).expect("a message");
+    }
     let table = ring_slot(files.hot(SUBSCRIPTION, 3), 0);
     assert_eq!([0, 8].map(|byte| files.at(table, byte)), [1 << 63 | files.slot(PUBLISHER), 3]);
     publisher.stream().end_of_day().expect("a day ends");
@@ -156,7 +162,9 @@ fn a_work_queue_and_the_note_of_its_worker() {
     let (queue, worker) = (queue(&files.0, Duration::from_secs(3600)), worker(&files.0));
     let file = files.own(&format!("queue{}", files.hot(PUBLISHER, 6) >> 32));
     assert_eq!(files.word(&file, 0), 3_600_000 << 32 | 16 << 15 | 0x5155);
-    (0..2).for_each(|_| _ = send(&queue, "x"));
+    for _ in 0..2 {
+        send(&queue, "x");
+    }
     assert_eq!([64, 80].map(|byte| files.word(&file, byte)), [1 << 36 | 1, 2 << 36 | 1]);
     let (_, item) = claim(&worker).expect("an item");
     let (claimed, lease) = (1_u64 << 36 | 1 << 24 | 2, files.word(&file, 72));

@@ -82,7 +82,9 @@ fn a_node_whose_files_were_removed_logs_once_what_happened_and_what_to_do() {
 /// Removes the files of a domain whose names `is_wanted` picks.
 fn remove(context: &Context, is_wanted: impl Fn(&str) -> bool) {
     let names = context.dir().names().expect("the directory can be read");
-    names.iter().filter(|name| is_wanted(name)).for_each(|name| context.dir().unlink(name).expect("it is there"));
+    for name in names.iter().filter(|name| is_wanted(name)) {
+        context.dir().unlink(name).expect("it is there");
+    }
 }
 
 fn node_names(context: &Arc<Context>) -> usize {

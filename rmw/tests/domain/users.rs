@@ -296,7 +296,9 @@ fn nobody_is_told_of_nodes_that_are_dead_or_gone_or_in_other_domains() {
     heard(&start("meet", ONE));
     assert!(root.join(format!("shoal-{ONE}/1/registry")).exists(), "the dead has left nothing");
     let others = [start("meet elsewhere", ONE), start("meet nobody", ONE), start("have met", ONE)];
-    others.iter().for_each(heard);
+    for other in &others {
+        heard(other);
+    }
     heard(&start("meet", OTHER));
     let neighbour = start("meet", ONE);
     heard(&neighbour);

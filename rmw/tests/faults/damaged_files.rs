@@ -57,7 +57,9 @@ fn memory_that_two_samples_name_is_on_loan_until_both_are_returned() {
     let held = [take_loan(&subscription, LARGE).expect("a loan"), take_loan(&subscription, LARGE).expect("a loan")];
     assert_eq!(held[0].at, held[1].at);
     subscription.return_loan(held[0].at).expect("on loan");
-    (0..20).for_each(|number| send_loan(&publisher, number, LARGE));
+    for number in 0..20 {
+        send_loan(&publisher, number, LARGE);
+    }
     assert!(held[1].is_unchanged(), "still on loan");
     subscription.return_loan(held[1].at).expect("on loan a second time");
     assert!(subscription.return_loan(held[1].at).is_err());
@@ -72,7 +74,9 @@ fn readers_and_holders_of_loans_survive_when_a_publishers_memory_is_cut_short() 
     send_loan(&publisher, 1, LARGE);
     send_loan(&publisher, 2, LARGE);
     let held = take_loan(&subscription, LARGE).expect("a loan");
-    open(domain, ".").iter().for_each(|segment| segment.set_len(0).expect("cut"));
+    for segment in &open(domain, ".") {
+        segment.set_len(0).expect("cut");
+    }
     assert!(!held.private && common::loans::read(held.at, LARGE).iter().all(|byte| *byte == 0), "read as zeros");
     assert!(take_loan(&subscription, LARGE).is_none(), "a sample that is gone");
     send_loan(&publisher, 3, LARGE);
@@ -159,7 +163,9 @@ fn items_do_not_count_as_done_when_the_table_of_their_queue_is_cut_short() {
         let (a, b) = (context(domain), context(domain));
         let queue = publisher(&node(&a, "p"), "/work", keep_all);
         queue.stream().make_queue(4, Duration::from_secs(3600)).expect("a queue");
-        (1..=3).for_each(|item| assert!(send(&queue, [item]) > 0));
+        for item in 1..=3 {
+            assert!(send(&queue, [item]) > 0);
+        }
         let join = || {
             let worker = subscription(&node(&b, "w"), "/work", keep_all);
             worker.work_queue().share().expect("it is reliable and KEEP_ALL");
@@ -174,8 +180,9 @@ fn items_do_not_count_as_done_when_the_table_of_their_queue_is_cut_short() {
         let worker = early.unwrap_or_else(join);
         assert!(worker.has_data(), "waits end, so that somebody is told");
         is_told(claim(&worker).expect_err("nobody knows what is done"));
-        held.into_iter()
-            .for_each(|item| is_told(worker.work_queue().acknowledge(&item).expect_err("nobody would know")));
+        if let Some(item) = held {
+            is_told(worker.work_queue().acknowledge(&item).expect_err("nobody would know"));
+        }
         let refused = (4..=5).find_map(|item| queue.publish(&Bytes(vec![item])).err());
         is_told(refused.expect("there is no room for five"));
         queue.stream().finish().expect("it finishes");
@@ -209,7 +216,9 @@ fn a_worker_is_told_once_of_each_queue_whose_table_is_cut_short() {
     send(second, [1]);
     assert_eq!(next(), 1);
     // The table of the queue without items is cut too. Nobody misses anything there.
-    open(domain, ".queue").iter().for_each(|table| table.set_len(0).expect("cut"));
+    for table in &open(domain, ".queue") {
+        table.set_len(0).expect("cut");
+    }
     let mut told = Vec::new();
     for _ in 0..2 {
         assert_eq!(next(), 1, "whoever claims now is told");

@@ -307,7 +307,9 @@ fn a_consumer_that_had_no_room_to_report_what_it_consumed_does_so_once_there_is_
         space.resize(used(Path::new(ROOT)));
         let consumer = subscription(&reader, "/bytes", lossless);
         consumer.streams().hold_credit().expect("it is reliable and KEEP_ALL");
-        (1..=2).for_each(|number| assert_eq!(stream.offer(&[number]).expect("it fits into its slot"), Offered::Sent));
+        for number in 1..=2 {
+            assert_eq!(stream.offer(&[number]).expect("it fits into its slot"), Offered::Sent);
+        }
         assert_eq!(take_all(&consumer), [[1], [2]]);
         consumer.streams().consumed(2).expect("they were taken");
         assert_eq!(stream.offer(&[3]).expect("no error"), Offered::Full, "nobody knows that they were consumed");

@@ -24,7 +24,9 @@ fn child() {
     // More than the registry had room for when the others joined.
     let publishers: Vec<_> = (0..200).map(|_| publisher(&node, "/t", depth(1))).collect();
     let subscription = subscription(&node, "/t", depth(200));
-    publishers.iter().for_each(|publisher| assert!(send(publisher, vec![4; 50_000]) > 0));
+    for publisher in &publishers {
+        assert!(send(publisher, vec![4; 50_000]) > 0);
+    }
     assert_eq!(take_all(&subscription).len(), 200);
     say(if may { "done" } else { "refused" });
     // Stays until the test has looked.
@@ -38,7 +40,9 @@ fn usage_with_a_process_that_locks(when: &str) -> Option<u64> {
     let context = context(domain);
     let node = node(&context, "p");
     let map = publisher(&node, "/map", latched(3));
-    (1..=3).for_each(|number| assert!(send(&map, vec![number; 5000]) > 0));
+    for number in 1..=3 {
+        assert!(send(&map, vec![number; 5000]) > 0);
+    }
     let mut child = Process::start(child_process("locked_memory::child", domain).env("SHOAL_TEST_LOCK", when));
     let answer = child.hear();
     let usage = usage(domain);

@@ -41,7 +41,9 @@ fn child() {
     let newest = subscription(&node, "/newest", depth(2));
     let loans = borrower(&node, "/loans", LARGE, depth(10));
     let client = client(&node, "/echo");
-    (0..3).for_each(|n| assert!(client.send(&Bytes(vec![n])).is_ok()));
+    for n in 0..3 {
+        assert!(client.send(&Bytes(vec![n])).is_ok());
+    }
     say("ready");
     listen();
     let before = limit_open_files(0);
@@ -100,7 +102,9 @@ fn listener() {
     let ((responses, on_response), (messages, on_message)) = (counting(), counting());
     client.on_new_response(Some(on_response)).expect("a callback");
     passing.on_new_message(Some(on_message)).expect("a callback");
-    (0..3).for_each(|n| assert!(client.send(&Bytes(vec![n])).is_ok()));
+    for n in 0..3 {
+        assert!(client.send(&Bytes(vec![n])).is_ok());
+    }
     let before = limit_open_files(0);
     say("ready");
     listen();

@@ -74,5 +74,7 @@ pub fn plain(numbers: impl IntoIterator<Item = u64>) -> Vec<(u64, String)> {
 
 /// Publishes messages that say their own numbers.
 pub fn send_numbers(publisher: &Publisher, numbers: std::ops::RangeInclusive<u64>) {
-    numbers.for_each(|number| assert_eq!(send(publisher, number.to_string()), number));
+    for number in numbers {
+        assert_eq!(send(publisher, number.to_string()), number);
+    }
 }

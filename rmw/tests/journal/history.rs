@@ -40,7 +40,9 @@ fn a_late_joiner_gets_journal_and_live_messages_as_one_history_with_an_exact_bou
 fn the_history_stays_when_the_publisher_was_killed_and_nobody_else_was_there() {
     let domain = new_domain();
     let mut killed = Other::in_role("history::child", domain);
-    (1..=5).for_each(|number: u64| assert_eq!(killed.ask(&number.to_string()), number.to_string()));
+    for number in 1..=5_u64 {
+        assert_eq!(killed.ask(&number.to_string()), number.to_string());
+    }
     killed.dies();
     let (_context, node) = member(domain);
     let late = reader(&node, "/kept", everything());

@@ -149,7 +149,9 @@ fn each_number_comes_once_and_in_order_while_publishers_and_joiners_are_killed()
         if random(3) > 0 {
             joiner.take().map(Doomed::die);
         }
-        seen.iter_mut().zip(&subscriptions).for_each(|(seen, subscription)| seen.drain(subscription));
+        for (seen, subscription) in seen.iter_mut().zip(&subscriptions) {
+            seen.drain(subscription);
+        }
         known = known.max(seen[0].last);
     }
     published.extend(publisher.take().into_iter().flat_map(Doomed::die));
@@ -160,7 +162,9 @@ fn each_number_comes_once_and_in_order_while_publishers_and_joiners_are_killed()
     for (seen, subscription) in seen.iter_mut().zip(&subscriptions) {
         seen.drain(subscription);
         assert_eq!((seen.first, seen.last), (Some(1), number));
-        published.iter().for_each(|(number, text)| assert_eq!(seen.said.get(number), Some(text), "{number}"));
+        for (number, text) in &published {
+            assert_eq!(seen.said.get(number), Some(text), "{number}");
+        }
     }
     let mut late = Seen::default();
     late.drain(&reader(&node, TOPIC, everything()));

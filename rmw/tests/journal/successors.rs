@@ -104,7 +104,8 @@ fn lock(domain: usize) -> File {
     let file = File::options().write(true).open(path).expect("it can be written");
     // SAFETY: zeros are valid there.
     let mut request: libc::flock64 = unsafe { std::mem::zeroed() };
-    (request.l_type, request.l_len) = (libc::F_WRLCK as libc::c_short, 1);
+    request.l_type = libc::F_WRLCK as libc::c_short;
+    request.l_len = 1;
     // SAFETY: an open file, and a request that lives through the call.
     assert_eq!(unsafe { libc::fcntl(file.as_raw_fd(), libc::F_OFD_SETLK, &raw mut request) }, 0);
     file

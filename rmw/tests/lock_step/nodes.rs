@@ -46,7 +46,11 @@ fn run_node() {
     say("ready");
     match kind.as_str() {
         "relay" | "join" => relay.spin(None, |message| relay.pass_on(message)),
-        "burst" => relay.spin(None, |message| (0..3).for_each(|_| relay.pass_on(message))),
+        "burst" => relay.spin(None, |message| {
+            for _ in 0..3 {
+                relay.pass_on(message);
+            }
+        }),
         "poll" => relay.spin(Some(Duration::ZERO), |message| relay.pass_on(message)),
         "hang" => relay.spin(None, |_| std::thread::sleep(Duration::MAX)),
         "exit" => relay.spin(None, |_| std::process::exit(1)),
@@ -96,9 +100,13 @@ impl Relay {
     pub fn spin(&self, timeout: Option<Duration>, callback: impl Fn(&[u8])) {
         loop {
             if self.wait_for(Waitable::Subscription(&self.input), timeout) {
-                take(&self.input).into_iter().for_each(|(message, _)| callback(&message));
+                if let Some((message, _)) = take(&self.input) {
+                    callback(&message);
+                }
             }
-            timeout.into_iter().for_each(|_| std::thread::sleep(Duration::from_millis(1)));
+            if timeout.is_some() {
+                std::thread::sleep(Duration::from_millis(1));
+            }
         }
     }
 
@@ -115,7 +123,9 @@ impl Relay {
     fn poll_slowly(&self, callback: impl Fn()) {
         loop {
             if self.wait_for(Waitable::Subscription(&self.input), Some(Duration::ZERO)) {
-                take(&self.input).into_iter().for_each(|(message, _)| self.pass_on(&message));
+                if let Some((message, _)) = take(&self.input) {
+                    self.pass_on(&message);
+                }
                 callback();
             }
             std::thread::park_timeout(PERIOD);
@@ -129,7 +139,9 @@ impl Relay {
         std::thread::sleep(PERIOD);
         let input = subscription(&self.node, "/in", depth(1));
         while self.wait_for(Waitable::Subscription(&input), None) {
-            take(&input).into_iter().for_each(|(message, _)| _ = send(&output, message));
+            if let Some((message, _)) = take(&input) {
+                send(&output, message);
+            }
         }
     }
 
@@ -147,7 +159,11 @@ impl Relay {
     /// Its thread never waits in the middleware.
     fn run_events_executor(&self) {
         let (events, queue) = channel();
-        let push = move |count| (0..count).for_each(|_| events.send(()).expect("the executor runs"));
+        let push = move |count| {
+            for _ in 0..count {
+                events.send(()).expect("the executor runs");
+            }
+        };
         self.input.on_new_message(Some(Arc::new(push))).expect("a callback can be set");
         for (message, _) in queue.iter().filter_map(|()| take(&self.input)) {
             std::thread::sleep(WORK);
@@ -162,7 +178,9 @@ impl Relay {
             scope.spawn(move || {
                 while self.wait_for(Waitable::Guard(guard), None) {
                     std::thread::sleep(WORK);
-                    queue.try_iter().for_each(|message| self.pass_on(&message));
+                    for message in queue.try_iter() {
+                        self.pass_on(&message);
+                    }
                 }
             });
             self.spin(None, |message| {
@@ -178,7 +196,9 @@ impl Relay {
         std::thread::scope(|scope| {
             scope.spawn(move || {
                 while self.wait_for(Waitable::Client(client), None) {
-                    response(client).into_iter().for_each(|(body, _)| responses.send(body).expect("the caller runs"));
+                    if let Some((body, _)) = response(client) {
+                        responses.send(body).expect("the caller runs");
+                    }
                 }
             });
             self.spin(None, |message| {

@@ -61,7 +61,9 @@ fn check_turn_of_a_loop(kind: &str, earlier_steps: usize) {
     // After this message, the loop sleeps for a whole period.
     player.reaches("free", &["a"]);
     let mut run = player.begin(&["a", "b"], StepOptions::default()).expect("the run begins");
-    (0..earlier_steps).for_each(|_| player.step(&mut run, "0").expect("a step"));
+    for _ in 0..earlier_steps {
+        player.step(&mut run, "0").expect("a step");
+    }
     texts(&player.middle);
     send(&player.input, "1");
     player.step(&mut run, "2").expect("a step");
@@ -113,13 +115,17 @@ fn a_wait_reports_the_clock_first_and_one_topic_at_a_time_and_the_depth_returns_
     let order = std::thread::scope(|scope| {
         let spinner = scope.spawn(|| spin(&context));
         let mut run = player.begin(&["a"], StepOptions::default()).expect("the run begins");
-        outputs.iter().chain(&outputs).for_each(|output| _ = send(output, "x"));
+        for output in outputs.iter().chain(&outputs) {
+            send(output, "x");
+        }
         run.settle(&|| false).expect("a step");
         drop(run);
         spinner.join().expect("the node")
     });
     assert_eq!(order, ["/clock", "/clock", "/a", "/a", "/b", "/b"]);
-    ["old", "new"].into_iter().for_each(|text| _ = send(&outputs[0], text));
+    for text in ["old", "new"] {
+        send(&outputs[0], text);
+    }
     assert_eq!(texts(&inputs[0]), ["new"]);
 }
 
@@ -182,7 +188,9 @@ fn a_subscription_that_is_not_spun_any_more_is_named_and_does_not_hold_up_the_ru
     let _node = start(domain, "a", "helper");
     let player = Player::new(domain);
     let mut run = player.begin(&["a"], StepOptions::default()).expect("the run begins");
-    (0..3).for_each(|number| player.step(&mut run, &number.to_string()).expect("a step"));
+    for number in 0..3 {
+        player.step(&mut run, &number.to_string()).expect("a step");
+    }
     assert_eq!(texts(&player.middle), ["0a", "1a", "2a"]);
     assert_eq!(run.take_warnings(), ["/a does not take its messages of /in, so the steps go on without that"]);
 }

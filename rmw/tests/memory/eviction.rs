@@ -246,7 +246,9 @@ fn a_ring_shrinks_when_other_publishers_need_the_memory() {
     in_small_memory(|domain| {
         let talker = publisher(&process(domain), "/text", depth(5));
         let recorder = subscription(&process(domain), "/text", depth(65_536));
-        (0..10_000_u32).for_each(|number| assert!(send(&talker, number.to_le_bytes()) > 0));
+        for number in 0..10_000_u32 {
+            assert!(send(&talker, number.to_le_bytes()) > 0);
+        }
         let map = publisher(&process(domain), "/map", latched(1));
         send(&map, vec![1; SIZE / 2]);
         send(&talker, 10_000_u32.to_le_bytes());
@@ -309,7 +311,9 @@ fn unread_requests_leave_room_for_a_map_and_the_server_logs_their_loss() {
     in_small_memory(|domain| {
         logged::listen();
         let (server, caller) = (service(&process(domain), "/detect"), client(&process(domain), "/detect"));
-        (0..6).for_each(|_| assert!(caller.send(&Bytes(vec![1; IMAGE])).is_ok()));
+        for _ in 0..6 {
+            assert!(caller.send(&Bytes(vec![1; IMAGE])).is_ok());
+        }
         an_unrelated_message_arrives(domain, MAP);
         assert!(request(&server).is_none());
         assert!(logged::said().iter().any(|line| line.contains("the server of /detect has lost requests")));

@@ -27,7 +27,9 @@ fn publishing_and_waiting_free_no_memory_of_other_publishers() {
     let [command, scan] = ["/command", "/scan"].map(|topic| publisher(&robot, topic, depth(10)));
     let viewer = subscription(&far, "/scan", depth(10));
     send(&command, [1]);
-    (0..4).for_each(|_| assert!(send(&scan, vec![1; 100_000]) > 0));
+    for _ in 0..4 {
+        assert!(send(&scan, vec![1; 100_000]) > 0);
+    }
     drop(scan);
     assert_eq!(take_all(&viewer).len(), 4);
     let before = usage(domain);
@@ -44,7 +46,9 @@ fn the_images_of_a_destroyed_camera_are_freed_once_they_are_read_though_its_node
     let robot = node(&context(domain), "robot");
     let viewer = subscription(&node(&context(domain), "viewer"), "/image", depth(10));
     let camera = publisher(&robot, "/image", depth(10));
-    (0..4).for_each(|_| assert!(send(&camera, vec![1; MIB]) > 0));
+    for _ in 0..4 {
+        assert!(send(&camera, vec![1; MIB]) > 0);
+    }
     drop(camera);
     assert_eq!(take_all(&viewer).len(), 4);
     until("the images to be freed", || usage(domain) < MIB as u64);
@@ -56,7 +60,9 @@ fn the_slots_of_a_long_queue_are_freed_after_their_publisher() {
     let robot = node(&context(domain), "robot");
     let recorder = subscription(&robot, "/text", depth(20_000));
     let talker = publisher(&robot, "/text", depth(1));
-    (0..20_000).for_each(|_| assert!(send(&talker, [1]) > 0));
+    for _ in 0..20_000 {
+        assert!(send(&talker, [1]) > 0);
+    }
     drop((recorder, talker));
     until("the slots to be freed", || usage(domain) < MIB as u64);
 }

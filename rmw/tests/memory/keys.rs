@@ -12,7 +12,9 @@ fn ever_new_keys_leave_room_for_other_topics_and_the_oldest_ones_count_as_lost()
         for (sent, padding) in [(10_000, 0), (100, 300_000)] {
             let publisher = keyed_publisher(&process(domain), latched(1));
             let stopped = subscription(&process(domain), "/t", depth(1));
-            (0..sent).for_each(|key| send_pair(&publisher, (key, 1), padding));
+            for key in 0..sent {
+                send_pair(&publisher, (key, 1), padding);
+            }
             assert!(usage(domain) < SIZE as u64 * 2 / 3, "{} bytes", usage(domain));
             film(&crate::common::publisher(&process(domain), "/image", depth(1)), 1..=3);
             for reader in [stopped, subscription(&process(domain), "/t", latched(1))] {
@@ -31,7 +33,9 @@ fn a_deep_reader_of_a_frequent_key_does_not_cost_a_rare_key_its_history() {
         let publisher = keyed_publisher(&process(domain), latched(1));
         let stopped = subscription(&process(domain), "/t", depth(100));
         send_pair(&publisher, (1, 0), 300_000);
-        (1..=100).for_each(|value| send_pair(&publisher, (2, value), 300_000));
+        for value in 1..=100 {
+            send_pair(&publisher, (2, value), 300_000);
+        }
         let taken = take_pairs(&stopped);
         assert_eq!((taken[0], taken.last(), taken.len() as u64 + lost(&stopped)), ((1, 0), Some(&(2, 100)), 101));
         assert_eq!(take_pairs(&subscription(&process(domain), "/t", latched(1))), [(1, 0), (2, 100)]);
@@ -46,7 +50,9 @@ fn the_evicted_messages_of_an_ended_publisher_count_as_lost() {
             let worker = process(domain);
             let node = if has_own_process { process(domain) } else { worker.clone() };
             let ended = keyed_publisher(&node, depth(10));
-            (0..4).for_each(|key| send_pair(&ended, (key, 1), 500_000));
+            for key in 0..4 {
+                send_pair(&ended, (key, 1), 500_000);
+            }
             drop((ended, node));
             send(&publisher(&worker, "/map", depth(1)), vec![1; SIZE - IMAGE]);
             assert_eq!(take_pairs(&reader).len() as u64 + lost(&reader), 4);
@@ -78,7 +84,9 @@ fn a_history_takes_the_memory_of_an_idle_publisher_before_it_drops_keys() {
         let read_at = Instant::now();
         shoal_test_support::until("an idle lidar", || read_at.elapsed() > Duration::from_millis(1100));
         let sensors = keyed_publisher(&process(domain), latched(1));
-        (0..300).for_each(|key| send_pair(&sensors, (key, 1), 0));
+        for key in 0..300 {
+            send_pair(&sensors, (key, 1), 0);
+        }
         let late = subscription(&process(domain), "/t", latched(1));
         assert_eq!((take_pairs(&late).len(), lost(&late)), (300, 0));
     });

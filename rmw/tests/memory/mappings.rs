@@ -83,7 +83,9 @@ fn messages_on_loan_keep_their_content_after_the_shutdown_of_their_publisher() {
     let lent = unsent.borrow_loan().expect("there is room");
     // SAFETY: lent memory of this size.
     unsafe { lent.as_ptr().copy_from_nonoverlapping(body(2, IMAGE).as_ptr(), IMAGE) };
-    [sender, writer].iter().for_each(|node| node.context().shutdown().expect("it lives"));
+    for node in &[sender, writer] {
+        node.context().shutdown().expect("it lives");
+    }
     assert!(!held.private && held.is_unchanged());
     assert!(read(lent.as_ptr(), IMAGE) == body(2, IMAGE));
 }

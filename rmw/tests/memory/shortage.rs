@@ -31,7 +31,9 @@ pub fn process(domain: usize) -> Arc<Node> {
 }
 
 pub fn film(camera: &Publisher, numbers: std::ops::RangeInclusive<u8>) {
-    numbers.for_each(|number| assert!(send(camera, vec![number; IMAGE]) > 0));
+    for number in numbers {
+        assert!(send(camera, vec![number; IMAGE]) > 0);
+    }
 }
 
 /// The first byte of each message that can be taken.
@@ -85,7 +87,9 @@ fn short_messages_for_a_reader_that_never_takes_do_not_fill_the_memory() {
     in_small_memory(|domain| {
         let talker = publisher(&process(domain), "/text", depth(5));
         let recorder = subscription(&process(domain), "/text", depth(65_536));
-        (0..70_000_u32).for_each(|number| assert!(send(&talker, number.to_le_bytes()) > 0));
+        for number in 0..70_000_u32 {
+            assert!(send(&talker, number.to_le_bytes()) > 0);
+        }
         assert!(usage(domain) < (SIZE * 3 / 4) as u64, "{} bytes leave no reserve", usage(domain));
         let kept = take_all(&recorder);
         assert_eq!(kept.last(), Some(&69_999_u32.to_le_bytes().to_vec()));
@@ -98,7 +102,9 @@ fn a_message_that_fits_only_once_replaces_the_unread_one() {
     in_small_memory(|domain| {
         let lidar = publisher(&process(domain), "/cloud", depth(5));
         let viewer = subscription(&process(domain), "/cloud", depth(5));
-        (1..=3).for_each(|number| assert!(send(&lidar, vec![number; SIZE * 5 / 8]) > 0));
+        for number in 1..=3 {
+            assert!(send(&lidar, vec![number; SIZE * 5 / 8]) > 0);
+        }
         assert_eq!((numbers(&viewer), lost(&viewer)), (vec![3], 2));
     });
 }
@@ -174,9 +180,13 @@ fn cameras_that_end_with_unread_images_leave_room_for_the_next_one() {
     in_small_memory(|domain| {
         let viewer = subscription(&process(domain), "/image", depth(100));
         let restarting = process(domain);
-        (1..=12).for_each(|number| film(&publisher(&restarting, "/image", depth(5)), number..=number));
+        for number in 1..=12 {
+            film(&publisher(&restarting, "/image", depth(5)), number..=number);
+        }
         drop(restarting);
-        (13..=24).for_each(|number| film(&publisher(&process(domain), "/image", depth(5)), number..=number));
+        for number in 13..=24 {
+            film(&publisher(&process(domain), "/image", depth(5)), number..=number);
+        }
         let taken = numbers(&viewer);
         assert_eq!((taken.last(), taken.len() as u64 + lost(&viewer)), (Some(&24), 24));
     });
@@ -188,7 +198,9 @@ fn the_last_messages_count_as_lost(size: usize, ends_with_its_context: bool) {
         let (robot, count) = (process(domain), 3 * IMAGE / size);
         let viewer = subscription(&process(domain), "/image", depth(10_000));
         let camera = publisher(&robot, "/image", depth(5));
-        (0..count).for_each(|_| assert!(send(&camera, vec![1; size]) > 0));
+        for _ in 0..count {
+            assert!(send(&camera, vec![1; size]) > 0);
+        }
         drop(camera);
         let _robot = (!ends_with_its_context).then_some(robot);
         send(&publisher(&process(domain), "/map", depth(1)), vec![1; SIZE - IMAGE]);
@@ -216,7 +228,11 @@ fn topics_without_subscriptions_do_not_fill_the_memory() {
     in_small_memory(|domain| {
         let driver = process(domain);
         let topics: Vec<_> = (0..30).map(|number| publisher(&driver, &format!("/image{number}"), depth(5))).collect();
-        (0..2).for_each(|_| topics.iter().for_each(|topic| film(topic, 1..=1)));
+        for _ in 0..2 {
+            for topic in &topics {
+                film(topic, 1..=1);
+            }
+        }
     });
 }
 

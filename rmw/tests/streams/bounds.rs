@@ -45,7 +45,9 @@ impl Scene {
     }
 
     fn send(&self, numbers: std::ops::RangeInclusive<u8>) {
-        numbers.for_each(|number| assert!(send(&self.publisher, [number]) > 0));
+        for number in numbers {
+            assert!(send(&self.publisher, [number]) > 0);
+        }
     }
 
     /// The subscription was shed after it had taken sample `last`, and is told so once.
@@ -158,7 +160,11 @@ fn publishers_wait_for_a_slow_reader_that_keeps_taking() {
     const COUNT: u64 = 20_000;
     let scene = scene(depth(1), depth(1), waited_for_at(4));
     std::thread::scope(|scope| {
-        scope.spawn(|| (1..=COUNT).for_each(|number| assert_eq!(send(&scene.publisher, [1]), number)));
+        scope.spawn(|| {
+            for number in 1..=COUNT {
+                assert_eq!(send(&scene.publisher, [1]), number);
+            }
+        });
         for number in 1..=COUNT {
             assert_eq!(scene.waited(LOST), Outcome::Ready, "sample {number}");
             assert_eq!(take(&scene.slow).expect("a sample").1.publication_sequence, number);
@@ -170,7 +176,9 @@ fn publishers_wait_for_a_slow_reader_that_keeps_taking() {
 fn publishers_wait_only_once_for_a_reader_that_never_takes() {
     let scene = scene(depth(1), depth(1), waited_for_at(4));
     // If each publication waited, this would take longer than the watchdog allows.
-    (1..=5_000).for_each(|number| assert_eq!(send(&scene.publisher, [1]), number));
+    for number in 1..=5_000 {
+        assert_eq!(send(&scene.publisher, [1]), number);
+    }
     scene.is_shed_behind(0);
     assert_eq!(scene.rejoin(), 5_000);
     send(&scene.publisher, [2]);
@@ -181,7 +189,9 @@ fn publishers_wait_only_once_for_a_reader_that_never_takes() {
 fn a_bound_in_bytes_counts_the_samples_that_were_not_taken() {
     let bounds = LagBounds { bytes: Some(3 * 1000), when_behind: WhenBehind::Shed, ..LagBounds::default() };
     let scene = scene(depth(10), depth(10), bounds);
-    (0..3).for_each(|_| assert!(send(&scene.publisher, vec![1; 1000]) > 0));
+    for _ in 0..3 {
+        assert!(send(&scene.publisher, vec![1; 1000]) > 0);
+    }
     assert_eq!(scene.waited(LOST), Outcome::Ready);
     let lag = scene.slow.bounds().lag().expect("the context lives");
     assert_eq!((lag[0].messages, lag[0].bytes, lag[0].shed), (3, 3000, false));

@@ -22,9 +22,13 @@ fn subscriptions_get_the_bounds_of_the_file_and_contexts_refuse_a_faulty_one() {
         let (a, b) = (node(&context(domain), "p"), node(&context(domain), "s"));
         let [bounded, other] = ["/t", "/u"].map(|topic| {
             let (publisher, subscription) = (publisher(&a, topic, depth(1)), subscription(&b, topic, depth(10)));
-            (1..=5).for_each(|number| assert!(send(&publisher, [number]) > 0));
+            for number in 1..=5 {
+                assert!(send(&publisher, [number]) > 0);
+            }
             assert_eq!(take_all(&subscription).len(), 5);
-            (1..=6).for_each(|number| assert!(send(&publisher, [number]) > 0));
+            for number in 1..=6 {
+                assert!(send(&publisher, [number]) > 0);
+            }
             subscription
         });
         assert_eq!(take_all(&other).len(), 6);

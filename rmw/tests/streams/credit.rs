@@ -72,7 +72,9 @@ fn a_consumer_brings_credit_and_returns_it_when_it_has_consumed() {
     assert_eq!((offer(&stream, 0), credit(&stream)), (Offered::Full, (0, 0)), "nobody gave any");
     let consumer = consumer(&b);
     assert_eq!(credit(&stream), (4, 0));
-    (1..=4).for_each(|number| assert_eq!(offer(&stream, number), Offered::Sent));
+    for number in 1..=4 {
+        assert_eq!(offer(&stream, number), Offered::Sent);
+    }
     assert_eq!((offer(&stream, 5), credit(&stream)), (Offered::Full, (0, 4)));
     assert_eq!(take_all(&consumer), (1..=4).map(|number| vec![number; 300]).collect::<Vec<_>>());
     assert_eq!((offer(&stream, 5), credit(&stream)), (Offered::Full, (0, 4)), "taken is not consumed");
@@ -80,7 +82,9 @@ fn a_consumer_brings_credit_and_returns_it_when_it_has_consumed() {
     assert_eq!(credit(&stream), (3, 1));
     let more = consumer.streams().consumed(2).expect_err("one is left").to_string();
     assert!(more.contains("2 samples consumed, but only 1"), "{more}");
-    (6..=8).for_each(|number| assert_eq!(offer(&stream, number), Offered::Sent));
+    for number in 6..=8 {
+        assert_eq!(offer(&stream, number), Offered::Sent);
+    }
     assert_eq!(offer(&stream, 9), Offered::Full);
     consumer.streams().consumed(1).expect("one is left");
     assert_eq!(offer(&stream, 9), Offered::Sent);
@@ -94,7 +98,9 @@ fn an_ordinary_subscription_returns_credit_as_it_takes() {
     let stream = stream(&publisher(&node(&a, "p"), "/t", keep_all()), WINDOW);
     let (plain, observer) =
         (subscription(&node(&b, "c"), "/t", keep_all()), subscription(&node(&b, "o"), "/t", depth(2)));
-    (0..4).for_each(|number| assert_eq!(offer(&stream, number), Offered::Sent));
+    for number in 0..4 {
+        assert_eq!(offer(&stream, number), Offered::Sent);
+    }
     assert!(take(&plain).is_some());
     assert_eq!(credit(&stream), (1, 3));
     assert!(matches!(plain.streams().consumed(0), Err(Error::InvalidArgument(_))), "it gives back as it takes");
@@ -159,7 +165,9 @@ fn the_slowest_consumer_decides_how_much_credit_there_is() {
     let (a, b) = (context(domain), context(domain));
     let stream = stream(&publisher(&node(&a, "p"), "/t", keep_all()), WINDOW);
     let consumers = [consumer(&b), consumer(&b)];
-    (0..4).for_each(|number| assert_eq!(offer(&stream, number), Offered::Sent));
+    for number in 0..4 {
+        assert_eq!(offer(&stream, number), Offered::Sent);
+    }
     for (consumer, consumed) in consumers.iter().zip([4, 1]) {
         assert_eq!(take_all(consumer).len(), 4);
         consumer.streams().consumed(consumed).expect("they were taken");
@@ -177,14 +185,18 @@ fn samples_that_are_published_beside_a_stream_keep_to_its_window() {
     let publisher = publisher(&node(&a, "p"), "/t", keep_all());
     let stream = stream(&publisher, WINDOW);
     let consumer = consumer(&b);
-    (0..4).for_each(|number| assert!(send(&publisher, [number]) > 0));
+    for number in 0..4 {
+        assert!(send(&publisher, [number]) > 0);
+    }
     let full = publisher.publish(&Bytes(vec![5])).expect_err("no room");
     assert_eq!(full.kind(), ErrorKind::Timeout, "{full}");
     assert_eq!(stream.state().expect("it lives").peak, 4);
     assert_eq!(take_all(&consumer).len(), 4);
     consumer.streams().consumed(4).expect("they were taken");
     drop(stream);
-    (0..10).for_each(|number| assert!(send(&publisher, [number]) > 0, "as any other publisher"));
+    for number in 0..10 {
+        assert!(send(&publisher, [number]) > 0, "as any other publisher");
+    }
 }
 
 #[test]
@@ -266,7 +278,9 @@ fn a_killed_consumer_holds_up_nobody() {
     let stream = stream(&publisher(&node(&a, "p"), "/t", keep_all()), WINDOW);
     let alive = consumer(&b);
     let mut child = start_consumer(domain);
-    (0..4).for_each(|number| assert_eq!(offer(&stream, number), Offered::Sent));
+    for number in 0..4 {
+        assert_eq!(offer(&stream, number), Offered::Sent);
+    }
     assert_eq!(take_all(&alive).len(), 4);
     alive.streams().consumed(4).expect("they were taken");
     assert_eq!(offer(&stream, 5), Offered::Full, "the other one has not");

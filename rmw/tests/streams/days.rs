@@ -103,7 +103,9 @@ fn a_context_ends_the_day_of_each_of_its_publishers() {
     let subscriptions = ["/t", "/u"].map(|topic| subscription(&reader, topic, depth(10)));
     publishers[0].stream().finish().expect("it finishes");
     assert!(matches!(publishers[0].stream().end_of_day(), Err(Error::Finished)));
-    subscriptions.iter().for_each(|subscription| subscription.streams().watch());
+    for subscription in &subscriptions {
+        subscription.streams().watch();
+    }
     a.end_of_day().expect("what goes on is told");
     let of_t: Vec<_> = std::iter::from_fn(|| next(&subscriptions[0])).map(|event| event.outcome).collect();
     assert_eq!(of_t, [Outcome::EndOfStream, Outcome::EndOfDay]);
@@ -142,7 +144,9 @@ fn the_end_of_a_day_is_told_although_its_publisher_leaves_at_once() {
     subscription.streams().watch();
     for samples in [0, 2] {
         let publisher = publisher(&node(&a, "p"), "/t", depth(10));
-        (0..samples).for_each(|number| assert!(send(&publisher, [number]) > 0));
+        for number in 0..samples {
+            assert!(send(&publisher, [number]) > 0);
+        }
         publisher.stream().end_of_day().expect("it ends");
         let wanted = day(&publisher, samples.into());
         drop(publisher);

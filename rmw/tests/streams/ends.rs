@@ -167,7 +167,9 @@ fn ends_of_days_come_before_the_end_of_their_stream_however_many_nobody_has_take
     let publisher = publisher(&node(&a, "p"), "/t", depth(10));
     let subscription = subscription(&node(&b, "s"), "/t", depth(10));
     subscription.streams().watch();
-    (0..1100).for_each(|_| publisher.stream().end_of_day().expect("the stream goes on"));
+    for _ in 0..1100 {
+        publisher.stream().end_of_day().expect("the stream goes on");
+    }
     publisher.stream().finish().expect("it finishes");
     let events: Vec<_> = std::iter::from_fn(|| next(&subscription)).map(|event| event.outcome).collect();
     let days = events.iter().take_while(|outcome| **outcome == Outcome::EndOfDay).count();

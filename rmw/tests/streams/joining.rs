@@ -93,11 +93,15 @@ fn a_joining_subscription_holds_up_nothing_that_was_sent_before() {
         take_all(&reader);
         sent
     };
-    (0..3 * WINDOW).for_each(|number| assert!(publish_and_take().is_ok(), "{number}"));
+    for number in 0..3 * WINDOW {
+        assert!(publish_and_take().is_ok(), "{number}");
+    }
     let _joining = Halfway::new(domain);
     assert_eq!(stream.state().expect("it lives").available, WINDOW as u64);
     // The subscription may still decide to read these.
-    (0..WINDOW).for_each(|number| assert!(publish_and_take().is_ok(), "{number}"));
+    for number in 0..WINDOW {
+        assert!(publish_and_take().is_ok(), "{number}");
+    }
     assert!(publish_and_take().is_err(), "as for a subscription that reads nothing");
 }
 

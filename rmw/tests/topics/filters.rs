@@ -59,9 +59,9 @@ fn only_samples_that_pass_are_ready_and_taken_and_each_is_tested_once() {
         assert!(!is_ready(&b, &reader, Duration::ZERO), "{number}");
         assert!(take(&reader).is_none());
     }
-    (3..8).for_each(|number| {
+    for number in 3..8 {
         send(&publisher, [number]);
-    });
+    }
     assert!(is_ready(&b, &reader, Duration::ZERO));
     assert!(reader.has_data());
     let (body, info) = take(&reader).expect("a sample");
@@ -79,10 +79,10 @@ fn a_waiting_reader_sleeps_until_a_sample_passes() {
     let reader = filtered(&node(&b, "r"), depth(5), &Multiples::of(10));
     let sender = std::thread::spawn(move || {
         let publisher = publisher(&node(&a, "p"), "/t", depth(5));
-        (1..=10).for_each(|number| {
+        for number in 1..=10 {
             send(&publisher, [number]);
             std::thread::yield_now();
-        });
+        }
         publisher
     });
     assert!(is_ready(&b, &reader, Duration::from_secs(30)));
@@ -187,9 +187,9 @@ fn keep_last_counts_only_samples_that_pass() {
     let filter = Multiples::of(10);
     let node_b = node(&b, "r");
     let (publisher, reader) = (publisher(&node(&a, "p"), "/t", latched(30)), filtered(&node_b, depth(1), &filter));
-    (1..25).for_each(|number| {
+    for number in 1..25 {
         send(&publisher, [number]);
-    });
+    }
     assert_eq!(take_all(&reader), [[20]], "live");
     let late = filtered(&node_b, latched(1), &filter);
     assert_eq!(take_all(&late), [[20]], "history");
@@ -205,9 +205,9 @@ fn several_publishers_come_in_the_order_in_which_they_sent() {
     let node = node(&a, "p");
     let publishers = [publisher(&node, "/t", depth(50)), publisher(&node, "/t", depth(50))];
     let reader = filtered(&self::node(&b, "r"), depth(4), &Multiples::of(2));
-    (0..20).for_each(|number| {
+    for number in 0..20 {
         send(&publishers[usize::from(number / 3 % 2)], [number]);
-    });
+    }
     assert_eq!(take_all(&reader), [[12], [14], [16], [18]]);
 }
 
@@ -218,9 +218,9 @@ fn a_new_filter_decides_about_the_samples_that_were_not_taken() {
     let publisher = publisher(&node(&a, "p"), "/t", depth(50));
     let reader = subscription(&node(&b, "r"), "/t", depth(50));
     let publish = |numbers: std::ops::Range<u8>| {
-        numbers.for_each(|number| {
+        for number in numbers {
             send(&publisher, [number]);
-        });
+        }
     };
     publish(1..7);
     reader.set_filter(Some(Multiples::of(2))).expect("it takes");
@@ -271,13 +271,13 @@ fn a_lossless_reader_gets_every_sample_that_passes_from_several_writers() {
             let node = node(&a, "p");
             std::thread::spawn(move || {
                 let publisher = publisher(&node, "/t", all);
-                (0..SENT).for_each(|number| {
+                for number in 0..SENT {
                     let [low, middle, high, _] = number.to_le_bytes();
                     let sample = Bytes(vec![(number % 251) as u8, writer, low, middle, high]);
                     while let Err(error) = publisher.publish(&sample) {
                         assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
                     }
-                });
+                }
                 publisher
             })
         })
@@ -329,9 +329,9 @@ fn callbacks_count_only_samples_that_pass() {
         })
     };
     reader.on_new_message(Some(callback)).expect("a callback can be set");
-    (1..35).for_each(|number| {
+    for number in 1..35 {
         send(&publisher, [number]);
-    });
+    }
     let start = Instant::now();
     while count.load(Ordering::Relaxed) < 3 {
         assert!(start.elapsed() < Duration::from_secs(30), "{} reported", count.load(Ordering::Relaxed));

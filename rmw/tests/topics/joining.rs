@@ -13,7 +13,9 @@ const ENOUGH: u64 = 20_000;
 /// Sends one sample on each topic in turn, until told to stop.
 fn send_in_turn(publishers: &[Arc<Publisher>], stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
-        publishers.iter().for_each(|publisher| assert!(send(publisher, [1]) > 0));
+        for publisher in publishers {
+            assert!(send(publisher, [1]) > 0);
+        }
     }
 }
 
@@ -35,7 +37,9 @@ fn topics_that_are_joined_together_begin_at_one_moment_of_each_publisher() {
     let subscriptions = TOPICS.map(|topic| subscription(&reader, topic, depth(1000)));
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
-        writers.iter().for_each(|publishers| drop(scope.spawn(|| send_in_turn(publishers, &stop))));
+        for publishers in &writers {
+            scope.spawn(|| send_in_turn(publishers, &stop));
+        }
         let mut least = 0;
         while least < ENOUGH {
             least = u64::MAX;
@@ -60,10 +64,14 @@ fn samples_from_before_a_join_come_from_history_and_later_ones_live() {
     let publishers = [publisher(&writer, "/a", latched(2)), publisher(&writer, "/b", depth(10))];
     let subscriptions = [subscription(&reader, "/a", latched(10)), subscription(&reader, "/b", depth(10))];
     for number in 1..=5 {
-        publishers.iter().for_each(|publisher| assert!(send(publisher, [number]) > 0));
+        for publisher in &publishers {
+            assert!(send(publisher, [number]) > 0);
+        }
     }
     SubscriptionBounds::join_many(&[&subscriptions[0], &subscriptions[1]]).expect("they stand still");
-    publishers.iter().for_each(|publisher| assert!(send(publisher, [6]) > 0));
+    for publisher in &publishers {
+        assert!(send(publisher, [6]) > 0);
+    }
     assert_eq!(bounds(&subscriptions, &publishers), [5, 5]);
     assert_eq!(take_all(&subscriptions[0]), [[4], [5], [6]], "the history of its publisher, and what is live");
     assert_eq!(take_all(&subscriptions[1]), [[6]], "a volatile one has no history");

@@ -26,7 +26,9 @@ pub fn send_pair(publisher: &Publisher, (key, value): (u32, u32), padding: usize
 }
 
 fn send_all(publisher: &Publisher, pairs: &[(u32, u32)]) {
-    pairs.iter().for_each(|pair| send_pair(publisher, *pair, 0));
+    for pair in pairs {
+        send_pair(publisher, *pair, 0);
+    }
 }
 
 fn pair(body: &[u8]) -> (u32, u32) {
@@ -58,7 +60,9 @@ fn a_frequent_key_does_not_replace_a_rare_one() {
     let (publishing, reading) = (node(&context(domain), "p"), node(&context(domain), "r"));
     let (publisher, early) = (keyed_publisher(&publishing, latched(1)), subscription(&reading, "/t", depth(2)));
     send_all(&publisher, &[(1, 0)]);
-    (1..=5000).for_each(|value| send_all(&publisher, &[(2, value)]));
+    for value in 1..=5000 {
+        send_all(&publisher, &[(2, value)]);
+    }
     let late = subscription(&reading, "/t", latched(10));
     assert_eq!(take_pairs(&late), [(1, 0), (2, 5000)]);
     assert_eq!(take_pairs(&early), [(1, 0), (2, 4999), (2, 5000)]);
@@ -171,7 +175,9 @@ fn keys_beyond_the_limit_replace_the_oldest_ones_which_count_as_lost() {
     let (publishing, reading) = (node(&context(domain), "p"), node(&context(domain), "r"));
     let (publisher, stopped) = (keyed_publisher(&publishing, latched(1)), subscription(&reading, "/t", depth(1)));
     let sent = MAX_KEYS as u32 + 100;
-    (0..sent).for_each(|key| send_all(&publisher, &[(key, 0)]));
+    for key in 0..sent {
+        send_all(&publisher, &[(key, 0)]);
+    }
     for reader in [stopped, subscription(&reading, "/t", latched(1))] {
         let keys: Vec<_> = take_pairs(&reader).into_iter().map(|(key, _)| key).collect();
         // The publisher's share of a small `/dev/shm` may have room for fewer keys.
@@ -245,7 +251,9 @@ fn a_filtered_subscription_keeps_its_depth_of_the_messages_of_each_key_that_pass
     let options = SubscriptionOptions { filter: Some(Arc::new(EvenValues)), ..SubscriptionOptions::default() };
     let reader = Subscription::new(&node(&context(domain), "r"), "/t", bytes_type(), latched(1), options);
     send_all(&publisher, &[(1, 2), (1, 4), (1, 5)]);
-    (10..=501).for_each(|value| send_all(&publisher, &[(2, value)]));
+    for value in 10..=501 {
+        send_all(&publisher, &[(2, value)]);
+    }
     assert_eq!(take_pairs(&reader.expect("a subscription")), [(7, 0), (1, 4), (2, 500)]);
 }
 
@@ -253,7 +261,9 @@ fn a_filtered_subscription_keeps_its_depth_of_the_messages_of_each_key_that_pass
 fn a_callback_is_told_of_one_message_for_each_key_of_the_history() {
     let domain = domain();
     let publisher = keyed_publisher(&node(&context(domain), "p"), latched(1));
-    (0..50).for_each(|value| send_all(&publisher, &[(value % 5, value)]));
+    for value in 0..50 {
+        send_all(&publisher, &[(value % 5, value)]);
+    }
     let reader = subscription(&node(&context(domain), "r"), "/t", latched(1));
     let announced = Arc::new(AtomicUsize::new(0));
     let counter = announced.clone();
@@ -267,7 +277,9 @@ fn a_relay_finds_the_newest_samples_of_each_key() {
     let domain = domain();
     let publisher = keyed_publisher(&node(&context(domain), "p"), latched(2));
     send_all(&publisher, &[(1, 1), (1, 2), (1, 3)]);
-    (4..=100).for_each(|value| send_all(&publisher, &[(2, value)]));
+    for value in 4..=100 {
+        send_all(&publisher, &[(2, value)]);
+    }
     let far = Node::new_remote(&context(domain), "far", "/", 5).expect("a node");
     let mut relay = Relay::new(&far, "/t", &bytes_type(), latched(2)).expect("a relay");
     let progress = relay.poll().expect("the context lives").pop().expect("the publisher");

@@ -66,7 +66,9 @@ fn a_held_message_never_changes_whatever_its_publisher_does() {
     assert!(held.iter().all(Held::is_unchanged), "after more messages");
     drop(publisher);
     let other = lender(&publisher_node, "/other", LARGE, depth(3));
-    (0..100).for_each(|number| send_loan(&other, number, LARGE));
+    for number in 0..100 {
+        send_loan(&other, number, LARGE);
+    }
     assert!(held.iter().all(Held::is_unchanged), "after the end of the publisher");
     a.shutdown().expect("shutdown");
     drop((other, publisher_node, a));
@@ -310,7 +312,9 @@ fn a_filter_chooses_among_loaned_messages_too() {
     let publisher = lender(&node(&a, "p"), "/t", LARGE, depth(10));
     let options = SubscriptionOptions { filter: Some(Arc::new(Even)), ..SubscriptionOptions::default() };
     let subscription = Subscription::new(&node(&b, "s"), "/t", fixed(LARGE), depth(10), options).expect("filtered");
-    (0..6).for_each(|number| send_loan(&publisher, number, LARGE));
+    for number in 0..6 {
+        send_loan(&publisher, number, LARGE);
+    }
     let held: Vec<_> = std::iter::from_fn(|| take_loan(&subscription, LARGE)).collect();
     assert!(held.iter().all(|held| !held.private));
     assert_eq!(held.iter().map(|held| held.then[0]).collect::<Vec<_>>(), [0, 2, 4]);
@@ -376,7 +380,9 @@ fn a_reader_that_edits_a_message_on_loan_changes_it_for_nobody_else() {
     let [editor, other] = [(); 2].map(|()| borrower(&reader, "/t", SIZE, depth(5)));
     for round in 0..20 {
         let numbers = [3 * round, 3 * round + 1, 3 * round + 2];
-        numbers.iter().for_each(|number| send_loan(&publisher, *number, SIZE));
+        for number in &numbers {
+            send_loan(&publisher, *number, SIZE);
+        }
         let mine = numbers.map(|_| take_loan(&editor, SIZE).expect("a message"));
         let theirs = take_loan(&other, SIZE).expect("a message");
         assert!(mine.iter().chain([&theirs]).all(|held| !held.private));
@@ -387,7 +393,9 @@ fn a_reader_that_edits_a_message_on_loan_changes_it_for_nobody_else() {
         assert_eq!(theirs.then, body(numbers[0], SIZE));
         let late = take_loan(&borrower(&reader, "/t", SIZE, latched(5)), SIZE).expect("history");
         assert_ne!(late.then, vec![0xee; SIZE], "what the publisher keeps");
-        mine.iter().for_each(|held| editor.return_loan(held.at).expect("given back"));
+        for held in &mine {
+            editor.return_loan(held.at).expect("given back");
+        }
         other.return_loan(theirs.at).expect("given back");
         while let Some(held) = take_loan(&other, SIZE) {
             other.return_loan(held.at).expect("given back");

@@ -51,7 +51,9 @@ fn publishing_fails_in_time_while_the_reader_stands_still_and_works_afterwards()
     let (a, b) = (context(domain), context(domain));
     let reader = subscription(&node(&b, "r"), "/t", keep_all());
     let publisher = publisher(&node(&a, "p"), "/t", keep_all());
-    (0..4).for_each(|_| assert!(publisher.publish(&large()).is_ok(), "there is room"));
+    for _ in 0..4 {
+        assert!(publisher.publish(&large()).is_ok(), "there is room");
+    }
     let start = Instant::now();
     let full = publisher.publish(&large()).expect_err("no room");
     assert_eq!(full.kind(), ErrorKind::Timeout, "{full}");
@@ -71,7 +73,9 @@ fn a_reader_that_left_or_may_lose_samples_holds_up_nobody() {
     let _best_effort = subscription(&r, "/t", Qos { reliability: Reliability::BestEffort, ..keep_all() });
     let lossless = subscription(&r, "/t", keep_all());
     drop(lossless);
-    (0..6).for_each(|_| assert!(publisher.publish(&large()).is_ok(), "nobody holds the writer"));
+    for _ in 0..6 {
+        assert!(publisher.publish(&large()).is_ok(), "nobody holds the writer");
+    }
 }
 
 #[test]

@@ -30,9 +30,9 @@ fn each_sample_is_read_once_while_publishers_come_and_go() {
         }
         if round % 5 == 4 {
             // Older publishers send too, after the reader has looked at others.
-            guests.iter().for_each(|guest| {
+            for guest in &guests {
                 send(guest, number(CROWD + 2));
-            });
+            }
         }
         let mut expected = vec![number(CROWD), number(round * 7 % CROWD)];
         expected.extend((round % 3 > 0).then(|| number(CROWD + 1)));
@@ -48,12 +48,14 @@ fn a_publisher_is_read_from_its_first_sample_however_many_had_its_slot_before() 
     let (a, b) = (context(domain), context(domain));
     let (writers, reader) = (node(&a, "w"), subscription(&node(&b, "r"), "/t", depth(10)));
     let first = publisher(&writers, "/t", depth(10));
-    (0..3).for_each(|number| {
+    for number in 0..3 {
         send(&first, [number]);
-    });
+    }
     assert_eq!(take_all(&reader), [[0], [1], [2]]);
     drop(first);
-    (1..TENANTS).for_each(|_| drop(publisher(&writers, "/other", depth(1))));
+    for _ in 1..TENANTS {
+        drop(publisher(&writers, "/other", depth(1)));
+    }
     let last = publisher(&writers, "/t", depth(10));
     send(&last, [7]);
     assert_eq!(take_all(&reader), [[7]]);

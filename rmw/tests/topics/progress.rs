@@ -28,7 +28,9 @@ fn lag_counts_the_samples_and_bytes_that_were_not_taken() {
     assert_eq!(behind(&publisher), []);
     let subscription = subscription(&node(&b, "s"), "/t", depth(10));
     assert_eq!(behind(&publisher), [(Some(0), 0)]);
-    (1..=5u8).for_each(|length| assert!(send(&publisher, vec![0; length.into()]) > 0));
+    for length in 1..=5u8 {
+        assert!(send(&publisher, vec![0; length.into()]) > 0);
+    }
     assert!(subscription.has_data(), "a look");
     assert_eq!(behind(&publisher), [(Some(5), 15)]);
     assert!(take(&subscription).is_some());
@@ -50,7 +52,9 @@ fn a_flush_ends_when_every_reliable_reader_has_taken_everything() {
     let readers = [subscription(&reader, "/t", depth(10)), subscription(&reader, "/t", all)];
     let _ignored = subscription(&reader, "/t", best_effort);
     assert_eq!(flush(&publisher, AT_ONCE), (Outcome::Ready, 0), "nothing was sent");
-    (0..5).for_each(|number| assert!(send(&publisher, [number]) > 0));
+    for number in 0..5 {
+        assert!(send(&publisher, [number]) > 0);
+    }
     assert_eq!(flush(&publisher, AT_ONCE), (Outcome::TimedOut, 2));
     take_all(&readers[0]);
     assert_eq!(flush(&publisher, AT_ONCE), (Outcome::TimedOut, 1));
@@ -66,7 +70,9 @@ fn samples_that_keep_last_skips_count_as_taken() {
     let (a, b) = (context(domain), context(domain));
     let publisher = publisher(&node(&a, "p"), "/t", depth(10));
     let subscription = subscription(&node(&b, "s"), "/t", depth(2));
-    (0..8).for_each(|number| assert!(send(&publisher, [number]) > 0));
+    for number in 0..8 {
+        assert!(send(&publisher, [number]) > 0);
+    }
     assert_eq!(flush(&publisher, AT_ONCE), (Outcome::TimedOut, 1));
     assert_eq!(take_all(&subscription), [[6], [7]]);
     assert_eq!(flush(&publisher, AT_ONCE), (Outcome::Ready, 0));
@@ -95,7 +101,9 @@ fn a_flush_that_a_shutdown_ends_no_longer_writes_into_its_registry_slot() {
         let a = context(domain);
         let publisher = publisher(&node(&a, "p"), "/t", depth(10));
         let _reader = subscription(&reader, "/t", depth(10));
-        (0..13).for_each(|number| assert!(send(&publisher, [number]) > 0));
+        for number in 0..13 {
+            assert!(send(&publisher, [number]) > 0);
+        }
         let registry = registry_of(domain);
         std::thread::scope(|scope| {
             let flushing = scope.spawn(|| publisher.stream().flush(None));
@@ -116,7 +124,9 @@ fn the_join_bound_separates_history_from_live_samples() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let publisher = publisher(&node(&a, "p"), "/t", latched(3));
-    (1..=5).for_each(|number| assert!(send(&publisher, [number]) > 0));
+    for number in 1..=5 {
+        assert!(send(&publisher, [number]) > 0);
+    }
     let early = subscription(&node(&b, "s"), "/t", latched(10));
     send(&publisher, [6]);
     assert_eq!(early.bounds().join_bound(&publisher.gid()).expect("it is known"), 5);

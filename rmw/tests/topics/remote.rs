@@ -49,7 +49,9 @@ fn a_latched_message_that_is_passed_on_twice_comes_once() {
     let reader = subscription(&node(&context(domain), "r"), "/map", latched(5));
     let first = context(domain);
     let publisher_1 = publisher(&remote(&first), "/map", latched(5));
-    (1..=3).for_each(|number| pass(&publisher_1, 9, number, true));
+    for number in 1..=3 {
+        pass(&publisher_1, 9, number, true);
+    }
     let (_, info) = take(&reader).expect("the first");
     assert_eq!(info.source_timestamp, 77, "the time of the original publisher");
     assert_eq!(numbers(&reader), [2, 3]);
@@ -57,7 +59,9 @@ fn a_latched_message_that_is_passed_on_twice_comes_once() {
 
     let second = context(domain);
     let publisher_2 = publisher(&remote(&second), "/map", latched(5));
-    (2..=3).for_each(|number| pass(&publisher_2, 9, number, true));
+    for number in 2..=3 {
+        pass(&publisher_2, 9, number, true);
+    }
     assert!(!reader.has_data(), "it has these");
     pass(&publisher_2, 9, 4, false);
     pass(&publisher_2, 8, 1, false);
@@ -81,9 +85,13 @@ fn a_filter_sees_a_message_once_that_is_passed_on_twice() {
     let reader = reader.expect("a subscription");
     let contexts = [context(domain), context(domain)];
     let publishers = contexts.each_ref().map(|context| publisher(&remote(context), "/map", latched(5)));
-    (1..=3).for_each(|number| pass(&publishers[0], 9, number, false));
+    for number in 1..=3 {
+        pass(&publishers[0], 9, number, false);
+    }
     assert!(reader.has_data(), "it has looked at them");
-    (2..=4).for_each(|number| pass(&publishers[1], 9, number, true));
+    for number in 2..=4 {
+        pass(&publishers[1], 9, number, true);
+    }
     assert_eq!(numbers(&reader), [1, 2, 3, 4]);
 }
 

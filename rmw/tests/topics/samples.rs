@@ -18,9 +18,9 @@ fn a_late_joiner_reads_the_newest_of_the_history_in_order_and_once() {
     for (retained, published) in [(1, 8), (2, 8), (5, 8), (10, 8), (10, 3), (1000, 8)] {
         let (a, b) = (context(domain), context(domain));
         let publisher = publisher(&node(&a, "a"), "/history", latched(retained));
-        (0..published).for_each(|number| {
+        for number in 0..published {
             send(&publisher, [number]);
-        });
+        }
         let late = subscription(&node(&b, "b"), "/history", latched(20));
         let kept = published.min(u8::try_from(retained).unwrap_or(u8::MAX));
         assert_eq!(take_all(&late), numbers(published - kept..published), "depth {retained}");
@@ -36,9 +36,9 @@ fn a_history_of_a_thousand_samples_is_read_whole_or_in_part() {
     let (a, b) = (context(domain), context(domain));
     let publisher = publisher(&node(&a, "p"), "/t", latched(1000));
     let number = |n: u32| n.to_le_bytes().to_vec();
-    (0..2500).for_each(|n| {
+    for n in 0..2500 {
         send(&publisher, number(n));
-    });
+    }
     for (depth, expected) in [(1, 2499..2500), (999, 1501..2500), (1000, 1500..2500), (5000, 1500..2500)] {
         let late = subscription(&node(&b, "r"), "/t", latched(depth));
         assert_eq!(take_all(&late), expected.map(number).collect::<Vec<_>>(), "a reader of depth {depth}");
@@ -133,9 +133,9 @@ fn keep_last_keeps_as_many_unread_samples_as_the_depth_of_the_reader() {
     let (a, b) = (context(domain), context(domain));
     let publisher = publisher(&node(&a, "a"), "/t", depth(3));
     let (shallow, deep) = (subscription(&node(&b, "b"), "/t", depth(2)), subscription(&node(&b, "c"), "/t", depth(50)));
-    (0..40).for_each(|number| {
+    for number in 0..40 {
         send(&publisher, [number]);
-    });
+    }
     assert_eq!(take_all(&shallow), numbers(38..40));
     assert_eq!(take_all(&deep), numbers(0..40), "a deeper reader gets its own depth");
 }
@@ -146,9 +146,9 @@ fn several_publishers_are_read_in_the_order_of_their_samples_and_share_the_depth
     let (a, b) = (context(domain), context(domain));
     let reader = subscription(&node(&b, "r"), "/t", depth(6));
     let publishers: Vec<_> = (0..3).map(|_| publisher(&node(&a, "p"), "/t", depth(10))).collect();
-    (0..30).for_each(|number| {
+    for number in 0..30 {
         send(&publishers[usize::from(number % 3)], [number]);
-    });
+    }
     assert_eq!(take_all(&reader), numbers(24..30));
 }
 
@@ -184,9 +184,9 @@ fn a_reader_that_leaves_and_joins_again_gets_history_once_more() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let publisher = publisher(&node(&a, "p"), "/t", latched(2));
-    (0..3).for_each(|number| {
+    for number in 0..3 {
         send(&publisher, [number]);
-    });
+    }
     for _ in 0..3 {
         let reader = subscription(&node(&b, "r"), "/t", latched(2));
         assert_eq!(take_all(&reader), numbers(1..3));
@@ -308,12 +308,16 @@ fn memory_that_is_kept_for_a_reader_is_free_as_soon_as_it_unsubscribes() {
     let [one, other] = ["/t", "/u"].map(|topic| publisher(&writer, topic, depth(1)));
     let [kept, _others] = ["/t", "/u"].map(|topic| subscription(&reader, topic, depth(COUNT as u32)));
     let before = usage(domain);
-    (0..COUNT).for_each(|_| assert!(send(&one, vec![1; LEN]) > 0));
+    for _ in 0..COUNT {
+        assert!(send(&one, vec![1; LEN]) > 0);
+    }
     let held = usage(domain);
     assert!(held - before >= (COUNT * LEN) as u64, "{held} bytes with what is kept for the reader, {before} before");
     drop(kept);
     send(&one, [2]);
     assert!(usage(domain) < before + (2 << 20), "{} bytes are kept for a reader that has gone", usage(domain));
-    (0..COUNT).for_each(|_| assert!(send(&other, vec![1; LEN]) > 0));
+    for _ in 0..COUNT {
+        assert!(send(&other, vec![1; LEN]) > 0);
+    }
     assert!(usage(domain) < held + (4 << 20), "another publisher uses the memory again: {} bytes", usage(domain));
 }

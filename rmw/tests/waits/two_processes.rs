@@ -58,7 +58,9 @@ impl Side {
 /// Waits a moment, so that the next sample arrives at another point of the other process's way to sleep.
 fn idle(number: u32) {
     let turns = number.wrapping_mul(0x9e37_79b9) >> 22;
-    (0..turns).for_each(|_| std::hint::spin_loop());
+    for _ in 0..turns {
+        std::hint::spin_loop();
+    }
 }
 
 /// The process that begins.

@@ -137,7 +137,9 @@ fn race(rounds: u32, send: impl Fn() + Sync, mut receive: impl FnMut()) {
                     std::hint::spin_loop();
                 }
                 // Arrives at another point of the way to sleep each time.
-                (0..round % 613).for_each(|_| std::hint::spin_loop());
+                for _ in 0..round % 613 {
+                    std::hint::spin_loop();
+                }
                 send();
             }
         });
@@ -264,10 +266,12 @@ fn a_reader_that_joins_while_a_publisher_sends_gets_each_sample_once() {
             let sender = scope.spawn(|| {
                 let publisher = publisher(&pub_node, &topic, latched(10));
                 go.store(1, Ordering::Release);
-                (0..10u8).for_each(|number| {
-                    (0..round % 101).for_each(|_| std::hint::spin_loop());
+                for number in 0..10u8 {
+                    for _ in 0..round % 101 {
+                        std::hint::spin_loop();
+                    }
                     send(&publisher, [number]);
-                });
+                }
                 publisher
             });
             if round % 2 == 0 {
@@ -275,7 +279,9 @@ fn a_reader_that_joins_while_a_publisher_sends_gets_each_sample_once() {
                     std::hint::spin_loop();
                 }
             }
-            (0..round % 1009).for_each(|_| std::hint::spin_loop());
+            for _ in 0..round % 1009 {
+                std::hint::spin_loop();
+            }
             let reader = subscription(&sub_node, &topic, latched(10));
             let mut got = Vec::new();
             let end = Instant::now() + LOST;

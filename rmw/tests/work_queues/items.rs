@@ -14,7 +14,9 @@ fn each_item_goes_to_one_worker_and_is_acknowledged_once() {
     let (a, b, c) = (context(domain), context(domain), context(domain));
     let queue = queue(&a, LONG);
     let workers = [worker(&b), worker(&c)];
-    (1..=4).for_each(|number| assert_eq!(send(&queue, [number]), u64::from(number)));
+    for number in 1..=4 {
+        assert_eq!(send(&queue, [number]), u64::from(number));
+    }
     let first = claim(&workers[0]).expect("an item");
     let second = claim(&workers[1]).expect("an item");
     assert_eq!((&first.0[..], &second.0[..]), (&[1][..], &[2][..]));
@@ -32,7 +34,9 @@ fn a_late_worker_finds_items_that_were_sent_before() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let queue = queue(&a, LONG);
-    (1..=3).for_each(|number| assert!(send(&queue, [number]) > 0));
+    for number in 1..=3 {
+        assert!(send(&queue, [number]) > 0);
+    }
     let early = worker(&b);
     let (_, item) = claim(&early).expect("an item");
     assert!(acknowledge(&early, &item));
@@ -87,7 +91,9 @@ fn all_workers_are_told_of_the_end_after_the_last_acknowledgement() {
     let (a, b, c) = (context(domain), context(domain), context(domain));
     let queue = queue(&a, LONG);
     let workers = [worker(&b), worker(&c)];
-    (1..=2).for_each(|number| assert!(send(&queue, [number]) > 0));
+    for number in 1..=2 {
+        assert!(send(&queue, [number]) > 0);
+    }
     let items = [0, 1].map(|index: usize| claim(&workers[index]).expect("an item").1);
     queue.stream().finish().expect("it finishes");
     for worker in &workers {
@@ -112,7 +118,9 @@ fn items_can_be_done_after_their_producer_has_left() {
     let (a, b) = (context(domain), context(domain));
     let queue = queue(&a, LONG);
     let worker = worker(&b);
-    (1..=3).for_each(|number| assert!(send(&queue, [number]) > 0));
+    for number in 1..=3 {
+        assert!(send(&queue, [number]) > 0);
+    }
     queue.stream().finish().expect("it finishes");
     drop(queue);
     for number in 1..=3 {
@@ -131,7 +139,9 @@ fn a_producer_waits_while_its_window_is_full_and_no_longer() {
     let (a, b) = (context(domain), context(domain));
     let queue = queue(&a, LONG);
     let worker = worker(&b);
-    (0..WINDOW as u8).for_each(|number| assert!(send(&queue, [number]) > 0));
+    for number in 0..WINDOW as u8 {
+        assert!(send(&queue, [number]) > 0);
+    }
     let full = queue.publish(&Bytes(vec![99])).expect_err("no room");
     assert_eq!(full.kind(), ErrorKind::Timeout, "{full}");
     assert!(full.to_string().contains("item 1 was not acknowledged"), "{full}");
@@ -185,7 +195,9 @@ fn publishers_and_subscriptions_that_do_not_fit_a_work_queue_are_refused() {
     refused(holds.work_queue().share(), "shares work");
     let plain = subscription(&producer, "/t", keep_all());
     assert!(plain.work_queue().claim(&mut |_| Ok(())).is_err(), "it takes");
-    (0..100).for_each(|number| assert!(send(&first, [number]) > 0, "an ordinary publisher does not wait for workers"));
+    for number in 0..100 {
+        assert!(send(&first, [number]) > 0, "an ordinary publisher does not wait for workers");
+    }
 }
 
 #[test]
@@ -194,7 +206,9 @@ fn the_item_of_a_killed_worker_goes_to_another_one() {
     let (a, b) = (context(domain), context(domain));
     let queue = queue(&a, LONG);
     let mut victim = Other::start(domain);
-    (1..=2).for_each(|number| assert!(send(&queue, [number]) > 0));
+    for number in 1..=2 {
+        assert!(send(&queue, [number]) > 0);
+    }
     assert_eq!(victim.claims(), "1");
     let worker = worker(&b);
     let (body, second) = claim(&worker).expect("an item");

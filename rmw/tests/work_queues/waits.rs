@@ -57,7 +57,9 @@ fn a_callback_counts_only_items_that_can_be_claimed() {
     let (a, b, c) = (context(domain), context(domain), context(domain));
     let queue = queue(&a, LONG);
     let (first, second) = (worker(&b), worker(&c));
-    (1..=3).for_each(|number| assert!(send(&queue, [number]) > 0));
+    for number in 1..=3 {
+        assert!(send(&queue, [number]) > 0);
+    }
     let (_, item) = claim(&first).expect("an item");
     let calls = calls(&second);
     assert_eq!(calls.recv_timeout(LOST), Ok(2), "one is claimed");

@@ -101,7 +101,8 @@ impl Spares {
         for stack in &mut self.stacks {
             let keep = if stack.in_demand { STEADY } else { 0 };
             self.bytes -= stack.take_bottom(stack.untouched.saturating_sub(keep), &mut taken);
-            (stack.untouched, stack.in_demand) = (stack.blocks.len(), false);
+            stack.untouched = stack.blocks.len();
+            stack.in_demand = false;
         }
         taken
     }
@@ -117,7 +118,8 @@ impl Stack {
     #[inline]
     fn pop(&mut self) -> Option<Block> {
         let block = self.blocks.pop()?;
-        (self.untouched, self.in_demand) = (self.untouched.min(self.blocks.len()), true);
+        self.untouched = self.untouched.min(self.blocks.len());
+        self.in_demand = true;
         Some(block)
     }
 

@@ -165,8 +165,12 @@ fn what_is_idle_but_little_is_kept() {
 fn holes_are_filled_before_reuse_and_a_full_file_system_is_an_error() {
     let mut arena = Arena::heap_with_budget(4 << 20);
     let blocks: Vec<Block> = (0..16).map(|_| arena.alloc(192 << 10).unwrap()).collect();
-    blocks.iter().for_each(|&block| fill(&arena, block, block.offset));
-    blocks[1..15].iter().for_each(|&block| arena.free(block));
+    for &block in &blocks {
+        fill(&arena, block, block.offset);
+    }
+    for &block in &blocks[1..15] {
+        arena.free(block);
+    }
     arena.trim();
     arena.pool.check();
     let punched = arena.committed();
@@ -298,7 +302,9 @@ fn compare(mut arena: Arena, ops: Vec<Op>) {
             assert!(idle <= (1 << 20) + fragments, "{idle} idle, {in_use} in use");
         }
     }
-    live.iter().for_each(|&(block, tag)| assert_intact(&arena, block, tag));
+    for &(block, tag) in &live {
+        assert_intact(&arena, block, tag);
+    }
     arena.close();
 }
 

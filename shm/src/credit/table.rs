@@ -76,7 +76,9 @@ impl AckTable {
         let log2_lines = writers.len().div_ceil(ENTRIES_PER_LINE).max(1).next_power_of_two().trailing_zeros();
         let block = arena.alloc(LINE << log2_lines)?;
         let words = arena.words(block);
-        words.iter().for_each(|word| word.store(0, Ordering::Relaxed));
+        for word in words {
+            word.store(0, Ordering::Relaxed);
+        }
         for (entry, (key, read)) in words.chunks_exact(ENTRY_WORDS).zip(writers) {
             entry[0].store(*key, Ordering::Relaxed);
             entry[1].store(*read, Ordering::Relaxed);
@@ -110,7 +112,9 @@ impl AckTable {
 
     /// Frees the table.
     pub fn free(&mut self, arena: &mut impl Memory) {
-        self.block.take().into_iter().for_each(|block| arena.free_later(block));
+        if let Some(block) = self.block.take() {
+            arena.free_later(block);
+        }
     }
 }
 

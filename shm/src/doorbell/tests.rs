@@ -67,7 +67,9 @@ fn every_parked_thread_wakes_and_sees_the_work() {
         shared.1.fetch_add(1, Ordering::Relaxed);
         Doorbell(&shared.0).wake();
     }
-    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    for thread in threads {
+        thread.join().unwrap();
+    }
     assert!(!Doorbell(&shared.0).is_parked());
 }
 

@@ -74,7 +74,9 @@ mod tests {
     #[test]
     fn the_newest_ends_keep_their_places_and_an_older_one_is_as_late_as_a_newer() {
         let words = std::array::from_fn(|_| AtomicU64::new(0));
-        (1..=10).for_each(|day| end_day(&words, day, day * 100));
+        for day in 1..=10 {
+            end_day(&words, day, day * 100);
+        }
         assert_eq!(days(&words), 10);
         for day in 1..=10 {
             let end = end_of(&words, day);

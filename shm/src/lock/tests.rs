@@ -173,7 +173,9 @@ fn sharer_role() {
     // This thread holds the value nearly all the time.
     std::thread::spawn(|| loop {
         let mut shared = SHARED.lock();
-        (0..10_000).for_each(|_| *shared = std::hint::black_box(*shared).wrapping_add(1));
+        for _ in 0..10_000 {
+            *shared = std::hint::black_box(*shared).wrapping_add(1);
+        }
         drop(shared);
         std::thread::yield_now();
     });

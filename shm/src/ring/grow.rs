@@ -91,7 +91,12 @@ impl<S: Strength> Writer<S> {
             // A reader may still ask for this sample, which the writer no longer keeps. The slot must show that the
             // sample is gone, instead of not yet written.
             Some(seq) if self.head - seq >= self.chunks.len() as u64 => left_behind(seq),
-            Some(seq) => return self.slot(arena, seq).into_iter().for_each(|from| from.copy_to(to)),
+            Some(seq) => {
+                if let Some(from) = self.slot(arena, seq) {
+                    from.copy_to(to);
+                }
+                return;
+            }
             None => 0,
         };
         to.state().store(state, Ordering::Relaxed);

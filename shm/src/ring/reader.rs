@@ -167,9 +167,10 @@ impl<'a> SlotLookup<'a> {
 #[cold]
 fn unless_moved<S: Strength>(desc: &AtomicU64, word: u64, answer: ReadError) -> Miss {
     S::slot_read();
-    match desc.load(Ordering::Relaxed) == word {
-        true => Miss::Final(answer),
-        false => Miss::Moved,
+    if desc.load(Ordering::Relaxed) == word {
+        Miss::Final(answer)
+    } else {
+        Miss::Moved
     }
 }
 

@@ -73,7 +73,9 @@ impl Memory for Pool {
         self.used[range(block)].fill(false);
         self.freed.write();
         let scribbled = self.words(block).iter().skip(6).step_by(LINE / 8).filter(|_| self.scribble);
-        scribbled.for_each(|word| word.store(u64::MAX, Ordering::Relaxed));
+        for word in scribbled {
+            word.store(u64::MAX, Ordering::Relaxed);
+        }
     }
 
     fn words(&self, block: Block) -> &[AtomicU64] {

@@ -175,7 +175,9 @@ impl Segment {
             Memory::Mapped { file, .. } => sys::punch(file, start as u64, (end - start) as u64).is_ok(),
             Memory::Heap(heap) => {
                 let words = &heap.words()[start / 8..end / 8];
-                words.iter().for_each(|word| word.store(0, crate::sync::Ordering::Relaxed));
+                for word in words {
+                    word.store(0, crate::sync::Ordering::Relaxed);
+                }
                 true
             }
         }

@@ -110,10 +110,16 @@ fn creators_and_removers_may_race() {
     let threads: Vec<_> = (0..4)
         .map(|_| {
             let scratch = scratch.clone();
-            std::thread::spawn(move || (0..100).for_each(|_| open(scratch.path()).unwrap().remove_self()))
+            std::thread::spawn(move || {
+                for _ in 0..100 {
+                    open(scratch.path()).unwrap().remove_self();
+                }
+            })
         })
         .collect();
-    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    for thread in threads {
+        thread.join().unwrap();
+    }
     assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
 }
 
@@ -137,7 +143,9 @@ fn what_dead_creators_left_unfinished_goes_with_the_last_directory() {
     let unfinished = |name: &str| super::sys::temporary_name(name).unwrap();
     let dead = [user.join(unfinished("7")), user.join(unfinished("8")), scratch.path().join(unfinished(level))];
     let others = [scratch.path().join("other~0123456789abcdef"), scratch.path().join(format!("{level}~old"))];
-    dead.iter().chain(&others).for_each(|path| std::fs::create_dir(path).unwrap());
+    for path in dead.iter().chain(&others) {
+        std::fs::create_dir(path).unwrap();
+    }
     dir.remove_self();
     assert!(dead.iter().all(|path| !path.exists()) && !user.exists());
     assert!(others.iter().all(|path| path.exists()), "not ours");

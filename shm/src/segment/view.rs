@@ -78,9 +78,10 @@ impl View {
             source: std::io::Error::from_raw_os_error(libc::ENOMEM),
         };
         let len = usize::try_from(found.len()).map_err(|_| too_big(path.clone()))?.max(least);
-        let map = match found.blocks() < found.len().div_ceil(BLOCK) {
-            true => Mapping::with_holes(file, len, protection),
-            false => Mapping::new(file, len, protection),
+        let map = if found.blocks() < found.len().div_ceil(BLOCK) {
+            Mapping::with_holes(file, len, protection)
+        } else {
+            Mapping::new(file, len, protection)
         };
         let map = map.map_err(|source| OpenError::AddressSpace { needed: found.len(), path, source })?;
         Ok(View { map })

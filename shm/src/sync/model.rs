@@ -44,7 +44,9 @@ impl Model {
             // Skip the twins: on real threads a twin may pass by luck, which would prove nothing.
             return;
         }
-        self.twins.iter().for_each(Twin::refute);
+        for twin in self.twins.iter() {
+            twin.refute();
+        }
         let (name, claim, twins) = (self.name, self.claim, self.twins.len());
         println!("MODEL {} | {name} | {claim} | {executions} | {twins} of {twins}", self.edges.join(", "));
     }

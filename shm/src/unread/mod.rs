@@ -126,10 +126,12 @@ pub fn request_recheck(pending: &AtomicU64, draining: &AtomicU64, bit: u64) -> R
     let had_taken_every_mark = pending.load(Ordering::Acquire) & bit == 0;
     let marked = !is_drained(pending, draining, bit) && mark(pending, bit);
     // ORDERING(drain.finish): Acquire: the reader has read what it finished.
-    match had_taken_every_mark && draining.load(Ordering::Acquire) & bit == 0 {
-        true => Recheck::HasReadAll,
-        false if marked => Recheck::Marked,
-        false => Recheck::WasMarked,
+    if had_taken_every_mark && draining.load(Ordering::Acquire) & bit == 0 {
+        Recheck::HasReadAll
+    } else if marked {
+        Recheck::Marked
+    } else {
+        Recheck::WasMarked
     }
 }
 

@@ -263,7 +263,9 @@ impl Drop for Enlisted {
     fn drop(&mut self) {
         // A forked child has a new table, in which the slot may belong to another context.
         if self.fork == fork_generation() {
-            self.slot.into_iter().for_each(|slot| process().leave(slot));
+            if let Some(slot) = self.slot {
+                process().leave(slot);
+            }
         }
     }
 }

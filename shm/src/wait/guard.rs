@@ -79,7 +79,9 @@ impl Interrupt {
 impl Drop for Interrupt {
     fn drop(&mut self) {
         // Disarm the signals in the reverse order of arming.
-        self.signals.iter().rev().for_each(|signal| signals::disarm(*signal));
+        for signal in self.signals.iter().rev() {
+            signals::disarm(*signal);
+        }
     }
 }
 

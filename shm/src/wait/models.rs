@@ -40,7 +40,9 @@ impl Scene {
         assert_eq!(ticket, TICKET);
         self.mapping.read();
         let woken = Doorbell(&self.word).announce_with(|| ());
-        woken.into_iter().for_each(|woken| Doorbell(&self.word).settle(woken));
+        if let Some(woken) = woken {
+            Doorbell(&self.word).settle(woken);
+        }
         woken.is_some()
     }
 }

@@ -69,9 +69,10 @@ pub fn give_way() {
     if Scheduling::of_thread() == Scheduling::RealTime {
         return;
     }
-    match is_real_time() {
-        true => KNOWN.set(Some(Scheduling::RealTime)),
-        false => std::thread::yield_now(),
+    if is_real_time() {
+        KNOWN.set(Some(Scheduling::RealTime));
+    } else {
+        std::thread::yield_now();
     }
 }
 

@@ -126,9 +126,10 @@ fn a_signal_wakes_every_parked_thread_of_the_process() {
             let (doorbells, parking, interrupt) = (Doorbells(&words[i]), &parkings[i], &interrupt);
             scope.spawn(move || {
                 let parked = parking.park(doorbells.at(DoorbellId::CALLBACKS));
-                match interrupt.interrupted() {
-                    true => WaitEnd::Woken,
-                    false => parked.sleep(Some(Deadline::after(Duration::from_secs(30)))),
+                if interrupt.interrupted() {
+                    WaitEnd::Woken
+                } else {
+                    parked.sleep(Some(Deadline::after(Duration::from_secs(30))))
                 }
             })
         });
@@ -228,9 +229,10 @@ fn a_real_time_thread_that_takes_its_doorbell_out_lets_a_visitor_of_lower_priori
         leaving.store(true, Ordering::Relaxed);
         let before = sleeps();
         doorbells.leave(slot);
-        match is_real_time {
-            true => assert!(sleeps() > before, "only the kernel's emergency brake let the visitor run"),
-            false => println!("skipped: this user may not have real-time threads"),
+        if is_real_time {
+            assert!(sleeps() > before, "only the kernel's emergency brake let the visitor run");
+        } else {
+            println!("skipped: this user may not have real-time threads");
         }
     });
 }

@@ -16,7 +16,9 @@ impl Scene {
     fn new() -> Arc<Scene> {
         let words = (0..ITEMS * CELL_WORDS).map(|_| AtomicU64::new(0)).collect();
         let scene = Scene { words, sample: Witness::default() };
-        (1..=ITEMS as u64).for_each(|item| scene.cell(item).open(item));
+        for item in 1..=ITEMS as u64 {
+            scene.cell(item).open(item);
+        }
         Arc::new(scene)
     }
 

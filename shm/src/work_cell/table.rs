@@ -59,7 +59,9 @@ impl Table {
         // The header is one word, so a consumer that opens the file finds a complete header or none. The cells are zero
         // until items are sent.
         let header = u64::from(lease) << 32 | window << MAGIC_BITS | MAGIC;
-        table.words(0, 1).iter().for_each(|word| word.store(header, Ordering::Relaxed));
+        for word in table.words(0, 1) {
+            word.store(header, Ordering::Relaxed);
+        }
         Ok(table)
     }
 

@@ -48,7 +48,9 @@ fn a_claim_holds_for_its_lease_whatever_the_cell_held_before() {
 #[test]
 fn a_claim_that_ran_out_may_still_be_acknowledged_until_somebody_else_claims() {
     let table = Table::new();
-    (1..=2).for_each(|item| table.cell(item).open(item));
+    for item in 1..=2 {
+        table.cell(item).open(item);
+    }
     let late = table.claim(1, 1, 0);
     assert!(matches!(table.status(1, 10), ItemStatus::Open(_)));
     assert!(table.cell(1).ack(late));

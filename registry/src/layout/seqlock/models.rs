@@ -27,7 +27,9 @@ impl Slot {
         let free = load(&self.cell);
         let claimed = Word::claimed(Kind::Publisher, free.incarnation(), 0);
         assert!(claim_with::<S>(&self.cell, free, claimed));
-        self.payload.iter().for_each(|w| w.store(1, Ordering::Relaxed));
+        for w in &self.payload {
+            w.store(1, Ordering::Relaxed);
+        }
         store(&self.cell, word(SlotState::Joining, free.incarnation()));
         self.head.store(1, Ordering::Release);
     }

@@ -337,7 +337,9 @@ impl LockStep {
                 }
             }
         }
-        warnings.into_iter().for_each(|warning| self.warnings.add(warning));
+        for warning in warnings {
+            self.warnings.add(warning);
+        }
     }
 
     /// Gives a context its next turn, wakes its threads that sleep on the futex words in the mask `doorbells`, and
@@ -377,7 +379,9 @@ impl LockStep {
 
     /// Warns of contexts that have published outside their turns. Fails if a context that takes part has died.
     fn audit(&mut self) -> Result<()> {
-        (0..self.members.len()).for_each(|index| self.check_outputs(index));
+        for index in 0..self.members.len() {
+            self.check_outputs(index);
+        }
         let now = Instant::now();
         if self.audited.replace(now).is_none() {
             for name in &self.options.leave_out {

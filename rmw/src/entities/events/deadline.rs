@@ -134,9 +134,10 @@ impl ReceivedPeriods {
         for &time in &arrivals.times {
             // A broken publisher may claim any time, even one in the future.
             let time = time.min(now);
-            match complete {
-                true => self.periods.sample(time),
-                false => self.periods.restart(time),
+            if complete {
+                self.periods.sample(time);
+            } else {
+                self.periods.restart(time);
             }
             complete = true;
         }

@@ -89,7 +89,8 @@ impl Asserted {
     fn renew(&mut self, now: u64) -> bool {
         self.elapse(now);
         let revived = self.last == 0 || self.lapsed;
-        (self.last, self.lapsed) = (now, false);
+        self.last = now;
+        self.lapsed = false;
         revived
     }
 

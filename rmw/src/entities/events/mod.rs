@@ -241,10 +241,8 @@ impl Event<'_> {
     /// # Errors
     /// The context was shut down (clearing still works), or belongs to a parent process, or no thread can be started.
     pub fn on_new(&self, callback: Option<Callback>) -> Result<()> {
-        let about = match self.events.follows_messages(self.kind) {
-            true => CallbackKind::StreamState,
-            false => CallbackKind::Peers,
-        };
+        let about =
+            if self.events.follows_messages(self.kind) { CallbackKind::StreamState } else { CallbackKind::Peers };
         // The lock of `callbacks` is released before `set`, because `set` may wait for a running callback that sets
         // another callback.
         let watch = self.callbacks.place(self.context, self.events.endpoint.slot, self.kind, about);

@@ -91,6 +91,9 @@ impl RelayedQueue {
 
 impl Drop for RelayedQueue {
     fn drop(&mut self) {
-        self.claims.keys().copied().collect::<Vec<_>>().into_iter().for_each(|item| self.give_back(item));
+        let items: Vec<_> = self.claims.keys().copied().collect();
+        for item in items {
+            self.give_back(item);
+        }
     }
 }

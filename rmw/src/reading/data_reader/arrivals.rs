@@ -29,7 +29,8 @@ pub(crate) struct Arrivals {
 impl Arrivals {
     pub(super) fn clear(&mut self) {
         self.times.clear();
-        (self.complete, self.any_writer) = (true, false);
+        self.complete = true;
+        self.any_writer = false;
     }
 
     pub(super) fn read(&mut self, sources: &Sources, samples: &mut Samples) {

@@ -125,7 +125,9 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     let bound = if is_read_by_key { 0 } else { bound };
     let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, bound);
     source.has_key_history = has_key_history;
-    (source.context, source.endpoint) = found.hot.owner();
+    let (context, endpoint) = found.hot.owner();
+    source.context = context;
+    source.endpoint = endpoint;
     source.is_remote = offered.is_remote() || registry.flags_of(found.slot).is_some_and(|it| it & FLAG_FORWARDED != 0);
     if let Some(history) = history.filter(|_| source.is_remote && !is_new) {
         let window = if setup.start != Start::Now && is_latched { history } else { 0 };

@@ -62,7 +62,9 @@ impl Filtered {
 
     /// Replaces the filter. The new filter also decides about the samples that have passed the old one.
     pub(super) fn set(&mut self, filter: Option<Arc<dyn SampleFilter>>) {
-        self.passed.iter_mut().for_each(|passed| passed.is_stale = filter.is_some());
+        for passed in &mut self.passed {
+            passed.is_stale = filter.is_some();
+        }
         self.filter = filter;
     }
 

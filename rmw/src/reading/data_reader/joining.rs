@@ -31,7 +31,9 @@ impl Joiner<'_> {
         let has_key_history = sources[index].has_key_history && !sources.is_bounded;
         let start = if has_key_history { 0 } else { sources.setup.start_at(cell.qos(), head, sources.window) };
         // Drop the samples that have passed the content filter and were not taken. They may return as history.
-        self.filtered.iter_mut().for_each(|filtered| filtered.forget(sources[index].id));
+        if let Some(filtered) = &mut self.filtered {
+            filtered.forget(sources[index].id);
+        }
         samples.journals.begin(sources, index, (start, head), None);
         sources.acknowledge(index);
     }
@@ -84,6 +86,8 @@ pub(super) fn join_many(mut readers: Vec<Joiner<'_>>) -> Result<()> {
             ))
         })?);
     }
-    all.into_iter().zip(heads).for_each(|((_, reader, index), head)| readers[reader].begin_at(index, head));
+    for ((_, reader, index), head) in all.into_iter().zip(heads) {
+        readers[reader].begin_at(index, head);
+    }
     Ok(())
 }

@@ -53,7 +53,8 @@ impl Journals {
                 Err(error) => {
                     let link = JournalLink::Postponed(error.raw_os_error().unwrap_or(libc::ENOMEM));
                     sources.set_journal(index, link);
-                    (postponed, sources.generation) = (postponed.or(Some(link)), None);
+                    postponed = postponed.or(Some(link));
+                    sources.generation = None;
                 }
             }
         }

@@ -20,8 +20,11 @@ pub(super) fn lend(
     holder: Holder<'_>,
 ) -> ReadResult {
     let cell = sources.cell(source).filter(|cell| !cell.qos().asks_for_copies());
-    let lendable = cell.zip(least).and_then(|both| Some((both, sources.registry.hazards().acquire_for_loan()?)));
-    let Some(((cell, least), hazard)) = lendable else {
+    let lendable = match (cell, least) {
+        (Some(cell), Some(least)) => sources.registry.hazards().acquire_for_loan().map(|hazard| (cell, least, hazard)),
+        _ => None,
+    };
+    let Some((cell, least, hazard)) = lendable else {
         return samples.read(sources, source, sequence, &mut |message| holder(message, None));
     };
     let context = &sources.setup.context;

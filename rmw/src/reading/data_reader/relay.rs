@@ -91,9 +91,11 @@ impl PublisherProgress {
 
     /// Merges the result of a later poll. By then the registry may know less about a publisher that has left.
     pub fn update(&mut self, later: PublisherProgress) {
-        (self.head, self.has_left) = (self.head.max(later.head), later.has_left);
+        self.head = self.head.max(later.head);
+        self.has_left = later.has_left;
         self.is_keyed |= later.is_keyed;
-        (self.ending, self.days) = (self.ending.or(later.ending), later.days.or(self.days));
+        self.ending = self.ending.or(later.ending);
+        self.days = later.days.or(self.days);
     }
 }
 
@@ -128,7 +130,8 @@ impl RelayReader {
             let (mut classes, mut gone) = (queue.sources.take_marks(), Vec::new());
             let now = Some(queue.sources.setup.writers_generation());
             if std::mem::replace(&mut self.polled, now) != now || queue.sources.generation != now {
-                (classes, gone) = (ALL_CLASSES, queue.sources.to_vec());
+                classes = ALL_CLASSES;
+                gone = queue.sources.to_vec();
                 queue.scan().all();
                 gone.retain(|source| queue.sources.find(source.id).is_none());
             }
@@ -153,7 +156,9 @@ impl RelayReader {
                 let found = samples.visit(sources, source, sequence, |meta, message| {
                     let age = mono_ns().saturating_sub(meta.sent_at);
                     source.lifespan.is_none_or(|lifespan| age < lifespan).then(|| {
-                        out.into_iter().for_each(|out| message.append_to(out));
+                        if let Some(out) = out {
+                            message.append_to(out);
+                        }
                         let is_history = matches!(Related::of_sample(&meta), Related::Relayed(it) if it.is_history);
                         Peeked {
                             sequence,

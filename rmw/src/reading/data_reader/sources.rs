@@ -279,7 +279,9 @@ impl Sources {
     pub(super) fn activate(&mut self, index: usize) {
         let bit = 1 << self.list[index].id.class();
         self.active |= bit;
-        self.own_cell().inspect(|own| unread::keep(own.draining(), bit));
+        if let Some(own) = self.own_cell() {
+            unread::keep(own.draining(), bit);
+        }
     }
 
     pub(super) fn activate_if_behind(&mut self, index: usize) {
@@ -377,8 +379,12 @@ impl Sources {
     /// Starts to read a source after sample `start`, as if the reader had joined at sample `bound`.
     pub(super) fn begin(&mut self, index: usize, start: u64, bound: u64) {
         let source = &mut self.list[index];
-        (source.status, source.waiting, source.cached_time) = (SourceStatus::Reading, None, Cell::new(None));
-        (source.start, source.bound, source.watermark) = (start, bound, start);
+        source.status = SourceStatus::Reading;
+        source.waiting = None;
+        source.cached_time = Cell::new(None);
+        source.start = start;
+        source.bound = bound;
+        source.watermark = start;
         self.count_to(index, start);
         self.activate(index);
     }
@@ -541,7 +547,8 @@ impl Sources {
         if !source.is_muted() {
             source.status = if taken.is_some() { SourceStatus::Reading } else { SourceStatus::Forgotten };
         }
-        (source.watermark, source.arrived) = (taken.unwrap_or(source.watermark), source.in_ring(arrived));
+        source.watermark = taken.unwrap_or(source.watermark);
+        source.arrived = source.in_ring(arrived);
         self.activate_if_behind(index);
         self.acks.acknowledge_arrival(&self.registry, &self.list, index);
         self.acknowledge(index);

@@ -113,7 +113,9 @@ impl Streams {
     pub(super) fn note_gone(&mut self, setup: &ReaderSetup, source: &Source) {
         if setup.watches_streams() && !self.has_ended(source) {
             self.note_days(setup.context.registry(), source, u64::MAX);
-            ending_of(setup.context.registry(), source).inspect(|ending| self.record_ending(source, *ending));
+            if let Some(ending) = ending_of(setup.context.registry(), source) {
+                self.record_ending(source, ending);
+            }
         }
         self.recorded.remove(&source.id);
     }
@@ -122,7 +124,9 @@ impl Streams {
     /// one publisher has finished or broken its stream.
     pub(super) fn note_all(&mut self, sources: &Sources) {
         self.make_room(sources);
-        sources.iter().for_each(|source| self.note_end(sources, source));
+        for source in sources.iter() {
+            self.note_end(sources, source);
+        }
         let Some(outcome) = self.worst.filter(|_| !self.is_full()) else { return };
         let mut open = sources.iter().filter(|source| !source.is_muted() && !self.has_ended(source));
         if !open.any(|source| sources.is_in_graph(source) || sources.has_unread(source)) {

@@ -107,7 +107,9 @@ fn a_publisher_that_comes_while_a_reader_searches_for_journals_is_read_once() {
     let data_reader = joined(&node, everything(), 100);
     // The reader has scanned the registry, so it does not know this publisher.
     let publisher = with_journal(&root, &node);
-    (1..=6).for_each(|number| assert_eq!(publisher.publish(&Long).expect("it is sent"), number));
+    for number in 1..=6 {
+        assert_eq!(publisher.publish(&Long).expect("it is sent"), number);
+    }
     {
         let queue = &mut data_reader.state.lock().queue;
         queue.samples.journals.folders.push(root.join("journals"));

@@ -251,11 +251,9 @@ impl Work {
                 if give_back(&sources.registry, table, &item) {
                     // The item that was given back must not count as a new arrival. Otherwise a callback that claims
                     // items would be called again for its own failure.
-                    counted
-                        .iter_mut()
-                        .filter(|offer| **offer == free.offer())
-                        .take(1)
-                        .for_each(|offer| *offer = claim.offer());
+                    if let Some(offer) = counted.iter_mut().find(|offer| **offer == free.offer()) {
+                        *offer = claim.offer();
+                    }
                 }
                 Err(error)
             }

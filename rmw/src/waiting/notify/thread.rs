@@ -58,9 +58,10 @@ fn run(notifier: &Notifier, registry: &Weak<Registry>) {
             // The registry is dropped with the context, which has stopped this thread.
             let Some(registry) = registry.upgrade() else { return };
             is_in_lock_step = registry.is_in_lock_step();
-            match is_in_lock_step {
-                true => due = lock_step::next_call(notifier, &registry),
-                false => notifier.sleep(&registry),
+            if is_in_lock_step {
+                due = lock_step::next_call(notifier, &registry);
+            } else {
+                notifier.sleep(&registry);
             }
         }
         let awaited = due.is_some_and(|due| notifier.call(due));
@@ -138,7 +139,9 @@ impl Notifier {
         // Drop `source` before a thread that waits for `busy` continues, so that ours is never the last reference,
         // whose drop would destroy the entity in this thread.
         drop(source);
-        (round.any, round.due) = self.conclude(key, arrived, begin);
+        let (any, due) = self.conclude(key, arrived, begin);
+        round.any = any;
+        round.due = due;
     }
 
     /// Picks the next entry, and records that this thread counts it. `None` if another thread is counting an entry or

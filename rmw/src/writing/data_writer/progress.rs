@@ -147,10 +147,11 @@ impl DataWriter {
     fn read_by(&self, reader: &mut MatchedReader) -> Option<(Option<u64>, u32)> {
         let registry = self.context.registry();
         let cell = registry.hot(reader.slot.index)?;
-        let read = match is_drained(cell, self.offer.bit()) {
-            true => Some(u64::MAX),
-            false => read_by(&reader.views.memory(self.context.peers()), cell.ack_table(), self.offer.slot.word())
-                .or((reader.known > 0).then_some(reader.known)),
+        let read = if is_drained(cell, self.offer.bit()) {
+            Some(u64::MAX)
+        } else {
+            read_by(&reader.views.memory(self.context.peers()), cell.ack_table(), self.offer.slot.word())
+                .or((reader.known > 0).then_some(reader.known))
         };
         let (_, endpoint) = cell.owner();
         registry.slot_state(reader.slot).map(|_| (read, endpoint))

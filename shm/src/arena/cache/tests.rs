@@ -11,7 +11,9 @@ fn cache_over(arena: Arena) -> (Cache, Arc<Mutex<Arena>>) {
 /// Allocates `count` blocks, and then frees them all.
 fn burst(cache: &mut Cache, count: usize, len: usize) -> Vec<Block> {
     let blocks: Vec<Block> = (0..count).map(|_| cache.alloc(len).unwrap()).collect();
-    blocks.iter().for_each(|&block| cache.free(block));
+    for &block in &blocks {
+        cache.free(block);
+    }
     blocks
 }
 

@@ -16,7 +16,9 @@ fn join_against_two_commits<S: Strength>() {
         let rings = rings.clone();
         thread::spawn(move || {
             for sequence in 1..=2 {
-                rings.iter().for_each(|head| head.store(sequence, Full::HEAD));
+                for head in rings.iter() {
+                    head.store(sequence, Full::HEAD);
+                }
             }
         })
     };

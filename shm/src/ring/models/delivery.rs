@@ -63,7 +63,9 @@ impl Subscription {
 /// A publisher with `before` samples in its ring publishes one more while a subscription joins and pulls.
 fn joining<S: Strength + Send + 'static>(before: u64, latched: bool) {
     let mut bench: Bench<S> = Bench::on_heap((3 * 64) << FIRST_LOG2, 64, 1 << FIRST_LOG2);
-    (1..=before).for_each(|seq| assert_eq!(bench.publish(seq, 8).ok(), Some(seq)));
+    for seq in 1..=before {
+        assert_eq!(bench.publish(seq, 8).ok(), Some(seq));
+    }
     let (topic, reader) = (Arc::new(Topic::default()), ModelReader::of(&bench));
     let publisher = {
         let topic = topic.clone();

@@ -211,7 +211,9 @@ model! {
 /// back.
 fn arena_that_gives_back<W: Strength + Send + 'static, R: Strength>() {
     let mut publisher: Publisher<W> = Publisher::new();
-    (1..=2).for_each(|_| publisher.publish());
+    for _ in 1..=2 {
+        publisher.publish();
+    }
     let reader = ModelReader { cell: publisher.cell.clone(), peer: publisher.files.names.clone() };
     let writer = thread::spawn(move || publisher.publish());
     let found = first_word::<R>(&reader, 2);

@@ -21,7 +21,11 @@ fn lapped_reader<W: Strength + Send + 'static, R: Strength>(seq: u64) {
     let mut bench: Bench<W> = Bench::on_heap(64 << FIRST_LOG2, 64, 1);
     bench.publish(1, 8).expect("room");
     let reader = ModelReader::of(&bench);
-    let writer = thread::spawn(move || (2..=LAST).for_each(|seq| assert_eq!(bench.publish(seq, 8).ok(), Some(seq))));
+    let writer = thread::spawn(move || {
+        for seq in 2..=LAST {
+            assert_eq!(bench.publish(seq, 8).ok(), Some(seq));
+        }
+    });
     let found = reader.check::<R>(seq);
     let may_be = if seq == 1 { ReadError::Lapped } else { ReadError::NotYet };
     assert!(found.is_ok() || found == Err(may_be), "{found:?}");
@@ -48,7 +52,11 @@ fn lapped_observer<W: Strength + Send + 'static, R: Strength>() {
     let reader = ModelReader::of(&bench);
     let look = || preview_with::<R>(&reader.peer, &reader.cell.desc, 1).map(|seen| seen.meta);
     let whole = look().expect("it is there");
-    let writer = thread::spawn(move || (2..=LAST).for_each(|seq| assert_eq!(bench.publish(seq, 8).ok(), Some(seq))));
+    let writer = thread::spawn(move || {
+        for seq in 2..=LAST {
+            assert_eq!(bench.publish(seq, 8).ok(), Some(seq));
+        }
+    });
     assert!(look().is_none_or(|meta| meta == whole), "{TORN}");
     writer.join().expect("the writer");
 }
@@ -123,7 +131,9 @@ fn growing_ring<W: Strength + Send + 'static>(after: u64) {
     let mut bench: Bench<W> = Bench::on_heap((3 * 64) << FIRST_LOG2, 64, full);
     bench.pool.scribble = true;
     let full = u64::from(full);
-    (1..=full).for_each(|seq| assert_eq!(bench.publish(seq, 8).ok(), Some(seq)));
+    for seq in 1..=full {
+        assert_eq!(bench.publish(seq, 8).ok(), Some(seq));
+    }
     let reader = ModelReader::of(&bench);
     let writer = thread::spawn(move || assert_eq!(bench.publish(full + 1, 8).ok(), Some(full + 1)));
     let seq = full + after;

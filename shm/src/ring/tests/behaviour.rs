@@ -173,7 +173,9 @@ fn a_loan_of_an_inline_sample_is_a_copy_and_holds_no_hazard() {
         let hazards = HazardTable::new(&table.table);
         bench.publish(1, 13).unwrap();
         let loan = read_loan(&bench.peer, &bench.cell.desc, OWNER, 1, hazards.acquire().unwrap()).unwrap();
-        (2..9).for_each(|seq| assert_eq!(bench.publish(seq, 13).unwrap(), seq));
+        for seq in 2..9 {
+            assert_eq!(bench.publish(seq, 13).unwrap(), seq);
+        }
         assert_eq!(bench.peer.body_of(&loan).unwrap().to_vec(), body(1, 13));
         assert!(table.table[1..].iter().all(|word| word.load(Ordering::Relaxed) == 0));
         let gone = read_loan(&bench.peer, &bench.cell.desc, OWNER, 1, hazards.acquire().unwrap());
@@ -194,10 +196,14 @@ fn sequence_numbers_out_of_range_are_errors() {
 #[test]
 fn warm_rings_allocate_nothing_for_inline_samples() {
     let mut bench: Bench = Bench::on_heap(ROOM, 64, 3);
-    (1..=8).for_each(|seq| assert_eq!(bench.publish(seq, 16).unwrap(), seq));
+    for seq in 1..=8 {
+        assert_eq!(bench.publish(seq, 16).unwrap(), seq);
+    }
     bench.pool.grants = 0;
     let room = (bench.writer.chunks.capacity(), bench.writer.limbo.capacity());
-    (9..=999).for_each(|seq| assert_eq!(bench.publish(seq, 16).unwrap(), seq));
+    for seq in 9..=999 {
+        assert_eq!(bench.publish(seq, 16).unwrap(), seq);
+    }
     assert_eq!(room, (bench.writer.chunks.capacity(), bench.writer.limbo.capacity()));
 }
 

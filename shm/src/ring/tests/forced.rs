@@ -88,7 +88,9 @@ fn a_slot_overwritten_while_it_is_copied_is_lapped() {
 fn a_ring_that_grows_while_a_slot_is_copied_gives_the_right_sample() {
     on_both(ROOM, 64, 4, |bench| {
         let bench = shared(bench);
-        (1..=4).for_each(|seq| assert_eq!(bench.borrow_mut().publish(seq, 16).unwrap(), seq));
+        for seq in 1..=4 {
+            assert_eq!(bench.borrow_mut().publish(seq, 16).unwrap(), seq);
+        }
         let old = bench.borrow().cell.desc.load(Ordering::Relaxed);
         let publish = publish_in_hook(&bench, 5..=5, 16).unwrap();
         let scribble = bench.clone();
@@ -97,7 +99,9 @@ fn a_ring_that_grows_while_a_slot_is_copied_gives_the_right_sample() {
             let bench = scribble.borrow();
             assert_ne!(bench.cell.desc.load(Ordering::Relaxed), old, "the ring has grown");
             let words = bench.pool.segment.words(0, 32).unwrap();
-            words.iter().for_each(|word| word.store(u64::MAX, Ordering::Relaxed));
+            for word in words {
+                word.store(u64::MAX, Ordering::Relaxed);
+            }
         })));
         assert_eq!(read_interrupted(&bench, 3).unwrap().1, body(3, 16));
         assert_eq!(bench.borrow().read(2).unwrap().1, body(2, 16));
@@ -156,7 +160,9 @@ fn a_slot_filled_behind_a_reader_that_passed_it_empty_is_still_read() {
 fn a_writer_that_died_inside_of_a_slot_leaves_everything_else_readable() {
     for laps in [1, 6] {
         let mut bench: Bench<Interrupted> = Bench::on_heap(ROOM, 64, 2);
-        (1..=laps).for_each(|seq| assert_eq!(bench.publish(seq, 16).unwrap(), seq));
+        for seq in 1..=laps {
+            assert_eq!(bench.publish(seq, 16).unwrap(), seq);
+        }
         AT_SLOT_OPENED.set(Some(Box::new(|| std::panic::panic_any("dies here"))));
         catch_unwind(AssertUnwindSafe(|| bench.publish(laps + 1, 16))).expect_err("it dies");
         assert_eq!(bench.cell.head.load(Ordering::Relaxed), laps);

@@ -81,13 +81,17 @@ proptest! {
     #[test]
     fn a_damaged_word_of_a_good_ring_is_never_more_than_an_error(at in 0..64usize, value in any_word(), size in 0..40usize) {
         on_both(ROOM, 64, 2, |mut bench| {
-            (1..=6).for_each(|seq| assert_eq!(bench.publish(seq, size).unwrap(), seq));
+for seq in 1..=6 {
+assert_eq!(bench.publish(seq, size).unwrap(), seq);
+}
             lay(&bench, at * 8, &[value]);
             for seq in 1..=7 {
                 let _ = read_all_ways(&bench, seq);
             }
             // The writer does not depend on the contents of its slots, so it keeps working.
-            (7..=12).for_each(|seq| assert_eq!(bench.publish(seq, size).unwrap(), seq));
+for seq in 7..=12 {
+assert_eq!(bench.publish(seq, size).unwrap(), seq);
+}
             assert_eq!(bench.read(12).unwrap().1, body(12, size));
         });
     }

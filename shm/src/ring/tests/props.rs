@@ -102,9 +102,9 @@ fn run(mut bench: Bench, steps: &[Step]) {
         if !matches!(step, Step::SetWindow(_)) {
             model.check(&bench);
         }
-        loans
-            .iter()
-            .for_each(|(loan, seq, size)| assert_eq!(bench.peer.body_of(loan).unwrap().to_vec(), body(*seq, *size)));
+        for (loan, seq, size) in &loans {
+            assert_eq!(bench.peer.body_of(loan).unwrap().to_vec(), body(*seq, *size));
+        }
     }
     drop(loans);
     assert!(bench.close(), "no hazard is left");

@@ -84,7 +84,9 @@ fn speed_of_publish_and_take_of_64_bytes() {
     };
     let mut time = || {
         let start = Instant::now();
-        (0..batch).for_each(|_| once());
+        for _ in 0..batch {
+            once();
+        }
         start.elapsed() / batch
     };
     let mut times: Vec<Duration> = (0..51).map(|_| time()).collect();

@@ -21,9 +21,10 @@ impl DomainDir {
     /// # Errors
     /// The same as for `open_or_create`.
     pub fn open_or_create_on_disk(root: &Path, access: Access, domain: &str) -> Result<DomainDir, DirError> {
-        match has_owners(root)? {
-            true => Self::open_or_create(root, access, domain),
-            false => Self::without_owners(root, access, domain, true),
+        if has_owners(root)? {
+            Self::open_or_create(root, access, domain)
+        } else {
+            Self::without_owners(root, access, domain, true)
         }
     }
 
@@ -32,9 +33,10 @@ impl DomainDir {
     /// # Errors
     /// The same as for `open`.
     pub fn open_on_disk(root: &Path, access: Access, domain: &str) -> Result<DomainDir, DirError> {
-        match has_owners(root)? {
-            true => Self::open(root, access, domain),
-            false => Self::without_owners(root, access, domain, false),
+        if has_owners(root)? {
+            Self::open(root, access, domain)
+        } else {
+            Self::without_owners(root, access, domain, false)
         }
     }
 

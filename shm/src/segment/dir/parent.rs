@@ -107,7 +107,9 @@ impl Root<'_> {
 
     /// Removes the empty ones among several directories. Returns the first one that is not empty.
     fn remove_empty<'n>(&self, names: &'n [String]) -> Option<&'n String> {
-        names.iter().for_each(|name| drop(sys::unlink_at(self.dir, name, libc::AT_REMOVEDIR)));
+        for name in names {
+            drop(sys::unlink_at(self.dir, name, libc::AT_REMOVEDIR));
+        }
         names.iter().find(|name| self.is_in_use(name))
     }
 

@@ -91,7 +91,9 @@ impl Guard {
         let place = (0..MOST)
             .map(|i| (from + i) % MOST)
             .find(|&i| MAPPINGS[i].compare_exchange(0, entry, Ordering::Relaxed, Ordering::Relaxed).is_ok());
-        place.into_iter().for_each(|place| FAULTS[place].store(0, Ordering::Relaxed));
+        if let Some(place) = place {
+            FAULTS[place].store(0, Ordering::Relaxed);
+        }
         HINT.store(place.map_or(0, |place| place + 1), Ordering::Relaxed);
         Guard(place)
     }

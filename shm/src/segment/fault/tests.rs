@@ -35,13 +35,17 @@ fn a_file_that_is_cut_short_under_its_readers_and_its_owner_reads_as_zeros() {
     let segment = Segment::create(&dir, "a", length()).unwrap();
     let view = View::open(&dir, "a").unwrap();
     let other = Segment::create(&dir, "b", length()).unwrap();
-    segment.words(0, length() / 8).unwrap().iter().for_each(|word| word.store(7, Ordering::Relaxed));
+    for word in segment.words(0, length() / 8).unwrap() {
+        word.store(7, Ordering::Relaxed);
+    }
     cut(&dir, "a", page_size() as u64);
     assert!(view.is_whole() && segment.is_whole(), "nobody has looked yet");
     assert_eq!(firsts(view.words(0, length() / 8).unwrap()), [7, 0, 0, 0]);
     assert!(!view.is_whole() && segment.is_whole());
     let own = segment.words(0, length() / 8).unwrap();
-    own.iter().for_each(|word| word.store(9, Ordering::Relaxed));
+    for word in own {
+        word.store(9, Ordering::Relaxed);
+    }
     assert_eq!(firsts(own), [9; PAGES], "who stores there sees it, and nobody else");
     assert!(!segment.is_whole());
     assert_eq!(firsts(view.words(0, length() / 8).unwrap()), [9, 0, 0, 0]);
@@ -78,7 +82,9 @@ fn threads_that_read_while_the_file_is_cut_and_grown_again_go_on() {
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);
     let segment = Segment::create(&dir, "a", length()).unwrap();
-    segment.words(0, length() / 8).unwrap().iter().for_each(|word| word.store(7, Ordering::Relaxed));
+    for word in segment.words(0, length() / 8).unwrap() {
+        word.store(7, Ordering::Relaxed);
+    }
     std::thread::scope(|scope| {
         for _ in 0..3 {
             scope.spawn(|| {

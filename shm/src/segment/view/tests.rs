@@ -30,8 +30,12 @@ fn a_process_that_locks_its_memory_fills_no_hole_and_reads_the_rest_without_a_pa
         let dir = domain(&root);
         let segment = Segment::create(&dir, "a", PAGES * page).unwrap();
         let pages = || (0..PAGES).filter(|number| number / 128 % 2 == 1).map(|number| number * page);
-        pages().for_each(|at| segment.words(at, 1).unwrap()[0].store(7, Ordering::Relaxed));
-        (0..PAGES).step_by(256).for_each(|first| assert!(segment.punch(first * page, 128 * page)));
+        for at in pages() {
+            segment.words(at, 1).unwrap()[0].store(7, Ordering::Relaxed);
+        }
+        for first in (0..PAGES).step_by(256) {
+            assert!(segment.punch(first * page, 128 * page));
+        }
         let blocks = || dir.path_of("a").metadata().unwrap().blocks();
         let before = blocks();
         // SAFETY: `mlockall` takes no pointer.

@@ -16,7 +16,9 @@ const RUNS: u64 = 200;
 
 /// Runs a scene many times on real threads, and returns how often.
 pub fn explore(f: impl Fn() + Send + Sync + 'static) -> u64 {
-    (0..RUNS).for_each(|_| f());
+    for _ in 0..RUNS {
+        f();
+    }
     RUNS
 }
 

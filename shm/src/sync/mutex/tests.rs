@@ -30,7 +30,11 @@ fn threads_that_contend_lose_no_update() {
     let count = Mutex::new(0);
     std::thread::scope(|scope| {
         for _ in 0..4 {
-            scope.spawn(|| (0..2000).for_each(|_| *count.lock() += 1));
+            scope.spawn(|| {
+                for _ in 0..2000 {
+                    *count.lock() += 1;
+                }
+            });
         }
     });
     assert_eq!(count.into_inner(), 8000);

@@ -59,7 +59,9 @@ struct Endpoint {
 
 impl Endpoint {
     fn set_keeps_all(&self, on: bool) {
-        self.queue.iter().filter_map(Weak::upgrade).for_each(|queue| queue.set_keeps_all(on));
+        if let Some(queue) = self.queue.as_ref().and_then(Weak::upgrade) {
+            queue.set_keeps_all(on);
+        }
     }
 }
 
@@ -230,7 +232,9 @@ impl Schedule {
     fn begin_turn(&mut self, now: Instant) {
         self.reported.clear();
         self.declined.clear();
-        self.threads.iter_mut().for_each(|thread| thread.polls = 0);
+        for thread in &mut self.threads {
+            thread.polls = 0;
+        }
         self.watcher = None;
         self.chosen_at = now;
     }
@@ -278,7 +282,9 @@ impl Schedule {
     /// The chosen thread leaves the gate to work.
     pub(super) fn start(&mut self, view: &impl View, now: Instant, id: ThreadId, endpoint: Option<SlotId>) {
         if let Some(slot) = endpoint {
-            self.threads.iter_mut().for_each(|thread| thread.polls = 0);
+            for thread in &mut self.threads {
+                thread.polls = 0;
+            }
             if !self.reported.contains(&slot) {
                 self.reported.push(slot);
             }
