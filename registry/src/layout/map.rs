@@ -27,7 +27,7 @@ use std::sync::atomic::AtomicUsize;
 /// how many more slots there are. If a damaged header counts slots that the file does not have, a search for those
 /// slots finds nothing.
 pub(crate) struct Map {
-    memory: Memory,
+    memory: RegistryMemory,
     /// The address of the mapping.
     start: *const u8,
     /// How many slots and context entries were found to be reserved and within the file. Entries are never given back,
@@ -41,7 +41,7 @@ unsafe impl Send for Map {}
 // SAFETY: as for Send.
 unsafe impl Sync for Map {}
 
-enum Memory {
+enum RegistryMemory {
     Joined(Segment),
     /// An observer's read-only mapping. A store through it would fault.
     Observed(View),
@@ -51,27 +51,27 @@ impl Map {
     /// Makes a new registry: reserves header, buckets, counters and the first slots.
     pub(crate) fn create(segment: Segment) -> Result<Map, CreateError> {
         segment.commit(0, file_len(0))?;
-        let map = Map::over(Memory::Joined(segment), file_len(0)).expect("the header was just reserved");
+        let map = Map::over(RegistryMemory::Joined(segment), file_len(0)).expect("the header was just reserved");
         map.grow_slots(SLOT_BATCH)?;
         Ok(map)
     }
 
     /// Wraps the mapping of an existing registry. `None` if the file is too short to be a registry.
     pub(crate) fn open(segment: Segment) -> Option<Map> {
-        Map::over(Memory::Joined(segment), file_len(SLOT_BATCH))
+        Map::over(RegistryMemory::Joined(segment), file_len(SLOT_BATCH))
     }
 
     /// Wraps an observer's read-only mapping. `None` in the same case as [`open`](Map::open).
     pub(crate) fn read_only(view: View) -> Option<Map> {
-        Map::over(Memory::Observed(view), file_len(SLOT_BATCH))
+        Map::over(RegistryMemory::Observed(view), file_len(SLOT_BATCH))
     }
 
     /// `None` if the file has fewer than `least` bytes, or lacks a part of what comes before the first slot.
-    fn over(memory: Memory, least: usize) -> Option<Map> {
+    fn over(memory: RegistryMemory, least: usize) -> Option<Map> {
         let len = least.max(file_len(0));
         let start = match &memory {
-            Memory::Joined(segment) => segment.bytes_mut_ptr(0, len)?.cast_const(),
-            Memory::Observed(view) => view.bytes_ptr(0, len)?,
+            RegistryMemory::Joined(segment) => segment.bytes_mut_ptr(0, len)?.cast_const(),
+            RegistryMemory::Observed(view) => view.bytes_ptr(0, len)?,
         };
         Some(Map { memory, start, known_slots: AtomicUsize::new(0), known_contexts: AtomicUsize::new(0) })
     }
@@ -79,8 +79,8 @@ impl Map {
     /// The registry file. `None` for an observer.
     pub(crate) fn file(&self) -> Option<&std::fs::File> {
         match &self.memory {
-            Memory::Joined(segment) => segment.file(),
-            Memory::Observed(_) => None,
+            RegistryMemory::Joined(segment) => segment.file(),
+            RegistryMemory::Observed(_) => None,
         }
     }
 
@@ -116,8 +116,8 @@ impl Map {
     #[inline]
     pub(crate) fn is_whole(&self) -> bool {
         match &self.memory {
-            Memory::Joined(segment) => segment.is_whole(),
-            Memory::Observed(view) => view.is_whole(),
+            RegistryMemory::Joined(segment) => segment.is_whole(),
+            RegistryMemory::Observed(view) => view.is_whole(),
         }
     }
 
@@ -135,17 +135,17 @@ impl Map {
     /// `n` words from byte `at` on. Empty if the file is too short.
     fn words(&self, at: usize, n: usize) -> &[AtomicU64] {
         let words = match &self.memory {
-            Memory::Joined(segment) => segment.words(at, n),
-            Memory::Observed(view) => view.words(at, n),
+            RegistryMemory::Joined(segment) => segment.words(at, n),
+            RegistryMemory::Observed(view) => view.words(at, n),
         };
         words.unwrap_or(&[])
     }
 
     fn commit(&self, at: usize, len: usize) -> Result<(), CreateError> {
         match &self.memory {
-            Memory::Joined(segment) => segment.commit(at, len),
+            RegistryMemory::Joined(segment) => segment.commit(at, len),
             // Observers claim no slots, so they never need more pages.
-            Memory::Observed(_) => Ok(()),
+            RegistryMemory::Observed(_) => Ok(()),
         }
     }
 

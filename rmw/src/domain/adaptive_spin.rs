@@ -79,7 +79,7 @@ static ANSWER: Awaited = Awaited { poll_time: Duration::from_micros(300), long_w
 const ENOUGH: i32 = 4;
 
 /// The most points that a thread can have. A long wait does not take it below minus this number.
-const MOST: i32 = 64;
+const MAX_POINTS: i32 = 64;
 
 /// What a thread remembers of its waits: its points.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,14 +94,14 @@ impl Spin {
 
     /// The points after a wait that ended within the poll time.
     fn after_short(self) -> Self {
-        Self((self.0 + 1).min(MOST))
+        Self((self.0 + 1).min(MAX_POINTS))
     }
 
     /// The points after a wait that took longer than the poll time, or found nothing.
     fn after_long(self, awaited: &Awaited) -> Self {
         let price = if self.polls() { PRICE } else { awaited.long_wait_price };
-        // Clamp at -MOST, unless `sleep_at_once` has set the points lower.
-        Self((self.0 - price).max(self.0.min(-MOST)))
+        // Clamp at -MAX_POINTS, unless `sleep_at_once` has set the points lower.
+        Self((self.0 - price).max(self.0.min(-MAX_POINTS)))
     }
 }
 
@@ -241,7 +241,7 @@ mod tests {
 
     #[test]
     fn a_thread_that_waited_for_rare_things_soon_notices_a_conversation() {
-        assert_eq!(polls(&MESSAGE, 10_000, |wait| wait >= 5000), (0, 5000 - (MOST + ENOUGH) as u32));
+        assert_eq!(polls(&MESSAGE, 10_000, |wait| wait >= 5000), (0, 5000 - (MAX_POINTS + ENOUGH) as u32));
     }
 
     #[test]
@@ -255,9 +255,9 @@ mod tests {
 
     #[test]
     fn a_wait_that_brings_nothing_counts_as_long_also_if_it_was_over_soon() {
-        LISTENING.set(Spin(MOST));
+        LISTENING.set(Spin(MAX_POINTS));
         let _ = SlowWait::begin();
-        assert_eq!(LISTENING.get(), Spin(MOST - PRICE));
+        assert_eq!(LISTENING.get(), Spin(MAX_POINTS - PRICE));
         LISTENING.set(Spin(1));
         SlowWait { until: Deadline::at(u64::MAX), awaited: &MESSAGE, before: LISTENING.get() }.end();
         assert_eq!(LISTENING.get(), Spin(2));

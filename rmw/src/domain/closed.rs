@@ -23,7 +23,7 @@ use crate::values::space::is_short;
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// The shared memory of a data writer.
-pub(crate) struct Memory {
+pub(crate) struct WriterMemory {
     pub(crate) cache: Cache,
     pub(crate) writers: Vec<Writer>,
     pub(crate) table: Option<Block>,
@@ -34,7 +34,7 @@ pub(crate) struct Memory {
     pub(crate) journal: Option<u32>,
 }
 
-impl Memory {
+impl WriterMemory {
     /// Frees the rings, except the samples which readers are still using. `descriptor` is the word that tells readers
     /// where the ring is.
     fn close_rings(&mut self, registry: &Registry, descriptor: &AtomicU64) {
@@ -66,7 +66,7 @@ struct Closed {
     /// The data writer's registry slot. `None` once no reader has samples to read. Readers may still be using samples
     /// that they took zero-copy.
     slot: Option<SlotId>,
-    memory: Memory,
+    memory: WriterMemory,
 }
 
 /// All closed data writers of a context.
@@ -97,7 +97,7 @@ impl ClosedWriters {
     }
 
     /// Takes a data writer out of the graph. Its memory is freed once its matched readers have read it.
-    pub(crate) fn add(self: &Arc<Self>, slot: SlotId, mut memory: Memory) {
+    pub(crate) fn add(self: &Arc<Self>, slot: SlotId, mut memory: WriterMemory) {
         self.registry.close(slot);
         memory.cache.shrink(0);
         let list = &mut *self.list.lock();

@@ -13,7 +13,7 @@ use shoal_shm::sync::{AtomicU32, Mutex, Ordering};
 
 use crate::domain::adaptive_spin;
 use crate::domain::callbacks::Callbacks;
-use crate::domain::closed::{ClosedWriters, Memory};
+use crate::domain::closed::{ClosedWriters, WriterMemory};
 use crate::domain::eviction::Evictable;
 use crate::domain::lock_step::gate::{Gate, StepState};
 use crate::domain::neighbours::{other_shm, Advertisement};
@@ -395,7 +395,7 @@ impl Context {
 
     /// Takes a data writer (a sending endpoint) out of the graph. Its memory is freed once its matched readers have
     /// read it.
-    pub(crate) fn retire_writer(&self, slot: SlotId, memory: Memory) {
+    pub(crate) fn retire_writer(&self, slot: SlotId, memory: WriterMemory) {
         if self.must_withdraw() {
             self.closed.add(slot, memory);
         }

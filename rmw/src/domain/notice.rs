@@ -22,7 +22,7 @@ pub(crate) struct Notice {
 }
 
 /// The most bytes that are read of a notice. No valid path is this long.
-const MOST: u64 = 8192;
+const MAX_NOTICE_BYTES: u64 = 8192;
 
 fn name(context: u64, endpoint: u32) -> String {
     format!("{context:016x}.journal{endpoint}")
@@ -51,7 +51,7 @@ impl Notice {
     pub(crate) fn read(dir: &DomainDir, context: u64, endpoint: u32) -> io::Result<Option<Notice>> {
         let mut bytes = Vec::new();
         let read = match dir.open_to_read(&name(context, endpoint)) {
-            Ok(file) => file.take(MOST).read_to_end(&mut bytes),
+            Ok(file) => file.take(MAX_NOTICE_BYTES).read_to_end(&mut bytes),
             Err(OpenError::Io { source, .. }) => Err(source),
             Err(_) => return Ok(None),
         };

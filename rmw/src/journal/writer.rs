@@ -21,7 +21,7 @@ use crate::values::journal_options::JournalOptions;
 /// a time.
 const FILES: u64 = 4;
 /// The maximum length of a file in bytes, unless a single message is longer.
-const LONGEST: u64 = 16 << 20;
+const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// The journal of a publisher of this process.
 pub(crate) struct Writer {
@@ -135,7 +135,7 @@ impl Writer {
 
     fn is_full(&self, more: u64) -> bool {
         let Current { begin, end, made, .. } = self.current;
-        let longest = self.options.bytes.map_or(LONGEST, |bytes| (bytes / FILES).min(LONGEST));
+        let longest = self.options.bytes.map_or(MAX_FILE_BYTES, |bytes| (bytes / FILES).min(MAX_FILE_BYTES));
         let age = self.options.age_ns();
         end > begin && (end + more > longest || age > 0 && made.age() > age / FILES)
     }

@@ -45,7 +45,7 @@ use shoal_shm::unread;
 use shoal_shm::wait::Outcome;
 
 use crate::domain::callbacks::{after_refusal, ArrivalCount, Countable, QueueDepth, SOON};
-use crate::domain::closed::Memory;
+use crate::domain::closed::WriterMemory;
 use crate::domain::context::Context;
 use crate::domain::marks::SWEEP_PERIOD;
 use crate::domain::matching::{is_lossless, Channel};
@@ -261,7 +261,7 @@ impl DataReader {
     }
 
     /// Leaves the graph, but keeps the registry slot until the samples in `memory` have been read.
-    pub(crate) fn retire(&self, memory: Memory) {
+    pub(crate) fn retire(&self, memory: WriterMemory) {
         self.setup.is_retired.store(true, Ordering::Relaxed);
         self.context().retire_writer(self.slot(), memory);
     }

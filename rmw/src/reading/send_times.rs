@@ -7,7 +7,7 @@ use crate::domain::peers::PeerViews;
 use crate::reading::observe::Peek;
 
 /// The most samples whose times are read.
-const MOST: usize = 256;
+const MAX_SAMPLES: usize = 256;
 
 /// The send times of consecutive samples.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -27,6 +27,6 @@ impl Peek {
         let memory = views.memory(&self.peers);
         let newest = ring::newest(hot.head());
         let sent_at = |sequence| Some(ring::preview(&memory, hot.ring(), sequence)?.meta.sent_at);
-        SendTimes { newest, times: (1..=newest).rev().take(MOST).map_while(sent_at).collect() }
+        SendTimes { newest, times: (1..=newest).rev().take(MAX_SAMPLES).map_while(sent_at).collect() }
     }
 }

@@ -6,7 +6,7 @@
 use shoal_shm::segment::Space;
 
 /// Every publisher may use this many bytes, however full the file system is.
-const LEAST: u64 = 32 << 10;
+const MIN_SHARE_BYTES: u64 = 32 << 10;
 
 /// The bytes that are kept free for new messages: a quarter of the file system.
 fn reserve(space: Space) -> u64 {
@@ -16,7 +16,7 @@ fn reserve(space: Space) -> u64 {
 /// The share that is left when others have used up the reserve, so that small topics keep their queues. It is small,
 /// because many publishers may take it.
 fn least_share(space: Space, available: u64) -> u64 {
-    (available / 64).min(space.total / 128).max(LEAST)
+    (available / 64).min(space.total / 128).max(MIN_SHARE_BYTES)
 }
 
 /// How many bytes a publisher may use in total before it drops samples that slow readers have not read, or waits for
@@ -102,6 +102,6 @@ mod tests {
     #[test]
     fn small_topics_keep_their_queues_in_a_file_system_that_is_nearly_full() {
         assert_eq!(share(Space { free: 8 * MIB, total: 64 * MIB }, 0), MIB / 8);
-        assert_eq!(share(Space { free: 0, total: 64 * MIB }, 0), LEAST);
+        assert_eq!(share(Space { free: 0, total: 64 * MIB }, 0), MIN_SHARE_BYTES);
     }
 }

@@ -18,7 +18,7 @@ use shoal_shm::crash_point;
 use shoal_shm::ring::Writer;
 use shoal_shm::sync::Mutex;
 
-use crate::domain::closed::Memory;
+use crate::domain::closed::WriterMemory;
 use crate::domain::context::Context;
 use crate::domain::marks::hot_cell;
 use crate::domain::matching::{kept, Channel};
@@ -427,6 +427,6 @@ impl Drop for DataWriter {
         let mut writers = vec![std::mem::replace(writer, Writer::new(0, 0, 0))];
         writers.extend(rings.unwrap_or_default());
         let cache = std::mem::replace(cache, self.context.new_cache());
-        self.context.retire_writer(self.offer.slot, Memory { cache, writers, table, queue, journal });
+        self.context.retire_writer(self.offer.slot, WriterMemory { cache, writers, table, queue, journal });
     }
 }

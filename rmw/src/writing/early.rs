@@ -22,8 +22,8 @@ pub(crate) fn slot_name(topic: Option<&str>) -> String {
 }
 
 /// How many first samples, and how many bytes of them, a publisher keeps at most.
-const MOST: u64 = 4096;
-const MOST_BYTES: u64 = 32 << 20;
+const MAX_SAMPLES: u64 = 4096;
+const MAX_BYTES: u64 = 32 << 20;
 
 /// The recorders for which a publisher keeps its first samples.
 #[derive(Default)]
@@ -69,7 +69,7 @@ impl FirstSamples {
         if self.recorders.is_empty() {
             0
         } else {
-            (head + 1).min(MOST).min(MOST_BYTES / size.max(1)) as u32
+            (head + 1).min(MAX_SAMPLES).min(MAX_BYTES / size.max(1)) as u32
         }
     }
 }

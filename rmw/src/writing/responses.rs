@@ -13,7 +13,7 @@ use shoal_shm::sync::AtomicU64;
 use shoal_shm::unread;
 
 use crate::domain::adaptive_spin;
-use crate::domain::closed::Memory;
+use crate::domain::closed::WriterMemory;
 use crate::domain::context::Context;
 use crate::domain::marks::{class_bit, hot_cell, is_drained};
 use crate::domain::sender::names_to_ring;
@@ -216,11 +216,11 @@ impl Responses {
     }
 
     /// The memory of all rings, which outlives the service: responses stay until they are read.
-    pub(crate) fn take_memory(&mut self, context: &Context) -> Memory {
+    pub(crate) fn take_memory(&mut self, context: &Context) -> WriterMemory {
         let rings = self.clients.drain().filter_map(|(_, client)| client.ring).map(|(_, writer)| writer);
         let writers = rings.chain(self.closing.drain(..)).collect();
         let cache = std::mem::replace(&mut self.cache, context.new_cache());
-        Memory { cache, writers, table: self.table.take().map(|table| table.block()), queue: None, journal: None }
+        WriterMemory { cache, writers, table: self.table.take().map(|table| table.block()), queue: None, journal: None }
     }
 }
 

@@ -12,7 +12,7 @@
 use super::{acked, acknowledge};
 use crate::arena::{AllocError, Block};
 use crate::crash_point;
-use crate::ring::{Memory, RingDesc, Segments};
+use crate::ring::{BlockAllocator, RingDesc, Segments};
 use crate::sync::{fence, AtomicU64, Ordering};
 
 const LINE: usize = 64;
@@ -60,7 +60,7 @@ impl AckTable {
     /// There is no memory. The old table stays.
     pub fn rebuild(
         &mut self,
-        arena: &mut impl Memory,
+        arena: &mut impl BlockAllocator,
         name: &AtomicU64,
         writers: &[(u64, u64)],
     ) -> Result<(), AllocError> {
@@ -69,7 +69,7 @@ impl AckTable {
 
     fn rebuild_with<S: Strength>(
         &mut self,
-        arena: &mut impl Memory,
+        arena: &mut impl BlockAllocator,
         name: &AtomicU64,
         writers: &[(u64, u64)],
     ) -> Result<(), AllocError> {
@@ -98,20 +98,27 @@ impl AckTable {
     /// Records that the writer with this `key` has been read up to `sequence`. `index` is the position that the
     /// writer's entry would have in a new table. `wanted` and the result are as for [`acknowledge`].
     #[must_use = "a blocked writer is to be rung"]
-    pub fn acknowledge(&self, arena: &impl Memory, key: u64, index: usize, sequence: u64, wanted: &AtomicU64) -> bool {
+    pub fn acknowledge(
+        &self,
+        arena: &impl BlockAllocator,
+        key: u64,
+        index: usize,
+        sequence: u64,
+        wanted: &AtomicU64,
+    ) -> bool {
         self.entry(arena, key, index).is_some_and(|entry| acknowledge(entry, sequence, wanted))
     }
 
     /// The `acked` word of the writer with this `key`. The entry is at `index`, unless the last rebuild of the table
     /// failed.
-    fn entry<'a>(&self, arena: &'a impl Memory, key: u64, index: usize) -> Option<&'a AtomicU64> {
+    fn entry<'a>(&self, arena: &'a impl BlockAllocator, key: u64, index: usize) -> Option<&'a AtomicU64> {
         let mut entries = arena.words(self.block?).chunks_exact(ENTRY_WORDS);
         let own = |entry: &&[AtomicU64]| entry[0].load(Ordering::Relaxed) == key;
         entries.clone().nth(index).filter(own).or_else(|| entries.find(own)).map(|entry| &entry[1])
     }
 
     /// Frees the table.
-    pub fn free(&mut self, arena: &mut impl Memory) {
+    pub fn free(&mut self, arena: &mut impl BlockAllocator) {
         if let Some(block) = self.block.take() {
             arena.free_later(block);
         }

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 /// How many words the kernel takes in one futex_waitv.
-const MOST: usize = 128;
+const MAX_WORDS: usize = 128;
 
 /// One word of futex_waitv, as the kernel wants it.
 #[repr(C)]
@@ -36,13 +36,13 @@ pub fn wait_any(words: &[(&AtomicU32, u32)], deadline: Option<Deadline>) -> Wait
     match words {
         [] => wait(&AtomicU32::new(0), 0, deadline),
         [(word, expected)] => wait(word, *expected, deadline),
-        _ if words.len() > MOST || NO_WAITV.load(Ordering::Relaxed) => poll_in_turns(words, deadline),
+        _ if words.len() > MAX_WORDS || NO_WAITV.load(Ordering::Relaxed) => poll_in_turns(words, deadline),
         _ => wait_many(words, deadline),
     }
 }
 
 fn wait_many(words: &[(&AtomicU32, u32)], deadline: Option<Deadline>) -> WaitEnd {
-    let mut waiters = [Waiter { expected: 0, address: 0, flags: 0, reserved: 0 }; MOST];
+    let mut waiters = [Waiter { expected: 0, address: 0, flags: 0, reserved: 0 }; MAX_WORDS];
     for (waiter, (word, expected)) in waiters.iter_mut().zip(words) {
         let Some(address) = address(word) else { return WaitEnd::Changed };
         *waiter = Waiter { expected: u64::from(*expected), address: address as u64, flags: SHARED_U32, reserved: 0 };

@@ -24,9 +24,9 @@ use std::sync::atomic::{AtomicI32, AtomicU32, Ordering};
 use std::sync::Once;
 
 /// How many lock files one process may have open. A context has up to five lock files open.
-const MOST: usize = 2048;
+const MAX_LOCK_FILES: usize = 2048;
 
-static SLOTS: [AtomicI32; MOST] = [const { AtomicI32::new(0) }; MOST];
+static SLOTS: [AtomicI32; MAX_LOCK_FILES] = [const { AtomicI32::new(0) }; MAX_LOCK_FILES];
 static BUSY: Mutex<()> = Mutex::new(());
 static GENERATION: AtomicU32 = AtomicU32::new(0);
 static INSTALL: Once = Once::new();
@@ -59,7 +59,8 @@ impl Guarded {
     pub(super) fn open(open: impl FnOnce() -> io::Result<File>) -> io::Result<Guarded> {
         let generation = fork_generation();
         let _busy = BUSY.lock();
-        let full = || io::Error::other(format!("this process has {MOST} lock files open, the most it may have"));
+        let full =
+            || io::Error::other(format!("this process has {MAX_LOCK_FILES} lock files open, the most it may have"));
         let slot = SLOTS.iter().position(|slot| slot.load(Ordering::Relaxed) == 0).ok_or_else(full)?;
         let fd = open()?.into_raw_fd();
         SLOTS[slot].store(fd + 1, Ordering::Relaxed);

@@ -13,7 +13,7 @@
 
 use crate::arena::{AllocError, Block};
 use crate::crash_point;
-use crate::ring::{plausible, Memory, RingDesc, Segments};
+use crate::ring::{plausible, BlockAllocator, RingDesc, Segments};
 use crate::sync::{fence, AtomicU64, Ordering};
 
 const ENTRY_BYTES: usize = 64;
@@ -71,7 +71,7 @@ impl ResponseTable {
     /// # Errors
     /// There is no memory. Nothing has changed.
     pub fn replaced(
-        arena: &mut impl Memory,
+        arena: &mut impl BlockAllocator,
         name: &AtomicU64,
         old: Option<&ResponseTable>,
     ) -> Result<ResponseTable, AllocError> {
@@ -79,7 +79,7 @@ impl ResponseTable {
     }
 
     fn replaced_with<S: Strength>(
-        arena: &mut impl Memory,
+        arena: &mut impl BlockAllocator,
         name: &AtomicU64,
         old: Option<&ResponseTable>,
     ) -> Result<ResponseTable, AllocError> {
@@ -106,11 +106,11 @@ impl ResponseTable {
     }
 
     /// Gives a free entry to a client.
-    pub fn enter(&self, arena: &impl Memory, index: usize, client: [u8; 16]) {
+    pub fn enter(&self, arena: &impl BlockAllocator, index: usize, client: [u8; 16]) {
         self.enter_with::<Full>(arena, index, client);
     }
 
-    fn enter_with<S: Strength>(&self, arena: &impl Memory, index: usize, client: [u8; 16]) {
+    fn enter_with<S: Strength>(&self, arena: &impl BlockAllocator, index: usize, client: [u8; 16]) {
         let entry = self.entry(arena, index);
         let (low, high) = words_of(client);
         entry[HEAD].store(0, Ordering::Relaxed);
@@ -123,11 +123,11 @@ impl ResponseTable {
     }
 
     /// Gives an entry another name, and leaves its ring as it is. The caller has retired all samples of that ring.
-    pub fn rename(&self, arena: &impl Memory, index: usize, name: [u8; 16]) {
+    pub fn rename(&self, arena: &impl BlockAllocator, index: usize, name: [u8; 16]) {
         self.rename_with::<Full>(arena, index, name);
     }
 
-    fn rename_with<S: Strength>(&self, arena: &impl Memory, index: usize, name: [u8; 16]) {
+    fn rename_with<S: Strength>(&self, arena: &impl BlockAllocator, index: usize, name: [u8; 16]) {
         let entry = self.entry(arena, index);
         let (low, high) = words_of(name);
         // ORDERING(responses.entry): Release: a reader that sees the new name sees that the samples of the old name are
@@ -137,7 +137,7 @@ impl ResponseTable {
     }
 
     /// Frees a client's entry.
-    pub fn leave(&self, arena: &impl Memory, index: usize) {
+    pub fn leave(&self, arena: &impl BlockAllocator, index: usize) {
         self.entry(arena, index)[IN_USE].store(0, Ordering::Release);
     }
 
@@ -145,7 +145,7 @@ impl ResponseTable {
     ///
     /// The head and the descriptor are in the arena that `commit` borrows mutably. So `commit` gets copies, and this
     /// function then stores them in the order that a commit needs.
-    pub fn commit<M: Memory, R>(
+    pub fn commit<M: BlockAllocator, R>(
         &self,
         arena: &mut M,
         index: usize,
@@ -163,7 +163,7 @@ impl ResponseTable {
         committed
     }
 
-    fn grown(arena: &mut impl Memory, old: Option<&ResponseTable>) -> Result<ResponseTable, AllocError> {
+    fn grown(arena: &mut impl BlockAllocator, old: Option<&ResponseTable>) -> Result<ResponseTable, AllocError> {
         let log2_capacity = old.map_or(2, |old| old.log2_capacity + 1);
         let block = arena.alloc(ENTRY_BYTES << log2_capacity)?;
         let table = ResponseTable {
@@ -186,7 +186,7 @@ impl ResponseTable {
         RingDesc::pack(segment, offset, self.log2_capacity, ENTRY_BYTES, self.generation)
     }
 
-    fn entry<'a>(&self, arena: &'a impl Memory, index: usize) -> &'a [AtomicU64] {
+    fn entry<'a>(&self, arena: &'a impl BlockAllocator, index: usize) -> &'a [AtomicU64] {
         &arena.words(self.block)[index * ENTRY_WORDS..(index + 1) * ENTRY_WORDS]
     }
 }

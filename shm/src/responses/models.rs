@@ -4,14 +4,14 @@
 use super::*;
 use crate::model;
 use crate::sync::{thread, Arc};
-use crate::testing::memory::Memory;
+use crate::testing::memory::FixedArena;
 
 const LAST: [u8; 16] = [7; 16];
 const NEXT: [u8; 16] = [9; 16];
 
 /// A service whose first client has four responses.
-fn service() -> (Memory, Arc<AtomicU64>, ResponseTable) {
-    let mut memory = Memory::new(1024);
+fn service() -> (FixedArena, Arc<AtomicU64>, ResponseTable) {
+    let mut memory = FixedArena::new(1024);
     let name = Arc::new(AtomicU64::new(0));
     let table = ResponseTable::replaced(&mut memory.arena, &name, None).expect("room");
     table.enter(&memory.arena, 0, LAST);

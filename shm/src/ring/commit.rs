@@ -1,7 +1,7 @@
 //! Publishing a sample: reserve room for it, write it, commit it. A *chunk* is separate memory for a body that is too
 //! long for the sample's slot in the ring.
 
-use super::memory::Memory;
+use super::memory::BlockAllocator;
 use super::reservation::Reservation;
 use super::slot::{committed, writing, Header, Slot, SlotMeta};
 use super::strength::Strength;
@@ -13,7 +13,7 @@ use crate::sync::{AtomicU64, Ordering};
 impl<S: Strength> Writer<S> {
     /// Reserves room for a sample whose body has `size` bytes. A body that is too long for a slot gets a chunk.
     #[inline]
-    pub fn reserve(&mut self, arena: &mut impl Memory, size: usize) -> Result<Reservation, AllocError> {
+    pub fn reserve(&mut self, arena: &mut impl BlockAllocator, size: usize) -> Result<Reservation, AllocError> {
         if size <= self.inline_capacity() {
             return Ok(Reservation { size: size as u32, skip: 0, block: None });
         }
@@ -21,7 +21,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Like [`reserve`](Writer::reserve), but always with a chunk, so that the caller can write the body in place.
-    pub fn reserve_chunk(&mut self, arena: &mut impl Memory, size: usize) -> Result<Reservation, AllocError> {
+    pub fn reserve_chunk(&mut self, arena: &mut impl BlockAllocator, size: usize) -> Result<Reservation, AllocError> {
         let Ok(short) = u32::try_from(size) else {
             return Err(too_large(size, u64::from(u32::MAX)));
         };
@@ -50,7 +50,7 @@ impl<S: Strength> Writer<S> {
     #[expect(clippy::too_many_arguments, reason = "the hot cell's words and the hazards belong to the layer above")]
     pub fn commit(
         &mut self,
-        arena: &mut impl Memory,
+        arena: &mut impl BlockAllocator,
         reservation: Reservation,
         meta: SlotMeta,
         inline: &[u8],
@@ -79,7 +79,7 @@ impl<S: Strength> Writer<S> {
     #[inline]
     fn fill(
         &self,
-        arena: &impl Memory,
+        arena: &impl BlockAllocator,
         seq: u64,
         reservation: &Reservation,
         meta: SlotMeta,
@@ -97,7 +97,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Gives a reservation back without publishing anything.
-    pub fn abandon(&mut self, arena: &mut impl Memory, reservation: Reservation) {
+    pub fn abandon(&mut self, arena: &mut impl BlockAllocator, reservation: Reservation) {
         if let Some(block) = reservation.block {
             arena.free(block);
         }

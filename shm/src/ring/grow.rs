@@ -2,7 +2,7 @@
 //! that the writer still keeps.
 
 use super::desc::RingDesc;
-use super::memory::Memory;
+use super::memory::BlockAllocator;
 use super::slot::{left_behind, Slot};
 use super::strength::Strength;
 use super::writer::{slot_at, too_large, Region, Writer};
@@ -19,7 +19,7 @@ impl<S: Strength> Writer<S> {
     /// # Errors
     /// There is no memory for a larger region. Nothing has changed.
     #[inline]
-    pub fn make_room(&mut self, arena: &mut impl Memory, desc: &AtomicU64) -> Result<(), AllocError> {
+    pub fn make_room(&mut self, arena: &mut impl BlockAllocator, desc: &AtomicU64) -> Result<(), AllocError> {
         self.next_log2().map_or(Ok(()), |log2_capacity| self.grow_slow(arena, desc, log2_capacity))
     }
 
@@ -33,7 +33,7 @@ impl<S: Strength> Writer<S> {
     ///
     /// # Errors
     /// There is no memory for the smaller region. Nothing has changed.
-    pub fn shrink(&mut self, arena: &mut impl Memory, desc: &AtomicU64) -> Result<(), AllocError> {
+    pub fn shrink(&mut self, arena: &mut impl BlockAllocator, desc: &AtomicU64) -> Result<(), AllocError> {
         let log2_capacity = (self.chunks.len() + 1).next_power_of_two().ilog2().max(FIRST_LOG2);
         if self.region.is_some_and(|region| log2_capacity < region.log2_capacity) {
             self.grow_slow(arena, desc, log2_capacity)?;
@@ -54,7 +54,12 @@ impl<S: Strength> Writer<S> {
     /// Moves the ring to a new region. If the process dies before the descriptor is stored, readers see no change. If
     /// it dies after that, both regions are intact.
     #[cold]
-    fn grow_slow(&mut self, arena: &mut impl Memory, desc: &AtomicU64, log2_capacity: u32) -> Result<(), AllocError> {
+    fn grow_slow(
+        &mut self,
+        arena: &mut impl BlockAllocator,
+        desc: &AtomicU64,
+        log2_capacity: u32,
+    ) -> Result<(), AllocError> {
         let block = arena.alloc(self.stride << log2_capacity)?;
         let generation = self.generation + 1;
         let Some(new) = RingDesc::pack(block.segment, block.offset, log2_capacity, self.stride, generation) else {
@@ -77,7 +82,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Gives each slot of a new region the state that it would have if the ring had always been that large.
-    fn prepare(&self, arena: &impl Memory, block: Block, log2_capacity: u32) {
+    fn prepare(&self, arena: &impl BlockAllocator, block: Block, log2_capacity: u32) {
         let words = arena.words(block);
         for index in 0..1 << log2_capacity {
             if let Some(to) = slot_at(words, log2_capacity, self.stride, index) {
@@ -86,7 +91,7 @@ impl<S: Strength> Writer<S> {
         }
     }
 
-    fn prepare_slot(&self, arena: &impl Memory, to: Slot<'_>, seq: Option<u64>) {
+    fn prepare_slot(&self, arena: &impl BlockAllocator, to: Slot<'_>, seq: Option<u64>) {
         let state = match seq {
             // A reader may still ask for this sample, which the writer no longer keeps. The slot must show that the
             // sample is gone, instead of not yet written.

@@ -7,10 +7,10 @@ use crate::sync::AtomicU64;
 use std::sync::Arc;
 
 /// An allocator of shared memory. Endpoints use a [`Cache`]; models and tests use an [`Arena`], or their own.
-pub trait Memory {
+pub trait BlockAllocator {
     /// A block of at least `len` bytes that starts on a cache line. The block is not zeroed.
     fn alloc(&mut self, len: usize) -> Result<Block, AllocError>;
-    /// Takes back a block that [`alloc`](Memory::alloc) gave.
+    /// Takes back a block that [`alloc`](BlockAllocator::alloc) gave.
     fn free(&mut self, block: Block);
     /// Frees a block that readers read without announcing it in a hazard word. A reader may be reading the block right
     /// now, and notices only afterwards that it is stale. So the block's pages must stay for a while. The default frees
@@ -26,13 +26,13 @@ pub trait Memory {
     fn withdraw(&self, _block: Block) -> bool {
         true
     }
-    /// The words of a block that [`alloc`](Memory::alloc) gave.
+    /// The words of a block that [`alloc`](BlockAllocator::alloc) gave.
     fn words(&self, block: Block) -> &[AtomicU64];
     /// The segment with this number, if it contains a block from this allocator.
     fn segment(&self, number: u16) -> Option<&Arc<Segment>>;
 }
 
-impl Memory for Arena {
+impl BlockAllocator for Arena {
     #[inline]
     fn alloc(&mut self, len: usize) -> Result<Block, AllocError> {
         Arena::alloc(self, len)
@@ -57,7 +57,7 @@ impl Memory for Arena {
     }
 }
 
-impl Memory for Cache {
+impl BlockAllocator for Cache {
     #[inline]
     fn alloc(&mut self, len: usize) -> Result<Block, AllocError> {
         Cache::alloc(self, len)

@@ -119,7 +119,7 @@ mod writer;
 
 pub use desc::{ChunkRef, RingDesc, MAX_STRIDE};
 pub use edge::{generation_after_commit, head_after_registering, heads_at_once, newest, plausible};
-pub use memory::Memory;
+pub use memory::BlockAllocator;
 pub(crate) use offering::retire_for_owner;
 pub use payload::{InlineBuf, Loan, Payload};
 pub use reader::{preview, read, read_loan, read_meta, read_size, Preview, ReadError};

@@ -1,6 +1,6 @@
 //! Letting other processes [evict](crate::offer) the large samples of a ring, and what an evictor does to the ring.
 
-use super::memory::Memory;
+use super::memory::BlockAllocator;
 use super::slot::{committed, retired};
 use super::strength::Strength;
 use super::writer::{chunk_ref, Writer};
@@ -12,7 +12,7 @@ impl<S: Strength> Writer<S> {
     /// the ring's current descriptor by now. `is_in_use` gets the id of a chunk, and returns whether the owner's
     /// process reads that chunk without a hazard.
     #[inline]
-    pub fn offer(&mut self, arena: &impl Memory, route: Route, is_in_use: impl Fn(u64) -> bool) {
+    pub fn offer(&mut self, arena: &impl BlockAllocator, route: Route, is_in_use: impl Fn(u64) -> bool) {
         let new = self.head - std::mem::replace(&mut self.offered, self.head);
         let Some(region) = self.region.filter(|_| self.kept_bytes >= LARGE) else { return };
         for (chunk, sequence) in self.chunks.iter().rev().zip((self.head + 1 - new..=self.head).rev()) {
@@ -36,7 +36,7 @@ impl<S: Strength> Writer<S> {
 
     /// Ends all offers, because they name slots of a region that the ring is about to leave. An evictor may retire its
     /// sample only in that region, so the writer retires such a sample before the slots are copied.
-    pub(super) fn withdraw_offers(&mut self, arena: &impl Memory) {
+    pub(super) fn withdraw_offers(&mut self, arena: &impl BlockAllocator) {
         self.offered = 0;
         for (chunk, sequence) in self.chunks.iter().rev().zip((1..=self.head).rev()) {
             if chunk.is_none_or(|block| arena.withdraw(block)) {

@@ -1,7 +1,7 @@
 //! Room for a sample that is not published yet. A short body is stored *inline*, in the ring's slot. A long body gets a
 //! *chunk* of its own.
 
-use super::memory::Memory;
+use super::memory::BlockAllocator;
 use crate::arena::Block;
 use crate::segment::Segment;
 use std::marker::PhantomData;
@@ -59,7 +59,7 @@ pub struct Body<'a> {
 impl Reservation {
     /// The bytes of the chunk, to write the body into them. No reader sees them before the commit. `None` if the body
     /// is inline.
-    pub fn body<'a>(&'a mut self, arena: &impl Memory) -> Option<Body<'a>> {
+    pub fn body<'a>(&'a mut self, arena: &impl BlockAllocator) -> Option<Body<'a>> {
         let block = self.block?;
         let segment = arena.segment(block.segment)?.clone();
         let at = segment.bytes_mut_ptr(usize::try_from(block.offset).ok()? + usize::from(self.skip), self.size())?;

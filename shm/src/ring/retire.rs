@@ -2,7 +2,7 @@
 //! as no hazard names the chunk. A *hazard* is a word in which a reader announces the chunk that it reads. A chunk that
 //! a hazard still names waits in the list `limbo`.
 
-use super::memory::Memory;
+use super::memory::BlockAllocator;
 use super::strength::Strength;
 use super::writer::{chunk_ref, Writer};
 use crate::arena::Block;
@@ -12,7 +12,7 @@ use crate::sync::{AtomicU64, Ordering};
 impl<S: Strength> Writer<S> {
     /// Retires the samples that are older than the newest `window` samples.
     #[inline]
-    pub fn retire_surplus(&mut self, arena: &mut impl Memory, hazard_held: &mut dyn FnMut(u64) -> bool) {
+    pub fn retire_surplus(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
         while self.chunks.len() > self.window as usize {
             self.retire_oldest(arena, hazard_held);
         }
@@ -25,7 +25,7 @@ impl<S: Strength> Writer<S> {
 
     /// Retires all samples, even the last one. The caller knows that no reader needs them: every reader has read them
     /// all, and a reader that joins later starts after the head.
-    pub fn retire_all(&mut self, arena: &mut impl Memory, hazard_held: &mut dyn FnMut(u64) -> bool) {
+    pub fn retire_all(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
         while !self.chunks.is_empty() {
             self.retire_oldest(arena, hazard_held);
         }
@@ -34,7 +34,7 @@ impl<S: Strength> Writer<S> {
     /// Retires the oldest sample, even if it is within the window. A reader that has not read it gets
     /// `ReadError::Lapped`.
     #[inline]
-    pub fn retire_oldest(&mut self, arena: &mut impl Memory, hazard_held: &mut dyn FnMut(u64) -> bool) {
+    pub fn retire_oldest(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
         let seq = self.head + 1 - self.chunks.len() as u64;
         let Some(chunk) = self.chunks.pop_front() else { return };
         if let Some(slot) = self.slot(arena, seq) {
@@ -48,7 +48,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Frees the chunk of a slot that was just retired, and the chunks in limbo that no hazard names any more.
-    fn release(&mut self, arena: &mut impl Memory, block: Block, hazard_held: &mut dyn FnMut(u64) -> bool) {
+    fn release(&mut self, arena: &mut impl BlockAllocator, block: Block, hazard_held: &mut dyn FnMut(u64) -> bool) {
         S::retired();
         if !self.limbo.is_empty() {
             self.reclaim(arena, hazard_held);
@@ -56,7 +56,12 @@ impl<S: Strength> Writer<S> {
         self.free_or_keep(arena, block, hazard_held);
     }
 
-    fn free_or_keep(&mut self, arena: &mut impl Memory, block: Block, hazard_held: &mut dyn FnMut(u64) -> bool) {
+    fn free_or_keep(
+        &mut self,
+        arena: &mut impl BlockAllocator,
+        block: Block,
+        hazard_held: &mut dyn FnMut(u64) -> bool,
+    ) {
         if self.is_held(block, hazard_held) {
             arena.retired(block);
             self.limbo.push(block);
@@ -70,7 +75,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Frees the chunks in limbo that no hazard names any more.
-    pub fn reclaim(&mut self, arena: &mut impl Memory, hazard_held: &mut dyn FnMut(u64) -> bool) {
+    pub fn reclaim(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
         let mut next = 0;
         while let Some(&block) = self.limbo.get(next) {
             if self.is_held(block, hazard_held) {
@@ -97,7 +102,7 @@ impl<S: Strength> Writer<S> {
     #[must_use = "chunks that a reader still holds are to be reclaimed later"]
     pub fn close(
         &mut self,
-        arena: &mut impl Memory,
+        arena: &mut impl BlockAllocator,
         desc: &AtomicU64,
         hazard_held: &mut dyn FnMut(u64) -> bool,
     ) -> bool {

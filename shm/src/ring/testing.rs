@@ -3,7 +3,7 @@
 
 use super::desc::ChunkRef;
 use super::slot::SlotMeta;
-use super::{read, InlineBuf, Memory, Payload, ReadError, Segments, Writer};
+use super::{read, BlockAllocator, InlineBuf, Payload, ReadError, Segments, Writer};
 use crate::arena::{AllocError, Block};
 use crate::hazard::{scan, scan_with, HazardTable};
 use crate::segment::{DomainDir, Segment, View};
@@ -54,7 +54,7 @@ fn range(block: Block) -> std::ops::Range<usize> {
     start..start + (block.len as usize).div_ceil(LINE)
 }
 
-impl Memory for Pool {
+impl BlockAllocator for Pool {
     fn alloc(&mut self, len: usize) -> Result<Block, AllocError> {
         let lines = len.div_ceil(LINE);
         let fits = |start: &usize| self.used[*start..*start + lines].iter().all(|used| !used);

@@ -2,7 +2,7 @@
 //! to be *inline* in its slot. A sample is *retired* when the writer no longer keeps it.
 
 use super::desc::{ChunkRef, LINE, MAX_STRIDE};
-use super::memory::Memory;
+use super::memory::BlockAllocator;
 use super::slot::{Header, Slot, SlotMeta, HEADER};
 use super::strength::{Full, Strength};
 use crate::arena::{AllocError, Block};
@@ -106,7 +106,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// The metadata of the last sample. `None` before the first commit.
-    pub fn last_meta(&self, arena: &impl Memory) -> Option<SlotMeta> {
+    pub fn last_meta(&self, arena: &impl BlockAllocator) -> Option<SlotMeta> {
         self.slot(arena, self.head).map(|slot| Header::load(slot.header).meta)
     }
 
@@ -117,7 +117,7 @@ impl<S: Strength> Writer<S> {
 
     /// The slot of a sequence number. `None` before the first commit.
     #[inline]
-    pub(super) fn slot<'m>(&self, arena: &'m impl Memory, seq: u64) -> Option<Slot<'m>> {
+    pub(super) fn slot<'m>(&self, arena: &'m impl BlockAllocator, seq: u64) -> Option<Slot<'m>> {
         let region = self.region?;
         slot_at(arena.words(region.block), region.log2_capacity, self.stride, seq)
     }

@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// memory (`mlockall`): the kernel then loads every page of a mapping up to the end of the file, and in tmpfs that
 /// allocates them.
 pub struct Segment {
-    memory: Memory,
+    memory: SegmentMemory,
     /// How many bytes are mapped.
     len: usize,
     /// The length of the file when it was last checked. This is an atomic of std instead of [`crate::sync`], because no
@@ -27,7 +27,7 @@ pub struct Segment {
     file_len: AtomicUsize,
 }
 
-enum Memory {
+enum SegmentMemory {
     Mapped { map: Mapping, file: File, path: PathBuf },
     Heap(HeapWords),
 }
@@ -51,7 +51,7 @@ impl Segment {
         let (file, found) = dir.open_segment_to_write(name)?;
         let len = usize::try_from(found.len()).ok()?;
         let map = Mapping::with_holes(&file, len, Protection::ReadWrite).ok()?;
-        let memory = Memory::Mapped { map, file, path: dir.path_of(name) };
+        let memory = SegmentMemory::Mapped { map, file, path: dir.path_of(name) };
         Some(Segment { memory, len, file_len: AtomicUsize::new(len) })
     }
 
@@ -87,7 +87,7 @@ impl Segment {
             path: path.clone(),
             source,
         })?;
-        Ok(Segment { memory: Memory::Mapped { map, file, path }, len, file_len: AtomicUsize::new(committed) })
+        Ok(Segment { memory: SegmentMemory::Mapped { map, file, path }, len, file_len: AtomicUsize::new(committed) })
     }
 
     /// Maps the first `len` bytes of an existing file for reading and writing.
@@ -123,8 +123,8 @@ impl Segment {
     /// The mapped file. `None` for heap memory.
     pub fn file(&self) -> Option<&File> {
         match &self.memory {
-            Memory::Mapped { file, .. } => Some(file),
-            Memory::Heap(_) => None,
+            SegmentMemory::Mapped { file, .. } => Some(file),
+            SegmentMemory::Heap(_) => None,
         }
     }
 
@@ -137,13 +137,17 @@ impl Segment {
             path: path.clone(),
             source,
         })?;
-        Ok(Segment { memory: Memory::Mapped { map, file, path }, len, file_len: AtomicUsize::new(least) })
+        Ok(Segment { memory: SegmentMemory::Mapped { map, file, path }, len, file_len: AtomicUsize::new(least) })
     }
 
     /// Zeroed heap memory of `len` bytes, rounded up to whole words. For tests and models.
     pub fn heap(len: usize) -> Segment {
         let words = len.div_ceil(8);
-        Segment { memory: Memory::Heap(HeapWords::new(words)), len: words * 8, file_len: AtomicUsize::new(words * 8) }
+        Segment {
+            memory: SegmentMemory::Heap(HeapWords::new(words)),
+            len: words * 8,
+            file_len: AtomicUsize::new(words * 8),
+        }
     }
 
     /// Reserves the pages under a byte range, and makes the file long enough for them. Pages that are reserved already
@@ -152,7 +156,7 @@ impl Segment {
     /// # Errors
     /// The range is not mapped, or the file system is full. In the second case part of the range may be reserved.
     pub fn commit(&self, off: usize, len: usize) -> Result<(), CreateError> {
-        let Memory::Mapped { file, path, .. } = &self.memory else { return Ok(()) };
+        let SegmentMemory::Mapped { file, path, .. } = &self.memory else { return Ok(()) };
         if off.checked_add(len).is_none_or(|end| end > self.len) {
             let source = io::Error::from_raw_os_error(libc::EINVAL);
             return Err(CreateError::Io { what: "reserve pages beyond the end of", path: path.clone(), source });
@@ -172,8 +176,8 @@ impl Segment {
             return false;
         }
         match &self.memory {
-            Memory::Mapped { file, .. } => sys::punch(file, start as u64, (end - start) as u64).is_ok(),
-            Memory::Heap(heap) => {
+            SegmentMemory::Mapped { file, .. } => sys::punch(file, start as u64, (end - start) as u64).is_ok(),
+            SegmentMemory::Heap(heap) => {
                 let words = &heap.words()[start / 8..end / 8];
                 for word in words {
                     word.store(0, crate::sync::Ordering::Relaxed);
@@ -188,7 +192,7 @@ impl Segment {
     /// The file is truncated instead of [punched](Self::punch). A process that locks its memory loads every page of its
     /// mappings up to the end of the file, and that would allocate the pages again.
     pub fn discard(&self) {
-        if let Memory::Mapped { file, .. } = &self.memory {
+        if let SegmentMemory::Mapped { file, .. } = &self.memory {
             // If truncation fails, the kernel frees the pages when the last process unmaps the file.
             let _ = file.set_len(0);
         }
@@ -199,9 +203,9 @@ impl Segment {
     pub fn words(&self, off: usize, n: usize) -> Option<&[AtomicU64]> {
         let bytes = n.checked_mul(8)?;
         match &self.memory {
-            Memory::Heap(heap) if off % 8 == 0 => heap.words().get(off / 8..(off.checked_add(bytes)?) / 8),
-            Memory::Heap(_) => None,
-            Memory::Mapped { .. } => {
+            SegmentMemory::Heap(heap) if off % 8 == 0 => heap.words().get(off / 8..(off.checked_add(bytes)?) / 8),
+            SegmentMemory::Heap(_) => None,
+            SegmentMemory::Mapped { .. } => {
                 let at = self.bytes_mut_ptr(off, bytes)?;
                 // SAFETY: the range is in the mapping, which lives as long as `self`. All processes access these words
                 // atomically.
@@ -218,8 +222,8 @@ impl Segment {
             return None;
         }
         let start = match &self.memory {
-            Memory::Mapped { map, .. } => map.start(),
-            Memory::Heap(heap) => heap.bytes(),
+            SegmentMemory::Mapped { map, .. } => map.start(),
+            SegmentMemory::Heap(heap) => heap.bytes(),
         };
         // SAFETY: `off` is at most the length of the memory.
         Some(unsafe { start.add(off) })
@@ -228,7 +232,7 @@ impl Segment {
     /// Asks the kernel for the file's current length, and returns how many of the mapped bytes exist.
     #[cold]
     fn refresh_file_len(&self) -> usize {
-        let Memory::Mapped { file, .. } = &self.memory else { return self.len };
+        let SegmentMemory::Mapped { file, .. } = &self.memory else { return self.len };
         let found = file.metadata().map_or(0, |found| usize::try_from(found.len()).unwrap_or(usize::MAX));
         let file_len = found.min(self.len);
         self.file_len.fetch_max(file_len, Ordering::Relaxed);
@@ -240,8 +244,8 @@ impl Segment {
     #[inline]
     pub fn is_whole(&self) -> bool {
         match &self.memory {
-            Memory::Mapped { map, .. } => map.is_whole(),
-            Memory::Heap(_) => true,
+            SegmentMemory::Mapped { map, .. } => map.is_whole(),
+            SegmentMemory::Heap(_) => true,
         }
     }
 
@@ -255,8 +259,8 @@ impl Segment {
 impl std::fmt::Debug for Segment {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let place: &Path = match &self.memory {
-            Memory::Mapped { path, .. } => path,
-            Memory::Heap(_) => Path::new("heap"),
+            SegmentMemory::Mapped { path, .. } => path,
+            SegmentMemory::Heap(_) => Path::new("heap"),
         };
         f.debug_struct("Segment").field("at", &place).field("len", &self.len).finish()
     }

@@ -4,10 +4,10 @@ use super::atomics::{thread, EXHAUSTIVE};
 use std::time::Duration;
 
 /// The first pause. The timer of a much shorter one can expire before the kernel has switched threads.
-const SHORTEST: Duration = Duration::from_micros(50);
+const MIN_PAUSE: Duration = Duration::from_micros(50);
 
 /// The longest pause.
-const LONGEST: Duration = Duration::from_micros(200);
+const MAX_PAUSE: Duration = Duration::from_micros(200);
 
 /// The pauses between the checks of one wait.
 ///
@@ -23,7 +23,7 @@ impl Backoff {
             // loom runs another thread only when this one yields to it.
             return thread::yield_now();
         }
-        self.0 = (2 * self.0).clamp(SHORTEST, LONGEST);
+        self.0 = (2 * self.0).clamp(MIN_PAUSE, MAX_PAUSE);
         std::thread::sleep(self.0);
     }
 }

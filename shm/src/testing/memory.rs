@@ -7,19 +7,19 @@ use crate::sync::{AtomicU64, Ordering};
 use std::sync::Arc;
 
 /// A context's arena that never grows beyond its first segment.
-pub(crate) struct Memory {
+pub(crate) struct FixedArena {
     pub(crate) arena: Arena,
     segment: Arc<Segment>,
 }
 
-impl Memory {
+impl FixedArena {
     /// Creates an arena whose first segment has at least `size` bytes.
-    pub(crate) fn new(size: usize) -> Memory {
+    pub(crate) fn new(size: usize) -> FixedArena {
         let mut arena = Arena::heap();
         let whole = arena.alloc(size).expect("heap memory");
         let segment = arena.segment(whole.segment).expect("its own").clone();
         arena.free(whole);
-        Memory { arena, segment }
+        FixedArena { arena, segment }
     }
 
     /// The view that another context has of this memory.

@@ -26,7 +26,7 @@ use crate::sync::{fence, AtomicU32, AtomicU64, Backoff, Ordering};
 
 /// How many contexts of a process can enlist. A process cannot have more, because each context has a lock file, and a
 /// process has at most 1024 of those.
-const MOST: usize = 1024;
+const MAX_CONTEXTS: usize = 1024;
 
 const RAISED: u64 = 1;
 const ONE: u64 = 2;
@@ -199,7 +199,7 @@ pub(super) fn process() -> &'static DoorbellTable {
         // `pthread_atfork` fails only for lack of memory. Without the handler a forked child would ring its parent's
         // doorbells.
         assert!(failed == 0, "pthread_atfork failed with {failed}");
-        DoorbellTable::new(MOST)
+        DoorbellTable::new(MAX_CONTEXTS)
     })
 }
 

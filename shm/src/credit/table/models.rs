@@ -3,7 +3,7 @@
 use super::*;
 use crate::model;
 use crate::sync::{thread, Arc};
-use crate::testing::memory::Memory;
+use crate::testing::memory::FixedArena;
 
 const OTHER: u64 = 5;
 const OWN: u64 = 3;
@@ -11,7 +11,7 @@ const OWN: u64 = 3;
 /// A reader has acknowledged sample 4 of a writer. The reader replaces its table with a new one, which acknowledges
 /// sample 6 and has another writer in the first entry. Word `word` of the old table's memory is overwritten at once.
 fn table_rebuilt<S: Strength + 'static>(word: usize) {
-    let mut memory = Memory::new(1024);
+    let mut memory = FixedArena::new(1024);
     let (mut acks, name) = (AckTable::default(), Arc::new(AtomicU64::new(0)));
     acks.rebuild_with::<S>(&mut memory.arena, &name, &[(OWN, 4)]).expect("room");
     let (writer, names) = (memory.peer(), name.clone());

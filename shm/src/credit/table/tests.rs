@@ -21,9 +21,9 @@ fn a_table_that_cannot_be_replaced_stays_right() {
     assert_eq!(acked(entry), 7);
 }
 
-struct Memory(Vec<AtomicU64>);
+struct OneSegment(Vec<AtomicU64>);
 
-impl Segments for Memory {
+impl Segments for OneSegment {
     fn words(&self, segment: u16, offset: u64, n: usize) -> Option<&[AtomicU64]> {
         let from = usize::try_from(offset).ok().filter(|_| segment == 1)? / 8;
         self.0.get(from..from.checked_add(n)?)
@@ -37,7 +37,7 @@ impl Segments for Memory {
 #[test]
 fn a_table_longer_than_any_domain_needs_is_not_searched() {
     let entry = [OLD, 7];
-    let memory = Memory(entry.into_iter().chain(std::iter::repeat_n(0, 1 << 18)).map(AtomicU64::new).collect());
+    let memory = OneSegment(entry.into_iter().chain(std::iter::repeat_n(0, 1 << 18)).map(AtomicU64::new).collect());
     let read = |log2| {
         let desc = RingDesc::pack(1, 0, log2, LINE, 0).expect("it fits");
         read_by(&memory, &AtomicU64::new(desc.word()), OLD)
@@ -48,7 +48,7 @@ fn a_table_longer_than_any_domain_needs_is_not_searched() {
 proptest::proptest! {
     #[test]
     fn a_table_of_a_broken_reader_says_anything_but_ends_nobody(desc: u64, words in proptest::collection::vec(0..u64::MAX, 64)) {
-        let memory = Memory(words.into_iter().map(AtomicU64::new).collect());
+        let memory = OneSegment(words.into_iter().map(AtomicU64::new).collect());
         for desc in [desc, desc & 0x0001_ffff_ffff_ffff | 1 << 48, 1 << 48 | 3 << 15 | 1 << 10] {
             let read = read_by(&memory, &AtomicU64::new(desc), u64::MAX);
             assert!(read.is_none_or(|read| read == 0), "no entry has this key");

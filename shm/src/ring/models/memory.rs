@@ -4,7 +4,7 @@
 use super::super::edge::newest;
 use super::super::grow::FIRST_LOG2;
 use super::super::testing::{body, id_of, Bench, Cell, OWNER};
-use super::super::{retire_for_owner, Full, Memory, Payload, ReadError, Segments, SlotMeta, Strength, Writer};
+use super::super::{retire_for_owner, BlockAllocator, Full, Payload, ReadError, Segments, SlotMeta, Strength, Writer};
 use super::{ModelReader, Unpublished, WeakAnnounced, WeakRetired, NOT_THERE};
 use crate::arena::{AllocError, Arena, Block};
 use crate::model;
@@ -121,7 +121,7 @@ struct Files {
     names: Arc<Names>,
 }
 
-impl Memory for Files {
+impl BlockAllocator for Files {
     fn alloc(&mut self, len: usize) -> Result<Block, AllocError> {
         let block = self.arena.alloc(len)?;
         let number = usize::from(block.segment);

@@ -1,7 +1,7 @@
 //! The ring over the real arena, on heap memory and on files.
 
 use super::super::testing::{body, OWNER};
-use super::super::{preview, read, read_loan, InlineBuf, Memory, RingDesc, Segments, SlotMeta, Writer};
+use super::super::{preview, read, read_loan, BlockAllocator, InlineBuf, RingDesc, Segments, SlotMeta, Writer};
 use crate::arena::{AllocError, Arena, Block};
 use crate::hazard::{scan, HazardSlot, HazardTable};
 use crate::segment::{Access, DomainDir};
@@ -26,7 +26,7 @@ impl Ring {
     }
 
     fn fill(&self, block: Block, bytes: &[u8]) {
-        for (word, eight) in Memory::words(&self.arena, block).iter().zip(bytes.chunks(8)) {
+        for (word, eight) in BlockAllocator::words(&self.arena, block).iter().zip(bytes.chunks(8)) {
             let mut padded = [0; 8];
             padded[..eight.len()].copy_from_slice(eight);
             word.store(u64::from_ne_bytes(padded), Ordering::Relaxed);

@@ -36,7 +36,7 @@ use std::sync::OnceLock;
 
 /// The size of the table: as many mappings as Linux allows a process by default (`vm.max_map_count`). Mappings beyond
 /// that are not protected.
-const MOST: usize = 1 << 16;
+const MAX_MAPPINGS: usize = 1 << 16;
 
 /// An entry counts addresses in units of this many bytes. A page may be larger.
 const UNIT: usize = 4096;
@@ -58,9 +58,9 @@ const START_AT: u32 = UNITS_AT + UNITS_BITS;
 
 /// One word for each mapping, 0 for an unused entry. From the high bit down:
 /// `{start/4096:38 | (length/4096 rounded up) - 1:22 | edited:1 | editable:1 | writable:1 | lost:1}`
-static MAPPINGS: [AtomicU64; MOST] = [const { AtomicU64::new(0) }; MOST];
+static MAPPINGS: [AtomicU64; MAX_MAPPINGS] = [const { AtomicU64::new(0) }; MAX_MAPPINGS];
 /// How often each mapping has caused SIGSEGV.
-static FAULTS: [AtomicU16; MOST] = [const { AtomicU16::new(0) }; MOST];
+static FAULTS: [AtomicU16; MAX_MAPPINGS] = [const { AtomicU16::new(0) }; MAX_MAPPINGS];
 static PAGE: AtomicUsize = AtomicUsize::new(UNIT);
 
 /// What SIGBUS and SIGSEGV did before this process installed its handler.
@@ -88,8 +88,8 @@ impl Guard {
         let (first, units) = (start.addr() / UNIT, len.div_ceil(UNIT).max(1));
         let entry = (first as u64) << START_AT | (units as u64 - 1) << UNITS_AT | kind;
         let from = HINT.load(Ordering::Relaxed);
-        let place = (0..MOST)
-            .map(|i| (from + i) % MOST)
+        let place = (0..MAX_MAPPINGS)
+            .map(|i| (from + i) % MAX_MAPPINGS)
             .find(|&i| MAPPINGS[i].compare_exchange(0, entry, Ordering::Relaxed, Ordering::Relaxed).is_ok());
         if let Some(place) = place {
             FAULTS[place].store(0, Ordering::Relaxed);
