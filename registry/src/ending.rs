@@ -157,8 +157,7 @@ impl Registry {
     }
 }
 
-/// How the stream ended, according to the publisher's hot cell (the words that its peers read for every sample). The
-/// caller must check that the slot was not reused.
+/// How the stream ended, according to the publisher's hot cell. The caller must check that the slot was not reused.
 fn ending_of(hot: &HotCell) -> Option<Ending> {
     if let Some(last) = hot.last_of_finished() {
         return Some(Ending::Finished(last));

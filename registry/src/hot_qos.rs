@@ -1,6 +1,5 @@
 //! The QoS word of a hot cell: an endpoint's QoS profile packed into one word, together with flags that the endpoint
-//! sets for its peers. The *hot cell* is the cache line of an endpoint that its peers access for every sample. The
-//! endpoint's *detail slot* in the registry has the whole profile.
+//! sets for its peers. The endpoint's *detail slot* in the registry has the whole profile.
 
 use crate::interest::Interest;
 use crate::qos::{pick, Durability, History, Liveliness, Qos, Reliability};

@@ -1,5 +1,5 @@
-//! A context joins its domain, leaves it, and is dropped. To *reap* a dead context is to clean up after it. A context's
-//! *liveness lock* is the file lock that shows other processes that it is alive.
+//! A context joins its domain, leaves it, and is dropped. A context's *liveness lock* is the file lock that shows other
+//! processes that it is alive.
 
 use crate::clock::use_host_clock;
 use crate::error::JoinError;
@@ -74,9 +74,9 @@ impl Registry {
     }
 
     /// Leaves the domain: withdraws every slot, or closes it while a reader still wants its samples. The last context
-    /// that leaves removes the domain's files. The mapping, the doorbells (futex words) and the liveness lock stay
-    /// until the `Registry` is dropped, because threads may still sleep on the doorbells. A second call, and a call in
-    /// a forked child, does nothing.
+    /// that leaves removes the domain's files. The mapping, the doorbells and the liveness lock stay until the
+    /// `Registry` is dropped, because threads may still sleep on the doorbells. A second call, and a call in a forked
+    /// child, does nothing.
     ///
     /// Returns true when nobody needs this context's memory any more. Otherwise its files must stay: the process that
     /// reaps the context removes them after the last reader.

@@ -113,7 +113,7 @@ pub struct ContextView {
     pub capabilities: Capabilities,
     /// How often other processes made a system call to wake the context. The count wraps around at 2^30.
     pub rings: u32,
-    /// Whether a thread of the context is asleep at one of its doorbells (the futex words through which peers wake it).
+    /// Whether a thread of the context is asleep at one of its doorbells.
     pub parked: bool,
 }
 

@@ -1,9 +1,9 @@
 //! Cleaning up after contexts whose process died, or that left while readers still wanted their samples.
 //!
-//! A context is dead when its entry is not FREE and nobody holds its *life byte*, the byte of a lock file that a living
-//! context keeps locked. The process that notices this (the *reaper*) locks the byte, so a dead context has exactly one
-//! reaper at a time. The reaper takes the steps below. Each step may be repeated: if the reaper dies, the kernel
-//! releases the byte, the entry stays DEAD, and the next reaper starts from the first step.
+//! A context is dead when its entry is not FREE and nobody holds its life byte (see `liveness`). The process that
+//! notices this (the *reaper*) locks the byte, so a dead context has exactly one reaper at a time. The reaper takes the
+//! steps below. Each step may be repeated: if the reaper dies, the kernel releases the byte, the entry stays DEAD, and
+//! the next reaper starts from the first step.
 //!
 //! 1. Mark the entries of all dead contexts as DEAD, before reading any slot. So no reader in a dead context makes a
 //!    data writer keep samples.

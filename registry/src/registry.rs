@@ -1,8 +1,7 @@
 //! A context's membership in its domain: what every other file of this crate builds on.
 //!
 //! This file has the struct, and the queries that need no search: this context's identity, the owner of a slot, whether
-//! a context is alive, and its *doorbells* (the futex words on which its threads sleep). Joining and leaving are in
-//! `lifecycle`.
+//! a context is alive, and its doorbells. Joining and leaving are in `lifecycle`.
 
 use crate::beacon::Beacon;
 use crate::bitmap;
@@ -52,8 +51,7 @@ pub struct Registry {
     /// True once the context has left. Threads that claim a slot hold this lock for reading, so no claim is under way
     /// while it leaves.
     pub(crate) left: RwLock<bool>,
-    /// Lets one thread of the process *reap* (clean up after dead contexts) at a time: the kernel's lock does not tell
-    /// threads apart.
+    /// Lets one thread of the process reap at a time: the kernel's lock does not tell threads apart.
     pub(crate) reaping: Mutex<()>,
     pub(crate) removals: Removals,
     /// The socket of this context's keeper, while that runs.
@@ -295,8 +293,7 @@ impl Registry {
 
 /// Queries about slots.
 impl Registry {
-    /// The *hot cell* of a slot: the words that an endpoint's peers access for every sample. `None` for an index that
-    /// was never in use.
+    /// The [`HotCell`] of a slot. `None` for an index that was never in use.
     #[inline]
     pub fn hot(&self, index: u32) -> Option<&HotCell> {
         self.map.hot(index)

@@ -1,8 +1,8 @@
 //! What an endpoint of this context requests from its peers: to be woken for changes, to keep more or fewer samples, or
 //! to report progress.
 //!
-//! The owner stores each request in its *hot cell*, the cache line that its peers access for every sample. Peers find
-//! the request there at once, or when they next search the topic.
+//! The owner stores each request in its [`HotCell`]. Peers find the request there at once, or when they next search the
+//! topic.
 
 use crate::ask::ask;
 use crate::hot_qos::{ArrayUse, ARRAYS, ASKS, BOUNDED, INTEREST, JOURNALED, KEYED, WAITS};
@@ -14,9 +14,8 @@ use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::{AtomicU64, Ordering};
 
 impl Registry {
-    /// From now on, the changes that `interest` names wake this context (ring its *doorbell*, a futex word). `s` must
-    /// be a slot of this context. The caller must read the topic's *generation* (its counter of changes) after this
-    /// call.
+    /// From now on, the changes that `interest` names wake this context (ring its doorbell). `s` must be a slot of this
+    /// context. The caller must read the topic's *generation* (its counter of changes) after this call.
     pub fn want(&self, s: SlotId, interest: Interest) {
         // ORDERING(registry.interest): pairs with `announce`: either the change sees the wake-up request, or we see the
         // generation.

@@ -102,8 +102,7 @@ impl Registry {
         }
     }
 
-    /// Changes a slot's directory word, which has its state. The caller owns the slot, or is its *reaper*: the process
-    /// that cleans up after the dead owner.
+    /// Changes a slot's directory word, which has its state. The caller owns the slot, or is its reaper.
     pub(crate) fn set_word(&self, index: u32, word: Word) {
         if let Some(cell) = self.map.cell(index) {
             seqlock::store(cell, word);

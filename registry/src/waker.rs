@@ -1,5 +1,5 @@
-//! Waking peers after work was stored for them. One fence serves all wake-ups. A peer's threads sleep on *doorbells*,
-//! which are futex words.
+//! Waking peers after work was stored for them. One fence serves all wake-ups. A peer's threads sleep on
+//! [`Doorbell`](shoal_shm::doorbell::Doorbell)s.
 
 use crate::layout::HotCell;
 use crate::registry::Registry;

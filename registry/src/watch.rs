@@ -1,5 +1,5 @@
 //! Notifying peers that the graph has changed. Generation counters inform processes that poll anyway, and doorbells
-//! (futex words that a peer *rings*) wake the processes that asked to be woken.
+//! wake the processes that asked to be woken.
 //!
 //! 1. A context or an endpoint that wants to be woken stores its request, executes a fence, and then reads the
 //!    generation.

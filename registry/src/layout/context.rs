@@ -1,5 +1,4 @@
-//! A context entry: which process joined, its *doorbells* (the futex words on which its threads sleep), and its
-//! *hazards* (the words in which its readers announce the payloads that they read).
+//! A context entry: which process joined, its doorbells, and its [hazards](shoal_shm::hazard).
 //!
 //! ```text
 //! words   0        state:8 | incarnation:16

@@ -34,12 +34,12 @@ const DIED: u64 = 1 << 63;
 
 const WORDS: usize = HOT_LEN / 8;
 
-/// The position of the mask of doorbells (the futex words on which the owner's threads sleep) in word 6.
+/// The position of the mask of doorbells in word 6.
 const DOORBELLS_AT: u32 = 16;
 
-/// One cache line of shared words. Another entity may reuse the slot at any time. So a value that was read from the
-/// cell is valid only if the slot's directory word (its state and incarnation), or [`ctx_id`](HotCell::ctx_id), is
-/// unchanged afterwards.
+/// An endpoint's *hot cell*: the cache line of shared words that its peers access for every sample. Another entity may
+/// reuse the slot at any time. So a value that was read from the cell is valid only if the slot's directory word (its
+/// state and incarnation), or [`ctx_id`](HotCell::ctx_id), is unchanged afterwards.
 #[repr(transparent)]
 pub struct HotCell([AtomicU64; WORDS]);
 
@@ -115,8 +115,7 @@ impl HotCell {
     }
 
     /// Whether a publisher or service may have committed anything. A service has no head, but creates its response
-    /// table when it first answers a client. A publisher with a journal (its messages on disk) may have messages from
-    /// an earlier publisher.
+    /// table when it first answers a client. A publisher with a journal may have messages from an earlier publisher.
     pub(crate) fn has_samples(&self) -> bool {
         self.qos().is_journaled()
             || self.head().load(Ordering::Acquire) != 0

@@ -1,6 +1,5 @@
 //! The record of a slot: statistics of a node or endpoint for the `shoal` tool. No protocol depends on the record. The
-//! *tenant* is the entity that uses the slot. The record is part of the *detail slot*, which also has the tenant's
-//! names and QoS.
+//! record is part of the *detail slot*, which also has the tenant's names and QoS.
 //!
 //! ```text
 //! words of the detail slot
@@ -57,8 +56,7 @@ pub struct Gone {
     pub(crate) kind: Option<Kind>,
 }
 
-/// The record of one slot. Only the slot's owner, or its *reaper* (the process that cleans up after the owner's death),
-/// writes it.
+/// The record of one slot. Only the slot's owner or its reaper writes it.
 #[derive(Copy, Clone)]
 pub struct Record<'a>(&'a [AtomicU64; WORDS]);
 

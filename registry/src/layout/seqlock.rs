@@ -60,8 +60,7 @@ pub(crate) fn load(cell: &AtomicU64) -> Word {
     Word(cell.load(Ordering::Acquire))
 }
 
-/// Changes the word. The caller is the owner or its only *reaper*: the one process that cleans up after the owner's
-/// death.
+/// Changes the word. The caller is the owner or its only reaper.
 #[inline]
 pub(crate) fn store(cell: &AtomicU64, word: Word) {
     // ORDERING(registry.slot): Release; pairs with `load`.

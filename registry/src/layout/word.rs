@@ -1,8 +1,8 @@
 //! The directory word: a slot's state, and the first thing that a search compares.
 //!
 //! From the low bit up: `state:4 | kind:4 | incarnation:32 | topic hash:24`. While a slot is CLAIMED, the upper 24 bits
-//! contain the index of the claiming context instead. So a *reaper* (a process that cleans up after a dead context)
-//! knows which context claimed a slot, even if that context died before it wrote anything.
+//! contain the index of the claiming context instead. So a reaper knows which context claimed a slot, even if that
+//! context died before it wrote anything.
 //!
 //! 1. FREE → CLAIMED is a compare-and-swap. From then on only the owner changes the word and writes the slot's data:
 //!    the hot cell and the detail slot. Once the owner is dead, only the process that reaps it does so, while holding

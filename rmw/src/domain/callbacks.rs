@@ -54,8 +54,8 @@ pub(crate) trait Countable: Send + Sync {
         false
     }
 
-    /// Clears the flags that announce unread samples (*marks*) of data writers that have nothing left to take. A
-    /// lock-step run, which lets one thread of the domain work at a time, chooses the next thread by those marks.
+    /// Clears the marks of data writers that have nothing left to take. A lock-step run, which lets one thread of the
+    /// domain work at a time, chooses the next thread by those marks.
     fn clear_stale_marks(&self) {}
 
     /// The queue of a subscription. `None` for all other entities.

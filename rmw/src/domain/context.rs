@@ -72,14 +72,13 @@ pub struct Context {
     in_use: RwLock<()>,
     closed: Arc<ClosedWriters>,
     config: Config,
-    /// The user or group and the domain whose journals (messages on disk) this context reads and writes.
+    /// The user or group and the domain whose journals this context reads and writes.
     home: Home,
     /// The publishers of this context, for [`end_of_day`](Self::end_of_day) and for the shutdown.
     publishers: Mutex<Vec<Weak<dyn HasDays>>>,
 }
 
-/// The operations that a context needs from each of its publishers. A publisher's *stream* is the sequence of its
-/// samples, and its *journal* is their copy on disk.
+/// The operations that a context needs from each of its publishers.
 pub(crate) trait HasDays: Send + Sync {
     /// Ends the current session ("day") of the publisher's stream after the samples sent so far.
     fn end_of_day(&self) -> Result<()>;

@@ -1,5 +1,4 @@
-//! Graph queries: what the registry (the domain's shared list of nodes and endpoints) holds, in the form in which ROS
-//! asks for it.
+//! Graph queries: what the registry holds, in the form in which ROS asks for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

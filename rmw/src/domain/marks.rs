@@ -1,5 +1,5 @@
 //! Helpers for the unread marks: bits that tell a reader which data writers have sent samples. The bits are in the
-//! reader's *hot cell*, its cache line in the shared registry. Data writers that share a bit form a *class*.
+//! reader's [`HotCell`]. Data writers that share a bit form a *class*.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Notes: small files next to the shared-memory files (*segments*) of a context, in which the context publishes data
-//! that does not fit into the registry, the domain's shared list of endpoints.
+//! Notes: small files next to the segments of a context, in which the context publishes data that does not fit into the
+//! registry.
 //!
 //! A note is replaced atomically, so a reader finds either the old or the new note. Notes are removed with the
 //! segments, even if the process dies while it writes one.

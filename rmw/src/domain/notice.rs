@@ -1,5 +1,5 @@
 //! A notice: a file next to a publisher's shared-memory files that tells subscriptions where the publisher's journal
-//! (its messages on disk) is.
+//! is.
 
 use std::ffi::OsString;
 use std::io::{self, Read, Write};

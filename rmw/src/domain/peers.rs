@@ -1,5 +1,5 @@
-//! Read-only mappings of other contexts' shared-memory files (*segments*). A segment is mapped when it is first read,
-//! and the readers of one context share the mapping.
+//! Read-only mappings of other contexts' [segments](shoal_shm::segment). A segment is mapped when it is first read, and
+//! the readers of one context share the mapping.
 
 use std::cell::Cell;
 use std::collections::HashMap;

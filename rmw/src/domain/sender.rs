@@ -46,9 +46,8 @@ impl Drop for CallsBack<'_> {
     }
 }
 
-/// The mask of futex words (*doorbells*) whose threads have to be woken after sending to the endpoint `to`. If the
-/// endpoint is in this context, the mask leaves out the callback thread, and the caller's [`CallsBack`] makes the call
-/// instead.
+/// The mask of doorbells whose threads have to be woken after sending to the endpoint `to`. If the endpoint is in this
+/// context, the mask leaves out the callback thread, and the caller's [`CallsBack`] makes the call instead.
 pub(crate) fn names_to_ring(waker: Waker<'_>, to: SlotId) -> u16 {
     let registry = waker.registry();
     let Some(hot) = registry.hot(to.index) else { return 0 };

@@ -1,5 +1,5 @@
 //! Entering the ROS graph, which publishers, subscriptions, services and clients all do. Each claims a *slot* in the
-//! registry, the domain's shared list of entities.
+//! registry.
 
 use std::sync::Arc;
 

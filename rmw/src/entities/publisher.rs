@@ -38,8 +38,8 @@ pub struct Publisher {
 impl Publisher {
     /// Creates a publisher and enters it into the graph.
     ///
-    /// If `SHOAL_CONFIG` gives the topic a journal (a copy of its messages on disk), the publisher is TRANSIENT_LOCAL,
-    /// whatever `qos` says. A publisher that represents a remote publisher has no journal here.
+    /// If `SHOAL_CONFIG` gives the topic a journal, the publisher is TRANSIENT_LOCAL, whatever `qos` says. A publisher
+    /// that represents a remote publisher has no journal here.
     ///
     /// # Errors
     /// A name is over-long, or the registry is full. Or the topic's journal cannot be written.

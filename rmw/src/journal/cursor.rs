@@ -1,5 +1,4 @@
-//! Reading the messages of one journal by their numbers, across its files. A *journal* holds the messages of a
-//! publisher on disk.
+//! Reading the messages of one journal by their numbers, across its files.
 
 use std::io;
 use std::sync::Arc;

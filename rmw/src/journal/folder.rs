@@ -1,5 +1,4 @@
-//! The files of the journals of one topic, in one folder and for one domain. A *journal* holds the messages of a
-//! publisher on disk.
+//! The files of the journals of one topic, in one folder and for one domain.
 
 use std::io;
 use std::path::{Path, PathBuf};

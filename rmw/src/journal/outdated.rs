@@ -1,6 +1,5 @@
-//! Journals (a publisher's messages on disk) that a topic had with another message type. No publisher of the current
-//! type continues them. Their files count against the size and age limits of the current journal, and are removed
-//! before its own files.
+//! Journals that a topic had with another message type. No publisher of the current type continues them. Their files
+//! count against the size and age limits of the current journal, and are removed before its own files.
 
 use std::collections::VecDeque;
 use std::io;

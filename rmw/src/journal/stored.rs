@@ -1,5 +1,4 @@
-//! Reading a journal file by its path, for tools that do not join a domain. A *journal* holds the messages of a
-//! publisher on disk.
+//! Reading a journal file by its path, for tools that do not join a domain.
 
 use std::fs::File;
 use std::io;

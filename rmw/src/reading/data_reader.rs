@@ -1,10 +1,9 @@
 //! The data reader: the reading half of a subscription, a service or a *relay* (which represents a subscription on
 //! another computer).
 //!
-//! Samples are not delivered to a reader. Data writers (the sending halves of publishers and clients) set *marks*: bits
-//! that tell the reader who has sent something. Data writers that share a bit form a *class*. The reader then loads
-//! their *heads* (newest sequence numbers) from the shared registry, and reads their ring buffers. History and live
-//! samples are stored in the same ring, so the reader gets each sample once.
+//! Samples are not delivered to a reader. Data writers (the sending halves of publishers and clients) set
+//! [marks](shoal_shm::unread). The reader then loads their heads from the shared registry, and reads their ring
+//! buffers. History and live samples are stored in the same ring, so the reader gets each sample once.
 //!
 //! A plain take needs three modules: `sources` knows how far each data writer has been read, `take` chooses the next
 //! sample, and `samples` reads it. Each extension is a module with its own data. This file holds the lock, and decides
@@ -442,8 +441,7 @@ impl DataReader {
     }
 }
 
-/// Events of streams. A *stream* is the sequence of one publisher's samples, and an event says, for example, that it
-/// has ended.
+/// Events of streams. An event says, for example, that a stream has ended.
 impl DataReader {
     /// From now on the reader records the ends of streams, and those wake waiting threads.
     pub(crate) fn watch_streams(&self) {

@@ -1,5 +1,4 @@
-//! The file that `SHOAL_CONFIG` names: bounds of slow subscriptions, and journals (a publisher's messages on disk), by
-//! topic.
+//! The file that `SHOAL_CONFIG` names: bounds of slow subscriptions, and journals, by topic.
 //!
 //! ```toml
 //! [topics."/scan"]

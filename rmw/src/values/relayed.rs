@@ -20,7 +20,7 @@ pub struct Relayed {
 #[derive(Clone, Copy)]
 pub(crate) enum Related {
     Nothing,
-    /// The sample's number in its publisher's journal (its messages on disk), from 1.
+    /// The sample's number in its publisher's journal, from 1.
     JournalNumber(u64),
     /// The sample came from another computer.
     Relayed(Relayed),

@@ -1,6 +1,5 @@
-//! Waiting: a thread checks all its items, and then sleeps on one futex word. That word is a *doorbell*: any process
-//! can *ring* it to wake the thread. A *stream* is the sequence of one publisher's samples, and its end can end a wait,
-//! too.
+//! Waiting: a thread checks all its items, and then sleeps on one futex word. That word is a
+//! [`Doorbell`](shoal_shm::doorbell::Doorbell). The end of a [stream](crate::StreamWriter) can end a wait, too.
 //!
 //! 1. A waiter marks itself as parked, executes a fence, checks every item, and only then sleeps on the word's value.
 //! 2. The thread that makes an item ready marks it, executes a fence, and checks whether a waiter is parked.

@@ -20,7 +20,7 @@ use crate::waiting::interrupt_mode::InterruptMode;
 pub enum Waitable<'a> {
     /// A sample can be taken.
     Subscription(&'a Subscription),
-    /// A publisher that the relay (a reader for a subscription on another computer) reads has a new sample or state.
+    /// A publisher that the relay reads has a new sample or state.
     Relay(&'a Relay),
     /// A request can be taken.
     Service(&'a Service),
@@ -39,8 +39,7 @@ pub enum Waitable<'a> {
 enum Report {
     Nothing,
     Ready,
-    /// An event of a stream (the sequence of one publisher's samples), such as its end. The wait reports the event
-    /// before the user takes anything.
+    /// An event of a stream, such as its end. The wait reports the event before the user takes anything.
     Stream(Outcome),
 }
 

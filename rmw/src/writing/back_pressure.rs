@@ -32,8 +32,7 @@ pub(crate) struct BackPressure<'a> {
     pub(crate) hot: &'a HotCell,
     /// The number of the newest sample in the ring.
     pub(crate) head: u64,
-    /// If threads wait until a flow-controlled stream may send again (has *credit*): the sample whose acknowledgement
-    /// has to wake them.
+    /// If threads wait until a flow-controlled stream has credit: the sample whose acknowledgement has to wake them.
     pub(crate) wake_at: Option<u64>,
     /// In a work queue, all items up to this one are acknowledged.
     pub(crate) acknowledged: u64,

@@ -1,6 +1,5 @@
 //! The data writer: the writing half of a publisher or a client. It writes samples into its ring buffer, and notifies
-//! the matched readers. A large sample is stored outside the ring, in a *chunk*. The data writer's *stream* is the
-//! sequence of all its samples, and a *journal* is their copy on disk.
+//! the matched readers. A large sample is stored outside the ring, in a *chunk*.
 
 pub(crate) mod flow;
 mod items;
@@ -345,7 +344,7 @@ impl DataWriter {
             crash_point!("stream.finished");
             state.readers.notify(registry, &self.offer, state.writer.head());
             if matches!(state.mode, Mode::Stream(_)) {
-                // Wake the threads that wait for permission to send more (*credit*), because it will never come now.
+                // Wake the threads that wait for credit, because it will never come now.
                 registry.doorbell().wake();
             }
         }

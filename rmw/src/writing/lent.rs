@@ -1,4 +1,4 @@
-//! Which blocks of shared memory (*chunks*) a publisher has lent to its user.
+//! Which chunks a publisher has lent to its user.
 
 use std::collections::BTreeMap;
 use std::ptr::NonNull;

@@ -1,7 +1,7 @@
 //! The readers that match a data writer: how many samples each reader needs, how far it has read, and how it is woken.
 //!
-//! A data writer need not map a reader's memory to send to it: the shared registry file has the *marks* (bits that tell
-//! a reader of unread samples), the bits of sleeping threads, and the words that say which memory a reader is reading.
+//! A data writer need not map a reader's memory to send to it: the shared registry file has the
+//! [marks](shoal_shm::unread), the bits of sleeping threads, and the words that say which memory a reader is reading.
 //! Only the acknowledgements of reliable KEEP_ALL readers are in their own memory ([`shoal_shm::credit`]).
 
 use shoal_registry::{Durability, Found, History, Kind, Qos, Registry, Reliability, SlotId, SlotState, KEEP_ALL_DEPTH};
@@ -28,7 +28,7 @@ pub(crate) struct Offer {
 }
 
 impl Offer {
-    /// This data writer's bit in the marks of its readers. Data writers that share a bit form a *class*.
+    /// This data writer's bit in the marks of its readers.
     pub(crate) fn bit(&self) -> u64 {
         class_bit(self.slot)
     }
@@ -75,7 +75,7 @@ impl MatchedReader {
     }
 }
 
-/// The matched data readers of one data writer, as of one value of its topic's change counter (*generation*).
+/// The matched data readers of one data writer, as of one value of its topic's generation.
 #[derive(Default)]
 pub(crate) struct Readers {
     generation: Option<u64>,
@@ -93,8 +93,8 @@ pub(crate) struct Readers {
     /// The samples that are kept until they have arrived on other computers. This is created when the first reliable
     /// subscription on another computer matches.
     backlog: Option<Box<Backlog>>,
-    /// The memory blocks (*chunks*) that the publisher's own user reads after sending them, as pairs of the loan's
-    /// number and the chunk's id.
+    /// The chunks that the publisher's own user reads after sending them, as pairs of the loan's number and the chunk's
+    /// id.
     pub(super) read_by_user: Vec<(u64, u64)>,
 }
 

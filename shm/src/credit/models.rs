@@ -1,5 +1,5 @@
 //! Models of back-pressure: a reader wakes the writer that waits for it, and the writer uses memory again only after
-//! the reader's last read. A writer sleeps on a *doorbell*, a futex word that the reader rings.
+//! the reader's last read. A writer sleeps on a doorbell that the reader rings.
 
 use super::{acked, acknowledge_with, ask, ask_when_parked_with, Full, Strength};
 use crate::doorbell::Doorbell;

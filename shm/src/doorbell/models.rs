@@ -1,5 +1,4 @@
-//! Models of doorbells (futex words that other processes *ring* to wake a thread): no thread stays asleep when there is
-//! work for it.
+//! Models of doorbells: no thread stays asleep when there is work for it.
 
 use super::{Doorbell, DoorbellId, Doorbells, Parking, DOORBELLS, PARKED};
 use crate::model;

@@ -1,5 +1,5 @@
-//! The threads of one process that are parked at one doorbell. A *doorbell* is a futex word that other processes *ring*
-//! to wake these threads. A thread *arms* it, by setting the bit PARKED, before it sleeps.
+//! The threads of one process that are parked at one doorbell. A thread *arms* it, by setting the bit PARKED, before it
+//! sleeps.
 
 use super::word::Doorbell;
 use crate::futex::{self, Deadline, WaitEnd};

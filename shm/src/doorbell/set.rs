@@ -1,5 +1,4 @@
-//! The doorbells of one context: the futex words on which its threads *park* (sleep), and which peers *ring* to wake
-//! them. There are several, so that a sample wakes only the threads that wait for it.
+//! The doorbells of one context. There are several, so that a sample wakes only the threads that wait for it.
 //!
 //! # Rules
 //! 1. Each thread parks at one doorbell, given by its [`DoorbellId`]. Before it parks, it *names* this doorbell at each

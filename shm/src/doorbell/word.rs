@@ -1,5 +1,4 @@
-//! One doorbell: a futex word that a thread *arms* before it sleeps, and that another thread *rings* to wake it. The
-//! rules are in the documentation of [`doorbell`](super).
+//! The word of one [`Doorbell`]. The rules are in the documentation of [`doorbell`](super).
 
 use crate::crash_point;
 use crate::futex;
@@ -14,7 +13,8 @@ pub(super) const RUNG: u32 = 2;
 /// What one ring adds to the word.
 pub(super) const ONE_RING: u32 = 4;
 
-/// A reference to a doorbell word, in shared memory or on the heap. The word starts as zero.
+/// A *doorbell* is a futex word on which threads *park* (sleep), and which any process can *ring* to wake them. This
+/// type refers to such a word, in shared memory or on the heap. The word starts as zero.
 #[derive(Clone, Copy, Debug)]
 pub struct Doorbell<'a>(pub &'a AtomicU32);
 

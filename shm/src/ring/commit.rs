@@ -1,5 +1,4 @@
-//! Publishing a sample: reserve room for it, write it, commit it. A *chunk* is separate memory for a body that is too
-//! long for the sample's slot in the ring.
+//! Publishing a sample: reserve room for it, write it, commit it.
 
 use super::memory::BlockAllocator;
 use super::reservation::Reservation;

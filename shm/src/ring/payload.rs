@@ -1,6 +1,5 @@
-//! What a reader gets: the bytes of a body, and the buffer or hazard that keeps the body unchanged during the read. A
-//! *hazard* is a word in which the reader announces a *chunk* (the memory of a long body), so that the writer does not
-//! reuse it. An *inline* body is stored in the ring's slot.
+//! What a reader gets: the bytes of a body, and the buffer or hazard that keeps the body unchanged during the read. An
+//! *inline* body is stored in the ring's slot.
 
 use std::marker::PhantomData;
 

@@ -1,5 +1,5 @@
-//! The state of a ring that its writer keeps on the ordinary heap. A *chunk* is the memory of a body that is too long
-//! to be *inline* in its slot. A sample is *retired* when the writer no longer keeps it.
+//! The state of a ring that its writer keeps on the ordinary heap. A sample is *retired* when the writer no longer
+//! keeps it.
 
 use super::desc::{ChunkRef, LINE, MAX_STRIDE};
 use super::memory::BlockAllocator;

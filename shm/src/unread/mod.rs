@@ -22,8 +22,8 @@
 //!
 //! # Rules
 //! 1. A writer commits a sample, executes a `SeqCst` fence, and then [`mark`]s its class at each reader. If the bit was
-//!    set already, the writer must still check the reader's doorbell (the futex word on which the reader sleeps): the
-//!    writer that set the bit may have died before it rang.
+//!    set already, the writer must still check the reader's doorbell: the writer that set the bit may have died before
+//!    it rang.
 //! 2. A reader calls [`take_pending`]. The bits enter `draining` *before* they leave `pending`. So anybody who reads
 //!    `pending` first and `draining` second finds each unread class in at least one of them.
 //! 3. The reader then reads the heads (last committed sequence numbers) of all writers in the classes that it got, and

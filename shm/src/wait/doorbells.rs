@@ -1,5 +1,4 @@
-//! The interrupt flag of the process, and the table of doorbells that an interruption rings. A *doorbell* is a futex
-//! word on which threads *park* (sleep). To *ring* it wakes them.
+//! The interrupt flag of the process, and the table of doorbells that an interruption rings.
 //!
 //! # Rules
 //! 1. The state word has the flag in bit 0. The other bits count interruptions, so that a waiter can find out whether

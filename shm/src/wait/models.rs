@@ -1,5 +1,5 @@
-//! Models of interruptions: no thread stays asleep, and nobody touches a doorbell (a futex word on which threads sleep)
-//! that was taken out of the process's table of doorbells.
+//! Models of interruptions: no thread stays asleep, and nobody touches a doorbell that was taken out of the process's
+//! table of doorbells.
 
 use super::doorbells::{Full, Strength};
 use super::DoorbellTable;

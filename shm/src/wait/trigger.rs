@@ -1,6 +1,6 @@
 //! A trigger: a flag (the *mark*) that any thread or signal handler can set to end a wait of this process. A waiting
-//! thread *parks* (sleeps) at a *doorbell*, a futex word of its context. The *place* is the context's index in the
-//! process's table of doorbells, and a doorbell's *name* is its bit in a mask.
+//! thread parks at a doorbell of its context. The *place* is the context's index in the process's table of doorbells,
+//! and a doorbell's *name* is its bit in a mask.
 //!
 //! # Rules
 //! 1. [`pull`](Trigger::pull) sets the mark, executes a fence, and then rings the doorbells whose place and names the

@@ -5,8 +5,7 @@ use shoal_shm::model;
 use shoal_shm::ring::head_after_registering;
 use shoal_shm::sync::{explore, thread, Arc};
 
-/// A registry slot: its state word, two words of data, and a head (last sequence number). A *tenant* is the entity that
-/// uses the slot.
+/// A registry slot: its state word, two words of data, and a head (last sequence number).
 struct Slot {
     cell: AtomicU64,
     payload: [AtomicU64; 2],

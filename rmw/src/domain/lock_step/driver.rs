@@ -1,6 +1,5 @@
-//! The player's side of a lock-step run, in which one thread of the domain works at a time. The *player* is the process
-//! that publishes recorded messages. After each message it gives *turns* (the right to handle messages) to one context
-//! after the other, until nothing is unread. That is one *step*.
+//! The player's side of a lock-step run, in which one thread of the domain works at a time. After each message the
+//! player gives turns to one context after the other, until nothing is unread. That is one *step*.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

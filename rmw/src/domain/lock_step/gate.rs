@@ -1,6 +1,6 @@
 //! The gate of a context: where its threads wait during a lock-step run until the schedule chooses them. Such a run
-//! lets one thread of the domain work at a time. The *player*, the process that drives the run, gives each context
-//! *turns*, in which the context may handle messages.
+//! lets one thread of the domain work at a time. The player gives each context *turns*, in which the context may handle
+//! messages.
 
 use std::time::{Duration, Instant};
 
@@ -32,7 +32,7 @@ pub(crate) trait Waiter {
     /// What the wait returns to its caller.
     type Found;
 
-    /// The futex word (*doorbell*) on which the thread sleeps.
+    /// The doorbell on which the thread sleeps.
     fn doorbell(&self) -> DoorbellId;
     /// When the wait times out.
     fn deadline(&self) -> Option<Instant>;

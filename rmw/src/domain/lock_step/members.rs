@@ -1,6 +1,5 @@
-//! The other contexts of a domain, as the player of a lock-step run sees them. In such a run the *player* publishes
-//! recorded messages. After each message it gives the contexts *turns* to handle their messages, one at a time, until
-//! nothing is unread. That is one *step*.
+//! The other contexts of a domain, as the player of a lock-step run sees them. After each message the player gives the
+//! contexts turns to handle their messages, one at a time, until nothing is unread. That is one *step*.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -39,7 +38,7 @@ pub(super) struct Input {
 }
 
 impl Input {
-    /// A bit mask of the futex words (*doorbells*) of the threads that have ever waited for this input.
+    /// A bit mask of the doorbells of the threads that have ever waited for this input.
     fn doorbells(&self, registry: &Registry) -> u16 {
         registry.hot(self.slot.index).map_or(0, |hot| hot.doorbells())
     }

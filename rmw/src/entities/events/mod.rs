@@ -1,8 +1,7 @@
 //! QoS events: the statuses of an endpoint for matches, deadlines, liveliness and lost messages.
 //!
-//! No thread runs in the background. Events are computed when a thread asks for them. The *registry* is the domain's
-//! shared list of endpoints, and an endpoint's *hot cell* is its entry there. A topic's *generation* counts changes of
-//! its endpoints. Ringing a *doorbell*, a futex word, wakes the waiting threads.
+//! No thread runs in the background. Events are computed when a thread asks for them. Ringing a doorbell wakes the
+//! waiting threads.
 //! - Events about peers are computed from the registry, when the topic's generation has moved. An endpoint sets a flag
 //!   for such events in its hot cell, and peers that come or go then ring its doorbell.
 //! - Events about time are computed from the clock. A waiting thread sleeps no longer than until the next moment at

@@ -12,8 +12,7 @@ use crate::domain::changed_types::warn_of_changed_type;
 use crate::values::clock::mono_ns;
 use crate::values::room::leave_room;
 
-/// An endpoint's peers, as they were at one value of its topic's change counter (*generation*), and the events that
-/// they caused.
+/// An endpoint's peers, as they were at one value of its topic's generation, and the events that they caused.
 pub(super) struct PeerEvents {
     topic: Box<str>,
     /// The kinds of events for which peers wake this context's threads (*ring its doorbell*), one bit each.

@@ -1,5 +1,5 @@
-//! What a bag recorder needs beyond a subscription: the first messages of new topics, and journals (messages that
-//! publishers keep on disk) whose publisher is gone.
+//! What a bag recorder needs beyond a subscription: the first messages of new topics, and journals whose publisher is
+//! gone.
 
 use std::sync::Arc;
 

@@ -132,7 +132,7 @@ impl Publisher {
 }
 
 impl StandIn<'_> {
-    /// Tells subscriptions that the publisher's sequence of samples (its *stream*) has broken off, as the death of the
+    /// Tells subscriptions that the publisher's [stream](crate::StreamWriter) has broken off, as the death of the
     /// process would, unless the stream is finished. Drop the publisher after this.
     ///
     /// # Errors

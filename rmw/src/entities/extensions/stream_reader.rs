@@ -1,6 +1,4 @@
-//! Streams, as a subscription sees them: how they end, and the credit that the subscription returns. A *stream* is the
-//! sequence of one publisher's samples. *Credit* is how many more samples the publisher may send before its
-//! subscriptions have consumed some.
+//! Streams, as a subscription sees them: how they end, and the credit that the subscription returns.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! A publisher's stream: all samples that the publisher sends, from the first one until it finishes the stream.
+//! Streams, as a publisher sees them.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use crate::values::error::Result;
 use crate::values::journal_options::JournalOptions;
 use crate::writing::data_writer::progress::ReaderLag;
 
-/// The stream of a publisher. A [`Stream`](crate::Stream) sends chunks of bytes in it, with a bounded window.
+/// A publisher's *stream*: all samples that the publisher sends, from the first one until it finishes the stream. A
+/// [`Stream`](crate::Stream) sends chunks of bytes in it, with a bounded window.
 #[derive(Clone, Copy)]
 pub struct StreamWriter<'a>(&'a Publisher);
 

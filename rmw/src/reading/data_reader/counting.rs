@@ -1,8 +1,8 @@
 //! Counting the samples that have arrived, whether or not they were taken, for the user's callback.
 //!
 //! Nothing is counted until a callback asks for the first time. From then on, each check for new samples also counts up
-//! to the newest sample of each data writer (*source*), before it releases the reader's lock (see `waiting/notify`). A
-//! filter and a work queue do their own counting, and add to the same total.
+//! to the newest sample of each source, before it releases the reader's lock (see `waiting/notify`). A filter and a
+//! work queue do their own counting, and add to the same total.
 
 use super::keyed;
 use super::samples::Samples;

@@ -1,6 +1,5 @@
-//! Finding the data writers of the topic in the registry, and deciding where the reader starts to read each. A known
-//! data writer is a *source*. It announces samples by setting (*marking*) one of 64 bits of the reader, and the data
-//! writers that share a bit form a *class*. The topic's *generation* counts changes of its endpoints.
+//! Finding the data writers of the topic in the registry, and deciding where the reader starts to read each.
+//! [`shoal_shm::unread`] explains marks and classes.
 
 use std::time::{Duration, Instant};
 
@@ -138,8 +137,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
         source.latched = Some(kept(offered.history(), offered.depth()));
     }
     // History ends with its publisher, and the registry may still list a publisher that was killed a moment ago. So
-    // check that the publisher is alive. The journal (the messages on disk) of a dead publisher becomes a source of its
-    // own.
+    // check that the publisher is alive. The journal of a dead publisher becomes a source of its own.
     let has_history = start < bound || found.hot.qos().is_journaled();
     let is_dead = || has_history && !registry.context_alive(source.context, context_id);
     let is_closed = !matches!(found.state, SlotState::Joining | SlotState::Live) || !registry.has_owner(found);

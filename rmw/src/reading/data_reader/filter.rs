@@ -1,4 +1,4 @@
-//! Reading through a content filter. A *source* is a publisher as this reader sees it.
+//! Reading through a content filter.
 //!
 //! The reader filters each sample once, when the user takes or asks whether there is data. A sample that does not pass
 //! is used up. A sample that passes stays in its publisher's ring, and the reader queues its number. KEEP_LAST counts

@@ -1,10 +1,10 @@
 //! Joining publishers again: one publisher that the reader was disconnected from for lagging, or all publishers of
 //! several readers at once.
 //!
-//! The reader stays in the registry, so after each sample the publisher sets a *mark* (the reader's bit for unread
-//! samples), or finds it still set. The reader first notes that the publisher may have unread samples, and then loads
-//! the publisher's *head*, its newest sequence number. A sample above that head is committed later, so its mark is
-//! still to come. A sample whose mark the reader has taken before is at or below that head.
+//! The reader stays in the registry, so after each sample the publisher sets a mark, or finds it still set. The reader
+//! first notes that the publisher may have unread samples, and then loads the publisher's head. A sample above that
+//! head is committed later, so its mark is still to come. A sample whose mark the reader has taken before is at or
+//! below that head.
 
 use shoal_registry::{Gid, HotCell};
 use shoal_shm::ring;

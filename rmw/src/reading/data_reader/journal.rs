@@ -1,6 +1,5 @@
-//! Samples that are read from disk: history that a publisher's ring never had, or no longer has. A *journal* holds a
-//! publisher's messages on disk, and a *notice* is the file in which the publisher says where its journal is. A
-//! *source* is a publisher as this reader sees it. A *shortage* is a lack of file descriptors or memory.
+//! Samples that are read from disk: history that a publisher's ring never had, or no longer has. A *notice* is the file
+//! in which the publisher says where its journal is. A *shortage* is a lack of file descriptors or memory.
 //!
 //! The reader numbers the samples of a journaled source as the journal does. It tries the ring first, and then the
 //! disk. A journal whose publishers have all gone is a source of its own (see `orphaned_journals`). `docs/journal.md`

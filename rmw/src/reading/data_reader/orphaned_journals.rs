@@ -21,7 +21,7 @@ use crate::values::start::Start;
 const TRIES: usize = 50;
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// Adds each orphaned journal of the topic to the reader's *sources*, the list of what it reads from.
+/// Adds each orphaned journal of the topic to the reader's [`Sources`].
 ///
 /// # Errors
 /// A journal cannot be read, because the process has no file descriptor or memory left. This is an error and not a

@@ -46,7 +46,7 @@ pub struct PublisherProgress {
     pub slot: SlotId,
     /// The GID of the publisher.
     pub gid: Gid,
-    /// The identity of the publisher's journal (its messages on disk), if it has one.
+    /// The identity of the publisher's journal, if it has one.
     pub journal: Option<u64>,
     /// The journal's last message before the publisher's first message.
     pub base: u64,
@@ -56,7 +56,7 @@ pub struct PublisherProgress {
     pub days_before: u64,
     /// The publisher's newest sample.
     pub head: u64,
-    /// How the publisher's stream (its sequence of samples) has ended, after sample `head`.
+    /// How the publisher's stream has ended, after sample `head`.
     pub ending: Option<Ending>,
     /// The publisher keeps the newest samples of each key.
     pub is_keyed: bool,

@@ -1,5 +1,5 @@
-//! Reading one sample of a *source* (a data writer as this reader sees it): from the data writer's ring buffer, or else
-//! from its *journal* on disk or from its table of keys.
+//! Reading one sample of a [`Source`]: from the data writer's ring buffer, or else from its journal or from its table
+//! of keys.
 
 use std::collections::HashMap;
 

@@ -32,12 +32,12 @@ pub(crate) struct ReaderSetup {
     pub(crate) joined_at: u64,
     /// How many contexts had left the domain when the reader last dropped its mappings of their memory.
     pub(crate) departures: CachedFlags,
-    /// The user wants to know when a publisher's sequence of samples (its *stream*) ends.
+    /// The user wants to know when a publisher's stream ends.
     pub(crate) watches_streams: AtomicBool,
     /// The user claims items of work queues instead of taking samples.
     pub(crate) shares_work: AtomicBool,
     /// The reader lacked memory for the table that tells data writers how far it has read, or a file descriptor for a
-    /// journal (a publisher's messages on disk). Nothing wakes the reader when that shortage ends, so it polls.
+    /// journal. Nothing wakes the reader when that shortage ends, so it polls.
     pub(crate) must_retry: AtomicBool,
     /// Dropping the reader must not free its registry slot. The context frees the slot later, because the responses of
     /// a service may have to outlive the service.

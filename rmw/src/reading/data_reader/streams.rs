@@ -1,6 +1,5 @@
 //! Events of streams: the reader records that a stream has ended or broken, or that a day has ended, once it has read
-//! the samples before that event. A *stream* is the sequence of one publisher's samples, and a *day* is a session
-//! within a stream. A *source* is a publisher as this reader sees it.
+//! the samples before that event. [`StreamWriter`](crate::StreamWriter) explains streams and days.
 //!
 //! Nothing is recorded until the user asks. From then on the registry keeps the slot of a data writer that has ended
 //! until this reader has seen the end, as it does for unread samples.

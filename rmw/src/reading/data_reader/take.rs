@@ -1,9 +1,7 @@
-//! Taking a sample: the unread samples of all data writers (*sources*) form one queue, in the order in which they were
-//! sent.
+//! Taking a sample: the unread samples of all [`Source`]s form one queue, in the order in which they were sent.
 //!
 //! The queue leaves out what KEEP_LAST does not keep, and samples whose lifespan has ended. Extensions that change what
-//! a take does are fields of the queue. A filter, a work queue and a relay (a reader for a subscription on another
-//! computer) replace the take, and use the queue.
+//! a take does are fields of the queue. A filter, a work queue and a relay replace the take, and use the queue.
 
 use std::time::Instant;
 
@@ -104,8 +102,8 @@ impl SampleQueue {
         Ok(None)
     }
 
-    /// Notes which groups (*classes*) of data writers have announced samples, which makes those classes *active*, and
-    /// finds new data writers. Returns false if there was nothing to do.
+    /// Notes which classes of data writers have announced samples, which makes those classes *active*, and finds new
+    /// data writers. Returns false if there was nothing to do.
     pub(super) fn poll(&mut self) -> bool {
         let must_retry = self.sources.setup.must_retry.load(Ordering::Relaxed);
         let classes = self.sources.take_marks_if(|own| must_retry || unread::is_marked(own.pending()));
@@ -230,9 +228,9 @@ impl SampleQueue {
         self.sources[index].is_remote && self.relayed.skip_known(&mut self.sources, &mut self.samples, index)
     }
 
-    /// Moves the read position past a sample that could not be read. Returns false if the cause was a journal (a
-    /// publisher's messages on disk) that the reader did not know yet. The indices of the sources may then have
-    /// changed, and the caller chooses a sample again. It also returns false for a sample that is counted by key.
+    /// Moves the read position past a sample that could not be read. Returns false if the cause was a journal that the
+    /// reader did not know yet. The indices of the sources may then have changed, and the caller chooses a sample
+    /// again. It also returns false for a sample that is counted by key.
     #[cold]
     pub(super) fn pass_unreadable(&mut self, index: usize, sequence: u64) -> Result<bool> {
         let source = &self.sources[index];

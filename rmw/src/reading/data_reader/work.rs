@@ -1,10 +1,9 @@
 //! Work queues: the reader shares their items with other readers. It claims one item at a time, and acknowledges it.
 //!
-//! A *source* is a publisher as this reader sees it. Its *watermark* is the last sample that counts as read. For a
-//! queue, that is the last item up to which all items are acknowledged, by any reader. So the queue counts as unread
-//! while there is work. That keeps the memory of a publisher that has left, and delays the publisher's end-of-stream
-//! event until the last acknowledgement. A claim expires after a time, its *lease*. The queue's *table* has a *cell*
-//! with the state of each item.
+//! For a queue, the watermark of the [`Source`] is the last item up to which all items are acknowledged, by any reader.
+//! So the queue counts as unread while there is work. That keeps the memory of a publisher that has left, and delays
+//! the publisher's end-of-stream event until the last acknowledgement. A claim expires after a time, its *lease*. The
+//! queue's *table* has a *cell* with the state of each item.
 
 use std::sync::Arc;
 

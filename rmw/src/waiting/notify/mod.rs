@@ -1,6 +1,4 @@
-//! The notifier: calls the callbacks of a context. A *doorbell* is a futex word on which threads sleep, and *ringing*
-//! it wakes them. A *mark* is a bit with which a data writer tells a reader of new samples. The *head* of a ring buffer
-//! is its newest sequence number.
+//! The notifier: calls the callbacks of a context.
 //!
 //! Who makes the call. A thread that sends something to an endpoint of its own context calls that endpoint's callback
 //! itself, before its own call into this crate returns ([`CallsBack`](crate::domain::sender::CallsBack)): so no other

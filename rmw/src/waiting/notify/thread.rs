@@ -80,7 +80,7 @@ struct Round {
     due: Option<Due>,
     /// The next time at which something may arrive without a wake-up.
     moment: Option<Deadline>,
-    /// Whether some entry depends on the death of other processes, which only a periodic check (*sweep*) detects.
+    /// Whether some entry depends on the death of other processes, which only a sweep detects.
     needs_sweeps: bool,
 }
 

@@ -46,8 +46,7 @@ pub(crate) enum SourceStatus {
     Muted,
     /// The reader fell behind by more than its bounds allow, and reads nothing until it joins the source again.
     Shed,
-    /// The reader is a relay (it represents a subscription on another computer), and its user wants nothing more of
-    /// this source.
+    /// The reader is a relay, and its user wants nothing more of this source.
     Forgotten,
 }
 
