@@ -71,7 +71,8 @@ impl Info {
 
     /// Takes the counts and times from `metadata.yaml`.
     fn add_described(&mut self, metadata: &Metadata) {
-        (self.storage, self.times) = (metadata.at("storage_identifier").text().into(), metadata.times());
+        self.storage = metadata.at("storage_identifier").text().into();
+        self.times = metadata.times();
         self.add_topics(metadata.at("topics_with_message_count").items().iter().map(|entry| {
             let text = |key| entry.at("topic_metadata").at(key).text().to_owned();
             TopicContents {

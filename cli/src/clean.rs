@@ -73,9 +73,10 @@ fn clear_deserted(deserted: Deserted, domain: &str, dry_run: bool) -> Result<Vec
     if dry_run {
         return Ok(vec![format!("{what} would be removed: no process uses it")]);
     }
-    match deserted.remove().map_err(|source| Problem::Read { path, source })? {
-        true => Ok(vec![format!("{what} removed: no process used it")]),
-        false => Ok(vec![format!("domain {domain}: not removed: a process has just joined it")]),
+    if deserted.remove().map_err(|source| Problem::Read { path, source })? {
+        Ok(vec![format!("{what} removed: no process used it")])
+    } else {
+        Ok(vec![format!("domain {domain}: not removed: a process has just joined it")])
     }
 }
 
@@ -96,9 +97,12 @@ fn reap(place: &Place, observer: &Observer, domain: &str, dry_run: bool) -> Resu
     let registry = Registry::join(&JoinOptions { root, access, domain: domain.to_owned(), enclave: "/".to_owned() })?;
     registry.sweep_now();
     let kept: Vec<u64> = self::dead(observer).iter().map(|c| c.id).collect();
-    let outcome = |c: &ContextView| match kept.contains(&c.id) {
-        true => "kept: subscriptions still have to read what it published",
-        false => "removed",
+    let outcome = |c: &ContextView| {
+        if kept.contains(&c.id) {
+            "kept: subscriptions still have to read what it published"
+        } else {
+            "removed"
+        }
     };
     Ok(dead.iter().map(|c| format!("{} {}", name(domain, c), outcome(c))).collect())
 }

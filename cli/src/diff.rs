@@ -61,7 +61,9 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     if let Some(error) = written.err().filter(|error| error.kind() != ErrorKind::BrokenPipe) {
         return Err(error.into());
     }
-    report.notes.iter().for_each(|note| warn(note));
+    for note in &report.notes {
+        warn(note);
+    }
     if differences(&report).is_empty() {
         Ok(())
     } else {

@@ -70,7 +70,9 @@ const ANY_QOS: &str = "the subscription is compatible with every publisher";
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     options.others.answer()?;
-    options.message_type.iter().for_each(|name| no_effect(&plain(name), "the type is that of each publisher"));
+    if let Some(name) = &options.message_type {
+        no_effect(&plain(name), "the type is that of each publisher");
+    }
     let topic = full_topic(&options.topic);
     let is_word = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
     if !topic.split('/').skip(1).all(is_word) {
@@ -169,9 +171,10 @@ impl Echo<'_> {
         for event in losses {
             event.take()?;
         }
-        match ready[0] {
-            true => self.subscribe(Start::Oldest),
-            false => Ok(()),
+        if ready[0] {
+            self.subscribe(Start::Oldest)
+        } else {
+            Ok(())
         }
     }
 
@@ -194,7 +197,9 @@ impl Echo<'_> {
         }
         self.first_messages.release();
         let fatal = if self.inputs.values().all(Option::is_none) { errors.pop() } else { None };
-        errors.iter().for_each(|error| eprintln!("{}", plain(&format!("some messages are left out: {error}"))));
+        for error in &errors {
+            eprintln!("{}", plain(&format!("some messages are left out: {error}")));
+        }
         fatal.map_or(Ok(()), |error| Err(error.into()))
     }
 
@@ -256,7 +261,9 @@ fn stop_on_signals(stop: &Arc<GuardCondition>) -> std::io::Result<Arc<AtomicBool
             if flag.swap(true, Ordering::Relaxed) {
                 let _ = signal_hook::low_level::emulate_default_handler(signal);
             }
-            stop.upgrade().inspect(|stop| stop.trigger());
+            if let Some(stop) = stop.upgrade() {
+                stop.trigger();
+            }
         }
     })?;
     Ok(is_stopped)

@@ -115,7 +115,9 @@ pub fn joined(findings: Vec<Finding>) -> Vec<Finding> {
     let merged = joined.into_iter().map(|(mut first, more)| {
         if more > 0 {
             let texts = std::iter::once(&mut first.what).chain(&mut first.brief);
-            texts.for_each(|text| *text += &format!(" ({more} more like this)"));
+            for text in texts {
+                *text += &format!(" ({more} more like this)");
+            }
         }
         first.nodes.sort();
         first.nodes.dedup();

@@ -36,9 +36,10 @@ pub fn has_client() -> bool {
 
 /// Prints a line on the standard error, or keeps the line for the client's last frame. A closed terminal is ignored.
 pub fn warn(text: &str) {
-    match has_client() {
-        true => WARNINGS.lock().unwrap_or_else(PoisonError::into_inner).push(plain(text).into_owned()),
-        false => drop(writeln!(stderr(), "{}", plain(text))),
+    if has_client() {
+        WARNINGS.lock().unwrap_or_else(PoisonError::into_inner).push(plain(text).into_owned());
+    } else {
+        let _ = writeln!(stderr(), "{}", plain(text));
     }
 }
 

@@ -57,8 +57,12 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             (_, true) => info.topics.iter().map(|topic| topic.name.clone()).collect(),
             _ => [facts(path, &info, options.verbose), vec![String::new()], topics(&info)].concat(),
         };
-        lines.iter().try_for_each(|line| writeln!(out, "{}", plain(line)))?;
-        info.notes.iter().chain(&info.faults).for_each(|note| eprintln!("{}", plain(note)));
+        for line in &lines {
+            writeln!(out, "{}", plain(line))?;
+        }
+        for note in info.notes.iter().chain(&info.faults) {
+            eprintln!("{}", plain(note));
+        }
         faults += info.faults.len();
     }
     match faults {
@@ -119,9 +123,12 @@ fn topics(info: &Info) -> Vec<String> {
     columns.extend(has_losses.then_some(("LOST", Side::Right)));
     let mut table = Table::new(&columns, 0);
     for topic in &info.topics {
-        let rate = rate(info, topic).map_or("-".into(), |rate| match rate < 0.1 {
-            true => format!("{rate:.3} Hz"),
-            false => format!("{} Hz", number(rate)),
+        let rate = rate(info, topic).map_or("-".into(), |rate| {
+            if rate < 0.1 {
+                format!("{rate:.3} Hz")
+            } else {
+                format!("{} Hz", number(rate))
+            }
         });
         let mut row = vec![topic.name.clone(), topic.type_name.clone(), topic.messages.to_string(), rate];
         row.extend(has_losses.then(|| info.losses.dropped.get(&topic.name).unwrap_or(&0).to_string()));

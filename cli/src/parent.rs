@@ -13,9 +13,11 @@ pub fn leave() -> std::io::Result<()> {
     let entries = std::fs::read_dir("/proc/self/fd").into_iter().flatten().flatten();
     let open: Vec<i32> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
     // One of the listed descriptors belonged to the listing itself, and is closed already.
-    open.into_iter()
-        .filter(|descriptor| *descriptor > 2 && !is_named(*descriptor))
-        .for_each(|descriptor| nix::unistd::close(descriptor).unwrap_or_default());
+    for descriptor in open {
+        if descriptor > 2 && !is_named(descriptor) {
+            let _ = nix::unistd::close(descriptor);
+        }
+    }
     Ok(())
 }
 

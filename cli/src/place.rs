@@ -93,8 +93,9 @@ fn warn_of_ignored_settings() {
 /// The name of the domain's directory: the ID, in decimal digits. With `ROS_AUTOMATIC_DISCOVERY_RANGE=OFF` a context
 /// has a domain of its own, whose name has more parts. `doctor` prints such names, and the options accept them.
 fn name_of(domain: &str) -> Result<String, shoal_rmw::Error> {
-    match domain.contains(".off-") {
-        true => Ok(domain.to_owned()),
-        false => domain_id(domain).map(|id| id.to_string()),
+    if domain.contains(".off-") {
+        Ok(domain.to_owned())
+    } else {
+        domain_id(domain).map(|id| id.to_string())
     }
 }

@@ -38,9 +38,10 @@ pub fn interval(text: &str) -> Result<Duration, String> {
 fn within(text: &str, range: RangeInclusive<f64>) -> Result<Duration, String> {
     let number = text.strip_suffix('s').unwrap_or(text).parse();
     let seconds: f64 = number.map_err(|_| format!("'{text}' is not a time; give seconds, such as 0.5 or 300"))?;
-    match range.contains(&seconds) {
-        true => Ok(Duration::from_secs_f64(seconds)),
-        false => Err(format!("{seconds} s is not between {} and {}", range.start(), range.end())),
+    if range.contains(&seconds) {
+        Ok(Duration::from_secs_f64(seconds))
+    } else {
+        Err(format!("{seconds} s is not between {} and {}", range.start(), range.end()))
     }
 }
 

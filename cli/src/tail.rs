@@ -101,9 +101,10 @@ pub fn run(options: &Options) -> Result<(), Problem> {
                 let whole = count(follower.messages() as usize, "message");
                 Err(Problem::NotClosed { path: file.into(), count: whole })
             }
-            Outcome::TimedOut => Err(Problem::TimedOut(match follower.knows_its_writer() {
-                true => "the recorder still runs",
-                false => "this file does not say whether its recorder still runs",
+            Outcome::TimedOut => Err(Problem::TimedOut(if follower.knows_its_writer() {
+                "the recorder still runs"
+            } else {
+                "this file does not say whether its recorder still runs"
             })),
             _ if printer.decoded == 0 && !printer.errors.is_empty() => {
                 Err(Problem::Usage("no message could be decoded, for the reasons above".into()))

@@ -34,20 +34,21 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             plain_json(&json!({"files": files, "missing": missing, "unlisted": unlisted, "unreadable": unreadable}))
         )?;
     } else {
-        found.iter().try_for_each(|contents| write!(out, "{}", text(contents)))?;
+        for contents in &found {
+            write!(out, "{}", text(contents))?;
+        }
         for path in &missing {
             writeln!(out, "{}: missing, although metadata.yaml lists it", plain(path))?;
         }
         for path in &unlisted {
             writeln!(out, "{}: not part of the bag, because metadata.yaml does not list it", plain(path))?;
         }
-        unreadable.iter().try_for_each(|reason| writeln!(out, "{}", plain(reason)))?;
+        for reason in &unreadable {
+            writeln!(out, "{}", plain(reason))?;
+        }
     }
     errors.into_iter().next().map_or(Ok(()), Err)?;
-    let is_wrong = |contents: &&Contents| match options.strict {
-        true => !contents.is_whole(),
-        false => contents.fault_count > 0,
-    };
+    let is_wrong = |contents: &&Contents| if options.strict { !contents.is_whole() } else { contents.fault_count > 0 };
     match found.iter().filter(is_wrong).count() + missing.len() {
         0 => Ok(()),
         wrong => Err(Problem::NotWhole(count(wrong, "file"))),
@@ -57,12 +58,16 @@ pub fn run(options: &Options) -> Result<(), Problem> {
 /// Returns the contents of the readable files, and the errors of the other files. Fails if no file is readable.
 fn read<'a>(paths: impl Iterator<Item = &'a PathBuf>) -> Result<(Vec<Contents>, Vec<Problem>), Problem> {
     let (mut found, mut errors) = (Vec::new(), Vec::new());
-    paths.for_each(|path| {
-        validate(path).map_or_else(|error| errors.push(error.into()), |contents| found.push(contents))
-    });
-    match found.is_empty() && !errors.is_empty() {
-        true => Err(errors.swap_remove(0)),
-        false => Ok((found, errors)),
+    for path in paths {
+        match validate(path) {
+            Ok(contents) => found.push(contents),
+            Err(error) => errors.push(error.into()),
+        }
+    }
+    if found.is_empty() && !errors.is_empty() {
+        Err(errors.swap_remove(0))
+    } else {
+        Ok((found, errors))
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 /// The name of a Zenoh bridge's own node. `ros2 node list` hides names that begin with `_`.
 pub const ZENOH_NODE: &str = "_shoal_bridge";
 
-/// Identifies one domain on one computer. All bridges of that domain compute the same number.
+/// Identifies a *site*: one domain on one computer. All bridges of that domain compute the same number.
 pub type Site = u64;
 
 /// Stops a bridge, from any thread.

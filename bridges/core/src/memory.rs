@@ -54,9 +54,13 @@ impl Memory {
         *total = *total - less + more;
         let own = by_peer.get(peer).map_or(0, |own| own - less) + more;
         match (own, by_peer.get_mut(peer)) {
-            (0, _) => drop(by_peer.remove(peer)),
+            (0, _) => {
+                by_peer.remove(peer);
+            }
             (_, Some(known)) => *known = own,
-            (_, None) => drop(by_peer.insert(peer.to_owned(), own)),
+            (_, None) => {
+                by_peer.insert(peer.to_owned(), own);
+            }
         }
     }
 }
@@ -134,7 +138,9 @@ mod tests {
 
     /// Adds a message if it fits. Returns how many messages the publisher keeps then, or 0 if it does not fit.
     fn add(account: &mut Account, length: usize) -> usize {
-        account.room_for(length).inspect(|room| account.add(length, *room)).map_or(0, |room| room.messages)
+        let Ok(room) = account.room_for(length) else { return 0 };
+        account.add(length, room);
+        room.messages
     }
 
     #[test]

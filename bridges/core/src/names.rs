@@ -73,9 +73,10 @@ impl std::str::FromStr for BridgeName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        match (1..=64).contains(&text.len()) && text.chars().all(|c| c.is_alphanumeric() || "._-".contains(c)) {
-            true => Ok(Self(text.to_owned())),
-            false => Err(format!("'{text}' is no name of a bridge: use 1 to 64 letters, digits, '.', '_' and '-'")),
+        if (1..=64).contains(&text.len()) && text.chars().all(|c| c.is_alphanumeric() || "._-".contains(c)) {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(format!("'{text}' is no name of a bridge: use 1 to 64 letters, digits, '.', '_' and '-'"))
         }
     }
 }

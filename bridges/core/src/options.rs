@@ -54,8 +54,13 @@ pub struct LinkOptions {
 
 impl Default for LinkOptions {
     fn default() -> Self {
-        let (listen, connect, tls, quotas) = Default::default();
-        Self { listen, connect, tls, timeout: Duration::from_secs(10), quotas }
+        Self {
+            listen: Vec::new(),
+            connect: Vec::new(),
+            tls: None,
+            timeout: Duration::from_secs(10),
+            quotas: Quotas::default(),
+        }
     }
 }
 

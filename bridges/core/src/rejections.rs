@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 
 /// The status lists at most this many rejections. The oldest one is dropped first.
-const MOST: usize = 256;
+const MAX_REJECTIONS: usize = 256;
 
 /// A rejection names at most this many topics.
 const MAX_TOPICS: usize = 64;
@@ -130,7 +130,9 @@ impl Rejections {
             known.count += 1;
             return false;
         }
-        rejections.drain(..usize::from(rejections.len() >= MOST));
+        if rejections.len() >= MAX_REJECTIONS {
+            rejections.remove(0);
+        }
         rejections.push(Rejection { peer: peer.into(), reason: reason.into(), count: 1, topics: BTreeMap::new() });
         true
     }

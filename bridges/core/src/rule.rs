@@ -187,7 +187,10 @@ impl std::fmt::Display for Rule {
             Some(Direction::Out) => f.write_str(",direction=out")?,
             None => {}
         }
-        self.peer.iter().try_for_each(|peer| write!(f, ",peer={peer}"))
+        if let Some(peer) = &self.peer {
+            write!(f, ",peer={peer}")?;
+        }
+        Ok(())
     }
 }
 

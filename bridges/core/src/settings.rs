@@ -183,7 +183,9 @@ impl Settings {
             log::warn!("{} sets nothing, so only the command line counts", path.display());
         }
         let files = [&mut settings.tls_authority, &mut settings.tls_certificate, &mut settings.tls_key];
-        files.into_iter().flatten().for_each(|file| *file = path.with_file_name(&file));
+        for file in files.into_iter().flatten() {
+            *file = path.with_file_name(&file);
+        }
         Ok(settings)
     }
 
@@ -345,7 +347,9 @@ fn plain<T>(texts: Vec<Text<T>>) -> Vec<T> {
 /// Refuses rules that the bridge could not enforce, or that would have no effect.
 fn check_rules(View { namespace, exempt, rules, .. }: &View, link: &LinkOptions) -> Result<(), String> {
     let of_peer = rules.allow.iter().chain(&rules.deny).find(|rule| rule.has_peer());
-    if let Some((rule, open)) = of_peer.zip(link.listen.iter().chain(&link.connect).find(|endpoint| !endpoint.is_tls)) {
+    if let (Some(rule), Some(open)) =
+        (of_peer, link.listen.iter().chain(&link.connect).find(|endpoint| !endpoint.is_tls))
+    {
         return Err(format!("'{rule}' names a certificate, but peers at {open} show none: use only tls/ addresses"));
     }
     if let Some(rule) = exempt.iter().find(|rule| !rule.is_plain()) {

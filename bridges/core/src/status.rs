@@ -189,7 +189,9 @@ impl StatusWriter {
             topic.traffic.since(before.get(&(&topic.name, &topic.direction)).copied().unwrap_or_default(), seconds)
         });
         let rates: Vec<_> = rates.collect();
-        status.topics.iter_mut().zip(rates).for_each(|(topic, rate)| topic.per_second = rate);
+        for (topic, rate) in status.topics.iter_mut().zip(rates) {
+            topic.per_second = rate;
+        }
         write(context, STATUS, &status);
         self.last = status;
     }

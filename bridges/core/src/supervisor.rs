@@ -36,8 +36,11 @@ const IDLE_TICKS: u64 = 3;
 /// A worker that is asked to end is killed after so many waits.
 const ENDING: u32 = 6;
 
-/// The shortest and the longest pause before a new worker starts. The pause doubles while workers keep failing quickly.
-const PAUSE: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(5)];
+/// The shortest pause before a new worker starts.
+const MIN_RESTART_PAUSE: Duration = Duration::from_millis(100);
+
+/// The pause doubles up to this time while workers keep failing quickly.
+const MAX_RESTART_PAUSE: Duration = Duration::from_secs(5);
 
 /// Returns the supervisor's process ID if this process is a worker. From then on, the kernel kills the worker when the
 /// supervisor ends.
@@ -64,7 +67,12 @@ pub fn beat() {
 /// The signal handlers or the thread cannot be set up.
 pub fn on_signals(mut obey: impl FnMut() + Send + 'static) -> io::Result<()> {
     let mut signals = Signals::new([SIGHUP, SIGINT, SIGTERM])?;
-    std::thread::Builder::new().name("signals".into()).spawn(move || signals.forever().for_each(|_| obey())).map(drop)
+    std::thread::Builder::new().name("signals".into()).spawn(move || {
+        for _ in signals.forever() {
+            obey();
+        }
+    })?;
+    Ok(())
 }
 
 enum Event {
@@ -91,7 +99,7 @@ pub fn supervise() -> io::Result<u8> {
     let (program, (tell, events)) = (std::env::current_exe()?, channel());
     let signals = tell.clone();
     on_signals(move || drop(signals.send(Event::Signal)))?;
-    let (mut has_worked, mut pause) = (false, PAUSE[0]);
+    let (mut has_worked, mut pause) = (false, MIN_RESTART_PAUSE);
     loop {
         let begun = Instant::now();
         let end = watch(start(&program, tell.clone())?, &events)?;
@@ -107,7 +115,8 @@ pub fn supervise() -> io::Result<u8> {
             }
             End { status, .. } => log::warn!("the bridge has ended with {status}, and starts again"),
         }
-        pause = if begun.elapsed() > 2 * PAUSE[1] { PAUSE[0] } else { PAUSE[1].min(2 * pause) };
+        pause =
+            if begun.elapsed() > 2 * MAX_RESTART_PAUSE { MIN_RESTART_PAUSE } else { MAX_RESTART_PAUSE.min(2 * pause) };
         if events.recv_timeout(pause).is_ok() {
             return Ok(0);
         }
@@ -139,7 +148,11 @@ fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
     let (mut silent, mut idle, mut ticks) = (0, 0, 0);
     loop {
         match events.recv_timeout(POLL) {
-            Ok(Event::Beat) => (has_worked, silent, idle) = (true, 0, 0),
+            Ok(Event::Beat) => {
+                has_worked = true;
+                silent = 0;
+                idle = 0;
+            }
             Ok(Event::Signal) => {
                 ending.get_or_insert(0);
                 kill(Pid::from_raw(worker.id() as i32), Signal::SIGTERM)?;
@@ -148,7 +161,8 @@ fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
             Err(RecvTimeoutError::Timeout) => {
                 let before = std::mem::replace(&mut ticks, cpu_ticks(worker.id()).unwrap_or(0));
                 let is_idle = ticks.saturating_sub(before) <= IDLE_TICKS && !wants_cpu(worker.id());
-                (silent, idle) = (silent + 1, idle + u32::from(has_worked && is_idle));
+                silent += 1;
+                idle += u32::from(has_worked && is_idle);
                 ending = ending.map(|waits| waits + 1);
                 if ending == Some(ENDING) {
                     log::warn!("the bridge does not end, and is killed");

@@ -69,9 +69,10 @@ impl View {
 
     /// The name that a local topic or service has on the network.
     pub fn to_network(&self, kind: Kind, name: &str) -> String {
-        match self.is_exempt(kind, name) {
-            true => name.to_owned(),
-            false => self.namespace.to_network(name),
+        if self.is_exempt(kind, name) {
+            name.to_owned()
+        } else {
+            self.namespace.to_network(name)
         }
     }
 

@@ -1,6 +1,4 @@
-//! Publishes the entries of a feed in the domain, and finds out how far the subscriptions have taken them. A *feed*
-//! brings one remote publisher's stream here, as numbered *entries*. The *stand-in* is the local publisher that
-//! represents the remote one.
+//! Publishes the entries of a feed in the domain, and finds out how far the subscriptions have taken them.
 
 use crate::ends::{LocalSubscription, Sink, Tally};
 use crate::frame::{Entry, Id, Item, Position, Receipt};

@@ -1,5 +1,5 @@
-//! The interfaces between a feed and the domain, and the frames that a feed hands to the network. A *feed* brings one
-//! publisher's stream to another bridge. A *frame* is one protocol message of a feed.
+//! The interfaces between a feed and the domain, and the frames that a feed hands to the network. A *frame* is one
+//! protocol message of a feed.
 
 use crate::frame::{Extension, FrameBody, Id};
 use shoal_bridge_core::local::publisher::Unpublished;
@@ -59,7 +59,7 @@ pub trait Sink {
     fn count_lost(&mut self, count: u64);
     /// Tells that to the subscriptions that ask for history, except those that existed at the time `counted_at`.
     fn count_lost_history(&mut self, count: u64, counted_at: Option<Time>);
-    /// Ends a day (a session within the stream).
+    /// Ends a day.
     fn end_day(&mut self);
     /// Ends the stream as finished.
     fn finish(&mut self);

@@ -1,8 +1,8 @@
 //! The protocol between two bridges, which extends the format of `rmw_zenoh_cpp`.
 //!
-//! A *site* is a domain on one computer. A *feed* brings the stream of one publisher to one site, as numbered entries.
+//! A *feed* brings the stream of one publisher to one [`Site`], as numbered entries.
 //!
-//! 1. The sender offers the feed. That begins a *round*.
+//! 1. The sender offers the feed. That begins a *round*: one attempt to run the feed.
 //! 2. The receiver accepts, and reports its last entry. The sender continues after that entry.
 //! 3. The receiver takes only the entry that is next, and answers with receipts. For any other entry it asks for a new
 //!    round.
@@ -142,8 +142,7 @@ pub enum FrameBody {
 pub struct Offer {
     /// The publisher's liveliness token. The token itself may not have arrived yet, or may already be withdrawn.
     pub token: String,
-    /// Subscriptions recognize duplicates by this number. Successive publishers of one journal (a history of messages
-    /// on disk) have the same origin.
+    /// Subscriptions recognize duplicates by this number. Successive publishers of one journal have the same origin.
     pub origin: u32,
     /// How long a consumer's claim of an item lasts, if the publisher is a work queue.
     pub lease: Option<Duration>,

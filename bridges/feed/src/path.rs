@@ -55,7 +55,8 @@ impl Path {
     /// Records the round trip of a short frame that was not queued after other frames of the same publisher.
     pub(crate) fn note_round_trip(&mut self, now: Time, round_trip: Duration) {
         if now - self.period > PERIOD {
-            (self.round_trips, self.period) = ([None, self.round_trips[0]], now);
+            self.round_trips = [None, self.round_trips[0]];
+            self.period = now;
         }
         self.round_trips[0] = least([self.round_trips[0], Some(round_trip), Some(LONGEST_ROUND_TRIP)]);
     }

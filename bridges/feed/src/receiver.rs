@@ -1,6 +1,4 @@
-//! The receiving end of a feed. A *feed* brings one remote publisher's stream here as numbered *entries*, which a local
-//! *stand-in* publisher publishes. Each *offer* of the sender begins a *round*: one attempt to run the feed. The
-//! receiver reports its progress in *receipts*.
+//! The receiving end of a feed. [`crate::frame`] describes the protocol.
 
 use crate::delivery::{Arrival, Delivery, Purpose};
 use crate::ends::{Lane, LocalSubscription, Sink, Tally, Transmit};
@@ -176,7 +174,8 @@ impl<S: Sink> FeedReceiver<S> {
         if purpose != self.delivery.purpose {
             return None;
         }
-        (self.state, self.confirmed) = (State::Open, self.receipt());
+        self.state = State::Open;
+        self.confirmed = self.receipt();
         self.gets_heartbeats = is_extended;
         self.confirm_soon(now);
         let readers = self.readers.iter().map(|reader| reader.id).take(READERS).collect();
@@ -301,13 +300,20 @@ impl<S: Sink> FeedReceiver<S> {
 
     /// The sender reports that the publisher was alive at this time.
     pub fn was_alive(&mut self, now: Time, at: Time) {
-        self.sink.iter_mut().for_each(|sink| sink.was_alive(now - at));
+        if let Some(sink) = &mut self.sink {
+            sink.was_alive(now - at);
+        }
     }
 
     /// Records that the publisher's Zenoh liveliness token is present. That renews its liveliness, unless the sender
     /// sends heartbeats.
     pub fn is_present(&mut self) {
-        self.sink.iter_mut().filter(|_| !self.gets_heartbeats).for_each(|sink| sink.was_alive(Duration::ZERO));
+        if self.gets_heartbeats {
+            return;
+        }
+        if let Some(sink) = &mut self.sink {
+            sink.was_alive(Duration::ZERO);
+        }
     }
 
     /// Handles the sender's answer that it has no such feed.
@@ -320,7 +326,8 @@ impl<S: Sink> FeedReceiver<S> {
     /// Whether the sender may still have entries, or may still wait for a receipt. A sender that is done answers the
     /// next frame with `Closed`.
     pub fn expects_more(&mut self) -> bool {
-        (self.confirmed, self.due) = (None, Some(Time::default()));
+        self.confirmed = None;
+        self.due = Some(Time::default());
         if self.state == State::Open && self.delivery.position.is_none() {
             self.ask();
         }
@@ -361,7 +368,8 @@ impl<S: Sink> FeedReceiver<S> {
             self.pause = if is_new { self.pause } else { LONGEST_PAUSE.min(self.pause * 5 / 4) };
             self.due = Some(now + self.pause);
         }
-        (self.confirmed, self.unconfirmed) = (Some(receipt.clone()), 0);
+        self.confirmed = Some(receipt.clone());
+        self.unconfirmed = 0;
         is_new.then(|| self.transmit(now, FrameBody::Receipt(receipt), self.receipt_lane))
     }
 }

@@ -1,6 +1,4 @@
-//! The sending end of a feed. A *feed* brings one publisher's stream to one *site* (a remote domain), as numbered
-//! *entries*. Each *offer* of the sender begins a *round*: one attempt to run the feed. The receiver answers with
-//! *receipts*.
+//! The sending end of a feed. [`crate::frame`] describes the protocol.
 
 use crate::ends::{Lane, Transmit, SHORT};
 use crate::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Position, Receipt, Terms, Timing, READERS};
@@ -128,8 +126,11 @@ impl FeedSender {
 
     /// Begins a new round.
     pub fn offer_again(&mut self) {
-        (self.round, self.is_open, self.offered) = (self.round.wrapping_add(1), false, None);
-        (self.reminder, self.pause) = (Some(Time::default()), PAUSE);
+        self.round = self.round.wrapping_add(1);
+        self.is_open = false;
+        self.offered = None;
+        self.reminder = Some(Time::default());
+        self.pause = PAUSE;
     }
 
     /// What the receiver has confirmed. `None` before the first round.
@@ -151,9 +152,10 @@ impl FeedSender {
     /// How far a subscription has taken the messages, and how far they have arrived. `None`: that is not known yet.
     pub fn progress(&self, reader: Id) -> Option<(u64, u64)> {
         let arrived = self.arrived?.sequence;
-        Some(match self.shares_work() {
-            true => (self.cursor.sequence, self.cursor.sequence),
-            false => (self.behind.get(&reader).map_or(arrived, |taken| arrived.min(*taken)), arrived),
+        Some(if self.shares_work() {
+            (self.cursor.sequence, self.cursor.sequence)
+        } else {
+            (self.behind.get(&reader).map_or(arrived, |taken| arrived.min(*taken)), arrived)
         })
     }
 
@@ -176,14 +178,20 @@ impl FeedSender {
             (FrameBody::Ask, false, false) => self.reminder = least([self.reminder, Some(step.now + PAUSE)]),
             (FrameBody::Accept(accept), false, true) => {
                 self.terms = terms;
-                self.offered.inspect(|offered| step.path.note_round_trip(step.now, step.now - *offered));
-                terms.inspect(|terms| step.path.note_clock(step.now, terms.now, self.offered));
+                if let Some(offered) = self.offered {
+                    step.path.note_round_trip(step.now, step.now - offered);
+                }
+                if let Some(terms) = terms {
+                    step.path.note_clock(step.now, terms.now, self.offered);
+                }
                 return self.open(step, accept);
             }
             (FrameBody::Receipt(receipt), true, true) => {
                 let Position { number, sequence, .. } = receipt.position;
                 self.terms = terms.or(self.terms);
-                terms.inspect(|terms| step.path.note_clock(step.now, terms.now, self.window.sent_at(number)));
+                if let Some(terms) = terms {
+                    step.path.note_clock(step.now, terms.now, self.window.sent_at(number));
+                }
                 if number > self.number || sequence > step.stream.head() {
                     self.offer_again();
                 } else if self.arrived.is_none_or(|arrived| arrived.number <= number) {
@@ -209,7 +217,9 @@ impl FeedSender {
             self.cursor.go_to(sequence, days);
             // The subscriptions may have joined under an earlier bridge, and then need all messages after `sequence`.
             // So lower their join points to `sequence`.
-            step.join_points.values_mut().for_each(|bound| *bound = sequence.min(*bound));
+            for bound in step.join_points.values_mut() {
+                *bound = sequence.min(*bound);
+            }
         } else {
             // Messages that were kept for a subscription which has left since must not go to a newer subscription.
             let present =
@@ -222,8 +232,13 @@ impl FeedSender {
             self.behind = step.join_points.keys().map(|reader| (*reader, self.cursor.sequence)).collect();
         }
         self.window.begin_round(step.now, self.terms.is_some_and(|terms| terms.was_late));
-        self.heartbeat.iter_mut().for_each(Heartbeat::restart);
-        (self.is_open, self.has_doubt, self.reminder, self.pause) = (true, false, Some(step.now), PAUSE);
+        if let Some(heartbeat) = &mut self.heartbeat {
+            heartbeat.restart();
+        }
+        self.is_open = true;
+        self.has_doubt = false;
+        self.reminder = Some(step.now);
+        self.pause = PAUSE;
         self.held = held;
         self.follow(wishes);
         traffic
@@ -247,7 +262,9 @@ impl FeedSender {
     /// joined.
     fn begin_at(&mut self, bound: u64, stream: &impl Stream) {
         let arrived = self.arrived.get_or_insert(Position { days: self.cursor.days, ..Position::default() });
-        (arrived.sequence, arrived.number, self.number) = (arrived.sequence.max(bound), 0, 0);
+        arrived.sequence = arrived.sequence.max(bound);
+        arrived.number = 0;
+        self.number = 0;
         self.cursor.go_to(arrived.sequence, arrived.days);
         self.cursor.add_history(stream.head(), history(&self.qos), stream.has_key_history());
     }
@@ -267,11 +284,15 @@ impl FeedSender {
 
     fn confirm(&mut self, now: Time, receipt: Receipt, path: &mut Path) -> Traffic {
         let traffic = self.window.confirm(now, receipt.position.number, path);
-        self.work.iter_mut().for_each(|work| work.confirm(&receipt));
-        if self.arrived.is_none_or(|before| before.sequence != receipt.position.sequence) {
-            (self.reminder, self.pause) = (None, PAUSE);
+        if let Some(work) = &mut self.work {
+            work.confirm(&receipt);
         }
-        (self.arrived, self.behind) = (Some(receipt.position), receipt.behind.into_iter().collect());
+        if self.arrived.is_none_or(|before| before.sequence != receipt.position.sequence) {
+            self.reminder = None;
+            self.pause = PAUSE;
+        }
+        self.arrived = Some(receipt.position);
+        self.behind = receipt.behind.into_iter().collect();
         traffic
     }
 

@@ -1,5 +1,5 @@
-//! Flow control of one feed (a publisher's stream to another bridge): the frames that have not arrived, and how many
-//! more may follow. The *window* is how many bytes may be in flight. The receiver confirms frames with *receipts*.
+//! Flow control of one feed: the frames that have not arrived, and how many more may follow. The *window* is how many
+//! bytes may be in flight. The receiver confirms frames with *receipts*.
 //!
 //! The window grows while receipts come as fast as on an idle link, and shrinks when they take longer. So a fast link
 //! is filled whatever its round trip is. On a slow link, even one beyond a bridge that forwards the frames, messages
@@ -12,9 +12,9 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The minimum, initial and maximum window, in bytes. One frame may always be sent.
-const LEAST: usize = 16 << 10;
-const FIRST: usize = 256 << 10;
-pub(crate) const LARGEST: usize = 32 << 20;
+const MIN_WINDOW: usize = 16 << 10;
+const INITIAL_WINDOW: usize = 256 << 10;
+pub(crate) const MAX_WINDOW: usize = 32 << 20;
 
 /// This many bytes fit into one of Zenoh's batches.
 pub(crate) const BATCH: usize = 60_000;
@@ -22,8 +22,11 @@ pub(crate) const BATCH: usize = 60_000;
 /// What a frame costs besides its messages, in bytes.
 const OVERHEAD: usize = 100;
 
-/// A frame may wait in queues for three idle round trips, within these bounds, before the link counts as congested.
-const QUEUEING: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(300)];
+/// A frame may wait in queues for three idle round trips, and at least this long, before the link counts as congested.
+const MIN_QUEUEING: Duration = Duration::from_millis(100);
+
+/// A longer wait in queues always counts as congestion.
+const MAX_QUEUEING: Duration = Duration::from_millis(300);
 
 /// A frame counts as delayed by an outage if it takes longer than this time, plus two recent round trips, plus the time
 /// to transfer all bytes in flight at `BYTES_PER_SECOND`. A slower link works too: the receiver holds the long messages
@@ -81,8 +84,17 @@ impl Sent {
 
 impl Window {
     pub(crate) fn new() -> Self {
-        let (frames, bytes, shrunk, firm, long, round_trips) = Default::default();
-        Self { frames, bytes, size: FIRST, shrunk, firm, long, round_trips, leniency: 1, active: Time::default() }
+        Self {
+            frames: VecDeque::new(),
+            bytes: 0,
+            size: INITIAL_WINDOW,
+            shrunk: None,
+            firm: 0,
+            long: 0,
+            round_trips: Default::default(),
+            leniency: 1,
+            active: Time::default(),
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -117,7 +129,8 @@ impl Window {
     /// Discards the measurements of a slow link after a long pause.
     pub(crate) fn age(&mut self, now: Time) {
         if self.frames.is_empty() && now - self.active > QUIET {
-            (self.leniency, self.round_trips) = (1, Default::default());
+            self.leniency = 1;
+            self.round_trips = Default::default();
         }
     }
 
@@ -161,12 +174,13 @@ impl Window {
     }
 
     fn resize(&mut self, now: Time, last: &InFlight, arrived: usize, idle: Duration) {
-        if now - last.at <= idle + (3 * idle).clamp(QUEUEING[0], QUEUEING[1]) {
+        if now - last.at <= idle + (3 * idle).clamp(MIN_QUEUEING, MAX_QUEUEING) {
             let is_used = 2 * last.ahead.max(self.bytes + arrived) >= self.size;
             let more = if self.shrunk.is_none() { arrived } else { arrived / 4 };
-            self.size = LARGEST.min(self.size + if is_used { more } else { 0 });
-        } else if self.shrunk.is_none_or(|shrunk| last.at > shrunk) && last.ahead > LEAST {
-            (self.size, self.shrunk) = (LEAST.max(self.size.min(last.ahead) / 2), Some(now));
+            self.size = MAX_WINDOW.min(self.size + if is_used { more } else { 0 });
+        } else if self.shrunk.is_none_or(|shrunk| last.at > shrunk) && last.ahead > MIN_WINDOW {
+            self.size = MIN_WINDOW.max(self.size.min(last.ahead) / 2);
+            self.shrunk = Some(now);
         }
     }
 
@@ -176,6 +190,8 @@ impl Window {
         self.active = now;
         self.leniency = (self.leniency << u32::from(was_late)).min(1 << 10);
         self.frames.clear();
-        (self.bytes, self.firm, self.long) = (0, 0, 0);
+        self.bytes = 0;
+        self.firm = 0;
+        self.long = 0;
     }
 }

@@ -1,5 +1,5 @@
-//! The share of a work queue that goes to the consumers of one other *site* (a domain on another computer). A work
-//! queue gives each message (*item*) to the one consumer that claims it.
+//! The share of a work queue that goes to the consumers of one other site. A work queue gives each message (*item*) to
+//! the one consumer that claims it.
 //!
 //! The bridge claims one item for each remote consumer, and acknowledges the item when the consumer has done so. So an
 //! item's lease (how long a claim lasts) has to cover the work and one round trip. If the link is lost, the item passes
@@ -18,7 +18,7 @@ pub(crate) struct Work {
     pub(crate) queue: Box<dyn Queue>,
     /// How many subscriptions of the site share the work.
     pub(crate) consumers: usize,
-    /// The claimed items, each with the number of its entry in the feed, which is the numbered stream to the site.
+    /// The claimed items, each with the number of its entry in the feed.
     sent: Vec<(u64, u64)>,
 }
 
@@ -65,7 +65,9 @@ impl Work {
     /// Returns to the queue the items that were sent after entry `number`, because they have not arrived.
     pub(crate) fn go_back(&mut self, number: u64) {
         let lost = self.sent.split_off(self.sent.partition_point(|(_, sent)| *sent <= number));
-        lost.into_iter().for_each(|(item, _)| self.queue.give_back(item));
+        for (item, _) in lost {
+            self.queue.give_back(item);
+        }
     }
 
     /// Whether the site has unacknowledged items.

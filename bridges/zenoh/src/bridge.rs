@@ -1,6 +1,4 @@
-//! The main loop of the bridge. It keeps the graphs of both sides up to date, and sends the domain's messages. A
-//! *token* is a Zenoh liveliness token, which announces a node or endpoint on the network. A *stand-in* is the local
-//! entity that represents a remote one. A *site* is a domain on one computer.
+//! The main loop of the bridge. It keeps the graphs of both sides up to date, and sends the domain's messages.
 
 mod entities;
 mod events;

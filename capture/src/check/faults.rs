@@ -1,7 +1,7 @@
 //! What is wrong with a file.
 
 /// The first faults of a file are listed, up to this number. Further faults are only counted.
-const MOST: usize = 100;
+const MAX_LISTED_FAULTS: usize = 100;
 
 /// A fault in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub(crate) struct Faults {
 impl Faults {
     pub(crate) fn add(&mut self, at: u64, what: impl Into<String>) {
         self.count += 1;
-        if self.first.len() < MOST {
+        if self.first.len() < MAX_LISTED_FAULTS {
             self.first.push(Fault { at, what: what.into() });
         }
     }

@@ -92,9 +92,10 @@ pub(crate) fn inspect(file: &File, start: u64, length: u64) -> Result<Inspection
         }
     }
     let is_long = said.is_none_or(|end| end > length) && (opcode == op::MESSAGE || parts(opcode).is_some());
-    match is_long && (is_agreed || find(file, start + 1, length)? == length) {
-        true => Ok(Inspection::Cut(Some(opcode))),
-        false => Ok(Inspection::Damaged),
+    if is_long && (is_agreed || find(file, start + 1, length)? == length) {
+        Ok(Inspection::Cut(Some(opcode)))
+    } else {
+        Ok(Inspection::Damaged)
     }
 }
 
@@ -112,7 +113,7 @@ fn may_begin(file: &File, at: u64, length: u64) -> Result<bool> {
 /// Like [`may_begin`], but checks at most `more` of the following records.
 fn may_begin_with(file: &File, at: u64, length: u64, more: u32) -> Result<bool> {
     /// A message record with more bytes than this is implausible.
-    const LONGEST: u64 = 1 << 32;
+    const MAX_RECORD_BYTES: u64 = 1 << 32;
     let body = at + HEAD as u64;
     if body > length {
         return Ok(true);
@@ -120,7 +121,7 @@ fn may_begin_with(file: &File, at: u64, length: u64, more: u32) -> Result<bool> 
     let (opcode, said) = head(file, at)?;
     let Some(end) = said else { return Ok(false) };
     Ok(match opcode {
-        op::MESSAGE => (body + MESSAGE_FIELDS..body + LONGEST).contains(&end),
+        op::MESSAGE => (body + MESSAGE_FIELDS..body + MAX_RECORD_BYTES).contains(&end),
         PRIVATE.. => end <= length,
         _ if parts(opcode).is_none() => false,
         _ => match fields_end(file, opcode, body, length)? {

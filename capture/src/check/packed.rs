@@ -26,7 +26,8 @@ pub(super) fn validate(path: &Path, bytes: u64) -> Result<Contents> {
         }
     };
     let mut index = follower.into_topics();
-    (index.counts, index.times) = (counted.counts, counted.times);
+    index.counts = counted.counts;
+    index.times = counted.times;
     Ok(Contents { ending, ..Contents::of_index(path, bytes, &index) }.with(faults))
 }
 

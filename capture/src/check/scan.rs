@@ -85,7 +85,8 @@ impl<'a> Scan<'a> {
         }
         // A closed file has each schema and channel twice. The summary's copy helps if the first copy is damaged.
         if let Some(Index { schemas, channels, .. }) = summary::read(file)? {
-            (scan.index.schemas, scan.index.channels) = (schemas, channels);
+            scan.index.schemas = schemas;
+            scan.index.channels = channels;
         }
         Ok(Some(scan))
     }
@@ -334,7 +335,8 @@ impl<'a> Scan<'a> {
         let (crc, messages) = (&self.source.crc, self.index.messages());
         match closing::check(self.file, start, crc, messages, &mut self.faults)? {
             Closing::There(end) => {
-                (self.end, self.is_closed) = (Some(start), true);
+                self.end = Some(start);
+                self.is_closed = true;
                 if end < self.length {
                     self.damaged(end..self.length, "the file has more bytes after its end");
                 }

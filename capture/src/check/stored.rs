@@ -13,7 +13,9 @@ pub(super) fn sqlite(path: &Path, bytes: u64, is_thorough: bool) -> Result<Conte
     let (database, mut faults) = (Database::open(path)?, Faults::default());
     let (index, failure) = database.count();
     let damage = if is_thorough { database.check() } else { Vec::new() };
-    failure.into_iter().chain(damage).for_each(|what| faults.add(0, what));
+    for what in failure.into_iter().chain(damage) {
+        faults.add(0, what);
+    }
     let ending = if database.is_cut { Ending::Open { at: bytes } } else { Ending::Closed };
     Ok(Contents { ending, ..Contents::of_index(path, bytes, &index) }.with(faults))
 }
@@ -26,6 +28,8 @@ pub(super) fn journal(path: &Path, bytes: u64) -> Result<Contents> {
         index.count_one(header.channel_id, header.log_time);
     }
     let mut faults = Faults::default();
-    troubles.into_iter().for_each(|what| faults.add(0, what));
+    for what in troubles {
+        faults.add(0, what);
+    }
     Ok(Contents::of_index(path, bytes, &index).with(faults))
 }

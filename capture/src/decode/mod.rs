@@ -88,9 +88,10 @@ impl Decoder {
             let fields = self.model.fields(owner);
             let Some(field) = fields.iter().find(|field| field.name == name) else {
                 let known = fields.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ");
-                let hint = match known.is_empty() {
-                    true => format!("the field before '{name}' is not a message"),
-                    false => format!("{owner} has {known}"),
+                let hint = if known.is_empty() {
+                    format!("the field before '{name}' is not a message")
+                } else {
+                    format!("{owner} has {known}")
                 };
                 return Err(DecodeError::NoField {
                     type_name: self.model.name().to_owned(),

@@ -171,7 +171,9 @@ impl BagWriter {
     /// Takes a closed file out of the bag, and returns its path.
     fn forget(&mut self, index: usize) -> Option<PathBuf> {
         let file = self.files.remove(index)?;
-        file.counts.iter().for_each(|(channel, count)| self.topics[usize::from(*channel) - 1].1 -= count);
+        for (channel, count) in &file.counts {
+            self.topics[usize::from(*channel) - 1].1 -= count;
+        }
         self.removed += 1;
         Some(self.folder.join(file.name))
     }
@@ -210,7 +212,9 @@ impl BagWriter {
                 Err(_) if is_missing(&original) => continue,
                 Err(error) => return Err(at("create", &link)(error)),
             }
-            file.counts.iter().for_each(|(channel, count)| topics[usize::from(*channel) - 1].1 += count);
+            for (channel, count) in &file.counts {
+                topics[usize::from(*channel) - 1].1 += count;
+            }
         }
         let notes = [&self.notes[..], &[note]].concat();
         let text = Description { notes: &notes, ..self.described(&topics, &files) }.file();

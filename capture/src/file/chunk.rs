@@ -204,7 +204,9 @@ mod tests {
     fn late_messages_stay_for_the_next_chunk() {
         let of = |times: &[u64]| {
             let mut chunk = Chunk::default();
-            times.iter().for_each(|time| add(&mut chunk, 1, *time, &vec![*time as u8; *time as usize]));
+            for time in times {
+                add(&mut chunk, 1, *time, &vec![*time as u8; *time as usize]);
+            }
             chunk
         };
         let content = |chunk: &Chunk| (chunk.pieces().concat(), chunk.size(), chunk.summary());

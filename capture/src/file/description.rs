@@ -60,7 +60,9 @@ impl Description<'_> {
 
 fn list<T>(out: &mut String, name: &str, items: &[T], mut item: impl FnMut(&mut String, &T)) {
     let _ = writeln!(out, "{name}:{}", if items.is_empty() { " []" } else { "" });
-    items.iter().for_each(|one| item(out, one));
+    for one in items {
+        item(out, one);
+    }
 }
 
 fn topic(out: &mut String, (topic, count): &(Topic, u64)) {

@@ -59,8 +59,12 @@ impl Index {
             return Err(Error::other("the descriptions of the topics are longer than 48 MB"));
         }
         match record {
-            Record::Schema { header, data } => drop(self.schemas.insert(header.id, (header, (*data).into()))),
-            Record::Channel(channel) => drop(self.channels.insert(channel.id, channel)),
+            Record::Schema { header, data } => {
+                self.schemas.insert(header.id, (header, (*data).into()));
+            }
+            Record::Channel(channel) => {
+                self.channels.insert(channel.id, channel);
+            }
             _ => {}
         }
         Ok(())
@@ -150,15 +154,23 @@ impl Index {
             push_schema(out, header, text)?;
         }
         ends.push(out.len());
-        self.channels.values().try_for_each(|channel| push(out, op::CHANNEL, channel))?;
+        for channel in self.channels.values() {
+            push(out, op::CHANNEL, channel)?;
+        }
         ends.push(out.len());
         push(out, op::STATISTICS, &self.statistics())?;
         ends.push(out.len());
-        self.chunks.iter().try_for_each(|chunk| push(out, op::CHUNK_INDEX, chunk))?;
+        for chunk in &self.chunks {
+            push(out, op::CHUNK_INDEX, chunk)?;
+        }
         ends.push(out.len());
-        self.attachments.iter().try_for_each(|attachment| push(out, op::ATTACHMENT_INDEX, attachment))?;
+        for attachment in &self.attachments {
+            push(out, op::ATTACHMENT_INDEX, attachment)?;
+        }
         ends.push(out.len());
-        self.metadata.iter().try_for_each(|metadata| push(out, op::METADATA_INDEX, metadata))?;
+        for metadata in &self.metadata {
+            push(out, op::METADATA_INDEX, metadata)?;
+        }
         ends.push(out.len());
         let kinds =
             [op::SCHEMA, op::CHANNEL, op::STATISTICS, op::CHUNK_INDEX, op::ATTACHMENT_INDEX, op::METADATA_INDEX];

@@ -71,9 +71,10 @@ impl<'a> Items<'a> {
             self.room = left.ok_or_else(|| wrong("its messages have more than 1 GB together"))?;
             return exactly(&mut self.from, length);
         }
-        match copy(&mut (&mut self.from).take(length), &mut sink())? == length {
-            true => Ok(Vec::new()),
-            false => Err(cut()),
+        if copy(&mut (&mut self.from).take(length), &mut sink())? == length {
+            Ok(Vec::new())
+        } else {
+            Err(cut())
         }
     }
 
@@ -83,9 +84,10 @@ impl<'a> Items<'a> {
         if found.size != header.uncompressed_size {
             return Err(wrong(&format!("it has {} bytes instead of {}", found.size, header.uncompressed_size)));
         }
-        match [0, found.crc.finalize()].contains(&header.uncompressed_crc) {
-            true => Ok(()),
-            false => Err(wrong("its checksum is wrong, so some of its bytes have changed")),
+        if [0, found.crc.finalize()].contains(&header.uncompressed_crc) {
+            Ok(())
+        } else {
+            Err(wrong("its checksum is wrong, so some of its bytes have changed"))
         }
     }
 }
@@ -93,9 +95,10 @@ impl<'a> Items<'a> {
 /// Reads exactly `length` bytes, or fails.
 pub(crate) fn exactly(from: &mut impl Read, length: u64) -> Result<Vec<u8>> {
     let mut data = Vec::with_capacity(length.min(RESERVED) as usize);
-    match from.take(length).read_to_end(&mut data)? as u64 == length {
-        true => Ok(data),
-        false => Err(cut()),
+    if from.take(length).read_to_end(&mut data)? as u64 == length {
+        Ok(data)
+    } else {
+        Err(cut())
     }
 }
 

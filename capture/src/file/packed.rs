@@ -10,7 +10,7 @@ use std::os::unix::fs::FileExt;
 const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
 /// The size limit for one decompressed message.
-const LONGEST: u64 = 1 << 30;
+const MAX_MESSAGE_BYTES: u64 = 1 << 30;
 
 /// The compression of a file as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +63,9 @@ struct FromStart {
 
 impl Read for FromStart {
     fn read(&mut self, into: &mut [u8]) -> Result<usize> {
-        self.file.read_at(into, self.at).inspect(|read| self.at += *read as u64)
+        let read = self.file.read_at(into, self.at)?;
+        self.at += read as u64;
+        Ok(read)
     }
 }
 
@@ -75,8 +77,9 @@ pub(crate) fn is_compressed(message: &[u8]) -> bool {
 /// Decompresses a message for which [`is_compressed`] is true.
 pub(crate) fn decompress(message: &[u8]) -> Result<Vec<u8>> {
     let mut out = Vec::new();
-    match decompressed("zstd", message)?.take(LONGEST + 1).read_to_end(&mut out)? as u64 > LONGEST {
-        true => Err(Error::other("it has more than 1 GB")),
-        false => Ok(out),
+    if decompressed("zstd", message)?.take(MAX_MESSAGE_BYTES + 1).read_to_end(&mut out)? as u64 > MAX_MESSAGE_BYTES {
+        Err(Error::other("it has more than 1 GB"))
+    } else {
+        Ok(out)
     }
 }

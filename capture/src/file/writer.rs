@@ -253,7 +253,9 @@ impl McapWriter {
             return Err(at("write to", &self.path)(source));
         }
         self.end += length;
-        crcs.iter().for_each(|crc| self.crc.combine(crc));
+        for crc in crcs {
+            self.crc.combine(crc);
+        }
         Ok(())
     }
 
@@ -296,7 +298,9 @@ pub(crate) struct Written {
 
 fn checksum(pieces: &[&[u8]]) -> Hasher {
     let mut crc = Hasher::new();
-    pieces.iter().for_each(|piece| crc.update(piece));
+    for piece in pieces {
+        crc.update(piece);
+    }
     crc
 }
 
@@ -306,13 +310,17 @@ fn compress(compression: Compression, pieces: &[&[u8]]) -> std::io::Result<Optio
         Compression::None => Ok(None),
         Compression::Lz4 => {
             let mut encoder = lz4::EncoderBuilder::new().block_checksum(NoBlockChecksum).build(Vec::new())?;
-            pieces.iter().try_for_each(|piece| encoder.write_all(piece))?;
+            for piece in pieces {
+                encoder.write_all(piece)?;
+            }
             let (bytes, finished) = encoder.finish();
             finished.map(|()| Some(("lz4", bytes)))
         }
         Compression::Zstd => {
             let mut encoder = zstd::Encoder::new(Vec::new(), zstd::DEFAULT_COMPRESSION_LEVEL)?;
-            pieces.iter().try_for_each(|piece| encoder.write_all(piece))?;
+            for piece in pieces {
+                encoder.write_all(piece)?;
+            }
             encoder.finish().map(|bytes| Some(("zstd", bytes)))
         }
     }
@@ -331,8 +339,8 @@ fn reserve(file: &File, from: u64, length: u64) {
 /// Writes all pieces with as few system calls as possible.
 fn write_all(file: &mut File, pieces: &[&[u8]]) -> std::io::Result<()> {
     /// Linux's `IOV_MAX`: the most slices in one `writev` call.
-    const MOST: usize = 1024;
-    for group in pieces.chunks(MOST) {
+    const MAX_SLICES: usize = 1024;
+    for group in pieces.chunks(MAX_SLICES) {
         let mut slices: Vec<IoSlice<'_>> = group.iter().map(|piece| IoSlice::new(piece)).collect();
         let mut left = &mut slices[..];
         IoSlice::advance_slices(&mut left, 0);

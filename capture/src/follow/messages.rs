@@ -136,6 +136,8 @@ fn chunk(body: &[u8]) -> Result<VecDeque<Item>> {
             message => found.push_back(message),
         }
     }
-    described.into_records().for_each(|record| found.push_front(Item::Description(record)));
+    for record in described.into_records() {
+        found.push_front(Item::Description(record));
+    }
     items.confirm(&header).map(|()| found)
 }

@@ -133,7 +133,10 @@ impl Control {
     pub(super) fn seek(&self, time: u64) {
         let mut state = self.state();
         state.items.retain(Item::survives_a_seek);
-        (state.bytes, state.seek, state.requests.has_moved, state.is_new) = (0, Some(time), true, true);
+        state.bytes = 0;
+        state.seek = Some(time);
+        state.requests.has_moved = true;
+        state.is_new = true;
         self.0.room.notify_all();
         self.0.changed.notify_all();
     }

@@ -5,7 +5,7 @@ use shoal_rmw::Key;
 use std::collections::{BTreeMap, VecDeque};
 
 /// The most bytes that are kept. Beyond this, the kept messages are published at once instead of being thinned out.
-const MOST: usize = 128 << 20;
+const MAX_KEPT_BYTES: usize = 128 << 20;
 
 /// The newest messages of each latched topic.
 #[derive(Default)]
@@ -20,7 +20,7 @@ pub(super) struct Latched {
 
 impl Latched {
     /// Keeps the newest `depth` messages of the message's topic and key. If the kept messages of all topics exceed
-    /// [`MOST`] bytes, removes and returns them all, and the caller publishes them.
+    /// [`MAX_KEPT_BYTES`] bytes, removes and returns them all, and the caller publishes them.
     pub(super) fn add(&mut self, message: Message, key: Option<Key>, depth: u32) -> Vec<Message> {
         self.count += 1;
         self.size += message.data.len();
@@ -31,7 +31,7 @@ impl Latched {
             let oldest = of_topic.pop_front().and_then(|oldest| self.messages.remove(&oldest));
             self.size -= oldest.map_or(0, |oldest| oldest.data.len());
         }
-        if self.size > MOST {
+        if self.size > MAX_KEPT_BYTES {
             self.take()
         } else {
             Vec::new()
@@ -59,7 +59,7 @@ mod tests {
             assert_eq!(latched.add(message, None, if topic == 0 { 2 } else { 1 }), []);
         }
         assert_eq!(latched.take().iter().map(|message| message.time).collect::<Vec<_>>(), [3, 4, 5]);
-        let long = Message { time: 6, data: vec![0; MOST + 1], ..Message::default() };
+        let long = Message { time: 6, data: vec![0; MAX_KEPT_BYTES + 1], ..Message::default() };
         assert_eq!(latched.add(long, None, 1).len(), 1, "memory is bounded");
         assert_eq!(latched.take(), []);
     }

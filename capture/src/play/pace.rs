@@ -54,7 +54,8 @@ impl Pace {
 
     /// Skips forward to a later time of the bag.
     pub(super) fn skip_to(&mut self, time: u64, moment: Instant) {
-        (self.time, self.moment) = (time.max(self.time_at(moment)), moment.max(self.moment));
+        self.time = time.max(self.time_at(moment));
+        self.moment = moment.max(self.moment);
     }
 }
 

@@ -194,7 +194,10 @@ impl Player {
     }
 
     fn send_or_wait(&mut self, at: &mut Position, now: Instant, tell: Tell<'_>) {
-        let clock_due = self.clock.as_mut().zip(at.pace).and_then(|(clock, pace)| clock.tick(pace.time_at(now), now));
+        let clock_due = match (&mut self.clock, at.pace) {
+            (Some(clock), Some(pace)) => clock.tick(pace.time_at(now), now),
+            _ => None,
+        };
         let due = at.due(now);
         if due.is_some_and(|due| due <= now) {
             return self.send_due(at, now);
@@ -205,7 +208,9 @@ impl Player {
         // After the process was stopped, shift the schedule instead of sending all overdue messages in a burst.
         let lost = Instant::now().saturating_duration_since(until);
         if lost > STOPPED {
-            at.pace.iter_mut().for_each(|pace| pace.hold(lost));
+            if let Some(pace) = &mut at.pace {
+                pace.hold(lost);
+            }
         }
     }
 
@@ -248,7 +253,9 @@ impl Player {
             Ok((mut offer, note)) => {
                 offer.moves_clock = self.options.clock.as_ref().is_some_and(|clock| clock.follows(&topic.name));
                 tell(PlayEvent::Offered { topic: name.to_owned(), type_name: type_name.clone() });
-                note.into_iter().for_each(|note| tell(PlayEvent::Note(note)));
+                if let Some(note) = note {
+                    tell(PlayEvent::Note(note));
+                }
                 Some(offer)
             }
             Err(error) => {

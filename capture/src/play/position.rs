@@ -40,14 +40,17 @@ impl Position {
             self.next = None;
         }
         if (requests.rate, requests.paused) != (before.rate, before.paused) {
-            self.pace.iter_mut().for_each(|pace| pace.change(now, requests.rate, requests.paused));
+            if let Some(pace) = &mut self.pace {
+                pace.change(now, requests.rate, requests.paused);
+            }
         }
         requests.paused != before.paused
     }
 
     /// Continues at another time of the bag.
     pub(super) fn jump(&mut self, time: u64, now: Instant) {
-        (self.begin, self.pace) = (None, Some(Pace::new(time, now, self.requests.rate, self.requests.paused)));
+        self.begin = None;
+        self.pace = Some(Pace::new(time, now, self.requests.rate, self.requests.paused));
     }
 
     /// Holds `message` until it is due. The first message of a round starts the schedule, after `delay`.
@@ -62,7 +65,8 @@ impl Position {
 
     /// When the next message is due. `None`: there is no message, or playback is paused.
     pub(super) fn due(&self, now: Instant) -> Option<Instant> {
-        let (message, pace) = self.next.as_ref().zip(self.pace)?;
+        let message = self.next.as_ref()?;
+        let pace = self.pace?;
         if self.requests.steps > 0 {
             Some(now)
         } else {

@@ -77,7 +77,7 @@ impl Offer {
             node.context().describe_keys(keys)?;
         }
         let offer = Offer::new(node, name.to_owned(), type_name, hash, topic.offer())?;
-        if let Some((publisher, keys)) = offer.publisher.as_ref().zip(keys) {
+        if let (Some(publisher), Some(keys)) = (offer.publisher.as_ref(), keys) {
             publisher.keep_by_key(keys)?;
         }
         Ok((offer, note))

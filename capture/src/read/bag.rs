@@ -30,11 +30,10 @@ impl Bag {
         if path.is_dir() {
             return Bag::in_folder(path, Metadata::read(path)?);
         }
-        match path.file_name().is_some_and(|name| name == metadata::NAME) {
-            true => Bag::find(folder_of(path)),
-            false => {
-                Ok(Bag { folder: None, metadata: None, tracks: vec![vec![path.to_owned()]], unlisted: Vec::new() })
-            }
+        if path.file_name().is_some_and(|name| name == metadata::NAME) {
+            Bag::find(folder_of(path))
+        } else {
+            Ok(Bag { folder: None, metadata: None, tracks: vec![vec![path.to_owned()]], unlisted: Vec::new() })
         }
     }
 

@@ -39,7 +39,9 @@ impl Journal {
     pub(super) fn described(mut self, topics: &mut Topics) -> Journal {
         let records = self.descriptions();
         let mut channels = Channels { known: &mut self.known, topics };
-        records.into_iter().for_each(|record| channels.describe(Some(record)));
+        for record in records {
+            channels.describe(Some(record));
+        }
         self
     }
 

@@ -40,9 +40,10 @@ impl McapFile {
             troubles.push(Trouble::Damage(format!("{path}: {missing} messages are missing")));
         }
         if !self.outline.is_closed {
-            let why = match self.source.is_growing() {
-                true => "is still being written: only the messages that it had when playback started are played",
-                false => "was not closed by its recorder: only its complete messages are played",
+            let why = if self.source.is_growing() {
+                "is still being written: only the messages that it had when playback started are played"
+            } else {
+                "was not closed by its recorder: only its complete messages are played"
             };
             troubles.push(Trouble::Unclosed(format!("{path} {why}")));
         }

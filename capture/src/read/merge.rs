@@ -78,7 +78,9 @@ impl Merge {
             repeats: Repeats::default(),
         };
         let mut known = BTreeSet::new();
-        bags.iter().try_for_each(|bag| merge.add(bag, &mut known))?;
+        for bag in bags {
+            merge.add(bag, &mut known)?;
+        }
         merge.rewind();
         Ok(merge)
     }
@@ -98,7 +100,8 @@ impl Merge {
                     failure.get_or_insert(error);
                     Survey::default()
                 });
-                (times, self.is_described) = (span(times, survey.times), self.is_described && survey.is_described);
+                times = span(times, survey.times);
+                self.is_described = self.is_described && survey.is_described;
                 let Some((first, last)) = survey.times else { continue };
                 if let Some((_, end)) = ends.filter(|_| survey.is_described) {
                     self.course.step_back = self.course.step_back.max(end.saturating_sub(first));

@@ -12,7 +12,7 @@ use std::io::Result;
 use std::sync::Arc;
 
 /// The most message bytes that all open ranges hold together. Beyond this, some messages are returned out of order.
-const MOST: usize = 256 << 20;
+const MAX_OPEN_BYTES: usize = 256 << 20;
 
 /// The most ranges that are open at the same time.
 const MOST_RANGES: usize = 1024;
@@ -50,7 +50,7 @@ impl Order {
             let soonest = (0..self.open.len()).min_by_key(|at| key(&self.open[*at]));
             let time = soonest.and_then(|at| self.open[at].messages.front()).map(|message| message.time);
             let size: usize = self.open.iter().map(|open| open.size).sum();
-            let has_room = self.open.is_empty() || size < MOST && self.open.len() < MOST_RANGES;
+            let has_room = self.open.is_empty() || size < MAX_OPEN_BYTES && self.open.len() < MOST_RANGES;
             let is_due = |range: &&Range| has_room && time.is_none_or(|time| range.first <= time);
             if let Some(range) = self.closed.front().filter(is_due).copied() {
                 self.closed.pop_front();

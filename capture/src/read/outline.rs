@@ -116,7 +116,8 @@ impl Outline {
 
     fn add_chunk(&mut self, first: u64, last: u64, from: u64, to: u64, is_wanted: bool) {
         if !self.has_chunk {
-            (self.has_chunk, self.repeated.0) = (true, from);
+            self.has_chunk = true;
+            self.repeated.0 = from;
         }
         // An end time of 0 means either an empty chunk or messages that all have time 0, so it is ignored.
         if last != 0 {
@@ -125,7 +126,8 @@ impl Outline {
         if is_wanted {
             self.add(Range { first, last, from, to });
         } else {
-            (self.has_gap, self.has_left_out) = (true, true);
+            self.has_gap = true;
+            self.has_left_out = true;
         }
     }
 
@@ -140,7 +142,8 @@ impl Outline {
         match self.ranges.last_mut() {
             Some(range) if !has_room || !has_gap && new.first >= range.last => {
                 // A chunk without messages may have any times.
-                (range.first, range.last) = (range.first.min(new.first), range.last.max(new.last));
+                range.first = range.first.min(new.first);
+                range.last = range.last.max(new.last);
                 range.to = new.to;
             }
             _ => self.ranges.push(new),

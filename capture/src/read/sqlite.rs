@@ -72,7 +72,9 @@ impl Database {
     fn describe(&self, topics: &mut Topics) -> Known {
         let mut known = Known::default();
         let mut channels = Channels { known: &mut known, topics };
-        self.descriptions().for_each(|record| channels.describe(Some(record)));
+        for record in self.descriptions() {
+            channels.describe(Some(record));
+        }
         known
     }
 
@@ -157,9 +159,10 @@ impl Database {
         let mut query = format!("SELECT topic_id, timestamp, data FROM messages WHERE +topic_id NOT IN ({unwanted})");
         if let start @ 1.. = channels.topics.start {
             let latched = ids(&|channel| channels.may_want(channel, 0));
-            let _ = match latched.is_empty() {
-                true => write!(query, " AND timestamp >= {start}"),
-                false => write!(query, " AND (+timestamp >= {start} OR +topic_id IN ({latched}))"),
+            let _ = if latched.is_empty() {
+                write!(query, " AND timestamp >= {start}")
+            } else {
+                write!(query, " AND (+timestamp >= {start} OR +topic_id IN ({latched}))")
             };
         }
         query + " ORDER BY timestamp, id"

@@ -102,7 +102,9 @@ impl Topics {
         let profiles = offer::read(text("offered_qos_profiles"));
         let overridden = self.overrides.get(&name).map(|wanted| wanted.qos);
         let mut schema = schema.cloned();
-        schema.iter_mut().for_each(|(header, _)| header.name.clone_from(&type_name));
+        if let Some((header, _)) = &mut schema {
+            header.name.clone_from(&type_name);
+        }
         let keys = if self.is_for_nodes { keys_of(&type_name, hash, schema.as_ref()).map(Arc::new) } else { None };
         Some(self.add(Topic { name, type_name, hash, profiles, overridden, encoding, schema, keys }))
     }

@@ -123,7 +123,9 @@ impl Discovery {
             offered.into_iter().filter_map(|(key, offered)| self.consider(key, offered, &read)).collect();
         self.has_scanned = true;
         self.next = Instant::now() + begun.elapsed() * SCAN_PAUSE_FACTOR;
-        found.into_iter().for_each(&mut join);
+        for topic in found {
+            join(topic);
+        }
         self.first_messages.release();
         Ok(())
     }

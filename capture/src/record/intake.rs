@@ -80,12 +80,20 @@ impl Intake {
             };
             let tap = Tap::new(&self.node, &key.name, key.type_info(), tap);
             self.topics.insert(index, RecordedTopic::new(key.clone(), tap, channel, self.buffer));
-            warning.into_iter().filter(|_| !is_defined).for_each(|text| on_event(Event::Warning(text)));
+            if !is_defined {
+                if let Some(text) = warning {
+                    on_event(Event::Warning(text));
+                }
+            }
             joined = Some(Event::Joined { topic: key.name.clone(), type_name: key.type_name.clone(), is_defined });
         }
         let Ok(index) = self.find(&key) else { return };
         match self.topics[index].tap.cover(&publishers) {
-            Ok(()) => joined.into_iter().for_each(on_event),
+            Ok(()) => {
+                if let Some(event) = joined {
+                    on_event(event);
+                }
+            }
             Err(reason) => self.add_trouble(&key.name, reason.into(), on_event),
         }
     }
@@ -188,7 +196,9 @@ impl Intake {
         output.begin_episode()?;
         let start = self.clock.begin_episode();
         on_event(Event::TimeWentBack { is_simulated: self.clock.subscription.is_some() });
-        self.topics.iter_mut().for_each(RecordedTopic::begin_episode);
+        for topic in &mut self.topics {
+            topic.begin_episode();
+        }
         self.needs_file = output.snapshots.is_none();
         if self.needs_file && !self.is_paused {
             self.split_at(Some(start), output, on_event)?;
@@ -211,7 +221,9 @@ impl Intake {
             self.split(output, on_event)?;
         }
         let now = self.clock.now();
-        (0..self.topics.len()).for_each(|number| self.write_waiting_latched(number, now, output));
+        for number in 0..self.topics.len() {
+            self.write_waiting_latched(number, now, output);
+        }
         Ok(())
     }
 
@@ -223,7 +235,9 @@ impl Intake {
     fn split_at(&mut self, logged: Option<u64>, output: &mut Output, on_event: OnEvent<'_>) -> Result<()> {
         let mut latched = Chunk::default();
         if let Some(logged) = logged {
-            self.topics.iter_mut().for_each(|topic| topic.repeat_latched(&mut latched, logged));
+            for topic in &mut self.topics {
+                topic.repeat_latched(&mut latched, logged);
+            }
         }
         self.needs_file = false;
         on_event(Event::File(output.begin_file(&mut latched)?));
@@ -235,7 +249,9 @@ impl Intake {
         let now = self.clock.now().unwrap_or(0);
         output.write_snapshot(on_event, |start| {
             let mut latched = Chunk::default();
-            self.topics.iter().for_each(|topic| topic.write_latched_at(&mut latched, start, now));
+            for topic in &self.topics {
+                topic.write_latched_at(&mut latched, start, now);
+            }
             latched
         })
     }

@@ -22,7 +22,7 @@ const FULL: usize = 1 << 20;
 const EARLY: Duration = Duration::from_millis(40);
 
 /// A chunk with this many bytes is written even in the middle of a round.
-const MOST: u64 = 32 << 20;
+const MAX_CHUNK_BYTES: u64 = 32 << 20;
 
 /// A file counts as full when it is this close to the system's size limit. The margin is for the last messages and the
 /// summary.
@@ -134,7 +134,8 @@ impl Output {
     pub(super) fn begin_file(&mut self, latched: &mut Chunk) -> Result<PathBuf> {
         self.flush()?;
         let path = self.bag.begin_file(latched)?;
-        (self.initial_size, self.first_message) = (self.bag.size_of_file(), None);
+        self.initial_size = self.bag.size_of_file();
+        self.first_message = None;
         Ok(path)
     }
 
@@ -145,7 +146,7 @@ impl Output {
 
     /// Whether the pending messages have to be written before the current round ends.
     pub(super) fn is_overdue(&self) -> bool {
-        self.chunk.size() as u64 >= MOST.min(self.headroom() / 4)
+        self.chunk.size() as u64 >= MAX_CHUNK_BYTES.min(self.headroom() / 4)
     }
 
     fn headroom(&self) -> u64 {

@@ -40,7 +40,9 @@ impl Losses {
         let mut losses = Losses::default();
         for (key, value) in notes {
             let topic = |prefix| key.strip_prefix(prefix).filter(|topic| topic.starts_with('/')).map(str::to_owned);
-            losses.dropped.extend(topic(DROPPED).zip(value.parse().ok()));
+            if let (Some(topic), Ok(count)) = (topic(DROPPED), value.parse()) {
+                losses.dropped.insert(topic, count);
+            }
             losses.failed.extend(topic(FAILED).map(|topic| (topic, value.to_owned())));
         }
         losses

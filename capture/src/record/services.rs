@@ -40,16 +40,18 @@ impl RecorderHandle {
     }
 
     fn snapshot(&self, _: &Fields) -> Fields {
-        match self.has_snapshots {
-            true => Fields::outcome(self.control.confirmed_snapshot().map_err(|error| error.to_string())),
-            false => Fields::outcome(Err("this recorder keeps no snapshot; start it with --snapshot-mode".into())),
+        if self.has_snapshots {
+            Fields::outcome(self.control.confirmed_snapshot().map_err(|error| error.to_string()))
+        } else {
+            Fields::outcome(Err("this recorder keeps no snapshot; start it with --snapshot-mode".into()))
         }
     }
 
     fn split(&self, _: &Fields) -> Fields {
-        match self.has_snapshots {
-            true => Fields::outcome(Err("in snapshot mode there is no file to split; ask for a snapshot".into())),
-            false => self.ask(Control::split),
+        if self.has_snapshots {
+            Fields::outcome(Err("in snapshot mode there is no file to split; ask for a snapshot".into()))
+        } else {
+            self.ask(Control::split)
         }
     }
 }

@@ -101,9 +101,10 @@ fn check(path: &Path, bag: &Bag) -> Result<Contents> {
 /// Fails if an absolute path, `..` or a symbolic link has led from the bag's folder to a file that is not in it.
 fn require_inside(real: &Path, bag: &Bag) -> Result<()> {
     let Some(folder) = &bag.folder else { return Ok(()) };
-    match real.starts_with(folder.canonicalize().map_err(at("open", folder))?) {
-        true => Ok(()),
-        false => Err(Error::Outside { path: real.to_owned(), bag: folder.clone() }),
+    if real.starts_with(folder.canonicalize().map_err(at("open", folder))?) {
+        Ok(())
+    } else {
+        Err(Error::Outside { path: real.to_owned(), bag: folder.clone() })
     }
 }
 
@@ -136,7 +137,9 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
         tell(RepairEvent::Loose(folder.clone()));
         return Ok(());
     }
-    left_out.into_iter().for_each(|file| tell(RepairEvent::LeftOut(file.clone())));
+    for file in left_out {
+        tell(RepairEvent::LeftOut(file.clone()));
+    }
     let text = description::text(folder, bag.metadata.as_ref(), &files)?;
     let path = folder.join(metadata::NAME);
     if std::fs::read(&path).ok().as_deref() != Some(text.as_bytes()) {

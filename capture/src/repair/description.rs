@@ -31,9 +31,10 @@ pub(super) fn text(folder: &Path, before: Option<&Metadata>, files: &[Contents])
         let names = listed.iter().map(|path| path.file_name());
         read.messages() == Some(messages) && names.eq(files.iter().map(|file| file.path.file_name()))
     };
-    match Metadata::parse(&text).is_ok_and(|read| read.is_some_and(is_right)) {
-        true => Ok(text),
-        false => Err(Error::Undescribed { path: folder.join(metadata::NAME) }),
+    if Metadata::parse(&text).is_ok_and(|read| read.is_some_and(is_right)) {
+        Ok(text)
+    } else {
+        Err(Error::Undescribed { path: folder.join(metadata::NAME) })
     }
 }
 
@@ -45,9 +46,10 @@ pub(super) fn write(path: &Path, text: &str, is_own: bool) -> Result<Option<Path
     replace(path, text.as_bytes(), true)?;
     // Some file systems cannot sync a folder.
     let _ = std::fs::File::open(folder_of(path)).and_then(|folder| folder.sync_all());
-    match std::fs::read_to_string(path).map_err(at("read", path))? == text {
-        true => Ok(original),
-        false => Err(at("read back", path)(std::io::Error::other("its text differs from what was written"))),
+    if std::fs::read_to_string(path).map_err(at("read", path))? == text {
+        Ok(original)
+    } else {
+        Err(at("read back", path)(std::io::Error::other("its text differs from what was written")))
     }
 }
 

@@ -50,7 +50,9 @@ impl<'a> Rewrite<'a> {
         match part {
             Section::Chunk { index, tally } => {
                 let counts = tally.places.counts();
-                counts.keys().try_for_each(|channel| self.writer.describe_as(known, *channel))?;
+                for channel in counts.keys() {
+                    self.writer.describe_as(known, *channel)?;
+                }
                 let offset = self.writer.written().bytes;
                 let end = index.chunk_start_offset + index.chunk_length + index.message_index_length;
                 self.copy(index.chunk_start_offset..end)?;
@@ -134,7 +136,9 @@ impl<'a> Rewrite<'a> {
     /// Writes the remaining messages, the summary and the footer.
     pub(super) fn finish(mut self, known: &Index) -> Result<()> {
         self.flush()?;
-        known.channels.keys().try_for_each(|channel| self.writer.describe_as(known, *channel))?;
+        for channel in known.channels.keys() {
+            self.writer.describe_as(known, *channel)?;
+        }
         self.writer.finish().map(drop)
     }
 }

@@ -120,7 +120,9 @@ fn in_little_memory(test: impl FnOnce()) {
 fn a_file_that_is_cut_anywhere_keeps_every_message_before_the_cut() {
     in_little_memory(|| {
         let folder = TempDir::in_shared_memory();
-        COMPRESSIONS.into_iter().for_each(|compression| cut(&folder, compression));
+        for compression in COMPRESSIONS {
+            cut(&folder, compression);
+        }
     });
 }
 

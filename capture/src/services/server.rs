@@ -47,7 +47,9 @@ impl Server {
             let items: Vec<_> = [Waitable::Guard(&stopped)].into_iter().chain(services).collect();
             let mut ready = vec![false; items.len()];
             while wait(&context, &items, &mut ready, None).is_ok() && !ready[0] {
-                offered.iter().for_each(|one| one.answer(&control));
+                for one in &offered {
+                    one.answer(&control);
+                }
             }
         };
         let thread = std::thread::Builder::new().name("services".into()).spawn(serve);

@@ -281,16 +281,32 @@ mod tests {
             (0..TOPICS.len()).filter(|at| selection.has(TOPICS[*at], type_of(TOPICS[*at]))).collect::<Vec<_>>()
         };
         assert_eq!(chosen(|w| w.all_topics = true), [0]);
-        assert_eq!(chosen(|w| (w.all_topics, w.hidden) = (true, true)), [0, 1, 3]);
+        let found = chosen(|w| {
+            w.all_topics = true;
+            w.hidden = true;
+        });
+        assert_eq!(found, [0, 1, 3]);
         assert_eq!(chosen(|w| w.all_services = true), [2, 4]);
         assert_eq!(chosen(|w| w.all_actions = true), [3, 4]);
         assert_eq!(chosen(|w| w.named.services = ["add".into()].into()), [2]);
         assert_eq!(chosen(|w| w.named.actions = ["fib".into()].into()), [3, 4]);
         assert_eq!(chosen(|w| w.named.types = ["a/B".into()].into()), [0]);
         assert_eq!(chosen(|w| w.matching = Some("^/add$".into())), [2]);
-        assert_eq!(chosen(|w| (w.all_services, w.excluded.actions) = (true, ["/fib".into()].into())), [2]);
-        assert_eq!(chosen(|w| (w.matching, w.excluded.topics) = (Some("an|hid".into()), ["scan".into()].into())), [1]);
-        assert_eq!(chosen(|w| (w.named.topics, w.never) = (["/scan".into()].into(), Some("sc".into()))), [0; 0]);
+        let found = chosen(|w| {
+            w.all_services = true;
+            w.excluded.actions = ["/fib".into()].into();
+        });
+        assert_eq!(found, [2]);
+        let found = chosen(|w| {
+            w.matching = Some("an|hid".into());
+            w.excluded.topics = ["scan".into()].into();
+        });
+        assert_eq!(found, [1]);
+        let found = chosen(|w| {
+            w.named.topics = ["/scan".into()].into();
+            w.never = Some("sc".into());
+        });
+        assert_eq!(found, [0; 0]);
     }
 
     #[test]

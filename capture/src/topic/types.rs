@@ -10,7 +10,7 @@ use shoal_rmw::TypeInfo;
 use std::path::PathBuf;
 
 /// The size limit for an installed type description file.
-const LONGEST: u64 = 16 << 20;
+const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// The type as it is installed below one of these prefixes.
 pub(crate) fn model(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> {
@@ -88,7 +88,7 @@ pub(crate) fn clock() -> TypeInfo {
 }
 
 fn is_short(path: &PathBuf) -> bool {
-    std::fs::metadata(path).is_ok_and(|found| found.is_file() && found.len() <= LONGEST)
+    std::fs::metadata(path).is_ok_and(|found| found.is_file() && found.len() <= MAX_FILE_BYTES)
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use yaml_rust2::parser::{Event, Parser};
 use yaml_rust2::scanner::TScalarStyle;
 
 /// The longest file that is read.
-const LONGEST: u64 = 64 << 20;
+const MAX_FILE_BYTES: u64 = 64 << 20;
 
 /// The deepest nesting that is read.
 const DEEPEST: usize = 32;
@@ -61,7 +61,7 @@ pub(crate) fn read_edited_text(path: &Path) -> std::io::Result<String> {
 
 fn read_bytes(path: &Path) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    if std::fs::File::open(path)?.take(LONGEST + 1).read_to_end(&mut bytes)? as u64 > LONGEST {
+    if std::fs::File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
         return Err(std::io::Error::other("it is longer than 64 MB"));
     }
     Ok(bytes)
@@ -145,7 +145,7 @@ impl TreeBuilder<'_> {
     fn map(&mut self, depth: usize) -> Result<Node, String> {
         let (mut entries, mut merged, mut places) = (Vec::new(), Vec::new(), HashMap::new());
         let mut items = self.items(depth)?.into_iter();
-        while let Some((key, value)) = items.next().zip(items.next()) {
+        while let (Some(key), Some(value)) = (items.next(), items.next()) {
             match (key, value) {
                 (Node::Plain(key), Node::List(maps)) if key == "<<" => merged.extend(maps),
                 (Node::Plain(key), map @ Node::Map(_)) if key == "<<" => merged.push(map),
@@ -240,9 +240,10 @@ impl Node {
         for (number, (key, value)) in self.entries().iter().enumerate() {
             let key = key_text(key);
             let _ = write!(out, "{:1$}{key}:", "", if number == 0 { 0 } else { indent });
-            let _ = match value.items().is_empty() && value.entries().is_empty() {
-                true => write!(out, " "),
-                false => write!(out, "\n{:1$}", "", indent + 2),
+            let _ = if value.items().is_empty() && value.entries().is_empty() {
+                write!(out, " ")
+            } else {
+                write!(out, "\n{:1$}", "", indent + 2)
             };
             value.write(out, indent + 2);
         }

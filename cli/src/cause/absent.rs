@@ -83,13 +83,14 @@ impl MissingPeer<'_> {
         let dead = dead(self.home, self.missing, self.name).filter(|_| died);
         let (node, ago) = dead.or_else(|| departed(self.home, self.missing, self.name, died))?;
         let when = ago.map_or_else(|| "a moment ago".to_owned(), |ns| format!("{} ago", span(ns)));
-        let (how, advice) = match died {
-            true => (
+        let (how, advice) = if died {
+            (
                 ", without a shutdown (killed, crashed, or its program was over)",
                 "start it again. If it should not have ended: check its last output and `dmesg | grep -i kill`"
                     .to_owned(),
-            ),
-            false => ("", format!("start it again, or another {}", noun(self.missing))),
+            )
+        } else {
+            ("", format!("start it again, or another {}", noun(self.missing)))
         };
         let what = format!("no node {} {} any more: {node} ended {when}{how}", verb(self.missing, 1), self.name);
         let finding = if died { wrong(what, advice) } else { note(what, advice) };
@@ -149,10 +150,9 @@ impl MissingPeer<'_> {
         // The name with fewer endpoints is taken for the mistake. In a tie, the subscribers or clients are renamed.
         let used_there = [self.here(), self.missing].map(|kind| self.home.endpoints(kind, other).count());
         let provides = matches!(self.here(), Kind::Publisher | Kind::Service);
-        let (nodes, from, to) = match self.ends.len() + usize::from(provides) > used_there.iter().sum() {
-            true if used_there[0] == 0 => (there, other, name),
-            _ => (here, name, other),
-        };
+        let is_used_more_here = self.ends.len() + usize::from(provides) > used_there.iter().sum();
+        let (nodes, from, to) =
+            if is_used_more_here && used_there[0] == 0 { (there, other, name) } else { (here, name, other) };
         let advice = format!("start {} again with: --ros-args -r {from}:={to}", list(&nodes));
         Some(wrong(what, advice).cause("name").of(nodes))
     }

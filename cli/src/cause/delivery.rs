@@ -17,7 +17,7 @@ const STUCK_AFTER: u64 = 2_000_000_000;
 const MISSED: f64 = 0.05;
 
 /// If a slow reader takes more than this share of the messages, the text counts the messages that it misses.
-const MOST: f64 = 0.9;
+const HIGH_TAKEN_SHARE: f64 = 0.9;
 
 /// Messages that are older than this at the take, in ns, are worth mentioning in a finding.
 const OLD: u64 = 100_000_000;
@@ -56,9 +56,10 @@ impl<'a> Pairing<'a> {
         let (received, sent) = (self.reader.received(), self.sent_per_second());
         let took_as_many = (f64::from(received.taken) - sent * self.reader.domain.seconds()).abs() <= 1.0;
         let takes_all = took_as_many && received.missed == 0 && received.stats.rejected == 0 && !self.is_behind();
-        match takes_all && self.reader.detail.kind == Kind::Subscription {
-            true => sent,
-            false => received.taken_per_second,
+        if takes_all && self.reader.detail.kind == Kind::Subscription {
+            sent
+        } else {
+            received.taken_per_second
         }
     }
 
@@ -80,7 +81,7 @@ impl<'a> Pairing<'a> {
         let (offered, missed) =
             (self.offered_per_second(received), f64::from(received.missed) / self.reader.domain.seconds());
         let (verb, part) = match received.taken_per_second {
-            taken if taken > MOST * offered => ("misses", missed),
+            taken if taken > HIGH_TAKEN_SHARE * offered => ("misses", missed),
             taken => ("takes", taken),
         };
         let (node, things) = (self.reader.node(), things(&self.reader.detail.type_name));

@@ -143,11 +143,10 @@ fn fix(policy: PolicyKind, offered: &Qos, requested: &Qos, from: &str, to: &str)
         }
     };
     // The `ros2` command takes the policy as a command-line option.
-    match to.starts_with("/_ros2cli") {
-        true => format!("ros2 topic echo --qos-{name} {} …", at_reader.to_lowercase()),
-        false => format!(
-            "set {name}={at_reader} in the subscription of {to}, or {name}={at_sender} in the publisher of {from}"
-        ),
+    if to.starts_with("/_ros2cli") {
+        format!("ros2 topic echo --qos-{name} {} …", at_reader.to_lowercase())
+    } else {
+        format!("set {name}={at_reader} in the subscription of {to}, or {name}={at_sender} in the publisher of {from}")
     }
 }
 

@@ -58,9 +58,10 @@ impl<'a> Topic<'a> {
     pub fn narrowed_to(mut self, node: &str) -> Option<Topic<'a>> {
         let is_its = |end: &Endpoint<'_>| end.node() == node;
         let (sends, reads) = (self.senders.iter().any(is_its), self.readers.iter().any(is_its));
-        match reads {
-            true => self.readers.retain(is_its),
-            false => self.senders.retain(is_its),
+        if reads {
+            self.readers.retain(is_its);
+        } else {
+            self.senders.retain(is_its);
         }
         (sends || reads).then_some(self)
     }

@@ -53,12 +53,13 @@ fn logind(root: &Path) -> Option<Finding> {
     if !root.starts_with("/dev/shm") {
         return None;
     }
-    Some(match logind::removes_files_of(Path::new("/"), user.uid.as_raw(), &user.name)? {
-        false => ok("logind keeps the files in /dev/shm when this user logs out"),
-        true => wrong(
+    Some(if logind::removes_files_of(Path::new("/"), user.uid.as_raw(), &user.name)? {
+        wrong(
             "logind removes this user's files from /dev/shm at the last logout (RemoveIPC): nodes that are still running then lose contact with new ones",
             format!("loginctl enable-linger {}; or RemoveIPC=no in /etc/systemd/logind.conf; or run the nodes as a system user", user.name),
-        ),
+        )
+    } else {
+        ok("logind keeps the files in /dev/shm when this user logs out")
     })
 }
 

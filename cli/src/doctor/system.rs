@@ -11,7 +11,9 @@ impl System {
     /// `files` has the path and the content of each file.
     pub fn new(files: &[(&str, &str)]) -> System {
         let system = System(TempDir::on_disk());
-        files.iter().for_each(|(path, content)| system.write(path, content));
+        for (path, content) in files {
+            system.write(path, content);
+        }
         system
     }
 

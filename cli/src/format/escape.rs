@@ -11,9 +11,10 @@ pub(super) fn is_control(c: char) -> bool {
 
 /// The text with U+FFFD in place of each control character.
 pub fn plain(text: &str) -> Cow<'_, str> {
-    match text.contains(is_control) {
-        true => text.replace(is_control, "\u{fffd}").into(),
-        false => text.into(),
+    if text.contains(is_control) {
+        text.replace(is_control, "\u{fffd}").into()
+    } else {
+        text.into()
     }
 }
 

@@ -42,9 +42,10 @@ impl Shortening {
                 for (position, element) in array.iter().enumerate().take(self.max_length.saturating_add(1)) {
                     begin_line(out, position);
                     out.push_str("- ");
-                    match position < self.max_length {
-                        true => self.write_yaml(out, &element, indent + 2),
-                        false => out.push_str("'...'\n"),
+                    if position < self.max_length {
+                        self.write_yaml(out, &element, indent + 2)
+                    } else {
+                        out.push_str("'...'\n")
                     }
                 }
             }
@@ -58,7 +59,9 @@ impl Shortening {
                 }
                 out.push_str("]\n");
             }
-            _ => drop(writeln!(out, "{}", self.inline(value))),
+            _ => {
+                let _ = writeln!(out, "{}", self.inline(value));
+            }
         }
     }
 
@@ -151,9 +154,10 @@ fn yaml_text(text: &str) -> String {
         && !text.contains(": ")
         && !text.contains(" #")
         && !KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(text));
-    match is_plain {
-        true => text.to_owned(),
-        false => format!("'{}'", text.replace('\'', "''")),
+    if is_plain {
+        text.to_owned()
+    } else {
+        format!("'{}'", text.replace('\'', "''"))
     }
 }
 

@@ -63,7 +63,8 @@ pub fn natural_order(a: &str, b: &str) -> Ordering {
         if order.is_ne() {
             return order;
         }
-        (a_rest, b_rest) = (a_next, b_next);
+        a_rest = a_next;
+        b_rest = b_next;
     }
     // Names that differ only in leading zeros must not compare as equal.
     a_rest.len().cmp(&b_rest.len()).then_with(|| a.cmp(b))

@@ -12,12 +12,12 @@ use std::collections::{BTreeMap, HashMap};
 /// A group of more nodes than this is divided into several sheets.
 const FEW: usize = 30;
 /// A namespace with fewer nodes than this gets no sheet of its own.
-const LEAST: usize = 3;
+const MIN_SHEET_NODES: usize = 3;
 /// A topic that more nodes of a sheet use than this is mentioned next to each node, without lines between them.
 const MANY_USERS: usize = 12;
 
 /// Names with more characters than this are shortened.
-const LONGEST: usize = 34;
+const MAX_NAME_WIDTH: usize = 34;
 /// The widths of a character in pixels: of names, and of labels and mentions. Nearly all monospaced fonts have these
 /// widths.
 const NAME: f64 = 7.25;
@@ -77,7 +77,7 @@ fn by_namespace(picture: &Picture, nodes: Vec<usize>, found: &mut Vec<Group>) {
         }
     }
     let mut rest = parts.remove("").unwrap_or_default();
-    let (large, small): (Vec<_>, Vec<_>) = parts.into_iter().partition(|(_, nodes)| nodes.len() >= LEAST);
+    let (large, small): (Vec<_>, Vec<_>) = parts.into_iter().partition(|(_, nodes)| nodes.len() >= MIN_SHEET_NODES);
     if large.is_empty() || (large.len() == 1 && rest.is_empty() && small.is_empty()) {
         let title = if title.is_empty() { "/".to_owned() } else { title.to_owned() };
         return found.push(Group { title, nodes });
@@ -90,7 +90,9 @@ fn by_namespace(picture: &Picture, nodes: Vec<usize>, found: &mut Vec<Group>) {
     }
     let mut large: Vec<(&str, Vec<usize>)> = large.into_iter().collect();
     large.sort_by(|a, b| natural_order(a.0, b.0));
-    large.into_iter().for_each(|(_, nodes)| by_namespace(picture, nodes, found));
+    for (_, nodes) in large {
+        by_namespace(picture, nodes, found);
+    }
 }
 
 /// The deepest namespace that contains all of these names, without a trailing slash.
@@ -197,10 +199,10 @@ impl Sheet<'_> {
                 let namespace = self.title.split(' ').next().unwrap_or_default();
                 let relative = name.strip_prefix(namespace).and_then(|rest| rest.strip_prefix('/'));
                 let relative = relative.filter(|_| !namespace.is_empty());
-                fit(relative.unwrap_or(name), LONGEST)
+                fit(relative.unwrap_or(name), MAX_NAME_WIDTH)
             }
             Item::Mention(vertices) => match &vertices[..] {
-                [vertex] => fit(picture.vertices[*vertex].name(), LONGEST),
+                [vertex] => fit(picture.vertices[*vertex].name(), MAX_NAME_WIDTH),
                 many => format!("{} nodes", many.len()),
             },
         }

@@ -19,7 +19,7 @@ const CHARACTER: f64 = 7.9;
 /// The heading lists at most this many findings.
 const NAMED: usize = 8;
 /// A longer finding is shortened in the heading.
-const LONGEST: usize = 160;
+const MAX_FINDING_WIDTH: usize = 160;
 
 const HEAD: &str = r##"<style>.flow:hover path{stroke:#0b62d6;stroke-width:2.5}</style>
 <defs><marker id="runs" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="7" markerHeight="7" markerUnits="userSpaceOnUse" orient="auto"><path d="M0 0L8 4L0 8z" fill="#5f6b7e"/></marker>
@@ -100,7 +100,8 @@ fn heading_of(picture: &Picture, traffic: &Traffic, out: &mut String) -> (f64, f
     let mut widest = title.chars().count() as f64 * CHARACTER;
     y += LINE;
     widest = widest.max(legend(out, y, &others));
-    let findings: Vec<String> = traffic.findings.iter().map(|finding| fit(finding.summary(), LONGEST)).collect();
+    let findings: Vec<String> =
+        traffic.findings.iter().map(|finding| fit(finding.summary(), MAX_FINDING_WIDTH)).collect();
     let more = findings.len().saturating_sub(NAMED);
     let more = (more > 0).then(|| format!("and {more} more"));
     for line in findings.iter().take(NAMED).chain(&more) {
@@ -162,7 +163,9 @@ impl Page<'_> {
             if is_group {
                 put!(out, r##"<g class="flow">"##);
             }
-            arrows.iter().for_each(|&i| self.arrow(out, &self.sheet.runs[i], &self.layout.routes[i]));
+            for &i in arrows.iter() {
+                self.arrow(out, &self.sheet.runs[i], &self.layout.routes[i]);
+            }
             self.shape(out, item, &self.layout.places[item]);
             if is_group {
                 put!(out, "</g>");
@@ -190,10 +193,11 @@ impl Page<'_> {
         let Some(edge) = run.edge.filter(|edge| !edge.label.is_empty()) else { return };
         // The label is drawn at the node, where each arrow has its own attachment point.
         let is_at_start = self.is_node(if route.is_backwards { run.to } else { run.from });
-        let ((x, y), anchor) = match is_at_start {
+        let ((x, y), anchor) = if is_at_start {
             // A backward arrow has its tip at the start, so its label needs a larger offset.
-            true => ((route.start.0 + if route.is_backwards { 12.0 } else { 7.0 }, route.start.1), "start"),
-            false => ((route.end.0 - 10.0, route.end.1), "end"),
+            ((route.start.0 + if route.is_backwards { 12.0 } else { 7.0 }, route.start.1), "start")
+        } else {
+            ((route.end.0 - 10.0, route.end.1), "end")
         };
         let (x, y, label) = (Px(x + self.left), Px(y + self.top - 3.0), Text(&edge.label));
         let style = if edge.has_trouble { r##"fill="#c8102e" font-weight="bold""## } else { r##"fill="#44546a""## };
@@ -215,11 +219,8 @@ impl Page<'_> {
             let ((x1, y1), (x2, y2)) = (at(from), at(to));
             let middle = Px((x1 + x2) / 2.0);
             let _ = write!(path, "H{}", Px(x1));
-            match (y1 - y2).abs() < 0.05 {
-                true => {}
-                false => {
-                    let _ = write!(path, "C{middle} {} {middle} {} {} {}", Px(y1), Px(y2), Px(x2), Px(y2));
-                }
+            if (y1 - y2).abs() >= 0.05 {
+                let _ = write!(path, "C{middle} {} {middle} {} {} {}", Px(y1), Px(y2), Px(x2), Px(y2));
             }
         }
         let _ = write!(path, "H{}", Px(at(end).0));

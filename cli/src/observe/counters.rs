@@ -117,7 +117,8 @@ impl Counters {
         // Mapping the publishers' memory is slow, so it comes after all counters, which should be of one moment.
         for detail in &snapshot.live {
             if let Some(sender) = senders.get_mut(&detail.slot).filter(|sender| sender.total > 0) {
-                (sender.newest, sender.recent) = (peek.newest(observer, detail), peek.send_times(observer, detail));
+                sender.newest = peek.newest(observer, detail);
+                sender.recent = peek.send_times(observer, detail);
             }
         }
         Counters { at, senders, receivers, contexts }

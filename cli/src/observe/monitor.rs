@@ -92,9 +92,11 @@ impl Monitor {
     fn update_processes(&mut self, snapshots: &[Snapshot]) {
         let contexts = snapshots.iter().flat_map(|snapshot| &snapshot.contexts).map(|context| context.view.id);
         let contexts = Some(contexts.collect());
-        match self.contexts == contexts {
-            true => self.processes.retain_mut(Process::update),
-            false => (self.processes, self.contexts) = (process::all(), contexts),
+        if self.contexts == contexts {
+            self.processes.retain_mut(Process::update);
+        } else {
+            self.processes = process::all();
+            self.contexts = contexts;
         }
     }
 }

@@ -100,7 +100,9 @@ pub fn all() -> Vec<Process> {
 
 fn read_process(pid: u32, path: &Path) -> Option<Process> {
     let mut process = Process { pid, own_pid: pid, ..Process::default() };
-    read_to_string(path.join("maps")).ok()?.lines().for_each(|line| add_mapping(&mut process, line));
+    for line in read_to_string(path.join("maps")).ok()?.lines() {
+        add_mapping(&mut process, line);
+    }
     if process.plugin.is_none() && process.others.is_empty() && process.registries.is_empty() {
         return None;
     }

@@ -65,7 +65,9 @@ impl Snapshot {
         let lives: HashMap<(u16, u64), ContextLife> = views.iter().map(|c| ((c.index, c.id), c.life)).collect();
         let owner = |d: &Detail| lives.get(&(d.ctx, d.ctx_id)).copied();
         let mut own: HashMap<(u16, u64), SlotCounts> = HashMap::new();
-        slots.iter().for_each(|d| own.entry((d.ctx, d.ctx_id)).or_default().add(d));
+        for d in &slots {
+            own.entry((d.ctx, d.ctx_id)).or_default().add(d);
+        }
         let contexts = views.iter().map(|view| ContextEntry {
             memory: files.get(&format!("{:016x}", view.id)).copied().unwrap_or(0),
             own: own.get(&(view.index, view.id)).copied().unwrap_or_default(),

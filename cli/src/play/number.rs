@@ -35,9 +35,10 @@ pub fn milliseconds(text: &str) -> Result<Duration, String> {
 
 fn within(text: &str, range: RangeInclusive<f64>, what: &str) -> Result<f64, String> {
     let number: f64 = text.parse().map_err(|_| format!("'{text}' is not a {what}"))?;
-    match range.contains(&number) {
-        true => Ok(number),
-        false => Err(format!("{number} is not between {} and {}", range.start(), range.end())),
+    if range.contains(&number) {
+        Ok(number)
+    } else {
+        Err(format!("{number} is not between {} and {}", range.start(), range.end()))
     }
 }
 

@@ -205,13 +205,16 @@ impl Options {
         for word in &self.input {
             // `-i BAG STORAGE` may name a storage after the bag.
             let storage = StorageId::from_str(&word.to_string_lossy(), false).ok().filter(|_| !word.exists());
-            match storage.zip(bags.last()) {
-                Some((storage, bag)) => storage.compare_with(bag),
-                None => bags.push(word.clone()),
+            if let (Some(storage), Some(bag)) = (storage, bags.last()) {
+                storage.compare_with(bag);
+            } else {
+                bags.push(word.clone());
             }
         }
         if let Some(storage) = self.storage {
-            bags.iter().for_each(|bag| storage.compare_with(bag));
+            for bag in &bags {
+                storage.compare_with(bag);
+            }
         }
         bags
     }

@@ -55,7 +55,9 @@ impl Reporter {
     /// Prints the summary after the recording has ended: options without effect, missing topics, lost messages and
     /// totals.
     pub fn close(&mut self, report: &Report) {
-        report.notes.iter().for_each(|note| self.print(note));
+        for note in &report.notes {
+            self.print(note);
+        }
         for topic in &report.missing {
             self.print(&match topic.strip_suffix("/_service_event") {
                 Some(service) => format!("{topic} had no publisher; turn introspection on in the nodes of {service}"),

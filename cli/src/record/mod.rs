@@ -27,9 +27,10 @@ use std::sync::Arc;
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     // A program gets each printed line as a warning, so it gets no advice.
     let is_for_a_program = options.frames.is_some() || options.say_closed;
-    match is_for_a_program {
-        true => parent::leave()?,
-        false => ros2_bag::explain_dash_d(Some(place.domain())),
+    if is_for_a_program {
+        parent::leave()?;
+    } else {
+        ros2_bag::explain_dash_d(Some(place.domain()));
     }
     let wanted = options.wanted(place.joinable()?)?;
     let has_snapshots = wanted.has_snapshots();

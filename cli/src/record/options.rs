@@ -135,9 +135,10 @@ fn entry(text: &str) -> Result<(String, String), String> {
 
 fn node_name(text: &str) -> Result<String, String> {
     let is_word = text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-    match is_word && text.starts_with(|c: char| !c.is_ascii_digit()) {
-        true => Ok(text.to_owned()),
-        false => Err(format!("'{text}' is not a node name; use letters, digits and _, and begin with a letter")),
+    if is_word && text.starts_with(|c: char| !c.is_ascii_digit()) {
+        Ok(text.to_owned())
+    } else {
+        Err(format!("'{text}' is not a node name; use letters, digits and _, and begin with a letter"))
     }
 }
 

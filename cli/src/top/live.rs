@@ -1,7 +1,7 @@
 //! The main loop of `top` in a terminal: measures, draws and handles keys until the user quits.
 
 use super::line::{Line, Tone};
-use super::memory::Memory;
+use super::memory::MemoryHistory;
 use super::meter::{Meter, Reading};
 use super::page;
 use super::screen::{Input, Screen};
@@ -19,7 +19,7 @@ pub fn run(place: &place::Options, mut view: View, interval: Duration) -> Result
     let mut meter = Meter::new(place)?;
     let mut reading = meter.measure()?;
     let screen = Screen::open()?;
-    let (mut memory, mut growing) = (Memory::default(), HashMap::new());
+    let (mut memory, mut growing) = (MemoryHistory::default(), HashMap::new());
     loop {
         let measured = Instant::now();
         let pause = if matches!(reading, Reading::First) { interval.min(FIRST) } else { interval };

@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 /// The time over which growth is measured.
 const WINDOW: Duration = Duration::from_secs(30);
 /// Growth of fewer bytes than this is not reported.
-const LEAST: u64 = 1 << 20;
+const MIN_GROWTH_BYTES: u64 = 1 << 20;
 
 /// The memory of each context at earlier measurements.
 #[derive(Default)]
-pub struct Memory {
+pub struct MemoryHistory {
     past: VecDeque<(Instant, HashMap<u64, u64>)>,
 }
 
@@ -22,7 +22,7 @@ pub struct Growth {
     pub time: Duration,
 }
 
-impl Memory {
+impl MemoryHistory {
     /// Adds a measurement, and returns the contexts whose memory has grown in both halves of the window.
     pub fn add(&mut self, now: Instant, traffic: &Traffic) -> HashMap<u64, Growth> {
         let sizes: HashMap<u64, u64> = traffic.contexts.iter().map(|process| (process.id, process.memory)).collect();
@@ -41,7 +41,7 @@ impl Memory {
         let half = known[known.len() / 2].1;
         let is_steady = known.len() >= 4 && first < half && half < size;
         let growth = Growth { bytes: size.saturating_sub(first), time: now - since };
-        (is_steady && growth.bytes >= LEAST).then_some(growth)
+        (is_steady && growth.bytes >= MIN_GROWTH_BYTES).then_some(growth)
     }
 }
 
@@ -52,7 +52,7 @@ mod tests {
 
     #[test]
     fn memory_that_is_filled_once_does_not_grow_and_a_leak_does() {
-        let (mut memory, start) = (Memory::default(), Instant::now());
+        let (mut memory, start) = (MemoryHistory::default(), Instant::now());
         let mut grown = HashMap::new();
         for second in 0..20 {
             let process = |id, memory| ContextTraffic { id, memory, ..ContextTraffic::default() };

@@ -119,8 +119,10 @@ fn facts(traffic: &Traffic) -> Value {
         })
     });
     let mut all = json::traffic(traffic);
-    (all["bytes"], all["nodes"]) = (traffic.memory.into(), traffic.nodes.into());
-    (all["contexts"], all["bridges"]) = (processes.collect(), traffic.bridges.clone().into());
+    all["bytes"] = traffic.memory.into();
+    all["nodes"] = traffic.nodes.into();
+    all["contexts"] = processes.collect();
+    all["bridges"] = traffic.bridges.clone().into();
     all["sim_time_ns"] = traffic.sim_time.map(|time| time.now).into();
     all["real_time_factor"] = traffic.sim_time.and_then(|time| time.factor).into();
     all["replay"] = traffic.replay.iter().map(Finding::json).collect();

@@ -126,10 +126,14 @@ fn keys(view: &View, hidden: usize, width: usize) -> Line {
     let keys = ["q quit".to_owned()].into_iter().chain(more);
     let keys = keys.chain([format!("tab {other}"), sort, format!("/ {filter}"), format!("a {all}")]);
     // In a narrow terminal, leave out the last keys.
-    let fits = |line: String, key: String| match line.is_empty() {
-        true => key,
-        false if width_of(&line) + 3 + width_of(&key) <= width => format!("{line}   {key}"),
-        false => line,
+    let fits = |line: String, key: String| {
+        if line.is_empty() {
+            key
+        } else if width_of(&line) + 3 + width_of(&key) <= width {
+            format!("{line}   {key}")
+        } else {
+            line
+        }
     };
     Line::new(fit(&keys.fold(String::new(), fits), width), Tone::Faint)
 }

@@ -175,11 +175,14 @@ fn nodes(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>) -> (cra
             node.and_then(|node| node.age).map(latency).unwrap_or_default(),
         ];
         table.row(row);
-        tones.push(match node.is_some_and(|node| node.has_trouble) {
-            true => Tone::Bad,
-            false if growth.is_some() => Tone::Watch,
-            false if busy(node) > 0.0 => Tone::Plain,
-            false => Tone::Faint,
+        tones.push(if node.is_some_and(|node| node.has_trouble) {
+            Tone::Bad
+        } else if growth.is_some() {
+            Tone::Watch
+        } else if busy(node) > 0.0 {
+            Tone::Plain
+        } else {
+            Tone::Faint
         });
     }
     (table, tones)

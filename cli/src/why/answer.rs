@@ -70,9 +70,10 @@ impl Answer {
             let is_sender = |node: &str| silence.nodes.iter().any(|sender| sender == node);
             findings.push(replay::missing_clock(topic.home, is_sender).unwrap_or(silence));
         }
-        match findings.is_empty() {
-            true => Answer { more: bridges(question).collect(), ..Answer::fine(all_is_well(&topic)) },
-            false => Answer::of(with_missing_end(question, place, findings), topic.pairings().iter().any(works)),
+        if findings.is_empty() {
+            Answer { more: bridges(question).collect(), ..Answer::fine(all_is_well(&topic)) }
+        } else {
+            Answer::of(with_missing_end(question, place, findings), topic.pairings().iter().any(works))
         }
     }
 

@@ -6,7 +6,7 @@ use crate::observe::Endpoint;
 use shoal_registry::{ArrayUse, HotQos, Kind};
 
 /// Shorter arrays are always copied: `SHOAL_IN_PLACE_BYTES` of `shoal.h`.
-const LEAST: u32 = 4096;
+const MIN_ZERO_COPY_BYTES: u32 = 4096;
 
 /// Whether the last message of an endpoint was copied, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,5 +115,5 @@ fn flags(end: Endpoint<'_>) -> Option<HotQos> {
 }
 
 fn is_short(publisher: Endpoint<'_>) -> bool {
-    publisher.newest().is_some_and(|newest| newest.size < LEAST)
+    publisher.newest().is_some_and(|newest| newest.size < MIN_ZERO_COPY_BYTES)
 }

@@ -75,16 +75,18 @@ fn elsewhere(question: &Question<'_>) -> Option<Finding> {
     };
     let there = question.host.domains.iter().find(is_used)?;
     let (here, other) = (question.domain, there.number());
-    let what = match there.is_ours {
-        true => format!("nobody uses {name} in domain {here}, which this shell uses, but in domain {}", there.name),
-        false => format!("nobody of this user uses {name}, but {} does, in domain {other}", whose(there.owner)),
+    let what = if there.is_ours {
+        format!("nobody uses {name} in domain {here}, which this shell uses, but in domain {}", there.name)
+    } else {
+        format!("nobody of this user uses {name}, but {} does, in domain {other}", whose(there.owner))
     };
-    let advice = match there.is_ours {
-        true => format!(
+    let advice = if there.is_ours {
+        format!(
             "export ROS_DOMAIN_ID={other} for the nodes that you start, or ask there: shoal -d {} why {name}",
             there.name
-        ),
-        false => SHARE.to_owned(),
+        )
+    } else {
+        SHARE.to_owned()
     };
     Some(wrong(what, advice).cause(if there.is_ours { "domain" } else { "user" }))
 }
@@ -110,9 +112,10 @@ fn hidden(question: &Question<'_>) -> Option<Finding> {
 
 fn nobody(question: &Question<'_>) -> Finding {
     let (name, domain) = (&question.name, question.domain);
-    let what = match question.home.is_some_and(Domain::is_inhabited) {
-        true => format!("no node publishes, subscribes to or offers {name} in domain {domain}"),
-        false => format!("no node runs in domain {domain}"),
+    let what = if question.home.is_some_and(Domain::is_inhabited) {
+        format!("no node publishes, subscribes to or offers {name} in domain {domain}")
+    } else {
+        format!("no node runs in domain {domain}")
     };
     let foreign = question.host.foreign(domain).next();
     let advice = match foreign {

@@ -15,7 +15,9 @@ pub fn beside(plans: [&str; 2], arguments: &[&str]) -> String {
     let output = std::thread::scope(|scope| {
         let shoal = scope.spawn(|| root.shoal(arguments));
         while !shoal.is_finished() {
-            (0..5).for_each(|_| talker.publish());
+            for _ in 0..5 {
+                talker.publish();
+            }
             detector.take();
             std::thread::sleep(std::time::Duration::from_millis(2));
         }

@@ -92,7 +92,9 @@ impl Terminal {
     fn restored(mut self) -> ExitStatus {
         let status = self.wait();
         // The normal screen, the cursor, and lines that wrap.
-        ["\x1b[?1049l", "\x1b[?25h", "\x1b[?7h"].iter().for_each(|end| self.wait_for(end));
+        for end in ["\x1b[?1049l", "\x1b[?25h", "\x1b[?7h"] {
+            self.wait_for(end);
+        }
         status
     }
 

@@ -173,7 +173,9 @@ fn the_rule_of_a_bridge_is_named_also_if_the_topic_works_locally() {
 fn lost_messages_are_reported_although_no_later_message_arrives() {
     let root = Root::new();
     let (mut talker, mut listener) = (Peer::start(&root, "a; pub /x"), Peer::start(&root, "b; sub /x"));
-    (0..3).for_each(|_| talker.publish());
+    for _ in 0..3 {
+        talker.publish();
+    }
     // Without the publisher's only segment, the subscription finds none of the messages.
     let files = std::fs::read_dir(root.domain()).expect("the domain").flatten().map(|entry| entry.path());
     for segment in files.filter(|path| path.extension().is_some_and(|extension| extension == "0")) {

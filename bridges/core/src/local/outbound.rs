@@ -96,8 +96,8 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
             let publisher = publication.publisher();
             let mut readers = Vec::new();
             if progress.journal.is_some() && publisher.progress.journal.is_none() {
-                // The publisher has started a journal (its messages on disk) before its first message. That changes all
-                // sequence numbers, so its subscriptions join again.
+                // The publisher has started a journal before its first message. That changes all sequence numbers, so
+                // its subscriptions join again.
                 readers.extend(publisher.join_points.keys());
                 *publication = new(publisher.qos);
             }

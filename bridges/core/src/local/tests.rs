@@ -311,7 +311,9 @@ fn the_bridges_of_a_domain_share_one_limit_on_slots() {
     assert_eq!([0, 1].map(|own| MAX_PROXIES - slots_for_proxies(&entries, contexts[own].id())), [2, 1]);
 
     let mut hashes = TypeHashes::default();
-    entries.iter().for_each(|entry| hashes.note(entry));
+    for entry in &entries {
+        hashes.note(entry);
+    }
     assert_eq!(hashes.get("/t", &bytes_type().name), Some(bytes_type().hash));
     assert_eq!(hashes.get("/other", &bytes_type().name), None);
 }

@@ -1,4 +1,4 @@
-//! A simulated publisher and subscription, with only what a feed (a publisher's stream to another bridge) uses of them.
+//! A simulated publisher and subscription, with only what a feed uses of them.
 
 use crate::ends::Sink;
 use shoal_bridge_core::local::publisher::Unpublished;
@@ -16,7 +16,7 @@ pub(super) struct Publisher {
     /// The true time. Each simulated computer (*site*) has a clock of its own.
     pub(super) now: Time,
     pub(super) is_finished: bool,
-    /// The last message of each day (a session within the stream).
+    /// The last message of each day.
     pub(super) days: Vec<u64>,
     lifespan: Option<Duration>,
     /// When each message was published, and its length.
@@ -106,7 +106,7 @@ pub(super) struct Subscription {
 pub(super) struct StandIn {
     pub(super) subscription: Rc<RefCell<Subscription>>,
     pub(super) published: u64,
-    /// The last message that this stand-in (the receiving bridge's local publisher) has published.
+    /// The last message that this stand-in has published.
     pub(super) last: u64,
 }
 
@@ -118,7 +118,8 @@ impl Sink for StandIn {
     }
 
     fn renew(&mut self) {
-        (self.published, self.last) = (0, 0);
+        self.published = 0;
+        self.last = 0;
     }
 
     fn prepare(&mut self, _: Option<Duration>) -> bool {
@@ -146,7 +147,8 @@ impl Sink for StandIn {
         let subscription = &mut *self.subscription.borrow_mut();
         let known = subscription.known.entry(relayed.origin).or_default();
         if relayed.sequence > *known {
-            (*known, subscription.last) = (relayed.sequence, sequence);
+            *known = relayed.sequence;
+            subscription.last = sequence;
             subscription.fresh.push(sequence);
         }
         self.published += 1;

@@ -1,5 +1,4 @@
-//! The feed protocol in a simulation: one publisher, and two other sites that read it. A *feed* is the publisher's
-//! stream to one *site*, which is a domain on another computer.
+//! The feed protocol in a simulation: one publisher, and two other sites that read it.
 //!
 //! A seed chooses the QoS, the links and the faults: loss, delay, reordering, outages, restarts of either side, and frames
 //! with wrong numbers. No clock is read, so a seed always gives the same run. `SHOAL_TEST_SCALE=5` makes 10,000 runs.
@@ -81,14 +80,18 @@ fn stormy_run(seed: u64) {
     });
     let (pause, longest) = (rng.u64(100..1000), [100, 100, 3000, 20_000][rng.usize(..4)]);
     simulate(&mut publisher, &mut sites, calm + RECOVERY, |publisher| {
-        (0..rng.u8(1..4)).for_each(|_| publisher.publish(rng.usize(8..=longest)));
+        for _ in 0..rng.u8(1..4) {
+            publisher.publish(rng.usize(8..=longest));
+        }
         if rng.u8(..20) == 0 {
             publisher.end_day();
         }
         publisher.is_finished = publisher.now >= calm;
         (!publisher.is_finished).then(|| calm.min(publisher.now + millis(&mut rng, pause)))
     });
-    sites.iter().for_each(|site| site.check_end(&publisher));
+    for site in &sites {
+        site.check_end(&publisher);
+    }
 }
 
 #[test]

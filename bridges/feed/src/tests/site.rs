@@ -1,5 +1,4 @@
-//! The two ends of the feed to one site, and what has to hold for the subscription there. A *feed* is a publisher's
-//! stream to one *site*, which is a domain on another computer.
+//! The two ends of the feed to one site, and what has to hold for the subscription there.
 
 use super::allowance::Allowance;
 use super::domain::{Publisher, StandIn, Subscription};
@@ -193,7 +192,8 @@ impl Site {
                     .arrived()
                     .unwrap_or(Position { sequence: self.join_points[&READER], ..Position::default() });
                 self.join_points = JoinPoints::from([(READER, arrived.sequence)]);
-                (self.sender, self.path) = (sender(self.qos, arrived.days, &mut self.rng), Path::default());
+                self.sender = sender(self.qos, arrived.days, &mut self.rng);
+                self.path = Path::default();
             }
             Fault::ReceiverRestarts => {
                 self.receiver = receiver(self.qos, &self.subscription);
@@ -229,7 +229,9 @@ impl Site {
         while let Some(Transmit { round, says, extension, payload, .. }) = self.there.receive(now) {
             match (says, extension) {
                 (FrameBody::Offer(offer), _) => {
-                    self.receiver.accept(clock, round, &offer, true).into_iter().for_each(|it| self.back.send(now, it));
+                    if let Some(it) = self.receiver.accept(clock, round, &offer, true) {
+                        self.back.send(now, it);
+                    }
                     if self.receiver.sequence().is_none() {
                         self.receiver.resume(self.tally);
                     }
@@ -242,7 +244,9 @@ impl Site {
             }
             self.tally.sequence = self.tally.sequence.max(self.receiver.sequence().unwrap_or(0));
         }
-        self.receiver.poll(clock).into_iter().for_each(|frame| self.back.send(now, frame));
+        if let Some(frame) = self.receiver.poll(clock) {
+            self.back.send(now, frame);
+        }
         self.receiver.due()
     }
 
@@ -316,7 +320,7 @@ impl Site {
             let accounted = self.taken.len() as u64 + subscription.lost - self.recovered;
             assert_eq!(accounted, publisher.sent(), "a message is neither taken nor lost; the first is {first}");
         }
-        // After a restart of the receiver, the last end of a day (a session within the stream) may come again.
+        // After a restart of the receiver, the last end of a day may come again.
         if !self.happened.iter().any(|fault| matches!(fault, Fault::ReceiverRestarts | Fault::WrongNumbers)) {
             let last_taken = |end: &u64| self.taken.iter().map(|(taken, _)| *taken).filter(|taken| taken <= end).max();
             let expected: Vec<_> = publisher.days.iter().map(|end| last_taken(end).unwrap_or(0)).collect();

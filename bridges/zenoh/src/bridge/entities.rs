@@ -1,5 +1,4 @@
-//! Creates and removes *stand-ins*: the local entities that represent (*show*) remote nodes and endpoints. Each remote
-//! entity announces itself with a Zenoh liveliness *token*.
+//! Creates and removes the stand-ins of remote nodes and endpoints. To *show* an entity is to create its stand-in.
 
 use super::{Bridge, TICK};
 use crate::domain::stand_in::{RemovalCause, StandIn};
@@ -37,7 +36,9 @@ impl Bridge {
             self.network.absent.remove(key);
             self.network.probed.remove(&entity.id());
             self.calls.note_return(now(), entity);
-            entity.site().inspect(|site| self.network.sites.note_declaration(*site, Instant::now()));
+            if let Some(site) = entity.site() {
+                self.network.sites.note_declaration(site, Instant::now());
+            }
             return self.senders.note(entity, false);
         }
         let is_foreign = |token: &Token| token.node.site != Some(self.member.site);
@@ -45,7 +46,10 @@ impl Bridge {
         let token = match tokens::inwards(view, &original) {
             Ok(Some(token)) => token,
             Ok(None) => return,
-            Err(refusal) => return drop(self.network.refused.insert(key.to_owned(), refusal)),
+            Err(refusal) => {
+                self.network.refused.insert(key.to_owned(), refusal);
+                return;
+            }
         };
         if self.network.entities.len() >= self.network.slots {
             return self.outbox.links.rejections.refuse_entity(MAX_PROXIES);
@@ -74,8 +78,7 @@ impl Bridge {
                 }
                 let site = entity.site().filter(|site| self.network.sites.name(*site).is_some());
                 if let Some(site) = site.filter(|_| entity.kind() != Kind::Publisher) {
-                    // Probe the link: no feed (a publisher's stream to another bridge) has this ID, so the remote
-                    // bridge answers `Closed` if the link works.
+                    // Probe the link: no feed has this ID, so the remote bridge answers `Closed` if the link works.
                     self.outbox.answer(site, entity.id(), 0, FrameBody::Ask);
                     self.network.probed.insert(entity.id(), key.to_owned());
                 }
@@ -97,8 +100,9 @@ impl Bridge {
     /// Whether a token that is absent since `since` may return, because its bridge has restarted or reconnected and is
     /// still declaring its tokens.
     fn may_return(&self, site: Site, since: Instant) -> bool {
-        let limits = [self.options.link.timeout, self.options.patience].map(|limit| limit.max(RETURN));
-        self.network.sites.may_return(site, since, Instant::now(), limits)
+        let silence = self.options.link.timeout.max(RETURN);
+        let patience = self.options.patience.max(RETURN);
+        self.network.sites.may_return(site, since, Instant::now(), silence, patience)
     }
 
     fn remove(&mut self, key: &str, cause: RemovalCause) {
@@ -118,7 +122,9 @@ impl Bridge {
     /// Removes the stand-ins whose tokens have been absent for long enough.
     pub(super) fn expire(&mut self) {
         for (key, since) in self.network.absent.clone() {
-            self.removal_cause(&key, since).into_iter().for_each(|cause| self.remove(&key, cause));
+            if let Some(cause) = self.removal_cause(&key, since) {
+                self.remove(&key, cause);
+            }
         }
         self.network.sites.forget(self.options.patience);
         self.network.of_site.retain(|_, count| *count > 0);
@@ -154,7 +160,9 @@ impl Bridge {
     pub(super) fn cut_off_publishers(&mut self) {
         let publishers = self.network.entities.iter().filter(|(_, entity)| entity.kind() == Kind::Publisher);
         let publishers: Vec<_> = publishers.map(|(key, _)| key.clone()).collect();
-        publishers.iter().for_each(|key| self.hide(key, RemovalCause::CutOff));
+        for key in &publishers {
+            self.hide(key, RemovalCause::CutOff);
+        }
     }
 
     /// Shows the entities that another bridge no longer shows, and hides the entities that another bridge shows. Also
@@ -179,8 +187,12 @@ impl Bridge {
                 changed.push(key.clone());
             }
         }
-        changed.iter().for_each(|key| self.hide(key, RemovalCause::Replaced));
-        changed.iter().for_each(|key| self.show(key));
+        for key in &changed {
+            self.hide(key, RemovalCause::Replaced);
+        }
+        for key in &changed {
+            self.show(key);
+        }
         // Only the bridge that shows a remote client answers the client's requests.
         for client in self.network.entities.values().filter(|entity| entity.kind() == Kind::Client) {
             if self.network.nodes.is_elsewhere(self.member.context.id(), &client.token.node) {
@@ -233,7 +245,9 @@ impl Bridge {
             endpoint.type_hash = self.exports.hash_for(endpoint).unwrap_or(endpoint.type_hash);
         }
         let qos = entity.matches_any_qos().map(|(endpoint, qos)| self.exports.fitting_qos(&endpoint.name, qos));
-        qos.zip(entity.token.endpoint.as_mut()).into_iter().for_each(|(qos, endpoint)| endpoint.qos = qos);
+        if let (Some(qos), Some(endpoint)) = (qos, &mut entity.token.endpoint) {
+            endpoint.qos = qos;
+        }
         let Some(endpoint) = &entity.token.endpoint else { return Ok(()) };
         match endpoint.kind {
             Kind::Publisher => self.stand_for_publisher(key, &node)?,

@@ -1,6 +1,4 @@
-//! Handles the events that other threads send to the main loop. A *token* announces a remote bridge, node or endpoint.
-//! A *feed* brings one publisher's messages to another bridge, in *frames*. To *show* a remote entity is to create a
-//! local one that represents it.
+//! Handles the events that other threads send to the main loop.
 
 use super::Bridge;
 use crate::format::frame::{parse_bridge_token, Frame, FrameBody, Site};
@@ -24,7 +22,9 @@ impl Bridge {
         let (more, routes) = ((events.len() == AT_ONCE).then(Instant::now), self.routes_come());
         if routes.is_none() {
             self.network.since = None;
-            std::mem::take(&mut self.network.postponed).into_iter().for_each(|event| self.handle(event));
+            for event in std::mem::take(&mut self.network.postponed) {
+                self.handle(event);
+            }
         }
         for event in events {
             match event {

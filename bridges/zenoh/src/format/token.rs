@@ -74,7 +74,7 @@ impl EndpointToken {
     }
 }
 
-/// An entity of the graph.
+/// A Zenoh liveliness token, which announces one *entity* on the network: a bridge, node or endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Token {
     /// The node, or the endpoint's node.

@@ -35,7 +35,9 @@ impl Batch {
     /// Joins pieces of other batches.
     pub(super) fn of<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Self {
         let mut bytes = vec![0; PREFIX];
-        pieces.into_iter().for_each(|piece| bytes.extend_from_slice(piece));
+        for piece in pieces {
+            bytes.extend_from_slice(piece);
+        }
         bytes.truncate(PREFIX + usize::from(u16::MAX));
         let length = (bytes.len() - PREFIX) as u16;
         bytes[..PREFIX].copy_from_slice(&length.to_le_bytes());
@@ -99,9 +101,10 @@ impl Batch {
     /// A batch that consists of these pieces. If they make up this whole batch, it is shared and not copied.
     pub(super) fn select(&self, pieces: &[Cow<'_, [u8]>]) -> Self {
         let own = pieces.iter().filter(|piece| matches!(piece, Cow::Borrowed(_))).map(|piece| piece.len());
-        match own.sum::<usize>() == self.content().len() {
-            true => self.clone(),
-            false => Self::of(pieces.iter().map(|piece| &**piece)),
+        if own.sum::<usize>() == self.content().len() {
+            self.clone()
+        } else {
+            Self::of(pieces.iter().map(|piece| &**piece))
         }
     }
 
@@ -222,7 +225,9 @@ impl Head {
             // Zenoh writes the QoS before all other extensions.
             let extension: u8 = codec.read(&mut *bytes).ok()?;
             if iext::eid(extension) == push::ext::QoS::ID {
-                (qos, _) = RCodec::<(push::ext::QoSType, bool), _>::read(Zenoh080Header::new(extension), bytes).ok()?;
+                let (stated, _) =
+                    RCodec::<(push::ext::QoSType, bool), _>::read(Zenoh080Header::new(extension), bytes).ok()?;
+                qos = stated;
             }
         }
         let is_droppable = imsg::mid(header) == id::PUSH && qos.get_congestion_control() == CongestionControl::Drop;

@@ -45,9 +45,11 @@ const UNROUTED: Duration = Duration::from_secs(3);
 /// That time doubles up to so often while links stay without a route, because Zenoh may merely be slow.
 const MAX_DOUBLINGS: u32 = 4;
 
-/// When the peer's initial declarations count as complete: once the link is older than the first time and the peer
-/// pauses, or at the latest when the link is older than the second time.
-const SETTLED: [Duration; 2] = [Duration::from_secs(30), Duration::from_secs(600)];
+/// The peer's initial declarations count as complete once the link is older than this and the peer pauses.
+const MIN_SETTLING_TIME: Duration = Duration::from_secs(30);
+
+/// On a link older than this, the initial declarations count as complete even if the peer has not paused.
+const MAX_SETTLING_TIME: Duration = Duration::from_secs(600);
 
 /// The queue of a link may hold two messages of the maximum size, plus this many bytes.
 const SPARE: usize = 64 << 20;
@@ -147,17 +149,16 @@ type End = io::Result<Infallible>;
 
 impl<'a> Connection<'a> {
     fn new(screen: Screen, setup: Setup<'a>, received: mpsc::Sender<Received>) -> Self {
-        let (handshake, link, datagrams, has_declared, recount_at) = Default::default();
         let begun = Instant::now();
         let state = State {
             screen,
-            handshake,
-            link,
-            datagrams,
+            handshake: Handshake::default(),
+            link: None,
+            datagrams: None,
             last_declared: begun,
             last_queued: begun,
-            has_declared,
-            recount_at,
+            has_declared: None,
+            recount_at: None,
         };
         Self {
             setup,
@@ -218,9 +219,10 @@ impl<'a> Connection<'a> {
         }
         // A lower quota limits only what this bridge receives. The peer may accept larger messages.
         let (queue, longest) = (self.queue.lock(), self.setup.options.quotas.message.max(Quotas::default().message));
-        match queue.bytes > longest.saturating_mul(2).saturating_add(SPARE) {
-            true => Err(because(format!("it is too slow: {} MiB wait that may not be dropped", queue.bytes >> 20))),
-            false => Ok(()),
+        if queue.bytes > longest.saturating_mul(2).saturating_add(SPARE) {
+            Err(because(format!("it is too slow: {} MiB wait that may not be dropped", queue.bytes >> 20)))
+        } else {
+            Ok(())
         }
     }
 
@@ -319,10 +321,9 @@ impl<'a> Connection<'a> {
         let not_zenoh = || because("it does not speak Zenoh; if it uses TLS, write tls/ before the address");
         let screened = state.screen.screen(direction, batch).ok_or_else(not_zenoh)?;
         let (was_refused, has_rules) = (state.handshake.is_refused, state.screen.has_rules());
-        screened
-            .steps
-            .into_iter()
-            .for_each(|step| state.handshake.follow(direction, step, self.setup.links, has_rules));
+        for step in screened.steps {
+            state.handshake.follow(direction, step, self.setup.links, has_rules);
+        }
         if let Some(reason) = state.handshake.closed.filter(|_| state.handshake.is_refused) {
             if !was_refused {
                 self.push(state, Packet::plain(Batch::close(reason), Priority::Control));
@@ -351,7 +352,7 @@ impl<'a> Connection<'a> {
             // When a router beyond the peer disconnects, its nodes and endpoints (*entities*) are not withdrawn. So
             // this link's count of entities may be too high by now: connect again to count from zero.
             if excess == Excess::Entities && state.handshake.is_router() {
-                let wait = if state.screen.keys.is_settled() { Duration::ZERO } else { SETTLED[1] };
+                let wait = if state.screen.keys.is_settled() { Duration::ZERO } else { MAX_SETTLING_TIME };
                 state.recount_at.get_or_insert(Instant::now() + wait);
             }
             self.setup.links.rejections.exceed(&self.setup.peer.name(), excess);
@@ -375,7 +376,8 @@ impl<'a> Connection<'a> {
         });
         let secret = peer.proof.as_ref().map_or(&state.handshake.cookie[..], |proof| &proof.secret);
         let datagrams = |port| Datagrams::new(port, secret, (peer.address, peer.was_dialed), self.received.clone());
-        (state.datagrams, state.last_declared) = (port.clone().and_then(datagrams), Instant::now());
+        state.datagrams = port.clone().and_then(datagrams);
+        state.last_declared = Instant::now();
         links.add(state.link.insert(link).clone());
     }
 
@@ -401,7 +403,8 @@ impl<'a> Connection<'a> {
             self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
         }
         let has_paused = now - state.last_declared > UNROUTED;
-        if now - self.begun > SETTLED[usize::from(!has_paused)] {
+        let settling_time = if has_paused { MIN_SETTLING_TIME } else { MAX_SETTLING_TIME };
+        if now - self.begun > settling_time {
             state.screen.keys.settle();
         }
         let is_silent = state.has_declared.is_none() && state.handshake.is_router() && has_paused;

@@ -23,7 +23,7 @@ use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
 
 /// Batches with more bytes go over TCP. A batch is split into datagrams, and is lost if one of them is lost.
-const LONGEST: usize = 9000;
+const MAX_BATCH_BYTES: usize = 9000;
 
 /// The most bytes of a batch in one datagram. Such a datagram fits the least MTU of IPv6. Many networks drop IP
 /// fragments.
@@ -69,7 +69,9 @@ impl Port {
             let Ok((length, from)) = port.socket.recv_from(&mut buffer).await else { continue };
             let link = buffer[..length].first_chunk().and_then(|link| port.links.lock().get(link).cloned());
             // Drop the datagram if the link's queue is full: the protocol allows any datagram to be lost.
-            link.inspect(|link| drop(link.try_send((from, buffer[..length].to_vec()))));
+            if let Some(link) = link {
+                let _ = link.try_send((from, buffer[..length].to_vec()));
+            }
         }
     }
 }
@@ -120,7 +122,6 @@ impl Datagrams {
         let (link, sealing, opening) =
             (*derive(b"link").as_ref().first_chunk()?, key(has_connected)?, key(!has_connected)?);
         port.links.lock().insert(link, received);
-        let (sent, received, pieces, heard, confirmed, wanted, last_sent) = Default::default();
         Some(Self {
             port,
             link,
@@ -128,13 +129,13 @@ impl Datagrams {
             opening,
             peer,
             has_connected,
-            sent,
-            received,
-            pieces,
-            heard,
-            confirmed,
-            wanted,
-            last_sent,
+            sent: 0,
+            received: 0,
+            pieces: None,
+            heard: None,
+            confirmed: None,
+            wanted: None,
+            last_sent: None,
         })
     }
 
@@ -159,7 +160,7 @@ impl Datagrams {
         let place = |at| (u8::from(at == 0) * FIRST) | (u8::from(at == last) * LAST);
         let mut pieces = batch.content().chunks(PIECE).enumerate();
         self.are_used()
-            && batch.content().len() <= LONGEST
+            && batch.content().len() <= MAX_BATCH_BYTES
             && pieces.all(|(at, piece)| self.seal_and_send(place(at), piece))
     }
 
@@ -172,7 +173,8 @@ impl Datagrams {
     }
 
     fn seal_and_send(&mut self, place: u8, content: &[u8]) -> bool {
-        (self.sent, self.last_sent) = (self.sent + 1, Some(Instant::now()));
+        self.sent += 1;
+        self.last_sent = Some(Instant::now());
         let flags = place | (u8::from(is_recent(self.heard, HEARD)) * HEARS);
         let mut bytes = [&self.link[..], &self.sent.to_le_bytes(), &[flags], content].concat();
         let tag = self.sealing.seal_in_place_separate_tag(nonce(self.sent), Aad::empty(), &mut bytes[HEADER..]);
@@ -195,7 +197,7 @@ impl Datagrams {
         let is_next = std::mem::replace(&mut self.received, counter) == counter - 1;
         self.heard = Some(Instant::now());
         self.confirmed = self.heard.filter(|_| flags & HEARS != 0);
-        let earlier = self.pieces.take().filter(|pieces| is_next && pieces.len() <= LONGEST);
+        let earlier = self.pieces.take().filter(|pieces| is_next && pieces.len() <= MAX_BATCH_BYTES);
         let mut pieces = if flags & FIRST == 0 { earlier? } else { Vec::new() };
         pieces.extend_from_slice(content);
         if flags & LAST == 0 {

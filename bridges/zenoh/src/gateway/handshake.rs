@@ -43,7 +43,8 @@ impl<'a> Handshake<'a> {
             | TransportBody::InitAck(InitAck { zid, whatami, ext_patch, .. })
                 if direction == Direction::In && self.remote.is_none() =>
             {
-                (self.remote, self.reservation) = (Some((zid, whatami)), links.reserve(zid.into()));
+                self.remote = Some((zid, whatami));
+                self.reservation = links.reserve(zid.into());
                 let is_too_old = has_rules && !ext_patch.has_fragmentation_markers();
                 self.closed = self
                     .reservation

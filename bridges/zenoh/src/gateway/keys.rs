@@ -1,5 +1,4 @@
-//! What the two sides of one link have declared, and whether the peer stays within its quotas. A *token* is the
-//! declaration that announces one *entity*: a node or endpoint.
+//! What the two sides of one link have declared, and whether the peer stays within its quotas.
 //!
 //! Zenoh gives each key a number of 16 bits on each link, and frees neither the number nor the key before the link ends.
 //! So a link that has far more keys than it began with is *worn*, and the gateway connects again.
@@ -65,8 +64,15 @@ fn identity(number: u32, key: &str) -> u64 {
 
 impl Keys {
     pub(super) fn new(quotas: Quotas) -> Self {
-        let (declared, entities, sites) = Default::default();
-        Self { quotas, declared, entities, sites, others: 0, settled: None, was_full: false }
+        Self {
+            quotas,
+            declared: HashMap::new(),
+            entities: HashSet::new(),
+            sites: Arc::default(),
+            others: 0,
+            settled: None,
+            was_full: false,
+        }
     }
 
     /// The whole key of a message that goes this way. `None`: it refers to a key that was refused, or never declared.
@@ -93,8 +99,12 @@ impl Keys {
             self.count(declaration, key)?;
         }
         match declaration {
-            DeclareBody::DeclareKeyExpr(new) => drop(self.declared.insert((direction, new.id), key.into())),
-            DeclareBody::UndeclareKeyExpr(old) => drop(self.declared.remove(&(direction, old.id))),
+            DeclareBody::DeclareKeyExpr(new) => {
+                self.declared.insert((direction, new.id), key.into());
+            }
+            DeclareBody::UndeclareKeyExpr(old) => {
+                self.declared.remove(&(direction, old.id));
+            }
             _ => {}
         }
         Ok(())
@@ -164,10 +174,12 @@ impl Keys {
 }
 
 fn step(count: &mut usize, is_up: bool, most: usize) -> Result<(), Excess> {
-    match is_up {
-        true if *count >= most => return Err(Excess::Entities),
-        true => *count += 1,
-        false => *count = count.saturating_sub(1),
+    if !is_up {
+        *count = count.saturating_sub(1);
+    } else if *count >= most {
+        return Err(Excess::Entities);
+    } else {
+        *count += 1;
     }
     Ok(())
 }

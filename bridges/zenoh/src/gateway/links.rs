@@ -14,13 +14,16 @@ use tokio::sync::watch;
 use zenoh::qos::Priority;
 use zenoh::session::ZenohId;
 
-/// A link is full for a priority while this many bytes are queued that belong to no feed. Feeds (the streams between
-/// two bridges) have their own flow control.
+/// A link is full for a priority while this many bytes are queued that belong to no feed. Feeds have their own flow
+/// control.
 pub(super) const FULL: usize = 128 << 10;
 
-/// At most this many different warnings are logged, and at most this many silent routers are remembered. A Zenoh router
-/// is *silent* if it sent no declaration (of a key, subscriber, queryable or token) on its last link.
-const MOST: usize = 256;
+/// At most this many different warnings are logged.
+const MAX_WARNINGS: usize = 256;
+
+/// At most this many silent routers are remembered. A Zenoh router is *silent* if it sent no declaration (of a key,
+/// subscriber, queryable or token) on its last link.
+const MAX_SILENT_ROUTERS: usize = 256;
 
 /// A connection whose handshake is done.
 pub(crate) struct Link {
@@ -90,8 +93,14 @@ impl Drop for Reservation<'_> {
 impl Links {
     /// `wake` is called when a link comes or goes, gets a route, or is no longer full.
     pub(crate) fn new(wake: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
-        let (state, rejections, is_abandoned, unrouted, is_closing) = Default::default();
-        Arc::new(Self { state, rejections, is_abandoned, unrouted, is_closing, wake: Box::new(wake) })
+        Arc::new(Self {
+            state: Mutex::default(),
+            rejections: Arc::default(),
+            is_abandoned: AtomicBool::new(false),
+            unrouted: AtomicU32::new(0),
+            is_closing: watch::Sender::default(),
+            wake: Box::new(wake),
+        })
     }
 
     pub(crate) fn all(&self) -> Vec<Arc<Link>> {
@@ -169,20 +178,21 @@ impl Links {
     }
 
     /// Records whether a router is silent on its link. With `is_silent`, returns true if the router is newly recorded:
-    /// it was not silent on its previous link, and fewer than `MOST` routers were recorded.
+    /// it was not silent on its previous link, and fewer than `MAX_SILENT_ROUTERS` routers were recorded.
     pub(super) fn note_silence(&self, session: ZenohId, is_silent: bool) -> bool {
         let silent = &mut self.state.lock().silent;
-        match is_silent {
-            true => silent.len() < MOST && silent.insert(session),
-            false => !silent.remove(&session),
+        if is_silent {
+            silent.len() < MAX_SILENT_ROUTERS && silent.insert(session)
+        } else {
+            !silent.remove(&session)
         }
     }
 
-    /// Logs a warning, unless the same one, or `MOST` different ones, were logged before.
+    /// Logs a warning, unless the same one, or `MAX_WARNINGS` different ones, were logged before.
     pub(crate) fn warn_once(&self, warning: String) {
         let is_new = {
             let warnings = &mut self.state.lock().warnings;
-            warnings.len() < MOST && warnings.insert(warning.clone())
+            warnings.len() < MAX_WARNINGS && warnings.insert(warning.clone())
         };
         if is_new {
             log::warn!("{warning}");

@@ -1,4 +1,4 @@
-//! The sockets between Zenoh and the gateway, which is the part of the bridge that owns the network connections.
+//! The sockets between Zenoh and the gateway.
 //!
 //! Zenoh knows only sockets that have a path. Each one is made in a private folder, which is removed as soon as Zenoh
 //! listens. From then on a socket is reached through a descriptor of this process. So no other user can bypass TLS and

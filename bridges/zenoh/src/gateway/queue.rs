@@ -43,7 +43,7 @@ pub(super) struct Packet {
     pub(super) batch: Batch,
     pub(super) priority: Priority,
     pub(super) loss: Loss,
-    /// The packet contains only frames of feeds (the streams between two bridges), which have their own flow control.
+    /// The packet contains only frames of feeds, which have their own flow control.
     pub(super) is_feed: bool,
     /// The packet may be sent over UDP.
     pub(super) is_datagram: bool,
@@ -169,7 +169,9 @@ mod tests {
     fn higher_priorities_go_first_and_lower_ones_are_not_starved() {
         let (mut queue, now) = (Queue::default(), Instant::now());
         queue.push(now, packet(Priority::Background, Loss::Never, 7, 1));
-        (0..10).for_each(|_| queue.push(now, packet(Priority::DataHigh, Loss::Never, 4, 60_000)));
+        for _ in 0..10 {
+            queue.push(now, packet(Priority::DataHigh, Loss::Never, 4, 60_000));
+        }
         queue.push(now, packet(Priority::Control, Loss::Never, 0, 1));
         assert_eq!(queue.backlog(Priority::DataHigh), 600_020);
         assert_eq!(drained(&mut queue), [0, 4, 4, 4, 4, 4, 4, 4, 4, 4, 7, 4]);
@@ -196,7 +198,9 @@ mod tests {
         let losses =
             [Loss::WithFirstFragment, Loss::Allowed, Loss::WithFirstFragment, Loss::Never, Loss::WithFirstFragment];
         queue.push(begun, packet(Priority::Data, Loss::Allowed, 0, 1));
-        (1..).zip(losses).for_each(|(byte, loss)| queue.push(later, packet(Priority::Data, loss, byte, 1)));
+        for (byte, loss) in (1..).zip(losses) {
+            queue.push(later, packet(Priority::Data, loss, byte, 1));
+        }
         assert_eq!((drained(&mut queue), queue.dropped), (vec![0, 1, 4, 5], 1));
     }
 }

@@ -124,7 +124,8 @@ impl Screen {
         let known = self.unfinished.remove(&channel).filter(|known| fragment.ext_first.is_none() && follows(known));
         let is_first = known.is_none();
         let mut message = known.unwrap_or_else(|| self.begin(direction, &fragment, out));
-        (message.bytes, message.last) = (message.bytes + batch.bytes().len(), fragment.sn);
+        message.bytes += batch.bytes().len();
+        message.last = fragment.sn;
         if direction == Direction::In && message.bytes > self.longest && !matches!(message.fate, Fate::Dropped) {
             out.excesses.push(Excess::Message);
             message.fate = Fate::Dropped;
@@ -198,8 +199,7 @@ impl Screen {
         self.filter.is_some()
     }
 
-    /// Checks a message, and returns whether it is a frame of a feed (a publisher's stream between two bridges).
-    /// `None`: the message does not pass.
+    /// Checks a message, and returns whether it is a frame of a feed. `None`: the message does not pass.
     fn admit(&mut self, direction: Direction, message: &NetworkMessage, out: &mut Screened) -> Option<bool> {
         let Some(key) = key_of(&message.body) else { return self.count(direction, &message.body, "", out) };
         let key = checked(&self.keys, direction, key, out)?;

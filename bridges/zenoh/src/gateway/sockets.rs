@@ -28,8 +28,11 @@ use tokio::time::{sleep, timeout};
 /// message would wait for megabytes of a long one.
 const UNSENT: u32 = 64 << 10;
 
-/// The pause before the next try to connect starts at the first of these times, and doubles up to the second.
-const RETRY: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(1)];
+/// The first pause before the next try to connect.
+const MIN_RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// The pause doubles up to this time.
+const MAX_RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// How long one address may take to answer. TCP's own pauses between tries would grow far beyond that.
 const DIAL: Duration = Duration::from_secs(3);
@@ -81,7 +84,9 @@ impl Gateway {
         filters: Filters,
         open_zenoh: impl FnOnce(LocalEndpoints) -> Result<Z>,
     ) -> Result<(Self, Z)> {
-        options.tls.iter().try_for_each(tls::check).map_err(failed("TLS cannot be used"))?;
+        if let Some(files) = &options.tls {
+            tls::check(files).map_err(failed("TLS cannot be used"))?;
+        }
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(2).thread_name("shoal-links").enable_all().build();
         let runtime = runtime.map_err(failed("cannot start a thread"))?;
@@ -116,7 +121,9 @@ impl Gateway {
             std::thread::sleep(Duration::from_millis(5));
         }
         // Do not wait for the runtime's threads: a look-up of a host name cannot be interrupted.
-        self.runtime.take().into_iter().for_each(Runtime::shutdown_background);
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
     }
 }
 
@@ -193,7 +200,7 @@ impl Shared {
             while let Ok(place) = room.clone().acquire_owned().await {
                 let Ok((stream, address)) = listener.accept().await else {
                     // Pause, because the process may have run out of file descriptors.
-                    sleep(RETRY[0]).await;
+                    sleep(MIN_RETRY_PAUSE).await;
                     continue;
                 };
                 let (shared, endpoint, zenoh, port) = (self.clone(), endpoint.clone(), zenoh.clone(), port.clone());
@@ -214,7 +221,7 @@ impl Shared {
                 Err(reason) => explain(&reason),
             };
             self.links.warn_once(format!("cannot listen on {endpoint}: {reason}. The bridge keeps trying"));
-            sleep(RETRY[1]).await;
+            sleep(MAX_RETRY_PAUSE).await;
         }
     }
 
@@ -245,7 +252,7 @@ impl Shared {
 
     /// Zenoh connects to `local`, and its handshake waits until the gateway has reached the endpoint.
     async fn connect(self: Arc<Self>, endpoint: Address, local: UnixListener) {
-        let mut pause = RETRY[0];
+        let mut pause = MIN_RETRY_PAUSE;
         loop {
             let dialed = async {
                 let Ok(Ok((zenoh, _))) = timeout(ABANDONED, local.accept()).await else { return None };
@@ -260,12 +267,12 @@ impl Shared {
                 },
             };
             match self.carry_dialed(&endpoint, stream, zenoh).await {
-                Ok(()) => pause = RETRY[0],
+                Ok(()) => pause = MIN_RETRY_PAUSE,
                 Err(reason) => self.cannot_connect(&endpoint, &reason),
             }
             // Add a random delay: two bridges that connect to each other at the same moment refuse both links.
             sleep(pause + Duration::from_millis(RandomState::new().hash_one(()) % 100)).await;
-            pause = RETRY[1].min(2 * pause);
+            pause = MAX_RETRY_PAUSE.min(2 * pause);
         }
     }
 
@@ -277,7 +284,7 @@ impl Shared {
     }
 
     async fn reach(&self, endpoint: &Address) -> TcpStream {
-        let mut pause = RETRY[0];
+        let mut pause = MIN_RETRY_PAUSE;
         loop {
             let next_try = tokio::time::Instant::now() + pause;
             match dial(endpoint).await {
@@ -285,7 +292,7 @@ impl Shared {
                 Err(reason) => self.cannot_connect(endpoint, &reason),
             }
             tokio::time::sleep_until(next_try).await;
-            pause = RETRY[1].min(2 * pause);
+            pause = MAX_RETRY_PAUSE.min(2 * pause);
         }
     }
 

@@ -1,5 +1,4 @@
-//! Receives the feeds of the publishers on other computers. A *feed* is one publisher's stream, as numbered *entries*.
-//! A *frame* is one protocol message of a feed.
+//! Receives the feeds of the publishers on other computers.
 //!
 //! Zenoh's threads handle the `Entries` and `Alive` frames of known feeds themselves, so no message waits for the
 //! bridge's main loop. That loop gets all other frames, and sends all answers to the sending bridges.
@@ -9,7 +8,7 @@ use crate::domain::files::LeftFile;
 use crate::domain::stand_in::{RemovalCause, StandIn};
 use crate::error::{link, Result};
 use crate::format::frame::{Extension, Frame, FrameBody, Id, Site};
-use crate::link::outbox::Outbox;
+use crate::link::outbox::{Outbox, Priorities};
 use crate::routes::entity::Entity;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::{Event, Inbox};
@@ -40,7 +39,7 @@ struct Feed {
 impl Feed {
     /// Records that the present subscriptions have got or counted everything that has arrived.
     fn note_tally(&self, now: Time, tallies: &Mutex<Tallies>) {
-        if let Some((stream, sequence)) = self.stream.zip(self.receiver.sequence()) {
+        if let (Some(stream), Some(sequence)) = (self.stream, self.receiver.sequence()) {
             tallies.lock().note(now, stream, Tally { sequence, at: now });
         }
     }
@@ -80,7 +79,7 @@ fn receive(all: &All, tallies: &Mutex<Tallies>, inbox: &Inbox, sample: &Sample) 
 }
 
 fn answer(outbox: &Outbox, to: Site, feed: Id, transmit: Transmit) {
-    outbox.send(to, feed, transmit, [Priority::InteractiveHigh; 2]);
+    outbox.send(to, feed, transmit, Priorities::fixed(Priority::InteractiveHigh));
 }
 
 impl FeedReceivers {
@@ -119,7 +118,11 @@ impl FeedReceivers {
     pub(crate) fn remove(&mut self, id: Id, cause: RemovalCause) {
         self.with(id, |Feed { receiver, .. }| {
             let is_broken = cause == RemovalCause::CutOff || cause == RemovalCause::Left && receiver.has_begun();
-            receiver.end().iter_mut().filter(|_| is_broken).for_each(Sink::break_off);
+            if let Some(mut stand_in) = receiver.end() {
+                if is_broken {
+                    stand_in.break_off();
+                }
+            }
         });
         self.all.lock().remove(&id);
     }
@@ -154,7 +157,9 @@ impl FeedReceivers {
             FrameBody::Closed => self.with(id, |feed| feed.receiver.close(round)).and(None),
             _ => Some(Some(Transmit::urgent(round, FrameBody::Ask))),
         };
-        transmit.flatten().into_iter().for_each(|transmit| answer(outbox, from, id, transmit));
+        if let Some(transmit) = transmit.flatten() {
+            answer(outbox, from, id, transmit);
+        }
     }
 
     /// Reads how far the streams had come under the bridges that have ended.

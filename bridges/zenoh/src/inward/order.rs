@@ -117,7 +117,9 @@ mod tests {
         order.wait();
         assert!(!order.needs_history(4), "it is on its way");
         assert_eq!(numbers(order.live(4, ())), []);
-        (2..=4).for_each(|sequence| order.kept(sequence, ()));
+        for sequence in 2..=4 {
+            order.kept(sequence, ());
+        }
         assert_eq!(numbers(order.release()), [(2, true), (3, true), (4, false)]);
         assert!(!order.needs_history(5));
         assert_eq!(numbers(order.live(5, ())), [(5, false)]);
@@ -130,7 +132,9 @@ mod tests {
         assert!(order.needs_history(3));
         order.wait();
         order.live(3, ());
-        (1..=3).for_each(|sequence| order.kept(sequence, ()));
+        for sequence in 1..=3 {
+            order.kept(sequence, ());
+        }
         assert_eq!(numbers(order.release()), [(2, false), (3, false)]);
         assert_eq!(order.take_missing(), 0);
     }

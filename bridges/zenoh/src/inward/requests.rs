@@ -98,7 +98,9 @@ impl Requests {
                 };
                 let service = session.declare_queryable(key.clone()).complete(true).allowed_origin(Locality::Remote);
                 match service.callback(pass_on).wait() {
-                    Ok(service) => drop(self.services.insert(key.clone(), service)),
+                    Ok(service) => {
+                        self.services.insert(key.clone(), service);
+                    }
                     Err(reason) => log::warn!("cannot offer {key} to the network: {reason}"),
                 }
             }

@@ -1,5 +1,5 @@
 //! Receives one topic from publishers that run on `rmw_zenoh_cpp`. Each of them announces itself with a liveliness
-//! *token*, and gets a *stand-in*: a local publisher that represents it.
+//! token, and gets a stand-in.
 //!
 //! Zenoh's threads publish into the domain themselves, so no message waits for the loop of the bridge.
 
@@ -184,14 +184,18 @@ impl SampleReceiver {
         }
         state.early_bytes = 0;
         let early = std::mem::take(&mut state.early).into_iter().filter(|(came, _)| came.elapsed() < LONGEST_EARLY);
-        early.for_each(|(came, message)| self.shared.live(state, came, message));
+        for (came, message) in early {
+            self.shared.live(state, came, message);
+        }
     }
 
     pub(super) fn remove(&self, gid: &Gid) {
         let state = &mut *self.shared.lock();
         // Remember the key of the history, because the publisher may get a new stand-in.
         let place = state.streams.remove(gid).and_then(|stream| stream.place);
-        place.into_iter().for_each(|place| state.miss(*gid, place));
+        if let Some(place) = place {
+            state.miss(*gid, place);
+        }
     }
 
     /// Requests the history of one publisher.
@@ -212,7 +216,9 @@ impl Shared {
     /// publishers until the answers have arrived.
     fn wait_for(&self, state: &mut State, place: String) {
         state.asking += 1;
-        state.streams.values_mut().for_each(|stream| stream.order.wait());
+        for stream in state.streams.values_mut() {
+            stream.order.wait();
+        }
         self.inbox.send(Event::History { topic: self.key.clone(), place });
     }
 

@@ -32,13 +32,17 @@ pub(crate) struct SampleReceivers {
 impl SampleReceivers {
     pub(crate) fn add(&mut self, session: &Session, key: &str, gid: Gid, target: Target) {
         let topic = self.topics.entry(key.to_owned()).or_default();
-        topic.receiver.iter_mut().for_each(|receiver| receiver.add(session, gid, &target));
+        if let Some(receiver) = &mut topic.receiver {
+            receiver.add(session, gid, &target);
+        }
         topic.publishers.insert(gid, target);
     }
 
     pub(crate) fn remove(&mut self, key: &str, gid: &Gid, cause: RemovalCause) {
         let Some(topic) = self.topics.get_mut(key) else { return };
-        topic.receiver.iter().for_each(|receiver| receiver.remove(gid));
+        if let Some(receiver) = &topic.receiver {
+            receiver.remove(gid);
+        }
         if let (Some(target), RemovalCause::CutOff) = (topic.publishers.remove(gid), cause) {
             target.stand_in.lock().break_off();
         }
@@ -102,7 +106,9 @@ impl Topic {
         match SampleReceiver::open(session, key, inbox) {
             Ok(receiver) => {
                 let receiver = self.receiver.insert(receiver);
-                self.publishers.iter().for_each(|(gid, target)| receiver.add(session, *gid, target));
+                for (gid, target) in &self.publishers {
+                    receiver.add(session, *gid, target);
+                }
             }
             Err(reason) => log::warn!("cannot receive {key:?}: {reason}"),
         }
@@ -111,9 +117,11 @@ impl Topic {
     /// Stops receiving. Also drops the latched messages, because the bridge would not learn of newer ones.
     fn close(&mut self) {
         self.receiver = None;
-        let stand_ins = self.publishers.values().map(|target| target.stand_in.lock());
-        stand_ins
-            .filter(|stand_in| stand_in.0.endpoint().qos.durability == Durability::TransientLocal)
-            .for_each(|mut stand_in| stand_in.renew());
+        for target in self.publishers.values() {
+            let mut stand_in = target.stand_in.lock();
+            if stand_in.0.endpoint().qos.durability == Durability::TransientLocal {
+                stand_in.renew();
+            }
+        }
     }
 }

@@ -7,7 +7,7 @@ use zenoh::sample::{Locality, Sample};
 use zenoh::{Session, Wait};
 
 /// The time limit for the replies. It has to cover a large map on a slow link.
-const LONGEST: Duration = Duration::from_secs(600);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Collects the replies. Zenoh drops this value when the query ends for any reason.
 struct Answers<F: FnOnce(Vec<Sample>)> {
@@ -45,7 +45,7 @@ pub(crate) fn ask(
         .consolidation(ConsolidationMode::None)
         .accept_replies(ReplyKeyExpr::Any)
         .allowed_destination(Locality::Remote)
-        .timeout(LONGEST)
+        .timeout(REPLY_TIMEOUT)
         .callback(move |reply| answers.add(reply))
         .wait()
 }

@@ -38,7 +38,9 @@ impl Callers {
 
     /// Ends the calls that are still open.
     pub(crate) fn close(&mut self) {
-        self.sessions.drain(..).for_each(|session| drop(session.close().wait()));
+        for session in self.sessions.drain(..) {
+            drop(session.close().wait());
+        }
     }
 }
 

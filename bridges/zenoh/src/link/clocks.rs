@@ -87,13 +87,16 @@ fn ask(session: &Session, neighbour: ZenohId, shared: &Shared) {
     let (answered, ended) = (shared.clone(), shared.clone());
     let callback = move |reply: Reply| {
         let time = reply.result().ok().and_then(|time| time.payload().to_bytes().as_ref().try_into().ok());
-        time.into_iter().for_each(|time| answered.lock().compare(f64::from_le_bytes(time), asked.elapsed()));
+        if let Some(time) = time {
+            answered.lock().compare(f64::from_le_bytes(time), asked.elapsed());
+        }
     };
-    let drop = move || match std::thread::current().id() == asker {
-        // The query has ended in the asking thread, so Zenoh had no route and sent nothing. Ask again at the next
-        // measurement.
-        true => ended.lock().asked = None,
-        false => {
+    let drop = move || {
+        if std::thread::current().id() == asker {
+            // The query has ended in the asking thread, so Zenoh had no route and sent nothing. Ask again at the next
+            // measurement.
+            ended.lock().asked = None;
+        } else {
             let took = Some(asked.elapsed()).filter(|took| *took < INTERVAL);
             ended.lock().neighbour.round_trip_seconds = took.map(|took| took.as_secs_f64());
         }

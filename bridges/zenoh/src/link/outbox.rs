@@ -13,15 +13,33 @@ use zenoh::{Session, Wait};
 /// No more requests are forwarded while every link has at least this many bytes queued at the priority of services.
 const CALLS: usize = 16 << 20;
 
-/// Zenoh's priority for a publisher: before its first long message, and from that message on. Services have a priority
-/// between the two that a publisher gets by default.
-pub(crate) fn priorities(policy: &Policy, is_latched: bool) -> [Priority; 2] {
+/// Zenoh's priorities for one publisher.
+#[derive(Clone, Copy)]
+pub(crate) struct Priorities {
+    /// The priority before the publisher's first long message.
+    pub(crate) short: Priority,
+    /// The priority from that message on.
+    pub(crate) long: Priority,
+}
+
+impl Priorities {
+    /// The same priority for messages of any length.
+    pub(crate) fn fixed(priority: Priority) -> Self {
+        Self { short: priority, long: priority }
+    }
+}
+
+/// The priorities of a publisher. Services have a priority between the two that a publisher gets by default.
+pub(crate) fn priorities(policy: &Policy, is_latched: bool) -> Priorities {
     match policy.priority {
-        None => [Priority::DataHigh, if is_latched { Priority::Background } else { Priority::DataLow }],
-        Some(policy::Priority::High) => [Priority::InteractiveLow; 2],
-        Some(policy::Priority::Normal) => [Priority::DataHigh; 2],
-        Some(policy::Priority::Low) => [Priority::DataLow; 2],
-        Some(policy::Priority::Background) => [Priority::Background; 2],
+        None => Priorities {
+            short: Priority::DataHigh,
+            long: if is_latched { Priority::Background } else { Priority::DataLow },
+        },
+        Some(policy::Priority::High) => Priorities::fixed(Priority::InteractiveLow),
+        Some(policy::Priority::Normal) => Priorities::fixed(Priority::DataHigh),
+        Some(policy::Priority::Low) => Priorities::fixed(Priority::DataLow),
+        Some(policy::Priority::Background) => Priorities::fixed(Priority::Background),
     }
 }
 
@@ -36,19 +54,18 @@ pub(crate) struct Outbox {
 impl Outbox {
     /// Sends a frame that overtakes all queued messages.
     pub(crate) fn answer(&self, to: Site, feed: Id, round: u32, says: FrameBody) {
-        self.send(to, feed, Transmit::urgent(round, says), [Priority::DataHigh; 2]);
+        self.send(to, feed, Transmit::urgent(round, says), Priorities::fixed(Priority::DataHigh));
     }
 
-    /// Sends a frame. `short` is the publisher's priority before its first long message, and `long` its priority from
-    /// then on.
-    pub(crate) fn send(&self, to: Site, feed: Id, transmit: Transmit, [short, long]: [Priority; 2]) {
+    /// Sends a frame.
+    pub(crate) fn send(&self, to: Site, feed: Id, transmit: Transmit, priorities: Priorities) {
         let Transmit { round, says, extension, payload, lane } = transmit;
         let frame = Frame { from: self.site, feed, round, says, extension };
         let put = self.session.put(frame::address(self.domain, to), payload).attachment(frame.to_bytes());
         let put = put.allowed_destination(Locality::Remote).congestion_control(CongestionControl::Block);
         let put = match lane {
-            Lane::Short => put.priority(short),
-            Lane::Long => put.priority(long),
+            Lane::Short => put.priority(priorities.short),
+            Lane::Long => put.priority(priorities.long),
             Lane::Urgent => put.priority(Priority::InteractiveHigh),
             // `express` gives each frame its own batch, and so its own datagram.
             Lane::Datagram => put.priority(Priority::RealTime).reliability(Reliability::BestEffort).express(true),

@@ -1,5 +1,4 @@
-//! Opening Zenoh behind the gateway: the part of the bridge that owns the network connections, and to which Zenoh
-//! connects locally.
+//! Opening Zenoh behind the gateway, to which Zenoh connects locally.
 
 use crate::error::{link, Result};
 use crate::gateway::sockets::LocalEndpoints;

@@ -164,8 +164,12 @@ impl Checkpoints {
                 continue;
             }
             match read(context, now, name) {
-                Some(checkpoint) => drop(self.0.insert(name.to_owned(), checkpoint)),
-                None => drop(context.dir().unlink(name)),
+                Some(checkpoint) => {
+                    self.0.insert(name.to_owned(), checkpoint);
+                }
+                None => {
+                    let _ = context.dir().unlink(name);
+                }
             }
         }
     }

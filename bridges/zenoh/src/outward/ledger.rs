@@ -1,5 +1,4 @@
 //! The *ledger*: a file in the domain's folder that records the progress of the feeds to one site, for the next bridge.
-//! A *feed* is the stream of one publisher to one *site*, which is a domain on another computer.
 //!
 //! The next bridge needs the ledger only if the receiving bridge has restarted too, and so cannot report what has
 //! arrived. The ledger may be a second out of date, because subscriptions skip messages that they already have. The
@@ -15,7 +14,7 @@ use std::time::Duration;
 pub(super) const OLDEST: Duration = Duration::from_secs(60);
 
 /// Longer files are not read.
-const MOST: u64 = 16 << 20;
+const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// The progress of one topic.
 #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
@@ -37,7 +36,7 @@ fn name(site: Site) -> String {
 pub(super) fn read(context: &Context, site: Site) -> Option<Ledger> {
     let (file, mut bytes) = (context.dir().open_to_read(&name(site)).ok()?, Vec::new());
     let age = file.metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default();
-    file.take(MOST).read_to_end(&mut bytes).ok().filter(|_| age < OLDEST)?;
+    file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok().filter(|_| age < OLDEST)?;
     postcard::from_bytes(&bytes).ok()
 }
 

@@ -1,6 +1,4 @@
-//! Sends the messages of one local publisher to the matching subscriptions of one site. A *site* is a domain on another
-//! computer. Messages go there as a *feed*, the protocol between two bridges. A *relay* is the local reader that
-//! represents one remote subscription.
+//! Sends the messages of one local publisher to the matching subscriptions of one site. Messages go there as a feed.
 
 use super::sample_sender::{SampleSender, Turn};
 use crate::error::Result;
@@ -95,7 +93,9 @@ impl Publication {
         match &mut self.transport {
             Transport::Feed(_, feed) => feed.offer_again(),
             Transport::Refused(_) => {
-                self.local.join_points.values_mut().for_each(|bound| *bound = self.local.progress.head);
+                for bound in self.local.join_points.values_mut() {
+                    *bound = self.local.progress.head;
+                }
                 self.transport = Transport::Unknown;
             }
             Transport::Unknown | Transport::Hidden | Transport::Samples(_) => {}
@@ -178,7 +178,8 @@ impl Publication {
         if matches!(self.transport, Transport::Unknown)
             && (exports.knows(&self.local.progress.gid) || self.local.progress.has_left)
         {
-            (self.transport, self.must_confirm) = (self.find_transport(turn, destination, exports, relay)?, true);
+            self.transport = self.find_transport(turn, destination, exports, relay)?;
+            self.must_confirm = true;
         }
         let stream = &Ring { progress: &self.local.progress, relay };
         match (&mut self.transport, destination.site) {
@@ -193,7 +194,9 @@ impl Publication {
                 let (mut frames, priorities) =
                     (Vec::new(), priorities(&turn.budget.policy, history(&self.local.qos) > 0));
                 let next = feed.poll(step, turn.budget, &mut frames);
-                frames.into_iter().for_each(|frame| turn.outbox.send(site, *id, frame, priorities));
+                for frame in frames {
+                    turn.outbox.send(site, *id, frame, priorities);
+                }
                 for TooLong { length, longest } in feed.take_too_long() {
                     turn.outbox.links.rejections.withhold_message(
                         &destination.peer,
@@ -215,9 +218,9 @@ impl Publication {
             }
             (Transport::Samples(sender), _) => {
                 let before = sender.cursor.sequence;
-                sender
-                    .send(turn, stream, &self.limits)
-                    .inspect(|_| self.must_confirm |= sender.cursor.sequence != before)
+                let next = sender.send(turn, stream, &self.limits)?;
+                self.must_confirm |= sender.cursor.sequence != before;
+                Ok(next)
             }
             (Transport::Refused(until), _) => {
                 self.must_confirm = true;

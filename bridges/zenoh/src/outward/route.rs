@@ -1,5 +1,4 @@
-//! Sends one topic to one *site* (a domain on another computer). Each remote subscription has a *relay*, a local reader
-//! that represents it, but each message crosses the network only once.
+//! Sends one topic to one site. Each remote subscription has a relay, but each message crosses the network only once.
 
 use super::ledger::Page;
 use super::publication::{Destination, Publication};
@@ -19,8 +18,7 @@ use std::time::Duration;
 /// When to try again after an error.
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// How often the route checks whether the previous publisher of a journal (a history on disk that successive publishers
-/// continue) has been sent completely.
+/// How often the route checks whether the previous publisher of a journal has been sent completely.
 const SUCCESSOR: Duration = Duration::from_millis(20);
 
 /// The measured clock offset and round-trip latency for each site.
@@ -65,7 +63,9 @@ impl Route {
     /// Sets the rate limits and other settings of the topic for the site. `None`: the site is not reachable.
     pub(super) fn set_policy(&mut self, policy: Option<Policy>) {
         self.budget = policy.map(Budget::new);
-        self.outbound.publications.values_mut().for_each(Publication::resume);
+        for publication in self.outbound.publications.values_mut() {
+            publication.resume();
+        }
         self.due = Some(Time::default());
     }
 
@@ -78,7 +78,9 @@ impl Route {
         if self.has_no_receiver() {
             // The unsent messages were kept for the absent subscriptions. The new subscription must not get them: they
             // may be outdated commands.
-            self.outbound.publications.values_mut().for_each(Publication::drop_backlog);
+            for publication in self.outbound.publications.values_mut() {
+                publication.drop_backlog();
+            }
         }
         self.outbound.relays.insert(reader, relay);
     }
@@ -86,17 +88,20 @@ impl Route {
     /// Removes a subscription. Returns false if it was the last one.
     pub(super) fn remove(&mut self, reader: Id) -> bool {
         self.outbound.remove(reader);
-        self.outbound.publications.values_mut().for_each(Publication::confirm_again);
+        for publication in self.outbound.publications.values_mut() {
+            publication.confirm_again();
+        }
         self.note(reader, false);
         !self.outbound.relays.is_empty()
     }
 
     /// Records whether a subscription is `absent`.
     pub(super) fn note(&mut self, reader: Id, is_absent: bool) {
-        match is_absent && self.outbound.relays.contains_key(&reader) {
-            true => self.absent.insert(reader),
-            false => self.absent.remove(&reader),
-        };
+        if is_absent && self.outbound.relays.contains_key(&reader) {
+            self.absent.insert(reader);
+        } else {
+            self.absent.remove(&reader);
+        }
         self.due = Some(Time::default());
     }
 
@@ -134,7 +139,8 @@ impl Route {
         if !self.read_progress()? && !self.is_held_up && self.due.is_none_or(|due| due > now()) {
             return Ok(self.due);
         }
-        (self.due, self.is_held_up) = (None, false);
+        self.due = None;
+        self.is_held_up = false;
         if !self.has_no_receiver() {
             self.send(now(), outbox, exports, paths.entry(self.destination.site).or_default());
         }

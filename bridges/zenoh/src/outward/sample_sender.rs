@@ -4,7 +4,7 @@
 use crate::error::{link, Result};
 use crate::format::attachment::Attachment;
 use crate::link::latched::{Latched, Message};
-use crate::link::outbox::{priorities, Outbox};
+use crate::link::outbox::{priorities, Outbox, Priorities};
 use crate::routes::exports::ExportedPublisher;
 use shoal_bridge_core::local::cursor::{Cursor, Limits};
 use shoal_bridge_core::local::outbound::Relays;
@@ -48,8 +48,8 @@ pub(super) struct SampleSender {
     pub(super) cursor: Cursor,
     sender: ExportedPublisher,
     key: KeyExpr<'static>,
-    /// The current priority, and the priority from the first long message on.
-    priorities: [Priority; 2],
+    /// `short` is the current priority. The first long message replaces it with `long`.
+    priorities: Priorities,
     latched: Option<Latched>,
     /// Live messages are held back until a subscription has requested the history, but at most until this time.
     until: Option<Time>,
@@ -70,12 +70,14 @@ impl SampleSender {
         let mut new = Self { cursor, sender, key, priorities, latched: None, until: None };
         if let depth @ 1.. = history(&new.sender.qos) {
             let kept = new.read_history(stream, depth, turn.budget.policy.max_age)?;
-            kept.iter().for_each(|message| turn.counter.add(Traffic::message(message.payload.len())));
+            for message in &kept {
+                turn.counter.add(Traffic::message(message.payload.len()));
+            }
             new.until = (is_awaited && !kept.is_empty()).then(|| turn.now + LONGEST_WAIT);
             let latched = Latched::new(&turn.outbox.session, &new.key, new.sender.source, depth as usize, kept);
             new.latched = Some(latched.map_err(link("its history cannot be offered"))?);
             // Use the priority of query replies, so that live messages cannot overtake the history.
-            new.priorities = [Priority::Data; 2];
+            new.priorities = Priorities::fixed(Priority::Data);
         }
         Ok(new)
     }
@@ -103,7 +105,7 @@ impl SampleSender {
             return Ok(Some(now + POLL));
         }
         let may_drop = limits.newest.is_some() && (limits.is_best_effort || turn.budget.policy.drops());
-        let has_room = self.cursor.sequence < stream.head() && turn.outbox.has_room(self.priorities[0], may_drop);
+        let has_room = self.cursor.sequence < stream.head() && turn.outbox.has_room(self.priorities.short, may_drop);
         let mut bytes = 0;
         for _ in (0..MAX_MESSAGES_PER_TURN).filter(|_| has_room) {
             if self.cursor.sequence >= stream.head()
@@ -128,14 +130,18 @@ impl SampleSender {
         turn.budget.spend(turn.now, length);
         turn.counter.add(Traffic::message(length));
         // After one long message all messages keep its priority, so no message overtakes an earlier one.
-        self.priorities[0] = self.priorities[usize::from(length > SHORT)];
-        self.latched.iter_mut().for_each(|latched| latched.keep(turn.now, message.clone()));
+        if length > SHORT {
+            self.priorities = Priorities::fixed(self.priorities.long);
+        }
+        if let Some(latched) = &mut self.latched {
+            latched.keep(turn.now, message.clone());
+        }
         let Message { number, payload, attachment, .. } = message;
         let put =
             turn.outbox.session.put(&self.key, payload).attachment(attachment).allowed_destination(Locality::Remote);
         let put = put.source_info(self.latched.is_some().then(|| SourceInfo::new(self.sender.source, number)));
         let congestion = if may_drop { CongestionControl::Drop } else { CongestionControl::Block };
-        put.priority(self.priorities[0]).congestion_control(congestion).wait().map_err(link("a message is lost"))
+        put.priority(self.priorities.short).congestion_control(congestion).wait().map_err(link("a message is lost"))
     }
 
     /// Reads the next message. `Ok(None)`: the message was skipped.

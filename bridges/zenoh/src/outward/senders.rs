@@ -1,5 +1,4 @@
-//! All topics that have a subscription on the network. A *route* sends one topic to one *site* (a remote domain). A
-//! *feed* is the stream of one publisher on a route.
+//! All topics that have a subscription on the network. A *route* sends one topic to one site.
 
 use super::ledger::{self, Ledger};
 use super::publication::Destination;
@@ -46,8 +45,15 @@ fn update_policy(route: &mut Route, settings: &[TopicSetting], sites: &Sites) {
 
 impl Senders {
     pub(crate) fn new(context: Arc<Context>, settings: Vec<TopicSetting>) -> Self {
-        let (routes, feeds, paths, inherited, counters) = Default::default();
-        Self { routes, feeds, paths, inherited, context, settings, counters }
+        Self {
+            routes: HashMap::new(),
+            feeds: HashMap::new(),
+            paths: Paths::default(),
+            inherited: HashMap::new(),
+            context,
+            settings,
+            counters: Counters::default(),
+        }
     }
 
     /// Starts sending to a remote subscription. `name` is the name of its topic in the domain.
@@ -79,14 +85,18 @@ impl Senders {
 
     /// Records whether the Zenoh liveliness token of an entity is absent.
     pub(crate) fn note(&mut self, entity: &Entity, is_absent: bool) {
-        self.routes.get_mut(&place(entity)).into_iter().for_each(|route| route.note(entity.id(), is_absent));
+        if let Some(route) = self.routes.get_mut(&place(entity)) {
+            route.note(entity.id(), is_absent);
+        }
     }
 
     /// Updates the routes to a site after one of its bridges has appeared or disappeared.
     pub(crate) fn update_site(&mut self, site: Site, sites: &Sites) {
         self.paths.remove(&Some(site));
         let routes = self.routes.values_mut().filter(|route| route.destination.site == Some(site));
-        routes.for_each(|route| update_policy(route, &self.settings, sites));
+        for route in routes {
+            update_policy(route, &self.settings, sites);
+        }
     }
 
     /// Handles a frame from the receiver of a feed.

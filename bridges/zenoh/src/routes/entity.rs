@@ -44,12 +44,11 @@ impl Entity {
     /// The endpoint in the domain and the QoS that it has requested, if it is a subscription of `rmw_zenoh_cpp`. Such a
     /// subscription matches publishers of any QoS.
     pub(crate) fn matches_any_qos(&self) -> Option<(&EndpointToken, Qos)> {
-        let requested = self.original.endpoint.as_ref().map(|endpoint| endpoint.qos);
-        self.token
-            .endpoint
-            .as_ref()
-            .zip(requested)
-            .filter(|_| self.kind() == Kind::Subscription && self.site().is_none())
+        if self.kind() != Kind::Subscription || self.site().is_some() {
+            return None;
+        }
+        let requested = self.original.endpoint.as_ref()?.qos;
+        Some((self.token.endpoint.as_ref()?, requested))
     }
 
     /// Whether the local endpoint that represents this entity stays in the domain for a while after the token is

@@ -1,7 +1,7 @@
 //! The domain's nodes and endpoints, as the network sees them.
 //!
-//! Each node and endpoint is announced with a Zenoh liveliness *token*. The tokens are derived from the identities in
-//! the domain, so two bridges of one domain declare the same tokens.
+//! Each node and endpoint is announced with a Zenoh liveliness token. The tokens are derived from the identities in the
+//! domain, so two bridges of one domain declare the same tokens.
 
 use super::tokens::{self, session_name};
 use crate::format::frame::{self, Site};
@@ -79,7 +79,11 @@ impl Exports {
         wishes: &HashMap<Gid, Demand>,
     ) {
         self.known = entries.iter().map(|entry| entry.gid).collect();
-        (self.read, self.served, self.hashes, self.offers, self.not_namespaced) = Default::default();
+        self.read = HashMap::new();
+        self.served = HashSet::new();
+        self.hashes = TypeHashes::default();
+        self.offers = HashMap::new();
+        self.not_namespaced = BTreeSet::new();
         for (entity, token) in own {
             let Some(endpoint) = &token.endpoint else { continue };
             let humble =
@@ -90,7 +94,9 @@ impl Exports {
                 Kind::Subscription => {
                     let (id, wish) = (frame::id(&token::gid(&token.to_key())), wishes.get(&entity.gid).cloned());
                     let reader = LocalSubscription { gid: entity.gid, id, qos: entity.qos, wish };
-                    keys.for_each(|key| self.read.entry(key).or_default().push(reader.clone()));
+                    for key in keys {
+                        self.read.entry(key).or_default().push(reader.clone());
+                    }
                 }
                 Kind::Publisher => self.offers.entry(entity.name.clone()).or_default().push(entity.qos),
                 Kind::Node | Kind::Client => {}
@@ -174,7 +180,10 @@ impl Exports {
                     PolicyKind::Reliability => qos.reliability = offer.reliability,
                     PolicyKind::Durability => qos.durability = offer.durability,
                     PolicyKind::Deadline => qos.deadline = offer.deadline,
-                    _ => (qos.liveliness, qos.lease) = (offer.liveliness, offer.lease),
+                    _ => {
+                        qos.liveliness = offer.liveliness;
+                        qos.lease = offer.lease;
+                    }
                 }
             }
         }

@@ -1,5 +1,4 @@
-//! The events that other threads send to the main loop. A *token* is a Zenoh liveliness token, which announces a
-//! bridge, node or endpoint on the network.
+//! The events that other threads send to the main loop.
 
 use crate::format::frame::{Frame, Id};
 use shoal_bridge_core::local::services::CallId;

@@ -1,5 +1,4 @@
-//! The network's nodes, as the domain sees them. A bridge *shows* a remote node by creating a *stand-in*: a local node
-//! that represents it.
+//! The network's nodes, as the domain sees them. A bridge *shows* a remote node by creating a stand-in.
 //!
 //! Two bridges of one domain discover the same remote nodes. Only one bridge shows each node, and the other takes over
 //! when the first has left. If both showed the node, messages could overtake each other, and subscriptions would
@@ -18,8 +17,8 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The mask of the 62 bits of a node's `identity` that the domain's graph can store.
 const IDENTITY: u64 = u64::MAX >> 2;
 
-/// The number by which two bridges recognize the same remote node. All nodes of a *site* (a remote domain with a
-/// bridge) get the same number, so that one bridge shows them all: each message crosses to a site only once.
+/// The number by which two bridges recognize the same remote node. All nodes of a site get the same number, so that one
+/// bridge shows them all: each message crosses to a site only once.
 fn identity(node: &NodeToken) -> u64 {
     let NodeToken { domain, session, id, enclave, namespace, name, site } = node;
     site.unwrap_or_else(|| xxh3_64(format!("{domain}/{session}/{id}/{enclave}/{namespace}/{name}").as_bytes()))

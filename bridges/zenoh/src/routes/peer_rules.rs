@@ -1,7 +1,7 @@
 //! Enforces the user's allow and deny rules for the peer of one link on each Zenoh message of that link.
 //!
 //! Zenoh does not report through which link a message has come, and a peer may put any sender into its messages. So
-//! rules that name a certificate are checked in the gateway, the part of the bridge that owns the connections.
+//! rules that name a certificate are checked in the gateway.
 
 use crate::format::frame::{self, Frame, FrameBody, Id};
 use crate::format::names::parse_data_key;
@@ -50,10 +50,10 @@ impl PeerRules {
             Passing::Frame(frame) => self.permit_frame(direction, *frame),
             // The query with which a bridge asks its neighbour for the time.
             Passing::Query(key) | Passing::Reply(key) if key.starts_with("@/") => key.ends_with("/router/clock"),
-            Passing::Sample(key) => self.permit_key(direction, key, [Some(Kind::Publisher), None]),
+            Passing::Sample(key) => self.permit_key(direction, key, Some(Kind::Publisher), None),
             // A query asks for the history of a topic, or calls a service.
-            Passing::Query(key) => self.permit_key(direction, key, [Some(Kind::Subscription), Some(Kind::Client)]),
-            Passing::Reply(key) => self.permit_key(direction, key, [Some(Kind::Publisher), Some(Kind::Service)]),
+            Passing::Query(key) => self.permit_key(direction, key, Some(Kind::Subscription), Some(Kind::Client)),
+            Passing::Reply(key) => self.permit_key(direction, key, Some(Kind::Publisher), Some(Kind::Service)),
         }
     }
 
@@ -84,11 +84,12 @@ impl PeerRules {
         endpoint.is_none_or(|endpoint| self.permit_name(direction, endpoint.kind, &endpoint.name, Some(&node)))
     }
 
-    /// Checks a message by its key. `senders` has the kind of endpoint that sends such a message: `senders[0]` for a
-    /// topic, `senders[1]` for a service. With `None` the message is refused.
-    fn permit_key(&self, direction: Direction, key: &str, senders: [Option<Kind>; 2]) -> bool {
+    /// Checks a message by its key. `on_topic` and `on_service` are the kinds of endpoint that send such a message on a
+    /// topic and on a service. With `None` the message is refused.
+    fn permit_key(&self, direction: Direction, key: &str, on_topic: Option<Kind>, on_service: Option<Kind>) -> bool {
         let Some((name, is_service)) = parse_data_key(key) else { return false };
-        senders[usize::from(is_service)].is_some_and(|kind| self.permit_name(direction, kind, &name, None))
+        let sender = if is_service { on_service } else { on_topic };
+        sender.is_some_and(|kind| self.permit_name(direction, kind, &name, None))
     }
 
     fn permit_name(&self, direction: Direction, kind: Kind, name: &str, node: Option<&str>) -> bool {

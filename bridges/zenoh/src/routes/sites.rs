@@ -1,5 +1,4 @@
-//! The remote sites that are reachable, according to the tokens of their bridges. A *site* is a domain on one computer.
-//! A *token* is a Zenoh liveliness token, which announces a bridge, node or endpoint.
+//! The remote sites that are reachable, according to the tokens of their bridges.
 
 use crate::format::frame::Site;
 use std::collections::{BTreeMap, HashMap};
@@ -27,7 +26,8 @@ impl Sites {
         let now = Instant::now();
         let known =
             self.0.entry(site).or_insert_with(|| Known { bridges: BTreeMap::new(), changed: now, declared: now });
-        (known.changed, known.declared) = (now, now);
+        known.changed = now;
+        known.declared = now;
         match name {
             Some(name) => known.bridges.insert(token.to_owned(), name.to_owned()),
             None => known.bridges.remove(token),
@@ -47,7 +47,8 @@ impl Sites {
         site: Site,
         since: Instant,
         now: Instant,
-        [silence, patience]: [Duration; 2],
+        silence: Duration,
+        patience: Duration,
     ) -> bool {
         self.0.get(&site).is_some_and(|&Known { changed, declared, .. }| {
             since < changed + TOGETHER && now - declared < silence && now - changed < patience
@@ -92,13 +93,14 @@ mod tests {
         sites.note(7, "token", Some("robot"));
         let back = sites.changed(7).expect("it is known");
         let at = |seconds| back + Duration::from_secs(seconds);
-        let limits = [10, 30].map(Duration::from_secs);
-        let may_return = |sites: &Sites, seconds| sites.may_return(7, lost, at(seconds), limits);
+        let silence = Duration::from_secs(10);
+        let patience = Duration::from_secs(30);
+        let may_return = |sites: &Sites, seconds| sites.may_return(7, lost, at(seconds), silence, patience);
         assert_eq!([9, 10].map(|seconds| may_return(&sites, seconds)), [true, false]);
         sites.note_declaration(7, at(9));
         assert_eq!([18, 19].map(|seconds| may_return(&sites, seconds)), [true, false]);
         sites.note_declaration(7, at(25));
         assert_eq!([29, 30].map(|seconds| may_return(&sites, seconds)), [true, false]);
-        assert!(!sites.may_return(7, at(26), at(27), limits), "it was withdrawn on a working link");
+        assert!(!sites.may_return(7, at(26), at(27), silence, patience), "it was withdrawn on a working link");
     }
 }

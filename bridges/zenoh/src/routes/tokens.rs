@@ -1,5 +1,5 @@
-//! Converts between the domain's nodes and endpoints and the Zenoh liveliness *tokens* that announce them on the
-//! network. The conversion applies the bridge's allow and deny rules, and its namespace.
+//! Converts between the domain's nodes and endpoints and the Zenoh liveliness tokens that announce them on the network.
+//! The conversion applies the bridge's allow and deny rules, and its namespace.
 
 use crate::format::frame::Site;
 use crate::format::names::data_key;

@@ -2,7 +2,7 @@
 
 use crate::common::services::{echo, response};
 use crate::common::*;
-use crate::pair::{pair, until_matched, until_taken, Computer, Pair};
+use crate::pair::{pair, until_matched, until_taken, Pair};
 use crate::running::until;
 use shoal_rmw::{JournalOptions, Publisher, Qos, Reliability};
 use shoal_test_support::TempDir;
@@ -28,13 +28,19 @@ fn nothing_is_lost(begin: fn(&mut Pair), end: fn(&mut Pair)) {
     pair.robot.until_counted("/latched", 1);
     for round in 0..2 {
         let bodies: Vec<_> = (0..150).map(|number| [round, number].repeat(1 + usize::from(number) * 10)).collect();
-        topics.iter().for_each(|(publisher, _)| send_all(publisher, &bodies[..50]));
+        for (publisher, _) in &topics {
+            send_all(publisher, &bodies[..50]);
+        }
         begin(&mut pair);
         // This reaps a bridge that was killed.
         drop(context(pair.robot.domain));
-        topics.iter().for_each(|(publisher, _)| send_all(publisher, &bodies[50..100]));
+        for (publisher, _) in &topics {
+            send_all(publisher, &bodies[50..100]);
+        }
         end(&mut pair);
-        topics.iter().for_each(|(publisher, _)| send_all(publisher, &bodies[100..]));
+        for (publisher, _) in &topics {
+            send_all(publisher, &bodies[100..]);
+        }
         assert!(topics.iter().all(|(_, subscription)| until_taken(subscription, 150) == bodies), "round {round}");
     }
 }
@@ -62,8 +68,14 @@ fn reliable_topics_survive_the_death_of_the_receiving_bridge() {
 #[test]
 fn reliable_topics_survive_the_death_of_both_bridges() {
     nothing_is_lost(
-        |pair| (pair.robot.bridge, pair.laptop.bridge) = (None, None),
-        |pair| [&mut pair.robot, &mut pair.laptop].into_iter().for_each(Computer::start_bridge),
+        |pair| {
+            pair.robot.bridge = None;
+            pair.laptop.bridge = None;
+        },
+        |pair| {
+            pair.robot.start_bridge();
+            pair.laptop.start_bridge();
+        },
     );
 }
 

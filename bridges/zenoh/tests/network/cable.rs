@@ -101,7 +101,9 @@ impl Cable {
     /// Both sides learn that it is dead.
     pub fn pull(&self) {
         self.swallow();
-        self.shared.ends.lock().expect("no thread panics").drain(..).for_each(|end| drop(end.shutdown(Shutdown::Both)));
+        for end in self.shared.ends.lock().expect("no thread panics").drain(..) {
+            drop(end.shutdown(Shutdown::Both));
+        }
     }
 
     pub fn plug_in(&self) {

@@ -138,7 +138,9 @@ fn calls_that_a_killed_bridge_has_not_recorded_are_continued_or_reported() {
     pair.laptop.start_bridge();
     let bridge = pair.laptop.bridge.as_ref().expect("it runs");
     assert_eq!(bridge.until_said(r#"2 requests to "/stop" may get no response"#), 1);
-    running.into_iter().for_each(|call| answer(&server, call));
+    for call in running {
+        answer(&server, call);
+    }
     assert_eq!(until_answered(&caller, 1), [3]);
     assert_eq!(echo(&server), 0);
 }

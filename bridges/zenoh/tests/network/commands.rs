@@ -16,10 +16,14 @@ const OUTAGE: Duration = Duration::from_secs(4);
 /// Sends 1 into a link that holds it, and then what `meanwhile` sends.
 fn outage(pair: &Pair, publishers: &[&Publisher], meanwhile: impl Fn(&Publisher)) {
     let (held, before) = (pair.cable.hold(), pair.cable.bytes());
-    publishers.iter().for_each(|publisher| _ = send(publisher, [1]));
+    for publisher in publishers {
+        send(publisher, [1]);
+    }
     until("a frame in the link", || (pair.cable.bytes() > before).then_some(()));
     std::thread::sleep(OUTAGE);
-    publishers.iter().for_each(|publisher| meanwhile(publisher));
+    for publisher in publishers {
+        meanwhile(publisher);
+    }
     drop(held);
 }
 
@@ -43,7 +47,11 @@ fn what_sat_in_an_outage_arrives_only_if_nothing_has_replaced_it() {
         send(publisher, [0]);
         until_taken(subscription, 1);
     }
-    outage(&pair, &[&topics[0].0, &topics[1].0], |publisher| (2..=4).for_each(|byte| _ = send(publisher, [byte])));
+    outage(&pair, &[&topics[0].0, &topics[1].0], |publisher| {
+        for byte in 2..=4 {
+            send(publisher, [byte]);
+        }
+    });
     assert_eq!(until_taken(&topics[1].1, 4).concat(), [1, 2, 3, 4]);
     assert_eq!(until_taken(&topics[0].1, 1), [[4]]);
     // A subscription of depth 1 would hide an old message that came just before the new one.
@@ -59,7 +67,9 @@ fn lifespan_and_max_age_are_checked_on_arrival() {
     let topics =
         [("/mortal", mortal), ("/by_sender", depth(1000)), ("/by_receiver", depth(1000)), ("/other", depth(1000))];
     let topics = topics.map(|(name, qos)| pair.topic(name, qos));
-    topics.iter().for_each(|(publisher, subscription)| _ = until_fresh(publisher, subscription, 0));
+    for (publisher, subscription) in &topics {
+        until_fresh(publisher, subscription, 0);
+    }
     outage(&pair, &topics.each_ref().map(|(publisher, _)| &**publisher), |_| ());
     let old = topics.map(|(publisher, subscription)| until_fresh(&publisher, &subscription, 2));
     assert_eq!(old, [vec![], vec![], vec![], vec![1]]);

@@ -12,9 +12,9 @@ fn two_domains_share_topics_latched_messages_and_services() {
     let laptop_side = Running::start(laptop, &endpoint);
     let (near, far) = (node(&context(robot), "robot"), node(&context(laptop), "laptop"));
     let map = publisher(&near, "/map", latched(2));
-    (1..=3).for_each(|number: u8| {
+    for number in 1..=3_u8 {
         send(&map, [number]);
-    });
+    }
     let viewer = subscription(&far, "/map", latched(2));
     assert_eq!(until_taken(&viewer, 2), [[2], [3]]);
 

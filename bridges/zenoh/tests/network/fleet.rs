@@ -57,7 +57,9 @@ fn a_call_stays_open_while_thousands_of_later_ones_are_answered() {
     until("the services", || are_there().then_some(()));
     patient.send(&Bytes(vec![1])).expect("sent");
     for _ in 0..22 {
-        (0..100).for_each(|_| _ = busy.send(&Bytes(vec![2])).expect("sent"));
+        for _ in 0..100 {
+            _ = busy.send(&Bytes(vec![2])).expect("sent");
+        }
         let mut answered = 0;
         until("the answers", || {
             echo(&quick);
@@ -80,7 +82,9 @@ fn a_service_on_both_sides_answers_a_call_once_from_each() {
         client.send(&Bytes(vec![number])).expect("sent");
         for _ in &services {
             let answer = until("an answer", || {
-                services.iter().for_each(|service| _ = echo(service));
+                for service in &services {
+                    echo(service);
+                }
                 response(&client)
             });
             assert_eq!(answer, (vec![number], number.into()));

@@ -72,7 +72,9 @@ fn a_clock_that_differs_is_told_once_and_costs_no_message() {
     let (subscription, mut talkers) = (subscription(&near, "/t", qos), [(); 2].map(|()| peer.talker("/t", qos)));
     until("the publishers", || (subscription.matched_publishers().expect("the graph") == 2).then_some(()));
     until("the subscriber", || talkers[0].is_heard().then_some(()));
-    talkers.iter_mut().for_each(|talker| talker.say(&[1]));
+    for talker in &mut talkers {
+        talker.say(&[1]);
+    }
     assert_eq!(until_taken(&subscription, 2), [[1], [1]]);
     assert_eq!((bridge.until_said("the clock of tcp/"), bridge.until_said("the clock of a publisher")), (1, 1));
 }

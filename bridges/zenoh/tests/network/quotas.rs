@@ -48,7 +48,9 @@ fn publishers_beyond_the_quota_do_not_get_in_by_offering_their_messages() {
     let _first = pair.topic("/crowd", depth(1));
     let crowd: Vec<_> = (0..100).map(|_| publisher(&pair.robot.node, "/crowd", depth(1))).collect();
     until("the refusal of offers", || {
-        crowd.iter().for_each(|publisher| _ = send(publisher, [1]));
+        for publisher in &crowd {
+            send(publisher, [1]);
+        }
         pair.laptop.status().rejections.into_iter().find(|it| it.peer.starts_with("robot") && it.count >= 100)
     });
     // Offers that overtake the tokens can fill the quota, and so can the tokens.
@@ -80,7 +82,9 @@ fn a_message_beyond_the_quota_of_a_hub_is_dropped_and_the_topic_goes_on() {
     let [robot, console] = ["robot", "console"].map(|name| Computer::new(name, ["--connect", &endpoint], &[]));
     let (map, viewer) = (publisher(&robot.node, "/map", depth(10)), subscription(&console.node, "/map", depth(10)));
     until_matched(&map, 1);
-    [vec![1; 1 << 20], vec![2]].into_iter().for_each(|body| _ = send(&map, body));
+    for body in [vec![1; 1 << 20], vec![2]] {
+        send(&map, body);
+    }
     assert_eq!(until_taken(&viewer, 1), [[2]]);
     assert_eq!(console.until_counted("/map", 2).dropped, 1);
     until_refused(&hub, "message", 1);
@@ -90,7 +94,9 @@ fn a_message_beyond_the_quota_of_a_hub_is_dropped_and_the_topic_goes_on() {
 fn a_message_beyond_the_quota_is_dropped_and_the_topic_goes_on() {
     let pair = pair(&[], &["--quota", "message=100K"]);
     let (publisher, subscription) = pair.topic("/t", depth(10));
-    [vec![1; 1 << 20], vec![2]].into_iter().for_each(|body| _ = send(&publisher, body));
+    for body in [vec![1; 1 << 20], vec![2]] {
+        send(&publisher, body);
+    }
     assert_eq!(until_taken(&subscription, 1), [[2]]);
     assert_eq!(pair.laptop.until_counted("/t", 2).dropped, 1);
     assert_eq!(subscription.event(EventKind::MessageLost).happened(), 1);
@@ -122,7 +128,9 @@ fn a_latched_message_beyond_the_quota_counts_once_for_each_subscription_across_a
     let mut pair = pair(&[], &["--quota", "message=100K"]);
     let (map, viewer) = pair.topic("/map", latched(10));
     let lost = |subscription: &Subscription| subscription.event(EventKind::MessageLost).happened();
-    [vec![1; 1 << 20], vec![2]].into_iter().for_each(|body| _ = send(&map, body));
+    for body in [vec![1; 1 << 20], vec![2]] {
+        send(&map, body);
+    }
     assert_eq!(until_taken(&viewer, 1), [[2]]);
     let late = subscription(&pair.laptop.node, "/map", latched(10));
     assert_eq!((until_taken(&late, 1), lost(&late)), (vec![vec![2]], 1));

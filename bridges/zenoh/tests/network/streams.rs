@@ -136,7 +136,9 @@ fn each_item_goes_to_one_consumer_and_the_end_to_all() {
     let pair = pair(&[], &[]);
     let queue = queue(pair.robot.node.context(), LONG);
     let workers = [&pair.laptop, &pair.laptop, &pair.robot].map(|computer| worker(computer.node.context()));
-    workers.iter().for_each(|worker| worker.streams().watch());
+    for worker in &workers {
+        worker.streams().watch();
+    }
     until_matched(&queue, 3);
     for number in 0..12 {
         send(&queue, [number]);

@@ -2,7 +2,6 @@
 
 use crate::common::*;
 use crate::pair::{pair, until_taken, Computer};
-use crate::program::Process;
 use crate::running::{endpoint, until};
 use nix::sys::signal::{kill, Signal};
 use nix::unistd::Pid;
@@ -47,7 +46,13 @@ fn no_worker_outlives_its_bridge_also_if_it_hangs() {
         let mut robot = Computer::new("robot", ["--listen", &endpoint()], &[]);
         let worker = worker(&robot);
         kill(worker, Signal::SIGSTOP).expect("the worker runs");
-        robot.bridge.take().filter(|_| ends_well).into_iter().for_each(Process::stop);
+        if let Some(bridge) = robot.bridge.take() {
+            if ends_well {
+                bridge.stop();
+            } else {
+                drop(bridge);
+            }
+        }
         let stat = || std::fs::read_to_string(format!("/proc/{worker}/stat"));
         until("the end of the worker", || stat().map_or(true, |stat| stat.contains(") Z ")).then_some(()));
     }

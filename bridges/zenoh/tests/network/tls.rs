@@ -17,7 +17,9 @@ struct Fleet {
 impl Fleet {
     fn new() -> Self {
         let fleet = Self { folder: TempDir::on_disk(), endpoint: endpoint().replace("tcp/", "tls/") };
-        ["fleet", "other"].into_iter().for_each(|name| fleet.certify(name, ""));
+        for name in ["fleet", "other"] {
+            fleet.certify(name, "");
+        }
         fleet
     }
 

@@ -43,7 +43,9 @@ fn messages_of_the_network_reach_the_domain() {
     let subscription = subscription(&node(&scene.context, "near"), "/chatter", depth(1000));
     let mut talker = scene.peer.talker("/chatter", depth(10));
     open_the_way(|number| talker.say(&[number]), || subscription.has_data());
-    (1..=200).for_each(|number| talker.say(&[number]));
+    for number in 1..=200 {
+        talker.say(&[number]);
+    }
     let mut taken = until("the last message", {
         let mut all = Vec::new();
         move || {
@@ -85,11 +87,13 @@ fn latched_messages_reach_late_joiners_on_both_sides_once() {
     let mut scene = scene();
     let near = node(&scene.context, "near");
     let up = publisher(&near, "/up", latched(3));
-    (1..=5).for_each(|number: u8| {
+    for number in 1..=5_u8 {
         send(&up, [number]);
-    });
+    }
     let mut down = scene.peer.talker("/down", latched(3));
-    (1..=5).for_each(|number| down.say(&[number]));
+    for number in 1..=5 {
+        down.say(&[number]);
+    }
 
     let listener = scene.peer.listener("/up", latched(3));
     let subscription = subscription(&near, "/down", latched(3));
@@ -148,7 +152,9 @@ fn a_subscription_that_has_stopped_reading_does_not_hold_up_the_other_topics_of_
         (subscription, talker)
     });
     // If the bridge waited 100 ms for room for each of these, the command would not arrive within the test.
-    (0..6000).for_each(|_| flood.say(&[1]));
+    for _ in 0..6000 {
+        flood.say(&[1]);
+    }
     operator.say(&[2]);
     until("the command", || take_all(&commands).contains(&vec![2]).then_some(()));
     until("a message after the subscription has resumed", || {

@@ -147,7 +147,9 @@ fn denied_parameters_stay_hidden_if_their_node_leaves_before_the_bridge_sees_it(
     let [(allowed, events), (_publisher, other)] = topics.map(|name| pair.topic(name, depth(10)));
     pair.robot.while_stopped(|| {
         let arm = node(pair.robot.node.context(), "arm");
-        topics.iter().for_each(|name| _ = send(&publisher(&arm, name, depth(10)), [1]));
+        for name in &topics {
+            send(&publisher(&arm, name, depth(10)), [1]);
+        }
     });
     assert_eq!(until_taken(&other, 1), [[1]]);
     send(&allowed, [2]);

@@ -53,9 +53,10 @@ impl Columns {
     /// The shapes at the left and the right end of an arrow.
     pub fn ends(&self, sketch: &Sketch, arrow: usize) -> (usize, usize) {
         let ends = sketch.arrows[arrow];
-        match self.is_backwards[arrow] {
-            true => (ends.to, ends.from),
-            false => (ends.from, ends.to),
+        if self.is_backwards[arrow] {
+            (ends.to, ends.from)
+        } else {
+            (ends.from, ends.to)
         }
     }
 
@@ -69,12 +70,18 @@ impl Columns {
         for part in parts {
             let first = part.iter().map(|&i| self.column[i]).min().unwrap_or(0);
             let mut own = vec![0.0; count];
-            part.iter().for_each(|&i| own[self.column[i] - first] += heights[i] + GAP);
+            for &i in &part {
+                own[self.column[i] - first] += heights[i] + GAP;
+            }
             let span = own.iter().rposition(|&height| height > 0.0).map_or(1, |last| last + 1);
             let fullest = |shift: usize| (0..span).map(|i| filled[i + shift] + own[i]).fold(0.0, f64::max);
             let shift = (0..=count - span).min_by(|&a, &b| fullest(a).total_cmp(&fullest(b))).unwrap_or(0);
-            (0..span).for_each(|i| filled[i + shift] += own[i]);
-            part.iter().for_each(|&i| self.column[i] = self.column[i] - first + shift);
+            for i in 0..span {
+                filled[i + shift] += own[i];
+            }
+            for &i in &part {
+                self.column[i] = self.column[i] - first + shift;
+            }
         }
     }
 }

@@ -57,11 +57,10 @@ impl Grid {
             let mut at = left;
             let mut route = Vec::new();
             for column in columns.column[left] + 1..=columns.column[right] {
-                let next = match column == columns.column[right] {
-                    true => right,
-                    false => *shared
-                        .entry((hub, hub == left, back, column))
-                        .or_insert_with(|| grid.cell(column, THIN, false)),
+                let next = if column == columns.column[right] {
+                    right
+                } else {
+                    *shared.entry((hub, hub == left, back, column)).or_insert_with(|| grid.cell(column, THIN, false))
                 };
                 route.push(*known.entry((at, next, back)).or_insert_with(|| grid.link(at, next)));
                 at = next;

@@ -23,7 +23,9 @@ impl Grid {
             }
         }
         self.columns = best.1;
-        (0..self.columns.len()).for_each(|column| self.number(column));
+        for column in 0..self.columns.len() {
+            self.number(column);
+        }
     }
 
     /// The initial order: a depth-first search puts connected cells next to each other.

@@ -40,7 +40,9 @@ impl Grid {
         }
         self.gather();
         let top = self.cells.iter().map(|cell| cell.y - cell.height / 2.0).fold(f64::INFINITY, f64::min);
-        self.cells.iter_mut().for_each(|cell| cell.y -= top);
+        for cell in &mut self.cells {
+            cell.y -= top;
+        }
     }
 
     /// The y coordinate of the lowest edge of all cells. The highest edge is at 0.
@@ -60,9 +62,10 @@ impl Grid {
                 let first = -(links.len() as f64 - 1.0) / 2.0;
                 for (i, &link) in links.iter().enumerate() {
                     let at = (first + i as f64) * PITCH;
-                    match is_left {
-                        true => self.links[link].arrives = at,
-                        false => self.links[link].leaves = at,
+                    if is_left {
+                        self.links[link].arrives = at;
+                    } else {
+                        self.links[link].leaves = at;
                     }
                 }
             }
@@ -96,14 +99,18 @@ impl Grid {
         let part_of = self.parts();
         let count = part_of.iter().max().map_or(0, |last| last + 1);
         let mut parts: Vec<Vec<usize>> = vec![Vec::new(); count];
-        part_of.iter().enumerate().for_each(|(cell, &part)| parts[part].push(cell));
+        for (cell, &part) in part_of.iter().enumerate() {
+            parts[part].push(cell);
+        }
         parts.sort_by_key(|part| std::cmp::Reverse(part.len()));
         for _ in 0..GATHERING {
             for part in parts.iter().skip(1) {
                 let shift = self.middle(&parts[0]) - self.middle(part);
                 let room = part.iter().map(|&cell| self.room(cell, shift > 0.0, &part_of, &distances));
                 let step = room.fold(shift.abs(), f64::min).max(0.0).copysign(shift);
-                part.iter().for_each(|&cell| self.cells[cell].y += step);
+                for &cell in part {
+                    self.cells[cell].y += step;
+                }
             }
         }
     }
@@ -135,7 +142,10 @@ impl Grid {
         let other = if is_down { Some(rank + 1) } else { rank.checked_sub(1) };
         let other = other.and_then(|rank| self.columns[column].get(rank));
         match other.filter(|&&other| part_of[other] != part_of[cell]) {
-            Some(&other) => (self.cells[other].y - y).abs() - distances[column][rank - usize::from(!is_down)],
+            Some(&other) => {
+                let upper = if is_down { rank } else { rank - 1 };
+                (self.cells[other].y - y).abs() - distances[column][upper]
+            }
             None => f64::INFINITY,
         }
     }
@@ -182,7 +192,9 @@ fn placed(targets: &[(f64, f64)], distances: &[f64]) -> Vec<f64> {
     }
     // The offset of each cell from the first cell, if all cells are at their minimum distances.
     let mut closest = vec![0.0; targets.len()];
-    (1..targets.len()).for_each(|i| closest[i] = closest[i - 1] + distances[i - 1]);
+    for i in 1..targets.len() {
+        closest[i] = closest[i - 1] + distances[i - 1];
+    }
     let mut groups: Vec<Group> = Vec::new();
     for ((target, weight), offset) in targets.iter().zip(&closest) {
         let mut group = Group { sum: (target - offset) * weight, weight: *weight, size: 1 };

@@ -73,7 +73,9 @@ fn publishers_that_end_before_the_recorder_finds_them_are_recorded_and_then_leav
         let robot = Robot::new();
         let mut recorder = robot.record_on_command(&[choice]);
         while_stopped(&mut recorder, || {
-            (0..100).for_each(|number| publish(&robot.publisher("/event", latched(1)), number..number + 1));
+            for number in 0..100 {
+                publish(&robot.publisher("/event", latched(1)), number..number + 1);
+            }
         });
         recorder.ask("split");
         let Place { root, access } = Place::from_environment().expect("a place");
@@ -106,7 +108,11 @@ fn losses_are_in_the_answers_the_summary_and_the_bag() {
     let mut recorder = robot.record_on_command(&["-a", "--buffer", "1M", "--json"]);
     send(0);
     recorder.ask("join");
-    while_stopped(&mut recorder, || (1..100).for_each(send));
+    while_stopped(&mut recorder, || {
+        for number in 1..100 {
+            send(number);
+        }
+    });
     recorder.0.tell("join");
     let answer = json_of(&recorder.0.line().expect("an answer"));
     let while_running = json_of(robot.says(&["info", "--json", "bag"]).lines().next().expect("a line"));

@@ -42,7 +42,9 @@ fn a_description_that_is_missing_empty_or_unreadable_is_written_with_the_mode_of
     ] {
         let robot = Robot::new();
         written::file(&robot.bag().join(name), mode, &five("/a"));
-        text.into_iter().for_each(|text| std::fs::write(robot.bag().join("metadata.yaml"), text).expect("a file"));
+        if let Some(text) = text {
+            std::fs::write(robot.bag().join("metadata.yaml"), text).expect("a file");
+        }
         assert!(robot.says(&["repair", "bag"]).contains("metadata.yaml was written"));
         let mode = if mode == Mode::Plain { String::new() } else { format!("{mode:?}").to_uppercase() };
         let after = description(&robot);

@@ -70,7 +70,9 @@ fn after_a_flush_the_recorder_has_joined_every_publisher_that_was_there() {
     }
     control.stop();
     recording.join().expect("it ends");
-    topics.iter().for_each(|topic| assert_eq!(numbers(&files(&robot.bag())[0], topic), [0], "{topic}"));
+    for topic in &topics {
+        assert_eq!(numbers(&files(&robot.bag())[0], topic), [0], "{topic}");
+    }
 }
 
 #[test]

@@ -19,7 +19,9 @@ fn history_comes_once_and_everything_after_it_follows() {
         let mut next = 0;
         let mut go_on = |count| {
             for _ in 0..count {
-                publishers.iter().for_each(|publisher| publish(publisher, next..next + 20));
+                for publisher in &publishers {
+                    publish(publisher, next..next + 20);
+                }
                 next += 20;
                 // Load, not order: a robot publishes at some rate.
                 std::thread::sleep(Duration::from_millis(1));
@@ -29,7 +31,11 @@ fn history_comes_once_and_everything_after_it_follows() {
         go_on(10);
         let mut recording = robot.record(&["-a", "--flush-interval", "0.05"]);
         std::thread::scope(|scope| {
-            let joined = scope.spawn(|| (0..3).for_each(|_| drop(recording.hear("records /"))));
+            let joined = scope.spawn(|| {
+                for _ in 0..3 {
+                    recording.hear("records /");
+                }
+            });
             while !joined.is_finished() {
                 go_on(1);
             }
@@ -93,7 +99,9 @@ fn what_was_lost_is_counted_by_topic_and_noted_in_the_bag() {
     let robot = Robot::new();
     let (fast, slow) = (robot.publisher("/fast", Qos::default()), robot.publisher("/slow", Qos::default()));
     let mut recording = robot.record(&["-a", "--buffer", "1M"]);
-    (0..2).for_each(|_| drop(recording.hear("records /")));
+    for _ in 0..2 {
+        recording.hear("records /");
+    }
     let big = |number| {
         fast.publish(&Number(number, 60_000)).expect("publishing works");
     };
@@ -103,7 +111,9 @@ fn what_was_lost_is_counted_by_topic_and_noted_in_the_bag() {
     let file = &files(&robot.bag())[0];
     until("a flush", || std::fs::metadata(file).expect("the file").len() >= 60_000);
     recording.signal(nix::sys::signal::Signal::SIGSTOP);
-    (1..100).for_each(big);
+    for number in 1..100 {
+        big(number);
+    }
     publish(&slow, 1..3);
     recording.signal(nix::sys::signal::Signal::SIGCONT);
     recording.stop();

@@ -27,7 +27,9 @@ fn the_names_of_a_peer_stay_text() {
     let publishers = [(TOPIC, number()), ("/plain", odd_type)]
         .map(|(topic, ty)| Publisher::new(&node, topic, ty, best_effort).expect("a publisher"));
     let _unmatched = [TOPIC, "/plain"].map(|topic| robot.listener(topic, Qos::default()));
-    publishers.iter().for_each(|publisher| publish(publisher, 0..1));
+    for publisher in &publishers {
+        publish(publisher, 0..1);
+    }
     for command in [&["ls"][..], &["why", "/plain"], &["why", TOPIC], &["top", "--once", "-i", "0.01"]] {
         check(&robot, command);
         check(&robot, &[command, &["--json"]].concat());

@@ -19,7 +19,9 @@ fn a_topic_that_appears_is_recorded_from_its_first_message() {
     recorder.0.signal(Signal::SIGSTOP as i32);
     assert!(recorder.0.stops());
     let new = [("/live", Qos::default()), ("/map", latched(1))].map(|(topic, qos)| robot.publisher(topic, qos));
-    new.iter().chain([&old]).for_each(|publisher| publish(publisher, 3..100));
+    for publisher in new.iter().chain([&old]) {
+        publish(publisher, 3..100);
+    }
     recorder.0.signal(Signal::SIGCONT as i32);
     recorder.finish();
     for topic in ["/old", "/live", "/map"] {
@@ -34,7 +36,9 @@ fn a_recorder_of_named_topics_has_only_their_publishers_keep_first_messages() {
     recorder.0.signal(Signal::SIGSTOP as i32);
     assert!(recorder.0.stops());
     let publishers = ["/named", "/other"].map(|topic| robot.publisher(topic, Qos::default()));
-    publishers.iter().for_each(|publisher| publish(publisher, 0..100));
+    for publisher in &publishers {
+        publish(publisher, 0..100);
+    }
     let (qos, options) = (Qos { depth: 100, ..Qos::default() }, SubscriptionOptions::default());
     let late = Subscription::starting(&robot.node, "/other", number(), qos, options, Start::Oldest).expect("it joins");
     let kept = std::iter::from_fn(|| late.take_serialized(&mut Vec::new()).expect("taking works")).count();
@@ -81,12 +85,16 @@ fn in_simulated_time_a_message_has_the_time_that_the_clock_had_when_it_was_sent(
     let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
     let (map, scan) = (robot.publisher("/map", latched(1)), robot.publisher("/scan", Qos::default()));
     let mut recorder = robot.record_on_command(&["--topics", "map", "scan", "--use-sim-time"]);
-    [&map, &scan].into_iter().for_each(|publisher| publish(publisher, 0..1));
+    for publisher in [&map, &scan] {
+        publish(publisher, 0..1);
+    }
     // The recorder takes all of these in one round.
     recorder.0.signal(Signal::SIGSTOP as i32);
     assert!(recorder.0.stops());
     for second in 100..103 {
-        [&time, &scan].into_iter().for_each(|publisher| publish(publisher, second..second + 1));
+        for publisher in [&time, &scan] {
+            publish(publisher, second..second + 1);
+        }
     }
     recorder.0.signal(Signal::SIGCONT as i32);
     recorder.finish();
@@ -126,7 +134,9 @@ fn the_recorder_splits_before_a_file_is_as_large_as_it_may_be() {
     let publisher = robot.publisher("/t", Qos::default());
     let shoal = robot.shoal(&["record", "/t", "-o", "bag", "--commands"]);
     let mut recorder = Commanded::start(through(&["prlimit", "--fsize=4000000"], &shoal));
-    (0..100).for_each(|number| assert!(publisher.publish(&Number(number, 100_000)).is_ok()));
+    for number in 0..100 {
+        assert!(publisher.publish(&Number(number, 100_000)).is_ok());
+    }
     recorder.finish();
     let found: Vec<_> = files(&robot.bag()).iter().flat_map(|file| numbers(file, "/t")).collect();
     assert_eq!(found, (0..100).collect::<Vec<_>>());
@@ -137,7 +147,9 @@ fn options_of_ros2_bag_choose_what_is_recorded() {
     const TOPICS: [&str; 5] = ["/a", "/b", "/_hidden", "/add/_service_event", "/fib/_action/status"];
     let robot = Robot::new();
     let publishers = TOPICS.map(|topic| robot.publisher(topic, latched(1)));
-    (0..).zip(&publishers).for_each(|(number, publisher)| publish(publisher, number..number + 1));
+    for (number, publisher) in (0..).zip(&publishers) {
+        publish(publisher, number..number + 1);
+    }
     let _reader = robot.listener("/b", Qos::default());
     std::fs::write(robot.folder.join("qos.yaml"), "a: {durability: volatile}").expect("a file");
     for (line, expected) in [

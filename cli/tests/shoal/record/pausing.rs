@@ -13,7 +13,9 @@ fn a_pause_leaves_out_all_but_latched_messages() {
     let (map, scan) = (robot.publisher("/map", latched(1)), robot.publisher("/scan", Qos::default()));
     publish(&map, 0..2);
     let mut recording = robot.record(&["-a", "--start-paused"]);
-    (0..2).for_each(|_| drop(recording.hear("records /")));
+    for _ in 0..2 {
+        recording.hear("records /");
+    }
     publish(&scan, 0..10);
     recording.signal(Signal::SIGUSR2);
     recording.hear("resumed");
@@ -37,7 +39,9 @@ fn a_snapshot_has_the_newest_messages_and_the_latched_ones_before_them() {
     let (map, scan) = (robot.publisher("/map", latched(1)), robot.publisher("/scan", Qos::default()));
     publish(&map, 7..8);
     let mut recording = robot.record(&["-a", "--snapshot", "0.2", "--flush-interval", "0.05"]);
-    (0..2).for_each(|_| drop(recording.hear("records /")));
+    for _ in 0..2 {
+        recording.hear("records /");
+    }
     let mut snapshot = |number: usize| {
         recording.signal(Signal::SIGUSR1);
         recording.hear(&format!("bag_{number}.mcap"));

@@ -23,9 +23,13 @@ fn recorded(robot: &Robot) -> PathBuf {
     let publishers = [("/map", latched(3)), ("/scan", Qos::default()), ("/camera/image", best_effort)];
     let publishers = publishers.map(|(topic, qos)| robot.publisher(topic, qos));
     let mut recording = robot.record(&["-a", "--compression", "zstd"]);
-    (0..3).for_each(|_| drop(recording.hear("records /")));
+    for _ in 0..3 {
+        recording.hear("records /");
+    }
     for number in 0..500 {
-        publishers.iter().for_each(|publisher| publish(publisher, number..number + 1));
+        for publisher in &publishers {
+            publish(publisher, number..number + 1);
+        }
     }
     recording.stop();
     robot.bag()
@@ -76,9 +80,13 @@ fn a_bag_of_several_files_is_played_as_one() {
     let (map, scan) = (recorded.publisher("/map", latched(2)), recorded.publisher("/scan", Qos::default()));
     publish(&map, 0..3);
     let mut recording = recorded.record(&["-a", "--max-size", "1M", "--flush-interval", "0.01"]);
-    (0..2).for_each(|_| drop(recording.hear("records /")));
+    for _ in 0..2 {
+        recording.hear("records /");
+    }
     for part in 0..3 {
-        (part * 10..part * 10 + 10).for_each(|number| drop(scan.publish(&Number(number, 120_000))));
+        for number in part * 10..part * 10 + 10 {
+            drop(scan.publish(&Number(number, 120_000)));
+        }
         recording.hear("writes to");
     }
     recording.stop();
@@ -165,7 +173,9 @@ fn a_bag_is_repeated_and_pauses_as_it_is_told() {
     assert_eq!(listener.take(), None);
     player.signal(Signal::SIGUSR2);
     player.hear("resumed");
-    (0..3).for_each(|_| drop(player.hear("restarted from the beginning")));
+    for _ in 0..3 {
+        player.hear("restarted from the beginning");
+    }
     player.signal(Signal::SIGUSR2);
     player.hear("paused");
     player.signal(Signal::SIGTERM);

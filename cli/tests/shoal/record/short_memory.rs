@@ -50,7 +50,11 @@ fn play_bursts(robot: &Robot, burst: u64) -> (Option<i32>, String, u64) {
     let (rig, stitcher) = (node(robot, "rig"), node(robot, "stitcher"));
     let camera = Publisher::new(&rig, "/frames", number(), Qos::default()).expect("a publisher");
     let (is_over, frames) = (AtomicBool::new(false), AtomicU64::new(0));
-    let film = || (0..burst).for_each(|frame| _ = camera.publish(&Number(frame, FRAME)).expect("publishing works"));
+    let film = || {
+        for frame in 0..burst {
+            camera.publish(&Number(frame, FRAME)).expect("publishing works");
+        }
+    };
     let (status, said) = std::thread::scope(|scope| {
         scope.spawn(|| spin(&rig, "/trigger", &is_over, film));
         scope.spawn(|| spin(&stitcher, "/frames", &is_over, || _ = frames.fetch_add(1, Ordering::Relaxed)));

@@ -10,7 +10,9 @@ fn each_file_begins_with_the_latched_messages_and_has_the_next_of_all_others() {
     let (map, scan) = (robot.publisher("/map", latched(2)), robot.publisher("/scan", Qos::default()));
     publish(&map, 0..3);
     let mut recording = robot.record(&["-a", "--max-size", "1M", "--flush-interval", "0.01"]);
-    (0..2).for_each(|_| drop(recording.hear("records /")));
+    for _ in 0..2 {
+        recording.hear("records /");
+    }
     for part in 0..4 {
         for number in part * 10..part * 10 + 10 {
             scan.publish(&Number(number, 120_000)).expect("publishing works");
@@ -63,7 +65,9 @@ fn an_idle_recorder_does_not_replace_its_messages_by_empty_files() {
     let scan = robot.publisher("/scan", Qos::default());
     let mut recorder = robot.record_on_command(&["-a", "--max-duration", "0.001", "--max-bag-files", "2"]);
     publish(&scan, 0..1);
-    (0..200).for_each(|_| recorder.ask("join"));
+    for _ in 0..200 {
+        recorder.ask("join");
+    }
     recorder.finish();
     let scans: Vec<_> = files(&robot.bag()).iter().flat_map(|file| numbers(file, "/scan")).collect();
     assert_eq!(scans, [0]);
@@ -76,7 +80,9 @@ fn in_simulated_time_the_duration_of_a_file_is_simulated_too() {
     let scan = robot.publisher("/scan", Qos::default());
     let mut recorder = robot.record_on_command(&["/scan", "--use-sim-time", "--max-bag-duration", "1000"]);
     for second in [100, 600, 1100, 1200] {
-        [&time, &scan].into_iter().for_each(|publisher| publish(publisher, second..second + 1));
+        for publisher in [&time, &scan] {
+            publish(publisher, second..second + 1);
+        }
         recorder.ask("flush 60");
     }
     recorder.finish();

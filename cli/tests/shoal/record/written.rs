@@ -46,9 +46,10 @@ fn data(number: u64, mode: Mode) -> Vec<u8> {
 /// Writes an MCAP or SQLite file, by the ending of the name. Returns its path, which compression makes longer.
 pub fn file(path: &Path, mode: Mode, messages: &[Sent]) -> PathBuf {
     std::fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
-    match path.extension().is_some_and(|end| end == "db3") {
-        true => sqlite(path, mode, messages),
-        false => mcap_file(path, mode, messages),
+    if path.extension().is_some_and(|end| end == "db3") {
+        sqlite(path, mode, messages);
+    } else {
+        mcap_file(path, mode, messages);
     }
     if mode != Mode::File {
         return path.to_owned();

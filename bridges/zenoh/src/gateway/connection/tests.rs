@@ -26,7 +26,9 @@ fn with_link(kind: WhatAmI, test: impl FnOnce(&Connection<'_>)) {
         state.handshake.remote = Some((ZenohIdProto::default(), kind));
         connection.open(state);
     }
-    links.all().iter().for_each(|link| link.is_routed.store(true, Ordering::Relaxed));
+    for link in links.all() {
+        link.is_routed.store(true, Ordering::Relaxed);
+    }
     test(&connection);
 }
 
@@ -56,8 +58,8 @@ fn a_new_link_that_exceeds_its_quota_is_counted_again_later_without_another_refu
     for kind in [WhatAmI::Router, WhatAmI::Client] {
         with_link(kind, |link| {
             assert!(announce(link, "a") && !announce(link, "b"));
-            assert!(!recounts(link, link.begun + SETTLED[1] - TICK));
-            assert_eq!(recounts(link, Instant::now() + SETTLED[1]), kind == WhatAmI::Router);
+            assert!(!recounts(link, link.begun + MAX_SETTLING_TIME - TICK));
+            assert_eq!(recounts(link, Instant::now() + MAX_SETTLING_TIME), kind == WhatAmI::Router);
         });
     }
 }
@@ -65,7 +67,7 @@ fn a_new_link_that_exceeds_its_quota_is_counted_again_later_without_another_refu
 #[test]
 fn an_old_link_is_counted_again_as_soon_as_it_exceeds_its_quota() {
     with_link(WhatAmI::Router, |link| {
-        assert!(announce(link, "a") && !recounts(link, Instant::now() + 2 * SETTLED[1]));
+        assert!(announce(link, "a") && !recounts(link, Instant::now() + 2 * MAX_SETTLING_TIME));
         assert!(!announce(link, "b") && recounts(link, Instant::now()));
     });
 }
@@ -73,7 +75,9 @@ fn an_old_link_is_counted_again_as_soon_as_it_exceeds_its_quota() {
 #[test]
 fn zenoh_gets_more_time_for_its_routes_after_each_link_without_one() {
     with_link(WhatAmI::Router, |link| {
-        link.setup.links.all().iter().for_each(|link| link.is_routed.store(false, Ordering::Relaxed));
+        for link in link.setup.links.all() {
+            link.is_routed.store(false, Ordering::Relaxed);
+        }
         assert!(announce(link, "a"));
         let declared = Instant::now();
         let closes = |times| link.check(&mut link.state.lock(), declared + UNROUTED * times + TICK).is_err();
