@@ -1,8 +1,8 @@
 //! The JSON of `shoal ls`. `shoal why` uses the same keys for endpoints.
 
+use crate::diagnosis::observe::{full_name, owner, Snapshot};
+use crate::diagnosis::usual::is_usual;
 use crate::format::{self, life};
-use crate::observe::{full_name, owner, Snapshot};
-use crate::usual::is_usual;
 use serde_json::{json, Value};
 use shoal_registry::{layout_version, Detail, Kind, Qos, SlotId};
 use std::collections::HashMap;

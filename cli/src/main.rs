@@ -5,44 +5,25 @@
 //! and writes nothing, so nodes are not affected.
 #![forbid(unsafe_code)]
 
-mod bridge;
-mod cause;
-mod clean;
+mod commands;
 mod contents;
-mod copies;
-mod diff;
-mod doctor;
-mod echo;
-mod finding;
+mod diagnosis;
 mod format;
 mod frames;
-mod graph;
-mod info;
 mod json;
-mod ls;
-mod observe;
-mod pages;
 mod parent;
 mod place;
-mod play;
 mod problem;
-mod record;
-mod repair;
 mod ros2_bag;
 mod seconds;
 mod selection;
-mod sim;
-mod space;
 mod status_line;
-mod tail;
-mod top;
-mod traffic;
-mod usual;
-mod validate;
 mod warnings;
-mod why;
 
 use clap::{CommandFactory, Parser, Subcommand};
+use commands::{
+    bridge, clean, diff, doctor, echo, graph, info, ls, pages, play, record, repair, sim, tail, top, validate, why,
+};
 use problem::Problem;
 
 #[derive(Parser)]

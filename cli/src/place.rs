@@ -1,6 +1,6 @@
 //! The options that select a domain.
 
-use crate::cause::apart;
+use crate::diagnosis::cause::apart;
 use crate::format::{folded, width};
 use crate::problem::Problem;
 use shoal_registry::{ObserveError, Observer};

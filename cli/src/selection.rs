@@ -1,7 +1,7 @@
 //! The options with which `ls` and `graph` show only a part of the robot.
 
-use crate::cause::alike::closest;
-use crate::observe::{full_name, Snapshot};
+use crate::diagnosis::cause::alike::closest;
+use crate::diagnosis::observe::{full_name, Snapshot};
 use crate::problem::Problem;
 use shoal_capture::full_topic;
 use shoal_registry::{Detail, Kind, SlotId};
@@ -88,7 +88,7 @@ fn with_peers<'a>(snapshot: &'a Snapshot, mut own: Vec<&'a Detail>) -> Vec<&'a D
         Kind::Client => Some(Kind::Service),
         Kind::Node => None,
     };
-    let custom = own.iter().filter(|it| !crate::usual::is_usual(&it.name));
+    let custom = own.iter().filter(|it| !crate::diagnosis::usual::is_usual(&it.name));
     let wanted: Vec<_> = custom.filter_map(|it| Some((opposite(it.kind)?, it.name.clone()))).collect();
     own.extend(
         snapshot.live.iter().filter(|it| wanted.iter().any(|(kind, name)| it.kind == *kind && it.name == *name)),

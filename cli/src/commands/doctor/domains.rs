@@ -1,0 +1,85 @@
+//! Checks the domains that this process can see: whether they can be read, and what goes wrong between their nodes.
+
+use crate::commands::clean::names;
+use crate::diagnosis::cause::absent::{other_shm, SHARE};
+use crate::diagnosis::cause::topic::domain_findings;
+use crate::diagnosis::cause::version::{older, unreadable};
+use crate::diagnosis::cause::{apart, removed, replay};
+use crate::diagnosis::copies;
+use crate::diagnosis::finding::{note, ok, wrong, Finding, Level};
+use crate::diagnosis::observe::{Domain, Host};
+use crate::format::{count, whose};
+use shoal_registry::{ContextLife, Deserted, ObserveError};
+use shoal_rmw::neighbours::{neighbours, Neighbour, NodeOwner};
+use shoal_rmw::Place;
+
+pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
+    let mut findings = removed::all(place, host, selected);
+    let is_cut_off = findings.iter().any(|finding| finding.level == Level::Wrong);
+    let others = host.unreadable.iter().filter(|(_, e)| !matches!(e, ObserveError::Removed { .. }));
+    findings.extend(others.map(|(name, e)| unreadable(name, e, &host.processes)));
+    findings
+        .extend(host.domains.iter().filter(|domain| domain.is_inhabited()).flat_map(|domain| inhabited(host, domain)));
+    findings.extend(other_users(place));
+    findings.extend(apart::services(place));
+    findings.extend(host.other_shm.iter().copied().map(other_shm));
+    match names(place) {
+        Ok(names) if names.is_empty() && !is_cut_off => findings.push(ok("no node of this user is running")),
+        Ok(names) => findings.extend(names.iter().filter_map(|name| deserted(place, name))),
+        Err(e) => findings.push(wrong(e.to_string(), "restore the owner and the mode that it had when it was created")),
+    }
+    findings
+}
+
+/// Nodes of other users are not a problem, but they may be the nodes that the user misses.
+fn other_users(place: &Place) -> Vec<Finding> {
+    let finding = |neighbour: &Neighbour| {
+        let domains: Vec<_> = neighbour.domains.iter().map(u64::to_string).collect();
+        let theirs = match neighbour.whose {
+            NodeOwner::User(uid) if nix::unistd::geteuid().as_raw() == uid => {
+                "that you run without SHOAL_GROUP".to_owned()
+            }
+            other => format!("of {}", whose(other)),
+        };
+        let what = format!(
+            "the nodes {theirs} (domain {}) and those started from this shell do not see each other",
+            domains.join(", ")
+        );
+        note(what, SHARE).cause("user")
+    };
+    neighbours(&place.root, place.access).iter().map(finding).collect()
+}
+
+fn deserted(place: &Place, name: &str) -> Option<Finding> {
+    let deserted = Deserted::find(&place.root, place.access, name).ok()??;
+    let what = format!("domain {name}: no process uses it, but {} still exists", deserted.path().display());
+    Some(note(what, "nothing: the next node that starts there removes it. To do it now: shoal clean --all"))
+}
+
+/// The findings for a domain with running nodes.
+fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
+    let mut findings = domain_findings(host, domain, |_| true);
+    findings.extend(replay::notes(domain));
+    for finding in findings.iter_mut().filter(|_| host.domains.len() > 1) {
+        finding.what += &format!(" (domain {})", domain.name);
+    }
+    findings.extend(copies::lately(domain));
+    findings.extend(older(&domain.snapshot));
+    findings.extend(leftovers(domain));
+    let nodes = count(domain.snapshot.nodes().count(), "node");
+    findings.push(ok(format!("domain {}: {nodes} of {}", domain.name, whose(domain.owner))));
+    findings
+}
+
+/// Counts the dead contexts. This is not a problem: most programs that end without a shutdown have simply exited.
+fn leftovers(domain: &Domain) -> Option<Finding> {
+    let contexts = &domain.snapshot.contexts;
+    let dead = contexts.iter().filter(|c| c.view.life == ContextLife::Dead).count();
+    (dead > 0).then(|| {
+        let ended = if dead == 1 { "1 process has".to_owned() } else { format!("{dead} processes have") };
+        ok(format!(
+            "domain {}: {ended} ended without a shutdown. The next node that reads the graph removes what is left",
+            domain.name
+        ))
+    })
+}

@@ -1,0 +1,104 @@
+//! Checks the plugin that ROS programs load when they are started from this shell, and the middleware of the ros2
+//! daemon.
+
+use crate::diagnosis::finding::{note, ok, wrong, Finding};
+use crate::diagnosis::observe::{is_ros2_daemon, Process};
+use shoal_registry::layout_version;
+use shoal_rmw::Label;
+use std::path::{Path, PathBuf};
+
+const LIBRARY: &str = "librmw_shoal.so";
+
+/// The environment variables by which ROS programs choose and find their middleware.
+#[derive(Default)]
+pub struct Shell {
+    pub rmw: Option<String>,
+    pub distribution: Option<String>,
+    preload: String,
+    folders: Vec<PathBuf>,
+}
+
+impl Shell {
+    pub fn from_environment() -> Shell {
+        let text = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+        let paths = |name: &str| std::env::var_os(name).map(|all| std::env::split_paths(&all).collect::<Vec<_>>());
+        let prefixes = paths("AMENT_PREFIX_PATH").unwrap_or_default().into_iter().map(|prefix| prefix.join("lib"));
+        Shell {
+            rmw: text("RMW_IMPLEMENTATION"),
+            distribution: text("ROS_DISTRO"),
+            preload: text("LD_PRELOAD").unwrap_or_default(),
+            folders: paths("LD_LIBRARY_PATH").unwrap_or_default().into_iter().chain(prefixes).collect(),
+        }
+    }
+
+    /// The copy of the plugin that a program would load.
+    fn plugin(&self) -> Option<PathBuf> {
+        let is_it = |path: &PathBuf| path.file_name().is_some_and(|name| name == LIBRARY);
+        let preloaded = self.preload.split([' ', ':']).map(PathBuf::from).find(is_it);
+        preloaded.or_else(|| self.folders.iter().map(|folder| folder.join(LIBRARY)).find(|path| path.exists()))
+    }
+}
+
+/// The findings for the plugin of this shell. `is_used`: some nodes of this user run on rmw_shoal.
+pub fn examine(shell: &Shell, is_used: bool) -> Vec<Finding> {
+    let Some(distribution) = &shell.distribution else { return Vec::new() };
+    let chosen = shell.rmw.as_deref() == Some("rmw_shoal") || !shell.preload.is_empty() && shell.plugin().is_some();
+    let found = match (chosen, shell.plugin()) {
+        (true, Some(path)) => Some(label_of(&path, distribution)),
+        (true, None) => Some(missing()),
+        (false, _) => is_used.then(|| other_middleware(shell.rmw.as_deref())),
+    };
+    found.into_iter().collect()
+}
+
+fn missing() -> Finding {
+    let what = format!("RMW_IMPLEMENTATION is rmw_shoal, but {LIBRARY} is in no folder of LD_LIBRARY_PATH");
+    let advice = format!("export LD_LIBRARY_PATH=<the folder of {LIBRARY}>:$LD_LIBRARY_PATH");
+    wrong(what, advice).cause("plugin-missing")
+}
+
+fn other_middleware(rmw: Option<&str>) -> Finding {
+    let uses = rmw.map_or_else(|| "the default middleware".to_owned(), str::to_owned);
+    let what =
+        format!("this shell uses {uses}: what you start here, `ros2 topic` too, does not meet the nodes of rmw_shoal");
+    note(what, "export RMW_IMPLEMENTATION=rmw_shoal").cause("other-middleware")
+}
+
+/// Checks the label in a plugin's file against the shell's ROS distribution and this program's layout version.
+fn label_of(path: &Path, distribution: &str) -> Finding {
+    let shown = path.display();
+    let file = match std::fs::read(path) {
+        Ok(file) => file,
+        Err(e) => {
+            let what = format!("{shown} cannot be read: {e}");
+            return wrong(what, "correct the path in LD_PRELOAD or LD_LIBRARY_PATH").cause("plugin-missing");
+        }
+    };
+    match Label::find(&file) {
+        Some(label) if label.distribution() != distribution => {
+            let what = format!(
+                "{shown} was built for ROS 2 {}, but this shell runs {distribution}: no node can start",
+                label.distribution()
+            );
+            wrong(what, format!("cargo xtask build {distribution}, and put that copy into LD_LIBRARY_PATH"))
+                .cause("plugin-distribution")
+        }
+        Some(label) if label.layout() == layout_version() => ok(format!("{shown} fits ROS 2 {distribution}")),
+        _ => {
+            let what = format!("{shown} and this program are of different versions: their nodes do not meet");
+            wrong(what, "build and install both from one release: cargo xtask build").cause("plugin-version")
+        }
+    }
+}
+
+/// A finding if the ros2 daemon, which answers `ros2 node list`, uses another middleware.
+pub fn daemon(processes: &[Process]) -> Option<Finding> {
+    let is_foreign = |process: &&Process| process.is_foreign() && is_ros2_daemon(process);
+    let daemon = processes.iter().find(is_foreign)?;
+    let what = format!(
+        "`ros2 node list` and `ros2 topic list` do not show these nodes: the ros2 daemon (process {}) uses {}",
+        daemon.pid,
+        daemon.others.join(", ")
+    );
+    Some(note(what, "ros2 daemon stop").cause("daemon"))
+}

@@ -1,0 +1,86 @@
+//! `shoal graph`: draws nodes, topics and services, with the traffic between them.
+//!
+//! - `picture`: the vertices and edges to draw
+//! - `sheets`: divides a large picture into readable parts
+//! - `layout`: the position of each shape and arrow in a sheet
+//! - `pack`: the positions of the sheets
+//! - `svg`, `dot`: the output formats
+
+mod dot;
+mod layout;
+mod pack;
+mod picture;
+mod sheets;
+mod svg;
+#[cfg(test)]
+mod tests;
+
+use crate::diagnosis::observe::Host;
+use crate::diagnosis::traffic::{json, Traffic};
+use crate::place;
+use crate::problem::Problem;
+use crate::seconds;
+use crate::selection;
+use picture::Picture;
+use serde_json::{json, Value};
+use shoal_registry::ObserveError;
+use std::io::Write;
+use std::time::Duration;
+
+#[derive(clap::Args)]
+#[group(required = true, multiple = false)]
+struct Format {
+    /// Print an SVG drawing
+    #[arg(long)]
+    svg: bool,
+    /// Print text for Graphviz
+    #[arg(long)]
+    dot: bool,
+    /// Print one JSON object
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(clap::Args)]
+pub struct Options {
+    #[command(flatten)]
+    format: Format,
+    #[command(flatten)]
+    selection: selection::Options,
+    /// Include what every node has (/rosout, /parameter_events, the parameter services), and all parts of actions
+    #[arg(long)]
+    all: bool,
+    /// Seconds for which the traffic is measured
+    #[arg(long, short, default_value = "1", value_parser = seconds::interval)]
+    interval: Duration,
+}
+
+pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
+    place.warn_of_nodes_apart()?;
+    // A domain that does not exist is an error, because an empty drawing is of no use.
+    place.observe()?;
+    // The Graphviz text has no rates, so it needs no time to measure.
+    let host = Host::measure(&place.place()?, if options.format.dot { Duration::ZERO } else { options.interval });
+    let Some(domain) = host.shown(place.domain()) else {
+        let path = place.place()?.root.join(place.domain());
+        return Err(ObserveError::Nobody { path }.into());
+    };
+    let traffic = Traffic::of(&host, domain, &options.selection.select(&domain.snapshot)?);
+    let picture = Picture::of(&traffic, options.all);
+    let text = match &options.format {
+        Format { svg: true, .. } => svg::draw(&picture, &traffic),
+        Format { dot: true, .. } => dot::write(&picture),
+        _ => format!("{}\n", crate::format::plain_json(&facts(&traffic))),
+    };
+    Ok(write!(std::io::stdout().lock(), "{text}")?)
+}
+
+fn facts(traffic: &Traffic) -> Value {
+    let nodes = traffic.contexts.iter().flat_map(|process| {
+        let node = |name| json!({"name": name, "context": format!("{:016x}", process.id), "pid": process.pid});
+        process.nodes.iter().map(node)
+    });
+    let mut all = json::traffic(traffic);
+    all["nodes"] = nodes.collect();
+    all
+}

@@ -1,0 +1,130 @@
+//! The vertices and arrows of a drawing.
+
+use crate::diagnosis::traffic::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
+use crate::diagnosis::usual::is_usual;
+use crate::format::{bytes, latency, natural_order, rate};
+use shoal_rmw::observe::Lag;
+use std::collections::BTreeMap;
+
+/// Vertices, and arrows between them. The key of an arrow has the indices of its two vertices.
+#[derive(Debug, Default)]
+pub struct Picture {
+    pub vertices: Vec<Vertex>,
+    pub arrows: BTreeMap<(usize, usize), Edge>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Vertex {
+    Node(String),
+    Topic(String),
+    Service(String),
+    /// The three services and two topics of an action are drawn as one vertex.
+    Action(String),
+}
+
+impl Vertex {
+    pub fn name(&self) -> &str {
+        match self {
+            Vertex::Node(name) | Vertex::Topic(name) | Vertex::Service(name) | Vertex::Action(name) => name,
+        }
+    }
+}
+
+/// The traffic along an arrow.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Edge {
+    /// The text next to the arrow: the rate and size, or the receiver's problem.
+    pub label: String,
+    /// The text that a browser shows when the mouse is on the arrow.
+    pub tooltip: String,
+    pub per_second: f64,
+    /// The receiver does not get every message, so the arrow is red.
+    pub has_trouble: bool,
+}
+
+impl Edge {
+    /// Several publishers of a node on one topic share an arrow.
+    fn join(&mut self, other: Edge) {
+        if !other.tooltip.is_empty() {
+            self.tooltip = [std::mem::take(&mut self.tooltip), other.tooltip].join("\n").trim().to_owned();
+        }
+        if self.label.is_empty() || (other.has_trouble && !self.has_trouble) {
+            self.label = other.label;
+        }
+        self.per_second += other.per_second;
+        self.has_trouble |= other.has_trouble;
+    }
+}
+
+impl Picture {
+    /// Arrows point in the direction of messages: publisher → topic → subscription, client → service → server. Without
+    /// `all`, what every node has is left out, and actions are one vertex each.
+    pub fn of(traffic: &Traffic, all: bool) -> Picture {
+        let mut picture = Picture::default();
+        let mut nodes: Vec<&String> = traffic.contexts.iter().flat_map(|process| &process.nodes).collect();
+        nodes.sort_by(|a, b| natural_order(a, b));
+        for node in nodes {
+            picture.place_of(Vertex::Node(node.clone()));
+        }
+        let mut topics: Vec<(&TopicTraffic, bool)> = traffic.topics.iter().map(|topic| (topic, false)).collect();
+        topics.extend(traffic.services.iter().map(|topic| (topic, true)));
+        topics.retain(|(topic, _)| all || !is_usual(&topic.name));
+        topics.sort_by(|a, b| natural_order(&a.0.name, &b.0.name));
+        for (topic, is_service) in topics {
+            let vertex = match (topic.name.split_once("/_action/"), is_service) {
+                // Leave out the topics of an action: its services already show the clients and the server.
+                (Some(_), false) if !all => continue,
+                (Some((action, _)), true) if !all => Vertex::Action(action.to_owned()),
+                (_, false) => Vertex::Topic(topic.name.clone()),
+                (_, true) => Vertex::Service(topic.name.clone()),
+            };
+            picture.add(vertex, topic);
+        }
+        picture
+    }
+
+    fn add(&mut self, vertex: Vertex, topic: &TopicTraffic) {
+        let at = self.place_of(vertex);
+        for sender in &topic.senders {
+            let node = self.place_of(Vertex::Node(sender.node.clone()));
+            self.arrows.entry((node, at)).or_default().join(sent(topic, sender));
+        }
+        for reader in &topic.receivers {
+            let node = self.place_of(Vertex::Node(reader.node.clone()));
+            self.arrows.entry((at, node)).or_default().join(read(topic, reader));
+        }
+    }
+
+    fn place_of(&mut self, vertex: Vertex) -> usize {
+        self.vertices.iter().position(|known| *known == vertex).unwrap_or_else(|| {
+            self.vertices.push(vertex);
+            self.vertices.len() - 1
+        })
+    }
+}
+
+fn sent(topic: &TopicTraffic, sender: &SenderTraffic) -> Edge {
+    let size = sender.size.map(|size| format!(" · {}", bytes(size.into()))).unwrap_or_default();
+    let label = if sender.per_second > 0.0 { format!("{}/s{size}", rate(sender.per_second)) } else { String::new() };
+    let what = match (sender.total, label.is_empty()) {
+        (0, _) => "has sent nothing yet".to_owned(),
+        (_, true) => "sends nothing now".to_owned(),
+        _ => format!("sends {label}"),
+    };
+    let tooltip = format!("{} {what} on {}", sender.node, topic.name);
+    Edge { label, tooltip, per_second: sender.per_second, has_trouble: false }
+}
+
+fn read(topic: &TopicTraffic, reader: &ReceiverTraffic) -> Edge {
+    let per_second = reader.sent_per_second;
+    let Some(trouble) = &reader.trouble else {
+        let age = reader.age.map(|age| format!(", {} old when taken", latency(age))).unwrap_or_default();
+        return Edge { tooltip: format!("{} reads {}{age}", reader.node, topic.name), per_second, ..Edge::default() };
+    };
+    let label = match (trouble.keyword(), reader.lag) {
+        ("slow", Some(Lag::Samples(n))) => format!("{n} behind"),
+        ("slow", _) => format!("{} of {}/s", rate(reader.taken_per_second), rate(reader.offered_per_second)),
+        (keyword, _) => keyword.to_owned(),
+    };
+    Edge { label, tooltip: trouble.summary().to_owned(), per_second, has_trouble: true }
+}

@@ -1,0 +1,33 @@
+//! `shoal sim`: runs a command on a virtual clock. The crate `shoal-sim` does the work.
+
+use crate::diagnosis::observe::{domain_names, full_name, Snapshot};
+use crate::place;
+use crate::problem::Problem;
+use shoal_registry::Observer;
+use shoal_rmw::Place;
+use shoal_sim::{Host, Node, Options};
+use std::path::Path;
+use std::process::ExitCode;
+
+/// Returns the exit status of the command.
+pub fn run(place: &place::Options, options: &Options) -> Result<ExitCode, Problem> {
+    if place.domain() != "0" || std::env::var_os("ROS_DOMAIN_ID").is_some() {
+        std::env::set_var("ROS_DOMAIN_ID", place.joinable()?.to_string());
+    }
+    Ok(shoal_sim::run(options, &Host { domains: place.place()?.root, find_nodes }))
+}
+
+/// The running nodes of all domains in a directory.
+fn find_nodes(root: &Path) -> Vec<Node> {
+    let Ok(Place { access, .. }) = Place::from_environment() else { return Vec::new() };
+    let mut nodes = Vec::new();
+    for domain in domain_names(&Place { root: root.into(), access }, access).unwrap_or_default() {
+        let Ok(observer) = Observer::open(root, access, &domain) else { continue };
+        let snapshot = Snapshot::take(&observer, &domain);
+        nodes.extend(snapshot.nodes().filter_map(|node| {
+            let context = snapshot.contexts.iter().find(|context| context.view.id == node.ctx_id)?;
+            Some(Node { name: full_name(node), pid: context.view.pid })
+        }));
+    }
+    nodes
+}

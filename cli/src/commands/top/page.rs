@@ -1,0 +1,139 @@
+//! The lines of one screen or printout.
+
+use super::line::{Line, Tone};
+use super::memory::Growth;
+use super::rows::{rows, Rows};
+use super::view::{Table, View};
+use crate::diagnosis::observe::SimTime;
+use crate::diagnosis::traffic::{bridges, Traffic};
+use crate::diagnosis::usual::is_usual;
+use crate::format::{bytes, count, fit, folded, rate, width_of};
+use std::collections::HashMap;
+
+/// The lines for a domain that cannot be shown. `apart` describes the nodes that this process cannot read.
+pub fn nobody(domain: &str, apart: &[String], width: usize) -> Vec<Line> {
+    if apart.is_empty() {
+        return vec![Line::new(format!("nobody is in domain {domain}"), Tone::Plain)];
+    }
+    apart.iter().flat_map(|text| folded(text, "", width)).map(|text| Line::new(text, Tone::Plain)).collect()
+}
+
+/// All lines, for a pipe or a file.
+pub fn printout(traffic: &Traffic, view: &View, width: usize) -> Vec<Line> {
+    let nobody_grows = HashMap::new();
+    let mut lines = summary(traffic, width);
+    lines.extend(troubles(traffic, &nobody_grows, width, usize::MAX));
+    lines.push(Line::new("", Tone::Plain));
+    let Rows { heading, lines: rows } = rows(traffic, view, &nobody_grows, width);
+    lines.push(Line::new(heading, Tone::Heading));
+    lines.extend(rows.into_iter().map(|(text, tone)| Line::new(text, tone)));
+    lines
+}
+
+/// The lines that fit a screen of this many columns and rows.
+pub fn screen(
+    traffic: &Traffic,
+    view: &mut View,
+    growing: &HashMap<u64, Growth>,
+    (width, height): (usize, usize),
+) -> Vec<Line> {
+    let mut lines = summary(traffic, width);
+    lines.extend(troubles(traffic, growing, width, height / 4));
+    lines.push(Line::new("", Tone::Plain));
+    let Rows { heading, lines: rows } = rows(traffic, view, growing, width);
+    lines.push(Line::new(heading, Tone::Heading));
+    let room = height.saturating_sub(lines.len() + 1);
+    view.above = view.above.min(rows.len().saturating_sub(room));
+    let hidden = rows.len().saturating_sub(room);
+    lines.extend(rows.into_iter().skip(view.above).take(room).map(|(text, tone)| Line::new(text, tone)));
+    lines.truncate(height.saturating_sub(1));
+    lines.resize(height.saturating_sub(1), Line::new("", Tone::Plain));
+    lines.push(keys(view, hidden, width));
+    lines
+}
+
+fn summary(traffic: &Traffic, width: usize) -> Vec<Line> {
+    let messages: f64 = traffic.topics.iter().map(|topic| topic.per_second()).sum();
+    let text = format!(
+        "domain {}: {}, {}, {} messages/s, {} of shared memory",
+        traffic.domain,
+        count(traffic.nodes, "node"),
+        count(traffic.topics.iter().filter(|topic| !is_usual(&topic.name)).count(), "topic"),
+        rate(messages),
+        bytes(traffic.memory)
+    );
+    let bridges = traffic.bridges.iter().map(|status| Line::new(fit(&bridges::summary(status), width), Tone::Plain));
+    let mut lines = vec![Line::new(fit(&text, width), Tone::Heading)];
+    lines.extend(traffic.sim_time.map(|time| Line::new(fit(&sim_time(time), width), Tone::Plain)));
+    for note in &traffic.replay {
+        lines.extend(folded(&note.what, "", width).into_iter().map(|text| Line::new(text, Tone::Plain)));
+    }
+    lines.extend(bridges);
+    lines
+}
+
+fn sim_time(time: SimTime) -> String {
+    let speed = match time.factor {
+        None => String::new(),
+        Some(0.0) => ", standing still".to_owned(),
+        Some(factor) => format!(", real-time factor {factor:.2}; rates are per real second"),
+    };
+    format!("simulated time {:.1} s{speed}", time.now as f64 / 1e9)
+}
+
+/// The lines above the table: at most `most` findings, drops of bridges, and warnings of growing memory.
+fn troubles(traffic: &Traffic, growing: &HashMap<u64, Growth>, width: usize, most: usize) -> Vec<Line> {
+    let longest = (width / 2).max(10);
+    let slow = traffic.findings.iter().map(|finding| (finding.summary().to_owned(), Tone::Bad));
+    let grows = traffic.contexts.iter().filter_map(|process| {
+        let growth = growing.get(&process.id)?;
+        let who = process.nodes.first().map_or_else(|| format!("process {}", process.pid), |node| fit(node, longest));
+        let (bytes, seconds) = (bytes(growth.bytes), growth.time.as_secs());
+        Some((format!("the memory of {who} grows: {bytes} more in {seconds} s"), Tone::Watch))
+    });
+    let drops = traffic.bridges.iter().flat_map(bridges::drops).map(|text| (text, Tone::Watch));
+    let all: Vec<(String, Tone)> = slow.chain(drops).chain(grows).collect();
+    // If not all entries fit, the last line counts the entries that are left out.
+    let shown = if all.len() <= most { all.len() } else { most.saturating_sub(1) };
+    let more = all.len() - shown;
+    let mut lines: Vec<Line> = Vec::new();
+    for (text, tone) in all.into_iter().take(shown) {
+        lines.extend(folded(&text, "  ", width).into_iter().map(|text| Line::new(text, tone)));
+    }
+    if more > 0 {
+        lines.push(Line::new(fit(&format!("  and {more} more"), width), Tone::Bad));
+    }
+    if let Some(finding) = traffic.findings.first().filter(|_| shown > 0) {
+        let node = if finding.keyword() == "slow" { finding.nodes.first().map_or("", String::as_str) } else { "" };
+        let hint = format!("  to learn more: shoal why {} {node}", finding.name.as_deref().unwrap_or_default());
+        lines.push(Line::new(fit(hint.trim_end(), width), Tone::Faint));
+    }
+    lines
+}
+
+fn keys(view: &View, hidden: usize, width: usize) -> Line {
+    if view.is_typing {
+        return Line::new(
+            fit(&format!("show only: {}_   enter: keep   esc: show all", view.filter), width),
+            Tone::Heading,
+        );
+    }
+    let other = if view.table == Table::Topics { "nodes" } else { "topics" };
+    let filter = if view.filter.is_empty() { "filter".to_owned() } else { format!("only '{}'", view.filter) };
+    let more = (hidden > 0).then(|| format!("↑↓ {hidden} more"));
+    let all = if view.all { "less" } else { "all" };
+    let sort = format!("s sort: {}", view.sort.word());
+    let keys = ["q quit".to_owned()].into_iter().chain(more);
+    let keys = keys.chain([format!("tab {other}"), sort, format!("/ {filter}"), format!("a {all}")]);
+    // In a narrow terminal, leave out the last keys.
+    let fits = |line: String, key: String| {
+        if line.is_empty() {
+            key
+        } else if width_of(&line) + 3 + width_of(&key) <= width {
+            format!("{line}   {key}")
+        } else {
+            line
+        }
+    };
+    Line::new(fit(&keys.fold(String::new(), fits), width), Tone::Faint)
+}

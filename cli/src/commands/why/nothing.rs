@@ -1,0 +1,131 @@
+//! Findings for a name that no endpoint has, or that the given node does not use.
+
+use super::question::Question;
+use crate::diagnosis::cause::absent::{MissingPeer, SHARE};
+use crate::diagnosis::cause::alike::{closest, likeness};
+use crate::diagnosis::cause::apart::other_user;
+use crate::diagnosis::cause::topic::{Topic, TopicKind};
+use crate::diagnosis::cause::version::unreadable;
+use crate::diagnosis::finding::{wrong, Finding};
+use crate::diagnosis::observe::{full_name, Domain, Endpoint};
+use crate::format::whose;
+use shoal_registry::Kind;
+
+/// Why no endpoint was found, and what the user may have meant.
+pub fn nothing(question: &Question<'_>) -> Finding {
+    let found = unreadable_domain(question).or_else(|| wrong_node(question)).or_else(|| ended(question));
+    let found = found.or_else(|| elsewhere(question)).or_else(|| misspelt(question)).or_else(|| hidden(question));
+    found.unwrap_or_else(|| nobody(question)).on(&question.name)
+}
+
+fn unreadable_domain(question: &Question<'_>) -> Option<Finding> {
+    let (name, e) = question.host.unreadable.iter().find(|(name, _)| name == question.domain)?;
+    Some(unreadable(name, e, &question.host.processes))
+}
+
+/// A finding if some nodes use the name, but not the node in question.
+fn wrong_node(question: &Question<'_>) -> Option<Finding> {
+    let (home, node) = (question.home?, question.node.as_ref()?);
+    let (topic, name) = (question.whole_topic()?, &question.name);
+    if !question.is_node_there(node) {
+        let advice = match similar_node(home, node) {
+            Some(other) => format!("do you mean {other}? shoal why {name} {other}"),
+            None => "start it; `shoal ls` lists the nodes".to_owned(),
+        };
+        return Some(wrong(format!("there is no node {node} in domain {}", home.name), advice).cause("no-node"));
+    }
+    let own = home.snapshot.live.iter().filter(|d| topic.kind.kinds().contains(&d.kind));
+    let own = own.filter(|d| Endpoint { domain: home, detail: d }.node() == *node).map(|d| d.name.as_str());
+    let what = format!("{node} does not use {name}");
+    Some(match closest(name, own) {
+        Some((other, _)) => {
+            let advice = format!("start {node} again with: --ros-args -r {other}:={name}");
+            wrong(format!("{what}, but {other}"), advice).cause("name")
+        }
+        None => wrong(what, format!("see what it uses: shoal why {node}")).cause("not-used"),
+    })
+}
+
+/// A node whose name resembles `node`, with or without its namespace.
+fn similar_node(home: &Domain, node: &str) -> Option<String> {
+    let nodes: Vec<String> = home.snapshot.nodes().map(full_name).collect();
+    let last = |name: &str| name.rfind('/').map_or(String::new(), |at| name[at..].to_owned());
+    let is_like = |other: &&String| likeness(node, other).or_else(|| likeness(&last(node), &last(other))).is_some();
+    nodes.iter().find(is_like).cloned()
+}
+
+/// A finding if a node that has used the name has ended.
+fn ended(question: &Question<'_>) -> Option<Finding> {
+    let (host, home, name) = (question.host, question.home?, question.name.as_str());
+    let kinds = [Kind::Publisher, Kind::Service, Kind::Subscription, Kind::Client].into_iter();
+    let found = kinds.flat_map(|missing| {
+        let peer = MissingPeer { host, home, name, ends: Vec::new(), missing };
+        [true, false].into_iter().filter_map(move |died| peer.ended(died))
+    });
+    found.into_iter().next()
+}
+
+/// A finding if the name is used in another domain only.
+fn elsewhere(question: &Question<'_>) -> Option<Finding> {
+    let name = &question.name;
+    let is_used = |domain: &&Domain| {
+        [TopicKind::Topic, TopicKind::Service]
+            .iter()
+            .any(|kind| !Topic::new(question.host, domain, name, *kind).is_empty())
+    };
+    let there = question.host.domains.iter().find(is_used)?;
+    let (here, other) = (question.domain, there.number());
+    let what = if there.is_ours {
+        format!("nobody uses {name} in domain {here}, which this shell uses, but in domain {}", there.name)
+    } else {
+        format!("nobody of this user uses {name}, but {} does, in domain {other}", whose(there.owner))
+    };
+    let advice = if there.is_ours {
+        format!(
+            "export ROS_DOMAIN_ID={other} for the nodes that you start, or ask there: shoal -d {} why {name}",
+            there.name
+        )
+    } else {
+        SHARE.to_owned()
+    };
+    Some(wrong(what, advice).cause(if there.is_ours { "domain" } else { "user" }))
+}
+
+fn misspelt(question: &Question<'_>) -> Option<Finding> {
+    let home = question.home?;
+    let names = home.snapshot.live.iter().filter(|d| d.kind != Kind::Node).map(|d| d.name.as_str());
+    let nodes: Vec<String> = home.snapshot.nodes().map(full_name).collect();
+    let (other, _) =
+        closest(&question.name, names).or_else(|| closest(&question.name, nodes.iter().map(String::as_str)))?;
+    let what = format!("nobody uses {}, but there is {other}", question.name);
+    Some(wrong(what, format!("do you mean that? shoal why {other}")).cause("name"))
+}
+
+/// A finding if another user has nodes with this domain ID, whose topics this process cannot read.
+fn hidden(question: &Question<'_>) -> Option<Finding> {
+    let number: u64 = question.domain.parse().ok()?;
+    let hidden = question.host.hidden.iter().find(|neighbour| neighbour.domains.contains(&number))?;
+    let found = other_user(hidden.whose, number);
+    let what = format!("no node that this user can read uses {}, but {}", question.name, found.what);
+    Some(wrong(what, found.advice).cause("user"))
+}
+
+fn nobody(question: &Question<'_>) -> Finding {
+    let (name, domain) = (&question.name, question.domain);
+    let what = if question.home.is_some_and(Domain::is_inhabited) {
+        format!("no node publishes, subscribes to or offers {name} in domain {domain}")
+    } else {
+        format!("no node runs in domain {domain}")
+    };
+    let foreign = question.host.foreign(domain).next();
+    let advice = match foreign {
+        Some(process) => format!(
+            "export RMW_IMPLEMENTATION=rmw_shoal, and start the nodes again: process {} ({}) uses {}",
+            process.pid,
+            process.name,
+            process.others.join(", ")
+        ),
+        None => "start the node; `shoal ls` lists what there is, `shoal doctor` reports what is wrong".to_owned(),
+    };
+    wrong(what, advice).cause("nobody")
+}

@@ -1,0 +1,219 @@
+//! Findings for a topic or service with endpoints on one side only: where the missing node may be.
+
+use super::alike::{closest, Likeness};
+use crate::diagnosis::finding::{note, wrong, Finding};
+use crate::diagnosis::observe::{full_name, Domain, Endpoint, Host};
+use crate::format::{count, distinct, list, span, whose};
+use shoal_registry::{Detail, Kind, SlotId};
+use shoal_rmw::neighbours::other_shm::HOW_TO_SHARE;
+use shoal_shm::futex::Deadline;
+use std::collections::BTreeSet;
+
+/// The noun for a kind of endpoint in a finding.
+fn noun(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Node => "node",
+        Kind::Publisher => "publisher",
+        Kind::Subscription => "subscriber",
+        Kind::Service => "server",
+        Kind::Client => "client",
+    }
+}
+
+/// The verb for what one node, or several nodes, do with a name.
+fn verb(kind: Kind, nodes: usize) -> &'static str {
+    match (kind, nodes) {
+        (Kind::Node, _) => "has",
+        (Kind::Publisher, 1) => "publishes",
+        (Kind::Publisher, _) => "publish",
+        (Kind::Subscription, 1) => "subscribes to",
+        (Kind::Subscription, _) => "subscribe to",
+        (Kind::Service, 1) => "offers",
+        (Kind::Service, _) => "offer",
+        (Kind::Client, 1) => "calls",
+        (Kind::Client, _) => "call",
+    }
+}
+
+/// The endpoints on one side of a topic or service, and the kind of endpoint that is missing on the other side.
+pub struct MissingPeer<'a> {
+    pub host: &'a Host,
+    pub home: &'a Domain,
+    pub name: &'a str,
+    pub ends: Vec<Endpoint<'a>>,
+    pub missing: Kind,
+}
+
+impl MissingPeer<'_> {
+    /// A finding on where the missing node seems to be. `None`: there is no evidence.
+    pub fn explained(&self) -> Option<Finding> {
+        let found = self.ended(true).or_else(|| self.elsewhere()).or_else(|| self.misnamed());
+        let found = found.or_else(|| self.ended(false));
+        found.map(|finding| finding.on(self.name))
+    }
+
+    /// A finding that the other side is missing, with a guess at where the missing node may be.
+    pub fn unexplained(&self) -> Finding {
+        let (nodes, name) = (self.nodes(), self.name);
+        let does = match self.missing {
+            Kind::Publisher if nodes.len() == 1 => "waits for",
+            Kind::Publisher => "wait for",
+            _ => verb(self.here(), nodes.len()),
+        };
+        let what = format!("{} {does} {name}, but no node {} it", list(&nodes), verb(self.missing, 1));
+        let advice = self
+            .hidden()
+            .or_else(|| self.foreign())
+            .unwrap_or_else(|| format!("start its {}; `shoal ls` lists what there is", noun(self.missing)));
+        let cause = if self.missing == Kind::Service { "no-server" } else { "nobody" };
+        note(what, advice).cause(cause).on(name).of(self.nodes())
+    }
+
+    fn nodes(&self) -> Vec<String> {
+        distinct(self.ends.iter().map(|end| end.node()))
+    }
+
+    /// The kind of the endpoints that exist.
+    fn here(&self) -> Kind {
+        self.ends.first().map_or(Kind::Node, |end| end.detail.kind)
+    }
+
+    /// A finding that the missing node has ended. `died` selects nodes that ended without a shutdown.
+    pub fn ended(&self, died: bool) -> Option<Finding> {
+        let dead = dead(self.home, self.missing, self.name).filter(|_| died);
+        let (node, ago) = dead.or_else(|| departed(self.home, self.missing, self.name, died))?;
+        let when = ago.map_or_else(|| "a moment ago".to_owned(), |ns| format!("{} ago", span(ns)));
+        let (how, advice) = if died {
+            (
+                ", without a shutdown (killed, crashed, or its program was over)",
+                "start it again. If it should not have ended: check its last output and `dmesg | grep -i kill`"
+                    .to_owned(),
+            )
+        } else {
+            ("", format!("start it again, or another {}", noun(self.missing)))
+        };
+        let what = format!("no node {} {} any more: {node} ended {when}{how}", verb(self.missing, 1), self.name);
+        let finding = if died { wrong(what, advice) } else { note(what, advice) };
+        Some(finding.cause("ended").of([node]))
+    }
+
+    /// A finding that the missing node is in another domain, or belongs to another user.
+    fn elsewhere(&self) -> Option<Finding> {
+        let others = self.host.domains.iter().filter(|domain| !std::ptr::eq(*domain, self.home));
+        let ends = others.flat_map(|domain| domain.endpoints(self.missing, self.name));
+        let found: Vec<Endpoint<'_>> = ends.collect();
+        let is_near = |end: &&Endpoint<'_>| end.domain.number() == self.home.number();
+        let there = found.iter().find(is_near).or(found.first())?;
+        let here = list(&self.nodes());
+        let start = format!("{here} and the {} {} do not meet on {}:", noun(self.missing), there.node(), self.name);
+        let (home, other) = (self.home, there.domain);
+        let alone = |node: &str| {
+            let what = format!("{start} {node} was started with ROS_AUTOMATIC_DISCOVERY_RANGE=OFF");
+            wrong(what, format!("unset ROS_AUTOMATIC_DISCOVERY_RANGE, and start {node} again")).cause("discovery-off")
+        };
+        let finding = if other.is_private() {
+            alone(&there.node())
+        } else if home.is_private() {
+            alone(&here)
+        } else if home.number() != other.number() {
+            let (a, b) = (home.number(), other.number());
+            let what = format!("{start} {here} is in domain {a}, and {} in domain {b}", there.node());
+            let advice = format!("start {} again after: export ROS_DOMAIN_ID={a}", there.node());
+            wrong(what, advice).cause("domain")
+        } else {
+            let what = format!(
+                "{start} {here} belongs to {}, and {} to {}",
+                whose(home.owner),
+                there.node(),
+                whose(other.owner)
+            );
+            wrong(what, SHARE).cause("user")
+        };
+        Some(finding.of([there.node()]))
+    }
+
+    /// A finding that the missing endpoint exists under a similar name.
+    fn misnamed(&self) -> Option<Finding> {
+        let types: BTreeSet<&str> = self.ends.iter().map(|end| end.detail.type_name.as_str()).collect();
+        let others: Vec<Endpoint<'_>> =
+            self.home.all(self.missing).filter(|end| types.contains(end.detail.type_name.as_str())).collect();
+        let (other, how) = closest(self.name, others.iter().map(|end| end.detail.name.as_str()))?;
+        let there = distinct(others.iter().filter(|end| end.detail.name == other).map(|end| end.node()));
+        let (here, name) = (self.nodes(), self.name);
+        let (is, does) = (verb(self.here(), here.len()), verb(self.missing, there.len()));
+        let why = match how {
+            Likeness::Case => "upper and lower case differ",
+            Likeness::Namespace => "the namespaces differ",
+            Likeness::Letters => "is one of them misspelt?",
+        };
+        let what = format!("{} {is} {name}, but {} {does} {other}: {why}", list(&here), list(&there));
+        // The name with fewer endpoints is taken for the mistake. In a tie, the subscribers or clients are renamed.
+        let used_there = [self.here(), self.missing].map(|kind| self.home.endpoints(kind, other).count());
+        let provides = matches!(self.here(), Kind::Publisher | Kind::Service);
+        let is_used_more_here = self.ends.len() + usize::from(provides) > used_there.iter().sum();
+        let (nodes, from, to) =
+            if is_used_more_here && used_there[0] == 0 { (there, other, name) } else { (here, name, other) };
+        let advice = format!("start {} again with: --ros-args -r {from}:={to}", list(&nodes));
+        Some(wrong(what, advice).cause("name").of(nodes))
+    }
+
+    /// Advice if another user has nodes with this domain ID, whose topics this process cannot read.
+    fn hidden(&self) -> Option<String> {
+        let number: u64 = self.home.number().parse().ok()?;
+        let hidden = self.host.hidden.iter().find(|neighbour| neighbour.domains.contains(&number))?;
+        let (noun, whose, name) = (noun(self.missing), whose(hidden.whose), self.name);
+        Some(format!(
+            "the {noun} may be a node of {whose}: see `sudo shoal -d {number} why {name}`. To let them meet, {SHARE}"
+        ))
+    }
+
+    /// Advice if ROS processes with this domain ID use another middleware.
+    fn foreign(&self) -> Option<String> {
+        let foreign: Vec<_> = self.host.foreign(self.home.number()).collect();
+        let first = foreign.first()?;
+        let has_dds_bridge = self.home.bridges().iter().any(|(status, _)| status["dds"].is_object());
+        let (noun, other) = (noun(self.missing), first.others.join(", "));
+        Some(format!(
+            "the {noun} may be one of {} on another middleware (process {}, {}: {other}): start it again after: export \
+             RMW_IMPLEMENTATION=rmw_shoal{}",
+            count(foreign.len(), "ROS program"),
+            first.pid,
+            first.name,
+            if first.uses_dds() && !has_dds_bridge { ". Or connect it with: shoal bridge --dds" } else { "" }
+        ))
+    }
+}
+
+/// A finding that nodes with this domain ID have another `/dev/shm`. Their topics are not visible from here.
+pub fn other_shm(domain: u64) -> Finding {
+    let what = format!(
+        "nodes of domain {domain} on this network have another /dev/shm than this shell, as in a container, so they \
+         and the nodes here do not see each other"
+    );
+    note(what, HOW_TO_SHARE).cause("other-shm")
+}
+
+/// The advice on how nodes of two users can communicate.
+pub const SHARE: &str =
+    "start both as one user, or both with SHOAL_GROUP set to a group that both users are in (export SHOAL_GROUP=…)";
+
+/// The node of an endpoint that has left the graph, and how many ns ago the endpoint left.
+fn departed(home: &Domain, kind: Kind, name: &str, died: bool) -> Option<(String, Option<u64>)> {
+    let ends = home.departed.iter().filter(|gone| gone.detail.kind == kind && gone.detail.name == name);
+    let last = ends.filter(|gone| gone.gone.died == died).max_by_key(|gone| gone.gone.at_ms)?;
+    let ago = (Deadline::now().nanos() / 1_000_000).saturating_sub(last.gone.at_ms) * 1_000_000;
+    let nodes = home.departed.iter().map(|gone| &gone.detail).chain(&home.snapshot.dead).chain(&home.snapshot.live);
+    Some((node_of(&last.detail, nodes), Some(ago)))
+}
+
+/// Works like [`departed`], for an endpoint of a dead process that no other process has removed yet.
+fn dead(home: &Domain, kind: Kind, name: &str) -> Option<(String, Option<u64>)> {
+    let end = home.snapshot.dead.iter().find(|end| end.kind == kind && end.name == name)?;
+    Some((node_of(end, home.snapshot.dead.iter()), None))
+}
+
+fn node_of<'a>(end: &Detail, nodes: impl Iterator<Item = &'a Detail>) -> String {
+    let is_it = |slot: SlotId| end.node == Some(slot);
+    let mut nodes = nodes.filter(|node| node.kind == Kind::Node && is_it(node.slot));
+    nodes.next().map_or_else(|| "its node".to_owned(), full_name)
+}

@@ -1,0 +1,94 @@
+//! Findings about domains whose files somebody has removed while their nodes run.
+
+use crate::diagnosis::finding::{note, wrong, Finding};
+use crate::diagnosis::observe::{Domain, Endpoint, Host};
+use crate::format::{distinct, list};
+use shoal_registry::{has_survivors, Kind, ObserveError};
+use shoal_rmw::Place;
+use shoal_shm::segment::{Access, DomainDir};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+const PREVENTION: &str = "systemd removes a user's files from /dev/shm at the last logout, and when a service with \
+                          RemoveIPC or DynamicUser stops. To prevent that, set SHOAL_DIR to a tmpfs outside of /dev/shm, as \
+                          the systemd units of rmw_shoal do";
+
+/// The findings for all domains that this process can find, and for `selected`, even if nothing is left of it.
+pub fn all(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
+    paths(place, host, selected).iter().flat_map(|path| examine(host, path)).collect()
+}
+
+/// The findings for the domains with this name.
+pub fn of_domain(place: &Place, host: &Host, name: &str) -> Vec<Finding> {
+    let paths = paths(place, host, name);
+    paths.iter().filter(|path| path.ends_with(name)).flat_map(|path| examine(host, path)).collect()
+}
+
+/// The directories that domains have or had.
+fn paths(place: &Place, host: &Host, selected: &str) -> BTreeSet<PathBuf> {
+    let mut paths: BTreeSet<PathBuf> = host.domains.iter().map(|domain| domain.snapshot.path.clone()).collect();
+    let own = DomainDir::parent_of(&place.root, place.access);
+    paths.insert(own.join(selected));
+    paths.extend(host.unreadable.iter().map(|(name, _)| own.join(name)));
+    // A process maps its registry under the path without symbolic links.
+    let root = place.root.canonicalize().unwrap_or_default();
+    let mapped = host.processes.iter().flat_map(|process| process.domains());
+    paths.extend(mapped.filter_map(|file| Some(place.root.join(file.parent()?.strip_prefix(&root).ok()?))));
+    paths.retain(|path| path.parent().and_then(Path::parent) == Some(&place.root));
+    if !matches!(place.access, Access::Group(_)) {
+        // An engineer's shell often lacks the SHOAL_GROUP of the robot's nodes.
+        let groups = nix::unistd::getgroups().unwrap_or_default().into_iter();
+        paths.extend(groups.map(|gid| place.root.join(Access::Group(gid.as_raw()).directory_name()).join(selected)));
+    }
+    paths
+}
+
+fn examine(host: &Host, path: &Path) -> Vec<Finding> {
+    let domain = host.domains.iter().find(|domain| domain.snapshot.path == path);
+    let is_reported =
+        |(_, error): &(_, ObserveError)| matches!(error, ObserveError::Removed { path: it } if it == path);
+    let mut findings = Vec::new();
+    if host.unreadable.iter().any(is_reported) || has_survivors(path, domain.map(Domain::observer)) {
+        findings.push(cut_off(host, path, domain));
+    } else if domain.is_some_and(|domain| domain.observer().has_lost_names()) {
+        let what = format!(
+            "the registry or the lock file in {} was removed while its nodes run. New nodes get the files from those \
+             nodes, but a node on an older rmw_shoal would start a second domain",
+            path.display()
+        );
+        findings.push(note(what, PREVENTION).cause("removed"));
+    }
+    findings.extend(domain.and_then(lost_segments));
+    findings
+}
+
+fn cut_off(host: &Host, path: &Path, second: Option<&Domain>) -> Finding {
+    let registry = path.canonicalize().unwrap_or_else(|_| path.to_owned()).join("registry");
+    let is_in_second =
+        |process: &&crate::diagnosis::observe::Process| second.is_some_and(|domain| domain.snapshot.has(process));
+    let survivors = host.processes.iter().filter(|process| process.domains().any(|file| file == registry));
+    let survivors = survivors.filter(|process| !is_in_second(process));
+    let names: Vec<String> = survivors.map(|process| format!("{} ({})", process.pid, process.name)).collect();
+    let who = if names.is_empty() { String::new() } else { format!(": process {}", list(&names)) };
+    let what = format!(
+        "the files in {} were removed while nodes used them. Those nodes still run, and they and all nodes that have \
+         started since do not see each other{who}",
+        path.display()
+    );
+    wrong(what, format!("start again the nodes that ran before the removal. {PREVENTION}")).cause("removed")
+}
+
+fn lost_segments(domain: &Domain) -> Option<Finding> {
+    let endpoints = domain.snapshot.live.iter().filter(|detail| detail.kind != Kind::Node);
+    let damaged = endpoints.filter(|detail| domain.observer().has_lost_segment(detail));
+    let nodes = distinct(damaged.map(|detail| Endpoint { domain, detail }.node()));
+    if nodes.is_empty() {
+        return None;
+    }
+    let what = format!(
+        "files with messages of {} were removed from {}, so other nodes lose those messages",
+        list(&nodes),
+        domain.snapshot.path.display()
+    );
+    Some(wrong(what, format!("start {} again. {PREVENTION}", list(&nodes))).cause("removed").of(nodes))
+}

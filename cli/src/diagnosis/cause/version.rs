@@ -1,0 +1,61 @@
+//! Findings about nodes that run on another version of the plugin, and about domains that cannot be read.
+
+use crate::diagnosis::finding::{note, wrong, Finding};
+use crate::diagnosis::observe::{full_name, Process, Snapshot};
+use crate::format::{count, distinct, list};
+use shoal_registry::{Capability, Detail, ObserveError};
+use shoal_shm::segment::DirError;
+use std::path::Path;
+
+/// A note on the nodes whose release lacks a capability of this release.
+pub fn older(snapshot: &Snapshot) -> Option<Finding> {
+    let lacks = |node: &Detail, capability| {
+        snapshot.contexts.iter().any(|c| c.view.id == node.ctx_id && !c.view.capabilities.has(capability))
+    };
+    let is_older = |node: &&Detail| Capability::RELEASED.iter().any(|(capability, _)| lacks(node, *capability));
+    let nodes: Vec<&Detail> = snapshot.nodes().filter(is_older).collect();
+    let missing = Capability::RELEASED.iter().filter(|(capability, _)| nodes.iter().any(|n| lacks(n, *capability)));
+    let missing: Vec<&str> = missing.map(|(_, what)| *what).collect();
+    let names = distinct(nodes.into_iter().map(full_name));
+    (!names.is_empty()).then(|| {
+        let what = format!("{}: an older rmw_shoal, which does not {}", list(&names), missing.join(", or "));
+        note(what, "nothing: messages, services and the graph work. To get these features, update rmw_shoal there")
+            .cause("older-release")
+            .of(names)
+    })
+}
+
+/// A finding on why a domain of this user or group cannot be read.
+pub fn unreadable(domain: &str, e: &ObserveError, processes: &[Process]) -> Finding {
+    let advice = match e {
+        ObserveError::Version { path, theirs, ours, alive } => {
+            return other(domain, path, *alive, [*theirs, *ours], processes);
+        }
+        ObserveError::Dir(DirError::Mode { .. } | DirError::NotOwner { .. } | DirError::Symlink { .. }) => {
+            "remove it if none of your nodes uses it: nodes refuse files that other users could have changed"
+        }
+        _ => "stop all nodes of the domain, then: shoal clean",
+    };
+    wrong(format!("domain {domain}: {e}"), advice).cause("unreadable")
+}
+
+/// A finding that names the processes of a domain whose shared memory has another layout version.
+fn other(domain: &str, registry: &Path, alive: usize, versions: [u64; 2], processes: &[Process]) -> Finding {
+    let there: Vec<&Process> = processes.iter().filter(|p| p.domains().any(|path| path == registry)).collect();
+    let described = |process: &&Process| {
+        let plugin = process.plugin.as_ref().map(|path| format!(", {}", path.display())).unwrap_or_default();
+        format!("{} ({}{plugin})", process.pid, process.name)
+    };
+    let named: Vec<String> = there.iter().map(described).collect();
+    let who = if named.is_empty() { count(alive, "process") } else { format!("process {}", list(&named)) };
+    let [theirs, ours] = versions;
+    let what = format!(
+        "the nodes of domain {domain} run on another version of rmw_shoal, so nodes of this version cannot join them: \
+         {who} (layout {theirs}, ours is layout {ours})"
+    );
+    let stop = match there.first() {
+        Some(process) => format!("stop them (kill {}), and start them again", process.pid),
+        None => "stop them, and start them again".to_owned(),
+    };
+    wrong(what, format!("{stop} with the same librmw_shoal.so as all others")).cause("version")
+}
