@@ -53,6 +53,9 @@ impl Program for Bridge {
 
     fn start(options: Options) -> std::result::Result<Self, Failure> {
         let environment = Environment::read(|name| std::env::var(name).unwrap_or_default())?;
+        if shoal_rmw::ignored::asks_for_security() {
+            log::warn!("{}", environment.security_warning());
+        }
         let factory = ParticipantFactory::new(Plugin::load(options.dds.humble)?, options.view.domain_id, environment)?;
         if let Err(reason) = set_writer_defaults() {
             log::warn!("commands may be late on slow links, because the writers keep their defaults: {reason}");

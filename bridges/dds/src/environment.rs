@@ -64,6 +64,19 @@ impl Environment {
         }
         Ok(Self { range, static_peers, enclave, security_folder, enforces_security })
     }
+
+    /// What a user who has asked for SROS2 gets.
+    pub(crate) fn security_warning(&self) -> String {
+        let enclave = &self.enclave;
+        if self.security_folder.is_some() {
+            format!("on DDS, all nodes of this computer have the permissions of the bridge's enclave {enclave:?}")
+        } else {
+            format!(
+                "ROS 2 security is enabled, but the bridge runs without it. Set ROS_SECURITY_ENABLE=true, and \
+                 ROS_SECURITY_KEYSTORE to a keystore with the enclave {enclave:?}"
+            )
+        }
+    }
 }
 
 /// Whether the user's XML profiles restrict Fast DDS to some interfaces. It resolves that list only for a new participant.
@@ -101,5 +114,11 @@ mod tests {
         let enforced =
             [("ROS_SECURITY_ENABLE", "true"), ("ROS_SECURITY_STRATEGY", "Enforce"), ("ROS_SECURITY_KEYSTORE", "/no")];
         assert!(refusal(&enforced).contains("/no/enclaves"));
+    }
+
+    #[test]
+    fn permissive_security_without_keys_is_reported() {
+        let environment = read(&[("ROS_SECURITY_ENABLE", "true"), ("ROS_SECURITY_KEYSTORE", "/no")]).expect("valid");
+        assert!(environment.security_warning().contains("runs without it"));
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 const LOG_PERIOD: Duration = Duration::from_secs(60);
 
 /// The status names a loss for this long.
-const RECENT: Duration = Duration::from_secs(300);
+pub(crate) const RECENT: Duration = Duration::from_secs(300);
 
 /// The last loss of each topic, and its time. Like the log, this belongs to the process.
 static LAST_LOSSES: Mutex<BTreeMap<String, (Time, String)>> = Mutex::new(BTreeMap::new());

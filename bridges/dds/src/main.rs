@@ -2,7 +2,7 @@
 //!
 //! Each local node and endpoint gets a *mirror* on DDS, and each node and endpoint on DDS gets a *stand-in* in the
 //! domain. A module imports only from the modules that come earlier in this list.
-//! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `losses`: plain data
+//! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `losses`, `deviations`: plain data
 //! - `send_queue`: the order in which datagrams leave
 //! - `writer`, `fast_dds`: what the bridge needs from DDS, and the installed `rmw_fastrtps_cpp`
 //! - `discovery`, `views`: the graph on DDS
@@ -31,6 +31,7 @@ cfg_if::cfg_if! {
         mod bridge;
         mod callers;
         mod calls;
+        mod deviations;
         mod discovery;
         mod entity;
         mod environment;

@@ -49,7 +49,8 @@ impl ParticipantFactory {
             options.domain_id = domain_id;
             options.enclave = enclave.as_ptr() as _;
             let (discovery, security) = (&mut options.discovery_options, &mut options.security_options);
-            (discovery.static_peers, discovery.static_peers_count) = (peers.as_mut_ptr(), peers.len());
+            discovery.static_peers = peers.as_mut_ptr();
+            discovery.static_peers_count = peers.len();
             discovery.automatic_discovery_range = match environment.range {
                 DiscoveryRange::Off => sys::RMW_AUTOMATIC_DISCOVERY_RANGE_OFF,
                 DiscoveryRange::Localhost => sys::RMW_AUTOMATIC_DISCOVERY_RANGE_LOCALHOST,

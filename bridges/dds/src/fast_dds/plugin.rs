@@ -35,7 +35,9 @@ pub(crate) fn prepare_environment() {
         let given = std::env::split_paths(&given).filter(|dir| *dir != PathBuf::new());
         let multiarch = lib.join(format!("{}-linux-gnu", std::env::consts::ARCH));
         let all: Option<OsString> = std::env::join_paths(given.chain([lib, multiarch])).ok();
-        all.into_iter().for_each(|all| std::env::set_var("LD_LIBRARY_PATH", all));
+        if let Some(all) = all {
+            std::env::set_var("LD_LIBRARY_PATH", all);
+        }
     }
 }
 

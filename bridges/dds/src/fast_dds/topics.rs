@@ -171,7 +171,9 @@ impl DdsReader {
             let mut waiting: Vec<_> = std::iter::from_fn(&take).collect();
             waiting.sort_by_key(|(info, _)| info.sequence);
             let has_messages = !waiting.is_empty();
-            waiting.into_iter().for_each(&mut handle_message);
+            for message in waiting {
+                handle_message(message);
+            }
             has_messages
         });
         let reader = Self { node: node.clone(), handle, listener };
@@ -182,9 +184,9 @@ impl DdsReader {
         Ok(reader)
     }
 
-    /// Whether a matched writer is alive, and none has lost its liveliness. Fast DDS tracks the liveliness of writers
-    /// only for a reader with a finite lease, and does not report which writer has lost it.
-    pub(crate) fn are_writers_alive(&self) -> bool {
+    /// Fast DDS tracks the liveliness of writers only for a reader with a finite lease, and does not report which
+    /// writer has lost it.
+    pub(crate) fn writer_liveliness(&self) -> WriterCounts {
         let (plugin, mut event, mut taken) = (self.node.plugin, sys::rmw_event_t::default(), false);
         let mut status = sys::rmw_liveliness_changed_status_t::default();
         // SAFETY: the subscription is valid, `status` has the type of this event, and the event owns no resources.
@@ -194,8 +196,18 @@ impl DdsReader {
                 .check(plugin.0.rmw_subscription_event_init(&mut event, self.handle.get(), kind))
                 .and_then(|()| plugin.check(plugin.0.rmw_take_event(&event, from_mut(&mut status).cast(), &mut taken)))
         };
-        read.is_ok() && status.alive_count > 0 && status.not_alive_count == 0
+        if read.is_err() {
+            return WriterCounts::default();
+        }
+        WriterCounts { alive: status.alive_count, not_alive: status.not_alive_count }
     }
+}
+
+/// The matched writers of a reader, by their liveliness.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct WriterCounts {
+    pub(crate) alive: i32,
+    pub(crate) not_alive: i32,
 }
 
 impl Drop for DdsReader {

@@ -136,9 +136,10 @@ impl Carriers {
             return None;
         }
         let is_new = (is_volatile || self.latched.contains(&reader)) && sequence > self.last;
-        let is_repeated = match is_volatile {
-            true => sequence > self.last_live,
-            false => self.late_joiners.get(&reader).is_some_and(|before| sequence <= *before),
+        let is_repeated = if is_volatile {
+            sequence > self.last_live
+        } else {
+            self.late_joiners.get(&reader).is_some_and(|before| sequence <= *before)
         };
         if !is_new && !is_repeated {
             return None;
@@ -150,7 +151,10 @@ impl Carriers {
         let is_live = is_volatile || is_new && (is_next_live || is_after_gap);
         let lost = if is_new && self.is_following { sequence - self.last - 1 } else { 0 };
         self.is_following |= is_new;
-        (self.last, self.last_live) = (self.last.max(sequence), if is_live { sequence } else { self.last_live });
+        self.last = self.last.max(sequence);
+        if is_live {
+            self.last_live = sequence;
+        }
         Some(Delivery { is_new, is_live, lost })
     }
 }

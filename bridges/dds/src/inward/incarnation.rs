@@ -79,6 +79,11 @@ impl Incarnation {
         self.store();
     }
 
+    /// The highest sequence number so far.
+    pub(super) fn last(&self) -> u64 {
+        self.record.last
+    }
+
     pub(super) fn origin(&self) -> u32 {
         xxh3_64_with_seed(&self.writer.0, self.record.number) as u32
     }

@@ -21,6 +21,7 @@ mod stand_in;
 mod tests;
 mod topic;
 
+use crate::deviations::Deviation;
 use crate::entity::{peer_name, Guid};
 use crate::error::Result;
 use crate::fast_dds::{DdsNode, DdsReader};
@@ -274,12 +275,16 @@ impl Inward {
             };
             // Without a reader that has a lease, Fast DDS reports only whether the writer exists.
             let watcher = self.mirrors.values().filter(watches).min_by_key(|mirror| mirror.endpoint.qos.lease);
-            if !watcher.map_or(qos.liveliness == Liveliness::Automatic, |mirror| mirror.reader.are_writers_alive()) {
-                return;
-            }
-            if let Some(stand_in) = topic.lock().stand_ins.get(writer) {
+            let counts = watcher.map(|mirror| mirror.reader.writer_liveliness());
+            let mut topic = topic.lock();
+            let Some(stand_in) = topic.stand_ins.get_mut(writer) else { return };
+            if counts.map_or(qos.liveliness == Liveliness::Automatic, |it| it.alive > 0 && it.not_alive == 0) {
                 // DDS has already waited for one lease when it reports a loss, so the stand-in gets only half a lease more.
                 stand_in.proxy.was_alive(lease / 2);
+            } else if counts.is_some_and(|counts| counts.alive > 0) {
+                stand_in.report(now, Deviation::SharedLiveliness);
+            } else if counts.is_none() && !stand_in.carriers.is_empty() {
+                stand_in.report(now, Deviation::UnseenAssertions);
             }
         })
     }

@@ -8,6 +8,7 @@
 use super::carriers::{is_latched, Carriers, Delivery};
 use super::forwarded::{depth_for, Forwarded, MAX_DEPTH};
 use super::incarnation::Incarnation;
+use crate::deviations::{Deviation, Deviations};
 use crate::entity::SampleInfo;
 use crate::error::Result;
 use crate::losses::Losses;
@@ -26,6 +27,9 @@ use std::time::Duration;
 const UNPUBLISHED: &str = "they exceeded a quota, or found no room in shared memory or in a KEEP_ALL subscription";
 
 const INTERRUPTED: &str = "they were published while no bridge ran, or during a long outage";
+
+/// A writer that sends its history again reaches its newest message within this time.
+const LONGEST_REPETITION: Duration = Duration::from_secs(10);
 
 /// The settings and counters for the messages of one writer.
 pub(super) struct Admission {
@@ -70,7 +74,13 @@ pub(super) struct StandIn {
     resumes_after: Option<u64>,
     /// The losses of volatile subscriptions that are not in their lost event yet.
     volatile_losses: u64,
+    volatile_subscriptions: Vec<Gid>,
+    /// The last message that was published is for volatile subscriptions, too.
+    was_live: bool,
+    /// Since when a latched writer has sent only messages that are older than its newest one.
+    repeats_since: Option<Time>,
     losses: Losses,
+    pub(super) deviations: Deviations,
 }
 
 impl StandIn {
@@ -100,7 +110,11 @@ impl StandIn {
             newest_join: time::now(),
             previous_join: Time::default(),
             volatile_losses: 0,
+            volatile_subscriptions: Vec::new(),
+            was_live: false,
+            repeats_since: None,
             losses: Losses::default(),
+            deviations: Deviations::default(),
         })
     }
 
@@ -126,6 +140,8 @@ impl StandIn {
         let had_carriers = !self.carriers.is_empty();
         let had_volatile = self.carriers.has_volatile();
         self.carriers.choose(&matching);
+        let volatile = matching.iter().filter(|(_, qos)| !is_latched(qos));
+        self.volatile_subscriptions = volatile.map(|(gid, _)| *gid).collect();
         if had_volatile && !self.carriers.has_volatile() {
             self.incarnation.end_live();
             self.resumes_after = None;
@@ -158,8 +174,11 @@ impl StandIn {
     /// Publishes the [known history](Self::known_history) for a late joiner.
     pub(super) fn repeat_history(&mut self, now: Time) {
         // A message that still waits for room is the newest one, and the late joiner will get it.
-        let is_needed = !self.proxy.has_waiting();
-        if let Some((relayed, message)) = self.newest.as_ref().filter(|_| is_needed) {
+        if self.proxy.has_waiting() {
+            return;
+        }
+        self.check_volatile_queues(now, false);
+        if let Some((relayed, message)) = &self.newest {
             self.proxy.publish_or_keep(now, &message.outgoing(Some(Relayed { is_history: true, ..*relayed })));
         }
     }
@@ -173,6 +192,14 @@ impl StandIn {
             self.resumes_after = None;
             self.carriers.restart();
             self.transit = Transit::default();
+            if self.repeats_since.is_some() {
+                self.report(now, Deviation::UnnoticedRestart);
+            }
+        }
+        if is_latched(self.qos()) && sequence < self.incarnation.last() {
+            self.repeats_since.get_or_insert(now);
+        } else {
+            self.repeats_since = None;
         }
         let delivery = self.carriers.receive(reader, sequence);
         if let (Some(forwarded), Some(first_live)) = (&mut self.forwarded, self.carriers.first_volatile) {
@@ -207,12 +234,28 @@ impl StandIn {
         } else if !is_new && !is_live && self.admission.exceeds_message_quota(message.0.len()) {
             self.lose_for_late_joiner()
         } else {
+            self.check_volatile_queues(now, is_live);
             self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)))
         };
         self.count(now, traffic, if is_late { "they were older than max-age" } else { UNPUBLISHED });
         if sequence == self.carriers.last && is_latched(self.qos()) {
             self.newest = (traffic.dropped == 0).then_some((relayed, message));
         }
+    }
+
+    /// Call this before a message is published. Volatile subscriptions skip a history, but it counts against their depth.
+    fn check_volatile_queues(&mut self, now: Time, is_live: bool) {
+        if self.was_live && !is_live {
+            let lags = self.proxy.publisher().stream().lag().unwrap_or_default();
+            if lags.iter().any(|lag| lag.messages != Some(0) && self.volatile_subscriptions.contains(&lag.gid)) {
+                self.report(now, Deviation::HistoryInQueue);
+            }
+        }
+        self.was_live = is_live;
+    }
+
+    pub(super) fn report(&mut self, now: Time, deviation: Deviation) {
+        self.deviations.report(now, &self.proxy.endpoint().name, deviation);
     }
 
     /// Counts what was published between the previous stand-in's last message and this one.
@@ -298,5 +341,9 @@ impl StandIn {
         self.count(now, traffic, UNPUBLISHED);
         let history = self.forwarded.as_mut().map(|forwarded| forwarded.expire(now));
         self.publish_all(now, history.unwrap_or_default());
+        if self.repeats_since.is_some_and(|since| now - since >= LONGEST_REPETITION) {
+            self.repeats_since = None;
+            self.report(now, Deviation::UnnoticedRestart);
+        }
     }
 }

@@ -12,7 +12,7 @@ const WRITER: Guid = Guid([9; 16]);
 const READER: Gid = Gid([1; 16]);
 
 /// The quota for one message, in bytes.
-const LONGEST: usize = 100;
+const MAX_MESSAGE_BYTES: usize = 100;
 
 struct Bridge {
     inward: Inward,
@@ -24,7 +24,7 @@ struct Bridge {
 }
 
 fn new_inward(ledger: &Ledger, qos: Qos) -> Inward {
-    let memory = Memory::new(1 << 20, None, LONGEST, Arc::default());
+    let memory = Memory::new(1 << 20, None, MAX_MESSAGE_BYTES, Arc::default());
     let mut inward = Inward::new(Vec::new(), memory, ledger.clone());
     inward.topic("/t").lock().add_reader(READER, qos);
     inward
@@ -67,6 +67,12 @@ impl Bridge {
             self.receive_one(sequence, timestamp.into(), payload(timestamp));
         }
         take_all(&self.subscription).concat()
+    }
+
+    fn has_reported(&mut self, millis: u64, deviation: Deviation) -> bool {
+        self.inward.expire(at(millis));
+        self.inward.renew_leases(at(millis));
+        self.inward.topic("/t").lock().stand_ins[&WRITER].deviations.is_recent(at(millis), deviation)
     }
 
     /// The lost messages by the subscription's event, and by the status.
@@ -112,7 +118,7 @@ fn what_dds_skips_and_what_exceeds_a_quota_is_lost_for_the_subscription_and_in_t
     bridge.discover_writer();
     assert_eq!(bridge.receive(&[(5, 5), (6, 6), (9, 9)]), [5, 6, 9]);
     assert_eq!(bridge.lost(), [2, 2]);
-    bridge.receive_one(10, 10, Payload(vec![0; LONGEST + 1]));
+    bridge.receive_one(10, 10, Payload(vec![0; MAX_MESSAGE_BYTES + 1]));
     assert_eq!(bridge.lost(), [3, 3]);
 }
 
@@ -248,7 +254,7 @@ fn a_volatile_subscription_counts_what_only_a_latched_one_has_got_after_a_restar
 #[test]
 fn a_late_joiner_gets_a_history_of_which_the_memory_quota_holds_one_message() {
     let (mut bridge, joiner) = (Bridge::new(latched(10)), Gid([2; 16]));
-    bridge.inward.memory = Memory::new(1 << 20, Some(8), LONGEST, Arc::default());
+    bridge.inward.memory = Memory::new(1 << 20, Some(8), MAX_MESSAGE_BYTES, Arc::default());
     bridge.discover_writer();
     assert_eq!(bridge.receive(&[(1, 1), (2, 2), (3, 3)]), [1, 2, 3]);
     let late = subscription(&bridge.local, "/t", latched(10));
@@ -264,12 +270,56 @@ fn a_late_joiner_gets_a_history_of_which_the_memory_quota_holds_one_message() {
 fn a_history_beyond_the_quota_is_lost_once_for_each_subscription() {
     let (mut bridge, joiner) = (Bridge::new(latched(10)), Gid([2; 16]));
     bridge.discover_writer();
-    bridge.receive_one(1, 1, Payload(vec![0; LONGEST + 1]));
+    bridge.receive_one(1, 1, Payload(vec![0; MAX_MESSAGE_BYTES + 1]));
     assert_eq!(bridge.lost()[0], 1);
     let late = subscription(&bridge.local, "/t", latched(10));
     bridge.inward.topic("/t").lock().add_reader(joiner, latched(10));
     let info = SampleInfo { writer: WRITER, sequence: 1, source_timestamp: 1 };
-    bridge.inward.topic("/t").lock().receive(at(1), joiner, info, Payload(vec![0; LONGEST + 1]));
+    bridge.inward.topic("/t").lock().receive(at(1), joiner, info, Payload(vec![0; MAX_MESSAGE_BYTES + 1]));
     late.has_data();
     assert_eq!([bridge.lost()[0], late.event(EventKind::MessageLost).happened()], [1, 1]);
+}
+
+#[test]
+fn a_history_that_may_replace_unread_messages_of_a_volatile_subscription_is_reported() {
+    for is_unread in [false, true] {
+        let mut bridge = Bridge::new(depth(1));
+        let topic = bridge.inward.topic("/t");
+        topic.lock().add_reader(bridge.subscription.gid(), depth(1));
+        let writer = endpoint(Kind::Publisher, latched(1));
+        bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false).expect("a stand-in");
+        bridge.receive_one(1, 1, payload(1));
+        if !is_unread {
+            assert_eq!(bridge.receive(&[]), [1]);
+        }
+        let joiner = Gid([2; 16]);
+        topic.lock().add_reader(joiner, latched(1));
+        let info = SampleInfo { writer: WRITER, sequence: 1, source_timestamp: 1 };
+        topic.lock().receive(at(1), joiner, info, payload(1));
+        assert_eq!(bridge.has_reported(1, Deviation::HistoryInQueue), is_unread);
+    }
+}
+
+#[test]
+fn a_restart_that_looks_like_a_repeated_history_is_reported() {
+    let history = [(2, 12), (3, 13)];
+    let cases: [(&[(u64, u8)], bool); 3] = [(&history, false), (&[(2, 2)], true), (&[(2, 2), (3, 3)], true)];
+    for (messages, is_restart) in cases {
+        let mut bridge = Bridge::new(latched(10));
+        bridge.discover_writer();
+        bridge.receive(&history);
+        bridge.discover_writer();
+        bridge.receive(messages);
+        assert_eq!(bridge.has_reported(60_000, Deviation::UnnoticedRestart), is_restart, "{messages:?}");
+    }
+}
+
+#[test]
+fn assertions_that_no_subscription_with_a_lease_would_show_are_reported() {
+    for liveliness in [Liveliness::Automatic, Liveliness::ManualByTopic] {
+        let mut bridge = Bridge::new(depth(1));
+        let writer = endpoint(Kind::Publisher, Qos { liveliness, lease: 1_000_000_000, ..depth(1) });
+        bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false).expect("a stand-in");
+        assert_eq!(bridge.has_reported(1, Deviation::UnseenAssertions), liveliness != Liveliness::Automatic);
+    }
 }

@@ -86,7 +86,9 @@ impl Topic {
 
     pub(super) fn remove_reader(&mut self, reader: &Gid) {
         self.readers.retain(|(gid, _)| gid != reader);
-        self.stand_ins.values_mut().for_each(|stand_in| stand_in.choose_carriers(&self.readers));
+        for stand_in in self.stand_ins.values_mut() {
+            stand_in.choose_carriers(&self.readers);
+        }
     }
 
     /// Adds a stand-in, and publishes the messages that have waited for it.
@@ -140,7 +142,9 @@ impl Topic {
 
     /// Publishes the messages that have waited for room, and drops those that have waited too long for a stand-in.
     pub(super) fn expire(&mut self, now: Time) {
-        self.stand_ins.values_mut().for_each(|stand_in| stand_in.retry(now));
+        for stand_in in self.stand_ins.values_mut() {
+            stand_in.retry(now);
+        }
         let mut lost = self.take_early(|early| now - early.arrived > LONGEST_EARLY).len() as u64;
         if self.early.is_empty() {
             lost += self.overflow.drain().map(|(_, count)| count).sum::<u64>();

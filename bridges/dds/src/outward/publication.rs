@@ -2,6 +2,7 @@
 
 use super::departed::Departed;
 use super::mirror::Mirror;
+use crate::deviations::{Deviation, Deviations};
 use crate::entity::{Guid, WRITER_DISCOVERY};
 use crate::error::Result;
 use crate::ledger::{Ledger, Section};
@@ -13,7 +14,7 @@ use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending};
 use shoal_bridge_core::local::stream::Ring;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
-use shoal_bridge_core::time::{least, Time};
+use shoal_bridge_core::time::{least, span, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_rmw::{is_lossless, kept, Durability, Liveliness, Qos, Relay, Reliability};
 use std::sync::Arc;
@@ -34,6 +35,9 @@ const RETRY: Duration = Duration::from_millis(10);
 
 /// How often a writer checks whether its links have room again.
 const CONGESTION_POLL: Duration = Duration::from_millis(1);
+
+/// Every node has a history with a lifespan on this topic, and an older log line does no harm.
+const LOG_TOPIC: &str = "/rosout";
 
 /// Identifies a relay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -69,6 +73,7 @@ pub(super) struct Publication {
     /// What the ledger has: see [`record_progress`](Self::record_progress). `None`: the ledger was not read yet.
     recorded: Option<u64>,
     losses: Losses,
+    pub(super) deviations: Deviations,
 }
 
 impl Sending<ReaderId> for Publication {
@@ -82,6 +87,7 @@ impl Sending<ReaderId> for Publication {
             first_burst: None,
             recorded: None,
             losses: Losses::default(),
+            deviations: Deviations::default(),
             publisher,
         }
     }
@@ -306,6 +312,9 @@ impl Publication {
         let volatile_readers = if message.is_history { self.volatile_readers(relays) } else { Vec::new() };
         if !volatile_readers.is_empty() && !writer.withhold_next(volatile_readers)? && !self.has_written {
             losses::warn(now, topic, "volatile Fast DDS readers on this computer may get a forwarded history");
+        }
+        if topic != LOG_TOPIC && span(mirror.endpoint.qos.lifespan).is_some_and(|lifespan| message.age > lifespan / 4) {
+            self.deviations.report(now, topic, Deviation::LongerLifespan);
         }
         match writer.write(&shared.buffer) {
             Ok(skipped_host) => {

@@ -1,6 +1,7 @@
 //! Local publishers in a real domain, and writers that only record what they get.
 
 use super::*;
+use crate::deviations::Deviation;
 use crate::entity::{ParticipantId, WRITER_DISCOVERY};
 use crate::payload::Payload;
 use crate::testing::{at, endpoint, ledger, nodes, payload};
@@ -12,6 +13,7 @@ use shoal_rmw::{Kind, Publisher, Relayed, Reliability};
 use shoal_test_fixtures::callbacks::until;
 use shoal_test_fixtures::{bytes_type, depth, latched, publisher, send};
 use std::net::IpAddr;
+use std::time::Duration;
 
 const READER: Guid = Guid([3; 16]);
 
@@ -335,4 +337,21 @@ fn the_history_of_a_publisher_that_has_left_gets_no_second_writer() {
     send_all(&unmirrored, [2]);
     drop(unmirrored);
     assert_eq!(stepped.step(1, &[]), [2]);
+}
+
+#[test]
+fn a_lifespan_that_begins_again_for_an_old_message_is_reported() {
+    const LIFESPAN: Duration = Duration::from_secs(20);
+    let is_reported = |stepped: &Stepped| {
+        let publication = &stepped.topic.outbound.publications[&stepped.publisher.gid()];
+        publication.deviations.is_recent(at(0), Deviation::LongerLifespan)
+    };
+    let mut stepped = Stepped::new(READER, Qos { lifespan: LIFESPAN.as_nanos() as i64, ..latched(1) });
+    assert_eq!(stepped.step(0, &[1]), [1]);
+    assert!(!is_reported(&stepped));
+    send_all(&stepped.publisher, [2]);
+    let sent = now();
+    shoal_test_support::until("the message has aged", || now() - sent > LIFESPAN / 4);
+    assert_eq!(stepped.step(0, &[]), [1, 2]);
+    assert!(is_reported(&stepped));
 }

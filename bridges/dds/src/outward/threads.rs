@@ -92,7 +92,11 @@ impl QuietTopics {
             // The topic is handed over once the thread exists. Without a thread, this one sends the messages.
             let (hand_over, received) = sync_channel(1);
             let (context, orders) = (self.context.clone(), self.orders.clone());
-            let work = move || received.into_iter().for_each(|topic| serve_until_quiet(topic, &context, &orders));
+            let work = move || {
+                for topic in received {
+                    serve_until_quiet(topic, &context, &orders);
+                }
+            };
             if Builder::new().name("topic".into()).spawn_scoped(scope, work).is_ok() {
                 let _ = hand_over.send(topic);
                 return;

@@ -102,7 +102,7 @@ pub(super) struct Topic {
     changes: Receiver<Change>,
     wake_up: Arc<GuardCondition>,
     mirrors: Arc<Mirrors>,
-    outbound: Outbound<ReaderId, Publication>,
+    pub(super) outbound: Outbound<ReaderId, Publication>,
     fallbacks: HashMap<Guid, Box<Fallback>>,
     shared: Shared,
     departed: Departed,
@@ -185,7 +185,9 @@ impl Topic {
                 Ok(Change::Remove(id)) => self.remove_relay(id),
                 Ok(Change::ForgetJournals) => self.departed.forget_journals(),
                 Ok(Change::Withdraw(publisher)) => {
-                    self.outbound.publications.get_mut(&publisher).into_iter().for_each(Publication::withdraw_writer);
+                    if let Some(publication) = self.outbound.publications.get_mut(&publisher) {
+                        publication.withdraw_writer();
+                    }
                 }
                 Ok(Change::CatchUp(token)) => self.tokens.push(token),
                 Err(reason) => {

@@ -79,7 +79,9 @@ impl Network {
 
     fn step(&mut self) {
         self.now = self.now + Duration::from_millis(1);
-        self.links.iter().for_each(|link| link.borrow_mut().step());
+        for link in &self.links {
+            link.borrow_mut().step();
+        }
         self.queues.fill_sockets(self.now);
     }
 
@@ -178,7 +180,9 @@ fn a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() {
     for sequence in 1..=50 {
         let receipt = network.write_image(&[0, 1], sequence, 4);
         skipped += usize::from(receipt.skipped_host() == Some([10, 0, 0, 0].into()));
-        (0..100).for_each(|_| network.step());
+        for _ in 0..100 {
+            network.step();
+        }
         assert!(!network.queues.is_congested(&receipt, network.now));
     }
     network.steps_until(|network| network.queues.is_idle() && network.links[0].unsent() == 0);

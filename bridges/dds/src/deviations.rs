@@ -1,0 +1,59 @@
+//! Tells the user when a publisher behaves differently across the bridge than on plain DDS.
+
+use crate::losses::{self, RECENT};
+use shoal_bridge_core::time::Time;
+use std::collections::HashMap;
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Deviation {
+    LongerLifespan,
+    HistoryInQueue,
+    UnnoticedRestart,
+    SharedLiveliness,
+    UnseenAssertions,
+}
+
+impl Deviation {
+    fn text(self) -> &'static str {
+        match self {
+            Self::LongerLifespan => {
+                "a message has reached DDS late, and its lifespan begins again there. So a DDS reader may get it at up \
+                 to twice that age. Check the stamp in the reader"
+            }
+            Self::HistoryInQueue => {
+                "a late joiner's history has come while a volatile subscription had unread messages, and may replace \
+                 them. Add the publisher's depth to that subscription's depth"
+            }
+            Self::UnnoticedRestart => {
+                "a latched DDS publisher has sent message numbers that it has used before, and subscriptions skip \
+                 them. If it has restarted with the same GUID, let it set its clock before it publishes"
+            }
+            Self::SharedLiveliness => {
+                "one of several DDS publishers has lost its liveliness. Fast DDS does not report which, so each counts \
+                 as alive only while it publishes"
+            }
+            Self::UnseenAssertions => {
+                "a DDS publisher with manual liveliness counts as alive only while it publishes. Give a subscription a \
+                 lease duration, so that Fast DDS reports the assertions"
+            }
+        }
+    }
+}
+
+/// When each deviation of one publisher was last reported.
+#[derive(Default)]
+pub(crate) struct Deviations(HashMap<Deviation, Time>);
+
+impl Deviations {
+    /// Reports a deviation in the log and for `shoal why`, unless the last report is still recent.
+    pub(crate) fn report(&mut self, now: Time, topic: &str, deviation: Deviation) {
+        if !self.is_recent(now, deviation) {
+            self.0.insert(deviation, now);
+            losses::warn(now, topic, deviation.text());
+        }
+    }
+
+    pub(crate) fn is_recent(&self, now: Time, deviation: Deviation) -> bool {
+        self.0.get(&deviation).is_some_and(|reported| now - *reported < RECENT)
+    }
+}
