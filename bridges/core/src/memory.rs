@@ -24,7 +24,7 @@ struct Held {
 }
 
 /// The memory quotas, and how much each peer currently holds.
-pub struct Memory {
+pub struct MemoryQuotas {
     held: Mutex<Held>,
     /// The quota of a single peer. `of_all` is the quota of all peers together.
     of_each: u64,
@@ -33,7 +33,7 @@ pub struct Memory {
     rejections: Arc<Rejections>,
 }
 
-impl Memory {
+impl MemoryQuotas {
     /// `size` is the size of the file system, `quota` the user's limit for each peer, and `longest` the limit for one
     /// message. All are in bytes.
     pub fn new(size: u64, quota: Option<u64>, longest: usize, rejections: Arc<Rejections>) -> Arc<Self> {
@@ -76,7 +76,7 @@ pub struct Room {
 
 /// The memory that one stand-in publisher holds.
 pub struct Account {
-    memory: Arc<Memory>,
+    memory: Arc<MemoryQuotas>,
     peer: String,
     /// The lengths of the messages that the publisher keeps, oldest first.
     kept: VecDeque<u64>,
@@ -85,7 +85,7 @@ pub struct Account {
 
 impl Account {
     /// An empty account for a publisher of `peer`.
-    pub fn new(memory: &Arc<Memory>, peer: &str, qos: &Qos) -> Self {
+    pub fn new(memory: &Arc<MemoryQuotas>, peer: &str, qos: &Qos) -> Self {
         let depth = history(qos).max(1) as usize;
         Self { memory: memory.clone(), peer: peer.to_owned(), kept: VecDeque::new(), depth }
     }
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn history_counts_until_it_is_replaced_or_its_publisher_goes() {
         let latched = Qos { durability: Durability::TransientLocal, depth: 2, ..Qos::DEFAULT };
-        let memory = Memory::new(200, None, 1000, Arc::default());
+        let memory = MemoryQuotas::new(200, None, 1000, Arc::default());
         let mut map = Account::new(&memory, "a", &latched);
         assert_eq!([50, 51, 101, 50, 50, 50].map(|length| add(&mut map, length)), [1, 1, 0, 1, 2, 2]);
         assert_eq!([50, 51].map(|length| map.room_for(length).map(|room| room.is_short)), [Ok(false), Ok(true)]);

@@ -23,7 +23,7 @@ use crate::routes::Routes;
 use crate::stand_ins::StandIns;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::member::Member;
-use shoal_bridge_core::memory::Memory;
+use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Rejections;
 use shoal_bridge_core::rules::Refusal;
@@ -98,7 +98,7 @@ impl Session {
         let participants = Participants::open(factory, member.site, inbox.clone(), nodes)?;
         let (rejections, quotas) = (Arc::<Rejections>::default(), options.link.quotas);
         let space = member.context.dir().space().map_or(u64::MAX, |space| space.total);
-        let memory = Memory::new(space, quotas.memory, quotas.message, rejections.clone());
+        let memory = MemoryQuotas::new(space, quotas.memory, quotas.message, rejections.clone());
         let (rules, settings) = (options.view.rules.clone(), options.topics.clone());
         Ok(Self {
             startup: Some(Startup::begin()),

@@ -27,7 +27,7 @@ use crate::routes::tokens;
 use shoal_bridge_core::local::graph::slots_for_proxies;
 use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::member::{Member, Stop, ZENOH_NODE};
-use shoal_bridge_core::memory::Memory;
+use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::options::{LinkOptions, Options};
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::status::{Status, StatusWriter};
@@ -96,7 +96,7 @@ pub struct Bridge {
     member: Member,
     outbox: Outbox,
     callers: Callers,
-    memory: Arc<Memory>,
+    memory: Arc<MemoryQuotas>,
     /// The remote publishers with AUTOMATIC liveliness, by token. `rmw_zenoh_cpp` and bridges without heartbeats report
     /// only that such a publisher exists, so this bridge renews the lease while the token exists.
     leases: Leases<String>,
@@ -150,7 +150,7 @@ impl Bridge {
             events,
             inbox,
             member,
-            memory: Memory::new(space, quotas.memory, quotas.message, links.rejections.clone()),
+            memory: MemoryQuotas::new(space, quotas.memory, quotas.message, links.rejections.clone()),
             outbox: Outbox { session: session.clone(), links, domain, site },
             callers: Callers::new(router.runtime.clone()),
             leases: Leases::default(),

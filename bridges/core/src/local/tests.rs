@@ -8,7 +8,7 @@ use super::outbound::{LocalPublisher, Outbound, Sending};
 use super::publisher::{ProxyPublisher, Unpublished};
 use super::services::{Attempt, ProxyServices};
 use crate::endpoint::{Endpoint, Serialized};
-use crate::memory::{Account, Memory};
+use crate::memory::{Account, MemoryQuotas};
 use crate::rejections::Rejections;
 use crate::time::Time;
 use crate::traffic::Traffic;
@@ -140,7 +140,7 @@ fn a_manual_publisher_is_reported_only_after_it_has_asserted_its_liveliness() {
 }
 
 fn proxy(far: &Arc<Node>, qos: Qos, rejections: &Arc<Rejections>) -> ProxyPublisher {
-    let account = Account::new(&Memory::new(1 << 30, None, 100, rejections.clone()), "peer", &qos);
+    let account = Account::new(&MemoryQuotas::new(1 << 30, None, 100, rejections.clone()), "peer", &qos);
     ProxyPublisher::new(far, endpoint(Kind::Publisher, qos), account, None).expect("a proxy")
 }
 
@@ -187,7 +187,7 @@ fn a_history_beyond_the_memory_quota_keeps_its_newest_messages_and_a_late_joiner
     for qos in [latched(10), Qos { history: History::KeepAll, ..latched(10) }] {
         let (near, far) = nodes();
         let reader = subscription(&near, "/t", qos);
-        let account = Account::new(&Memory::new(1 << 30, Some(250_000), 1 << 20, Arc::default()), "peer", &qos);
+        let account = Account::new(&MemoryQuotas::new(1 << 30, Some(250_000), 1 << 20, Arc::default()), "peer", &qos);
         let mut proxy = ProxyPublisher::new(&far, endpoint(Kind::Publisher, qos), account, None).expect("a proxy");
         let numbers = |subscription: &Subscription| Vec::from_iter(take_all(subscription).iter().map(|body| body[0]));
         for number in 1..=5 {

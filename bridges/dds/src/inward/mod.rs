@@ -32,7 +32,7 @@ use incarnation::Incarnation;
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::leases::Leases;
-use shoal_bridge_core::memory::Memory;
+use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_core::traffic::Counters;
@@ -69,13 +69,13 @@ pub(crate) struct Inward {
     /// By the writers and the names of their topics.
     leases: Leases<(Guid, String)>,
     ledger: Ledger,
-    memory: Arc<Memory>,
+    memory: Arc<MemoryQuotas>,
     settings: Vec<TopicSetting>,
     pub(crate) counters: Counters,
 }
 
 impl Inward {
-    pub(crate) fn new(settings: Vec<TopicSetting>, memory: Arc<Memory>, ledger: Ledger) -> Self {
+    pub(crate) fn new(settings: Vec<TopicSetting>, memory: Arc<MemoryQuotas>, ledger: Ledger) -> Self {
         Self {
             mirrors: HashMap::new(),
             followers: HashMap::new(),

@@ -15,7 +15,7 @@ use crate::losses::Losses;
 use crate::payload::Payload;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::publisher::ProxyPublisher;
-use shoal_bridge_core::memory::{Account, Memory};
+use shoal_bridge_core::memory::{Account, MemoryQuotas};
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::time::{self, span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
@@ -34,7 +34,7 @@ const LONGEST_REPETITION: Duration = Duration::from_secs(10);
 /// The settings and counters for the messages of one writer.
 pub(super) struct Admission {
     pub(super) counter: Counter,
-    pub(super) memory: Arc<Memory>,
+    pub(super) memory: Arc<MemoryQuotas>,
     /// The writer's participant, as the quotas name it.
     pub(super) peer: String,
     pub(super) max_age: Option<Duration>,

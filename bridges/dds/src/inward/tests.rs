@@ -24,7 +24,7 @@ struct Bridge {
 }
 
 fn new_inward(ledger: &Ledger, qos: Qos) -> Inward {
-    let memory = Memory::new(1 << 20, None, MAX_MESSAGE_BYTES, Arc::default());
+    let memory = MemoryQuotas::new(1 << 20, None, MAX_MESSAGE_BYTES, Arc::default());
     let mut inward = Inward::new(Vec::new(), memory, ledger.clone());
     inward.topic("/t").lock().add_reader(READER, qos);
     inward
@@ -254,7 +254,7 @@ fn a_volatile_subscription_counts_what_only_a_latched_one_has_got_after_a_restar
 #[test]
 fn a_late_joiner_gets_a_history_of_which_the_memory_quota_holds_one_message() {
     let (mut bridge, joiner) = (Bridge::new(latched(10)), Gid([2; 16]));
-    bridge.inward.memory = Memory::new(1 << 20, Some(8), MAX_MESSAGE_BYTES, Arc::default());
+    bridge.inward.memory = MemoryQuotas::new(1 << 20, Some(8), MAX_MESSAGE_BYTES, Arc::default());
     bridge.discover_writer();
     assert_eq!(bridge.receive(&[(1, 1), (2, 2), (3, 3)]), [1, 2, 3]);
     let late = subscription(&bridge.local, "/t", latched(10));
