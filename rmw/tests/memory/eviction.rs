@@ -2,7 +2,7 @@
 //! for ten images.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::{kill, Signal};
 use nix::unistd::Pid;
@@ -154,6 +154,20 @@ fn history_whose_lifespan_has_ended_is_evicted_and_is_no_loss() {
         an_unrelated_message_arrives(domain, MAP);
         let late = subscription(&process(domain), "/image", latched(3));
         assert_eq!((numbers(&late), lost(&late)), (vec![], 0));
+    });
+}
+
+#[test]
+fn history_stays_expired_when_its_ring_grows() {
+    in_small_memory(|domain| {
+        let mapper = publisher(&process(domain), "/image", Qos { lifespan: 1_000_000_000, ..latched(100) });
+        film(&mapper, 1..=3);
+        let sent_at = Instant::now();
+        until("the end of the lifespan", || sent_at.elapsed() > Duration::from_secs(1));
+        for _ in 0..64 {
+            send(&mapper, vec![0; 8]);
+        }
+        an_unrelated_message_arrives(domain, SIZE - 2 * IMAGE);
     });
 }
 

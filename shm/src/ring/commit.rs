@@ -65,7 +65,6 @@ impl<S: Strength> Writer<S> {
         }
         crash_point!("ring.slot_committed");
         self.head = seq;
-        self.last_sent_at = meta.sent_at;
         self.chunks.push_back(reservation.block);
         self.kept_bytes += reservation.block.map_or(0, |block| block.len);
         head.store(seq, S::HEAD);

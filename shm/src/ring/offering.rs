@@ -20,9 +20,10 @@ impl<S: Strength> Writer<S> {
             if chunk_ref(block).is_some_and(|chunk| is_in_use(chunk.id(self.owner_ctx))) {
                 continue;
             }
+            let Some(sent_at) = self.sent_at(arena, sequence) else { continue };
             let offset = region.block.offset + (sequence & ((1 << region.log2_capacity) - 1)) * self.stride as u64;
             let slot = Location { segment: region.block.segment, offset };
-            arena.offer(block, Sample { slot, sequence, route }, self.last_sent_at);
+            arena.offer(block, Sample { slot, sequence, route }, sent_at);
         }
     }
 

@@ -37,8 +37,6 @@ pub struct Writer<S = Full> {
     pub(super) limbo: Vec<Block>,
     /// The samples up to this one need no further call of [`offer`](Writer::offer).
     pub(super) offered: u64,
-    /// When the last sample was sent, in ns of CLOCK_MONOTONIC.
-    pub(super) last_sent_at: u64,
     strength: PhantomData<S>,
 }
 
@@ -65,7 +63,6 @@ impl<S: Strength> Writer<S> {
             kept_bytes: 0,
             limbo: Vec::new(),
             offered: 0,
-            last_sent_at: 0,
             strength: PhantomData,
         }
     }
@@ -108,6 +105,14 @@ impl<S: Strength> Writer<S> {
     /// The metadata of the last sample. `None` before the first commit.
     pub fn last_meta(&self, arena: &impl BlockAllocator) -> Option<SlotMeta> {
         self.slot(arena, self.head).map(|slot| Header::load(slot.header).meta)
+    }
+
+    /// When a sample was sent, in ns of CLOCK_MONOTONIC. `None` if the writer does not keep the sample.
+    pub fn sent_at(&self, arena: &impl BlockAllocator, seq: u64) -> Option<u64> {
+        if self.head.checked_sub(seq)? >= self.chunks.len() as u64 {
+            return None;
+        }
+        self.slot(arena, seq).map(|slot| Header::load(slot.header).meta.sent_at)
     }
 
     /// The longest inline body, in bytes.
