@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use shoal_registry::{HotCell, Registry, SlotId};
+use shoal_registry::{HotCell, Qos, Registry, SlotId};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::ring::{Reservation, Writer, HEADER};
@@ -66,7 +66,8 @@ impl Budget {
 /// The samples that a data writer may not drop.
 #[derive(Clone, Copy)]
 pub(crate) enum Promise {
-    /// This many of the newest samples, and the samples that reliable KEEP_ALL readers have not read.
+    /// This many of the newest samples, and the samples that reliable KEEP_ALL readers have not read. A history is
+    /// promised only until its lifespan ends.
     History(u32),
     /// No samples. Requests have a larger share instead.
     Requests,
@@ -334,15 +335,29 @@ impl RingMemory<'_> {
     /// Drops the oldest sample, unless that sample is promised or is one of the `newest` samples. Returns whether a
     /// sample was dropped.
     fn drop_oldest(&mut self, newest: usize) -> bool {
-        if self.writer.kept() <= self.promised().max(newest) {
+        let is_expired = self.has_expired_history();
+        let promised = if is_expired { 0 } else { self.promised() };
+        if self.writer.kept() <= promised.max(newest) {
             return false;
         }
         let (registry, offer) = (self.context.registry(), self.offer);
-        if matches!(self.promise, Promise::History(_) | Promise::Requests) && self.readers.any_lossy() {
+        if !is_expired && matches!(self.promise, Promise::History(_) | Promise::Requests) && self.readers.any_lossy() {
             count_drop_of_oldest(registry, offer.slot, self.writer, self.cache);
         }
         self.writer.retire_oldest(self.cache, &mut |chunk| self.readers.hold(registry, offer, chunk));
         true
+    }
+
+    /// Whether the lifespan of the two oldest samples of a history has ended. One expired sample has to stay: readers
+    /// conclude from it that the earlier samples have expired too, and are no loss.
+    fn has_expired_history(&self) -> bool {
+        let lifespan = self.offer.qos.lifespan;
+        if lifespan == Qos::INFINITE || !matches!(self.promise, Promise::History(1..)) {
+            return false;
+        }
+        let second_oldest = self.writer.head() + 2 - self.writer.kept() as u64;
+        let sent_at = self.writer.sent_at(&*self.cache, second_oldest);
+        sent_at.is_some_and(|sent_at| sent_at.saturating_add(lifespan as u64) <= mono_ns())
     }
 
     /// How many of the newest samples may not be dropped.

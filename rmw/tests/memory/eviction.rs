@@ -158,6 +158,22 @@ fn history_whose_lifespan_has_ended_is_evicted_and_is_no_loss() {
 }
 
 #[test]
+fn expired_history_of_small_messages_stays_within_its_share_and_is_no_loss() {
+    in_small_memory(|domain| {
+        let logger = publisher(&process(domain), "/log", Qos { lifespan: 1, ..latched(1000) });
+        let slow = subscription(&process(domain), "/log", latched(1000));
+        for _ in 0..1000 {
+            send(&logger, vec![1; 20_000]);
+        }
+        an_unrelated_message_arrives(domain, SIZE / 2);
+        let late = subscription(&process(domain), "/log", latched(1000));
+        for reader in [slow, late] {
+            assert_eq!((numbers(&reader), lost(&reader)), (vec![], 0));
+        }
+    });
+}
+
+#[test]
 fn history_stays_expired_when_its_ring_grows() {
     in_small_memory(|domain| {
         let mapper = publisher(&process(domain), "/image", Qos { lifespan: 1_000_000_000, ..latched(100) });

@@ -120,6 +120,29 @@ impl Samples {
         ring::preview(&memory, cell.ring(), source.in_ring(sequence)).map(|preview| preview.meta)
     }
 
+    /// The number of any unread sample that has expired, if the source has its history in its ring. The earlier samples
+    /// have expired too, even if the ring has reused their slots.
+    pub(super) fn find_expired_history(
+        &mut self,
+        sources: &Sources,
+        source: &Source,
+        is_expired: &dyn Fn(u64) -> bool,
+    ) -> Option<u64> {
+        if source.latched.is_none() || sources.reads_by_key(source) || sources.cell(source)?.qos().is_journaled() {
+            return None;
+        }
+        let mut unknown = source.watermark() + 1..sources.head(source)?.saturating_add(1);
+        while !unknown.is_empty() {
+            let middle = unknown.start + (unknown.end - unknown.start) / 2;
+            match self.slot_of(sources, source, middle) {
+                Some(meta) if is_expired(meta.sent_at) => return Some(middle),
+                Some(_) => unknown.end = middle,
+                None => unknown.start = middle + 1,
+            }
+        }
+        None
+    }
+
     /// The send time of the source's first unread sample.
     pub(super) fn next_send_time(&mut self, sources: &Sources, source: &Source) -> SendTime {
         let sequence = source.watermark() + 1;

@@ -211,15 +211,26 @@ impl SampleQueue {
     fn skip_expired(&mut self, index: usize) {
         let Some(lifespan) = self.sources[index].lifespan else { return };
         let before = self.sources[index].watermark().max(self.sources[index].bound);
-        self.sources.advance_while(index, |sources, source| {
-            let sent_at = match self.samples.next_send_time(sources, source) {
-                SendTime::At(sent_at) => Some(sent_at),
-                // An expired sample that was evicted is no loss.
-                SendTime::Gone => self.samples.slot_of(sources, source, source.watermark() + 1).map(|it| it.sent_at),
-                SendTime::Unmappable => None,
-            };
-            sent_at.is_some_and(|sent_at| sent_at.saturating_add(lifespan) <= mono_ns())
-        });
+        let is_expired = |sent_at: u64| sent_at.saturating_add(lifespan) <= mono_ns();
+        loop {
+            let mut expired_up_to = None;
+            self.sources.advance_while(index, |sources, source| {
+                let sent_at = match self.samples.next_send_time(sources, source) {
+                    SendTime::At(sent_at) => Some(sent_at),
+                    // An expired sample that was evicted is no loss.
+                    SendTime::Gone => {
+                        self.samples.slot_of(sources, source, source.watermark() + 1).map(|it| it.sent_at)
+                    }
+                    SendTime::Unmappable => return false,
+                };
+                if sent_at.is_none() {
+                    expired_up_to = self.samples.find_expired_history(sources, source, &is_expired);
+                }
+                sent_at.is_some_and(is_expired)
+            });
+            let Some(sequence) = expired_up_to else { break };
+            self.sources.advance(index, sequence);
+        }
         self.expired += self.sources[index].watermark().saturating_sub(before);
     }
 
