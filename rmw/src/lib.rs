@@ -66,7 +66,7 @@ pub use reading::send_times::SendTimes;
 pub use shoal_message::{cdr, filter, Encapsulation, Incoming, Key, KeyFields, CDR_LITTLE_ENDIAN};
 pub use shoal_registry::{
     qos_compatible, ArrayUse, Detail, Durability, Ending, Gid, History, Kind, Liveliness, PolicyKind, Qos, Reliability,
-    TypeHash,
+    SlotState, TypeHash,
 };
 pub use shoal_shm::futex::Deadline;
 pub use shoal_shm::lock::ForkSafe;

@@ -88,6 +88,9 @@ impl Merge {
     /// Adds the files of `bag`, except those that are already `known` from an earlier bag.
     fn add(&mut self, bag: &Bag, known: &mut BTreeSet<PathBuf>) -> Result<()> {
         check_compression(bag)?;
+        if let Some(metadata) = &bag.metadata {
+            self.topics.notes.extend_from_slice(metadata.at("custom_data").entries());
+        }
         let (mut failure, mut is_readable) = (None, false);
         for files in &bag.tracks {
             let is_new = |path: &&PathBuf| known.insert(path.canonicalize().unwrap_or_else(|_| path.to_path_buf()));

@@ -6,6 +6,7 @@ use crate::topic::offer;
 use crate::topic::overrides::Overrides;
 use crate::topic::selection::{Seen, Selection};
 use crate::topic::types;
+use crate::topic::yaml::Node;
 use mcap::records::{Channel, Record};
 use shoal_message::idl;
 use shoal_message::msg::{full_type_name, parse_definition};
@@ -40,6 +41,16 @@ impl Topic {
         }
     }
 
+    /// Includes the QoS profiles that another file, or the bag's metadata, has for the topic.
+    fn add_profiles(&mut self, profiles: Vec<Qos>) {
+        if self.profiles.is_empty() {
+            self.profiles = profiles;
+        } else if !profiles.is_empty() && profiles != self.profiles {
+            let known = offer::offer(&self.name, &self.type_name, &self.profiles);
+            self.profiles = vec![offer::widened(known, offer::offer(&self.name, &self.type_name, &profiles))];
+        }
+    }
+
     /// An MCAP channel record with the topic's name, encoding and type hash.
     pub(crate) fn channel(&self) -> Channel {
         let (topic, message_encoding) = (self.name.clone(), self.encoding.clone());
@@ -55,6 +66,8 @@ pub(crate) struct Topics {
     is_for_nodes: bool,
     /// The user's QoS overrides, by topic name.
     pub(crate) overrides: Overrides,
+    /// The entries of `custom_data` of all bags.
+    pub(super) notes: Vec<(String, Node)>,
     /// Messages before this log time are read only if their topic is latched.
     pub(crate) start: u64,
     /// The selected topics. A topic with several types has an entry for each type.
@@ -74,6 +87,7 @@ impl Topics {
             wanted,
             is_for_nodes,
             overrides: Overrides::default(),
+            notes: Vec::new(),
             start: 0,
             list: Vec::new(),
             places: HashMap::new(),
@@ -106,16 +120,19 @@ impl Topics {
             header.name.clone_from(&type_name);
         }
         let keys = if self.is_for_nodes { keys_of(&type_name, hash, schema.as_ref()).map(Arc::new) } else { None };
-        Some(self.add(Topic { name, type_name, hash, profiles, overridden, encoding, schema, keys }))
+        let note_key = offer::note_key(&name, &type_name);
+        let mut topic = Topic { name, type_name, hash, profiles, overridden, encoding, schema, keys };
+        for (_, noted) in self.notes.iter().filter(|(key, _)| *key == note_key) {
+            topic.add_profiles(offer::read(noted.text()));
+        }
+        Some(self.add(topic))
     }
 
     fn add(&mut self, topic: Topic) -> usize {
         let key = (topic.name.clone(), topic.type_name.clone(), topic.hash, topic.encoding.clone());
         let at = *self.places.entry(key).or_insert(self.list.len());
         match self.list.get_mut(at) {
-            // A later file may list more publishers, because they started later.
-            Some(known) if topic.profiles.len() > known.profiles.len() => known.profiles = topic.profiles,
-            Some(_) => {}
+            Some(known) => known.add_profiles(topic.profiles),
             None => self.list.push(topic),
         }
         self.latched.resize(self.list.len(), false);

@@ -1,5 +1,6 @@
 //! Finding the topics that are to be recorded.
 
+use super::offers::Offers;
 use super::options::{RecordOptions, MAX_DEPTH};
 use crate::error::Result;
 use crate::topic::definition::Definitions;
@@ -69,6 +70,7 @@ pub(super) struct Discovery {
     /// Every topic that had a publisher or a journal, and whether it is recorded.
     known: HashMap<Key, bool>,
     definitions: Definitions,
+    pub(super) offers: Offers,
     has_scanned: bool,
     /// The graph has changed since the last scan.
     pub(super) is_due: bool,
@@ -92,6 +94,7 @@ impl Discovery {
             first_messages: FirstMessages::keep_for(node, asked.as_deref())?,
             known: HashMap::new(),
             definitions: Definitions::installed(),
+            offers: Offers::default(),
             has_scanned: false,
             is_due: true,
             next: Instant::now(),
@@ -121,6 +124,12 @@ impl Discovery {
         }
         let found: Vec<Found> =
             offered.into_iter().filter_map(|(key, offered)| self.consider(key, offered, &read)).collect();
+        for Found { key, publishers, new } in &found {
+            if let Some(new) = new {
+                self.offers.add_topic(&key.name, &key.type_name, &new.topic.profiles);
+            }
+            self.offers.update(&key.name, &key.type_name, publishers);
+        }
         self.has_scanned = true;
         self.next = Instant::now() + begun.elapsed() * SCAN_PAUSE_FACTOR;
         for topic in found {

@@ -7,6 +7,7 @@
 //! - `snapshot`: the buffer of the newest messages
 //! - `disk`: syncing the files to disk
 //! - `output`: from the messages to files: flushes, splits, snapshots
+//! - `offers`: the QoS profiles with which the topics have to be played
 //! - `discovery`: finding the topics to record
 //! - `source`: one recorded topic
 //! - `intake`: taking the messages of all topics
@@ -20,6 +21,7 @@ mod discovery;
 mod disk;
 mod intake;
 mod latched;
+mod offers;
 pub(crate) mod options;
 mod output;
 pub(crate) mod recorder;

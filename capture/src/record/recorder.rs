@@ -199,6 +199,9 @@ impl Recorder {
     fn step(&mut self, round: Round, on_event: OnEvent<'_>) -> Result<(bool, Option<End>)> {
         if self.discovery.time_to_scan() == Some(Duration::ZERO) {
             self.discovery.scan(&self.node, |found| self.intake.join(found, &mut self.output, on_event))?;
+            if std::mem::take(&mut self.discovery.offers.have_changed) {
+                self.store_notes()?;
+            }
             if let Some(black_box) = &mut self.black_box {
                 black_box.watch_graph(&self.context)?;
             }
@@ -324,6 +327,7 @@ impl Recorder {
     fn store_notes(&mut self) -> Result<()> {
         let mut notes = self.options.custom_data.clone();
         notes.extend(self.losses.notes());
+        notes.extend(self.discovery.offers.notes.clone());
         notes.extend((self.resets > 0).then(|| (CLOCK_RESETS.into(), self.resets.to_string())));
         notes.extend(self.is_cut_off.then(|| (INCOMPLETE.into(), Error::CutOff.to_string())));
         self.output.bag.set_notes(notes.into_iter().collect())

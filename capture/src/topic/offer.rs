@@ -91,6 +91,16 @@ pub(crate) fn offer(name: &str, type_name: &str, profiles: &[Qos]) -> Qos {
     offer
 }
 
+/// A QoS profile that offers all that either of two results of [`offer`] does. Their depths do not add up.
+pub(crate) fn widened(one: Qos, other: Qos) -> Qos {
+    Qos { depth: one.depth.max(other.depth), ..offer("", "", &[one, other]) }
+}
+
+/// The key under which `custom_data` has the QoS profile of a topic whose publishers offered more than its channel.
+pub(crate) fn note_key(name: &str, type_name: &str) -> String {
+    format!("qos {name} {type_name}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

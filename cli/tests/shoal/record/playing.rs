@@ -1,8 +1,8 @@
 //! `shoal play` beside subscriptions of this process.
 
-use super::robot::{files, latched, publish, Number, Recording, Robot};
+use super::robot::{clock, files, latched, publish, Number, Recording, Robot};
 use nix::sys::signal::Signal;
-use shoal_rmw::{Durability, History, Outcome, Qos, Reliability};
+use shoal_rmw::{Durability, History, Outcome, Publisher, Qos, Reliability};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -228,6 +228,40 @@ fn a_topic_that_nodes_cannot_read_or_that_cannot_be_offered_is_named_and_the_oth
     ] {
         assert!(said.contains(text), "'{text}' is not in {said}");
     }
+}
+
+#[test]
+fn a_start_offset_keeps_the_latched_message_of_each_publisher() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let mut recorder = robot.record_on_command(&["-a", "--use-sim-time"]);
+    publish(&time, 100..101);
+    let mut publishers = Vec::new();
+    for number in 0..3 {
+        let publisher = robot.publisher("/markers", latched(1));
+        publish(&publisher, number..number + 1);
+        publishers.push(publisher);
+        recorder.ask("flush 60");
+    }
+    publish(&time, 110..112);
+    recorder.finish();
+    assert_eq!(robot.played("/markers", &["bag", "--start-offset", "5", "--rate", "1000"]), [0, 1, 2]);
+}
+
+#[test]
+fn the_player_offers_the_qos_of_later_publishers_and_of_all_bags() {
+    let robot = Robot::new();
+    let tool = robot.publisher("/map", Qos { reliability: Reliability::BestEffort, ..Qos::default() });
+    let mut recorder = robot.record_on_command(&["/map"]);
+    publish(&tool, 0..1);
+    recorder.finish();
+    std::fs::rename(robot.bag(), robot.folder.join("earlier")).expect("the bag is there");
+    let mut recorder = robot.record_on_command(&["/map"]);
+    let server = robot.publisher("/map", latched(1));
+    publish(&server, 1..2);
+    recorder.finish();
+    assert_eq!(robot.played("/map", &["bag"]), [1]);
+    assert_eq!(robot.played("/map", &["earlier", "bag", "--rate", "1000"]), [0, 1]);
 }
 
 #[test]

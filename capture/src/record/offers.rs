@@ -1,0 +1,54 @@
+//! The QoS profiles with which the recorded topics have to be played.
+//!
+//! A channel lists the distinct QoS profiles that its topic had when the recorder found it, and cannot change later. If
+//! the topic's publishers offer more than that, an entry of `custom_data` has the QoS profile for the player.
+
+use crate::topic::{offer, profile};
+use shoal_rmw::{Durability, FoundPublisher, Qos, SlotState};
+use std::collections::{BTreeMap, HashMap};
+
+/// What the publishers of each topic have offered so far. Both maps have the keys of `custom_data`.
+#[derive(Default)]
+pub(super) struct Offers {
+    known: HashMap<String, Qos>,
+    /// The entries for the topics whose channels offer too little.
+    pub(super) notes: BTreeMap<String, String>,
+    /// The bag does not have the current `notes` yet.
+    pub(super) have_changed: bool,
+}
+
+impl Offers {
+    /// Adds a topic whose channel has this list of QoS profiles.
+    pub(super) fn add_topic(&mut self, name: &str, type_name: &str, profiles: &str) {
+        let listed = offer::offer(name, type_name, &offer::read(profiles));
+        self.known.entry(offer::note_key(name, type_name)).or_insert(listed);
+    }
+
+    /// Widens the QoS profile of a topic for its current publishers.
+    pub(super) fn update(&mut self, name: &str, type_name: &str, publishers: &[FoundPublisher]) {
+        let key = offer::note_key(name, type_name);
+        let Some(known) = self.known.get_mut(&key) else { return };
+        let mut needed = *known;
+        let mut histories = Vec::new();
+        for FoundPublisher { detail, .. } in publishers {
+            let is_latched = detail.qos.durability == Durability::TransientLocal;
+            let mut offered = offer::offer(name, type_name, &[detail.qos]);
+            if !is_latched {
+                offered.depth = known.depth;
+            }
+            needed = offer::widened(needed, offered);
+            // Histories that expire do not add up, or the player would keep 1,000 messages of `/rosout` for each node.
+            if is_latched && detail.state == SlotState::Live && detail.qos.lifespan == Qos::INFINITE {
+                histories.push(detail.qos);
+            }
+        }
+        if !histories.is_empty() {
+            needed = offer::widened(needed, offer::offer(name, type_name, &histories));
+        }
+        if needed != *known {
+            *known = needed;
+            self.notes.insert(key, profile::list(&[needed]));
+            self.have_changed = true;
+        }
+    }
+}
