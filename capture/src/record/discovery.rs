@@ -46,7 +46,7 @@ pub(super) struct Found {
 pub(super) struct NewTopic {
     pub(super) topic: Topic,
     pub(super) tap: TapOptions,
-    /// Why the bag has no definition of the type, although one is installed.
+    /// Why the bag has no definition of the type.
     pub(super) warning: Option<String>,
 }
 
@@ -64,6 +64,7 @@ pub(super) struct Discovery {
     /// The file from which `overrides` were read.
     profiles: Option<PathBuf>,
     ignores_leaves: bool,
+    is_black_box: bool,
     /// Only the first scan adds topics.
     is_fixed: bool,
     first_messages: FirstMessages,
@@ -90,6 +91,7 @@ impl Discovery {
             overrides: overrides::read(options.profiles.as_deref())?,
             profiles: options.profiles.clone(),
             ignores_leaves: options.ignores_leaves,
+            is_black_box: options.black_box.is_some(),
             is_fixed: options.is_fixed,
             first_messages: FirstMessages::keep_for(node, asked.as_deref())?,
             known: HashMap::new(),
@@ -197,12 +199,19 @@ impl Discovery {
         let definition = self.definitions.with_hash(&type_name, &hash);
         let type_hash = types::text(&hash);
         let has_other_version = definition.is_none() && self.definitions.of(&type_name).is_some();
-        let warning = has_other_version.then(|| {
+        let mut warning = has_other_version.then(|| {
             format!(
                 "{name} is recorded without a definition: its publisher has another version of {type_name} (type hash \
                  {type_hash}) than this shell; source the publisher's workspace before recording"
             )
         });
+        // A black box runs unattended and quietly, and its recordings cannot be repeated.
+        if self.is_black_box && definition.is_none() && !has_other_version {
+            warning = Some(format!(
+                "{name} is recorded without a definition, so other tools cannot decode it: {type_name} is not \
+                 installed here; source the publisher's workspace before recording"
+            ));
+        }
         NewTopic {
             topic: Topic { name, type_name, type_hash, profiles: profile::list(profiles), definition },
             tap,

@@ -183,6 +183,15 @@ fn a_missing_file_is_reported_and_the_rest_is_saved() {
 }
 
 #[test]
+fn a_quiet_black_box_warns_of_a_type_without_a_definition() {
+    let robot = Robot::new();
+    let _publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record(&["--black-box", "10", "--quiet"]);
+    recorder.hear("/t is recorded without a definition");
+    recorder.stop();
+}
+
+#[test]
 fn a_second_recorder_leaves_a_running_black_box_alone() {
     let robot = Robot::new();
     let mut recorder = robot.record_on_command(&["--black-box", "10"]);
