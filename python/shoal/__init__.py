@@ -22,7 +22,8 @@ The module shoal.captures records topics to files, and follows these. shoal.mess
 
 Publishers, subscriptions and nodes are those of rclpy. Any thread may call any function, and other Python threads run
 while one waits. A function that fails raises Error, whose text says what was wrong and what to do about it. The
-wrong kind of entity raises TypeError. A time is a number of seconds or a Duration. docs/python.md is the reference.
+wrong kind of entity raises TypeError. A time is a number of seconds or a Duration. docs/reference/python.md is the
+reference.
 """
 from ._bounds import SourceLag, WhenBehind, join_many, rejoin, set_bounds, source_lag
 from ._conversions import image_to_numpy, points_to_numpy

@@ -36,8 +36,8 @@
 //!   used.
 //! - A process may die between any two instructions. Each protocol says what it then leaves behind, and who cleans up.
 //! - A comment that starts with `ORDERING` and a tag is at both ends of each memory-order edge, and names the function
-//!   at the other end. The tags are listed in docs/ordering.md. Each has a model (`model!`), which fails when the
-//!   ordering is weakened.
+//!   at the other end. The tags are listed in docs/internals/ordering.md. Each has a model (`model!`), which fails when
+//!   the ordering is weakened.
 
 pub mod arena;
 pub mod background;

@@ -1,5 +1,5 @@
-//! `shoal sim` runs a command with all its processes, one thread at a time, on a virtual clock. `docs/sim.md` is the
-//! manual.
+//! `shoal sim` runs a command with all its processes, one thread at a time, on a virtual clock.
+//! `docs/guides/simulation.md` is the manual.
 //!
 //! The process of `shoal` forks a *supervisor* for each run. A seccomp filter hands the futexes, sleeps, signals and exits
 //! of the command to that supervisor, which holds each thread in its call until the thread's turn comes. A preloaded

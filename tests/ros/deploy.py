@@ -15,7 +15,7 @@ SHIPPED = HERE.parents[2] / "packaging/systemd"
 NODES = ("driver", "planner", "logger")
 SETTINGS = "set -a; . /etc/shoal/robot.env; . $ROS_SETUP;"
 
-# The steps of docs/systemd.md.
+# The steps of docs/deploy/systemd.md.
 INSTALL = """cd /opt/robot/systemd
 install -D -m 644 robot.env /etc/shoal/robot.env
 install -D -m 644 shoal.conf /etc/sysusers.d/shoal.conf

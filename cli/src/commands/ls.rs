@@ -179,8 +179,9 @@ impl Listing<'_> {
 
     /// A line for each topic whose messages are copied without need.
     fn copies(&self) -> Vec<String> {
-        let line =
-            |copied: &Copied| format::folded(&format!("{}; see docs/in-place.md", copied.sentence()), "", self.width);
+        let line = |copied: &Copied| {
+            format::folded(&format!("{}; see docs/guides/zero-copy.md", copied.sentence()), "", self.width)
+        };
         self.copied.iter().flat_map(line).collect()
     }
 

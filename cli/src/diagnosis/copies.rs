@@ -82,7 +82,7 @@ pub fn lately(domain: &Domain) -> Vec<Finding> {
         let end = Endpoint { domain, detail: sender };
         Some((end.sent().per_second, end.newest()?.size))
     };
-    let advice = "use zero-copy subscriptions: see docs/in-place.md";
+    let advice = "use zero-copy subscriptions: see docs/guides/zero-copy.md";
     let finding = |copied: &Copied| note(copied.sentence(), advice).cause("copies").on(&copied.topic);
     find(domain.observer(), &domain.snapshot, sent).iter().map(finding).collect()
 }

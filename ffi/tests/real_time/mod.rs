@@ -1,4 +1,4 @@
-//! What docs/real-time.md promises of waits, guard conditions and the C layer.
+//! What docs/guides/real-time.md promises of waits, guard conditions and the C layer.
 
 mod churn;
 

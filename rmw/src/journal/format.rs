@@ -1,5 +1,5 @@
-//! The binary format of the files of a journal, which holds a publisher's messages on disk. `docs/journal.md` describes
-//! the same format in tables.
+//! The binary format of the files of a journal, which holds a publisher's messages on disk.
+//! `docs/internals/journal-protocol.md` describes the same format in tables.
 
 use crc32fast::Hasher;
 use shoal_registry::TypeHash;

@@ -1,5 +1,5 @@
-//! Journals: the messages of a publisher on disk, so that they survive it. `docs/journal.md` explains the design, and
-//! the format byte by byte.
+//! Journals: the messages of a publisher on disk, so that they survive it. `docs/internals/journal-protocol.md`
+//! explains the design, and the format byte by byte.
 //!
 //! This layer deals only with files, message numbers and bodies. The data writer appends its samples, and the data
 //! reader reads the messages that are no longer in shared memory.

@@ -1,5 +1,5 @@
-//! Tests that kill a process at a crash point. They check what the tables in docs/crash-steps.md say: what the other
-//! processes see then, and who cleans up. The steps of the registry are in that crate's `crash_steps.rs`.
+//! Tests that kill a process at a crash point. They check what the tables in docs/internals/crash-steps.md say: what
+//! the other processes see then, and who cleans up. The steps of the registry are in that crate's `crash_steps.rs`.
 
 mod credit;
 mod journal;

@@ -1,5 +1,6 @@
-//! Reads the files of a domain byte by byte, as `docs/formats.md` describes them. Nodes of other releases rely on each
-//! number here, so add to these tests, and change nothing. `registry/src/layout/pinned.rs` has the registry file.
+//! Reads the files of a domain byte by byte, as `docs/internals/formats.md` describes them. Nodes of other releases
+//! rely on each number here, so add to these tests, and change nothing. `registry/src/layout/pinned.rs` has the
+//! registry file.
 
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;

@@ -23,7 +23,7 @@ pub struct Twin {
 pub struct Model {
     /// The test's name.
     pub name: &'static str,
-    /// Tags of the edges in docs/ordering.md.
+    /// Tags of the edges in docs/internals/ordering.md.
     pub edges: &'static [&'static str],
     /// The claim in one sentence.
     pub claim: &'static str,

@@ -116,7 +116,7 @@ def words_of_the_configuration_and_durations_are_accepted(t: Trial) -> None:
 
 @case()
 def the_package_has_the_version_of_the_plugin_and_its_page_has_each_name(t: Trial) -> None:
-    with open(f"{PACKAGE}/../Cargo.toml") as cargo, open(f"{PACKAGE}/../docs/python.md") as page:
+    with open(f"{PACKAGE}/../Cargo.toml") as cargo, open(f"{PACKAGE}/../docs/reference/python.md") as page:
         versions, text = re.findall(r'^version = "(.+)"', cargo.read(), re.M), page.read()
     t.equal([package().__version__], versions, "the version")
     t.equal([name for name in package().__all__ if not re.search(rf"`{name}\b", text)], [], "names that are missing")

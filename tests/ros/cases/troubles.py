@@ -303,7 +303,8 @@ def shoal_says_which_images_are_copied_without_need(t: Any) -> None:
     line = r"/image: 4\.2 MB × [\d.]+ Hz × 2 readers are copied"
     for command in ("ls", "doctor"):
         said = " ".join(run(command).split())
-        t.check(re.search(line, said) and "docs/in-place.md" in said, f"`shoal {command}` does not say it: {said}")
+        t.check(re.search(line, said) and "docs/guides/zero-copy.md" in said,
+                f"`shoal {command}` does not say it: {said}")
     said = " ".join(run("why", "/image").split())
     sentences = ["It copies each message once", "because it is an ordinary subscription", "It receives zero-copy."]
     t.equal([said.count(sentence) for sentence in sentences], [1, 2, 1], f"who copies in '{said}'")

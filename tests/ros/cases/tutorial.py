@@ -1,4 +1,4 @@
-"""Runs the commands of docs/tutorial.md as a reader does, and compares what they print with the page.
+"""Runs the commands of docs/start/tutorial.md as a reader does, and compares what they print with the page.
 
 The first line of an `sh` block names its terminal. A command in terminal 3 has to succeed before the next block starts.
 Programs in the other terminals run until the text says "Ctrl-C". The lines of a `text` block have to appear in the
@@ -108,7 +108,7 @@ def as_installed(home: Path) -> dict[str, str]:
 @case(limit=120)
 def the_commands_of_the_tutorial_print_what_it_shows(t: Trial) -> None:
     plugin_only()
-    page, reader = (ROOT / "docs/tutorial.md").read_text(), Reader(Path(t.work))
+    page, reader = (ROOT / "docs/start/tutorial.md").read_text(), Reader(Path(t.work))
     try:
         for step in STEP.finditer(page):
             if step["kind"] is None:

@@ -1,5 +1,5 @@
-//! Checks that the tables in docs/crash-steps.md have the same steps as the `crash_point!` markers in the code, and
-//! that each row names tests that kill a process there.
+//! Checks that the tables in docs/internals/crash-steps.md have the same steps as the `crash_point!` markers in the
+//! code, and that each row names tests that kill a process there.
 
 use shoal_tests::points::{crash_points, root};
 use std::collections::BTreeSet;
@@ -17,7 +17,8 @@ fn names(cell: &str) -> Vec<String> {
 }
 
 fn rows() -> Vec<Row> {
-    let page = std::fs::read_to_string(root().join("docs/crash-steps.md")).expect("docs/crash-steps.md");
+    let page =
+        std::fs::read_to_string(root().join("docs/internals/crash-steps.md")).expect("docs/internals/crash-steps.md");
     let row = |line: &str| {
         let cells: Vec<_> = line.trim_matches('|').split('|').map(str::trim).collect();
         assert_eq!(cells.len(), 4, "a row of four cells: {line}");
@@ -33,9 +34,9 @@ fn every_crash_step_in_the_code_is_documented_once_and_the_other_way_round() {
     let once: BTreeSet<_> = documented.iter().cloned().collect();
     assert_eq!(once.len(), documented.len(), "a step in two rows: {documented:?}");
     let undescribed: Vec<_> = code.iter().filter(|step| !once.contains(*step)).collect();
-    assert!(undescribed.is_empty(), "not in docs/crash-steps.md: {undescribed:?}");
+    assert!(undescribed.is_empty(), "not in docs/internals/crash-steps.md: {undescribed:?}");
     let unused: Vec<_> = once.iter().filter(|step| !code.contains(step)).collect();
-    assert!(unused.is_empty(), "in docs/crash-steps.md, but at no place in the code: {unused:?}");
+    assert!(unused.is_empty(), "in docs/internals/crash-steps.md, but at no place in the code: {unused:?}");
 }
 
 fn file_of(module: &str) -> PathBuf {

@@ -7,13 +7,24 @@ use std::path::{Path, PathBuf};
 
 /// Every document, from the root of the workspace.
 fn documents() -> Vec<PathBuf> {
-    let pages = root().join("docs").read_dir().expect("docs").flatten().map(|entry| entry.path());
-    let pages = pages.map(|path| path.strip_prefix(root()).expect("below the root").to_owned());
-    let others = ["README.md", "DESIGN.md", "CONTRIBUTING.md"].map(PathBuf::from);
-    let pages = pages.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
-    let mut all: Vec<_> = pages.chain(others).filter(|path| root().join(path).exists()).collect();
+    let others = ["README.md", "DESIGN.md", "CONTRIBUTING.md", "SECURITY.md", "QUALITY_DECLARATION.md"];
+    let mut all = others.map(PathBuf::from).to_vec();
+    add_pages(Path::new("docs"), &mut all);
+    add_pages(Path::new("docker"), &mut all);
     all.sort();
     all
+}
+
+/// Adds the Markdown files of a folder and of the folders below it.
+fn add_pages(folder: &Path, pages: &mut Vec<PathBuf>) {
+    for entry in root().join(folder).read_dir().expect("a folder").flatten() {
+        let path = folder.join(entry.file_name());
+        if entry.path().is_dir() {
+            add_pages(&path, pages);
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            pages.push(path);
+        }
+    }
 }
 
 fn text_of(document: &Path) -> String {
@@ -81,8 +92,8 @@ fn the_formats_are_those_of_the_layout_version_in_the_code() {
     let version = code.split("const LAYOUT_VERSION: u64 = ").nth(1).and_then(|rest| rest.split(';').next());
     let said = format!("Layout version {},", version.expect("the version"));
     assert!(
-        text_of(Path::new("docs/formats.md")).contains(&said),
-        "docs/formats.md does not say '{said}': bring it up to date"
+        text_of(Path::new("docs/internals/formats.md")).contains(&said),
+        "docs/internals/formats.md does not say '{said}': bring it up to date"
     );
 }
 
@@ -90,7 +101,7 @@ fn the_formats_are_those_of_the_layout_version_in_the_code() {
 /// exist.
 #[test]
 fn the_way_of_a_sample_is_as_described() {
-    let page = text_of(Path::new("docs/architecture.md"));
+    let page = text_of(Path::new("docs/internals/architecture.md"));
     let section =
         page.split("\n## A sample's way through the code\n").nth(1).and_then(|rest| rest.split("\n## ").next());
     let rows = section.expect("the section").lines().filter(|line| line.starts_with("| `"));

@@ -1,5 +1,5 @@
-//! Checks that the tables in docs/ordering.md have the same edges as the `ORDERING(tag)` comments in the code, that
-//! each edge has both ends and a loom model, and that all of this stays in `shm` and `registry`.
+//! Checks that the tables in docs/internals/ordering.md have the same edges as the `ORDERING(tag)` comments in the
+//! code, that each edge has both ends and a loom model, and that all of this stays in `shm` and `registry`.
 
 use shoal_tests::points::{root, sources};
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +37,7 @@ fn modelled() -> BTreeMap<PathBuf, Vec<String>> {
 
 /// The rows of the tables, as cells: tags, one end, the other end, what holds, the model.
 fn rows() -> Vec<[String; 5]> {
-    let page = read_to_string(root().join("docs/ordering.md")).expect("docs/ordering.md");
+    let page = read_to_string(root().join("docs/internals/ordering.md")).expect("docs/internals/ordering.md");
     let row = |row: &str| -> [String; 5] {
         let cells: Vec<_> = row.trim_matches('|').split('|').map(|cell| cell.trim().to_owned()).collect();
         assert!(cells.iter().all(|cell| !cell.is_empty()), "an edge with two ends, a claim and a model: {row}");
@@ -65,9 +65,9 @@ fn every_edge_in_the_code_is_documented_and_the_other_way_round() {
     let (tags, edges) = (tags(), edges());
     assert!(!tags.is_empty());
     let undescribed: Vec<_> = tags.keys().filter(|tag| !edges.contains_key(*tag)).collect();
-    assert!(undescribed.is_empty(), "not in the tables of docs/ordering.md: {undescribed:?}");
+    assert!(undescribed.is_empty(), "not in the tables of docs/internals/ordering.md: {undescribed:?}");
     let unused: Vec<_> = edges.keys().filter(|tag| !tags.contains_key(*tag)).collect();
-    assert!(unused.is_empty(), "in docs/ordering.md, but at no place in the code: {unused:?}");
+    assert!(unused.is_empty(), "in docs/internals/ordering.md, but at no place in the code: {unused:?}");
 }
 
 #[test]

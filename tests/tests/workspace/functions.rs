@@ -1,5 +1,5 @@
-//! Checks that docs/ros.md assigns every exported function to a concept, and docs/wait-contract.md every function of
-//! shoal.h to an extension.
+//! Checks that docs/reference/ros-semantics.md assigns every exported function to a concept, and
+//! docs/reference/extensions.md every function of shoal.h to an extension.
 
 use shoal_tests::points::root;
 
@@ -32,7 +32,7 @@ fn each_concept_of_ros_ends_with_its_functions_and_each_export_has_one_concept()
     let exports = read("ffi/tests/exported_symbols.txt");
     // A name may be followed by the name of a header.
     let names = exports.lines().filter_map(|line| line.split(' ').next());
-    assert_eq!(documented("docs/ros.md"), names.collect::<Vec<_>>());
+    assert_eq!(documented("docs/reference/ros-semantics.md"), names.collect::<Vec<_>>());
 }
 
 /// The functions of a header, sorted.
@@ -51,12 +51,12 @@ fn declared(header: &str) -> Vec<String> {
 
 #[test]
 fn each_extension_ends_with_its_functions_and_each_function_of_shoal_h_has_one_extension() {
-    assert_eq!(documented("docs/wait-contract.md"), declared("ffi/include/shoal.h"));
+    assert_eq!(documented("docs/reference/extensions.md"), declared("ffi/include/shoal.h"));
 }
 
 #[test]
 fn the_page_on_captures_names_each_function_of_their_header() {
-    let (page, names) = (read("docs/captures.md"), declared("ffi/include/shoal_captures.h"));
+    let (page, names) = (read("docs/guides/bags.md"), declared("ffi/include/shoal_captures.h"));
     let missing: Vec<_> = names.iter().filter(|name| !page.contains(&format!("`{name}`"))).collect();
-    assert!(!names.is_empty() && missing.is_empty(), "docs/captures.md does not name {missing:?}");
+    assert!(!names.is_empty() && missing.is_empty(), "docs/guides/bags.md does not name {missing:?}");
 }

@@ -88,7 +88,7 @@ impl Copying {
             (Copying::NotAsked, Kind::Publisher) => "It copies each message once, into shared memory.",
             (Copying::NotAsked, _) => {
                 "It copies each message, because it is an ordinary subscription or its callback can change the \
-                 message: see docs/in-place.md."
+                 message: see docs/guides/zero-copy.md."
             }
             (Copying::Memory, _) => {
                 "It asks for zero-copy, but copies, because held messages fill the publisher's share of /dev/shm: \

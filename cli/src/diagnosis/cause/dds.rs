@@ -11,7 +11,7 @@ pub fn bridge_troubles(domain: &Domain, name: &str) -> Vec<Finding> {
 fn trouble(status: &Value, name: &str) -> Option<Finding> {
     let text = status["dds"]["troubles"][name].as_str()?;
     let text: String = text.chars().map(|letter| if letter.is_control() { '?' } else { letter }).collect();
-    let advice = "see `shoal bridge --status`, and \"Lost messages\" and \"Limits\" in docs/dds.md";
+    let advice = "see `shoal bridge --status`, and \"Lost messages\" and \"Limits\" in docs/deploy/dds-bridge.md";
     Some(wrong(format!("the DDS bridge reports for {name}: {text}"), advice).cause("dds-bridge").on(name))
 }
 

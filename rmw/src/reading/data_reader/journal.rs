@@ -2,8 +2,8 @@
 //! in which the publisher says where its journal is. A *shortage* is a lack of file descriptors or memory.
 //!
 //! The reader numbers the samples of a journaled source as the journal does. It tries the ring first, and then the
-//! disk. A journal whose publishers have all gone is a source of its own (see `orphaned_journals`). `docs/journal.md`
-//! explains why the reader gets each number once.
+//! disk. A journal whose publishers have all gone is a source of its own (see `orphaned_journals`).
+//! `docs/internals/journal-protocol.md` explains why the reader gets each number once.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! Data writers whose samples are kept in a journal on disk, too. `docs/journal.md` explains the protocol.
+//! Data writers whose samples are kept in a journal on disk, too. `docs/internals/journal-protocol.md` explains the
+//! protocol.
 
 use shoal_registry::{Durability, Reliability};
 
