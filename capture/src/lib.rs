@@ -1,7 +1,7 @@
 //! Records ROS topics to bags, and plays, checks and repairs bags.
 //!
 //! [`Recorder`] subscribes to topics as any node does, and writes the messages to a bag that rosbag2, Foxglove and the
-//! `mcap` tools read. `docs/guides/bags.md` describes the files.
+//! `mcap` tools read. `docs/reference/bag-format.md` describes the files.
 //!
 //! - `topic`: topic names, message types and QoS profiles, as bags store them
 //! - `file`: the MCAP format, and writing MCAP files and `metadata.yaml`

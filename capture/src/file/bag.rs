@@ -13,7 +13,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The version of shoal's additions to MCAP and rosbag2, which `docs/guides/bags.md` describes.
+/// The version of shoal's additions to MCAP and rosbag2, which `docs/reference/bag-format.md` describes.
 pub(crate) const FORMAT: &str = "1";
 
 /// A bag that is being written.

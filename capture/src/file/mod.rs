@@ -1,7 +1,7 @@
 //! The MCAP format, and writing bags as append-only MCAP files.
 //!
 //! However the writer ends, the file is a prefix of a valid MCAP file. So everything up to the last complete record can
-//! be read. `docs/guides/bags.md` describes the files.
+//! be read. `docs/reference/bag-format.md` describes the files.
 
 pub(crate) mod bag;
 pub(crate) mod chunk;

@@ -56,7 +56,7 @@ fn each_extension_ends_with_its_functions_and_each_function_of_shoal_h_has_one_e
 
 #[test]
 fn the_page_on_captures_names_each_function_of_their_header() {
-    let (page, names) = (read("docs/guides/bags.md"), declared("ffi/include/shoal_captures.h"));
+    let (page, names) = (read("docs/reference/bag-commands.md"), declared("ffi/include/shoal_captures.h"));
     let missing: Vec<_> = names.iter().filter(|name| !page.contains(&format!("`{name}`"))).collect();
-    assert!(!names.is_empty() && missing.is_empty(), "docs/guides/bags.md does not name {missing:?}");
+    assert!(!names.is_empty() && missing.is_empty(), "docs/reference/bag-commands.md does not name {missing:?}");
 }

@@ -37,7 +37,8 @@ pub fn round_trips(path: &Path, figures: &Figures, family: &str, names: &[String
     draw_curves(path, &curves)
 }
 
-/// Draws the plot of the README: the round-trip latency of each RMW, and of the first RMW's zero-copy images.
+/// Draws the plot of docs/reference/benchmarks.md: the round-trip latency of each RMW, and of the first RMW's zero-copy
+/// images.
 ///
 /// # Errors
 /// The file cannot be written.

@@ -1,6 +1,6 @@
 //! Measures a 1 kHz control loop at real-time priority under load, on any RMW and on bare futexes.
 //!
-//! docs/guides/real-time.md describes the method. The program starts itself again for each process of a run.
+//! docs/reference/benchmarks.md describes the method. The program starts itself again for each process of a run.
 //!
 //! Files, lowest first: `system` (scheduling, namespaces, the clock), `allocations` and `system_calls` (counting them),
 //! `plan`, `meter` (what a real-time thread has cost), `link` and `bare` (the round trips), `load`, `roles` (the
