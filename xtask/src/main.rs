@@ -41,6 +41,7 @@ mod run;
 mod rust_tests;
 mod scale;
 mod sim;
+mod site;
 mod soak;
 mod stages;
 mod stops;

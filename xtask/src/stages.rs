@@ -8,7 +8,7 @@ use crate::jobs::Job;
 use crate::run::Failure;
 use crate::{
     capi, cases, checks, combinations, containers, demo, hosts, instructions, lint, loom, mixed, oldest_rust, package,
-    rust_tests, scale, sim, soak, stops, storm, systemd,
+    rust_tests, scale, sim, site, soak, stops, storm, systemd,
 };
 
 /// A part of the checks that can be run by its name.
@@ -70,6 +70,7 @@ pub const STAGES: &[Stage] = &[
     tests("cases", Set::Quick, all_cases),
     tests("valgrind", Set::All, |built| capi::sanitize::jobs(&built.prefix, built.plugin()?, "")),
     tests("instructions", Set::All, instructions::jobs),
+    tests("site", Set::All, site::jobs),
     tests("kilted", Set::Tests, kilted),
     tests("capi", Set::Quick, |built| capi::chosen(&built.prefix, built.plugin()?, "")),
     tests("demo", Set::Quick, |built| Ok(vec![demo::job(&built.prefix, built.plugin()?)])),
