@@ -25,6 +25,25 @@ jobs:
       - run: |
           sudo git config --system --add safe.directory "$PWD"
           sudo --preserve-env=CI env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" "CARGO_HOME=$HOME/.cargo" .ci/run
+      # The stage `site` has built the manual.
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: target/site/html
+
+  publish-site:
+    if: github.event_name == 'push' && github.ref == format('refs/heads/{0}', github.event.repository.default_branch)
+    needs: checks
+    runs-on: ubuntu-24.04
+    concurrency: pages
+    permissions:
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - id: deploy
+        uses: actions/deploy-pages@v4
 
   # PyPI has neither Humble nor Lyrical, and no wheel has rclcpp, message_filters or the transport packages. So each
   # distribution is also tested and packaged in ROS's own image.
