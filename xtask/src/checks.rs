@@ -26,7 +26,7 @@ pub fn format() -> Result<Counts, Failure> {
 /// The command that runs clippy on every target of the workspace.
 pub fn clippy(prefix: &Prefix) -> Result<Command, Failure> {
     let mut cargo = run::cargo();
-    cargo.args(["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"]);
+    cargo.args(["clippy", "--workspace", "--all-targets", "--keep-going", "--", "-D", "warnings"]);
     plugin::with_prefix(&mut cargo, prefix)?;
     Ok(cargo)
 }
