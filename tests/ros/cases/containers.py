@@ -226,5 +226,11 @@ def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> No
             guest.kill()
         t.check("another /dev/shm" not in shoal_as(lambda: None, "why", "/scan"), "a killed container is reported")
         t.equal(heard([host, *members(t, lambda: unshare(CLONE_NEWNET))])[1], [0, 0], "on another network, a node got")
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/dev/shm"], check=True)
+        try:
+            guest, = members(t, container(ipc=False, shm=False))
+            t.equal(guest.errors().count("a new file system was mounted"), 1, "the warnings after a mount")
+        finally:
+            subprocess.run(["umount", "--lazy", "/dev/shm"], check=True)
     finally:
         os.environ["SHOAL_DIR"] = t.shm

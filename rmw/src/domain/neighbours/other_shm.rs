@@ -33,6 +33,8 @@ struct Mounts {
     /// The device of `/`, and the IPC namespace. At least one of the two differs between containers. Neither differs
     /// for a test runner that only mounts a new `/dev/shm` for each test.
     container: [u64; 2],
+    /// The mount namespace. Older releases do not name it.
+    namespace: Option<u64>,
 }
 
 impl Mounts {
@@ -41,7 +43,8 @@ impl Mounts {
         let shm = is_default_root(root).then(|| root.metadata().ok())??;
         let device = std::fs::metadata("/").map_or(0, |found| found.dev());
         let ipc = std::fs::metadata("/proc/self/ns/ipc").map_or(0, |found| found.ino());
-        Some(Mounts { shm: [shm.dev(), shm.ino()], container: [device, ipc] })
+        let namespace = std::fs::metadata("/proc/self/ns/mnt").ok().map(|found| found.ino());
+        Some(Mounts { shm: [shm.dev(), shm.ino()], container: [device, ipc], namespace })
     }
 
     /// The domains and mounts of the contexts on this network that have another `/dev/shm`.
@@ -66,7 +69,11 @@ fn parse(line: &str) -> Option<(u64, Mounts)> {
     let name = line.rsplit_once(" @")?.1.strip_prefix(PREFIX)?;
     let mut numbers = name.split('/').map(|number| number.parse().ok());
     let mut next = || numbers.next().flatten();
-    Some((next()?, Mounts { shm: [next()?, next()?], container: [next()?, next()?] }))
+    let domain = next()?;
+    let shm = [next()?, next()?];
+    let container = [next()?, next()?];
+    let _unique = next();
+    Some((domain, Mounts { shm, container, namespace: next() }))
 }
 
 /// The numbers of the domains in which nodes on this network have another `/dev/shm` than this process, sorted.
@@ -83,11 +90,19 @@ pub fn domains(root: &Path) -> Vec<u64> {
 /// least one of two processes finds the other.
 pub(super) fn advertise(root: &Path, domain: u64) -> Option<UnixDatagram> {
     let own = Mounts::own(root)?;
-    let Mounts { shm: [shm, inode], container: [device, ipc] } = own;
-    let name =
-        format!("{PREFIX}{domain}/{shm}/{inode}/{device}/{ipc}/{}", RandomState::new().hash_one(std::process::id()));
+    let Mounts { shm: [shm, inode], container: [device, ipc], namespace } = own;
+    let unique = RandomState::new().hash_one(std::process::id());
+    let name = format!("{PREFIX}{domain}/{shm}/{inode}/{device}/{ipc}/{unique}/{}", namespace.unwrap_or(0));
     let socket = SocketAddr::from_abstract_name(name).and_then(|address| UnixDatagram::bind_addr(&address));
-    if own.others().iter().any(|(theirs, other)| *theirs == domain && other.container != own.container) {
+    let mut others = own.others();
+    others.retain(|(theirs, _)| *theirs == domain);
+    if namespace.is_some() && others.iter().any(|(_, other)| other.namespace == namespace) {
+        log::warn!(
+            "a new file system was mounted on /dev/shm while nodes of domain {domain} were running, so they and the \
+             nodes of this process do not see each other. Restart them; `mount -o remount` changes the size without \
+             this effect"
+        );
+    } else if others.iter().any(|(_, other)| other.container != own.container) {
         log::warn!(
             "other nodes of domain {domain} on this network have another /dev/shm, so they and the nodes of this \
              process do not see each other: {HOW_TO_SHARE}"
