@@ -43,10 +43,15 @@ impl Reporter {
         }
     }
 
-    /// Reports a recording that got nothing.
-    pub fn advise(&self, report: &Report, domain: &str, has_snapshots: bool) {
+    /// Reports a recording that got nothing, unless a failure or a full disk explains that.
+    pub fn advise(&self, report: &Report, domain: &str, writes_only_snapshots: bool) {
+        if !matches!(report.end, End::Stopped) {
+            return;
+        }
         match report.messages {
-            0 if has_snapshots && report.files == 0 => self.print("nothing was written: no snapshot was asked for"),
+            0 if writes_only_snapshots && report.files == 0 => {
+                self.print("nothing was written: no snapshot was asked for")
+            }
             0 => self.print(&format!("nothing was recorded in domain {domain}; `shoal ls` shows its topics")),
             _ => {}
         }

@@ -34,6 +34,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     }
     let wanted = options.wanted(place.joinable()?)?;
     let has_snapshots = wanted.has_snapshots();
+    let writes_only_snapshots = wanted.snapshots.is_some();
     let recorder = Recorder::new(wanted).map_err(|error| match error {
         Error::DiskFull { path, free } => Problem::DiskFull { folder: path, free },
         error => error.into(),
@@ -47,7 +48,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let mut reporter = Reporter::new(options.is_quiet());
     let report = recorder.run(&mut |event| reporter.tell(&event));
     if !is_for_a_program {
-        reporter.advise(&report, place.domain(), has_snapshots);
+        reporter.advise(&report, place.domain(), writes_only_snapshots);
     }
     reporter.close(&report);
     pending.wait();

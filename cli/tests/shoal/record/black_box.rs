@@ -183,6 +183,19 @@ fn a_missing_file_is_reported_and_the_rest_is_saved() {
 }
 
 #[test]
+fn a_failed_black_box_gives_no_advice_for_an_empty_recording() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record(&["/t", "--black-box", "1000"]);
+    recorder.hear("records /t");
+    std::fs::rename(robot.bag().join("current"), robot.folder.join("moved")).expect("it is there");
+    publish(&publisher, 0..1);
+    assert_eq!(recorder.wait(), Some(2));
+    let said = recorder.said();
+    assert!(!said.iter().any(|line| line.contains("nothing was")), "{said:?}");
+}
+
+#[test]
 fn a_quiet_black_box_warns_of_a_type_without_a_definition() {
     let robot = Robot::new();
     let _publisher = robot.publisher("/t", Qos::default());
