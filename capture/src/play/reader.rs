@@ -144,12 +144,7 @@ impl Prefetcher {
                     self.play(latched.take(), start)?;
                     return self.run_clock_to(self.until);
                 }
-                Some(message) if message.time < start => {
-                    let topic = &self.merge.topics.list[message.topic];
-                    let key = topic.keys.as_ref().map(|fields| fields.key(&message.data));
-                    let depth = topic.offer().depth;
-                    self.play(latched.add(message, key, depth), start)?;
-                }
+                Some(message) if message.time < start => self.keep_latched(&mut latched, message, start)?,
                 Some(message) => self.play(latched.take().into_iter().chain([message]), start)?,
                 None => {
                     self.play(latched.take(), start)?;
@@ -158,6 +153,17 @@ impl Prefetcher {
                 }
             }
         }
+    }
+
+    /// Keeps a latched message from before `start`, unless its lifespan has ended by then.
+    fn keep_latched(&mut self, latched: &mut Latched, message: Message, start: u64) -> Queued {
+        let topic = &self.merge.topics.list[message.topic];
+        let offer = topic.offer();
+        if start - message.time >= offer.lifespan as u64 {
+            return Ok(());
+        }
+        let key = topic.keys.as_ref().map(|fields| fields.key(&message.data));
+        self.play(latched.add(message, key, offer.depth), start)
     }
 
     /// Lets a periodic clock run on after the last message. An ordinary playback does so only if the user has given an

@@ -249,6 +249,21 @@ fn a_start_offset_keeps_the_latched_message_of_each_publisher() {
 }
 
 #[test]
+fn a_start_offset_leaves_out_latched_messages_that_had_expired() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let publisher = robot.publisher("/goal", Qos { lifespan: 100_000_000_000, ..latched(10) });
+    let mut recorder = robot.record_on_command(&["-a", "--use-sim-time"]);
+    for second in [100, 200, 300] {
+        publish(&time, second..second + 1);
+        publish(&publisher, second..second + 1);
+        recorder.ask("flush 60");
+    }
+    recorder.finish();
+    assert_eq!(robot.played("/goal", &["bag", "--start-offset", "150", "--rate", "1000"]), [200, 300]);
+}
+
+#[test]
 fn the_player_offers_the_qos_of_later_publishers_and_of_all_bags() {
     let robot = Robot::new();
     let tool = robot.publisher("/map", Qos { reliability: Reliability::BestEffort, ..Qos::default() });
