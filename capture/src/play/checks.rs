@@ -84,6 +84,14 @@ pub(super) fn across_episodes(options: &PlayOptions) -> Vec<String> {
     effects.into_iter().map(note).collect()
 }
 
+/// The warning for a topic on which one publisher's messages may have replaced the latched message of another.
+pub(super) fn shared_history(name: &str, depth: u32) -> String {
+    format!(
+        "{name} may lack a latched message: the bag does not tell its publishers apart, and the player keeps only the \
+         newest {depth} of the skipped messages; play from the start, or raise the depth with a QoS override"
+    )
+}
+
 /// The warning for a step back of the log times by so many ns, in a bag that does not tell of a reset of the clock.
 pub(super) fn step_back(nanoseconds: u64) -> String {
     format!(

@@ -38,6 +38,11 @@ impl Latched {
         }
     }
 
+    /// Whether another message of this topic and key would replace a kept message.
+    pub(super) fn is_full(&self, topic: usize, key: Option<Key>, depth: u32) -> bool {
+        self.topics.get(&(topic, key)).is_some_and(|kept| kept.len() >= depth as usize)
+    }
+
     /// Removes and returns all kept messages, in bag order.
     pub(super) fn take(&mut self) -> Vec<Message> {
         if self.messages.is_empty() {

@@ -12,6 +12,7 @@ use crate::read::message::Message;
 use crate::read::topics::Topics;
 use crate::topic::overrides;
 use shoal_rmw::Durability;
+use std::collections::BTreeSet;
 
 /// The most damage reports that the user sees. Further ones are only counted.
 const MOST_TROUBLES: usize = 10;
@@ -47,6 +48,8 @@ pub(super) struct Prefetcher {
     /// The log time that this round has reached. `None`: the round begins with its first message.
     queued_time: Option<u64>,
     first_messages: FirstMessages,
+    /// The topics for which the user was warned that a latched message may be missing.
+    warned_topics: BTreeSet<usize>,
 }
 
 /// The player has ended, or the user has sought another time.
@@ -89,6 +92,7 @@ impl Prefetcher {
             is_own: bags.iter().all(|bag| bag.files().next().is_some_and(|file| is_own(file))),
             queued_time: None,
             first_messages: FirstMessages::default(),
+            warned_topics: BTreeSet::new(),
         };
         Ok((prefetcher, times))
     }
@@ -163,6 +167,10 @@ impl Prefetcher {
             return Ok(());
         }
         let key = topic.keys.as_ref().map(|fields| fields.key(&message.data));
+        let may_lose = topic.has_several_publishers && latched.is_full(message.topic, key, offer.depth);
+        if may_lose && self.warned_topics.insert(message.topic) {
+            self.push(Item::Note(checks::shared_history(&topic.name, offer.depth)))?;
+        }
         self.play(latched.add(message, key, offer.depth), start)
     }
 

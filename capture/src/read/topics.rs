@@ -25,6 +25,8 @@ pub(crate) struct Topic {
     pub(crate) profiles: Vec<Qos>,
     /// The QoS profile that the user wants in their place.
     pub(crate) overridden: Option<Qos>,
+    /// The bags show that the topic had more than one publisher. They do not show which publisher sent a message.
+    pub(crate) has_several_publishers: bool,
     /// For example `cdr`.
     pub(crate) encoding: String,
     pub(crate) schema: Option<Schema>,
@@ -46,6 +48,7 @@ impl Topic {
         if self.profiles.is_empty() {
             self.profiles = profiles;
         } else if !profiles.is_empty() && profiles != self.profiles {
+            self.has_several_publishers = true;
             let known = offer::offer(&self.name, &self.type_name, &self.profiles);
             self.profiles = vec![offer::widened(known, offer::offer(&self.name, &self.type_name, &profiles))];
         }
@@ -121,9 +124,12 @@ impl Topics {
         }
         let keys = if self.is_for_nodes { keys_of(&type_name, hash, schema.as_ref()).map(Arc::new) } else { None };
         let note_key = offer::note_key(&name, &type_name);
-        let mut topic = Topic { name, type_name, hash, profiles, overridden, encoding, schema, keys };
+        let has_several_publishers = profiles.len() > 1;
+        let mut topic =
+            Topic { name, type_name, hash, profiles, overridden, has_several_publishers, encoding, schema, keys };
         for (_, noted) in self.notes.iter().filter(|(key, _)| *key == note_key) {
             topic.add_profiles(offer::read(noted.text()));
+            topic.has_several_publishers = true;
         }
         Some(self.add(topic))
     }
@@ -132,7 +138,10 @@ impl Topics {
         let key = (topic.name.clone(), topic.type_name.clone(), topic.hash, topic.encoding.clone());
         let at = *self.places.entry(key).or_insert(self.list.len());
         match self.list.get_mut(at) {
-            Some(known) => known.add_profiles(topic.profiles),
+            Some(known) => {
+                known.has_several_publishers |= topic.has_several_publishers;
+                known.add_profiles(topic.profiles);
+            }
             None => self.list.push(topic),
         }
         self.latched.resize(self.list.len(), false);

@@ -1,7 +1,8 @@
 //! The QoS profiles with which the recorded topics have to be played.
 //!
 //! A channel lists the distinct QoS profiles that its topic had when the recorder found it, and cannot change later. If
-//! the topic's publishers offer more than that, an entry of `custom_data` has the QoS profile for the player.
+//! the topic's publishers offer more than that, an entry of `custom_data` has the QoS profile for the player. A
+//! latched topic with several publishers always has an entry, because a channel lists equal QoS profiles only once.
 
 use crate::topic::{offer, profile};
 use shoal_rmw::{Durability, FoundPublisher, Qos, SlotState};
@@ -11,7 +12,7 @@ use std::collections::{BTreeMap, HashMap};
 #[derive(Default)]
 pub(super) struct Offers {
     known: HashMap<String, Qos>,
-    /// The entries for the topics whose channels offer too little.
+    /// The entries for `custom_data`.
     pub(super) notes: BTreeMap<String, String>,
     /// The bag does not have the current `notes` yet.
     pub(super) have_changed: bool,
@@ -45,7 +46,9 @@ impl Offers {
         if !histories.is_empty() {
             needed = offer::widened(needed, offer::offer(name, type_name, &histories));
         }
-        if needed != *known {
+        let has_volatile = publishers.iter().any(|found| found.detail.qos.durability == Durability::Volatile);
+        let is_history_shared = histories.len() > 1 || (has_volatile && !histories.is_empty());
+        if needed != *known || (is_history_shared && !self.notes.contains_key(&key)) {
             *known = needed;
             self.notes.insert(key, profile::list(&[needed]));
             self.have_changed = true;

@@ -96,7 +96,7 @@ pub(crate) fn widened(one: Qos, other: Qos) -> Qos {
     Qos { depth: one.depth.max(other.depth), ..offer("", "", &[one, other]) }
 }
 
-/// The key under which `custom_data` has the QoS profile of a topic whose publishers offered more than its channel.
+/// The key under which `custom_data` has the QoS profile of a topic with several publishers.
 pub(crate) fn note_key(name: &str, type_name: &str) -> String {
     format!("qos {name} {type_name}")
 }

@@ -264,6 +264,36 @@ fn a_start_offset_leaves_out_latched_messages_that_had_expired() {
 }
 
 #[test]
+fn a_start_offset_warns_if_one_publisher_may_have_replaced_the_latched_message_of_another() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let mut recorder = robot.record_on_command(&["-a", "--use-sim-time"]);
+    publish(&time, 100..101);
+    let mut publishers = Vec::new();
+    for (topic, qos, count) in [
+        ("/single", latched(1), 5),
+        ("/quiet", latched(1), 1),
+        ("/quiet", latched(1), 1),
+        ("/busy", latched(1), 1),
+        ("/busy", latched(1), 5),
+        ("/mixed", latched(1), 1),
+        ("/mixed", Qos::default(), 5),
+    ] {
+        let publisher = robot.publisher(topic, qos);
+        recorder.ask("join");
+        publish(&publisher, 0..count);
+        publishers.push(publisher);
+    }
+    recorder.ask("flush 60");
+    publish(&time, 110..112);
+    recorder.finish();
+    let said = robot.says(&["play", "bag", "--start-offset", "5", "--rate", "1000"]);
+    for (topic, warnings) in [("/single", 0), ("/quiet", 0), ("/busy", 1), ("/mixed", 1)] {
+        assert_eq!(said.matches(&format!("{topic} may lack a latched message")).count(), warnings, "{said}");
+    }
+}
+
+#[test]
 fn the_player_offers_the_qos_of_later_publishers_and_of_all_bags() {
     let robot = Robot::new();
     let tool = robot.publisher("/map", Qos { reliability: Reliability::BestEffort, ..Qos::default() });
