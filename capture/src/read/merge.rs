@@ -3,7 +3,7 @@
 //! The files of a track are read one after the other. A track is opened when its first message is due, so only files
 //! that overlap in time are open together.
 
-use super::bag::Bag;
+use super::bag::{folder_of, is_own, Bag};
 use super::message::{Message, Messages, Survey, Trouble};
 use super::metadata::{self, Metadata};
 use super::repeats::{Fingerprint, Repeats};
@@ -88,9 +88,7 @@ impl Merge {
     /// Adds the files of `bag`, except those that are already `known` from an earlier bag.
     fn add(&mut self, bag: &Bag, known: &mut BTreeSet<PathBuf>) -> Result<()> {
         check_compression(bag)?;
-        if let Some(metadata) = &bag.metadata {
-            self.topics.notes.extend_from_slice(metadata.at("custom_data").entries());
-        }
+        self.add_notes(bag, known);
         let (mut failure, mut is_readable) = (None, false);
         for files in &bag.tracks {
             let is_new = |path: &&PathBuf| known.insert(path.canonicalize().unwrap_or_else(|_| path.to_path_buf()));
@@ -117,6 +115,20 @@ impl Merge {
             self.tracks.push(Track { files, first, ..Track::default() });
         }
         failure.filter(|_| !is_readable).map_or(Ok(()), Err)
+    }
+
+    /// Adds the `custom_data` of a bag. A single file of `shoal record` gets the entries of its folder, because its
+    /// channels may lack the QoS of some publishers.
+    fn add_notes(&mut self, bag: &Bag, known: &mut BTreeSet<PathBuf>) {
+        let mut of_folder = None;
+        if let (None, Some(file)) = (&bag.folder, bag.files().next()) {
+            if file.is_file() && is_own(file) && known.insert(file.with_file_name(metadata::NAME)) {
+                of_folder = Metadata::read(folder_of(file)).ok().flatten();
+            }
+        }
+        if let Some(metadata) = bag.metadata.as_ref().or(of_folder.as_ref()) {
+            self.topics.notes.extend_from_slice(metadata.at("custom_data").entries());
+        }
     }
 
     fn survey(&mut self, path: &Path, metadata: Option<&Metadata>) -> Result<Survey> {

@@ -306,6 +306,7 @@ fn the_player_offers_the_qos_of_later_publishers_and_of_all_bags() {
     publish(&server, 1..2);
     recorder.finish();
     assert_eq!(robot.played("/map", &["bag"]), [1]);
+    assert_eq!(robot.played("/map", &["bag/bag_0.mcap"]), [1]);
     assert_eq!(robot.played("/map", &["earlier", "bag", "--rate", "1000"]), [0, 1]);
 }
 
