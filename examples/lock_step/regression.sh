@@ -5,7 +5,7 @@
 #   RESULT is the folder of the new bag. To see the test fail: regression.sh /tmp/result -p gain:=0.3
 set -eu
 here=$(dirname "$0")
-result=$1
+result=${1:?name a folder for the new bag}
 shift
 
 python3 "$here/smoother.py" --ros-args -p use_sim_time:=true "$@" &
