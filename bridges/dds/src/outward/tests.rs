@@ -355,3 +355,30 @@ fn a_lifespan_that_begins_again_for_an_old_message_is_reported() {
     assert_eq!(stepped.step(0, &[]), [1, 2]);
     assert!(is_reported(&stepped));
 }
+
+#[test]
+fn the_publishers_of_a_topic_share_its_rate_limit() {
+    let (local, remote) = nodes();
+    let network = Recorder::default();
+    let setting: TopicSetting = "/t,rate=1".parse().expect("a setting");
+    let policy = Policy::of(&[setting], "/t", None);
+    let mirrors = Arc::new(Mirrors::new(remote.context().id()));
+    let publishers = [publisher(&local, "/t", depth(10)), publisher(&local, "/t", depth(10))];
+    for publisher in &publishers {
+        let mirror = Mirror::new(&factory(&network), endpoint(Kind::Publisher, depth(10)), &policy, at(0));
+        mirrors.insert(publisher.gid(), mirror.ok());
+    }
+    let (mut handle, mut topic) =
+        Topic::new("/t", remote.context(), mirrors, policy, Counter::default(), ledger(&remote));
+    let relay = Relay::new(&remote, "/t", &bytes_type(), depth(10)).expect("a relay");
+    handle.add(ReaderId::Dds(READER), relay, None);
+    for millis in [0, 1000, 2000, 3000] {
+        send_all(&publishers[0], [1]);
+        send_all(&publishers[1], [2]);
+        topic.update(at(millis)).expect("updated");
+        topic.send(at(millis)).expect("sent");
+    }
+    let mut written = network.lock().written.clone();
+    written.sort_unstable();
+    assert_eq!(written, [1, 1, 2, 2]);
+}

@@ -16,6 +16,7 @@ use shoal_bridge_core::time::{least, Time};
 use shoal_bridge_core::traffic::Counter;
 use shoal_rmw::{Context, Gid, GuardCondition, Kind, Relay, Waitable};
 use std::collections::{HashMap, HashSet};
+use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::mpsc::{channel, Receiver, Sender, TryRecvError};
 use std::sync::Arc;
 use std::time::Duration;
@@ -105,6 +106,8 @@ pub(super) struct Topic {
     pub(super) outbound: Outbound<ReaderId, Publication>,
     fallbacks: HashMap<Guid, Box<Fallback>>,
     shared: Shared,
+    /// The publisher that last used up the topic's rate limits. The one after it goes first in the next `send`.
+    last_spender: Gid,
     departed: Departed,
     /// The publishers that have left and whose messages are written, and since when. A relay that has joined such a
     /// publisher may reach the topic only afterwards, and then reports it as a new one.
@@ -138,6 +141,7 @@ impl Topic {
                 counter,
                 buffer: Payload::default(),
             },
+            last_spender: Gid::default(),
             departed: Departed::default(),
             retired: HashMap::new(),
             tokens: Vec::new(),
@@ -235,12 +239,18 @@ impl Topic {
         self.retire_publications(now);
         let Outbound { relays, publications } = &mut self.outbound;
         let mut due = None;
-        for publication in publications.values_mut() {
-            publication.continue_journal(now, &mut self.departed, relays, &self.shared.topic);
-            let next = publication.send(now, relays, &mut self.shared)?;
-            due = least([due, next, publication.mirror.is_none().then(|| now + POLL)]);
-            let sent = publication.cursor.sequence;
-            publication.publisher.confirm(relays, |_| Some((sent, sent)));
+        for turn in [(Excluded(self.last_spender), Unbounded), (Unbounded, Included(self.last_spender))] {
+            for (gid, publication) in publications.range_mut(turn) {
+                publication.continue_journal(now, &mut self.departed, relays, &self.shared.topic);
+                let spent = self.shared.budget.spent_until(now);
+                let next = publication.send(now, relays, &mut self.shared)?;
+                if self.shared.budget.spent_until(now) != spent {
+                    self.last_spender = *gid;
+                }
+                due = least([due, next, publication.mirror.is_none().then(|| now + POLL)]);
+                let sent = publication.cursor.sequence;
+                publication.publisher.confirm(relays, |_| Some((sent, sent)));
+            }
         }
         self.retire_publications(now);
         self.departed.expire(now, &self.shared.topic);
