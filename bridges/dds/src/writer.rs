@@ -13,6 +13,8 @@ pub(crate) trait Writer: Send {
     fn write(&mut self, message: &Payload) -> Result<Option<IpAddr>>;
     /// Keeps the next message from these readers. Returns false if one of them may get it nevertheless.
     fn withhold_next(&mut self, readers: Vec<Guid>) -> Result<bool>;
+    /// Keeps all messages from all readers but these. That does not hold for Fast DDS readers on this computer.
+    fn withhold_from_others(&self, readers: Vec<Guid>);
     fn assert_liveliness(&self) -> Result<()>;
     /// Whether the next message should wait, because the links to all readers are still busy with earlier ones.
     fn is_congested(&self) -> bool;

@@ -183,6 +183,11 @@ pub(super) fn withhold(writer: Guid, sequence: u64, readers: Vec<Guid>) {
     SOCKETS.lock().queues.withheld.add(writer, sequence, readers);
 }
 
+/// Keeps all messages of the writer from all readers but these.
+pub(super) fn withhold_from_others(writer: Guid, readers: Vec<Guid>) {
+    SOCKETS.lock().queues.withheld.close(writer, readers);
+}
+
 /// Call this after the writer was destroyed.
 pub(super) fn forget_withheld(writer: &Guid) {
     SOCKETS.lock().queues.withheld.remove(writer);

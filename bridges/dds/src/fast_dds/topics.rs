@@ -94,6 +94,12 @@ impl Writer for DdsWriter {
         Ok(are_remote)
     }
 
+    fn withhold_from_others(&self, readers: Vec<Guid>) {
+        if let Ok(own) = self.guid() {
+            sockets::withhold_from_others(own, readers);
+        }
+    }
+
     fn is_congested(&self) -> bool {
         sockets::is_congested(&self.last_message)
     }

@@ -48,6 +48,16 @@ pub(super) enum ReaderId {
     Watcher(u64),
 }
 
+impl ReaderId {
+    /// `None`: the relay stands for no DDS reader.
+    pub(super) fn guid(&self) -> Option<&Guid> {
+        match self {
+            Self::Dds(guid) => Some(guid),
+            Self::Watcher(_) => None,
+        }
+    }
+}
+
 /// The state that all publishers of a topic share.
 pub(super) struct Shared {
     /// The name in the domain.
@@ -156,10 +166,7 @@ impl Publication {
 
     /// The DDS readers whose stand-ins match the publisher.
     pub(super) fn dds_readers(&self) -> impl Iterator<Item = &Guid> {
-        self.publisher.join_points.keys().filter_map(|reader| match reader {
-            ReaderId::Dds(guid) => Some(guid),
-            ReaderId::Watcher(_) => None,
-        })
+        self.publisher.join_points.keys().filter_map(ReaderId::guid)
     }
 
     fn volatile_readers(&self, relays: &Relays<ReaderId>) -> Vec<Guid> {

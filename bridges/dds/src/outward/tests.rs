@@ -23,6 +23,8 @@ struct Network {
     written: Vec<u8>,
     /// For each withheld message: how many were written before it, and the readers.
     withheld: Vec<(usize, Vec<Guid>)>,
+    /// The only readers that still get messages.
+    last_readers: Option<Vec<Guid>>,
     is_congested: bool,
     is_unacknowledged: bool,
     /// The name of the thread that has written last.
@@ -43,6 +45,10 @@ impl Writer for Recorder {
         let network = &mut *self.lock();
         network.withheld.push((network.written.len(), readers));
         Ok(true)
+    }
+
+    fn withhold_from_others(&self, readers: Vec<Guid>) {
+        self.lock().last_readers = Some(readers);
     }
 
     fn assert_liveliness(&self) -> Result<()> {
@@ -381,4 +387,15 @@ fn the_publishers_of_a_topic_share_its_rate_limit() {
     let mut written = network.lock().written.clone();
     written.sort_unstable();
     assert_eq!(written, [1, 1, 2, 2]);
+}
+
+#[test]
+fn the_history_of_an_ended_publisher_is_only_for_the_readers_of_its_time() {
+    let mut stepped = Stepped::new(READER, latched(1));
+    assert_eq!(stepped.step(0, &[1]), [1]);
+    assert_eq!(stepped.network.lock().last_readers, None);
+    // This ends the publisher of `/t`.
+    stepped.publisher = publisher(&stepped.local, "/other", depth(1));
+    stepped.step(1, &[]);
+    assert_eq!(stepped.network.lock().last_readers, Some(vec![READER]));
 }

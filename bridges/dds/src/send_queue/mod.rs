@@ -111,9 +111,9 @@ impl<S: Socket> SendQueues<S> {
         }
         let Some(path) = self.paths.get_mut(&key) else { return false };
         let writer = rtps::writer(datagram.bytes);
-        if let Some(Verdict { gaps, is_for_volatile_reader }) = self.withheld.judge(&writer, datagram.bytes) {
+        if let Some(Verdict { gaps, is_for_excluded_reader }) = self.withheld.judge(&writer, datagram.bytes) {
             path.send(writer, datagram.to.port(), &gaps, now);
-            if is_for_volatile_reader || receipt.is_some() {
+            if is_for_excluded_reader || receipt.is_some() {
                 return true;
             }
         }

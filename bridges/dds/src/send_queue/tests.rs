@@ -218,3 +218,20 @@ fn the_sockets_of_hosts_that_have_gone_are_closed() {
         assert!(network.queues.paths.len() <= 3);
     }
 }
+
+#[test]
+fn a_closed_writer_sends_a_gap_to_a_new_reader_and_its_history_to_an_old_one() {
+    let mut network = Network::new(&[1000]);
+    let history = full_datagram(CAMERA, 1, 1);
+    let writer = rtps::writer(&history);
+    let address = rtps::messages(&history)[0].1;
+    network.queues.withheld.close(writer, vec![address.participant().guid([0, 0, 1, 4])]);
+    assert!(network.queues.withheld.judge(&writer, &history).is_none());
+    network.queues.withheld.close(writer, vec![Guid([1; 16])]);
+    let for_all_readers = fragment(CAMERA, 1, 1, 100);
+    network.send(0, &history, None);
+    network.send(0, &for_all_readers, None);
+    network.step();
+    let gap = rtps::gaps(&history, &writer, &[address], &(1..=1));
+    assert_eq!(network.links[0].borrow().arrived, [gap, for_all_readers]);
+}
