@@ -251,11 +251,13 @@ impl Inward {
     }
 
     /// The writers whose messages have been waiting for a stand-in since before `time`. Each is described with the type
-    /// and the QoS of a subscription that it has matched.
+    /// and the QoS of the subscriptions that it has matched.
     pub(crate) fn waiting_writers(&self, time: Time) -> Vec<(Guid, Endpoint)> {
         let waiting = self.topics.values().flat_map(|topic| topic.lock().waiting_writers(time));
-        let describe = |reader: &Mirror| Endpoint { kind: Kind::Publisher, ..reader.endpoint.clone() };
-        waiting.filter_map(|(writer, reader)| Some((writer, describe(self.mirrors.get(&reader)?)))).collect()
+        let describe = |reader: &Mirror, qos: Qos| Endpoint { kind: Kind::Publisher, qos, ..reader.endpoint.clone() };
+        waiting
+            .filter_map(|(writer, (reader, qos))| Some((writer, describe(self.mirrors.get(&reader)?, qos))))
+            .collect()
     }
 
     /// The writers whose stand-ins have to be replaced, because they keep a latched message that may be outdated.

@@ -323,3 +323,26 @@ fn assertions_that_no_subscription_with_a_lease_would_show_are_reported() {
         assert_eq!(bridge.has_reported(1, Deviation::UnseenAssertions), liveliness != Liveliness::Automatic);
     }
 }
+
+#[test]
+fn the_message_of_a_writer_that_has_left_unseen_reaches_subscriptions_of_each_qos() {
+    let (local, remote) = nodes();
+    let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(10) };
+    let readers = [(READER, depth(10)), (Gid([2; 16]), latched(10)), (Gid([3; 16]), best_effort)];
+    let subscriptions = readers.map(|(_, qos)| subscription(&local, "/t", qos));
+    let mut inward = new_inward(&ledger(&remote), depth(10));
+    let topic = inward.topic("/t");
+    for (reader, qos) in &readers[1..] {
+        topic.lock().add_reader(*reader, *qos);
+    }
+    let info = SampleInfo { writer: WRITER, sequence: 1, source_timestamp: 1 };
+    for (reader, _) in readers {
+        topic.lock().receive(at(0), reader, info, payload(1));
+    }
+    let (_, qos) = topic.lock().waiting_writers(at(1))[&WRITER];
+    inward.add_writer(at(1), WRITER, &remote, &endpoint(Kind::Publisher, qos), false).expect("a stand-in");
+    inward.remove_writer(WRITER, "/t");
+    for subscription in &subscriptions {
+        assert_eq!(take_all(subscription).concat(), [1]);
+    }
+}

@@ -128,9 +128,22 @@ impl Topic {
         self.early.push_back(Early { arrived: now, reader, info, message });
     }
 
-    /// The writers of the messages that have been waiting since before `time`, each with a reader that got one.
-    pub(super) fn waiting_writers(&self, time: Time) -> HashMap<Guid, Gid> {
-        self.early.iter().filter(|early| early.arrived < time).map(|early| (early.info.writer, early.reader)).collect()
+    /// The writers of the messages that have been waiting since before `time`. Each comes with a reader that got one,
+    /// and with a QoS profile that matches all such readers.
+    pub(super) fn waiting_writers(&self, time: Time) -> HashMap<Guid, (Gid, Qos)> {
+        let mut writers: HashMap<Guid, (Gid, Qos)> = HashMap::new();
+        for early in self.early.iter().filter(|early| early.arrived < time) {
+            let Some(&(reader, requested)) = self.readers.iter().find(|(gid, _)| *gid == early.reader) else {
+                continue;
+            };
+            let (_, offered) = writers.entry(early.info.writer).or_insert((reader, requested));
+            offered.reliability = offered.reliability.max(requested.reliability);
+            offered.durability = offered.durability.max(requested.durability);
+            offered.liveliness = offered.liveliness.max(requested.liveliness);
+            offered.deadline = offered.deadline.min(requested.deadline);
+            offered.lease = offered.lease.min(requested.lease);
+        }
+        writers
     }
 
     /// Sets the writers that get no stand-in, and drops their messages.
