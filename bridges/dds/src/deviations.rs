@@ -11,6 +11,8 @@ pub(crate) enum Deviation {
     UnnoticedRestart,
     SharedLiveliness,
     UnseenAssertions,
+    DelayedBestEffort,
+    BacklogForNewReader,
 }
 
 impl Deviation {
@@ -35,6 +37,14 @@ impl Deviation {
             Self::UnseenAssertions => {
                 "a DDS publisher with manual liveliness counts as alive only while it publishes. Give a subscription a \
                  lease duration, so that Fast DDS reports the assertions"
+            }
+            Self::DelayedBestEffort => {
+                "a best-effort subscription has got messages late, because it shares them with a reliable subscription \
+                 that has waited for a lost one. Make all subscriptions best effort, or set max-age"
+            }
+            Self::BacklogForNewReader => {
+                "a new volatile DDS reader gets messages from before its start, which have waited for a rate limit, a \
+                 slow link or another reader. Set max-age if they are commands"
             }
         }
     }

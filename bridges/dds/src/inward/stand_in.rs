@@ -31,6 +31,9 @@ const INTERRUPTED: &str = "they were published while no bridge ran, or during a 
 /// A writer that sends its history again reaches its newest message within this time.
 const LONGEST_REPETITION: Duration = Duration::from_secs(10);
 
+/// The user is told if a best-effort subscription waits longer than this for a reliable reader.
+const NOTABLE_DELAY: Duration = Duration::from_millis(150);
+
 /// The settings and counters for the messages of one writer.
 pub(super) struct Admission {
     pub(super) counter: Counter,
@@ -75,6 +78,9 @@ pub(super) struct StandIn {
     /// The losses of volatile subscriptions that are not in their lost event yet.
     volatile_losses: u64,
     volatile_subscriptions: Vec<Gid>,
+    best_effort_subscriptions: Vec<Gid>,
+    /// A message that a best-effort reader has received before the carriers, and when.
+    awaited: Option<(u64, Time)>,
     /// The last message that was published is for volatile subscriptions, too.
     was_live: bool,
     /// Since when a latched writer has sent only messages that are older than its newest one.
@@ -111,6 +117,8 @@ impl StandIn {
             previous_join: Time::default(),
             volatile_losses: 0,
             volatile_subscriptions: Vec::new(),
+            best_effort_subscriptions: Vec::new(),
+            awaited: None,
             was_live: false,
             repeats_since: None,
             losses: Losses::default(),
@@ -142,6 +150,9 @@ impl StandIn {
         self.carriers.choose(&matching);
         let volatile = matching.iter().filter(|(_, qos)| !is_latched(qos));
         self.volatile_subscriptions = volatile.map(|(gid, _)| *gid).collect();
+        let best_effort = matching.iter().filter(|(_, qos)| qos.reliability == Reliability::BestEffort);
+        self.best_effort_subscriptions = best_effort.map(|(gid, _)| *gid).collect();
+        self.awaited = None;
         if had_volatile && !self.carriers.has_volatile() {
             self.incarnation.end_live();
             self.resumes_after = None;
@@ -190,6 +201,7 @@ impl StandIn {
         self.count_interruption(now, sequence, is_volatile);
         if self.incarnation.observe(&info, self.carriers.has_gone_back(reader, sequence), is_volatile) {
             self.resumes_after = None;
+            self.awaited = None;
             self.carriers.restart();
             self.transit = Transit::default();
             if self.repeats_since.is_some() {
@@ -202,6 +214,7 @@ impl StandIn {
             self.repeats_since = None;
         }
         let delivery = self.carriers.receive(reader, sequence);
+        self.check_best_effort_delay(now, reader, sequence);
         if let (Some(forwarded), Some(first_live)) = (&mut self.forwarded, self.carriers.first_volatile) {
             let decided = forwarded.decide(first_live);
             self.publish_all(now, decided);
@@ -240,6 +253,18 @@ impl StandIn {
         self.count(now, traffic, if is_late { "they were older than max-age" } else { UNPUBLISHED });
         if sequence == self.carriers.last && is_latched(self.qos()) {
             self.newest = (traffic.dropped == 0).then_some((relayed, message));
+        }
+    }
+
+    /// Call this after the carriers have seen a copy. A reliable carrier holds back the messages after a lost one.
+    fn check_best_effort_delay(&mut self, now: Time, reader: Gid, sequence: u64) {
+        let last = self.carriers.last;
+        let published = self.awaited.take_if(|(awaited, _)| *awaited <= last);
+        if published.is_some_and(|(_, since)| now - since > NOTABLE_DELAY) {
+            self.report(now, Deviation::DelayedBestEffort);
+        }
+        if sequence > last && self.best_effort_subscriptions.contains(&reader) {
+            self.awaited.get_or_insert((sequence, now));
         }
     }
 

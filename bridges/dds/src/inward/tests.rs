@@ -346,3 +346,19 @@ fn the_message_of_a_writer_that_has_left_unseen_reaches_subscriptions_of_each_qo
         assert_eq!(take_all(subscription).concat(), [1]);
     }
 }
+
+#[test]
+fn a_best_effort_subscription_that_waits_for_a_reliable_reader_is_reported() {
+    const BEST_EFFORT_READER: Gid = Gid([2; 16]);
+    for (millis, is_late) in [(10, false), (1000, true)] {
+        let mut bridge = Bridge::new(depth(10));
+        bridge.discover_writer();
+        let topic = bridge.inward.topic("/t");
+        topic.lock().add_reader(BEST_EFFORT_READER, Qos { reliability: Reliability::BestEffort, ..depth(10) });
+        let info = SampleInfo { writer: WRITER, sequence: 2, source_timestamp: 2 };
+        topic.lock().receive(at(1), BEST_EFFORT_READER, info, payload(2));
+        bridge.millis = millis;
+        assert_eq!(bridge.receive(&[(1, 1), (2, 2)]), [1, 2]);
+        assert_eq!(bridge.has_reported(millis, Deviation::DelayedBestEffort), is_late);
+    }
+}

@@ -25,7 +25,7 @@ const BATCH: usize = 64;
 
 /// The bridge sends a burst completely, even beyond the publisher's depth. But a message that has waited for this long is
 /// skipped if newer messages have replaced it in the publisher's history.
-const STALE: Duration = Duration::from_millis(500);
+pub(super) const STALE: Duration = Duration::from_millis(500);
 
 /// The same for a new writer, whose first messages have waited for it. Otherwise they would arrive late and all at once.
 const STALE_AT_START: Duration = Duration::from_millis(50);
@@ -176,6 +176,12 @@ impl Publication {
         self.dds_readers().copied().filter(is_volatile).collect()
     }
 
+    /// Whether a message that is no history was published before a volatile reader joined.
+    fn precedes_volatile_reader(&self, sequence: u64, relays: &Relays<ReaderId>) -> bool {
+        let is_newer = |reader: &Guid| self.publisher.join_points[&ReaderId::Dds(*reader)] >= sequence;
+        sequence > self.cursor.bound && self.volatile_readers(relays).iter().any(is_newer)
+    }
+
     /// Whether the writer lacks messages that the publisher has sent.
     pub(super) fn is_behind(&self) -> bool {
         self.mirror.is_some() && self.cursor.sequence < self.publisher.progress.head
@@ -322,6 +328,9 @@ impl Publication {
         }
         if topic != LOG_TOPIC && span(mirror.endpoint.qos.lifespan).is_some_and(|lifespan| message.age > lifespan / 4) {
             self.deviations.report(now, topic, Deviation::LongerLifespan);
+        }
+        if message.age > STALE && !message.is_history && self.precedes_volatile_reader(message.sequence, relays) {
+            self.deviations.report(now, topic, Deviation::BacklogForNewReader);
         }
         match writer.write(&shared.buffer) {
             Ok(skipped_host) => {

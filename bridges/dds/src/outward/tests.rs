@@ -399,3 +399,22 @@ fn the_history_of_an_ended_publisher_is_only_for_the_readers_of_its_time() {
     stepped.step(1, &[]);
     assert_eq!(stepped.network.lock().last_readers, Some(vec![READER]));
 }
+
+#[test]
+fn a_backlog_that_reaches_a_new_volatile_reader_is_reported() {
+    for has_new_reader in [false, true] {
+        let mut stepped = Stepped::new(READER, depth(10));
+        stepped.network.lock().is_congested = true;
+        assert!(stepped.step(0, &[1]).is_empty());
+        let sent = now();
+        shoal_test_support::until("the message has aged", || now() - sent > 2 * publication::STALE);
+        if has_new_reader {
+            let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(10)).expect("a relay");
+            stepped.handle.add(ReaderId::Dds(Guid([4; 16])), relay, None);
+        }
+        stepped.network.lock().is_congested = false;
+        assert_eq!(stepped.step(1000, &[]), [1]);
+        let deviations = &stepped.topic.outbound.publications[&stepped.publisher.gid()].deviations;
+        assert_eq!(deviations.is_recent(at(1000), Deviation::BacklogForNewReader), has_new_reader);
+    }
+}
