@@ -6,6 +6,7 @@ use super::publication::{Publication, ReaderId, Shared};
 use crate::entity::Guid;
 use crate::error::Result;
 use crate::ledger::Ledger;
+use crate::losses;
 use crate::payload::Payload;
 use crate::writer::WriterFactory;
 use shoal_bridge_core::endpoint::Endpoint;
@@ -23,6 +24,9 @@ use std::time::Duration;
 
 /// How often a topic checks what does not wake it: acknowledgements, and the main loop's verdict on a publisher.
 const POLL: Duration = Duration::from_millis(20);
+
+const UNKNOWN_NODE: &str =
+    "the messages of a publisher that has ended at once stay off DDS, because a rule may deny its unknown node";
 
 /// What is needed to give a writer to a publisher that has left before the bridge saw its node.
 pub(super) struct Fallback {
@@ -312,6 +316,9 @@ fn attach_mirror(
         // The publisher has left before the main loop saw it. Its messages cross through a writer of the bridge's node.
         Lookup::Unknown if has_left && publication.skip_history() => {
             let Some(fallback) = publication.dds_readers().find_map(|reader| fallbacks.get(reader)) else {
+                if publication.dds_readers().next().is_some() {
+                    losses::warn(now, &shared.topic, UNKNOWN_NODE);
+                }
                 return false;
             };
             let endpoint =
