@@ -42,14 +42,18 @@ pub fn jobs(all: &crate::built::Built) -> Result<Vec<Job<'_>>, Failure> {
     let bridge = with_networks(all.zenoh_bridge()?);
     let programs = [paths::built("debug/containers"), all.shoal()?.to_owned()];
     let built = Built { prefix: all.prefix.clone(), plugin: all.plugin()?.to_owned(), bridge, programs };
-    let mut jobs = Vec::from(ENGINES.map(|engine| {
-        let built = built.clone();
-        let choice = Choice { seconds: 8, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: false };
-        Job::new("containers", move || engine(&built, &choice))
-    }));
+    let choice = Choice { seconds: 8, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: false };
+    let mut jobs = Vec::new();
     if built.bridge.is_none() {
         jobs.push(Job::skip("containers on a second host", "the program ip is missing"));
     }
+    // The engines take turns. Beside the nodes in namespaces, those in Docker get so little CPU time that their queues
+    // exceed their shares of 64 MB.
+    jobs.push(Job::new("containers", move || {
+        let mut counts = in_namespaces(&built, &choice)?;
+        counts += in_docker(&built, &choice)?;
+        Ok(counts)
+    }));
     Ok(jobs)
 }
 

@@ -39,7 +39,6 @@ pub struct Choice {
 }
 
 /// The built programs that the containers need.
-#[derive(Clone)]
 pub struct Built {
     pub prefix: Prefix,
     pub plugin: PathBuf,
