@@ -226,6 +226,7 @@ def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> No
             guest.kill()
         t.check("another /dev/shm" not in shoal_as(lambda: None, "why", "/scan"), "a killed container is reported")
         t.equal(heard([host, *members(t, lambda: unshare(CLONE_NEWNET))])[1], [0, 0], "on another network, a node got")
+        members(t, container(ipc=False, shm=False))
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/dev/shm"], check=True)
         try:
             guest, = members(t, container(ipc=False, shm=False))
