@@ -355,9 +355,13 @@ impl RingMemory<'_> {
         if lifespan == Qos::INFINITE || !matches!(self.promise, Promise::History(1..)) {
             return false;
         }
-        let second_oldest = self.writer.head() + 2 - self.writer.kept() as u64;
-        let sent_at = self.writer.sent_at(&*self.cache, second_oldest);
-        sent_at.is_some_and(|sent_at| sent_at.saturating_add(lifespan as u64) <= mono_ns())
+        let is_expired = |sequence| {
+            let sent_at = self.writer.sent_at(&*self.cache, sequence);
+            sent_at.is_some_and(|sent_at| sent_at.saturating_add(lifespan as u64) <= mono_ns())
+        };
+        // A bridge backdates its samples, so the second one may expire first.
+        let oldest = self.writer.head() + 1 - self.writer.kept() as u64;
+        is_expired(oldest) && is_expired(oldest + 1)
     }
 
     /// How many of the newest samples may not be dropped.
