@@ -64,6 +64,8 @@ class Bystander:
         for host in self.world.shoal_hosts():
             camera = self.world.node(host, "Talker", "bystander_camera", topic=f"/image_of_{host.name}",
                                      qos={"depth": "1", "latched": True}, style="serialized")
-            if not camera.call("send", [1], IMAGE_SIZE) and not model.promises_many(combination):
+            is_remote = host is not self.world.source_host
+            is_promised = model.promises_many(combination) or (is_remote and model.keeps_remote_journal(combination))
+            if not camera.call("send", [1], IMAGE_SIZE) and not is_promised:
                 self.world.faults.append(f"a camera on the {host.name} cannot publish: see {camera.log.name}")
             camera.kill()

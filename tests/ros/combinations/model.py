@@ -58,6 +58,11 @@ def promises_many(combination: Combination) -> bool:
     return has_back_pressure(combination) or (combination.durability != "volatile" and combination.depth != "1")
 
 
+def keeps_remote_journal(combination: Combination) -> bool:
+    """Whether a remote host keeps many messages. A journal is a history, and only its own host has the disk."""
+    return combination.source == "journal" and combination.depth != "1"
+
+
 def may_refuse(combination: Combination, phase: Phase) -> bool:
     """Whether the source may fail to send a message, which it reports to its own user."""
     if phase is Phase.TROUBLE and combination.trouble == "full-memory":
