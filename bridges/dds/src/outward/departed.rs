@@ -1,6 +1,8 @@
 //! The writers of publishers that have left. Such a writer stays until it has delivered its last messages.
 
 use super::mirror::Mirror;
+use super::watchers::is_latched;
+use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
 use crate::losses;
 use shoal_bridge_core::time::Time;
 use std::sync::Arc;
@@ -36,6 +38,8 @@ struct Entry {
     last_sending: Time,
     /// A journal's writer stays for all of [`LINGER`], so that the next publisher can continue with it.
     position: Option<JournalPosition>,
+    /// When the history ends for new readers. A reader that had matched the publisher has its stand-in by then.
+    closes_at: Option<Time>,
 }
 
 #[derive(Default)]
@@ -43,7 +47,17 @@ pub(super) struct Departed(Vec<Entry>);
 
 impl Departed {
     pub(super) fn add(&mut self, now: Time, mirror: Arc<Mirror>, position: Option<JournalPosition>) {
-        self.0.push(Entry { mirror, last_sending: now, position });
+        let closes_at = (position.is_none() && is_latched(&mirror.endpoint)).then(|| now + ANNOUNCEMENT_DELAY);
+        self.0.push(Entry { mirror, last_sending: now, position, closes_at });
+    }
+
+    /// A history ends with its publisher. So the writers that are due stay only for the current `readers`.
+    pub(super) fn close_histories(&mut self, now: Time, readers: impl Fn() -> Vec<Guid>) {
+        for entry in &mut self.0 {
+            if entry.closes_at.take_if(|due| *due <= now).is_some() {
+                entry.mirror.writer.lock().withhold_from_others(readers());
+            }
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -70,7 +84,7 @@ impl Departed {
     pub(super) fn expire(&mut self, now: Time, topic: &str) {
         let mut surplus = self.0.len().saturating_sub(MAX_WRITERS);
         let mut has_given_up = false;
-        self.0.retain_mut(|Entry { mirror, last_sending, position }| {
+        self.0.retain_mut(|Entry { mirror, last_sending, position, .. }| {
             let writer = mirror.writer.lock();
             if writer.is_sending() {
                 *last_sending = now;

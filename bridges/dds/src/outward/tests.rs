@@ -393,10 +393,12 @@ fn the_publishers_of_a_topic_share_its_rate_limit() {
 fn the_history_of_an_ended_publisher_is_only_for_the_readers_of_its_time() {
     let mut stepped = Stepped::new(READER, latched(1));
     assert_eq!(stepped.step(0, &[1]), [1]);
-    assert_eq!(stepped.network.lock().last_readers, None);
+    stepped.network.lock().is_unacknowledged = true;
     // This ends the publisher of `/t`.
     stepped.publisher = publisher(&stepped.local, "/other", depth(1));
     stepped.step(1, &[]);
+    assert_eq!(stepped.network.lock().last_readers, None, "a matched reader may have no stand-in yet");
+    stepped.step(1 + ANNOUNCEMENT_DELAY.as_millis() as u64, &[]);
     assert_eq!(stepped.network.lock().last_readers, Some(vec![READER]));
 }
 

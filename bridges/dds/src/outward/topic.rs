@@ -257,6 +257,8 @@ impl Topic {
             }
         }
         self.retire_publications(now);
+        self.departed
+            .close_histories(now, || self.outbound.relays.keys().filter_map(ReaderId::guid).copied().collect());
         self.departed.expire(now, &self.shared.topic);
         if !self.tokens.is_empty() && !self.lacks_history() {
             self.tokens.clear();
@@ -275,11 +277,6 @@ impl Topic {
             let sequence = publication.cursor.sequence;
             let journal = publication.publisher.progress.journal.filter(|_| publication.dds_readers().next().is_some());
             if let Some(mirror) = publication.mirror.take().filter(|_| publication.has_written) {
-                // The history has ended with its publisher. The writer stays only for the readers of that time.
-                if journal.is_none() && history(&publication.publisher.qos) > 0 {
-                    let readers = relays.keys().filter_map(ReaderId::guid).copied().collect();
-                    mirror.writer.lock().withhold_from_others(readers);
-                }
                 self.departed.add(now, mirror, journal.map(|journal| JournalPosition { journal, sequence }));
                 self.retired.retain(|_, since| now - *since < LINGER);
                 self.retired.insert(*gid, now);
