@@ -4,6 +4,7 @@
 //! never wait for another thread that is taking. It adds to `pending` instead, and the other thread takes its messages.
 
 use super::sys;
+use super::watchdog::Watch;
 use parking_lot::Mutex;
 use std::ffi::c_void;
 
@@ -24,7 +25,9 @@ unsafe extern "C" fn on_new_messages(listener: *const c_void, count: usize) {
 }
 
 impl Listener {
-    pub(super) fn new(take: impl FnMut() -> bool + Send + 'static) -> Box<Self> {
+    pub(super) fn new(mut take: impl FnMut() -> bool + Send + 'static) -> Box<Self> {
+        let watch = Watch::new();
+        let take = move || watch.during(&mut take);
         Box::new(Self { pending: Mutex::new(0), take: Mutex::new(Some(Box::new(take))) })
     }
 

@@ -2,6 +2,7 @@
 //!
 //! - `type_support`: made-up types that carry opaque bytes
 //! - `sockets`: takes over the datagrams that Fast DDS sends
+//! - `watchdog`: ends the worker if Fast DDS is stuck
 //! - `plugin`: loads the plugin, and reports its errors
 //! - `interfaces`: the network addresses that Fast DDS can use
 //! - `qos`: converts QoS profiles
@@ -23,6 +24,7 @@ mod services;
 mod sockets;
 mod topics;
 mod type_support;
+mod watchdog;
 
 #[allow(dead_code, missing_docs, non_camel_case_types, non_upper_case_globals, unsafe_op_in_unsafe_fn)]
 #[allow(clippy::all, clippy::undocumented_unsafe_blocks)]

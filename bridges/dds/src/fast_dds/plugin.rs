@@ -87,6 +87,7 @@ impl Plugin {
             reason => reason.into(),
         })?;
         sockets::start()?;
+        super::watchdog::start()?;
         if for_humble {
             // SAFETY: rosidl generates this function with this signature, and it returns the type support that
             // `announce_for_humble` needs. No participant exists yet.
