@@ -31,6 +31,10 @@ const FUNCTIONS: &[&str] = &[
     "rmw_(names_and_types|topic_endpoint_info_array)_fini",
 ];
 
+/// The end of the mangled name of the function that history.cc replaces.
+const REPLACED_FUNCTION: &str =
+    "4rtps7History17remove_change_ntsEN9__gnu_cxx17__normal_iteratorIPKPNS1_13CacheChange_tESt6vectorIS6_SaIS6_EEEEb";
+
 fn main() {
     if let Err(message) = run() {
         println!("cargo::error={message}");
@@ -81,6 +85,12 @@ fn compile_cpp(includes: &[PathBuf]) -> Result<(), String> {
     let mut build = cxx_build::bridges(modules.map(|module| format!("{module}.rs")));
     // The comment on `remaining_bytes` in type_support.cc explains the flag.
     build.files(modules.map(|module| format!("{module}.cc"))).std("c++17").flag("-fno-access-control");
+    build.file("src/fast_dds/history.cc");
+    println!("cargo::rerun-if-changed=src/fast_dds/history.cc");
+    for scope in ["8fastrtps", "7fastdds"] {
+        let name = format!("_ZN8eprosima{scope}{REPLACED_FUNCTION}");
+        println!("cargo::rustc-link-arg=-Wl,--undefined={name},--export-dynamic-symbol={name}");
+    }
     for dir in includes {
         build.flag(format!("-isystem{}", dir.display()));
     }

@@ -30,6 +30,10 @@ from support.case import Skip
 
 HERE = Path(__file__).resolve().parent
 
+#: In about one of five runs on a busy machine, a reader of the DDS bridge gets a GAP for a partly received message.
+GAP_RACE = ("source=dds,trouble=killed-reader,reader=filtered,size=over-quota,place=zenoh,durability=mixed,depth=all,"
+            "reliability=reliable,joins=early,memory=64MB")
+
 #: The name of a combination, and the combination.
 Task = tuple[str, Combination]
 
@@ -59,6 +63,7 @@ def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
             waiting.patterns.clear()
         chosen, left = choices.cover_pairs(waiting)
         tasks = [(f"pairs-{index}", combination) for index, combination in enumerate(chosen, 1)]
+        tasks += [(f"gap-{index}", choices.draw(index, choices.parse(GAP_RACE))) for index in range(8)]
         return tasks, f"they cover every pair of choices but {len(left)} that wait"
     tasks = []
     first = 1 if options.seed is None else options.seed

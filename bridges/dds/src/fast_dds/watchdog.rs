@@ -1,7 +1,7 @@
 //! Ends the worker if a take never returns, so that the supervisor starts a new one.
 //!
-//! Fast DDS 2.14 frees a partly received message when a GAP declares it irrelevant, but keeps it in the reader's list.
-//! A later take then loops forever in the thread that receives all topics, while the main loop may notice nothing.
+//! A take runs in the thread of Fast DDS that receives all topics, so the main loop may notice nothing. history.cc
+//! describes a known cause.
 
 use crate::error::Result;
 use parking_lot::Mutex;
