@@ -2,6 +2,7 @@
 
 Each line of its input is a JSON list: `write` or `read`, and the arguments of that function."""
 import functools
+import io
 import json
 import struct
 import sys
@@ -35,7 +36,8 @@ def write(path: str, topic: str, size: int, numbers: list[int]) -> None:
 def read_growing(path: Path, _size: int, topic: str) -> dict[str, Any]:
     channels = set()
     found: dict[str, Any] = {"repeated": 0, "messages": []}
-    with path.open("rb") as file:
+    # The library accepts a short read. If the file then grew, it would take the middle of a record for the next one.
+    with io.BytesIO(path.read_bytes()) as file:
         try:
             for record in StreamReader(file).records:
                 if isinstance(record, Metadata):
