@@ -21,8 +21,6 @@ pub enum Capability {
     Losses = 4,
     /// The context's publishers and subscriptions count their depth for each key.
     Keys = 5,
-    /// The context's clients understand marked responses. Only the build of `cargo xtask mixed` has this capability.
-    TestOnly = 31,
 }
 
 impl Capability {
@@ -48,7 +46,7 @@ pub struct Capabilities(u32);
 impl Capabilities {
     /// The capabilities of this build.
     pub const OWN: Capabilities = {
-        let mut bits = if cfg!(feature = "test-capability") { Capability::TestOnly.bit() } else { 0 };
+        let mut bits = 0;
         let mut index = 0;
         while index < Capability::RELEASED.len() {
             bits |= Capability::RELEASED[index].0.bit();

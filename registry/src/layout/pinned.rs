@@ -123,10 +123,10 @@ fn a_context_entry() {
 fn the_capabilities() {
     use Capability::*;
     assert_eq!(
-        [LockStep, MemoryShortage, Ages, ProxyLiveliness, Losses, Keys, TestOnly].map(|capability| capability as u8),
-        [0, 1, 2, 3, 4, 5, 31]
+        [LockStep, MemoryShortage, Ages, ProxyLiveliness, Losses, Keys].map(|capability| capability as u8),
+        [0, 1, 2, 3, 4, 5]
     );
-    assert_eq!(Capabilities::OWN.word(0), 0b11_1111 | u64::from(cfg!(feature = "test-capability")) << 31);
+    assert_eq!(Capabilities::OWN.word(0), 0b11_1111);
 }
 
 #[test]

@@ -19,7 +19,6 @@ use crate::reading::hazard::hazard;
 use crate::reading::undecodable::Undecodable;
 use crate::values::clock::wall_at;
 use crate::values::error::{Error, Result};
-use crate::values::marked_response::unmark;
 use crate::values::message::{Incoming, ServiceInfo, Sink};
 use crate::values::relayed::Related;
 
@@ -298,7 +297,7 @@ impl ResponseReader {
             source_timestamp: meta.source_timestamp,
             received_timestamp: wall_at(self.last_received),
             client: self.gid,
-            sequence: unmark(Related::request_of(meta)),
+            sequence: Related::request_of(meta),
         }
     }
 

@@ -9,7 +9,6 @@ pub mod ignored;
 pub(crate) mod journal_options;
 pub(crate) mod label;
 pub(crate) mod loanable;
-pub(crate) mod marked_response;
 pub(crate) mod message;
 pub(crate) mod relayed;
 pub(crate) mod room;

@@ -19,7 +19,6 @@ use crate::domain::marks::{class_bit, hot_cell, is_drained};
 use crate::domain::sender::names_to_ring;
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
-use crate::values::marked_response::mark;
 use crate::values::message::Outgoing;
 use crate::values::relayed::Related;
 use crate::writing::budget::{count_drop_of_oldest, share_rule, STEP};
@@ -106,11 +105,7 @@ impl Responses {
             return Ok(());
         };
         let slot = known.client;
-        let capabilities = || {
-            let cell = registry.hot(slot.index);
-            cell.map(|cell| registry.capabilities_of(cell.owner().0, cell.ctx_id())).unwrap_or_default()
-        };
-        let sample = Sample { message, size, related: Related::Request(mark(sequence, capabilities)) };
+        let sample = Sample { message, size, related: Related::Request(sequence) };
         let mut written = self.write(context, client, slot, &sample);
         if is_full(&written) {
             let mut search = context.room_for(size as u64 + self.growth_for(client));

@@ -50,7 +50,7 @@ pub fn build_all(commits: &[&'static str], prefix: &Prefix) -> Result<(Release, 
         old.push(release);
     }
     let new = Release::at("new", paths::workspace().to_owned(), prefix);
-    new.build("shoal-rmw/crash-steps,shoal-registry/test-capability", prefix)?;
+    new.build("shoal-rmw/crash-steps", prefix)?;
     Ok((new, old))
 }
 
