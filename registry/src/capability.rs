@@ -21,17 +21,20 @@ pub enum Capability {
     Losses = 4,
     /// The context's publishers and subscriptions count their depth for each key.
     Keys = 5,
+    /// The context's entry has the version of its release.
+    Version = 6,
 }
 
 impl Capability {
     /// The capabilities of this release, each with what a context without it cannot do.
-    pub const RELEASED: [(Capability, &'static str); 6] = [
+    pub const RELEASED: [(Capability, &'static str); 7] = [
         (Capability::LockStep, "take part in lock-step replay"),
         (Capability::MemoryShortage, "give memory back when /dev/shm is short"),
         (Capability::Ages, "report the age of messages"),
         (Capability::ProxyLiveliness, "pass on the leases of remote publishers"),
         (Capability::Losses, "report lost messages"),
         (Capability::Keys, "keep messages by their keys"),
+        (Capability::Version, "report its version"),
     ];
 
     const fn bit(self) -> u32 {

@@ -15,6 +15,7 @@
 //! - `interest`: the changes for which an endpoint wants to be woken
 //! - `ages`: how old the samples were that a data reader took
 //! - `capability`: what a context understands beyond the oldest compatible release
+//! - `version`: the release that a context runs on
 //! - `intake`: how many samples a subscription took and missed
 //! - [`qos`]: QoS profiles, and the rules by which they match
 //! - `ident`: kinds, slot ids, and what an entity registers
@@ -103,6 +104,7 @@ mod shortage;
 mod slots;
 mod snapshot;
 mod survivors;
+mod version;
 mod waker;
 mod watch;
 
@@ -133,4 +135,5 @@ pub use qos::{
 pub use registry::Registry;
 pub use shortage::Unread;
 pub use snapshot::{Detail, Usage};
+pub use version::Version;
 pub use waker::Waker;

@@ -10,6 +10,7 @@ use crate::layout::{
 use crate::liveness::LivenessProbe;
 use crate::snapshot::{Detail, Usage};
 use crate::survivors::{self, Survivors};
+use crate::version::Version;
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{reopen, Access, DirError, DomainDir, OpenError, View};
 use shoal_shm::sync::Ordering;
@@ -111,6 +112,8 @@ pub struct ContextView {
     pub distribution: Option<String>,
     /// What the context understands.
     pub capabilities: Capabilities,
+    /// The release of rmw_shoal that the context runs on.
+    pub version: Version,
     /// How often other processes made a system call to wake the context. The count wraps around at 2^30.
     pub rings: u32,
     /// Whether a thread of the context is asleep at one of its doorbells.
@@ -258,6 +261,7 @@ impl Observer {
             enclave: entry.enclave_of_any().unwrap_or_default(),
             distribution: entry.distribution(entry.id()),
             capabilities: entry.capabilities(entry.id()),
+            version: entry.version(entry.id()),
             rings: doorbell.rings(),
             parked: doorbell.is_parked(),
         };

@@ -10,14 +10,16 @@
 //!        16..80    hazard words (the context's own)
 //!        80..112   enclave, NUL-padded
 //!       112, 113   ctx_id again; the name of the ROS 2 distribution
+//!       114        the version of rmw_shoal
 //! ```
 //! Only the process that has locked the context's life byte (a byte of a lock file, see `liveness`) changes the entry:
 //! the context itself, or the process that *reaps* it (cleans up after its death).
 
 use super::sizes::{CONTEXT_LEN, HAZARDS};
 use super::text::{read_text, write_text};
-use crate::capability::Capabilities;
+use crate::capability::{Capabilities, Capability};
 use crate::distribution;
+use crate::version::Version;
 use shoal_shm::doorbell::{Doorbells, DOORBELLS};
 use shoal_shm::sync::{fence, halves, AtomicU64, Ordering, EXHAUSTIVE};
 use shoal_shm::turn::{ReportCell, TurnCell};
@@ -34,6 +36,7 @@ const ENCLAVE: usize = HAZARD + HAZARDS;
 const ENCLAVE_WORDS: usize = if EXHAUSTIVE { 3 } else { 32 };
 const DISTRIBUTION_OWNER: usize = ENCLAVE + ENCLAVE_WORDS;
 const DISTRIBUTION: usize = DISTRIBUTION_OWNER + 1;
+const VERSION: usize = DISTRIBUTION + 1;
 
 /// The state of a context entry.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
@@ -134,6 +137,15 @@ impl<'a> ContextEntry<'a> {
         name.filter(|_| self.0[DISTRIBUTION_OWNER].load(Ordering::Relaxed) == id)
     }
 
+    /// The release of the context `id`. Without the capability, the word is that of the entry's previous owner.
+    pub(crate) fn version(&self, id: u64) -> Version {
+        if self.capabilities(id).has(Capability::Version) {
+            Version::of_word(self.0[VERSION].load(Ordering::Relaxed))
+        } else {
+            Version::FIRST
+        }
+    }
+
     /// Fills everything but the state. The caller has set CLAIMED.
     pub(crate) fn fill(&self, id: u64, pid: u32, uid: u32, enclave: &str) -> bool {
         self.fill_with::<Full>(id, pid, uid, enclave)
@@ -150,6 +162,7 @@ impl<'a> ContextEntry<'a> {
         self.0[CAPABILITIES].store(Capabilities::OWN.word(id), Ordering::Relaxed);
         self.0[DISTRIBUTION_OWNER].store(id, Ordering::Relaxed);
         self.0[DISTRIBUTION].store(distribution::own_word(), Ordering::Relaxed);
+        self.0[VERSION].store(Version::OWN.word(), Ordering::Relaxed);
         for (word, value) in self.0[ENCLAVE..].iter().zip(text) {
             word.store(value, Ordering::Relaxed);
         }

@@ -113,7 +113,7 @@ fn a_context_entry() {
     let head = [(0, 0x12_3402), (8, 0xaaaa_bbbb_cccc_dddd), (16, 6 << 32 | 5)];
     let rest = [(24, 0x9_abc0_0002), (32, 0x9_abc0_0003), (40, capabilities)];
     let last = [(48, 9 << 32 | 4), (56, 0x9_abc0_0002), (640, 0x652f), (896, 0xaaaa_bbbb_cccc_dddd)];
-    assert_eq!(written(&words), [&head[..], &rest, &last].concat());
+    assert_eq!(written(&words), [&head[..], &rest, &last, &[(912, crate::Version::OWN.word())]].concat());
     let doorbells = entry.doorbells().expect("doorbells").0;
     assert_eq!((offset(&words[0], &doorbells[0]), doorbells.len()), (64, 16));
     assert_eq!((offset(&words[0], &entry.hazards()[0]), entry.hazards().len()), (128, 64));
@@ -123,10 +123,10 @@ fn a_context_entry() {
 fn the_capabilities() {
     use Capability::*;
     assert_eq!(
-        [LockStep, MemoryShortage, Ages, ProxyLiveliness, Losses, Keys].map(|capability| capability as u8),
-        [0, 1, 2, 3, 4, 5]
+        [LockStep, MemoryShortage, Ages, ProxyLiveliness, Losses, Keys, Version].map(|capability| capability as u8),
+        [0, 1, 2, 3, 4, 5, 6]
     );
-    assert_eq!(Capabilities::OWN.word(0), 0b11_1111);
+    assert_eq!(Capabilities::OWN.word(0), 0b111_1111);
 }
 
 #[test]

@@ -1,7 +1,8 @@
 cmake_minimum_required(VERSION 3.20)
 project(uses_shoal)
 find_package(ament_cmake REQUIRED)
-find_package(rmw_shoal REQUIRED)
+# A program that asks for the first release gets every later one.
+find_package(rmw_shoal 0.1 REQUIRED)
 
 add_executable(by_target main.cpp)
 target_link_libraries(by_target rmw_shoal::rmw_shoal)

@@ -3,7 +3,7 @@
 use crate::commands::clean::names;
 use crate::diagnosis::cause::absent::{other_shm, SHARE};
 use crate::diagnosis::cause::topic::domain_findings;
-use crate::diagnosis::cause::version::{older, unreadable};
+use crate::diagnosis::cause::version::{older, releases, unreadable};
 use crate::diagnosis::cause::{apart, removed, replay};
 use crate::diagnosis::copies;
 use crate::diagnosis::finding::{note, ok, wrong, Finding, Level};
@@ -68,6 +68,7 @@ fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
     findings.extend(leftovers(domain));
     let nodes = count(domain.snapshot.nodes().count(), "node");
     findings.push(ok(format!("domain {}: {nodes} of {}", domain.name, whose(domain.owner))));
+    findings.extend(releases(&domain.name, &domain.snapshot));
     findings
 }
 

@@ -1,11 +1,41 @@
 //! Findings about nodes that run on another version of the plugin, and about domains that cannot be read.
 
-use crate::diagnosis::finding::{note, wrong, Finding};
+use crate::diagnosis::finding::{note, ok, wrong, Finding};
 use crate::diagnosis::observe::{full_name, Process, Snapshot};
 use crate::format::{count, distinct, list};
-use shoal_registry::{Capability, Detail, ObserveError};
+use shoal_registry::{Capability, Detail, ObserveError, Version};
+use shoal_rmw::remote_identity;
 use shoal_shm::segment::DirError;
+use std::collections::BTreeMap;
 use std::path::Path;
+
+/// A finding for each version of rmw_shoal in a domain, with the nodes and bridges that run on it.
+pub fn releases(domain: &str, snapshot: &Snapshot) -> Vec<Finding> {
+    #[derive(Default)]
+    struct Users {
+        nodes: Vec<String>,
+        bridges: Vec<String>,
+    }
+    let mut versions: BTreeMap<Version, Users> = BTreeMap::new();
+    for node in snapshot.nodes() {
+        let Some(context) = snapshot.contexts.iter().find(|context| context.view.id == node.ctx_id) else { continue };
+        let users = versions.entry(context.view.version).or_default();
+        // A remote node is in the context of its bridge. Its own version is unknown.
+        if remote_identity(node).is_some() {
+            users.bridges.push(format!("a bridge (process {})", context.view.pid));
+        } else {
+            users.nodes.push(full_name(node));
+        }
+    }
+    let is_mixed = versions.len() > 1;
+    let finding = |(version, users): (Version, Users)| {
+        let nodes = distinct(users.nodes.into_iter());
+        let names = distinct(nodes.iter().cloned().chain(users.bridges));
+        let who = if is_mixed { names.join(", ") } else { "all local nodes".to_owned() };
+        ok(format!("domain {domain}, rmw_shoal {version}: {who}")).cause("release").of(nodes)
+    };
+    versions.into_iter().map(finding).collect()
+}
 
 /// A note on the nodes whose release lacks a capability of this release.
 pub fn older(snapshot: &Snapshot) -> Option<Finding> {
