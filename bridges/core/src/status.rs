@@ -135,6 +135,14 @@ pub struct Status {
 }
 
 impl Status {
+    /// Parses the notes of one context, which `read` returns by their names. `None`: the context is no bridge, or its
+    /// status cannot be parsed.
+    pub fn from_notes(read: impl Fn(&str) -> Option<Vec<u8>>) -> Option<Self> {
+        let status: Self = serde_json::from_slice(&read(STATUS)?).ok()?;
+        let refused = read(REFUSED).and_then(|note| serde_json::from_slice(&note).ok());
+        Some(Self { refused: refused.unwrap_or_default(), ..status })
+    }
+
     /// The fields that every kind of bridge fills in the same way.
     pub fn new(options: &Options, arrived: &mut Counters, departed: &mut Counters) -> Self {
         let topic = |direction: &str, (name, traffic): (&str, Traffic)| TopicStatus {
@@ -220,12 +228,7 @@ impl StatusWriter {
 /// The context was shut down, or belongs to a parent process.
 pub fn status(context: &Context) -> Result<Vec<Status>> {
     let contexts: BTreeSet<_> = graph::entries(context)?.iter().map(|entry| entry.ctx_id).collect();
-    let read = |bridge| {
-        // Skips a status that cannot be parsed, which a newer bridge may have written.
-        let status: Status = serde_json::from_slice(&read_note(context.dir(), bridge, STATUS)?).ok()?;
-        let refused = read_note(context.dir(), bridge, REFUSED).and_then(|note| serde_json::from_slice(&note).ok());
-        Some(Status { refused: refused.unwrap_or_default(), ..status })
-    };
+    let read = |bridge| Status::from_notes(|name| read_note(context.dir(), bridge, name));
     Ok(contexts.into_iter().filter_map(read).collect())
 }
 

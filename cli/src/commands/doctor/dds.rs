@@ -3,21 +3,20 @@
 use crate::diagnosis::finding::{note, ok, wrong, Finding};
 use crate::diagnosis::observe::{Host, Process};
 use crate::format::count;
-use serde_json::Value;
+use shoal_bridge_core::status::DdsStatus;
 
 pub fn examine(host: &Host) -> Vec<Finding> {
     let domains = host.domains.iter().filter(|domain| domain.is_ours && domain.is_inhabited() && !domain.is_private());
     let of_each = domains.flat_map(|domain| {
-        let bridges: Vec<_> = domain.bridges().into_iter().map(|(status, _)| status["dds"].clone()).collect();
+        let bridges: Vec<_> = domain.bridges().into_iter().filter_map(|status| status.dds).collect();
         examine_domain(domain.number(), &bridges, &host.foreign(domain.number()).collect::<Vec<_>>())
     });
     of_each.collect()
 }
 
-/// `bridges` has the key `dds` of each bridge's status. `foreign` are the processes on other middlewares.
-fn examine_domain(domain: &str, bridges: &[Value], foreign: &[&Process]) -> Vec<Finding> {
-    let mut findings: Vec<_> =
-        bridges.iter().filter(|dds| dds["standby"] == false).map(|dds| describe(domain, dds)).collect();
+/// `foreign` are the processes on other middlewares.
+fn examine_domain(domain: &str, bridges: &[DdsStatus], foreign: &[&Process]) -> Vec<Finding> {
+    let mut findings: Vec<_> = bridges.iter().filter(|dds| !dds.standby).map(|dds| describe(domain, dds)).collect();
     let on_dds: Vec<_> = foreign.iter().filter(|process| process.uses_dds()).collect();
     if let Some(first) = on_dds.first().filter(|_| findings.is_empty()) {
         let what = format!(
@@ -31,21 +30,19 @@ fn examine_domain(domain: &str, bridges: &[Value], foreign: &[&Process]) -> Vec<
     findings
 }
 
-fn describe(domain: &str, dds: &Value) -> Finding {
-    let participants = |key: &str| count(dds[key].as_u64().unwrap_or(0) as usize, "DDS participant");
-    if dds["humble"] == false && dds["humble_participants"] != 0 {
-        let what =
-            format!("the bridge of domain {domain} can crash {} of ROS 2 Humble", participants("humble_participants"));
+fn describe(domain: &str, dds: &DdsStatus) -> Finding {
+    if !dds.humble && dds.humble_participants > 0 {
+        let endangered = count(dds.humble_participants, "DDS participant");
+        let what = format!("the bridge of domain {domain} can crash {endangered} of ROS 2 Humble");
         return wrong(what, "restart it with: shoal bridge --dds --humble").cause("bridge");
     }
-    ok(format!("a bridge connects domain {domain} with {}", participants("participants")))
+    ok(format!("a bridge connects domain {domain} with {}", count(dds.participants, "DDS participant")))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::diagnosis::finding::Level;
-    use serde_json::json;
 
     fn process(middleware: &str) -> Process {
         let mut process = Process::default();
@@ -56,17 +53,17 @@ mod tests {
     #[test]
     fn the_bridge_is_offered_only_for_dds_nodes_that_have_none() {
         let (dds, zenoh) = (process("rmw_cyclonedds_cpp"), process("rmw_zenoh_cpp"));
-        let advice = |bridges: &[Value], process| -> Vec<_> {
+        let advice = |bridges: &[DdsStatus], process| -> Vec<_> {
             examine_domain("3", bridges, &[process]).into_iter().map(|finding| finding.advice).collect()
         };
-        assert_eq!(advice(&[Value::Null], &dds), ["shoal bridge --dds --domain 3"]);
+        assert_eq!(advice(&[], &dds), ["shoal bridge --dds --domain 3"]);
         assert_eq!(advice(&[], &zenoh), [""; 0]);
-        assert_eq!(advice(&[json!({"standby": false, "humble": false, "humble_participants": 0})], &dds), [""]);
+        assert_eq!(advice(&[DdsStatus::default()], &dds), [""]);
     }
 
     #[test]
     fn a_humble_peer_is_a_problem_without_the_option() {
-        let level = |humble| describe("0", &json!({"humble": humble, "humble_participants": 1})).level;
+        let level = |humble| describe("0", &DdsStatus { humble, humble_participants: 1, ..DdsStatus::default() }).level;
         assert!(level(false) == Level::Wrong && level(true) != Level::Wrong);
     }
 }

@@ -122,7 +122,7 @@ fn facts(traffic: &Traffic) -> Value {
     all["bytes"] = traffic.memory.into();
     all["nodes"] = traffic.nodes.into();
     all["contexts"] = processes.collect();
-    all["bridges"] = traffic.bridges.clone().into();
+    all["bridges"] = json!(traffic.bridges);
     all["sim_time_ns"] = traffic.sim_time.map(|time| time.now).into();
     all["real_time_factor"] = traffic.sim_time.and_then(|time| time.factor).into();
     all["replay"] = traffic.replay.iter().map(Finding::json).collect();

@@ -171,7 +171,7 @@ impl MissingPeer<'_> {
     fn foreign(&self) -> Option<String> {
         let foreign: Vec<_> = self.host.foreign(self.home.number()).collect();
         let first = foreign.first()?;
-        let has_dds_bridge = self.home.bridges().iter().any(|(status, _)| status["dds"].is_object());
+        let has_dds_bridge = self.home.bridges().iter().any(|status| status.dds.is_some());
         let (noun, other) = (noun(self.missing), first.others.join(", "));
         Some(format!(
             "the {noun} may be one of {} on another middleware (process {}, {}: {other}): start it again after: export \

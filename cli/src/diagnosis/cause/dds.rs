@@ -2,14 +2,14 @@
 
 use crate::diagnosis::finding::{wrong, Finding};
 use crate::diagnosis::observe::Domain;
-use serde_json::Value;
+use shoal_bridge_core::status::Status;
 
 pub fn bridge_troubles(domain: &Domain, name: &str) -> Vec<Finding> {
-    domain.bridges().iter().filter_map(|(status, _)| trouble(status, name)).collect()
+    domain.bridges().iter().filter_map(|status| trouble(status, name)).collect()
 }
 
-fn trouble(status: &Value, name: &str) -> Option<Finding> {
-    let text = status["dds"]["troubles"][name].as_str()?;
+fn trouble(status: &Status, name: &str) -> Option<Finding> {
+    let text = status.dds.as_ref()?.troubles.get(name)?;
     let text: String = text.chars().map(|letter| if letter.is_control() { '?' } else { letter }).collect();
     let advice = "see `shoal bridge --status`, and \"Lost messages\" and \"Limits\" in docs/deploy/dds-bridge.md";
     Some(wrong(format!("the DDS bridge reports for {name}: {text}"), advice).cause("dds-bridge").on(name))
@@ -23,6 +23,7 @@ mod tests {
     #[test]
     fn the_trouble_of_this_topic_is_named() {
         let status = json!({"dds": {"troubles": {"/scan": "its type has a key\n"}}});
+        let status: Status = serde_json::from_value(status).expect("a status");
         let said = |name| trouble(&status, name).map(|finding| finding.what);
         assert_eq!(said("/scan").as_deref(), Some("the DDS bridge reports for /scan: its type has a key?"));
         assert_eq!(said("/map"), None);

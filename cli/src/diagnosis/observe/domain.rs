@@ -4,7 +4,7 @@ use super::counters::{ContextActivity, Counters, Received, Sent};
 use super::domains::OpenDomain;
 use super::process::Process;
 use super::snapshot::{full_name, owner, Snapshot};
-use serde_json::Value;
+use shoal_bridge_core::status::Status;
 use shoal_capture::PlayerState;
 use shoal_registry::{ContextLife, Departed, Detail, Kind, Observer, RunView, SlotId};
 use shoal_rmw::neighbours::NodeOwner;
@@ -110,14 +110,11 @@ impl Domain {
         self.observer.dir()
     }
 
-    /// For each bridge: its status as `shoal bridge --status --json` prints it, and the names that its rules refuse.
-    pub fn bridges(&self) -> Vec<(Value, Value)> {
+    /// The status of each bridge.
+    pub fn bridges(&self) -> Vec<Status> {
         let remote = self.snapshot.nodes().filter(|node| remote_identity(node).is_some());
-        let read = |context, name| serde_json::from_slice(&read_note(self.observer.dir(), context, name)?).ok();
         let contexts = BTreeSet::from_iter(remote.map(|node| node.ctx_id)).into_iter();
-        contexts
-            .filter_map(|context| Some((read(context, "bridge")?, read(context, "refused").unwrap_or_default())))
-            .collect()
+        contexts.filter_map(|context| Status::from_notes(|name| read_note(self.dir(), context, name))).collect()
     }
 
     /// The full names of a context's nodes, sorted.

@@ -1,67 +1,62 @@
 //! Formats the status that the bridges of a domain report.
 
 use crate::format::{bytes, count, rate};
-use serde_json::Value;
-
-fn list<'a>(status: &'a Value, name: &str) -> &'a [Value] {
-    status[name].as_array().map_or(&[], Vec::as_slice)
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or("?").escape_debug().to_string()
-}
-
-fn per_second(topic: &Value, what: &str) -> f64 {
-    topic["per_second"][what].as_f64().unwrap_or(0.0)
-}
+use shoal_bridge_core::status::{Neighbour, Status};
 
 /// One line with the byte rates of a bridge, and its links.
-pub fn summary(status: &Value) -> String {
-    let links = list(status, "links").iter().map(|link| match link["round_trip_seconds"].as_f64() {
-        Some(trip) => format!("{} ({:.1} ms)", text(&link["address"]), trip * 1e3),
-        None => text(&link["address"]),
-    });
-    let links = Some(links.collect::<Vec<_>>().join(", ")).filter(|links| !links.is_empty());
-    let links = dds_peers(&status["dds"]).or(links);
-    let [out, back] = ["out", "in"].map(|direction| {
-        let topics = list(status, "topics").iter().filter(|topic| topic["direction"] == direction);
-        bytes(topics.map(|topic| per_second(topic, "bytes")).sum::<f64>() as u64)
-    });
-    links.map_or("bridge: not connected".into(), |links| format!("bridge: {out}/s out, {back}/s in, {links}"))
+pub fn summary(status: &Status) -> String {
+    let peers = match &status.dds {
+        Some(dds) if dds.standby => format!("DDS domain {}: on standby", dds.domain),
+        Some(dds) => format!("DDS domain {}: {}", dds.domain, count(dds.participants, "participant")),
+        None if status.links.is_empty() => return "bridge: not connected".into(),
+        None => status.links.iter().map(link).collect::<Vec<_>>().join(", "),
+    };
+    let total = |direction: &str| {
+        let topics = status.topics.iter().filter(|topic| topic.direction == direction);
+        bytes(topics.map(|topic| topic.per_second.bytes).fold(0, u64::saturating_add))
+    };
+    format!("bridge: {}/s out, {}/s in, {peers}", total("out"), total("in"))
 }
 
-/// Describes the peers of a DDS bridge. `None`: the bridge is a Zenoh bridge.
-fn dds_peers(dds: &Value) -> Option<String> {
-    let participants = count(dds["participants"].as_u64()? as usize, "participant");
-    let peers = if dds["standby"] == true { "on standby".into() } else { participants };
-    Some(format!("DDS domain {}: {peers}", dds["domain"]))
+fn link(neighbour: &Neighbour) -> String {
+    let trip = neighbour.round_trip_seconds.map(|trip| format!(" ({:.1} ms)", trip * 1e3)).unwrap_or_default();
+    format!("{}{trip}", neighbour.address.escape_debug())
 }
 
 /// A sentence for each topic of which the bridge drops messages now.
-pub fn drops(status: &Value) -> impl Iterator<Item = String> + '_ {
-    list(status, "topics").iter().filter(|topic| per_second(topic, "dropped") > 0.0).map(|topic| {
-        let [dropped, crossed] = ["dropped", "messages"].map(|what| rate(per_second(topic, what)));
-        let (name, direction) = (text(&topic["name"]), text(&topic["direction"]));
-        format!("{name} loses {dropped} messages/s on its way {direction} through the bridge; {crossed} cross")
+pub fn drops(status: &Status) -> impl Iterator<Item = String> + '_ {
+    status.topics.iter().filter(|topic| topic.per_second.dropped > 0).map(|topic| {
+        format!(
+            "{} loses {} messages/s on its way {} through the bridge; {} cross",
+            topic.name.escape_debug(),
+            rate(topic.per_second.dropped as f64),
+            topic.direction.escape_debug(),
+            rate(topic.per_second.messages as f64)
+        )
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use shoal_bridge_core::status::{DdsStatus, TopicStatus};
+    use shoal_bridge_core::traffic::Traffic;
 
     #[test]
     fn links_rates_and_drops_are_told() {
-        let topic = |dropped| json!({"name": "/t", "direction": "out", "per_second": {"messages": 20, "bytes": 300, "dropped": dropped}});
-        let link = json!({"address": "tcp/a:1", "round_trip_seconds": 0.0123});
-        let status = json!({"links": [link], "topics": [topic(0), topic(25)]});
+        let topic = |dropped| {
+            let traffic = Traffic { messages: 20, bytes: 300, dropped };
+            TopicStatus { name: "/t".into(), direction: "out".into(), traffic: Traffic::default(), per_second: traffic }
+        };
+        let link = Neighbour { address: "tcp/a:1".into(), round_trip_seconds: Some(0.0123), ..Neighbour::default() };
+        let status = Status { links: vec![link], topics: vec![topic(0), topic(25)], ..Status::default() };
         assert_eq!(summary(&status), "bridge: 600B/s out, 0B/s in, tcp/a:1 (12.3 ms)");
         let said =
             format!("/t loses {} messages/s on its way out through the bridge; {} cross", rate(25.0), rate(20.0));
         assert_eq!(drops(&status).collect::<Vec<_>>(), [said]);
-        assert_eq!(summary(&json!(7)), "bridge: not connected");
-        let dds = json!({"dds": {"domain": 4, "participants": 2, "standby": false}});
+        assert_eq!(summary(&Status::default()), "bridge: not connected");
+        let dds =
+            Status { dds: Some(DdsStatus { domain: 4, participants: 2, ..DdsStatus::default() }), ..Status::default() };
         assert_eq!(summary(&dds), "bridge: 0B/s out, 0B/s in, DDS domain 4: 2 participants");
     }
 }

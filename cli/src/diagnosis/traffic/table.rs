@@ -6,8 +6,9 @@ use crate::diagnosis::cause::topic::{domain_findings, Topic, TopicKind};
 use crate::diagnosis::finding::{Finding, Level};
 use crate::diagnosis::observe::{full_name, stamp_age, Domain, Endpoint, Host, SimTime};
 use crate::selection::Selected;
+use shoal_bridge_core::status::Status;
 use shoal_rmw::observe::Lag;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 #[derive(Clone, Debug, Default)]
 pub struct Traffic {
@@ -21,8 +22,8 @@ pub struct Traffic {
     pub topics: Vec<TopicTraffic>,
     pub services: Vec<TopicTraffic>,
     pub contexts: Vec<ContextTraffic>,
-    /// The status of each bridge.
-    pub bridges: Vec<serde_json::Value>,
+    /// The status of each bridge, without the long list of its refusals.
+    pub bridges: Vec<Status>,
     /// What `doctor` reports as wrong between the nodes of the domain.
     pub findings: Vec<Finding>,
     /// `None`: nothing is published on `/clock`.
@@ -116,7 +117,7 @@ impl Traffic {
             topics,
             services,
             contexts: contexts(domain, selected),
-            bridges: domain.bridges().into_iter().map(|(status, _)| status).collect(),
+            bridges: domain.bridges().into_iter().map(|status| Status { refused: BTreeSet::new(), ..status }).collect(),
             findings,
             sim_time,
             replay: replay::notes(domain),
