@@ -4,10 +4,7 @@ pub mod own;
 pub mod payload;
 pub mod points;
 pub mod process;
-pub mod record;
 pub mod relay;
 #[cfg(feature = "crash-steps")]
 pub mod storm;
-pub mod stream;
-pub mod waits;
 pub mod work;

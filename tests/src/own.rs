@@ -4,6 +4,7 @@ use shoal_rmw::{
     Context, ContextOptions, Discovery, Encapsulation, History, Incoming, Node, Outgoing, Qos, Result,
     CDR_LITTLE_ENDIAN,
 };
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -15,6 +16,21 @@ pub fn in_own_directory(body: impl FnOnce(&Path) -> bool) -> ExitCode {
     } else {
         ExitCode::FAILURE
     }
+}
+
+/// The size in bytes of all files below `root`.
+pub fn shared_memory(root: &Path) -> u64 {
+    let (mut bytes, mut todo) = (0, vec![root.to_owned()]);
+    while let Some(dir) = todo.pop() {
+        for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
+            if entry.path().is_dir() {
+                todo.push(entry.path());
+            } else {
+                bytes += entry.metadata().map_or(0, |found| found.blocks() * 512);
+            }
+        }
+    }
+    bytes
 }
 
 /// Joins the domain and creates a node.

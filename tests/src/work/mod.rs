@@ -4,7 +4,7 @@
 mod board;
 mod roles;
 
-use crate::own::join_and_leave;
+use crate::own::{join_and_leave, shared_memory};
 use crate::payload::mix;
 use crate::process::{die_with_parent, fork_into, shared, signal};
 use board::CONSUMERS;
@@ -176,7 +176,7 @@ impl Run {
         }
         // The next process that joins and leaves has to remove what killed processes have left.
         join_and_leave();
-        let left = crate::stream::figures::shared_memory(root);
+        let left = shared_memory(root);
         if left > 0 {
             failed.push(format!("{left} bytes of /dev/shm are left"));
         }

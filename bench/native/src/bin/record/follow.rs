@@ -3,10 +3,10 @@
 use super::board::{Board, Options};
 use super::cost::{end, start};
 use super::roles::{record, wait, with_publisher, PATIENCE};
-use crate::payload::{Mark, Message};
-use crate::process::shared;
 use shoal_capture::{Follower, Next, PollCounts};
 use shoal_rmw::{Outcome, Publisher, Result};
+use shoal_tests::payload::{Mark, Message};
+use shoal_tests::process::shared;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, UNIX_EPOCH};

@@ -1,19 +1,20 @@
 //! Sends bytes through a stream between two processes. Measures speed and memory, and checks what is left if one of
 //! them or both are killed half-way.
+//!
+//! `cargo xtask stream` runs this program.
 
 mod board;
-pub(crate) mod figures;
+mod figures;
 mod roles;
 
-pub use board::{Board, Options};
-
-use crate::own::join_and_leave;
-use crate::process::{die_with_parent, fork_into, shared, signal};
-use board::{BROKEN, FINISHED, NOT_ENDED};
-use figures::{rss, shared_memory, Series};
+use board::{Board, Options, BROKEN, FINISHED, NOT_ENDED};
+use clap::Parser;
+use figures::{rss, Series};
 use nix::sys::signal::Signal;
 use nix::sys::wait::{waitpid, WaitStatus};
 use nix::unistd::Pid;
+use shoal_tests::own::{in_own_directory, join_and_leave, shared_memory};
+use shoal_tests::process::{die_with_parent, fork_into, shared, signal};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -34,7 +35,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const MEMORY_READINGS: u64 = 20;
 
 /// Runs all variants in the directory `root` and prints the results. Returns false if a check failed.
-pub fn run(options: Options, root: &Path) -> bool {
+fn run(options: Options, root: &Path) -> bool {
     let Options { bytes, window, chunk } = options;
     println!("{bytes} bytes through a window of {window} chunks of {chunk} bytes");
     let mut good = true;
@@ -184,4 +185,23 @@ fn exit_code(pid: Pid) -> Option<i32> {
         Ok(WaitStatus::Exited(_, code)) => Some(code),
         _ => None,
     }
+}
+
+#[derive(Parser)]
+#[command(about = "Send bytes through a stream, and measure throughput, memory and what is left if a side is killed")]
+struct Arguments {
+    /// How many bytes to send
+    #[arg(long, default_value_t = 10 << 30)]
+    bytes: u64,
+    /// How many chunks may be in flight
+    #[arg(long, default_value_t = 8)]
+    window: usize,
+    /// The size of a chunk in bytes
+    #[arg(long, default_value_t = 64 << 10)]
+    chunk: usize,
+}
+
+fn main() -> std::process::ExitCode {
+    let Arguments { bytes, window, chunk } = Arguments::parse();
+    in_own_directory(|root| run(Options { bytes, window, chunk: chunk.max(16) }, root))
 }

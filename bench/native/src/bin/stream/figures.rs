@@ -1,8 +1,6 @@
 //! Measures memory and copying speed.
 
 use nix::unistd::Pid;
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The resident memory of a process in bytes; 0 if it has ended.
@@ -11,21 +9,6 @@ pub fn rss(pid: Pid) -> u64 {
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kib = line.and_then(|rest| rest.trim().strip_suffix(" kB")).and_then(|kib| kib.trim().parse::<u64>().ok());
     kib.unwrap_or(0) * 1024
-}
-
-/// The size in bytes of all files below `root`.
-pub fn shared_memory(root: &Path) -> u64 {
-    let (mut bytes, mut todo) = (0, vec![root.to_owned()]);
-    while let Some(dir) = todo.pop() {
-        for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
-            if entry.path().is_dir() {
-                todo.push(entry.path());
-            } else {
-                bytes += entry.metadata().map_or(0, |found| found.blocks() * 512);
-            }
-        }
-    }
-    bytes
 }
 
 /// How many bytes per second memcpy copies between two buffers of this length.

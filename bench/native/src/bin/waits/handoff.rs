@@ -3,10 +3,10 @@
 
 use super::peers::{profile, publisher, Child, TOPIC};
 use super::times::{cpu, now, Summary};
-use crate::own::{join, Number};
-use crate::payload::bytes_type;
-use crate::process::shared;
 use shoal_rmw::{sleep_at_once, wait_in, InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable};
+use shoal_tests::own::{join, Number};
+use shoal_tests::payload::bytes_type;
+use shoal_tests::process::shared;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 

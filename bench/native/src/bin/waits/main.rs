@@ -1,22 +1,27 @@
 //! Measures how fast an interruption or a message wakes a waiting thread, and how much CPU time the waiting
 //! takes.
+//!
+//! `cargo xtask waits` runs this program.
 
 mod handoff;
 mod interruption;
 mod peers;
 mod times;
 
+use clap::Parser;
+use shoal_tests::own::in_own_directory;
+
 /// How many measurements to make.
 #[derive(Clone, Copy, Debug)]
-pub struct Options {
+struct Options {
     /// How many signals to send for each kind of interruption.
-    pub signals: usize,
+    signals: usize,
     /// How many samples to send at each rate.
-    pub samples: usize,
+    samples: usize,
 }
 
 /// Measures and prints everything. Returns false if a wait did not return or a sample did not arrive.
-pub fn run(options: Options) -> bool {
+fn run(options: Options) -> bool {
     println!("From a signal until each thread's wait returns, in µs, over {} signals each", options.signals);
     println!(
         "(full rate: the publisher never pauses, so no thread sleeps; with more threads than CPUs, they take turns)"
@@ -25,4 +30,20 @@ pub fn run(options: Options) -> bool {
     println!("From a publish until the reader's wait returns, in µs, with the reader's CPU time per message");
     let read = handoff::run(options.samples);
     heard && read
+}
+
+#[derive(Parser)]
+#[command(about = "Measure how fast an interruption or a message wakes a waiting thread")]
+struct Arguments {
+    /// How many signals to send for each kind of interruption
+    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..))]
+    signals: u32,
+    /// How many messages to send at each rate
+    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..))]
+    samples: u32,
+}
+
+fn main() -> std::process::ExitCode {
+    let Arguments { signals, samples } = Arguments::parse();
+    in_own_directory(|_| run(Options { signals: signals as usize, samples: samples as usize }))
 }

@@ -1,16 +1,18 @@
 //! Records images of several cameras and reads them back. For comparison, other programs copy and read the same bytes.
+//!
+//! `cargo xtask record` runs this program.
 
 mod board;
 mod cost;
 mod follow;
 mod roles;
 
-pub use board::Options;
-
-use crate::process::shared;
-use board::{Board, IMAGE, RATE};
+use board::{Board, Options, IMAGE, RATE};
+use clap::Parser;
 use cost::{cost, cost_of_program, end, start};
-use std::path::Path;
+use shoal_tests::own::in_own_directory;
+use shoal_tests::process::shared;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -37,7 +39,7 @@ const TARGET: f64 = 1.3;
 const MOST_MEMORY: u64 = 64_000_000;
 
 /// Prints what each program costs. Returns false if a message was lost or a program failed.
-pub fn run(options: &Options) -> bool {
+fn run(options: &Options) -> bool {
     let bag = options.folder.join("bag");
     if bag.exists() {
         println!("{} exists already; remove it, or name another --folder", bag.display());
@@ -131,4 +133,32 @@ fn read(options: &Options, bag: &Path, images: u64) -> bool {
         println!("FAILED: validate and repair may take {} MB", MOST_MEMORY / 1_000_000);
     }
     is_small && costs.iter().chain(&small).all(|cost| cost.is_good)
+}
+
+#[derive(Parser)]
+#[command(about = "Record cameras to a bag and read it, compared with dd and rosbags")]
+struct Arguments {
+    /// How many cameras send images of 6 MiB at 30 Hz
+    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    cameras: u32,
+    /// How many seconds the cameras send
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=86_400))]
+    seconds: u32,
+    /// How often the recorder and dd take turns
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    rounds: u32,
+    /// The folder for the bag. It needs free space for twice the size of the bag
+    #[arg(long, default_value = "target/record")]
+    folder: PathBuf,
+    /// Instead, follow a file while it is written: at full rate, at 1 Hz, and with large messages
+    #[arg(long)]
+    follow: bool,
+    /// A Python that has rosbags and mcap, such as target/readers/bin/python
+    #[arg(long)]
+    python: Option<PathBuf>,
+}
+
+fn main() -> std::process::ExitCode {
+    let Arguments { cameras, seconds, rounds, folder, follow, python } = Arguments::parse();
+    in_own_directory(|_| run(&Options { cameras, seconds, rounds, folder, follow, python }))
 }

@@ -1,11 +1,11 @@
 //! The producer and the consumer of a stream. Each exits with 0 if its checks passed.
 
 use super::board::{Board, Options, BROKEN, FINISHED};
-use crate::own::{ended, join, keep_all};
-use crate::payload::bytes_type;
 use shoal_rmw::{
     wait_in, InterruptMode, Offered, Outcome, Publisher, Result, Stream, Subscription, SubscriptionOptions, Waitable,
 };
+use shoal_tests::own::{ended, join, keep_all};
+use shoal_tests::payload::bytes_type;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 

@@ -1,12 +1,12 @@
 //! Starts the processes of a measurement.
 
-use crate::own::ended;
-use crate::payload::bytes_type;
-use crate::process::{die_with_parent, fork_into, signal};
 use nix::sys::signal::Signal;
 use nix::sys::wait::{waitpid, WaitStatus};
 use nix::unistd::Pid;
 use shoal_rmw::{Node, Publisher, Qos, Result};
+use shoal_tests::own::ended;
+use shoal_tests::payload::bytes_type;
+use shoal_tests::process::{die_with_parent, fork_into, signal};
 use std::sync::Arc;
 
 pub const TOPIC: &str = "/t";

@@ -6,15 +6,15 @@
 
 use super::peers::{profile, publisher, Child, TOPIC};
 use super::times::{now, Summary};
-use crate::own::{join, Number};
-use crate::payload::bytes_type;
-use crate::process::{shared, signal};
 use nix::sys::signal::{sigaction, SaFlags, SigAction, SigHandler, SigSet, Signal};
 use nix::unistd::Pid;
 use shoal_rmw::{
     wait_in, ArmError, Interrupt, InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable,
 };
 use shoal_shm::futex;
+use shoal_tests::own::{join, Number};
+use shoal_tests::payload::bytes_type;
+use shoal_tests::process::{shared, signal};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Acquire, Ordering::Relaxed, Ordering::Release};
 use std::sync::Barrier;
 use std::time::{Duration, Instant};

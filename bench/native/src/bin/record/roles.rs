@@ -1,12 +1,12 @@
 //! The cameras, the recorder and a reader of the bag. Each exits with 0 if its checks passed.
 
 use super::board::{Board, Options, IMAGE, RATE};
-use crate::own::{ended, join};
-use crate::payload::{bytes_type, Mark, Message};
 use shoal_capture::{
     repair, validate, End, Event, Follower, Next, PlayOptions, Player, RecordOptions, Recorder, Selection,
 };
 use shoal_rmw::{Outcome, Publisher, Qos, Result};
+use shoal_tests::own::{ended, join};
+use shoal_tests::payload::{bytes_type, Mark, Message};
 use std::fs::File;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;

@@ -1,8 +1,8 @@
 //! Measures the CPU time and memory of a process.
 
-use crate::process::{die_with_parent, fork_into};
 use nix::libc;
 use nix::unistd::Pid;
+use shoal_tests::process::{die_with_parent, fork_into};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::time::Instant;
