@@ -36,6 +36,11 @@ impl Selected {
 }
 
 impl Options {
+    /// Whether the user has asked for something by its name, and not only for a namespace.
+    pub fn has_names(&self) -> bool {
+        !self.names.is_empty() || !self.node.is_empty()
+    }
+
     /// Selects everything that one of the arguments matches. Fails if an argument matches nothing.
     pub fn select(&self, snapshot: &Snapshot) -> Result<Selected, Problem> {
         let nodes = |is_wanted: &dyn Fn(&str) -> bool| {

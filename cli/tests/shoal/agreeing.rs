@@ -33,6 +33,23 @@ fn a_qos_mismatch_is_the_same_finding_in_every_command() {
 }
 
 #[test]
+fn a_service_without_a_client_is_drawn_only_on_request() {
+    let root = Root::new();
+    let _peers = start(&root, &["/robot/mapper; srv /save; srv /reset", "panel; cli /save"]);
+    let graph = |arguments: &[&str]| {
+        String::from_utf8(root.shoal(&[&["graph", "-i0.01"], arguments].concat()).stdout).expect("UTF-8")
+    };
+    for arguments in [&["--svg"][..], &["--dot"], &["--svg", "--namespace=robot"]] {
+        let text = graph(arguments);
+        assert!(text.contains("/save") && !text.contains("/reset"), "{text}");
+    }
+    assert!(graph(&["--svg"]).contains("--all adds 1 service without a client"));
+    for arguments in [&["--json"][..], &["--svg", "--all"], &["--svg", "/reset"], &["--dot", "--node=mapper"]] {
+        assert!(graph(arguments).contains("/reset"), "{arguments:?}");
+    }
+}
+
+#[test]
 fn the_status_of_an_action_raises_no_alarm_but_lost_feedback_does() {
     for (part, alarms) in [("status", 0), ("feedback", 1)] {
         let plans = [format!("server; pub /dock/_action/{part}"), format!("client; sub /dock/_action/{part} depth=1")];

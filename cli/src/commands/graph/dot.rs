@@ -1,5 +1,6 @@
 //! Writes the graph as text for Graphviz.
 
+use super::layout::Side;
 use super::picture::{Picture, Vertex};
 use crate::format::plain;
 use std::fmt::Write;
@@ -14,6 +15,14 @@ pub fn write(picture: &Picture) -> String {
         };
         // Writing into a String cannot fail.
         let _ = writeln!(out, "  n{i} [label={}, shape={shape}];", quoted(vertex.name()));
+    }
+    for (node, side) in &picture.sides {
+        let rank = match side {
+            Side::Left => "min",
+            Side::Middle => continue,
+            Side::Right => "max",
+        };
+        let _ = writeln!(out, "  {{ rank={rank}; n{node}; }}");
     }
     for ((from, to), edge) in &picture.arrows {
         // This output is not measured over time, so a label with rates would be meaningless.

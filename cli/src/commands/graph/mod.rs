@@ -1,6 +1,7 @@
 //! `shoal graph`: draws nodes, topics and services, with the traffic between them.
 //!
 //! - `picture`: the vertices and edges to draw
+//! - `sides`: which nodes are sensors and actuators
 //! - `sheets`: divides a large picture into readable parts
 //! - `layout`: the position of each shape and arrow in a sheet
 //! - `pack`: the positions of the sheets
@@ -11,19 +12,21 @@ mod layout;
 mod pack;
 mod picture;
 mod sheets;
+mod sides;
 mod svg;
 #[cfg(test)]
 mod tests;
 
-use crate::diagnosis::observe::Host;
+use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::traffic::{json, Traffic};
+use crate::diagnosis::usual::is_usual;
 use crate::place;
 use crate::problem::Problem;
 use crate::seconds;
 use crate::selection;
 use picture::Picture;
 use serde_json::{json, Value};
-use shoal_registry::ObserveError;
+use shoal_registry::{Kind, ObserveError};
 use std::io::Write;
 use std::time::Duration;
 
@@ -47,7 +50,8 @@ pub struct Options {
     format: Format,
     #[command(flatten)]
     selection: selection::Options,
-    /// Include what every node has (/rosout, /parameter_events, the parameter services), and all parts of actions
+    /// Include what every node has (/rosout, /parameter_events, the parameter services), services without a client,
+    /// and all parts of actions
     #[arg(long)]
     all: bool,
     /// Seconds for which the traffic is measured
@@ -65,14 +69,26 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         let path = place.place()?.root.join(place.domain());
         return Err(ObserveError::Nobody { path }.into());
     };
-    let traffic = Traffic::of(&host, domain, &options.selection.select(&domain.snapshot)?);
-    let picture = Picture::of(&traffic, options.all);
+    let mut traffic = Traffic::of(&host, domain, &options.selection.select(&domain.snapshot)?);
+    let keeps_services = options.all || options.format.json || options.selection.has_names();
+    let unused_services = if keeps_services { 0 } else { remove_unused_services(&mut traffic, domain) };
+    let picture = Picture { unused_services, ..Picture::of(&traffic, options.all) };
     let text = match &options.format {
         Format { svg: true, .. } => svg::draw(&picture, &traffic),
         Format { dot: true, .. } => dot::write(&picture),
         _ => format!("{}\n", crate::format::plain_json(&facts(&traffic))),
     };
     Ok(write!(std::io::stdout().lock(), "{text}")?)
+}
+
+/// Removes and counts the services that would get a box although no node of the domain has a client for them.
+fn remove_unused_services(traffic: &mut Traffic, domain: &Domain) -> usize {
+    let before = traffic.services.len();
+    traffic.services.retain(|service| {
+        let name = &service.name;
+        is_usual(name) || name.contains("/_action/") || domain.endpoints(Kind::Client, name).next().is_some()
+    });
+    before - traffic.services.len()
 }
 
 fn facts(traffic: &Traffic) -> Value {

@@ -1,5 +1,7 @@
 //! The vertices and arrows of a drawing.
 
+use super::layout::Side;
+use super::sides::side_of;
 use crate::diagnosis::traffic::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
 use crate::diagnosis::usual::is_usual;
 use crate::format::{bytes, latency, natural_order, rate};
@@ -11,6 +13,10 @@ use std::collections::BTreeMap;
 pub struct Picture {
     pub vertices: Vec<Vertex>,
     pub arrows: BTreeMap<(usize, usize), Edge>,
+    /// The side of each node, by the index of its vertex.
+    pub sides: BTreeMap<usize, Side>,
+    /// How many services are not drawn because they have no client.
+    pub unused_services: usize,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -79,6 +85,11 @@ impl Picture {
                 (_, true) => Vertex::Service(topic.name.clone()),
             };
             picture.add(vertex, topic);
+        }
+        for (index, vertex) in picture.vertices.iter().enumerate() {
+            if let Vertex::Node(name) = vertex {
+                picture.sides.insert(index, side_of(name, &traffic.topics));
+            }
         }
         picture
     }

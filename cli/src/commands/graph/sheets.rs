@@ -4,7 +4,7 @@
 //! box, names the nodes that use the topic elsewhere. A topic that most nodes of a sheet use, such as /tf, is mentioned
 //! next to each node, because lines to all those nodes would hide the other lines.
 
-use super::layout::{fitting, Arrow, Shape, Sketch, Style};
+use super::layout::{fitting, Arrow, Shape, Side, Sketch, Style};
 use super::picture::{Edge, Picture, Vertex};
 use crate::format::{fit, natural_order};
 use std::collections::{BTreeMap, HashMap};
@@ -212,10 +212,15 @@ impl Sheet<'_> {
         let shape = |i: usize| {
             let n = self.text(picture, i).chars().count() as f64;
             match &self.items[i] {
-                Item::Mention(_) => Shape { width: n * LABEL + 6.0, style: Style::Close },
+                Item::Mention(_) => Shape { width: n * LABEL + 6.0, style: Style::Close, side: Side::Middle },
                 Item::Vertex(vertex) => {
                     let is_node = matches!(picture.vertices[*vertex], Vertex::Node(_));
-                    Shape { width: n * NAME + 20.0, style: if is_node { Style::Spread } else { Style::Joined } }
+                    let style = if is_node { Style::Spread } else { Style::Joined };
+                    Shape {
+                        width: n * NAME + 20.0,
+                        style,
+                        side: picture.sides.get(vertex).copied().unwrap_or_default(),
+                    }
                 }
             }
         };

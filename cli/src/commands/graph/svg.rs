@@ -94,7 +94,10 @@ fn heading_of(picture: &Picture, traffic: &Traffic, out: &mut String) -> (f64, f
         (of(|vertex| matches!(vertex, Vertex::Action(_))), "action"),
     ];
     parts.extend(others.iter().filter(|(n, _)| *n > 0).map(|(n, what)| count(*n, what)));
-    let title = format!("Domain {}: {}", traffic.domain, parts.join(", "));
+    let mut title = format!("Domain {}: {}", traffic.domain, parts.join(", "));
+    if picture.unused_services > 0 {
+        title += &format!("; --all adds {} without a client", count(picture.unused_services, "service"));
+    }
     let mut y = MARGIN + 12.0;
     put!(out, r##"<text x="{MARGIN}" y="{}" font-size="13" font-weight="bold">{}</text>"##, Px(y), Text(&title));
     let mut widest = title.chars().count() as f64 * CHARACTER;
@@ -134,8 +137,7 @@ fn legend(out: &mut String, y: f64, others: &[(usize, &str); 3]) -> f64 {
         );
         x += width + 10.0;
     }
-    let rest =
-        "arrows: messages per second, and their size; pale: nothing came while measuring; red: messages do not arrive";
+    let rest = "arrows: rate and size; pale: no message now; red: messages do not arrive";
     put!(out, r##"<text x="{}" y="{}" fill="#44546a">{rest}</text>"##, Px(x + 4.0), Px(y));
     x + rest.len() as f64 * 7.25
 }

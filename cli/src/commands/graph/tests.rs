@@ -2,7 +2,7 @@
 
 use super::picture::{Edge, Picture, Vertex};
 use super::svg::draw;
-use crate::diagnosis::traffic::Traffic;
+use crate::diagnosis::traffic::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
 use shoal_test_support::Rng;
 
 /// A picture of one or more robots with this many nodes in total, and random connections.
@@ -128,7 +128,7 @@ fn names_are_text_and_never_tags() {
     let vertices = vec![Vertex::Node(nasty.into()), Vertex::Topic(nasty.into())];
     let edge = Edge { tooltip: nasty.into(), label: nasty.into(), ..Edge::default() };
     let svg = draw(
-        &Picture { vertices, arrows: [((0, 1), edge)].into() },
+        &Picture { vertices, arrows: [((0, 1), edge)].into(), ..Picture::default() },
         &Traffic { domain: nasty.into(), ..Traffic::default() },
     );
     assert!(!svg.contains("<script") && !svg.contains('\u{1b}'), "{svg}");
@@ -155,12 +155,46 @@ fn each_robot_of_a_fleet_has_a_sheet_and_a_long_chain_has_several() {
     let arm =
         (0..24).map(|i| if i % 2 == 0 { Vertex::Node(format!("/arm/n{i}")) } else { Vertex::Topic(format!("/t{i}")) });
     assert_eq!(
-        sheets(&Picture { vertices: arm.collect(), arrows: links(24) }),
+        sheets(&Picture { vertices: arm.collect(), arrows: links(24), ..Picture::default() }),
         0,
         "a chain of 12 nodes is not divided"
     );
     let chain =
         (0..300).map(|i| if i % 2 == 0 { Vertex::Node(format!("/n{i}")) } else { Vertex::Topic(format!("/t{i}")) });
-    let sheets = sheets(&Picture { vertices: chain.collect(), arrows: links(300) });
+    let sheets = sheets(&Picture { vertices: chain.collect(), arrows: links(300), ..Picture::default() });
     assert!((8..40).contains(&sheets), "{sheets}");
+}
+
+/// A loop of 30 nodes: from a lidar through a long chain to a base, whose odometry the lidar reads.
+fn closed_loop() -> Traffic {
+    let mut nodes = vec!["/lidar".to_owned()];
+    nodes.extend((1..29).map(|i| format!("/filter_number_{i}")));
+    nodes.push("/base".to_owned());
+    let topic = |i: usize| TopicTraffic {
+        name: format!("{}/out", nodes[i]),
+        senders: vec![SenderTraffic {
+            node: nodes[i].clone(),
+            per_second: 20.0,
+            size: Some(700),
+            ..Default::default()
+        }],
+        receivers: vec![ReceiverTraffic { node: nodes[(i + 1) % 30].clone(), ..Default::default() }],
+        ..Default::default()
+    };
+    let mut topics: Vec<_> = (0..30).map(topic).collect();
+    topics[0].type_name = "sensor_msgs/msg/LaserScan".into();
+    topics[28].name = "/cmd_vel".into();
+    Traffic { topics, ..Traffic::default() }
+}
+
+#[test]
+fn a_loop_of_30_nodes_fits_a_screen_with_the_sensor_on_the_left_and_the_actuator_on_the_right() {
+    let traffic = closed_loop();
+    let svg = draw(&Picture::of(&traffic, false), &traffic);
+    let size = (number(&svg, "width"), number(&svg, "height"));
+    assert!(size.0 <= 1920.0 && size.1 <= 1080.0, "{size:?}");
+    let box_of = |name| edges(svg.split_once(&format!("<title>{name}</title>")).expect("the node").1);
+    for [left, _, right, _] in boxes(&svg) {
+        assert!(right > box_of("/lidar")[0] && left < box_of("/base")[2], "{svg}");
+    }
 }

@@ -1,6 +1,6 @@
 //! Assigns a column to each shape, so that messages run from left to right and all columns are about equally full.
 
-use super::sketch::{Sketch, HEIGHT};
+use super::sketch::{Arrow, Side, Sketch, HEIGHT};
 
 /// The vertical gap between two shapes of a column, in pixels.
 pub const GAP: f64 = 14.0;
@@ -9,7 +9,7 @@ pub const GAP: f64 = 14.0;
 const COLUMN: f64 = 230.0;
 
 /// The desired ratio of width to height of a drawing.
-const RATIO: f64 = 1.7;
+pub const RATIO: f64 = 1.7;
 
 pub struct Columns {
     /// The column of each shape.
@@ -43,7 +43,9 @@ impl Columns {
             }
         }
         // A shape with more arrows on its right than on its left moves to the right, so that fewer arrows are long.
-        for &i in order.iter().rev().filter(|&&i| after[i].len() >= before[i].len()) {
+        for &i in
+            order.iter().rev().filter(|&&i| after[i].len() >= before[i].len() && sketch.shapes[i].side != Side::Left)
+        {
             let nearest = after[i].iter().map(|&right| columns.column[right] - 1).min();
             columns.column[i] = nearest.unwrap_or(columns.column[i]).max(columns.column[i]);
         }
@@ -91,7 +93,23 @@ pub fn fitting(shapes: usize) -> usize {
     ((RATIO * shapes as f64 * (HEIGHT + GAP) / COLUMN).sqrt().round() as usize).max(6)
 }
 
-/// Which arrows close a cycle. A depth-first search finds them.
+/// Whether an arrow closes a cycle at a sensor or an actuator, as odometry does.
+fn is_feedback(sketch: &Sketch, arrow: &Arrow) -> bool {
+    if sketch.shapes[arrow.to].side != Side::Left && sketch.shapes[arrow.from].side != Side::Right {
+        return false;
+    }
+    let mut is_reached = vec![false; sketch.shapes.len()];
+    let mut open = vec![arrow.to];
+    while let Some(at) = open.pop() {
+        if !is_reached[at] {
+            is_reached[at] = true;
+            open.extend(sketch.arrows.iter().filter(|next| next.from == at).map(|next| next.to));
+        }
+    }
+    is_reached[arrow.from]
+}
+
+/// Which arrows close a cycle: the feedback, and those that a depth-first search finds among the others.
 fn cycles(sketch: &Sketch) -> Vec<bool> {
     #[derive(Clone, Copy, PartialEq)]
     enum Visit {
@@ -102,14 +120,16 @@ fn cycles(sketch: &Sketch) -> Vec<bool> {
     let n = sketch.shapes.len();
     let mut next: Vec<Vec<(usize, usize)>> = vec![Vec::new(); n];
     let mut has_source = vec![false; n];
-    for (i, arrow) in sketch.arrows.iter().enumerate() {
+    let mut closes: Vec<bool> = sketch.arrows.iter().map(|arrow| is_feedback(sketch, arrow)).collect();
+    for (i, arrow) in sketch.arrows.iter().enumerate().filter(|(i, _)| !closes[*i]) {
         next[arrow.from].push((arrow.to, i));
         has_source[arrow.to] = true;
     }
     let mut seen = vec![Visit::Not; n];
-    let mut closes = vec![false; sketch.arrows.len()];
-    // Start at the shapes without incoming arrows, so that a cycle is cut as far from those shapes as possible.
-    for start in (0..n).filter(|&i| !has_source[i]).chain(0..n) {
+    // Start at sensors and at shapes without incoming arrows, so that a cycle is cut as far from them as possible.
+    let mut starts: Vec<usize> = (0..n).collect();
+    starts.sort_by_key(|&i| (sketch.shapes[i].side, has_source[i]));
+    for start in starts {
         if seen[start] != Visit::Not {
             continue;
         }

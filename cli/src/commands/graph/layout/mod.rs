@@ -6,12 +6,14 @@
 //!
 //! - `sketch`: the input: shapes and arrows without positions
 //! - `columns`: the column of each shape
+//! - `fold`: fewer columns for a drawing that is wider than a screen
 //! - `grid`: the cells of shapes and of passing arrows, and the links between neighbouring columns
 //! - `order`: the order of the cells in each column, so that few links cross
 //! - `rows`: the y coordinate of each cell, so that links are straight
 //! - `places`: the result: the coordinates of all shapes and arrows
 
 mod columns;
+mod fold;
 mod grid;
 mod order;
 mod places;
@@ -22,4 +24,4 @@ mod tests;
 
 pub use columns::fitting;
 pub use places::{Layout, Point, Rect, Route};
-pub use sketch::{Arrow, Shape, Sketch, Style};
+pub use sketch::{Arrow, Shape, Side, Sketch, Style};

@@ -1,6 +1,6 @@
 //! The last step of the layout: computes the widths of the columns and the routes of the arrows.
 
-use super::columns::Columns;
+use super::columns::{Columns, RATIO};
 use super::grid::{Grid, Link};
 use super::sketch::{Shape, Sketch, Style, HEIGHT, PITCH};
 
@@ -8,6 +8,12 @@ use super::sketch::{Shape, Sketch, Style, HEIGHT, PITCH};
 const TURN: f64 = 40.0;
 /// The extra room next to a label in pixels, for a margin and for the tip of the arrow.
 const BESIDE: f64 = 14.0;
+/// The height of a text without a box.
+const TEXT_HEIGHT: f64 = 8.0;
+/// A drawing is folded if it is wider than this many pixels, which fit a screen with their margins.
+const MAX_WIDTH: f64 = 1860.0;
+/// A folded drawing has at least a stage for the sensors, one for the actuators, and one between them.
+const MIN_STAGES: usize = 3;
 
 /// The position and size of a shape.
 #[derive(Copy, Clone, Debug, Default)]
@@ -41,6 +47,13 @@ pub struct Layout {
     pub routes: Vec<Route>,
 }
 
+impl Layout {
+    /// The width of the smallest screen that shows all of the layout.
+    fn screen(&self) -> f64 {
+        self.width.max(self.height * RATIO)
+    }
+}
+
 /// The left edge of a column's shapes, their width, and the room for labels on both sides.
 #[derive(Copy, Clone, Default)]
 struct Strip {
@@ -63,10 +76,27 @@ impl Sketch {
         let mut columns = Columns::of(self);
         let heights = self.heights(&columns);
         columns.fill(self, &heights);
-        let mut grid = Grid::of(self, &columns, &heights);
+        let mut best = self.layout_in(&columns);
+        let nodes = self.shapes.iter().filter(|shape| shape.style == Style::Spread).count();
+        // The stages that are tried have about twice as many nodes as there are stages.
+        let most = (nodes / 2).isqrt() + 1;
+        for stages in ((most - 1).max(MIN_STAGES)..=most.max(MIN_STAGES)).rev() {
+            if best.width <= MAX_WIDTH {
+                break;
+            }
+            let folded = self.layout_in(&columns.folded(self, stages));
+            if folded.screen() < best.screen() {
+                best = folded;
+            }
+        }
+        best
+    }
+
+    fn layout_in(&self, columns: &Columns) -> Layout {
+        let mut grid = Grid::of(self, columns, &self.heights(columns));
         grid.untangle();
         grid.settle(self);
-        let strips = self.strips(&grid, &columns);
+        let strips = self.strips(&grid, columns);
         let places: Vec<Rect> = (0..self.shapes.len()).map(|i| self.place(i, &grid, &strips)).collect();
         let routes = grid.routes.iter().enumerate();
         let routes = routes.map(|(i, links)| route(links, &grid, &strips, &places, columns.is_backwards[i])).collect();
@@ -84,7 +114,8 @@ impl Sketch {
         }
         let height = |(shape, [left, right]): (&Shape, &[u32; 2])| match shape.style {
             Style::Spread => HEIGHT.max(f64::from(*left.max(right)) * PITCH + 6.0),
-            Style::Joined | Style::Close => HEIGHT,
+            Style::Joined => HEIGHT,
+            Style::Close => TEXT_HEIGHT,
         };
         self.shapes.iter().zip(&sides).map(height).collect()
     }
@@ -112,7 +143,7 @@ impl Sketch {
     }
 
     fn place(&self, shape: usize, grid: &Grid, strips: &[Strip]) -> Rect {
-        let (Shape { width, style }, cell) = (self.shapes[shape], &grid.cells[shape]);
+        let (Shape { width, style, .. }, cell) = (self.shapes[shape], &grid.cells[shape]);
         let strip = strips[cell.column];
         let room = strip.width - width;
         let x = match (style, cell.left.is_empty(), cell.right.is_empty()) {

@@ -3,6 +3,7 @@
 use super::columns::GAP;
 use super::grid::{Cell, Grid};
 use super::sketch::{Sketch, Style, PITCH};
+use std::ops::Range;
 
 /// How often all cells are moved closer to their neighbours.
 const SWEEPS: usize = 30;
@@ -19,9 +20,15 @@ const THIN_GAP: f64 = 9.0;
 /// ends then get worse positions.
 const STRAIGHT: f64 = 4.0;
 
+/// Straight links may make a drawing this many pixels high, which fit a screen below the heading.
+const MAX_HEIGHT: f64 = 860.0;
+
 impl Grid {
     pub fn settle(&mut self, sketch: &Sketch) {
         self.spread(sketch);
+        let fullest = (0..self.columns.len()).map(|column| self.distances(column).iter().sum()).fold(0.0, f64::max);
+        let spare = (MAX_HEIGHT - fullest).max(0.0) / 2.0;
+        let room = -spare..fullest + spare;
         for column in 0..self.columns.len() {
             let distances = self.distances(column);
             let mut y = 0.0;
@@ -35,7 +42,7 @@ impl Grid {
             let is_last = sweep + SETTLING >= SWEEPS;
             for i in 0..self.columns.len() {
                 let column = if is_forwards { i } else { self.columns.len() - 1 - i };
-                self.align(column, is_forwards || is_last, !is_forwards || is_last);
+                self.align(column, &room, is_forwards || is_last, !is_forwards || is_last);
             }
         }
         self.gather();
@@ -83,13 +90,16 @@ impl Grid {
         distance.collect()
     }
 
-    /// Moves the cells of a column so that their links are as horizontal as possible.
-    fn align(&mut self, column: usize, by_left: bool, by_right: bool) {
+    /// Moves the cells of a column so that their links are as horizontal as possible. Their middles stay in `room`.
+    fn align(&mut self, column: usize, room: &Range<f64>, by_left: bool, by_right: bool) {
         let targets: Vec<(f64, f64)> =
             self.columns[column].iter().map(|&cell| self.target(cell, by_left, by_right)).collect();
-        let heights = placed(&targets, &self.distances(column));
-        for (&cell, y) in self.columns[column].iter().zip(heights) {
-            self.cells[cell].y = y;
+        let distances = self.distances(column);
+        let total: f64 = distances.iter().sum();
+        let mut above = 0.0;
+        for (rank, y) in placed(&targets, &distances).into_iter().enumerate() {
+            self.cells[self.columns[column][rank]].y = y.max(room.start + above).min(room.end - total + above);
+            above += distances.get(rank).unwrap_or(&0.0);
         }
     }
 

@@ -16,11 +16,21 @@ pub enum Style {
     Close,
 }
 
+/// Where a shape belongs: sensors on the left, and actuators on the right.
+#[derive(Copy, Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Side {
+    Left,
+    #[default]
+    Middle,
+    Right,
+}
+
 /// A box or text that the layout places.
 #[derive(Copy, Clone, Debug)]
 pub struct Shape {
     pub width: f64,
     pub style: Style,
+    pub side: Side,
 }
 
 /// An arrow between two shapes. Its label is drawn at the end whose shape has `Style::Spread`.

@@ -3,7 +3,7 @@
 use super::*;
 
 fn sketch(styles: &[Style], arrows: &[(usize, usize)]) -> Sketch {
-    let shapes = styles.iter().map(|&style| Shape { width: 50.0, style }).collect();
+    let shapes = styles.iter().map(|&style| Shape { width: 50.0, style, side: Side::Middle }).collect();
     Sketch { shapes, arrows: arrows.iter().map(|&(from, to)| Arrow { from, to, label: 0.0 }).collect() }
 }
 
@@ -25,6 +25,15 @@ fn what_feeds_a_circle_stands_before_it_and_only_its_last_arrow_points_back() {
     let columns = cycle.columns();
     assert!(columns[4] < columns[3], "{columns:?}");
     assert_eq!(cycle.layout().routes.iter().filter(|route| route.is_backwards).count(), 1);
+}
+
+#[test]
+fn a_loop_is_opened_before_a_sensor_or_after_an_actuator() {
+    let mut cycle = sketch(&[NODE, TOPIC, NODE, TOPIC], &[(0, 1), (1, 2), (2, 3), (3, 0)]);
+    cycle.shapes[2].side = Side::Left;
+    assert_eq!(cycle.columns(), [2, 3, 0, 1]);
+    cycle.shapes[2].side = Side::Right;
+    assert_eq!(cycle.columns(), [1, 2, 3, 0]);
 }
 
 #[test]
