@@ -93,6 +93,7 @@ class Files(BuildHookInterface[Any]):
             kind = "shared_data" if file.name in OUTSIDE_BIN else "shared_scripts"
             build_data[kind][str(file)] = OUTSIDE_BIN.get(file.name, file.name)
         if not is_bridge:
+            subprocess.run([files["shoal"], "write-pages", folder / "share"], check=True)
             build_data["shared_data"][str(write_index(folder / "share"))] = "share"
 
 

@@ -78,6 +78,9 @@ def use(ros: Environment) -> None:
     must("--humble" in ros.works("shoal", "bridge", "--dds", "--help"), "the wheel should have the DDS bridge")
     start_dds_bridge(ros)
     must((ros.root / "include/rmw_shoal/shoal_captures.hpp").is_file(), "the wheel should have the headers")
+    for page in ("man/man1/shoal.1", "bash-completion/completions/shoal", "zsh/site-functions/_shoal",
+                 "fish/vendor_completions.d/shoal.fish"):
+        must((ros.root / "share" / page).is_file(), f"the wheel should have share/{page}")
     must(ros.works("python", "-c", WHICH) == "rmw_fastrtps_cpp", "without RMW_IMPLEMENTATION, Fast DDS should run")
     chosen = f"import os; os.environ['RMW_IMPLEMENTATION'] = 'rmw_shoal'; import shoal; {WHICH}"
     must(ros.works("python", "-c", chosen) == "rmw_shoal", "a program should be able to choose the plugin itself")
