@@ -13,12 +13,14 @@
 //! - `key`: the key of a message, for types with `@key` fields
 //! - [`cdr`]: compiled plans that convert between C or C++ messages and CDR. This is the fast path of nodes, and the
 //!   only unsafe code
+//! - [`devices`]: descriptors of buffers that stay on a device
 //! - [`filter`]: content filters
 #![deny(unsafe_code)]
 
 #[allow(unsafe_code)]
 pub mod cdr;
 mod cursor;
+pub mod devices;
 mod field;
 pub mod filter;
 pub mod idl;

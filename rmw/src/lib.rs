@@ -38,6 +38,7 @@ pub use domain::{graph, neighbours};
 pub use entities::client::Client;
 pub use entities::events::status::{EventKind, LivelinessStatus, MatchedStatus, Status, Totals};
 pub use entities::events::Event;
+pub use entities::extensions::attachments::read_endpoint_note;
 pub use entities::extensions::deaths::Deaths;
 pub use entities::extensions::recorder::{journaled_topics, FirstMessages, FoundPublisher};
 pub use entities::extensions::relay::{Relay, StandIn};
@@ -68,11 +69,13 @@ pub use shoal_registry::{
     qos_compatible, ArrayUse, Detail, Durability, Ending, Gid, History, Kind, Liveliness, PolicyKind, Qos, Reliability,
     SlotState, TypeHash,
 };
+pub use shoal_shm::background;
 pub use shoal_shm::futex::Deadline;
 pub use shoal_shm::lock::ForkSafe;
 pub use shoal_shm::ring::Payload;
 pub use shoal_shm::sync::{Mutex, MutexGuard};
 pub use shoal_shm::wait::{ArmError, Interrupt, Outcome, Trigger};
+pub use values::attachment::{Attachment, AttachmentSink, Audience, AudienceMember};
 pub use values::bounds::{LagBounds, WhenBehind};
 pub use values::config::{configured_journals, toml_text};
 pub use values::demand::Demand;

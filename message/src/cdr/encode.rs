@@ -65,6 +65,20 @@ impl Plan {
         Ok((finder.counter.0, finder.found))
     }
 
+    /// The body that this message would have if its buffers on devices were empty.
+    ///
+    /// # Errors
+    /// The message cannot be encoded.
+    ///
+    /// # Safety
+    /// As for [`Plan::size`].
+    pub unsafe fn encode_without_devices(&self, msg: *const u8) -> Result<Vec<u8>, EncodeError> {
+        let mut body = WithoutDevices(Vec::new());
+        // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
+        unsafe { walk(&self.native, msg, &mut body) }.map_err(|failure| self.encode_error(failure))?;
+        Ok(body.0)
+    }
+
     #[cold]
     fn encode_error(&self, failure: Failure) -> EncodeError {
         let field = self.field(failure.field);
@@ -98,6 +112,8 @@ type Encoded = Result<(), Failure>;
 
 /// Receives the bytes of a body: writes them to memory, or only counts them.
 trait Sink {
+    /// Whether a buffer on a device is encoded as an empty sequence.
+    const SKIPS_DEVICES: bool = false;
     /// Adds padding up to `align`, counted from the start of the body, and then room for `len` bytes. NULL when they
     /// are only counted.
     fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause>;
@@ -133,6 +149,19 @@ impl Sink for Finder {
         if from == self.first && len > 0 {
             self.found = Some(self.counter.0 - len..self.counter.0);
         }
+    }
+}
+
+struct WithoutDevices(Vec<u8>);
+
+impl Sink for WithoutDevices {
+    const SKIPS_DEVICES: bool = true;
+
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+        let start = self.0.len().next_multiple_of(align);
+        self.0.try_reserve(len.saturating_add(align)).map_err(|_| Cause::TooLong { len })?;
+        self.0.resize(start + len, 0);
+        Ok(self.0[start..].as_mut_ptr())
     }
 }
 
@@ -323,6 +352,9 @@ unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, 
     let Sequence { access, bound, element, .. } = sequence;
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
     let (data, len) = unsafe { access.elements(at) };
+    if S::SKIPS_DEVICES && data.is_null() && matches!(access, SequenceAccess::Buffer(_)) {
+        return count(0, *bound, field, sink);
+    }
     count(len, *bound, field, sink)?;
     if len == 0 {
         return Ok(());

@@ -163,6 +163,9 @@ pub enum DecodeError {
         /// The value.
         value: u32,
     },
+    /// The sample only describes a buffer on a device, and that buffer cannot be imported.
+    #[error("its buffer on a device cannot be imported: {0}")]
+    Device(String),
     /// There is not enough memory for the field.
     #[error("field '{field}': no memory for {len} elements")]
     Allocation {

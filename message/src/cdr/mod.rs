@@ -12,6 +12,7 @@
 
 mod access;
 mod body;
+mod buffers;
 mod bulk;
 mod compile;
 mod decode;

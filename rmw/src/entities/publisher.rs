@@ -180,7 +180,7 @@ impl Publisher {
     }
 
     /// Calls `send`. Sending also asserts the publisher's liveliness, and starts a new deadline period.
-    fn sent(&self, send: impl FnOnce() -> Result<u64>) -> Result<u64> {
+    pub(super) fn sent(&self, send: impl FnOnce() -> Result<u64>) -> Result<u64> {
         self.data_writer.context().registry().heed_alert();
         let _calls = CallsBack(self.data_writer.context());
         let _using = self.data_writer.context().using()?;

@@ -10,6 +10,7 @@
 //! which extensions can be combined.
 
 pub(crate) mod arrivals;
+mod attachments;
 pub(crate) mod bounds;
 mod counting;
 mod credit;
@@ -49,6 +50,7 @@ use crate::domain::context::Context;
 use crate::domain::marks::SWEEP_PERIOD;
 use crate::domain::matching::{is_lossless, Channel};
 use crate::reading::loan::Holder;
+use crate::values::attachment::AttachmentSink;
 use crate::values::bounds::Limits;
 use crate::values::demand::Demand;
 use crate::values::error::{Error, Result};
@@ -134,6 +136,22 @@ impl DataReader {
     /// Works like [`take`](Self::take), but zero-copy if possible, for samples of at least `least` bytes.
     pub(crate) fn take_held(&self, least: Option<usize>, holder: Holder<'_>) -> Result<Option<Taken>> {
         self.take_with(&mut |samples, sources, source, sequence| {
+            loans::lend(samples, sources, source, sequence, least, holder)
+        })
+    }
+
+    /// Works like [`take_held`](Self::take_held), but first offers the sample's attachment to `sink`.
+    pub(crate) fn take_attached(
+        &self,
+        sink: AttachmentSink<'_>,
+        least: Option<usize>,
+        holder: Holder<'_>,
+    ) -> Result<Option<Taken>> {
+        self.take_with(&mut |samples, sources, source, sequence| {
+            let taken = attachments::read(samples, sources, source, sequence, sink)?;
+            if taken.is_some() {
+                return Ok(taken);
+            }
             loans::lend(samples, sources, source, sequence, least, holder)
         })
     }

@@ -35,9 +35,13 @@ impl Undecodable {
         }
         let Some(reason) = self.reason.lock().take() else { return };
         let name = registry.detail(endpoint).map(|own| own.name).unwrap_or_default();
+        let reason = match reason {
+            DecodeError::Device(_) => reason.to_string(),
+            _ => format!("it cannot be deserialized: {reason}. Build its sender with the same definition of the type"),
+        };
         log::warn!(
-            "a {what} on {name} is dropped, because it cannot be deserialized: {reason}. Build its sender with the \
-             same definition of the type. Further ones are only counted as lost: see `shoal why {name}`"
+            "a {what} on {name} is dropped, because {reason}. Further ones are only counted as lost: see `shoal why \
+             {name}`"
         );
     }
 }

@@ -1,5 +1,6 @@
 //! Plain values: errors, times, messages, bounds and the configuration file.
 
+pub(crate) mod attachment;
 pub(crate) mod bounds;
 pub(crate) mod clock;
 pub(crate) mod config;

@@ -2,6 +2,8 @@
 
 use shoal_shm::ring::SlotMeta;
 
+use crate::values::attachment::AttachmentHeader;
+
 /// Says that a publisher only passes a message on, and from whom. A subscription takes each message of an original
 /// publisher once, even if a second publisher passes it on again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +28,8 @@ pub(crate) enum Related {
     Relayed(Relayed),
     /// The sample is a response, and answers the request with this number.
     Request(i64),
+    /// The sample has an attachment. Only [`AttachmentHeader::of`] decodes that.
+    Attachment(AttachmentHeader),
 }
 
 const RELAYED: u64 = 1 << 63;
@@ -41,6 +45,7 @@ impl Related {
                 RELAYED | if is_history { HISTORY } else { 0 } | u64::from(origin & ORIGIN) << 32 | u64::from(sequence)
             }
             Self::Request(sequence) => sequence as u64,
+            Self::Attachment(header) => header.word(),
         }
     }
 

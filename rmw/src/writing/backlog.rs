@@ -46,6 +46,10 @@ impl Backlog {
         self.orphans.push((flags, Instant::now()));
     }
 
+    pub(crate) fn has_orphans(&self) -> bool {
+        !self.orphans.is_empty()
+    }
+
     /// Counts a sample that is about to be sent, and returns how many samples have to stay. `missing` is how many
     /// earlier samples have not arrived, or `None` if no reader needs a backlog.
     pub(crate) fn add(&mut self, size: usize, missing: Option<u64>) -> u32 {

@@ -1,6 +1,7 @@
 //! The data writer: the writing half of a publisher or a client. It writes samples into its ring buffer, and notifies
 //! the matched readers. A large sample is stored outside the ring, in a *chunk*.
 
+mod attachments;
 pub(crate) mod flow;
 mod items;
 mod journaled;
@@ -24,6 +25,7 @@ use crate::domain::matching::{kept, Channel};
 use crate::values::error::{Error, Result};
 use crate::values::message::{Outgoing, Stamp};
 use crate::values::relayed::Related;
+use crate::writing::attached::Attached;
 use crate::writing::back_pressure::{in_flight, BackPressure};
 use crate::writing::budget::{Budget, Promise, RingMemory};
 use crate::writing::early::FirstSamples;
@@ -109,6 +111,8 @@ enum Content<'a> {
     /// A chunk on loan, the offset at which the user's message begins in it, and a function that works like
     /// [`Outgoing::stamped`].
     OnLoan(Lent, u16, &'a dyn Fn(Stamp)),
+    /// An attachment, with or without its message.
+    Attached(&'a Attached<'a>),
 }
 
 impl DataWriter {
@@ -296,7 +300,7 @@ impl DataWriter {
         let window = unread.max(backlog).max(*history).max(1);
         let last_chunk = match content {
             _ if depth > 0 || unread > 1 || backlog > 1 || *history > 0 || !writer.last_is_chunk() => LastChunk::Keep,
-            Content::Message(_) => LastChunk::Reuse,
+            Content::Message(_) | Content::Attached(_) => LastChunk::Reuse,
             Content::OnLoan(..) => LastChunk::FreeAfterwards,
         };
         (if retention.is_on_disk { in_flight(window, size) } else { window }, last_chunk)
@@ -400,6 +404,7 @@ fn prepare<'a>(
             let reserved = memory.reserve().map_err(|source| no_memory(size, source))?;
             Sample { message, size, related }.prepare(reserved, memory.cache, memory.writer, scratch)
         }
+        Content::Attached(sample) => sample.prepare(memory, scratch),
         Content::OnLoan(lent, skip, stamped) => {
             let mut reserved = loans.end(lent).ok_or_else(|| lent.error())?;
             reserved.begin_at(skip);

@@ -51,6 +51,11 @@ impl FirstSamples {
         early
     }
 
+    /// Whether a recorder had not subscribed yet at the last send.
+    pub(crate) fn expects_recorder(&self) -> bool {
+        !self.recorders.is_empty()
+    }
+
     /// How many samples have to stay for recorders, including the sample of `size` bytes that is about to follow
     /// `head`.
     #[inline]

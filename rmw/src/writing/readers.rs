@@ -4,7 +4,9 @@
 //! [marks](shoal_shm::unread), the bits of sleeping threads, and the words that say which memory a reader is reading.
 //! Only the acknowledgements of reliable KEEP_ALL readers are in their own memory ([`shoal_shm::credit`]).
 
-use shoal_registry::{Durability, Found, History, Kind, Qos, Registry, Reliability, SlotId, SlotState, KEEP_ALL_DEPTH};
+use shoal_registry::{
+    gid, Durability, Found, History, Kind, Qos, Registry, Reliability, SlotId, SlotState, KEEP_ALL_DEPTH,
+};
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
 use shoal_shm::unread::{self, Recheck};
@@ -15,6 +17,7 @@ use crate::domain::marks::{arrived_key, class_bit, is_drained};
 use crate::domain::matching::{are_both_remote, is_lossless, kept, requested_is_met, Channel, FLAG_IGNORE_LOCAL};
 use crate::domain::peers::PeerViews;
 use crate::domain::sender::names_to_ring;
+use crate::values::attachment::AudienceMember;
 use crate::values::room::leave_room;
 use crate::writing::backlog::Backlog;
 
@@ -225,6 +228,25 @@ impl Readers {
                 Recheck::WasMarked => {}
             }
         }
+    }
+
+    /// Whether samples are kept for the successor of a bridge that has ended.
+    pub(crate) fn expects_bridge(&self) -> bool {
+        self.backlog.as_ref().is_some_and(|backlog| backlog.has_orphans())
+    }
+
+    /// The readers of a publisher whose class is `bit`.
+    pub(crate) fn members(&self, registry: &Registry, bit: u64) -> Vec<AudienceMember> {
+        let member = |reader: &MatchedReader| {
+            let hot = registry.hot(reader.slot.index)?;
+            let wants_all = reader.lossless || reader.waited_for || reader.depth >= KEEP_ALL_DEPTH;
+            Some(AudienceMember {
+                gid: gid(reader.context_id, Kind::Subscription, hot.owner().1),
+                depth: (!wants_all).then_some(reader.depth),
+                has_unread: !is_drained(hot, bit),
+            })
+        };
+        self.list.iter().filter_map(member).collect()
     }
 
     pub(crate) fn list_mut(&mut self) -> &mut [MatchedReader] {

@@ -148,6 +148,11 @@ impl<'a> Prepared<'a> {
         read(self.encapsulation, chunk.as_deref().unwrap_or_else(|| scratch.get(..size).unwrap_or_default()));
     }
 
+    /// Makes the body end after `size` bytes. The other bytes stay in the chunk.
+    pub(crate) fn shrink(&mut self, size: usize) {
+        self.reserved.shrink(size);
+    }
+
     /// Frees the memory of a sample that was not committed.
     pub(crate) fn abandon(self, cache: &mut Cache, writer: &mut Writer) {
         writer.abandon(cache, self.reserved);

@@ -4,6 +4,7 @@
 //! method that returns a view is defined in the file of the view. So `publisher.rs` and `subscription.rs` contain only
 //! what ROS has.
 
+pub(crate) mod attachments;
 pub(crate) mod deaths;
 pub(crate) mod recorder;
 pub(crate) mod relay;

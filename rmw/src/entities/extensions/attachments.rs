@@ -1,0 +1,109 @@
+//! Samples with [attachments](crate::values::attachment), and the notes in which endpoints agree on them. The plugin
+//! sends the descriptors of buffers on devices in this way.
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use shoal_registry::Gid;
+use shoal_shm::segment::DomainDir;
+
+use crate::domain::context::Context;
+use crate::domain::note_file::{file, read_note};
+use crate::entities::publisher::Publisher;
+use crate::entities::subscription::Subscription;
+use crate::reading::loan::Holder;
+use crate::values::attachment::{AttachmentSink, Audience};
+use crate::values::error::Result;
+use crate::values::message::{MessageInfo, Outgoing};
+use crate::writing::attached::Attached;
+
+impl Publisher {
+    /// The context that the publisher belongs to.
+    pub fn context(&self) -> &Arc<Context> {
+        self.data_writer().context()
+    }
+
+    /// The readers that a sample would reach now.
+    ///
+    /// # Errors
+    /// The context was shut down or belongs to a parent process.
+    pub fn audience(&self) -> Result<Audience> {
+        self.data_writer().audience()
+    }
+
+    /// Works like [`publish`](Self::publish), if the audience allows attachments. With the generation of an audience in
+    /// `only_for`, the message is left out. `Ok(None)`: the audience has changed, and nothing was sent.
+    ///
+    /// # Errors
+    /// As [`publish`](Self::publish).
+    pub fn publish_attached(
+        &self,
+        message: &dyn Outgoing,
+        attachment: &[u8],
+        only_for: Option<u64>,
+    ) -> Result<Option<u64>> {
+        let message_size = if only_for.is_none() { message.size()? } else { 0 };
+        let sample = Attached { message, message_size, attachment, only_for, is_outdated: Cell::new(false) };
+        match self.sent(|| self.data_writer().send_attached(&sample)) {
+            Err(_) if sample.is_outdated.get() => Ok(None),
+            sent => sent.map(Some),
+        }
+    }
+
+    /// Returns a function that tells whether the publisher has ended, and no reader can take its samples any more. The
+    /// function returns false once the context is dropped, because it cannot know then.
+    pub fn watch_end(&self) -> Box<dyn Fn() -> bool + Send + Sync> {
+        let (context, slot) = (Arc::downgrade(self.context()), self.data_writer().slot());
+        Box::new(move || context.upgrade().is_some_and(|context| context.registry().slot_state(slot).is_none()))
+    }
+}
+
+impl Subscription {
+    /// Works like [`take_held`](Self::take_held), but first offers the sample's attachment to `sink`. With `None` for
+    /// `least`, the holder has to copy.
+    ///
+    /// # Errors
+    /// As [`take`](Self::take).
+    pub fn take_attached(
+        &self,
+        sink: AttachmentSink<'_>,
+        least: Option<usize>,
+        holder: Holder<'_>,
+    ) -> Result<Option<MessageInfo>> {
+        if least.is_some() {
+            self.registry().keep_payloads();
+        }
+        Ok(self.data_reader().take_attached(sink, least, holder)?.map(|taken| self.info(&taken)))
+    }
+
+    /// Replaces the subscription's note, and changes the generation of each audience that it belongs to.
+    pub fn announce_note(&self, note: &[u8]) {
+        self.context().set_endpoint_note(self.gid(), Some(note));
+        if let Ok(_using) = self.context().using() {
+            self.registry().tell_graph(self.data_reader().slot());
+        }
+    }
+}
+
+impl Context {
+    /// Replaces or removes the note of an endpoint of this context. If shared memory is full, the note is removed.
+    pub fn set_endpoint_note(&self, endpoint: Gid, note: Option<&[u8]>) {
+        let Ok(_using) = self.using() else { return };
+        let (_, name) = place_of_note(endpoint);
+        if note.is_none_or(|note| self.write_note(&name, note).is_err()) {
+            let _ = self.dir().unlink(&file(self.id(), &name));
+        }
+    }
+}
+
+/// Reads what [`Context::set_endpoint_note`] has written.
+pub fn read_endpoint_note(dir: &DomainDir, endpoint: Gid) -> Option<Vec<u8>> {
+    let (context, name) = place_of_note(endpoint);
+    read_note(dir, context, &name)
+}
+
+/// The context of an endpoint, and the name of the endpoint's note.
+fn place_of_note(Gid(gid): Gid) -> (u64, String) {
+    let gid = u128::from_le_bytes(gid);
+    (gid as u64, format!("attach{}", (gid >> 64) as u32))
+}

@@ -1,0 +1,65 @@
+//! A sample with an [attachment](crate::values::attachment) on its way into a ring.
+
+use std::cell::Cell;
+
+use crate::values::attachment::AttachmentHeader;
+use crate::values::error::{Error, Result};
+use crate::values::message::{Encapsulation, Outgoing, Stamp};
+use crate::values::relayed::Related;
+use crate::writing::budget::{Promise, RingMemory};
+use crate::writing::sample::{no_memory, Prepared, Sample, Scratch};
+
+pub(crate) struct Attached<'a> {
+    pub(crate) message: &'a dyn Outgoing,
+    /// 0 if the message is left out.
+    pub(crate) message_size: usize,
+    pub(crate) attachment: &'a [u8],
+    /// The message is left out, because the readers of this generation do not need it.
+    pub(crate) only_for: Option<u64>,
+    /// The sample was not sent, because the readers or the publisher's mode have changed.
+    pub(crate) is_outdated: Cell<bool>,
+}
+
+impl Attached<'_> {
+    /// Writes the sample into a chunk, and checks the readers once more. A reader that joins between this check and the
+    /// commit counts a sample without a message as lost.
+    #[cold]
+    pub(crate) fn prepare(&self, memory: &mut RingMemory<'_>, scratch: &mut Scratch) -> Result<Prepared<'_>> {
+        let size = memory.size;
+        let reserved = memory.reserve_chunk().map_err(|source| no_memory(size, source))?;
+        let header = AttachmentHeader { len: self.attachment.len() as u32, has_message: self.only_for.is_none() };
+        let sample = Sample { message: self, size, related: Related::Attachment(header) };
+        let mut prepared = sample.prepare(reserved, memory.cache, memory.writer, scratch)?;
+        if header.has_message {
+            prepared.shrink(self.message_size);
+        }
+        let now = memory.context.registry().readers_generation(memory.offer.channel.topic);
+        if self.only_for.is_some_and(|known| known != now) || !matches!(memory.promise, Promise::History(_)) {
+            prepared.abandon(memory.cache, memory.writer);
+            self.is_outdated.set(true);
+            return Err(Error::Other("the readers have changed".into()));
+        }
+        Ok(prepared)
+    }
+}
+
+impl Outgoing for Attached<'_> {
+    fn size(&self) -> Result<usize> {
+        Ok(self.message_size + self.attachment.len())
+    }
+
+    fn encapsulation(&self) -> Encapsulation {
+        self.message.encapsulation()
+    }
+
+    fn write(&self, out: &mut [u8]) -> Result<usize> {
+        let (message, attachment) = out.split_at_mut(self.message_size);
+        attachment.copy_from_slice(self.attachment);
+        let written = if self.only_for.is_none() { self.message.write(message)? } else { 0 };
+        Ok(written + attachment.len())
+    }
+
+    fn stamped(&self, stamp: Stamp) {
+        self.message.stamped(stamp);
+    }
+}

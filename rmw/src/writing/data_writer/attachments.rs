@@ -1,0 +1,28 @@
+//! Sending samples with [attachments](crate::values::attachment).
+
+use super::mode::Mode;
+use super::{Content, DataWriter};
+use crate::values::attachment::Audience;
+use crate::values::error::Result;
+use crate::values::message::Outgoing;
+use crate::writing::attached::Attached;
+
+impl DataWriter {
+    pub(crate) fn audience(&self) -> Result<Audience> {
+        let _using = self.context.using()?;
+        let (registry, state) = (self.context.registry(), &mut *self.state.lock());
+        let generation = registry.readers_generation(self.offer.channel.topic);
+        state.readers.refresh_if_moved(registry, &self.offer);
+        Ok(Audience {
+            generation,
+            members: state.readers.members(registry, self.offer.bit()),
+            expects_more: state.history > 0 || state.early.expects_recorder() || state.readers.expects_bridge(),
+            allows_attachments: matches!(state.mode, Mode::Plain) && state.keys.is_none(),
+        })
+    }
+
+    /// Works like [`send`](Self::send).
+    pub(crate) fn send_attached(&self, sample: &Attached<'_>) -> Result<u64> {
+        self.send_when_there_is_room(sample.size()?, Content::Attached(sample))
+    }
+}
