@@ -3,9 +3,9 @@
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::Failure;
 use crate::rust_tests::{self, TestProgram};
-use crate::{libclang, paths, plugin, scale};
+use crate::{interrupt, libclang, paths, plugin, scale};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 
 /// The ROS 2 of a run of `cargo xtask test`, and the programs that are built for it.
 pub struct Built {
@@ -105,9 +105,8 @@ impl Built {
     }
 
     /// Runs a build that does not use target/release, when no other such build runs.
-    pub fn in_turn<T>(&self, build: impl FnOnce() -> T) -> T {
-        let _turn = self.other_build.lock().unwrap_or_else(PoisonError::into_inner);
-        build()
+    pub fn in_turn<T>(&self, build: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
+        interrupt::in_turn(&self.other_build, build)
     }
 
     fn release<'a>(
@@ -115,11 +114,7 @@ impl Built {
         program: &'a Once<PathBuf>,
         build: impl FnOnce() -> Result<PathBuf, Failure>,
     ) -> Result<&'a Path, Failure> {
-        let path = program.get(|| {
-            let _folder = self.release_folder.lock().unwrap_or_else(PoisonError::into_inner);
-            build()
-        })?;
-        Ok(path)
+        Ok(program.get(|| interrupt::in_turn(&self.release_folder, build))?)
     }
 }
 

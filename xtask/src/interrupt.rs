@@ -35,6 +35,15 @@ pub fn after<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure>
     result
 }
 
+/// Waits for `turn` and runs `work`, unless a signal has arrived by then.
+pub fn in_turn<T>(turn: &Mutex<()>, work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
+    let _turn = turn.lock().unwrap_or_else(PoisonError::into_inner);
+    if has_come() {
+        return Err(Failure::Interrupted);
+    }
+    work()
+}
+
 /// Adds `change` to the number of running calls. Exits if a signal has arrived and no call is left.
 fn count_work(change: isize) {
     let mut working = WORKING.lock().unwrap_or_else(PoisonError::into_inner);
@@ -70,6 +79,7 @@ mod tests {
                 interrupt();
             }
             after(|| Ok((when == "nested").then(interrupt)))?;
+            println!("next build: {}", in_turn(&Mutex::new(()), || Ok(())).is_ok());
             println!("cleaned up");
             Err(Failure::Advice("something is left".into()))
         });
@@ -85,6 +95,7 @@ mod tests {
             let ended = role("interrupt::tests::child").env("SHOAL_TEST_INTERRUPT", when).output().expect("a process");
             assert_eq!(ended.status.code(), Some(INTERRUPTED), "{when}");
             assert!(String::from_utf8_lossy(&ended.stdout).contains("cleaned up"), "{when}");
+            assert_eq!(String::from_utf8_lossy(&ended.stdout).contains("next build: true"), when == "later");
             assert_eq!(String::from_utf8_lossy(&ended.stderr).contains("something is left"), when != "later");
         }
     }
