@@ -1,6 +1,7 @@
 //! Tells the user when a publisher behaves differently across the bridge than on plain DDS.
 
 use crate::losses::{self, RECENT};
+use shoal_bridge_core::local::outbound::BACKLOG_WARNING;
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
 
@@ -42,10 +43,7 @@ impl Deviation {
                 "a best-effort subscription has got messages late, because it shares them with a reliable subscription \
                  that has waited for a lost one. Make all subscriptions best effort, or set max-age"
             }
-            Self::BacklogForNewReader => {
-                "a new volatile DDS reader gets messages from before its start, which have waited for a rate limit, a \
-                 slow link or another reader. Set max-age if they are commands"
-            }
+            Self::BacklogForNewReader => BACKLOG_WARNING,
         }
     }
 }

@@ -3,9 +3,11 @@
 //! The file is a hash table of fixed size. An entry replaces an earlier one whose key has the same place. One `write`
 //! stores an entry within one page, so a bridge that is killed leaves the old entry or the new one.
 
+use shoal_bridge_core::time::Time;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
+use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 
 const SLOTS_PER_SECTION: u64 = 2048;
@@ -21,6 +23,7 @@ pub(crate) enum Section {
     LatchedWriters,
     VolatileWriters,
     LocalPublishers,
+    Bridge,
 }
 
 #[derive(Clone)]
@@ -29,6 +32,17 @@ pub(crate) struct Ledger(Arc<File>);
 impl Ledger {
     pub(crate) fn new(file: File) -> Self {
         Self(Arc::new(file))
+    }
+
+    /// Records that a bridge runs.
+    pub(crate) fn note_running(&self, now: Time) {
+        self.entry(Section::Bridge, &[0; 16]).store([now.0, 0, 0, 0, 0, 0, 0]);
+    }
+
+    /// How long ago a bridge has last run. `None`: it has not recorded that.
+    pub(crate) fn downtime(&self, now: Time) -> Option<Duration> {
+        let [last, ..] = self.entry(Section::Bridge, &[0; 16]).load();
+        (last > 0).then(|| now - Time(last))
     }
 
     /// `key` is a GUID or a GID.

@@ -149,7 +149,9 @@ impl Participants {
         let first_node = self.first_node.clone();
         Arc::new(move |endpoint| {
             let node = first_node.lock().clone().ok_or_else(|| Error::Dds("the bridge is not on DDS".into()))?;
-            Ok(Box::new(DdsWriter::new(&node, endpoint)?))
+            let mut writer = DdsWriter::new(&node, endpoint)?;
+            writer.on_matches(|| {})?;
+            Ok(Box::new(writer))
         })
     }
 

@@ -72,6 +72,7 @@ pub(crate) struct Session {
     exports: Exports,
     humble_peers: HashSet<ParticipantId>,
     interrupted: Interrupted,
+    ledger: Ledger,
     /// Until when the requests that are waiting now are held back for a new reader.
     hold_requests: Option<Time>,
     rejections: Arc<Rejections>,
@@ -92,7 +93,12 @@ impl Session {
         let nodes = exports.wanted.iter().filter(|(_, export)| matches!(export, Export::Node { .. })).count();
         let mut interrupted = Interrupted::default();
         if had_predecessor {
-            log::info!("another bridge has run here before; what was published since its end has not crossed");
+            let ended = ledger.downtime(now()).map(|time| format!(" about {} s ago", time.as_secs() + 1));
+            log::warn!(
+                "the previous bridge has ended{}. Nothing has crossed since then, and the messages of publishers that \
+                 have ended meanwhile are not counted",
+                ended.unwrap_or_default()
+            );
             interrupted.add(now(), &exports.wanted);
         }
         let participants = Participants::open(factory, member.site, inbox.clone(), nodes)?;
@@ -110,7 +116,7 @@ impl Session {
                     settings.clone(),
                     ledger.clone(),
                 )?,
-                inward: Inward::new(settings, memory, ledger),
+                inward: Inward::new(settings, memory, ledger.clone()),
                 requests: Requests::new(inbox.clone(), quotas.message, rejections.clone()),
                 calls: Calls::new(inbox.clone()),
             },
@@ -120,6 +126,7 @@ impl Session {
             exports: Exports::default(),
             humble_peers: HashSet::new(),
             interrupted,
+            ledger,
             hold_requests: None,
             rejections,
             inbox,
@@ -193,6 +200,7 @@ impl Session {
 
     /// Retries what has failed, and drops what has outlived its time. Call this each second.
     pub(crate) fn tick(&mut self) {
+        self.ledger.note_running(now());
         self.stand_ins.retry(&mut self.routes);
         self.stand_ins.deliver_last_requests(now(), &self.graph, &mut self.routes);
         let Routes { outward, inward, requests, calls } = &mut self.routes;

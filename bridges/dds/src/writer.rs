@@ -3,7 +3,9 @@
 use crate::entity::{Guid, RequestId};
 use crate::error::Result;
 use crate::payload::Payload;
+use crate::send_queue::Audience;
 use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::time::Time;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -15,6 +17,14 @@ pub(crate) trait Writer: Send {
     fn withhold_next(&mut self, readers: Vec<Guid>) -> Result<bool>;
     /// Keeps all messages from all readers but these. That does not hold for Fast DDS readers on this computer.
     fn withhold_from_others(&self, readers: Vec<Guid>);
+    /// Sends the next message only to the included readers.
+    fn reserve_next(&mut self, audience: Audience) -> Result<()>;
+    /// Decides whether a reader that was in no audience gets the reserved messages.
+    fn add_to_reservations(&self, reader: Guid, is_included: bool);
+    /// Whether the last message has taken a way on which the bridge can keep it from this reader.
+    fn can_exclude(&self, reader: &Guid) -> bool;
+    /// When a reader has last matched or left, after the writer was created.
+    fn last_match(&self) -> Option<Time>;
     fn assert_liveliness(&self) -> Result<()>;
     /// Whether the next message should wait, because the links to all readers are still busy with earlier ones.
     fn is_congested(&self) -> bool;

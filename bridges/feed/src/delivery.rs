@@ -27,7 +27,7 @@ pub(crate) struct Arrival<'a, P> {
     pub(crate) payload: &'a P,
     /// The position of the entry's message in the payload. `None`: the entry has no message, or the message is too old.
     pub(crate) at: Option<Range<usize>>,
-    /// How old the message is. Zero if that is not known.
+    /// How old the message is, at least.
     pub(crate) age: Duration,
     /// How many messages directly before this entry were lost.
     pub(crate) dropped: u64,

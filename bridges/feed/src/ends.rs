@@ -42,6 +42,8 @@ pub trait Sink {
     fn length(payload: &Self::Payload) -> usize;
     /// Replaces the stand-in with a new publisher that has sent nothing, which drops its latched messages.
     fn renew(&mut self);
+    /// Records that a volatile subscription has joined others, for which older messages may still come.
+    fn note_newcomer(&mut self) {}
     /// Prepares for the first message. With a `lease` (how long a consumer's claim of a message lasts), the stand-in
     /// becomes a work queue. Returns false if that fails.
     fn prepare(&mut self, lease: Option<Duration>) -> bool;

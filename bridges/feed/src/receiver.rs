@@ -119,6 +119,13 @@ impl<S: Sink> FeedReceiver<S> {
             // the bridge gets no newer ones while the topic has no local subscription.
             self.renew(Purpose::default());
         }
+        let is_newcomer =
+            |reader: &LocalSubscription| history(&reader.qos) == 0 && before.iter().all(|known| known.id != reader.id);
+        // The items of a work queue are for new consumers, too.
+        let has_newcomer = goes_on && self.delivery.purpose.lease.is_none() && self.readers.iter().any(is_newcomer);
+        if let Some(sink) = self.sink.as_mut().filter(|_| has_newcomer) {
+            sink.note_newcomer();
+        }
         if !goes_on || wishes(&before).ne(wishes(&self.readers)) {
             self.ask();
         }
@@ -227,12 +234,14 @@ impl<S: Sink> FeedReceiver<S> {
         let is_lossless = is_lossless(&self.qos) && self.readers.iter().any(|reader| is_lossless(&reader.qos));
         let is_reliable = self.readers.iter().any(|reader| reader.qos.reliability == Reliability::Reliable);
         let must_arrive = is_reliable || history(&self.qos) > 0;
+        // Only with an age limit does the sender keep its estimate of this computer's clock accurate.
+        let on_the_way = timing.filter(|_| max_age.is_some()).map_or(Duration::ZERO, |timing| now - timing.sent);
         for entry in entries {
             let Some(dropped) = self.missing_before(entry, may_skip) else { break };
             let mut at = None;
             let mut age = None;
             if let Item::Message { length, source_timestamp, is_history } = entry.item {
-                age = timing.zip(ages.next()).map(|(timing, age)| (now - timing.sent).saturating_add(*age));
+                age = ages.next().map(|age| on_the_way.saturating_add(*age));
                 let is_old = max_age.is_some_and(|max_age| match age {
                     Some(age) => age > max_age,
                     None => !is_history && self.transit.is_too_late(now, source_timestamp, max_age),

@@ -43,7 +43,7 @@ pub trait Outgoing {
     }
 
     /// How old a [relayed](Self::relayed) message is already. It counts as sent so long ago, so that its lifespan ends in
-    /// time.
+    /// time, and volatile subscriptions that have joined since skip it.
     fn age(&self) -> std::time::Duration {
         std::time::Duration::ZERO
     }

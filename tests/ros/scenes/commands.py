@@ -1,4 +1,4 @@
-"""Commands cross `shoal bridge`: goals while links and bridges fail, and a control topic next to a camera."""
+"""Goals cross `shoal bridge` while links and bridges fail."""
 import re
 import time
 from pathlib import Path
@@ -6,10 +6,6 @@ from pathlib import Path
 from .stage import Stage
 
 GOALS_PER_FAULT = 10
-
-#: The rate of the commands in Hz, and the target for the 99th percentile of their age in seconds.
-RATE = 50
-TARGET = 0.15
 
 
 def goals(stage: Stage) -> None:
@@ -60,23 +56,3 @@ def goals(stage: Stage) -> None:
     wrong = [goal for goal, was_canceled in results.items() if was_canceled != (int(goal) % 2 == 1)]
     stage.check(not wrong, f"the goals {wrong} have the wrong result")
     stage.note(f"{len(results)} of {sent} goals have their result; the bridge has given up {warnings()} calls")
-
-
-def beside_a_camera(stage: Stage) -> None:
-    """The link has a queue of a second, as Wi-Fi often has."""
-    for megabits in (1, 5):
-        robot, laptop = stage.host("robot"), stage.host("laptop")
-        link = stage.link(robot, laptop)
-        robot.configure(f"tc qdisc add dev {link.device} root tbf rate {megabits}mbit burst 4k latency 1s")
-        stage.join(link)
-        count = 20 * RATE
-        viewer = stage.node(laptop, "commands.view", count)
-        stage.node(robot, "commands.film", count, RATE)
-        found = viewer.answer()
-        ages = sorted(found["ages"])
-        stage.check(len(ages) == count and found["images"] > 0, f"{len(ages)} commands, {found['images']} images")
-        age = ages[len(ages) * 99 // 100]
-        verdict = "" if age <= TARGET else " MISSED"
-        stage.note(f"{megabits} Mbit/s: {found['images']} images, p99 age of a command {age * 1e3:.0f} ms{verdict}")
-        stage.stop_bridges()
-        stage.close()

@@ -215,6 +215,7 @@ def qos_and_rules(stage: Stage) -> None:
             other.expect([list(range(number + 1))], "received", f"/{one.name}/once")
         check_liveliness(one, other, link)
         check_one_copy(one, other, link)
+    check_shared_liveliness(local, remote, bridge)
     check_stopped_reader(local, remote, Agent(stage, laptop, "viewer"))
     local.do("advertise", "/unread", {})
     local.do("subscribe", "/unread", {})
@@ -285,6 +286,15 @@ def check_liveliness(one: Agent, other: Agent, link: Link) -> None:
     assert f"/{one.name}" in other.do("nodes"), "the lease has ended only with the publisher's node"
     link.mend()
     other.expect(1, "alive", automatic)
+
+
+def check_shared_liveliness(local: Agent, remote: Agent, bridge: Program) -> None:
+    """The bridge warns if one of two DDS publishers loses its liveliness."""
+    connect(remote, local, "/shared", {"lease": 1, "manual": True})
+    send(remote, local, "/shared", 1)
+    remote.do("advertise", "/shared", {"lease": 1})
+    warning = '"/shared": one of several DDS publishers has lost its liveliness'
+    local.stage.wait(lambda: warning not in Path(bridge.log).read_text(errors="replace") and f"no line has {warning}")
 
 
 def check_one_copy(one: Agent, other: Agent, link: Link) -> None:

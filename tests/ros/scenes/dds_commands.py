@@ -24,6 +24,7 @@ def commands(stage: Stage) -> None:
     laptop = Agent(stage, laptop_host, "laptop")
     connect(local, laptop, "/state", {})
     send(local, laptop, "/state", 1)
+    check_backlog(local, base, laptop)
     check_restarted_device(local, base_host)
     check_call_and_leave(local, base)
     check_call_and_leave(base, local)
@@ -38,7 +39,7 @@ def check_old_command(local: Agent, base: Agent) -> None:
     base.do("subscribe", "/arm", {})
     for run in (1, 2, 3):
         local.do("publish", "/arm", -run)
-        bridge = start_bridge(stage, local.host)
+        bridge = start_bridge(stage, local.host, ["--topic", "/queued,rate=5,congestion=block"])
         if run == 1:
             local.expect(1, "matched", "/arm")
             viewer.do("subscribe", "/arm", LATCHED)
@@ -52,7 +53,32 @@ def check_old_command(local: Agent, base: Agent) -> None:
             bridge.finish()
     got = base.do("received", "/arm")
     stage.check(got == [[1, 2, 3]], f"the volatile subscription has received {got}")
+    log = Path(bridge.log).read_text(errors="replace")
+    stage.check("the previous bridge has ended about" in log, "the bridge has not logged for how long none has run")
     viewer.program.finish()
+
+
+def check_backlog(local: Agent, base: Agent, laptop: Agent) -> None:
+    """Messages that wait for a rate limit reach the subscriptions of their time, and no later one."""
+    local.do("advertise", "/queued", {})
+    for reliable in (True, False):
+        base.do("subscribe", "/queued", {"reliable": reliable})
+
+    def have_all(received: list[list[int]]) -> bool:
+        return all(got[-1:] == [20] for got in received)
+    local.expect(2, "matched", "/queued")
+    local.do("publish", "/queued", *range(20))
+    base.until(lambda received: all(len(got) > 1 for got in received), "received", "/queued")
+    for agent, reliable in itertools.product((base, laptop), (True, False)):
+        agent.do("subscribe", "/queued", {"reliable": reliable})
+    local.expect(6, "matched", "/queued")
+    local.do("publish", "/queued", 20)
+    for agent in (base, laptop):
+        agent.until(have_all, "received", "/queued")
+    got = base.do("received", "/queued") + laptop.do("received", "/queued")
+    # A best-effort subscription may miss the first messages of a publisher.
+    expected = [list(range(21)), list(range(got[1][0], 21))] + 4 * [[20]]
+    local.stage.check(got == expected, f"two old and four new subscriptions have received {got}")
 
 
 def check_restarted_device(local: Agent, host: Host) -> None:

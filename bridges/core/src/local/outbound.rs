@@ -4,6 +4,15 @@
 use super::stream::Ring;
 use shoal_rmw::{Gid, PublisherProgress, Qos, Relay, Result};
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A message that has waited for longer is kept from the volatile subscriptions that have joined meanwhile. Discovery
+/// itself blurs the start of a subscription by about this time.
+pub const NOTABLE_WAIT: Duration = Duration::from_millis(100);
+
+/// What a bridge logs if it cannot keep such a message from a subscription.
+pub const BACKLOG_WARNING: &str = "a new volatile subscription may get messages from before its start, which have waited \
+                                   for a rate limit, a slow link or another subscription. Set max-age if they are commands";
 
 /// The relays of a topic, by the IDs of the remote subscriptions.
 pub type Relays<Id> = BTreeMap<Id, Relay>;

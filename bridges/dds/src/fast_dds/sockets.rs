@@ -5,7 +5,7 @@
 
 use crate::entity::{Guid, ParticipantId};
 use crate::error::{Error, Result};
-use crate::send_queue::{sender, Datagram, Receipt, SendQueues, Socket, Via, PIECE};
+use crate::send_queue::{sender, Audience, Datagram, Receipt, SendQueues, Socket, Via, PIECE};
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{poll, PollFd, PollFlags};
@@ -188,9 +188,20 @@ pub(super) fn withhold_from_others(writer: Guid, readers: Vec<Guid>) {
     SOCKETS.lock().queues.withheld.close(writer, readers);
 }
 
+/// Sends the message with this number, which the writer is about to send, only to the included readers.
+pub(super) fn reserve(writer: Guid, sequence: u64, audience: Audience) {
+    SOCKETS.lock().queues.reserved.add(writer, sequence, audience, now());
+}
+
+pub(super) fn add_to_reservations(writer: &Guid, reader: Guid, is_included: bool) {
+    SOCKETS.lock().queues.reserved.add_reader(writer, reader, is_included);
+}
+
 /// Call this after the writer was destroyed.
 pub(super) fn forget_withheld(writer: &Guid) {
-    SOCKETS.lock().queues.withheld.remove(writer);
+    let queues = &mut SOCKETS.lock().queues;
+    queues.withheld.remove(writer);
+    queues.reserved.remove(writer);
 }
 
 /// Whether the writer of this message should pause.

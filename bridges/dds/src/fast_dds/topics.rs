@@ -8,9 +8,11 @@ use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
 use crate::keys;
 use crate::payload::Payload;
-use crate::send_queue::Receipt;
+use crate::send_queue::{Audience, Receipt};
 use crate::writer::Writer;
+use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::time::{now, Time};
 use shoal_rmw::KeyFields;
 use std::ffi::c_void;
 use std::net::IpAddr;
@@ -32,6 +34,7 @@ pub(crate) struct DdsWriter {
     /// How many messages were written, which is the number that the last one has on DDS.
     written: u64,
     on_matches: Option<Box<Callback>>,
+    last_match: Arc<Mutex<Option<Time>>>,
 }
 
 impl DdsWriter {
@@ -50,12 +53,28 @@ impl DdsWriter {
             )
         });
         let handle = node.plugin.created(handle)?;
-        Ok(Self { node: node.clone(), handle, keys, last_message: Receipt::default(), written: 0, on_matches: None })
+        Ok(Self {
+            node: node.clone(),
+            handle,
+            keys,
+            last_message: Receipt::default(),
+            written: 0,
+            on_matches: None,
+            last_match: Arc::default(),
+        })
     }
 
-    /// Sets the function that is called when a reader has matched or left. It must not call into DDS.
+    /// From now on, records the time and calls `callback` when a reader has matched or left. It must not call into DDS.
     pub(crate) fn on_matches(&mut self, callback: impl Fn() + Send + Sync + 'static) -> Result<()> {
         let (plugin, mut event) = (self.node.plugin, sys::rmw_event_t::default());
+        let (last_match, creator) = (self.last_match.clone(), std::thread::current().id());
+        let callback = move || {
+            // The readers that DDS already knows are reported to the thread that creates the writer.
+            if std::thread::current().id() != creator {
+                *last_match.lock() = Some(now());
+            }
+            callback();
+        };
         let callback: &Callback = self.on_matches.get_or_insert(Box::new(Box::new(callback)));
         // SAFETY: the publisher is valid, and is destroyed before the callback is dropped. The event owns no resources.
         unsafe {
@@ -98,6 +117,26 @@ impl Writer for DdsWriter {
         if let Ok(own) = self.guid() {
             sockets::withhold_from_others(own, readers);
         }
+    }
+
+    fn reserve_next(&mut self, audience: Audience) -> Result<()> {
+        sockets::reserve(self.guid()?, self.written + 1, audience);
+        Ok(())
+    }
+
+    fn add_to_reservations(&self, reader: Guid, is_included: bool) {
+        if let Ok(own) = self.guid() {
+            sockets::add_to_reservations(&own, reader, is_included);
+        }
+    }
+
+    fn can_exclude(&self, reader: &Guid) -> bool {
+        let Ok(own) = self.guid() else { return false };
+        self.last_message.names(&own) && !reader.participant().shares_host_with(own.participant())
+    }
+
+    fn last_match(&self) -> Option<Time> {
+        *self.last_match.lock()
     }
 
     fn is_congested(&self) -> bool {

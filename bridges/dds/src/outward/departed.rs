@@ -25,6 +25,8 @@ const MAX_WRITERS: usize = 64;
 const UNACKNOWLEDGED: &str =
     "the last messages of a publisher that has ended may be lost, because a DDS reader has not acknowledged them";
 
+const ENDED_HISTORY: &str = "a new latched DDS reader may get the history of a publisher that has just ended";
+
 /// How far the messages of a journal (a topic on disk) were written.
 #[derive(Clone, Copy)]
 pub(super) struct JournalPosition {
@@ -34,6 +36,7 @@ pub(super) struct JournalPosition {
 
 struct Entry {
     mirror: Arc<Mirror>,
+    ended: Time,
     /// When the writer was last seen sending.
     last_sending: Time,
     /// A journal's writer stays for all of [`LINGER`], so that the next publisher can continue with it.
@@ -43,17 +46,23 @@ struct Entry {
 }
 
 #[derive(Default)]
-pub(super) struct Departed(Vec<Entry>);
+pub(super) struct Departed {
+    entries: Vec<Entry>,
+    /// When a reader has last matched or left a writer whose history should have ended.
+    last_match: Option<Time>,
+    /// A latched reader has got its stand-in since the last [`expire`](Self::expire).
+    pub(super) has_new_reader: bool,
+}
 
 impl Departed {
     pub(super) fn add(&mut self, now: Time, mirror: Arc<Mirror>, position: Option<JournalPosition>) {
         let closes_at = (position.is_none() && is_latched(&mirror.endpoint)).then(|| now + ANNOUNCEMENT_DELAY);
-        self.0.push(Entry { mirror, last_sending: now, position, closes_at });
+        self.entries.push(Entry { mirror, ended: now, last_sending: now, position, closes_at });
     }
 
     /// A history ends with its publisher. So the writers that are due stay only for the current `readers`.
     pub(super) fn close_histories(&mut self, now: Time, readers: impl Fn() -> Vec<Guid>) {
-        for entry in &mut self.0 {
+        for entry in &mut self.entries {
             if entry.closes_at.take_if(|due| *due <= now).is_some() {
                 entry.mirror.writer.lock().withhold_from_others(readers());
             }
@@ -61,7 +70,7 @@ impl Departed {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.entries.is_empty()
     }
 
     /// Takes the writer that has the messages of a journal, if it is like `successor`. Also returns its last message.
@@ -69,22 +78,34 @@ impl Departed {
         let fits = |entry: &Entry| {
             entry.position.is_some_and(|it| it.journal == journal) && entry.mirror.endpoint == successor.endpoint
         };
-        let entry = self.0.remove(self.0.iter().position(fits)?);
+        let entry = self.entries.remove(self.entries.iter().position(fits)?);
         Some((entry.mirror, entry.position?.sequence))
     }
 
     /// Lets no publisher continue with one of these writers.
     pub(super) fn forget_journals(&mut self) {
-        for entry in &mut self.0 {
+        for entry in &mut self.entries {
             entry.position = None;
+        }
+    }
+
+    fn report_late_reader(&mut self, now: Time, topic: &str) {
+        for entry in self.entries.iter().filter(|it| it.position.is_none() && is_latched(&it.mirror.endpoint)) {
+            let matched = entry.mirror.writer.lock().last_match();
+            self.last_match = self.last_match.max(matched.filter(|matched| *matched > entry.ended));
+        }
+        let is_recent = self.last_match.is_some_and(|matched| now - matched < 2 * ANNOUNCEMENT_DELAY);
+        if std::mem::take(&mut self.has_new_reader) && is_recent {
+            losses::warn(now, topic, ENDED_HISTORY);
         }
     }
 
     /// Drops the writers that are done. `topic` is the name in the domain.
     pub(super) fn expire(&mut self, now: Time, topic: &str) {
-        let mut surplus = self.0.len().saturating_sub(MAX_WRITERS);
+        self.report_late_reader(now, topic);
+        let mut surplus = self.entries.len().saturating_sub(MAX_WRITERS);
         let mut has_given_up = false;
-        self.0.retain_mut(|Entry { mirror, last_sending, position, .. }| {
+        self.entries.retain_mut(|Entry { mirror, last_sending, position, .. }| {
             let writer = mirror.writer.lock();
             if writer.is_sending() {
                 *last_sending = now;

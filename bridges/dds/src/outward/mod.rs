@@ -7,10 +7,12 @@
 //! - `mirror`: the writers
 //! - `watchers`: the relays that stand for no DDS reader
 //! - `publication`: sends the messages of one publisher
+//! - `backlog`: which readers get a message that has waited
 //! - `departed`: the writers of publishers that have left
 //! - `topic`: the relays and publishers of one topic
 //! - `threads`: which thread serves a topic
 
+mod backlog;
 mod departed;
 mod mirror;
 mod publication;

@@ -1,5 +1,6 @@
 //! Sends the messages of one local publisher to its DDS writer.
 
+use super::backlog::Backlog;
 use super::departed::Departed;
 use super::mirror::Mirror;
 use crate::deviations::{Deviation, Deviations};
@@ -25,7 +26,7 @@ const BATCH: usize = 64;
 
 /// The bridge sends a burst completely, even beyond the publisher's depth. But a message that has waited for this long is
 /// skipped if newer messages have replaced it in the publisher's history.
-pub(super) const STALE: Duration = Duration::from_millis(500);
+const STALE: Duration = Duration::from_millis(500);
 
 /// The same for a new writer, whose first messages have waited for it. Otherwise they would arrive late and all at once.
 const STALE_AT_START: Duration = Duration::from_millis(50);
@@ -82,6 +83,7 @@ pub(super) struct Publication {
     first_burst: Option<(Time, u64)>,
     /// What the ledger has: see [`record_progress`](Self::record_progress). `None`: the ledger was not read yet.
     recorded: Option<u64>,
+    backlog: Backlog,
     losses: Losses,
     pub(super) deviations: Deviations,
 }
@@ -96,6 +98,7 @@ impl Sending<ReaderId> for Publication {
             heartbeat: Heartbeat::new(&publisher.qos).filter(|_| publisher.qos.liveliness != Liveliness::Automatic),
             first_burst: None,
             recorded: None,
+            backlog: Backlog::default(),
             losses: Losses::default(),
             deviations: Deviations::default(),
             publisher,
@@ -113,7 +116,10 @@ fn depth(qos: &Qos) -> u64 {
 
 impl Publication {
     /// Records that a relay has matched the publisher.
-    pub(super) fn add_relay(&mut self, relay: &Relay) {
+    pub(super) fn add_relay(&mut self, id: ReaderId, relay: &Relay) {
+        if let (ReaderId::Dds(reader), Some(mirror)) = (id, &self.mirror) {
+            self.backlog.add_reader(&**mirror.writer.lock(), reader, relay);
+        }
         // From its first message on, the DDS writer has the history for later readers.
         if relay.qos().durability == Durability::TransientLocal && !self.has_written && !self.is_continued {
             self.cursor.leave_history();
@@ -176,12 +182,6 @@ impl Publication {
         self.dds_readers().copied().filter(is_volatile).collect()
     }
 
-    /// Whether a message that is no history was published before a volatile reader joined.
-    fn precedes_volatile_reader(&self, sequence: u64, relays: &Relays<ReaderId>) -> bool {
-        let is_newer = |reader: &Guid| self.publisher.join_points[&ReaderId::Dds(*reader)] >= sequence;
-        sequence > self.cursor.bound && self.volatile_readers(relays).iter().any(is_newer)
-    }
-
     /// Whether the writer lacks messages that the publisher has sent.
     pub(super) fn is_behind(&self) -> bool {
         self.mirror.is_some() && self.cursor.sequence < self.publisher.progress.head
@@ -221,6 +221,9 @@ impl Publication {
                 break;
             }
             pause = self.send_next(now, &mirror, &ring, relays, shared)?;
+        }
+        if self.backlog.has_leaked(now, &**mirror.writer.lock()) {
+            self.deviations.report(now, &shared.topic, Deviation::BacklogForNewReader);
         }
         self.record_progress(&shared.ledger);
         let dropped = self.count_dropped(&shared.counter);
@@ -329,8 +332,8 @@ impl Publication {
         if topic != LOG_TOPIC && span(mirror.endpoint.qos.lifespan).is_some_and(|lifespan| message.age > lifespan / 4) {
             self.deviations.report(now, topic, Deviation::LongerLifespan);
         }
-        if message.age > STALE && !message.is_history && self.precedes_volatile_reader(message.sequence, relays) {
-            self.deviations.report(now, topic, Deviation::BacklogForNewReader);
+        if !message.is_history && message.sequence > self.cursor.bound {
+            self.backlog.reserve(now, &mut **writer, &message, &self.publisher.join_points, relays)?;
         }
         match writer.write(&shared.buffer) {
             Ok(skipped_host) => {

@@ -4,9 +4,11 @@ use super::*;
 use crate::deviations::Deviation;
 use crate::entity::{ParticipantId, WRITER_DISCOVERY};
 use crate::payload::Payload;
+use crate::send_queue::Audience;
 use crate::testing::{at, endpoint, ledger, nodes, payload};
 use crate::writer::Writer;
 use parking_lot::Mutex;
+use shoal_bridge_core::local::outbound::NOTABLE_WAIT;
 use shoal_bridge_core::time::now;
 use shoal_bridge_core::traffic::Counter;
 use shoal_rmw::{Kind, Publisher, Relayed, Reliability};
@@ -25,6 +27,10 @@ struct Network {
     withheld: Vec<(usize, Vec<Guid>)>,
     /// The only readers that still get messages.
     last_readers: Option<Vec<Guid>>,
+    /// For each reserved message: how many were written before it, and its readers.
+    reserved: Vec<(usize, Audience)>,
+    last_match: Option<Time>,
+    is_encrypted: bool,
     is_congested: bool,
     is_unacknowledged: bool,
     /// The name of the thread that has written last.
@@ -49,6 +55,26 @@ impl Writer for Recorder {
 
     fn withhold_from_others(&self, readers: Vec<Guid>) {
         self.lock().last_readers = Some(readers);
+    }
+
+    fn reserve_next(&mut self, audience: Audience) -> Result<()> {
+        let network = &mut *self.lock();
+        network.reserved.push((network.written.len(), audience));
+        Ok(())
+    }
+
+    fn add_to_reservations(&self, reader: Guid, is_included: bool) {
+        for (_, audience) in &mut self.lock().reserved {
+            audience.add(reader, is_included);
+        }
+    }
+
+    fn can_exclude(&self, _: &Guid) -> bool {
+        !self.lock().is_encrypted
+    }
+
+    fn last_match(&self) -> Option<Time> {
+        self.lock().last_match
     }
 
     fn assert_liveliness(&self) -> Result<()> {
@@ -235,6 +261,11 @@ impl Stepped {
         Self { handle, local, remote, topic, publisher, network }
     }
 
+    fn add_reader(&mut self, reader: Guid, qos: Qos) {
+        let relay = Relay::new(&self.remote, "/t", &bytes_type(), qos).expect("a relay");
+        self.handle.add(ReaderId::Dds(reader), relay, None);
+    }
+
     /// Publishes, and returns all that was written after a step at the given millisecond.
     fn step(&mut self, millis: u64, bodies: &[u8]) -> Vec<u8> {
         send_all(&self.publisher, bodies.iter().copied());
@@ -287,8 +318,7 @@ fn messages_wait_in_the_publisher_while_the_links_are_busy() {
 fn the_history_of_a_forwarded_publisher_is_withheld_from_volatile_readers() {
     let mut stepped = Stepped::new(READER, latched(10));
     let volatile = Guid([4; 16]);
-    let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(10)).expect("a relay");
-    stepped.handle.add(ReaderId::Dds(volatile), relay, None);
+    stepped.add_reader(volatile, depth(10));
     for (sequence, is_history) in [(1, true), (2, false)] {
         let relayed = Relayed { origin: 1, sequence, is_history, source_timestamp: 0 };
         stepped.publisher.publish(&payload(sequence as u8).outgoing(Some(relayed))).expect("published");
@@ -403,20 +433,56 @@ fn the_history_of_an_ended_publisher_is_only_for_the_readers_of_its_time() {
 }
 
 #[test]
-fn a_backlog_that_reaches_a_new_volatile_reader_is_reported() {
-    for has_new_reader in [false, true] {
-        let mut stepped = Stepped::new(READER, depth(10));
+fn a_backlog_is_kept_from_new_volatile_readers_or_is_reported() {
+    let [volatile, late_volatile, late_latched] = [4, 5, 6].map(|byte| Guid([byte; 16]));
+    for is_encrypted in [false, true] {
+        let mut stepped = Stepped::new(READER, latched(10));
         stepped.network.lock().is_congested = true;
         assert!(stepped.step(0, &[1]).is_empty());
         let sent = now();
-        shoal_test_support::until("the message has aged", || now() - sent > 2 * publication::STALE);
-        if has_new_reader {
-            let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(10)).expect("a relay");
-            stepped.handle.add(ReaderId::Dds(Guid([4; 16])), relay, None);
-        }
-        stepped.network.lock().is_congested = false;
+        shoal_test_support::until("the message has aged", || now() - sent > 2 * NOTABLE_WAIT);
+        *stepped.network.lock() = Network { last_match: Some(at(1000)), is_encrypted, ..Network::default() };
+        stepped.add_reader(volatile, depth(10));
         assert_eq!(stepped.step(1000, &[]), [1]);
+        stepped.add_reader(late_volatile, depth(10));
+        stepped.add_reader(late_latched, latched(10));
+        assert_eq!(stepped.step(100_000, &[2]), [1, 2]);
+        let audience = Audience { included: vec![READER, late_latched], excluded: vec![volatile, late_volatile] };
+        assert_eq!(stepped.network.lock().reserved, [(0, audience)]);
         let deviations = &stepped.topic.outbound.publications[&stepped.publisher.gid()].deviations;
-        assert_eq!(deviations.is_recent(at(1000), Deviation::BacklogForNewReader), has_new_reader);
+        assert_eq!(deviations.is_recent(at(1000), Deviation::BacklogForNewReader), is_encrypted);
     }
+}
+
+/// A test of `losses` makes all losses before this time expire.
+const AFTER_OTHER_TESTS: u64 = 100_000;
+
+#[test]
+fn a_latched_reader_that_matches_the_writer_of_an_ended_publisher_is_reported() {
+    let ended = at(AFTER_OTHER_TESTS);
+    let network = Recorder::default();
+    let mut departed = departed::Departed::default();
+    let mirror = Mirror::new(&factory(&network), endpoint(Kind::Publisher, latched(1)), &Policy::default(), ended);
+    departed.add(ended, mirror.expect("a writer"), None);
+    for matched in [at(0), at(AFTER_OTHER_TESTS + 1)] {
+        network.lock().last_match = Some(matched);
+        departed.has_new_reader = true;
+        departed.expire(at(AFTER_OTHER_TESTS + 2), "/late");
+        assert_eq!(crate::losses::recent(ended).contains_key("/late"), matched > ended);
+    }
+}
+
+#[test]
+fn with_a_rule_about_nodes_the_message_of_a_publisher_that_has_left_unseen_is_reported_and_not_written() {
+    let (local, remote) = nodes();
+    let network = Recorder::default();
+    let rules = Rules { allow: Vec::new(), deny: vec!["node:/planner,direction=out".parse().expect("a rule")] };
+    let mut outward = Outward::new(&remote, factory(&network), rules, Vec::new(), ledger(&remote)).expect("threads");
+    let reader = Endpoint { name: "/unseen".into(), ..endpoint(Kind::Subscription, Qos::DEFAULT) };
+    outward.add_reader(READER, &remote, &reader, reader.name.clone()).expect("added");
+    send_all(&publisher(&local, "/unseen", depth(1)), [1]);
+    let is_reported =
+        || crate::losses::recent(at(0)).get("/unseen").is_some_and(|text| text.contains("a rule may deny"));
+    until("the loss is reported", is_reported);
+    assert!(network.lock().written.is_empty());
 }

@@ -183,6 +183,7 @@ impl Topic {
         loop {
             match self.changes.try_recv() {
                 Ok(Change::Add(id, relay, fallback)) => {
+                    self.departed.has_new_reader |= id.guid().is_some() && history(relay.qos()) > 0;
                     self.outbound.relays.insert(id, relay);
                     if let (ReaderId::Dds(guid), Some(fallback)) = (id, fallback) {
                         self.fallbacks.insert(guid, fallback);
@@ -207,7 +208,7 @@ impl Topic {
     }
 
     fn poll(&mut self) -> Result<()> {
-        self.outbound.poll(|_, relay, publication| publication.add_relay(relay))?;
+        self.outbound.poll(|id, relay, publication| publication.add_relay(id, relay))?;
         Ok(())
     }
 

@@ -6,19 +6,23 @@
 //!
 //! - `rtps`: what a datagram contains, and where it can be cut
 //! - `withheld`: the histories that volatile readers must not get
+//! - `reserved`: the messages that are only for the readers of their time
 //! - `path`: the queue for one host
 
 mod path;
+mod reserved;
 mod rtps;
 #[cfg(test)]
 mod tests;
 mod withheld;
 
 pub(crate) use path::{Socket, PIECE};
+pub(crate) use reserved::Audience;
 pub(crate) use rtps::sender;
 
 use crate::entity::{Guid, ParticipantId};
 use path::{Backlog, Path};
+use reserved::Reserved;
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
@@ -67,6 +71,11 @@ impl Receipt {
         Self { destinations: Vec::new(), may_skip: true }
     }
 
+    /// Whether the queues have recognized the message as one of this writer. They cannot with TCP or encryption.
+    pub(crate) fn names(&self, writer: &Guid) -> bool {
+        self.destinations.iter().any(|destination| destination.writer == *writer)
+    }
+
     /// A host to which the message was not sent, because its link is much slower than those of the other readers.
     pub(crate) fn skipped_host(&self) -> Option<IpAddr> {
         self.destinations.iter().find(|destination| destination.is_skipped).map(|destination| destination.path.1)
@@ -76,11 +85,12 @@ impl Receipt {
 pub(crate) struct SendQueues<S> {
     paths: HashMap<PathKey, Path<S>>,
     pub(crate) withheld: Withheld,
+    pub(crate) reserved: Reserved,
 }
 
 impl<S> Default for SendQueues<S> {
     fn default() -> Self {
-        Self { paths: HashMap::new(), withheld: Withheld::default() }
+        Self { paths: HashMap::new(), withheld: Withheld::default(), reserved: Reserved::default() }
     }
 }
 
@@ -127,7 +137,13 @@ impl<S: Socket> SendQueues<S> {
                 return true;
             }
         }
-        path.send(writer, datagram.to.port(), datagram.bytes, now);
+        if let Some(replacements) = self.reserved.replace(&writer, datagram.bytes, now) {
+            for replacement in replacements {
+                path.send(writer, datagram.to.port(), &replacement, now);
+            }
+        } else {
+            path.send(writer, datagram.to.port(), datagram.bytes, now);
+        }
         true
     }
 

@@ -153,7 +153,10 @@ impl<S: Socket> Path<S> {
         let flow = self.flows.entry(writer).or_default();
         // A heartbeat makes a reader ask for all that it lacks, which includes what is still queued here.
         let parts: Vec<_> = rtps::parts(datagram).into_iter().map(|part| (port, part)).collect();
-        if !parts.is_empty() && parts.iter().all(|part| flow.parts.contains(part)) {
+        let is_queued = |&(port, part): &(u16, Part)| {
+            flow.parts.contains(&(port, part)) || flow.parts.contains(&(port, part.for_all_participants()))
+        };
+        if !parts.is_empty() && parts.iter().all(is_queued) {
             return;
         }
         flow.parts.extend(parts);

@@ -21,6 +21,14 @@ pub(super) struct Part {
     /// The reader, the writer and the sequence number.
     message: [u8; 16],
     fragment: [u8; 4],
+    /// The reader's participant, or zero for all participants.
+    destination: [u8; 12],
+}
+
+impl Part {
+    pub(super) fn for_all_participants(self) -> Self {
+        Self { destination: [0; 12], ..self }
+    }
 }
 
 /// `None`: the datagram is not RTPS.
@@ -91,13 +99,17 @@ pub(super) fn writer(datagram: &[u8]) -> Guid {
 }
 
 pub(super) fn parts(datagram: &[u8]) -> Vec<Part> {
+    let mut destination = [0; 12];
     let part = |(kind, body): (u8, &[u8])| {
+        if kind == INFO_DST {
+            destination = *body.first_chunk()?;
+        }
         let fragment = match kind {
             DATA => [0; 4],
             DATA_FRAG => *body.get(20..)?.first_chunk()?,
             _ => return None,
         };
-        Some(Part { message: *body.get(4..)?.first_chunk()?, fragment })
+        Some(Part { message: *body.get(4..)?.first_chunk()?, fragment, destination })
     };
     submessages(datagram).filter_map(part).collect()
 }
@@ -119,6 +131,27 @@ pub(super) fn messages(datagram: &[u8]) -> Vec<(u64, Guid)> {
         matches!(submessage[0], DATA | DATA_FRAG).then_some(found)
     };
     whole_submessages(datagram).filter_map(message).collect()
+}
+
+/// Whether a message with this address is for `reader`. A part of an address is zero if it stands for several readers.
+pub(super) fn is_addressed(address: &Guid, reader: &Guid) -> bool {
+    let has_participant = address.participant().0 == [0; 12] || address.participant() == reader.participant();
+    has_participant && (address.0.ends_with(&[0; 4]) || address.0.ends_with(&reader.0[12..]))
+}
+
+/// A copy of a datagram up to its first message or fragment, which only `reader` accepts.
+pub(super) fn addressed_to(datagram: &[u8], reader: &Guid) -> Vec<u8> {
+    let mut copy = datagram[..HEADER].to_vec();
+    for submessage in whole_submessages(datagram) {
+        if let (DATA | DATA_FRAG, Some(after_reader)) = (submessage[0], submessage.get(12..)) {
+            copy.extend([INFO_DST, 0, 0, 12]);
+            copy.extend(reader.participant().0);
+            copy.extend([&submessage[..8], &reader.0[12..], after_reader].concat());
+            break;
+        }
+        copy.extend_from_slice(submessage);
+    }
+    copy
 }
 
 /// A datagram with the header of `model`, in which a writer tells readers that these messages are not for them.

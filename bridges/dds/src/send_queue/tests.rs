@@ -235,3 +235,22 @@ fn a_closed_writer_sends_a_gap_to_a_new_reader_and_its_history_to_an_old_one() {
     let gap = rtps::gaps(&history, &writer, &[address], &(1..=1));
     assert_eq!(network.links[0].borrow().arrived, [gap, for_all_readers]);
 }
+
+#[test]
+fn a_reserved_message_is_addressed_to_each_included_reader_and_the_others_get_a_gap() {
+    let mut network = Network::new(&[1]);
+    let [first, second, excluded] = [1, 2, 3].map(|id| ParticipantId([id; 12]).guid([0, 0, 1, 4]));
+    let [old, new] = [1, 2].map(|sequence| fragment(COMMANDS, sequence, 1, 100));
+    let writer = rtps::writer(&old);
+    network.queues.reserved.add(writer, 1, Audience { included: vec![first, second], excluded: vec![] }, network.now);
+    network.queues.reserved.add_reader(&writer, excluded, false);
+    // The copies wait behind this image, where they must not be taken for repetitions of each other.
+    network.write_image(&[0], 1, 1);
+    network.send(0, &old, None);
+    network.send(0, &new, None);
+    network.steps_until(|network| network.links[0].borrow().arrived.contains(&new));
+    let arrived = &network.links[0].borrow().arrived;
+    assert_eq!([rtps::messages(&arrived[1]), rtps::messages(&arrived[2])], [[(1, first)], [(1, second)]]);
+    assert_eq!(arrived[3..], [rtps::gaps(&old, &writer, &[excluded], &(1..=1)), new]);
+    assert_eq!(network.queues.reserved.replace(&writer, &old, network.now + reserved::RESERVATION_TIME), None);
+}

@@ -5,7 +5,7 @@
 //!
 //! The history of a publisher that has ended is withheld in the same way, from the readers that have come since.
 
-use super::rtps;
+use super::rtps::{self, is_addressed};
 use crate::entity::Guid;
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
@@ -28,12 +28,6 @@ pub(crate) struct Withheld {
     histories: HashMap<Guid, History>,
     /// The only readers that still get the messages of a closed writer.
     last_readers: HashMap<Guid, Vec<Guid>>,
-}
-
-/// Whether a message with this address is for `reader`. A part of an address is zero if it stands for several readers.
-fn is_addressed(address: &Guid, reader: &Guid) -> bool {
-    let has_participant = address.participant().0 == [0; 12] || address.participant() == reader.participant();
-    has_participant && (address.0.ends_with(&[0; 4]) || address.0.ends_with(&reader.0[12..]))
 }
 
 impl Withheld {

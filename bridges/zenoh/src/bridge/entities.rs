@@ -276,7 +276,7 @@ impl Bridge {
         let (counter, max_age) =
             (self.arrived.of(&endpoint.name), Policy::of(&self.options.topics, &endpoint.name, bridge).max_age);
         let account = Account::new(&self.memory, &peer, &endpoint.qos);
-        let stand_in = StandIn(ProxyPublisher::new(node, endpoint.endpoint(), account, max_age)?);
+        let stand_in = StandIn::new(ProxyPublisher::new(node, endpoint.endpoint(), account, max_age)?);
         if endpoint.qos.liveliness == Liveliness::Automatic {
             self.leases.add(key.to_owned(), &endpoint.qos);
         }

@@ -1,6 +1,7 @@
 //! The stand-in publisher, which publishes the messages of a remote publisher in the domain.
 
 use super::message::Arrived;
+use shoal_bridge_core::local::outbound::{BACKLOG_WARNING, NOTABLE_WAIT};
 use shoal_bridge_core::local::publisher::{ProxyPublisher, Unpublished};
 use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_feed::ends::Sink;
@@ -25,7 +26,33 @@ pub(crate) enum RemovalCause {
 }
 
 /// A proxy publisher at the end of a feed.
-pub(crate) struct StandIn(pub(crate) ProxyPublisher);
+pub(crate) struct StandIn {
+    pub(crate) proxy: ProxyPublisher,
+    /// When a volatile subscription has last joined others.
+    newest_join: Option<Time>,
+}
+
+impl StandIn {
+    pub(crate) fn new(proxy: ProxyPublisher) -> Self {
+        Self { proxy, newest_join: None }
+    }
+
+    /// The age that a message gets in the domain. A lifespan needs the true age, and so does a volatile subscription
+    /// that has to skip the message. A deadline would be missed early, because it also counts from the send time.
+    fn age_in_domain(&mut self, age: Duration, is_history: bool) -> Duration {
+        let Qos { lifespan, deadline, .. } = *self.proxy.publisher().qos();
+        let precedes_newcomer =
+            !is_history && self.newest_join.is_some_and(|joined| now() - joined + NOTABLE_WAIT < age);
+        if span(deadline).is_none() && (precedes_newcomer || span(lifespan).is_some()) {
+            return age;
+        }
+        if precedes_newcomer {
+            self.newest_join = None;
+            log::warn!("{:?}: {BACKLOG_WARNING}", self.proxy.endpoint().name);
+        }
+        Duration::ZERO
+    }
+}
 
 /// The errors that these methods ignore occur only after the bridge has left the domain, or after the stream has ended.
 impl Sink for StandIn {
@@ -36,22 +63,27 @@ impl Sink for StandIn {
     }
 
     fn renew(&mut self) {
-        self.0.renew();
+        self.proxy.renew();
+    }
+
+    fn note_newcomer(&mut self) {
+        self.newest_join = Some(now());
     }
 
     fn prepare(&mut self, lease: Option<Duration>) -> bool {
         if lease.is_some() {
             // A work queue cannot have a lifespan.
-            self.0.remove_max_age();
+            self.proxy.remove_max_age();
         }
         // This call makes subscriptions report their progress from the first message on.
         self.behind();
-        let made = lease.map_or(Ok(()), |lease| self.0.publisher().stream().make_queue(ITEMS, lease));
-        made.inspect_err(|reason| log::warn!("cannot share the work of {:?}: {reason}", self.0.endpoint().name)).is_ok()
+        let made = lease.map_or(Ok(()), |lease| self.proxy.publisher().stream().make_queue(ITEMS, lease));
+        made.inspect_err(|reason| log::warn!("cannot share the work of {:?}: {reason}", self.proxy.endpoint().name))
+            .is_ok()
     }
 
     fn identity(&self) -> u32 {
-        xxhash_rust::xxh3::xxh3_64(&self.0.publisher().gid().0) as u32
+        xxhash_rust::xxh3::xxh3_64(&self.proxy.publisher().gid().0) as u32
     }
 
     fn publish(
@@ -61,48 +93,46 @@ impl Sink for StandIn {
         relayed: Relayed,
         age: Duration,
     ) -> Result<u64, Unpublished> {
-        // Only a lifespan needs the age. A deadline would be missed early, because it also counts from the send time.
-        let Qos { lifespan, deadline, .. } = *self.0.publisher().qos();
-        let age = if span(lifespan).is_some() && span(deadline).is_none() { age } else { Duration::ZERO };
+        let age = self.age_in_domain(age, relayed.is_history);
         match Arrived::part(payload, at.start, at.len(), Some(relayed)) {
-            Some(message) => self.0.publish(now(), &message.with_age(age)),
+            Some(message) => self.proxy.publish(now(), &message.with_age(age)),
             None => {
                 // The sender or a hub has left the bytes out, because the message exceeds a quota.
-                self.0.report_too_long(at.len());
+                self.proxy.report_too_long(at.len());
                 Err(Unpublished::Refused)
             }
         }
     }
 
     fn count_lost(&mut self, count: u64) {
-        self.0.count_lost(count);
+        self.proxy.count_lost(count);
     }
 
     fn count_lost_history(&mut self, count: u64, counted_at: Option<Time>) {
-        self.0.count_lost_history(count, counted_at.map(|at| now() - at));
+        self.proxy.count_lost_history(count, counted_at.map(|at| now() - at));
     }
 
     fn end_day(&mut self) {
-        let _ = self.0.publisher().stream().end_of_day();
+        let _ = self.proxy.publisher().stream().end_of_day();
     }
 
     fn finish(&mut self) {
-        let _ = self.0.publisher().stream().finish();
+        let _ = self.proxy.publisher().stream().finish();
     }
 
     fn break_off(&mut self) {
-        let _ = self.0.publisher().stand_in().break_off();
+        let _ = self.proxy.publisher().stand_in().break_off();
     }
 
     fn was_alive(&mut self, age: Duration) {
-        self.0.was_alive(age);
+        self.proxy.was_alive(age);
     }
 
     fn behind(&self) -> Vec<(Gid, u64)> {
-        self.0.behind()
+        self.proxy.behind()
     }
 
     fn is_acknowledged(&self, item: u64) -> bool {
-        self.0.publisher().stand_in().is_acknowledged(item)
+        self.proxy.publisher().stand_in().is_acknowledged(item)
     }
 }

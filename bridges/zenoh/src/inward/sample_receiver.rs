@@ -77,7 +77,7 @@ impl RemotePublisher {
 
     fn publish(&mut self, next: Vec<Next<Message>>, inbox: &Inbox) {
         let Target { stand_in, counter, max_age, is_strict } = &mut self.target;
-        let StandIn(proxy) = &mut *stand_in.lock();
+        let proxy = &mut stand_in.lock().proxy;
         let was_waiting = proxy.has_waiting();
         counter.add(proxy.count_lost(self.order.take_missing()));
         for Next { sequence, is_history, message: Message { source_timestamp, payload } } in next {
@@ -164,7 +164,7 @@ impl SampleReceiver {
 
     /// From now on the messages of this publisher go to the domain.
     pub(super) fn add(&mut self, session: &Session, gid: Gid, target: &Target) {
-        let (latched, key) = (memory::history(&target.stand_in.lock().0.endpoint().qos) as usize, &self.shared.key);
+        let (latched, key) = (memory::history(&target.stand_in.lock().proxy.endpoint().qos) as usize, &self.shared.key);
         if latched > 0 && self.sources.is_none() {
             let sources = self.watch_sources(session);
             self.sources =

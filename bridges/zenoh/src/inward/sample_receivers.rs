@@ -83,7 +83,7 @@ impl SampleReceivers {
     pub(crate) fn retry(&mut self, now: Time) -> Option<Time> {
         if self.retry_at.take_if(|at| *at <= now).is_some() {
             for target in self.topics.values().flat_map(|topic| topic.publishers.values()) {
-                let proxy = &mut target.stand_in.lock().0;
+                let proxy = &mut target.stand_in.lock().proxy;
                 target.counter.add(proxy.retry(now));
                 if proxy.has_waiting() {
                     self.retry_at = Some(now + RETRY);
@@ -119,7 +119,7 @@ impl Topic {
         self.receiver = None;
         for target in self.publishers.values() {
             let mut stand_in = target.stand_in.lock();
-            if stand_in.0.endpoint().qos.durability == Durability::TransientLocal {
+            if stand_in.proxy.endpoint().qos.durability == Durability::TransientLocal {
                 stand_in.renew();
             }
         }

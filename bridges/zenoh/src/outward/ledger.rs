@@ -32,10 +32,15 @@ fn name(site: Site) -> String {
     format!("ledger.{site:x}")
 }
 
-/// Reads the ledger that an earlier bridge has written.
+/// Reads the ledger that an earlier bridge has written, and logs the interruption.
 pub(super) fn read(context: &Context, site: Site) -> Option<Ledger> {
     let (file, mut bytes) = (context.dir().open_to_read(&name(site)).ok()?, Vec::new());
     let age = file.metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default();
+    log::warn!(
+        "this bridge continues the topics that another one has sent until about {} s ago. If a publisher has ended \
+         meanwhile, its unsent messages are lost, and are not counted",
+        age.as_secs() + 1
+    );
     file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok().filter(|_| age < OLDEST)?;
     postcard::from_bytes(&bytes).ok()
 }

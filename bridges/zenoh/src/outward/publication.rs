@@ -7,7 +7,7 @@ use crate::format::token::{self, Token};
 use crate::link::outbox::priorities;
 use crate::routes::exports::Exports;
 use shoal_bridge_core::local::cursor::Limits;
-use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending};
+use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending, BACKLOG_WARNING};
 use shoal_bridge_core::local::stream::Ring;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::{Congestion, Policy};
@@ -220,6 +220,9 @@ impl Publication {
                 let before = sender.cursor.sequence;
                 let next = sender.send(turn, stream, &self.limits)?;
                 self.must_confirm |= sender.cursor.sequence != before;
+                if sender.first_late.take().is_some_and(|late| self.precedes_volatile_subscription(late, relays)) {
+                    turn.outbox.links.warn_once(format!("{:?}: {BACKLOG_WARNING}", destination.name));
+                }
                 Ok(next)
             }
             (Transport::Refused(until), _) => {
@@ -228,6 +231,11 @@ impl Publication {
             }
             _ => Ok(None),
         }
+    }
+
+    fn precedes_volatile_subscription(&self, sequence: u64, relays: &Relays<Id>) -> bool {
+        let mut later = self.local.join_points.iter().filter(|(_, joined)| **joined >= sequence);
+        later.any(|(reader, _)| relays.get(reader).is_some_and(|relay| history(relay.qos()) == 0))
     }
 
     /// Which messages have to be sent. As with DDS, KEEP_LAST lets only the newest messages wait.

@@ -7,7 +7,7 @@ use crate::link::latched::{Latched, Message};
 use crate::link::outbox::{priorities, Outbox, Priorities};
 use crate::routes::exports::ExportedPublisher;
 use shoal_bridge_core::local::cursor::{Cursor, Limits};
-use shoal_bridge_core::local::outbound::Relays;
+use shoal_bridge_core::local::outbound::{Relays, NOTABLE_WAIT};
 use shoal_bridge_core::local::stream::Stream;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
@@ -46,6 +46,8 @@ pub(super) struct Turn<'a> {
 
 pub(super) struct SampleSender {
     pub(super) cursor: Cursor,
+    /// The first message that has waited notably, since the caller last took this.
+    pub(super) first_late: Option<u64>,
     sender: ExportedPublisher,
     key: KeyExpr<'static>,
     /// `short` is the current priority. The first long message replaces it with `long`.
@@ -67,7 +69,7 @@ impl SampleSender {
     ) -> Result<Self> {
         let key = KeyExpr::try_from(key.to_owned()).map_err(link("its name is no key of Zenoh"))?;
         let (cursor, priorities) = (Cursor::without_days(bound), priorities(&turn.budget.policy, false));
-        let mut new = Self { cursor, sender, key, priorities, latched: None, until: None };
+        let mut new = Self { cursor, first_late: None, sender, key, priorities, latched: None, until: None };
         if let depth @ 1.. = history(&new.sender.qos) {
             let kept = new.read_history(stream, depth, turn.budget.policy.max_age)?;
             for message in &kept {
@@ -148,6 +150,9 @@ impl SampleSender {
     fn read(&mut self, stream: &impl Stream, limits: &Limits) -> Result<Option<Message>> {
         let mut payload = Vec::new();
         let Some(found) = self.cursor.message(stream, limits, &mut payload)? else { return Ok(None) };
+        if found.age > NOTABLE_WAIT && found.sequence > self.cursor.bound {
+            self.first_late.get_or_insert(found.sequence);
+        }
         let (sequence, source_timestamp) = (found.sequence as i64, found.source_timestamp);
         let attachment = ZBytes::from(Attachment { sequence, source_timestamp, gid: self.sender.gid }.to_bytes());
         let expiry = least([limits.max_age, span(self.sender.qos.lifespan)]).map(|limit| now() + limit - found.age);

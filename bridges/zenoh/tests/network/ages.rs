@@ -7,7 +7,7 @@ use crate::peer::Peer;
 use crate::running::{endpoint, until};
 use shoal_bridge::format::frame::bridge_token;
 use shoal_bridge_core::time::wall;
-use shoal_rmw::{graph, Kind, Qos};
+use shoal_rmw::{graph, Kind, Publisher, Qos};
 use std::time::Duration;
 use zenoh::query::ConsolidationMode;
 use zenoh::Wait;
@@ -98,4 +98,45 @@ fn a_setting_for_one_bridge_holds_for_a_publisher_that_is_announced_before_that_
     let _later = ["/first", "/second"].map(|name| (peer.show(Kind::Publisher, name, depth(1)), lifespan(&robot, name)));
     let _bridge = peer.declare(&bridge_token(0, 7, 1, "laptop"));
     assert_eq!(lifespan(&robot, "/cmd_vel"), 2 * SECOND);
+}
+
+/// With this setting, [`send_backlog`] keeps a bridge busy for 50 seconds.
+const SLOW: &str = "/t,rate=4,congestion=block";
+
+fn send_backlog(publisher: &Publisher) {
+    for number in 0..200 {
+        send(publisher, [number]);
+    }
+}
+
+#[test]
+fn a_backlog_is_kept_from_a_new_volatile_subscription_or_is_reported() {
+    for deadline in [Qos::INFINITE, 600 * SECOND] {
+        let pair = pair(&["--topic", SLOW], &[]);
+        let (publisher, first) = pair.topic("/t", Qos { deadline, ..depth(200) });
+        send_backlog(&publisher);
+        until_taken(&first, 8);
+        let second = subscription(&pair.laptop.node, "/t", depth(200));
+        until_matched(&publisher, 2);
+        // The bridge may have published a message before it knew of the subscription.
+        take_all(&second);
+        take_all(&first);
+        until_taken(&first, 2);
+        if deadline == Qos::INFINITE {
+            assert!(take_all(&second).is_empty());
+        } else {
+            pair.laptop.bridge.as_ref().expect("it runs").until_said("messages from before its start");
+        }
+    }
+}
+
+#[test]
+fn a_backlog_that_reaches_a_new_subscription_of_rmw_zenoh_is_reported() {
+    let (peer, robot) = peer_and_robot(SLOW);
+    let publisher = publisher(&robot.node, "/t", depth(200));
+    let _first = peer.listener("/t", depth(200));
+    until_matched(&publisher, 1);
+    send_backlog(&publisher);
+    let _second = peer.listener("/t", depth(200));
+    robot.bridge.as_ref().expect("it runs").until_said("messages from before its start");
 }

@@ -80,6 +80,25 @@ fn a_clock_that_differs_is_told_once_and_costs_no_message() {
 }
 
 #[test]
+fn a_new_bridge_warns_of_the_time_without_one() {
+    let mut pair = pair(&[], &[]);
+    let _ends = pair.topic("/t", depth(10));
+    let folder = pair.robot.node.context().dir().path_of(".");
+    let files = || std::fs::read_dir(&folder).expect("the domain").flatten();
+    let is_ledger = |name: &str| name.strip_prefix("ledger.").is_some_and(|site| u64::from_str_radix(site, 16).is_ok());
+    until("the ledger", || files().find(|file| is_ledger(&file.file_name().to_string_lossy())));
+    pair.robot.bridge = None;
+    pair.robot.start_bridge();
+    pair.robot.bridge.as_ref().expect("it runs").until_said("its unsent messages are lost");
+}
+
+#[test]
+fn a_bridge_warns_that_sros2_does_not_protect_it() {
+    let bridge = Process::of(program(domain(), &["--listen", &endpoint()]).env("ROS_SECURITY_ENABLE", "true"));
+    assert_eq!(bridge.until_said("security is enabled, but does not apply to this bridge"), 1);
+}
+
+#[test]
 fn wrong_settings_say_what_is_wrong() {
     let domain = domain();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");

@@ -21,7 +21,11 @@ pub struct Process(shoal_test_support::Process);
 
 impl Process {
     pub fn start(domain: usize, arguments: &[impl AsRef<OsStr>]) -> Process {
-        Process(shoal_test_support::Process::start(program(domain, arguments).stderr(Stdio::piped())))
+        Self::of(&mut program(domain, arguments))
+    }
+
+    pub fn of(program: &mut Command) -> Process {
+        Process(shoal_test_support::Process::start(program.stderr(Stdio::piped())))
     }
 
     /// Waits for a line with these words, and returns how many there are.

@@ -13,18 +13,22 @@ use crate::values::start::Start;
 /// How many remote publishers a reader remembers. It forgets first the publisher that has been silent longest.
 const ORIGINS: usize = 256;
 
+/// How much too old a message may seem, because its bridge has to estimate the remote clock.
+const AGE_ERROR_NS: u64 = 100_000_000;
+
 /// For each remote publisher (its `origin`), the number of the last message that the reader has got.
 #[derive(Default)]
 pub(super) struct RelayedSeen(Vec<(u32, u32)>);
 
 impl RelayedSeen {
-    /// Skips the next samples of the publisher at `index`, as long as they are duplicates, or history that the reader
-    /// has not asked for. Returns whether it skipped any.
+    /// Skips the next samples of the publisher at `index`, as long as they are duplicates, or were published before
+    /// a reader that wants no history has joined. Returns whether it skipped any.
     pub(super) fn skip_known(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> bool {
         sources.advance_while(index, |sources, source| {
             let Ok(Some(meta)) = samples.meta(sources, source, source.watermark() + 1) else { return false };
             let Related::Relayed(next) = Related::of_sample(&meta) else { return false };
-            (next.is_history && sources.setup.start == Start::Now) || self.has(&next)
+            let is_older = next.is_history || meta.sent_at.saturating_add(AGE_ERROR_NS) < sources.setup.joined_at;
+            (is_older && sources.setup.start == Start::Now) || self.has(&next)
         })
     }
 

@@ -6,7 +6,6 @@ from typing import Any
 from action_msgs.msg import GoalStatus
 from rclpy.action import ActionClient, ActionServer, CancelResponse
 from support import ros
-from support.ros import String, UInt8MultiArray
 from test_msgs.action import Fibonacci
 
 from . import hear, spin_until, tell
@@ -88,25 +87,3 @@ def order(action: str = "drive") -> None:
             unsent += range(count, count + request)
             count += request
             tell("sending")
-
-
-def film(count: int, rate: int) -> None:
-    """Publishes ten images of 200 kB a second, and so many commands with the time."""
-    node = ros.start("camera")
-    images = ros.publisher(UInt8MultiArray, "image", ros.qos(1, reliable=False))
-    commands = ros.publisher(String, "command", count)
-    spin_until(lambda: images.get_subscription_count() and commands.get_subscription_count(), "the viewer")
-    image = ros.bulk(0, 0, 200_000)
-    node.create_timer(0.1, lambda: images.publish(image))
-    node.create_timer(1 / rate, lambda: commands.publish(String(data=str(time.monotonic()))))
-    ros.spin_for_ever()
-
-
-def view(count: int) -> None:
-    """Tells the ages of so many commands, and how many images have arrived meanwhile."""
-    node = ros.start("viewer")
-    ages: list[float] = []
-    images = ros.Inbox(UInt8MultiArray, "image", ros.qos(1, reliable=False), value=lambda _: None)
-    node.create_subscription(String, "command", lambda sent: ages.append(time.monotonic() - float(sent.data)), count)
-    spin_until(lambda: len(ages) >= count, "the commands")
-    tell({"ages": ages[:count], "images": len(images.got)})

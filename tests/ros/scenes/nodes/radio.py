@@ -1,4 +1,4 @@
-"""The nodes of scenes/dds_links.py."""
+"""The nodes of scenes/slow_links.py."""
 import itertools
 import time
 

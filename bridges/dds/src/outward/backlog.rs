@@ -1,0 +1,61 @@
+//! Decides which readers get a message that has waited in the bridge, for a rate limit, a slow link or another reader.
+//!
+//! On plain DDS, a volatile reader that has matched meanwhile would not get that message.
+
+use super::publication::ReaderId;
+use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
+use crate::error::Result;
+use crate::send_queue::Audience;
+use crate::writer::Writer;
+use shoal_bridge_core::local::outbound::{JoinPoints, Relays, NOTABLE_WAIT};
+use shoal_bridge_core::time::Time;
+use shoal_rmw::{Durability, Peeked, Relay};
+
+fn is_latched(relay: &Relay) -> bool {
+    relay.qos().durability == Durability::TransientLocal
+}
+
+#[derive(Default)]
+pub(super) struct Backlog {
+    /// When the last message was reserved, and for whom.
+    last: Option<(Time, Audience)>,
+}
+
+impl Backlog {
+    /// Call this before a message is written. Reserves it if a reader has matched while it waited.
+    pub(super) fn reserve(
+        &mut self,
+        now: Time,
+        writer: &mut dyn Writer,
+        message: &Peeked,
+        join_points: &JoinPoints<ReaderId>,
+        relays: &Relays<ReaderId>,
+    ) -> Result<()> {
+        if message.age < NOTABLE_WAIT || writer.last_match().is_none_or(|matched| now - matched > message.age) {
+            return Ok(());
+        }
+        let mut audience = Audience::default();
+        for (id, joined) in join_points {
+            if let ReaderId::Dds(reader) = id {
+                audience.add(*reader, *joined < message.sequence || relays.get(id).is_some_and(is_latched));
+            }
+        }
+        self.last = Some((now, audience.clone()));
+        writer.reserve_next(audience)
+    }
+
+    /// Call this when a reader has got its stand-in, which is a while after it has matched the writer.
+    pub(super) fn add_reader(&mut self, writer: &dyn Writer, reader: Guid, relay: &Relay) {
+        if let Some((_, audience)) = &mut self.last {
+            audience.add(reader, is_latched(relay));
+            writer.add_to_reservations(reader, is_latched(relay));
+        }
+    }
+
+    /// Whether a reserved message may just have reached an excluded reader.
+    pub(super) fn has_leaked(&self, now: Time, writer: &dyn Writer) -> bool {
+        let Some((reserved, audience)) = &self.last else { return false };
+        now - *reserved < 2 * ANNOUNCEMENT_DELAY
+            && audience.excluded.iter().any(|reader| audience.reaches(reader) || !writer.can_exclude(reader))
+    }
+}

@@ -1,0 +1,98 @@
+"""Commands cross a bridge next to a camera that saturates a slow link: on that link, and on a cable."""
+import time
+from typing import Any, Callable
+
+from .dds import robot_and_laptop, running_link, start_bridge
+from .network import Link
+from .stage import Stage
+
+#: The rate of the commands in Hz.
+RATE = 50
+
+#: The targets for the 99th percentile of their age: in seconds on the slow link, and as a multiple of the control's on
+#: the cable.
+SAME_LINK_TARGET = 0.15
+CABLE_TARGET = 2
+
+#: Starts the bridges for the slow link and the cable, whose first end is the robot.
+StartBridges = Callable[[Link, Link], None]
+
+
+def across_zenoh(stage: Stage) -> None:
+    def start(radio: Link, cable: Link) -> None:
+        robot = radio.ends[0]
+        stage.bridge(robot, listen=radio, flags=[f"--listen={stage.address(cable, robot)}"])
+        for link in (radio, cable):
+            link.ends[1].foreign = False
+            stage.bridge(link.ends[1], connect=link)
+    beside_a_camera(stage, start)
+
+
+def across_dds(stage: Stage) -> None:
+    def start(radio: Link, _: Link) -> None:
+        start_bridge(stage, radio.ends[0])
+    beside_a_camera(stage, start)
+
+
+def p99(ages: list[float]) -> float:
+    return sorted(ages)[len(ages) * 99 // 100]
+
+
+def radio_and_cable(stage: Stage, megabits: int) -> tuple[Link, Link]:
+    """The radio has a queue of a second, as Wi-Fi often has."""
+    robot, _, radio = robot_and_laptop(stage)
+    cable = running_link(stage, robot, stage.host("base", foreign=True))
+    robot.configure(f"tc qdisc add dev {radio.device} root tbf rate {megabits}mbit burst 4k latency 1s")
+    return radio, cable
+
+
+def wait_for_images(stage: Stage, radio: Link) -> None:
+    stage.wait(lambda: radio.carried() < 200_000 and "no image is on its way")
+
+
+def control(stage: Stage, megabits: int) -> float:
+    """The p99 age on the cable, if the camera and the commands are in two processes on plain DDS."""
+    radio, cable = radio_and_cable(stage, megabits)
+    robot, laptop = radio.ends
+    robot.foreign = True
+    base = stage.node(cable.ends[1], "radio.receive", "base", stage.options.commands, False)
+    stage.node(laptop, "radio.receive", "viewer", 0, True)
+    stage.node(robot, "radio.send", "camera", RATE, 0, True)
+    wait_for_images(stage, radio)
+    stage.node(robot, "radio.send", "driver", RATE, 1, False)
+    ages = base.answer()["ages"]
+    stage.close()
+    return p99(ages)
+
+
+def bridged(stage: Stage, megabits: int, start_bridges: StartBridges) -> tuple[Any, Any]:
+    """What a base on the cable and a viewer behind the radio have received from one node."""
+    radio, cable = radio_and_cable(stage, megabits)
+    robot, laptop = radio.ends
+    start_bridges(radio, cable)
+    base = stage.node(cable.ends[1], "radio.receive", "base", stage.options.commands, False)
+    viewer = stage.node(laptop, "radio.receive", "viewer", stage.options.commands, True)
+    stage.node(robot, "radio.send", "robot", RATE, 2, True)
+    wait_for_images(stage, radio)
+    begun, before = time.monotonic(), radio.carried()
+    found = base.answer(), viewer.answer()
+    carried = 8e-6 * (radio.carried() - before) / (time.monotonic() - begun)
+    stage.note(f"{found[1]['images']} images, {carried:.1f} Mbit/s in both directions together")
+    stage.stop_bridges()
+    stage.close()
+    return found
+
+
+def beside_a_camera(stage: Stage, start_bridges: StartBridges) -> None:
+    for megabits in (1, 5):
+        cable_target = CABLE_TARGET * control(stage, megabits)
+        base, viewer = bridged(stage, megabits, start_bridges)
+        stage.check(viewer["images"] > 0, f"no image has crossed {megabits} Mbit/s")
+        for name, found, target in (("the same link", viewer, SAME_LINK_TARGET), ("a cable", base, cable_target)):
+            is_complete = found["numbers"] == list(range(stage.options.commands))
+            stage.check(is_complete, f"commands are missing on {name} next to {megabits} Mbit/s")
+            late = [(number, round(age * 1e3)) for number, age in zip(found["numbers"], found["ages"]) if age > target]
+            stage.say(f"the first late commands, with their ages in ms: {late[:30]}")
+            age = p99(found["ages"])
+            verdict = "" if age <= target else " MISSED"
+            stage.note(f"{megabits} Mbit/s, {name}: p99 age {age * 1e3:.1f} ms, target {target * 1e3:.1f} ms{verdict}")
