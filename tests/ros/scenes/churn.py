@@ -50,7 +50,7 @@ def peers_come_and_go(stage: Stage) -> None:
     [worker] = stage.workers()
     begun = time.monotonic()
     samples: list[dict[str, int]] = []
-    while time.monotonic() - begun < 60 * stage.options.minutes:
+    while len(samples) < 3 or time.monotonic() - begun < 60 * stage.options.minutes:
         number = len(samples)
         visit(stage, robot, number)
         time.sleep(max(0.0, begun + (number + 1) * PERIOD - time.monotonic()))

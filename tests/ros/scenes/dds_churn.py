@@ -53,7 +53,7 @@ def peers_come_and_go(stage: Stage) -> None:
         else:
             guests.ask("leave")
         samples.append(usage(worker))
-        if time.monotonic() - start >= 60 * stage.options.minutes:
+        if len(samples) >= 4 and time.monotonic() - start >= 60 * stage.options.minutes:
             break
         time.sleep(max(0.0, start + number * PERIOD - time.monotonic()))
     stage.check(local.do("received", "/command") == [list(range(1, number + 1))], "a command has arrived twice")
