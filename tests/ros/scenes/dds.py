@@ -292,7 +292,8 @@ def check_shared_liveliness(local: Agent, remote: Agent, bridge: Program) -> Non
     """The bridge warns if one of two DDS publishers loses its liveliness."""
     connect(remote, local, "/shared", {"lease": 1, "manual": True})
     send(remote, local, "/shared", 1)
-    remote.do("advertise", "/shared", {"lease": 1})
+    remote.do("advertise", "/shared", {"lease": 1, "manual": True})
+    remote.do("keep_asserting", "/shared", True)
     warning = '"/shared": one of several DDS publishers has lost its liveliness'
     local.stage.wait(lambda: warning not in Path(bridge.log).read_text(errors="replace") and f"no line has {warning}")
 
