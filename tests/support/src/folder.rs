@@ -76,6 +76,8 @@ pub fn domain_root() -> &'static Path {
 /// # Errors
 /// This user may not create namespaces.
 pub fn own_mounts() -> io::Result<()> {
+    // The janitor has to start outside the namespace, where the folders are not mount points and can be removed.
+    janitor();
     // SAFETY: takes no pointer.
     system(unsafe { libc::unshare(libc::CLONE_NEWNS) })?;
     mount("none", Path::new("/"), libc::MS_REC | libc::MS_PRIVATE, "")
