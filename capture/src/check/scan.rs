@@ -225,7 +225,7 @@ impl<'a> Scan<'a> {
                     }
                     Item::Message(..) => unknown += 1,
                     Item::Description(record) => index.describe(record)?,
-                    Item::Private => {}
+                    Item::Private(_) => {}
                 }
             }
             Ok(items.confirm(header).err().map(|error| ChunkFault { what: error.to_string(), is_readable: true }))

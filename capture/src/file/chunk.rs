@@ -2,6 +2,7 @@
 //! copied only once from shared memory.
 
 use super::records::HEAD;
+use super::sender::Sender;
 use mcap::records::{op, MessageIndex, MessageIndexEntry};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -12,13 +13,14 @@ const MESSAGE_HEAD: usize = HEAD + 2 + 4 + 8 + 8;
 /// The buffer is reused for the next chunk. Capacity beyond this many bytes is freed.
 const LONGEST_KEPT: usize = 64 << 20;
 
-/// The header fields of an MCAP message record.
+/// The header fields of an MCAP message record, and the record that precedes it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stamp {
     pub(crate) channel: u16,
     pub(crate) sequence: u32,
     pub(crate) received: u64,
     pub(crate) published: u64,
+    pub(crate) sender: Option<Sender>,
 }
 
 /// Messages that are not in the file yet.
@@ -35,6 +37,13 @@ pub(crate) struct Chunk {
 struct Entry {
     stamp: Stamp,
     at: Range<usize>,
+}
+
+impl Entry {
+    /// The bytes of the entry before its message record.
+    fn prefix(&self) -> usize {
+        self.stamp.sender.map_or(0, |_| Sender::RECORD_SIZE)
+    }
 }
 
 impl Chunk {
@@ -58,6 +67,9 @@ impl Chunk {
         head[11..15].copy_from_slice(&stamp.sequence.to_le_bytes());
         head[15..23].copy_from_slice(&stamp.received.to_le_bytes());
         head[23..31].copy_from_slice(&stamp.published.to_le_bytes());
+        if let Some(sender) = stamp.sender {
+            self.records.splice(start..start, sender.record());
+        }
         self.messages.push(Entry { stamp, at: start..self.records.len() });
         taken
     }
@@ -72,7 +84,7 @@ impl Chunk {
 
     /// The data of the newest message.
     pub(crate) fn newest(&self) -> &[u8] {
-        self.messages.last().map_or(&[], |message| &self.records[message.at.start + MESSAGE_HEAD..message.at.end])
+        self.messages.last().map_or(&[], |message| &self.records[message.at.clone()][message.prefix() + MESSAGE_HEAD..])
     }
 
     /// Removes the message that was added last.
@@ -130,7 +142,8 @@ impl Chunk {
         let mut indexes: BTreeMap<u16, Vec<MessageIndexEntry>> = BTreeMap::new();
         let mut offset = 0;
         for message in &self.messages {
-            let entry = MessageIndexEntry { log_time: message.stamp.received, offset };
+            let entry =
+                MessageIndexEntry { log_time: message.stamp.received, offset: offset + message.prefix() as u64 };
             indexes.entry(message.stamp.channel).or_default().push(entry);
             offset += message.at.len() as u64;
         }
@@ -174,7 +187,7 @@ mod tests {
     use super::*;
 
     fn add(chunk: &mut Chunk, channel: u16, received: u64, data: &[u8]) {
-        let stamp = Stamp { channel, sequence: 1, received, published: received };
+        let stamp = Stamp { channel, sequence: 1, received, published: received, sender: None };
         let added: Result<_, ()> = chunk.add(|out| {
             out.extend_from_slice(data);
             Ok(Some(stamp))

@@ -6,6 +6,7 @@
 use super::fields::{self, parse, MESSAGE_FIELDS, PRIVATE};
 use super::frame::{decompressed, Checked, LONGEST_DESCRIPTION};
 use super::records::HEAD;
+use super::sender::Sender;
 use mcap::records::{op, ChunkHeader, MessageHeader, Record};
 use std::io::{copy, sink, BufReader, Error, ErrorKind, Read, Result};
 
@@ -21,8 +22,8 @@ pub(crate) enum Item {
     Message(MessageHeader, u64, Vec<u8>),
     /// A schema or a channel.
     Description(Record<'static>),
-    /// An application-specific record.
-    Private,
+    /// An application-specific record. It may name the sender of the next message.
+    Private(Option<Sender>),
 }
 
 /// Reads the records of a chunk, up to the first incomplete record.
@@ -59,7 +60,10 @@ impl<'a> Items<'a> {
                 let record = parse(opcode, &exactly(&mut self.from, length)?).map(Record::into_owned);
                 Item::Description(record.ok_or_else(|| wrong("the description of a topic cannot be read"))?)
             }
-            PRIVATE.. => self.data(length, false).map(|_| Item::Private)?,
+            Sender::OPCODE if length == Sender::BODY_SIZE => {
+                Item::Private(Sender::parse(&exactly(&mut self.from, length)?))
+            }
+            PRIVATE.. => self.data(length, false).map(|_| Item::Private(None))?,
             _ => return Err(wrong("it has a record that does not belong in a chunk")),
         }))
     }

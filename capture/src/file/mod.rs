@@ -15,6 +15,7 @@ pub(crate) mod lock;
 pub(crate) mod packed;
 pub(crate) mod records;
 pub(crate) mod replace;
+pub(crate) mod sender;
 #[cfg(test)]
 mod tests;
 mod twin;

@@ -24,7 +24,7 @@ fn add(chunk: &mut Chunk, channel: u16, received: u64, text: &str) {
     let added: Result<_, ()> = chunk.add(|out| {
         out.extend_from_slice(&[0, 1, 0, 0]);
         out.extend_from_slice(text.as_bytes());
-        Ok(Some(Stamp { channel, sequence: received as u32, received, published: received - 1 }))
+        Ok(Some(Stamp { channel, sequence: received as u32, received, published: received - 1, sender: None }))
     });
     assert!(added.is_ok());
 }
@@ -71,7 +71,7 @@ fn records(file: &Path) -> Vec<(u8, Vec<u8>)> {
     records
 }
 
-/// Users keep their bags. So any change to the written bytes needs a new format version with its own sample file, and
+/// Users keep their bags. So any change to these records needs a new format version with its own sample file, and
 /// the samples of earlier versions stay.
 #[test]
 fn a_file_has_what_the_sample_of_its_format_has() {

@@ -64,7 +64,7 @@ impl MessageParser {
                     Err(error) => Err(error),
                 },
                 Some(Item::Description(record)) => self.topics.describe(record),
-                Some(Item::Private) => Ok(()),
+                Some(Item::Private(_)) => Ok(()),
                 None => match self.reader.next_event().transpose().map_err(Error::other)? {
                     None => return Ok(None),
                     Some(LinearReadEvent::ReadRequest(wanted)) => return Ok(Some(ParseStep::Read(wanted))),
@@ -116,7 +116,7 @@ fn items_of(opcode: u8, mut body: &[u8]) -> Result<VecDeque<Item>> {
             let record = parse(opcode, body).ok_or_else(|| Error::other("the description of a topic cannot be read"));
             Item::Description(record?.into_owned())
         }
-        _ => Item::Private,
+        _ => Item::Private(None),
     };
     Ok([item].into())
 }
@@ -132,7 +132,7 @@ fn chunk(body: &[u8]) -> Result<VecDeque<Item>> {
         match item {
             // Collecting schemas and channels in an index limits their size and removes duplicates.
             Item::Description(record) => described.describe(record)?,
-            Item::Private => {}
+            Item::Private(_) => {}
             message => found.push_back(message),
         }
     }

@@ -5,6 +5,7 @@ use super::error::{PlayError, Result};
 use super::options::{ClockOptions, PlayOptions};
 use crate::read::bag::{folder_of, Bag};
 use crate::read::topics::{Topic, Topics};
+use crate::record::report::{Losses, INCOMPLETE};
 use crate::topic::name::full_topic;
 use crate::topic::offer;
 use crate::topic::overrides::{self, Override};
@@ -70,6 +71,10 @@ pub(super) fn without_effect(topics: &Topics, options: &PlayOptions) -> Vec<Stri
     notes
 }
 
+/// The warning for a seek in a bag whose log times begin again.
+pub(super) const SEEK_ACROSS_EPISODES: &str =
+    "the clock was reset while recording, so a seek skips the earlier log times in every episode";
+
 /// A warning for each option that takes a time, for a bag whose log times begin again.
 pub(super) fn across_episodes(options: &PlayOptions) -> Vec<String> {
     let mut effects = Vec::new();
@@ -84,12 +89,21 @@ pub(super) fn across_episodes(options: &PlayOptions) -> Vec<String> {
     effects.into_iter().map(note).collect()
 }
 
-/// The warning for a topic on which one publisher's messages may have replaced the latched message of another.
-pub(super) fn shared_history(name: &str, depth: u32) -> String {
-    format!(
-        "{name} may lack a latched message: the bag does not tell its publishers apart, and the player keeps only the \
-         newest {depth} of the skipped messages; play from the start, or raise the depth with a QoS override"
-    )
+/// A warning for each played topic of which the recorder has lost messages.
+pub(super) fn recorded_losses(topics: &Topics) -> Vec<String> {
+    let entries = || topics.notes.iter().map(|(key, value)| (key.as_str(), value.text()));
+    let Losses { dropped, failed } = Losses::of_notes(entries());
+    let dropped = dropped.into_iter().map(|(name, count)| (name, format!("the recorder has lost {count}")));
+    let played = dropped.chain(failed).filter(|(name, _)| topics.list.iter().any(|topic| topic.name == *name));
+    let cut_off =
+        entries().filter(|(key, _)| *key == INCOMPLETE).map(|(_, why)| format!("the bag is incomplete: {why}"));
+    played.map(|(name, why)| format!("the bag lacks messages of {name}: {why}")).chain(cut_off).collect()
+}
+
+/// The warning for a bag whose `last` log time does not fit into a `/clock` message.
+pub(super) fn clock_overflow(options: &PlayOptions, last: u64) -> Option<String> {
+    let overflows = options.clock.is_some() && i32::try_from(last / 1_000_000_000).is_err();
+    overflows.then(|| "/clock cannot follow the log times after January 2038, because its seconds have 32 bits".into())
 }
 
 /// The warning for a step back of the log times by so many ns, in a bag that does not tell of a reset of the clock.

@@ -62,6 +62,6 @@ impl Clock {
         // The message has 32-bit seconds, so a time after 2038 is clamped.
         message.extend_from_slice(&i32::try_from(seconds).unwrap_or(i32::MAX).to_le_bytes());
         message.extend_from_slice(&(rest as u32).to_le_bytes());
-        self.offer.send(&message, &|| false);
+        self.offer.send(None, &message, &|| false);
     }
 }

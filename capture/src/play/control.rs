@@ -1,5 +1,6 @@
 //! The state that the player's threads share: the queue of prefetched messages, and the user's requests.
 
+use crate::file::sender::Sender;
 use crate::read::topics::Topic;
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
@@ -54,6 +55,7 @@ pub(super) enum Item {
     Jump(u64),
     Message {
         topic: usize,
+        sender: Option<Sender>,
         time: u64,
         data: Vec<u8>,
     },

@@ -3,7 +3,7 @@
 use super::publishers::Offer;
 use super::report::Undelivered;
 use shoal_rmw::{graph, Context, Gid, History, Result};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
 /// How long subscriptions get to take the last messages before they count as behind.
@@ -11,6 +11,13 @@ const GRACE: Duration = Duration::from_millis(250);
 
 /// How many messages each subscription had lost before the playback, by its GID.
 pub(super) struct Delivery(HashMap<Gid, u64>);
+
+/// A subscription, as all of the player's publishers that it matches see it.
+#[derive(Default)]
+struct Reader {
+    dropped: u64,
+    is_behind: bool,
+}
 
 impl Delivery {
     pub(super) fn begin(context: &Context) -> Result<Delivery> {
@@ -28,17 +35,23 @@ impl Delivery {
         let by_gid: HashMap<_, _> = entries.iter().map(|entry| (entry.gid, entry)).collect();
         let mut found = Vec::new();
         for offer in offers.iter().flatten() {
-            let Some(publisher) = &offer.publisher else { continue };
-            let dropped = by_gid.get(&publisher.gid()).map_or(0, |own| graph::dropped_by(context, own));
-            for lag in publisher.stream().lag()?.into_iter().filter(|lag| lag.reliable) {
-                let Some(subscription) = by_gid.get(&lag.gid) else { continue };
-                let before = self.0.get(&lag.gid).copied().unwrap_or(0);
+            let mut readers = BTreeMap::<_, Reader>::new();
+            for publisher in &offer.publishers {
+                let dropped = by_gid.get(&publisher.gid()).map_or(0, |own| graph::dropped_by(context, own));
+                for lag in publisher.stream().lag()?.into_iter().filter(|lag| lag.reliable) {
+                    let reader = readers.entry(lag.gid.0).or_default();
+                    reader.dropped += dropped;
+                    reader.is_behind |= lag.messages != Some(0);
+                }
+            }
+            for (gid, Reader { dropped, is_behind }) in readers {
+                let Some(subscription) = by_gid.get(&Gid(gid)) else { continue };
+                let before = self.0.get(&subscription.gid).copied().unwrap_or(0);
                 let mut lost = graph::lost_by(context, subscription).map(|lost| lost.saturating_sub(before));
                 // Otherwise whatever the subscription has lost came from another publisher.
                 if dropped == 0 && subscription.qos.history != History::KeepAll {
                     lost = Some(0);
                 }
-                let is_behind = lag.messages != Some(0);
                 // A subscription counts its losses only when it takes, and one of an older release never does.
                 let may_lose = if is_behind || lost.is_none() { dropped } else { 0 };
                 let lost = lost.unwrap_or(0);

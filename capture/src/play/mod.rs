@@ -4,7 +4,7 @@
 //!
 //! - `error`, `options`, `report`: the settings, errors and events of a player
 //! - `control`, `services`: what the two threads share, and how others control them
-//! - `latched`, `checks`, `versions`, `reader`: the thread that reads
+//! - `latched`, `shared_history`, `checks`, `versions`, `reader`: the thread that reads
 //! - `pace`, `position`, `publishers`, `delivery`, `clock`, `ticks`, `lock_step`, `player`: the thread that publishes
 //! - `state`: what `shoal why` reads of a player
 
@@ -23,6 +23,7 @@ mod publishers;
 mod reader;
 pub(crate) mod report;
 mod services;
+mod shared_history;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;

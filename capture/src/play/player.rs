@@ -144,11 +144,11 @@ impl Player {
                 state.publish(self.node.context());
             }
             match at.next.is_none().then(|| self.control.pop()).flatten() {
-                Some(Item::Message { topic, time, data }) => {
-                    at.take(Message { topic: Some(topic), time, data }, now, self.options.delay);
+                Some(Item::Message { topic, sender, time, data }) => {
+                    at.take(Message { topic: Some(topic), sender, time, data }, now, self.options.delay);
                 }
                 Some(Item::Until(time)) => {
-                    at.take(Message { topic: None, time, data: Vec::new() }, now, self.options.delay);
+                    at.take(Message { topic: None, sender: None, time, data: Vec::new() }, now, self.options.delay);
                 }
                 Some(Item::End) => {
                     let failure = self.stepper.take().and_then(|stepper| stepper.finish(&self.control, tell).err());
@@ -185,7 +185,7 @@ impl Player {
         if !stepper.advance(at, self.clock.as_mut(), &self.control, tell)? {
             return Ok(());
         }
-        let is_message = at.next.take().is_some_and(|message| self.send(&message));
+        let is_message = at.next.take().is_some_and(|message| self.send(&message, tell));
         if let Some(stepper) = self.stepper.as_mut().filter(|_| is_message) {
             stepper.settle(&self.control, tell)?;
             self.count_step(at);
@@ -200,7 +200,7 @@ impl Player {
         };
         let due = at.due(now);
         if due.is_some_and(|due| due <= now) {
-            return self.send_due(at, now);
+            return self.send_due(at, now, tell);
         }
         self.progress(at, now, tell);
         let until = [due, clock_due].into_iter().flatten().fold(self.reported + REPORT, Instant::min);
@@ -266,12 +266,12 @@ impl Player {
     }
 
     /// Sends the next message of an ordinary playback.
-    fn send_due(&mut self, at: &mut Position, now: Instant) {
+    fn send_due(&mut self, at: &mut Position, now: Instant, tell: Tell<'_>) {
         let Some(message) = at.next.take() else { return };
         if let Some(clock) = self.clock.as_mut().filter(|_| message.topic.is_none()) {
             clock.tell(message.time);
         }
-        let is_message = self.send(&message);
+        let is_message = self.send(&message, tell);
         let waited = now.elapsed();
         if let Some(pace) = &mut at.pace {
             if at.requests.steps > 0 {
@@ -290,12 +290,15 @@ impl Player {
     }
 
     /// False: the message belongs to no topic that is played.
-    fn send(&mut self, message: &Message) -> bool {
+    fn send(&mut self, message: &Message, tell: Tell<'_>) -> bool {
         let Some(Some(offer)) = message.topic.and_then(|topic| self.offers.get_mut(topic)) else { return false };
         if let Some(clock) = self.clock.as_mut().filter(|_| offer.moves_clock) {
             clock.tell(message.time);
         }
-        self.messages += u64::from(offer.send(&message.data, &|| self.control.is_stopped()));
+        if let Some(warning) = offer.admit(&self.node, message.sender) {
+            tell(PlayEvent::Note(warning));
+        }
+        self.messages += u64::from(offer.send(message.sender, &message.data, &|| self.control.is_stopped()));
         true
     }
 

@@ -2,6 +2,7 @@
 
 use super::control::PlayRequests;
 use super::pace::Pace;
+use crate::file::sender::Sender;
 use std::time::{Duration, Instant};
 
 /// In a loop, a very short bag is repeated at most once in this time.
@@ -11,6 +12,7 @@ const SHORTEST_ROUND: Duration = Duration::from_millis(100);
 pub(super) struct Message {
     /// `None`: there is nothing to send, and only the clock runs up to this time.
     pub(super) topic: Option<usize>,
+    pub(super) sender: Option<Sender>,
     pub(super) time: u64,
     pub(super) data: Vec<u8>,
 }

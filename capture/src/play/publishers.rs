@@ -1,10 +1,15 @@
 //! The publishers of a player.
+//!
+//! Each topic has one publisher from the start. A latched topic gets another one for each recorded publisher that the
+//! first cannot stand for, so that a late joiner finds the same histories as it did live.
 
 use super::versions::changed_fields;
+use crate::file::sender::Sender;
 use crate::read::topics::Topic;
 use crate::topic::name::is_valid;
 use crate::topic::serialized::Serialized;
-use shoal_rmw::{Error, History, Node, Outcome, Publisher, Qos, Result, TypeHash, TypeInfo};
+use shoal_rmw::{Durability, Error, History, Node, Outcome, Publisher, Qos, Result, TypeHash, TypeInfo};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -14,11 +19,18 @@ const POLL_PERIOD: Duration = Duration::from_millis(50);
 /// How long the player waits for a KEEP_ALL subscription that takes nothing.
 const MAX_STALL: Duration = Duration::from_secs(10);
 
+/// The most publishers of one topic.
+const MAX_PUBLISHERS: usize = 256;
+
 /// A topic that is played.
 pub(super) struct Offer {
     pub(super) name: String,
-    /// `None`: the publisher could not be created.
-    pub(super) publisher: Option<Arc<Publisher>>,
+    /// Empty if the first publisher could not be created.
+    pub(super) publishers: Vec<Arc<Publisher>>,
+    /// The index in `publishers` for each sender. Other senders use the first publisher.
+    by_sender: HashMap<Option<Sender>, usize>,
+    /// What further publishers are made from. `None`: the topic gets no more.
+    template: Option<(Topic, TypeInfo)>,
     /// The size of all messages that were sent.
     pub(super) bytes: u64,
     /// How many messages could not be sent. `reason` is the error of the first one.
@@ -38,7 +50,17 @@ impl Offer {
     }
 
     fn with(name: String, publisher: Option<Arc<Publisher>>, reason: String) -> Offer {
-        Offer { name, publisher, bytes: 0, unsent: 0, reason, has_failed: false, moves_clock: false }
+        Offer {
+            name,
+            publishers: publisher.into_iter().collect(),
+            by_sender: HashMap::new(),
+            template: None,
+            bytes: 0,
+            unsent: 0,
+            reason,
+            has_failed: false,
+            moves_clock: false,
+        }
     }
 
     /// A topic whose publisher could not be created. Its messages are counted as unsent.
@@ -76,19 +98,47 @@ impl Offer {
         if let Some(keys) = &keys {
             node.context().describe_keys(keys)?;
         }
-        let offer = Offer::new(node, name.to_owned(), type_name, hash, topic.offer())?;
-        if let (Some(publisher), Some(keys)) = (offer.publisher.as_ref(), keys) {
-            publisher.keep_by_key(keys)?;
+        let topic = Topic { keys, ..topic.clone() };
+        let mut offer = Offer::with(name.to_owned(), Some(create(node, name, &topic, &ty, None)?), String::new());
+        if topic.overridden.is_none_or(|qos| qos.durability == Durability::TransientLocal) {
+            offer.template = Some((topic, ty));
         }
         Ok((offer, note))
     }
 
+    /// Gives a new sender a publisher of its own. Returns a warning for the first sender that gets none.
+    pub(super) fn admit(&mut self, node: &Arc<Node>, sender: Option<Sender>) -> Option<String> {
+        let (topic, ty) = self.template.as_ref().filter(|_| !self.by_sender.contains_key(&sender))?;
+        if topic.offer_of(sender) == topic.offer() && self.by_sender.values().all(|index| *index != 0) {
+            self.by_sender.insert(sender, 0);
+            return None;
+        }
+        let created = if self.publishers.len() < MAX_PUBLISHERS {
+            create(node, &self.name, topic, ty, sender).map_err(|error| error.to_string())
+        } else {
+            Err(format!("the player has at most {MAX_PUBLISHERS} for a topic"))
+        };
+        match created {
+            Ok(publisher) => {
+                self.by_sender.insert(sender, self.publishers.len());
+                self.publishers.push(publisher);
+                None
+            }
+            Err(reason) => {
+                self.template = None;
+                let name = &self.name;
+                Some(format!("{name} may lack a latched message, because its publishers share a history: {reason}"))
+            }
+        }
+    }
+
     /// Publishes a serialized message. Returns false if publishing failed. With KEEP_ALL, this waits for reliable
     /// KEEP_ALL subscriptions that are far behind.
-    pub(super) fn send(&mut self, data: &[u8], is_stopped: &dyn Fn() -> bool) -> bool {
+    pub(super) fn send(&mut self, sender: Option<Sender>, data: &[u8], is_stopped: &dyn Fn() -> bool) -> bool {
+        let index = self.by_sender.get(&sender).copied().unwrap_or(0);
         let mut until = None;
         let sent = loop {
-            let Some(publisher) = &self.publisher else { break Err(self.reason.clone()) };
+            let Some(publisher) = self.publishers.get(index) else { break Err(self.reason.clone()) };
             let sent = publisher.publish(&Serialized(data));
             let is_held_up = matches!(sent, Err(Error::Timeout(_))) && !self.has_failed && !is_stopped();
             if !is_held_up || *until.get_or_insert_with(|| Instant::now() + MAX_STALL) <= Instant::now() {
@@ -109,33 +159,51 @@ impl Offer {
 
     /// Whether subscriptions can hold up the player.
     pub(super) fn keeps_all(&self) -> bool {
-        self.publisher.as_ref().is_some_and(|publisher| publisher.qos().history == History::KeepAll)
+        self.publishers.first().is_some_and(|publisher| publisher.qos().history == History::KeepAll)
     }
 
     /// Whether the topic's subscriptions have missed a message because publishing failed.
     pub(super) fn has_gap(&self) -> bool {
-        self.publisher.is_some() && self.unsent > 0
+        !self.publishers.is_empty() && self.unsent > 0
     }
 
     /// Finishes the stream, so that subscriptions see that no more messages follow.
     pub(super) fn finish(&self) -> Result<()> {
-        self.publisher.as_ref().map_or(Ok(()), |publisher| publisher.stream().finish())
+        self.publishers.iter().try_for_each(|publisher| publisher.stream().finish())
     }
 
     pub(super) fn has_readers(&self) -> bool {
-        let count = self.publisher.as_ref().map(|publisher| publisher.matched_subscriptions());
+        let count = self.publishers.first().map(|publisher| publisher.matched_subscriptions());
         matches!(count, Some(Ok(1..)))
     }
 
     /// Waits until all reliable subscriptions have taken every message. Returns how many subscriptions have not.
     pub(super) fn wait_for_acked(&self, until: Option<Instant>, is_over: &dyn Fn() -> bool) -> Result<usize> {
-        let Some(publisher) = &self.publisher else { return Ok(0) };
-        loop {
-            let left = until.map_or(POLL_PERIOD, |until| until.saturating_duration_since(Instant::now()));
-            let (outcome, behind) = publisher.stream().flush(Some(left.min(POLL_PERIOD)))?;
-            if outcome == Outcome::Ready || left.is_zero() || is_over() {
-                return Ok(behind.len());
+        let mut all_behind = HashSet::new();
+        for publisher in &self.publishers {
+            loop {
+                let left = until.map_or(POLL_PERIOD, |until| until.saturating_duration_since(Instant::now()));
+                let (outcome, behind) = publisher.stream().flush(Some(left.min(POLL_PERIOD)))?;
+                if outcome == Outcome::Ready || left.is_zero() || is_over() {
+                    all_behind.extend(behind.iter().map(|lag| lag.gid));
+                    break;
+                }
             }
         }
+        Ok(all_behind.len())
     }
+}
+
+fn create(
+    node: &Arc<Node>,
+    name: &str,
+    topic: &Topic,
+    ty: &TypeInfo,
+    sender: Option<Sender>,
+) -> Result<Arc<Publisher>> {
+    let publisher = Publisher::new(node, name, ty.clone(), topic.offer_of(sender))?;
+    if let Some(keys) = &topic.keys {
+        publisher.keep_by_key(keys.clone())?;
+    }
+    Ok(publisher)
 }

@@ -5,6 +5,7 @@ use super::control::{Control, Item};
 use super::error::{PlayError, Result};
 use super::latched::Latched;
 use super::options::{ClockOptions, PlayOptions};
+use super::shared_history::SharedHistories;
 use super::versions::FirstMessages;
 use crate::read::bag::{is_own, Bag};
 use crate::read::merge::Merge;
@@ -12,7 +13,6 @@ use crate::read::message::Message;
 use crate::read::topics::Topics;
 use crate::topic::overrides;
 use shoal_rmw::Durability;
-use std::collections::BTreeSet;
 
 /// The most damage reports that the user sees. Further ones are only counted.
 const MOST_TROUBLES: usize = 10;
@@ -48,8 +48,7 @@ pub(super) struct Prefetcher {
     /// The log time that this round has reached. `None`: the round begins with its first message.
     queued_time: Option<u64>,
     first_messages: FirstMessages,
-    /// The topics for which the user was warned that a latched message may be missing.
-    warned_topics: BTreeSet<usize>,
+    shared_histories: SharedHistories,
 }
 
 /// The player has ended, or the user has sought another time.
@@ -92,7 +91,7 @@ impl Prefetcher {
             is_own: bags.iter().all(|bag| bag.files().next().is_some_and(|file| is_own(file))),
             queued_time: None,
             first_messages: FirstMessages::default(),
-            warned_topics: BTreeSet::new(),
+            shared_histories: SharedHistories::default(),
         };
         Ok((prefetcher, times))
     }
@@ -117,6 +116,9 @@ impl Prefetcher {
     /// Reads the bag once, or repeatedly for a loop. `seek` is the log time at which the first round begins, after a
     /// seek.
     fn rounds(&mut self, mut seek: Option<u64>) -> Queued {
+        if seek.is_some() && self.has_episodes() {
+            self.push(Item::Note(checks::SEEK_ACROSS_EPISODES.into()))?;
+        }
         loop {
             self.push(seek.map_or(Item::Begin(self.start), Item::Jump))?;
             self.queued_time = seek.or(self.start);
@@ -139,10 +141,14 @@ impl Prefetcher {
     fn round(&mut self, start: u64) -> Queued {
         self.merge.topics.start = start;
         self.merge.rewind();
+        self.shared_histories.rewind();
         let mut latched = Latched::default();
         loop {
             let next = self.merge.next();
             self.queue_news()?;
+            if let Some(message) = &next {
+                self.check_history(message)?;
+            }
             match next {
                 Some(message) if message.time > self.until => {
                     self.play(latched.take(), start)?;
@@ -159,18 +165,22 @@ impl Prefetcher {
         }
     }
 
+    fn check_history(&mut self, message: &Message) -> Queued {
+        if message.time > self.until || !self.merge.topics.is_latched(message.topic) {
+            return Ok(());
+        }
+        let warning = self.shared_histories.check(&self.merge.topics.list[message.topic], message);
+        warning.map_or(Ok(()), |warning| self.push(Item::Note(warning)))
+    }
+
     /// Keeps a latched message from before `start`, unless its lifespan has ended by then.
     fn keep_latched(&mut self, latched: &mut Latched, message: Message, start: u64) -> Queued {
         let topic = &self.merge.topics.list[message.topic];
-        let offer = topic.offer();
-        if start - message.time >= offer.lifespan as u64 {
+        let offer = topic.offer_of(message.sender);
+        if offer.durability == Durability::Volatile || start - message.time >= offer.lifespan as u64 {
             return Ok(());
         }
-        let key = topic.keys.as_ref().map(|fields| fields.key(&message.data));
-        let may_lose = topic.has_several_publishers && latched.is_full(message.topic, key, offer.depth);
-        if may_lose && self.warned_topics.insert(message.topic) {
-            self.push(Item::Note(checks::shared_history(&topic.name, offer.depth)))?;
-        }
+        let key = topic.key_of(&message);
         self.play(latched.add(message, key, offer.depth), start)
     }
 
@@ -184,6 +194,10 @@ impl Prefetcher {
         }
         self.move_to(end)?;
         self.push(Item::Until(end))
+    }
+
+    fn has_episodes(&self) -> bool {
+        self.has_clock_resets || self.merge.course.step_back > self.max_overlap()
     }
 
     fn max_overlap(&self) -> u64 {
@@ -227,7 +241,7 @@ impl Prefetcher {
 
     /// Queues messages. Latched messages from before `start` get `start` as their time, so they are due at once.
     fn play(&mut self, messages: impl IntoIterator<Item = Message>, start: u64) -> Queued {
-        for Message { topic, time, data, .. } in messages {
+        for Message { topic, sender, time, data, .. } in messages {
             self.messages += 1;
             let time = time.max(start);
             if !self.is_repeated(topic, time) {
@@ -236,7 +250,7 @@ impl Prefetcher {
             if let Some(warning) = self.first_messages.check(topic, &self.merge.topics.list[topic], &data) {
                 self.push(Item::Note(warning))?;
             }
-            self.push(Item::Message { topic, time, data })?;
+            self.push(Item::Message { topic, sender, time, data })?;
         }
         Ok(())
     }
@@ -266,7 +280,9 @@ impl Prefetcher {
             return Ok(());
         }
         let mut notes = checks::without_effect(&self.merge.topics, &self.options);
-        if self.has_clock_resets || self.merge.course.step_back > self.max_overlap() {
+        notes.extend(checks::recorded_losses(&self.merge.topics));
+        notes.extend(self.merge.times.and_then(|(_, last)| checks::clock_overflow(&self.options, last)));
+        if self.has_episodes() {
             notes.extend(checks::across_episodes(&self.options));
         }
         notes.into_iter().try_for_each(|note| self.push(Item::Note(note)))

@@ -56,7 +56,7 @@ fn read(bag: &Path, set: impl FnOnce(&mut PlayOptions)) -> Result<Played, PlayEr
     while let Some(item) = control.pop() {
         match item {
             Item::Topic(topic) => topics.push(topic.name),
-            Item::Message { topic, time, data } => {
+            Item::Message { topic, time, data, .. } => {
                 messages.push((topics[topic].clone(), time, data.last().copied().unwrap_or_default()));
             }
             Item::Damage(what) | Item::Note(what) => said.push(what),
@@ -211,4 +211,13 @@ fn files_of_other_formats_get_an_advice() {
     assert!(empty.contains("it has no .mcap file"), "{empty}");
     write(&folder.join("none.mcap"), &WriteOptions::new(), &[]);
     assert!(read(&folder, |_| {}).expect_err("no messages").to_string().ends_with("has no messages"));
+}
+
+#[test]
+fn a_file_that_cannot_be_sorted_is_reported() {
+    let folder = folder();
+    let sent: Vec<_> = (1..1100).flat_map(|time| [("/a", time, 0), ("/a", 5000 + time, 0)]).collect();
+    write(&folder.join("bag.mcap"), &WriteOptions::new().use_chunks(false), &sent);
+    let (_, said) = read(&folder, |_| {}).expect("it can be played");
+    assert!(said.len() == 1 && said[0].contains("out of order"), "{said:?}");
 }

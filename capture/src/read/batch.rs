@@ -7,6 +7,7 @@ use super::topics::Channels;
 use crate::file::fields::{message_header, MESSAGE_FIELDS};
 use crate::file::frame::Frame;
 use crate::file::items::{exactly, Item, Items, MOST_KEPT};
+use crate::file::sender::Sender;
 use mcap::records::{op, ChunkHeader, MessageHeader};
 use std::io::{Error, Result};
 
@@ -28,6 +29,8 @@ pub(super) struct Batch {
     /// How many messages were read, including those of topics that are not selected.
     pub(super) seen: u64,
     size: u64,
+    /// The sender of the next message.
+    sender: Option<Sender>,
 }
 
 impl Batch {
@@ -58,6 +61,9 @@ impl Batch {
                     }
                 }
                 op::SCHEMA | op::CHANNEL => channels.describe(frame.parse(&source.file)?),
+                Sender::OPCODE if frame.length() == Sender::BODY_SIZE => {
+                    batch.sender = Sender::parse(&exactly(&mut source.part(frame.body(), frame.end), frame.length())?);
+                }
                 _ => {}
             }
             batch.next = frame.end;
@@ -80,6 +86,7 @@ impl Batch {
             // The checksum covers the whole chunk, so any of its messages may be the damaged one.
             self.messages.clear();
             self.seen = seen;
+            self.sender = None;
             let what = "is damaged, and its messages are left out";
             self.complain(format!("the chunk at byte {} {what}: {error}", frame.start));
         }
@@ -104,7 +111,7 @@ impl Batch {
                     number += 1;
                 }
                 Item::Description(record) => channels.describe(Some(record)),
-                Item::Private => {}
+                Item::Private(sender) => self.sender = sender,
             }
         }
         items.confirm(header)
@@ -125,10 +132,11 @@ impl Batch {
     /// Counts a message, and keeps it if its topic is selected.
     fn add(&mut self, header: &MessageHeader, data: Vec<u8>, place: (u64, u32), channels: &Channels<'_>) {
         self.seen += 1;
+        let sender = self.sender.take();
         match channels.topic(header.channel_id, header.log_time) {
             Some(Some(topic)) => {
                 self.size += MESSAGE_FIELDS + data.len() as u64;
-                self.messages.push(Message { place, ..Message::new(header, topic, data) });
+                self.messages.push(Message { place, sender, ..Message::new(header, topic, data) });
             }
             Some(None) => {}
             None => self.complain(format!("no topic is known for the messages of channel {}", header.channel_id)),

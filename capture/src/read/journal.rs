@@ -4,9 +4,10 @@ use super::message::{Described, Message, Messages, Survey, Trouble};
 use super::topics::{Channels, Known, Topics};
 use crate::error::{at, Result};
 use crate::file::index::span;
+use crate::file::sender::Sender;
 use crate::topic::{profile, types};
 use mcap::records::{MessageHeader, Record};
-use shoal_rmw::{JournalFile, JournalMessage};
+use shoal_rmw::{kept, JournalFile, JournalMessage};
 use std::path::{Path, PathBuf};
 
 /// A journal file has one topic, which gets this channel ID.
@@ -19,12 +20,17 @@ pub(crate) struct Journal {
     /// The number that the next message should have. A gap means that messages are damaged.
     expected: u64,
     known: Known,
+    sender: Sender,
 }
 
 impl Journal {
     pub(crate) fn open(path: &Path) -> Result<Journal> {
         let file = std::fs::File::open(path).and_then(JournalFile::new).map_err(at("read", path))?;
-        Ok(Journal { path: path.to_owned(), expected: file.first(), file, known: Known::default() })
+        let qos = file.topic().qos;
+        // Each publisher has its own journal, whose files are named TOPIC.JOURNAL.NUMBER.journal.
+        let id = Sender::id_of(path.with_extension("").file_stem());
+        let sender = Sender { id, depth: kept(qos.history, qos.depth), lifespan: qos.lifespan };
+        Ok(Journal { path: path.to_owned(), expected: file.first(), file, known: Known::default(), sender })
     }
 
     /// The MCAP schema and channel records that describe the journal's topic.
@@ -81,6 +87,6 @@ impl Messages for Journal {
         let next = self.next_whole(&mut faults);
         faults.extend(next.as_ref().err().map(ToString::to_string));
         troubles.extend(faults.into_iter().map(|what| Trouble::Damage(format!("{}: {what}", self.path.display()))));
-        next.ok()?.map(|(header, data)| Message::new(&header, topic, data))
+        next.ok()?.map(|(header, data)| Message { sender: Some(self.sender), ..Message::new(&header, topic, data) })
     }
 }

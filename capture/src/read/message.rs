@@ -1,6 +1,7 @@
 //! The types that the readers of MCAP, SQLite and journal files have in common.
 
 use super::topics::Topics;
+use crate::file::sender::Sender;
 use mcap::records::{Channel, MessageHeader, Record, SchemaHeader};
 use std::collections::BTreeMap;
 
@@ -16,6 +17,8 @@ pub(crate) struct Message {
     pub(crate) topic: usize,
     pub(crate) published: u64,
     pub(crate) sequence: u32,
+    /// `None`: the bag does not say which publisher sent the message.
+    pub(crate) sender: Option<Sender>,
     pub(crate) data: Vec<u8>,
     /// The message is at the start of a file that repeats latched messages there.
     pub(crate) may_be_repeated: bool,
@@ -24,7 +27,7 @@ pub(crate) struct Message {
 impl Message {
     pub(super) fn new(header: &MessageHeader, topic: usize, data: Vec<u8>) -> Message {
         let (time, published, sequence) = (header.log_time, header.publish_time, header.sequence);
-        Message { time, place: (0, 0), topic, published, sequence, data, may_be_repeated: false }
+        Message { time, place: (0, 0), topic, published, sequence, sender: None, data, may_be_repeated: false }
     }
 }
 

@@ -35,12 +35,14 @@ pub(super) struct Order {
     pub(super) troubles: Vec<String>,
     /// How many messages were read, including those of topics that are not selected.
     pub(super) seen: u64,
+    /// The user was warned that messages may be out of order.
+    has_warned: bool,
 }
 
 impl Order {
     pub(super) fn new(source: Arc<OpenMcap>, mut ranges: Vec<Range>) -> Order {
         ranges.sort_by_key(|range| (range.first, range.from));
-        Order { source, closed: ranges.into(), open: Vec::new(), troubles: Vec::new(), seen: 0 }
+        Order { source, closed: ranges.into(), open: Vec::new(), troubles: Vec::new(), seen: 0, has_warned: false }
     }
 
     /// The next message. `None`: all messages have been read.
@@ -52,6 +54,14 @@ impl Order {
             let size: usize = self.open.iter().map(|open| open.size).sum();
             let has_room = self.open.is_empty() || size < MAX_OPEN_BYTES && self.open.len() < MOST_RANGES;
             let is_due = |range: &&Range| has_room && time.is_none_or(|time| range.first <= time);
+            let is_overtaken = !has_room && self.closed.front().is_some_and(|range| Some(range.first) < time);
+            if is_overtaken && !std::mem::replace(&mut self.has_warned, true) {
+                let path = self.source.path.display();
+                channels
+                    .topics
+                    .troubles
+                    .push(format!("{path}: too many chunks overlap in time, so messages are out of order"));
+            }
             if let Some(range) = self.closed.front().filter(is_due).copied() {
                 self.closed.pop_front();
                 self.read(range, channels)?;

@@ -1,6 +1,8 @@
 //! The topics of the bags that are read, and which channel of a file belongs to which.
 
+use super::message::Message;
 use crate::file::index::{Index, Schema};
+use crate::file::sender::Sender;
 use crate::topic::name::full_topic;
 use crate::topic::offer;
 use crate::topic::overrides::Overrides;
@@ -10,7 +12,7 @@ use crate::topic::yaml::Node;
 use mcap::records::{Channel, Record};
 use shoal_message::idl;
 use shoal_message::msg::{full_type_name, parse_definition};
-use shoal_rmw::{installed_keys, Durability, KeyFields, Qos, TypeHash, TypeInfo};
+use shoal_rmw::{installed_keys, Durability, Key, KeyFields, Qos, TypeHash, TypeInfo};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -25,8 +27,6 @@ pub(crate) struct Topic {
     pub(crate) profiles: Vec<Qos>,
     /// The QoS profile that the user wants in their place.
     pub(crate) overridden: Option<Qos>,
-    /// The bags show that the topic had more than one publisher. They do not show which publisher sent a message.
-    pub(crate) has_several_publishers: bool,
     /// For example `cdr`.
     pub(crate) encoding: String,
     pub(crate) schema: Option<Schema>,
@@ -43,12 +43,28 @@ impl Topic {
         }
     }
 
+    /// The QoS profile with which the player publishes the messages of one sender.
+    pub(crate) fn offer_of(&self, sender: Option<Sender>) -> Qos {
+        let offer = self.offer();
+        match sender.filter(|_| self.overridden.is_none()) {
+            None => offer,
+            Some(Sender { depth: 0, lifespan, .. }) => Qos { durability: Durability::Volatile, lifespan, ..offer },
+            Some(Sender { depth, lifespan, .. }) => {
+                Qos { durability: Durability::TransientLocal, depth: depth.min(u16::MAX.into()), lifespan, ..offer }
+            }
+        }
+    }
+
+    /// `None`: the type has no keys.
+    pub(crate) fn key_of(&self, message: &Message) -> Option<Key> {
+        self.keys.as_ref().map(|fields| fields.key(&message.data))
+    }
+
     /// Includes the QoS profiles that another file, or the bag's metadata, has for the topic.
     fn add_profiles(&mut self, profiles: Vec<Qos>) {
         if self.profiles.is_empty() {
             self.profiles = profiles;
         } else if !profiles.is_empty() && profiles != self.profiles {
-            self.has_several_publishers = true;
             let known = offer::offer(&self.name, &self.type_name, &self.profiles);
             self.profiles = vec![offer::widened(known, offer::offer(&self.name, &self.type_name, &profiles))];
         }
@@ -70,7 +86,7 @@ pub(crate) struct Topics {
     /// The user's QoS overrides, by topic name.
     pub(crate) overrides: Overrides,
     /// The entries of `custom_data` of all bags.
-    pub(super) notes: Vec<(String, Node)>,
+    pub(crate) notes: Vec<(String, Node)>,
     /// Messages before this log time are read only if their topic is latched.
     pub(crate) start: u64,
     /// The selected topics. A topic with several types has an entry for each type.
@@ -80,7 +96,7 @@ pub(crate) struct Topics {
     latched: Vec<bool>,
     /// All topics of the bags, selected or not.
     pub(crate) seen: Seen,
-    /// One sentence for each selected topic that cannot be played.
+    /// One sentence for each selected topic that cannot be played, and each file that cannot be sorted.
     pub(crate) troubles: Vec<String>,
 }
 
@@ -124,12 +140,9 @@ impl Topics {
         }
         let keys = if self.is_for_nodes { keys_of(&type_name, hash, schema.as_ref()).map(Arc::new) } else { None };
         let note_key = offer::note_key(&name, &type_name);
-        let has_several_publishers = profiles.len() > 1;
-        let mut topic =
-            Topic { name, type_name, hash, profiles, overridden, has_several_publishers, encoding, schema, keys };
+        let mut topic = Topic { name, type_name, hash, profiles, overridden, encoding, schema, keys };
         for (_, noted) in self.notes.iter().filter(|(key, _)| *key == note_key) {
             topic.add_profiles(offer::read(noted.text()));
-            topic.has_several_publishers = true;
         }
         Some(self.add(topic))
     }
@@ -138,10 +151,7 @@ impl Topics {
         let key = (topic.name.clone(), topic.type_name.clone(), topic.hash, topic.encoding.clone());
         let at = *self.places.entry(key).or_insert(self.list.len());
         match self.list.get_mut(at) {
-            Some(known) => {
-                known.has_several_publishers |= topic.has_several_publishers;
-                known.add_profiles(topic.profiles);
-            }
+            Some(known) => known.add_profiles(topic.profiles),
             None => self.list.push(topic),
         }
         self.latched.resize(self.list.len(), false);
@@ -150,7 +160,7 @@ impl Topics {
     }
 
     /// Whether a topic is latched, so that its messages from before `start` are needed.
-    pub(super) fn is_latched(&self, topic: usize) -> bool {
+    pub(crate) fn is_latched(&self, topic: usize) -> bool {
         self.latched[topic]
     }
 }

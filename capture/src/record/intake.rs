@@ -2,7 +2,7 @@
 
 use super::clock::{wall_time, LogClock};
 use super::discovery::{Found, Key, NewTopic};
-use super::options::RecordOptions;
+use super::options::{RecordOptions, MAX_DEPTH};
 use super::output::Output;
 use super::report::{Event, Losses, OnEvent};
 use super::source::{Message, RecordedTopic};
@@ -88,6 +88,7 @@ impl Intake {
             joined = Some(Event::Joined { topic: key.name.clone(), type_name: key.type_name.clone(), is_defined });
         }
         let Ok(index) = self.find(&key) else { return };
+        self.topics[index].senders.update(&publishers);
         match self.topics[index].tap.cover(&publishers) {
             Ok(()) => {
                 if let Some(event) = joined {
@@ -103,6 +104,20 @@ impl Intake {
             self.troubles.insert(topic.to_owned(), reason.to_string());
             on_event(Event::Trouble { topic: topic.to_owned(), reason });
         }
+    }
+
+    /// A sentence for each topic whose history may be longer than the recorder's queue.
+    pub(super) fn long_histories(&self) -> impl Iterator<Item = String> + '_ {
+        let long = self.topics.iter().filter(|topic| topic.history_count >= u64::from(MAX_DEPTH));
+        long.map(RecordedTopic::name).map(|name| {
+            format!("{name} may lack older messages: only the newest {MAX_DEPTH} from before the start are recorded")
+        })
+    }
+
+    /// A sentence for each journaled topic, for a bag whose files do not all begin at the start of the recording.
+    pub(super) fn unrepeated_journals(&self) -> impl Iterator<Item = String> + '_ {
+        let names = self.topics.iter().filter(|topic| topic.senders.has_journal).map(RecordedTopic::name);
+        names.map(|name| format!("the journal of {name} is not repeated in later files, in snapshots or after a pause"))
     }
 
     /// What the bag lacks so far.

@@ -9,7 +9,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 /// The most departed publishers whose messages are kept, per topic.
-const MAX_DEPARTED: usize = 16;
+pub(super) const MAX_DEPARTED: usize = 16;
 
 /// The most bytes that are kept of one publisher with keys. Its own history is bounded by its share of shared memory.
 const MAX_KEYED_BYTES: usize = 512 << 20;

@@ -3,7 +3,7 @@
 //! - `options`, `control`, `report`: the settings, requests and events of a recorder
 //! - `services`: rosbag2's control services
 //! - `clock`: the log time of a message
-//! - `latched`: the messages that a late joiner would get
+//! - `latched`, `senders`: the messages that a late joiner would get
 //! - `snapshot`: the buffer of the newest messages
 //! - `disk`: syncing the files to disk
 //! - `output`: from the messages to files: flushes, splits, snapshots
@@ -27,6 +27,7 @@ mod output;
 pub(crate) mod recorder;
 pub(crate) mod report;
 mod saved;
+mod senders;
 mod services;
 mod snapshot;
 mod source;

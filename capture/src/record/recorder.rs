@@ -132,6 +132,10 @@ impl Recorder {
     /// What the user has to know about the options, each as a sentence.
     fn notes(&self) -> Vec<String> {
         let mut notes = self.discovery.without_effect();
+        notes.extend(self.intake.long_histories());
+        if self.output.bag.files_begun() > 1 || self.options.has_snapshots() || self.options.paused {
+            notes.extend(self.intake.unrepeated_journals());
+        }
         let has_clock = self.intake.clock.first().is_some();
         if self.options.ends_with_lock_step && !has_clock {
             notes.push("no message came on /clock, so --lock-step has written nothing; give the player --clock".into());

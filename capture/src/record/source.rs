@@ -5,6 +5,7 @@ use super::discovery::Key;
 use super::latched::{EarlierLatched, Latched, LatchedHistory};
 use super::options::MAX_DEPTH;
 use super::output::Output;
+use super::senders::Senders;
 use super::snapshot::SegmentStart;
 use crate::file::chunk::{Chunk, Stamp};
 use shoal_rmw::{graph, Error, Gid, KeyFields, Kind, LagBounds, Origin, Result, Tap};
@@ -20,6 +21,9 @@ pub(super) struct RecordedTopic {
     channel: u16,
     /// The key fields of the type, once a latched publisher with keys has sent something.
     key_fields: Option<KeyFields>,
+    pub(super) senders: Senders,
+    /// How many messages from before the subscription were taken.
+    pub(super) history_count: u64,
     latched: LatchedHistory,
     earlier: EarlierLatched,
     /// How many latched messages have arrived, and how many of the first of them no longer wait to be written.
@@ -57,6 +61,8 @@ impl Message {
 impl RecordedTopic {
     pub(super) fn new(key: Key, tap: Tap, channel: u16, buffer: Option<u64>) -> RecordedTopic {
         RecordedTopic {
+            senders: Senders::new(&key.type_name),
+            history_count: 0,
             key,
             tap,
             channel,
@@ -92,8 +98,9 @@ impl RecordedTopic {
         Ok(taken)
     }
 
-    fn take_into(&self, index: usize, out: &mut Vec<u8>, clock: &mut LogClock) -> Result<Option<Message>> {
+    fn take_into(&mut self, index: usize, out: &mut Vec<u8>, clock: &mut LogClock) -> Result<Option<Message>> {
         let Some((info, origin)) = self.tap.take(index, out)? else { return Ok(None) };
+        self.history_count += u64::from(origin.is_history);
         let received = time(info.received_timestamp);
         let logged = clock.stamp(received)?;
         let stamp = Stamp {
@@ -106,6 +113,7 @@ impl RecordedTopic {
                 None => 0,
             },
             published: time(info.source_timestamp),
+            sender: self.senders.of(info.gid, &origin, || living_publishers(&self.tap, &self.key.name)),
         };
         let episode = logged.map(|logged| logged.episode);
         Ok(Some(Message {
@@ -167,12 +175,7 @@ impl RecordedTopic {
             self.latched_written = self.latched_count;
             self.note_for_snapshots(&message, output);
         }
-        let Some(subscription) = self.tap.subscriptions().first() else { return };
-        self.latched.add(message, || {
-            // Reading the graph fails only after a shutdown, which the next take reports.
-            let living = graph::endpoints(subscription.context(), Kind::Publisher, &self.key.name);
-            living.unwrap_or_default().iter().map(|publisher| publisher.gid).collect()
-        });
+        self.latched.add(message, || living_publishers(&self.tap, &self.key.name));
     }
 
     fn note_for_snapshots(&mut self, message: &Latched, output: &Output) {
@@ -233,6 +236,13 @@ impl RecordedTopic {
         }
         Ok(())
     }
+}
+
+fn living_publishers(tap: &Tap, topic: &str) -> Vec<Gid> {
+    let Some(subscription) = tap.subscriptions().first() else { return Vec::new() };
+    // Reading the graph fails only after a shutdown, which the next take reports.
+    let living = graph::endpoints(subscription.context(), Kind::Publisher, topic);
+    living.unwrap_or_default().iter().map(|publisher| publisher.gid).collect()
 }
 
 fn time(timestamp: i64) -> u64 {

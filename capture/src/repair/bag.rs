@@ -26,6 +26,8 @@ pub enum RepairEvent {
     LeftOut(PathBuf),
     /// The files of this folder overlap in time, so they are not one recording and get no `metadata.yaml`.
     Loose(PathBuf),
+    /// A bag of `shoal record` had no `metadata.yaml`, which alone had the recorder's last counts of lost messages.
+    LossesUnknown,
     /// `metadata.yaml` was written.
     Described {
         /// `metadata.yaml`
@@ -145,6 +147,9 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
     if std::fs::read(&path).ok().as_deref() != Some(text.as_bytes()) {
         let original = description::write(&path, &text, is_recorded && bag.metadata.is_some())?;
         tell(RepairEvent::Described { path, original });
+        if is_recorded && bag.metadata.is_none() {
+            tell(RepairEvent::LossesUnknown);
+        }
     }
     Ok(())
 }

@@ -7,9 +7,9 @@ use crate::file::fields::PRIVATE;
 use crate::file::index::Index;
 use crate::file::items::{Item, Items};
 use crate::file::records::push;
+use crate::file::sender::Sender;
 use crate::file::writer::{Compression, McapWriter};
 use mcap::records::{op, ChunkIndex, Header, MessageHeader};
-use std::convert::Infallible;
 use std::fs::File;
 use std::io::Read;
 use std::ops::Range;
@@ -97,29 +97,29 @@ impl<'a> Rewrite<'a> {
         });
         let source = Slice { file: self.old, range: data };
         let Ok(mut items) = Items::new(compression, source, u64::MAX) else { return Ok(()) };
+        let mut sender = None;
         while let Ok(Some(item)) = items.next(|_| true) {
             match item {
                 Item::Message(header, _, data) if known.channels.contains_key(&header.channel_id) => {
                     self.writer.describe_as(known, header.channel_id)?;
-                    self.add_message(&header, &data)?;
+                    self.add_message(&header, sender.take(), &data)?;
                 }
-                _ => {}
+                Item::Private(found) => sender = found,
+                _ => sender = None,
             }
         }
         Ok(())
     }
 
-    fn add_message(&mut self, header: &MessageHeader, data: &[u8]) -> Result<()> {
+    fn add_message(&mut self, header: &MessageHeader, sender: Option<Sender>, data: &[u8]) -> Result<()> {
         let stamp = Stamp {
             channel: header.channel_id,
             sequence: header.sequence,
             received: header.log_time,
             published: header.publish_time,
+            sender,
         };
-        let _: std::result::Result<_, Infallible> = self.chunk.add(|out| {
-            out.extend_from_slice(data);
-            Ok(Some(stamp))
-        });
+        self.chunk.add_copy(stamp, data);
         if self.chunk.size() >= CHUNK {
             self.flush()
         } else {

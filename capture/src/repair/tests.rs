@@ -47,7 +47,7 @@ fn write(folder: &Path, compression: Compression) -> PathBuf {
         let mut chunk = Chunk::default();
         for number in number * MESSAGES_OF_CHUNK..(number + 1) * MESSAGES_OF_CHUNK {
             let channel = chance(number) as u16 % 3 + 1;
-            let stamp = Stamp { channel, sequence: 1, received: 1000 + number, published: 1000 };
+            let stamp = Stamp { channel, sequence: 1, received: 1000 + number, published: 1000, sender: None };
             let added: Result<_, ()> = chunk.add(|out| {
                 out.extend_from_slice(&text(number));
                 Ok(Some(stamp))

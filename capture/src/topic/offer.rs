@@ -4,7 +4,7 @@ use super::yaml::{self, Node};
 use shoal_rmw::{Durability, History, Liveliness, Qos, Reliability};
 
 /// The type of `/tf_static`. Each node publishes its own static transforms, so a later message replaces no earlier one.
-const TRANSFORMS: &str = "tf2_msgs/msg/TFMessage";
+pub(crate) const TRANSFORMS: &str = "tf2_msgs/msg/TFMessage";
 
 /// How many static transform messages the player keeps for late joiners.
 const MOST_TRANSFORMS: u32 = 1000;
@@ -62,8 +62,8 @@ fn duration(value: &Node) -> Option<i64> {
     Some(i64::try_from(total).ok().filter(is_limit).unwrap_or(Qos::INFINITE))
 }
 
-/// A QoS profile that matches every subscription that matched any of `profiles`. The player is the topic's only
-/// publisher, so the depth is the sum of the recorded depths.
+/// A QoS profile that matches every subscription that matched any of `profiles`. One publisher may have to
+/// stand for all, so the depth is the sum of the recorded depths.
 ///
 /// The history is always KEEP_LAST, so that the player never waits for a subscription.
 pub(crate) fn offer(name: &str, type_name: &str, profiles: &[Qos]) -> Qos {

@@ -28,6 +28,9 @@ fn text(event: &RepairEvent) -> String {
         RepairEvent::Loose(path) => {
             format!("The files in {} overlap in time, so no metadata.yaml is written.\n", shown(path))
         }
+        RepairEvent::LossesUnknown => {
+            "It does not count the messages that were lost since the last file began.\n".into()
+        }
         RepairEvent::Described { path, original } => {
             let kept = original.as_ref().map_or(String::new(), |path| format!(" The original is {}.", shown(path)));
             format!("{} was written, and read back.{kept}\n", shown(path))

@@ -1,17 +1,23 @@
 //! Journals whose publishers are gone.
 
 use super::bag::numbers;
+use super::late_joiners::late_joiner;
 use super::robot::{files, latched, publish, Commanded, Robot};
-use shoal_rmw::JournalOptions;
+use shoal_rmw::{JournalOptions, Publisher};
 use std::process::Command;
+use std::sync::Arc;
+
+fn journaled(robot: &Robot) -> Arc<Publisher> {
+    let publisher = robot.publisher("/log", latched(1));
+    let options = JournalOptions { folder: robot.folder.join("journals"), ..JournalOptions::default() };
+    publisher.stream().make_journal(&options).expect("a journal");
+    publisher
+}
 
 /// Leaves a journal of `/log` with the numbers from 0 to 5, in two files.
 fn leave_journal(robot: &Robot) {
     for numbers in [0..3, 3..6] {
-        let publisher = robot.publisher("/log", latched(1));
-        let options = JournalOptions { folder: robot.folder.join("journals"), ..JournalOptions::default() };
-        publisher.stream().make_journal(&options).expect("a journal");
-        publish(&publisher, numbers);
+        publish(&journaled(robot), numbers);
     }
 }
 
@@ -42,4 +48,33 @@ fn the_recorder_reads_a_journal_without_a_publisher() {
     leave_journal(&robot);
     Commanded::start(with_config(&robot, &["record", "-a", "-o", "bag", "--commands"])).finish();
     assert_eq!(numbers(&files(&robot.bag())[0], "/log"), [0, 1, 2, 3, 4, 5]);
+}
+
+#[test]
+fn the_recorder_reports_a_journal_that_is_longer_than_its_queue() {
+    let robot = Robot::new();
+    publish(&journaled(&robot), 0..66_000);
+    let mut recording = Robot::watch(with_config(&robot, &["record", "-a", "-o", "bag"]));
+    recording.hear("records /log");
+    recording.stop();
+    assert!(recording.said().join("\n").contains("/log may lack older messages"), "{:?}", recording.said());
+}
+
+#[test]
+fn a_late_joiner_of_a_recorded_journal_gets_more_than_the_depth() {
+    let robot = Robot::new();
+    let publisher = journaled(&robot);
+    publish(&publisher, 0..3);
+    robot.record_on_command(&["/log"]).finish();
+    assert_eq!(late_joiner(&robot.bag(), "/log", 2, &[]), [0, 1, 2]);
+}
+
+#[test]
+fn the_recorder_reports_that_snapshots_do_not_repeat_a_journal() {
+    let robot = Robot::new();
+    leave_journal(&robot);
+    let mut recording = Robot::watch(with_config(&robot, &["record", "-a", "-o", "bag", "--snapshot", "1"]));
+    recording.hear("records /log");
+    recording.signal(nix::sys::signal::Signal::SIGTERM);
+    recording.hear("the journal of /log is not repeated");
 }

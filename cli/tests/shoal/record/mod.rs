@@ -12,6 +12,7 @@ mod flushing;
 mod following;
 mod joining;
 mod journals;
+mod late_joiners;
 mod names;
 mod opening;
 mod options;

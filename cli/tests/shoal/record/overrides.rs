@@ -16,7 +16,7 @@ fn robot_with_a_bag() -> Robot {
 
 #[test]
 fn an_override_takes_effect_however_an_editor_has_saved_it() {
-    let text = "# Höhe\r\n/a:\r\n  durability: transient_local\r\n  depth: 3\r\n  deadline:\r\n  lifespan: {}\r\n";
+    let text = "# Höhe\r\n/a:\r\n  durability: transient_local\r\n  depth: 5\r\n  deadline:\r\n  lifespan: {}\r\n";
     let utf16 = |unit: fn(u16) -> [u8; 2]| format!("\u{feff}{text}").encode_utf16().flat_map(unit).collect();
     let latin1 = text.chars().map(|c| c as u8).collect();
     let files: [Vec<u8>; 5] =
@@ -25,7 +25,7 @@ fn an_override_takes_effect_however_an_editor_has_saved_it() {
         let robot = robot_with_a_bag();
         std::fs::write(robot.folder.join("qos.yaml"), bytes).expect("a file");
         let listener = robot.listener("/a", latched(10));
-        assert_eq!(robot.says(&PLAY), "");
+        assert_eq!(robot.says(&[&PLAY[..], &["--topics", "/a"]].concat()), "");
         assert_eq!(listener.hear_all().0, [0, 1, 2, 3, 4]);
     }
 }

@@ -40,7 +40,7 @@ fn play(robot: &Robot, bag: &Path, arguments: &[&str]) -> Recording {
 }
 
 /// Writes numbers of one topic, at these times in nanoseconds.
-fn write(file: &Path, topic: &str, qos: &str, numbers: &[(u64, u64)]) {
+pub fn write(file: &Path, topic: &str, qos: &str, numbers: &[(u64, u64)]) {
     let mut writer = mcap::Writer::new(std::fs::File::create(file).expect("a file")).expect("a writer");
     let schema = writer.add_schema("test/msg/Number", "ros2msg", b"uint64 n\n").expect("a type");
     let hash = format!("RIHS01_{}", "07".repeat(32));
@@ -264,33 +264,13 @@ fn a_start_offset_leaves_out_latched_messages_that_had_expired() {
 }
 
 #[test]
-fn a_start_offset_warns_if_one_publisher_may_have_replaced_the_latched_message_of_another() {
+fn the_player_reports_the_losses_of_the_recorder_and_a_clock_that_cannot_follow() {
     let robot = Robot::new();
-    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
-    let mut recorder = robot.record_on_command(&["-a", "--use-sim-time"]);
-    publish(&time, 100..101);
-    let mut publishers = Vec::new();
-    for (topic, qos, count) in [
-        ("/single", latched(1), 5),
-        ("/quiet", latched(1), 1),
-        ("/quiet", latched(1), 1),
-        ("/busy", latched(1), 1),
-        ("/busy", latched(1), 5),
-        ("/mixed", latched(1), 1),
-        ("/mixed", Qos::default(), 5),
-    ] {
-        let publisher = robot.publisher(topic, qos);
-        recorder.ask("join");
-        publish(&publisher, 0..count);
-        publishers.push(publisher);
-    }
-    recorder.ask("flush 60");
-    publish(&time, 110..112);
-    recorder.finish();
-    let said = robot.says(&["play", "bag", "--start-offset", "5", "--rate", "1000"]);
-    for (topic, warnings) in [("/single", 0), ("/quiet", 0), ("/busy", 1), ("/mixed", 1)] {
-        assert_eq!(said.matches(&format!("{topic} may lack a latched message")).count(), warnings, "{said}");
-    }
+    write(&robot.folder.join("a.mcap"), "/t", "", &[(1 << 62, 0)]);
+    let metadata = "rosbag2_bagfile_information:\n  relative_file_paths: [a.mcap]\n  custom_data:\n    dropped /t: 3\n";
+    std::fs::write(robot.folder.join("metadata.yaml"), metadata).expect("a file");
+    let said = robot.says(&["play", ".", "--quiet", "--clock"]);
+    assert!(said.contains("of /t: the recorder has lost 3") && said.contains("2038"), "{said}");
 }
 
 #[test]

@@ -12,6 +12,8 @@ pub struct Origin {
     pub latched: Option<u32>,
     /// The publisher keeps that many messages of each key.
     pub is_keyed: bool,
+    /// Late joiners can also read the older messages, from a journal.
+    pub is_journaled: bool,
     /// The age in ns at which the publisher's messages expire.
     pub lifespan: Option<u64>,
 }
@@ -24,6 +26,7 @@ pub(super) fn origin(sources: &Sources, taken: &Taken) -> Origin {
         is_history: taken.sequence <= source.bound,
         latched: source.latched,
         is_keyed: source.is_keyed,
+        is_journaled: source.journal_id().is_some(),
         lifespan: source.lifespan,
     }
 }
