@@ -9,12 +9,14 @@
 //! - `rejections`, `memory`: the quotas of peers
 //! - `member`, `inbox`: the bridge's own context and node in the domain, and the events for its loop
 //! - `endpoint`, `local`: the proxies of remote endpoints, and reading the messages of local publishers
+//! - `files`: what a bridge leaves to its successor
 //! - `traffic`, `status`: what a bridge reports about itself
 //! - `options`, `settings`: the command line and the configuration file
 //! - `supervisor`, `program`: the two processes of a bridge
 #![forbid(unsafe_code)]
 
 pub mod endpoint;
+pub mod files;
 pub mod inbox;
 pub mod local;
 pub mod member;

@@ -53,6 +53,11 @@ pub fn wall() -> f64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64()
 }
 
+/// The time in nanoseconds since 1970, as requests have it.
+pub fn timestamp() -> i64 {
+    (wall() * 1e9) as i64
+}
+
 /// The current time, by a clock that is never set and keeps running during a suspend.
 pub fn now() -> Time {
     Time::default() + read(ClockId::CLOCK_BOOTTIME)

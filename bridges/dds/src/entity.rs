@@ -1,5 +1,6 @@
 //! The identities of endpoints, messages and requests on DDS.
 
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// A best-effort reader, and a volatile reader of Cyclone DDS, miss the messages that a writer has sent before the reader
@@ -10,8 +11,11 @@ pub(crate) const WRITER_DISCOVERY: Duration = Duration::from_millis(200);
 /// that, and then gets its stand-in without its node.
 pub(crate) const ANNOUNCEMENT_DELAY: Duration = Duration::from_secs(2);
 
+/// When the bridge has found a peer again, the interrupted calls wait this long for the peer to find the bridge.
+pub(crate) const REMATCH: Duration = Duration::from_secs(1);
+
 /// The identity of a DDS reader or writer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Guid(pub(crate) [u8; 16]);
 
 impl Guid {
@@ -68,9 +72,21 @@ pub(crate) struct SampleInfo {
 }
 
 /// Identifies a request that a DDS service has received.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RequestId {
     /// The client's reader or writer.
     pub(crate) client: Guid,
     pub(crate) sequence: i64,
+}
+
+impl RequestId {
+    /// The same request, named by its client's writer, which `rmw_fastrtps_cpp` creates right after the reader. A client
+    /// takes a response under both names. A service drops one to a reader that has sent nothing since it was matched.
+    pub(crate) fn with_writer(self) -> Self {
+        const WRITER: u8 = 0x03;
+        const READER: u8 = 0x04;
+        let [.., high, middle, low, READER] = self.client.0 else { return self };
+        let writer = u32::from_be_bytes([high, middle, low, WRITER]).wrapping_add(1 << 8);
+        Self { client: self.client.participant().guid(writer.to_be_bytes()), ..self }
+    }
 }

@@ -1,8 +1,8 @@
 //! Tells the user which calls and messages an interruption may have cost: a restart of the bridge, the replacement of
 //! a participant, or an outage that was longer than a lease.
 //!
-//! The requests and responses that were on their way have ended with the previous participant. A client has no event
-//! for that, and waits until its own timeout. Nor can the bridge count the messages of a publisher that it has not seen.
+//! The requests and responses that were on their way have ended with the previous participant. The bridge can
+//! continue only some of those calls. Nor can it count the messages of a publisher that it has not seen.
 
 use crate::entity::Guid;
 use crate::exports::Export;
@@ -15,7 +15,7 @@ use std::time::Duration;
 /// A DDS endpoint that appears later than this after the interruption is taken for a new one.
 const REDISCOVERY: Duration = Duration::from_secs(120);
 
-const CALLS: &str = "calls that were open or made during an interruption of DDS get no response";
+const CALLS: &str = "calls that were open or made during an interruption of DDS may get no response";
 const MESSAGES: &str = "messages that were published during an interruption of DDS may be lost";
 const HISTORY: &str =
     "messages that were published during an interruption of DDS may be lost, and latched DDS readers get the history again";

@@ -1,4 +1,4 @@
-//! What a bridge records about each publisher for its successor, in a file of the domain.
+//! What a bridge records about each publisher and client for its successor, in a file of the domain.
 //!
 //! The file is a hash table of fixed size. An entry replaces an earlier one whose key has the same place. One `write`
 //! stores an entry within one page, so a bridge that is killed leaves the old entry or the new one.
@@ -24,6 +24,7 @@ pub(crate) enum Section {
     VolatileWriters,
     LocalPublishers,
     Bridge,
+    LocalClients,
 }
 
 #[derive(Clone)]

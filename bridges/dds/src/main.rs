@@ -8,6 +8,7 @@
 //! - `discovery`, `views`: the graph on DDS
 //! - `events`: what other threads send to the main loop
 //! - `outward`, `inward`: topics, to DDS and from DDS
+//! - `owed`, `sent`: what the bridge records about calls for its successor
 //! - `requests`, `calls`, `callers`: services, called from DDS and called from the domain
 //! - `exports`, `imports`: which mirrors and which stand-ins should exist
 //! - `interrupted`: the calls and messages that a restart of the bridge may have cost
@@ -48,11 +49,13 @@ cfg_if::cfg_if! {
         mod mirrors;
         mod nodes;
         mod outward;
+        mod owed;
         mod participants;
         mod payload;
         mod requests;
         mod routes;
         mod send_queue;
+        mod sent;
         mod session;
         mod stand_ins;
         #[cfg(test)]

@@ -211,7 +211,7 @@ impl Mirrors {
             Some(Export::Endpoint { name, endpoint, .. }) => match endpoint.kind {
                 Kind::Publisher => routes.outward.remove_writer(gid, &name),
                 Kind::Subscription => routes.inward.remove_reader(gid, &name),
-                Kind::Service => routes.requests.remove_service(gid),
+                Kind::Service => routes.requests.remove_service(now(), gid),
                 Kind::Client | Kind::Node => routes.calls.remove_client(now(), gid),
             },
             Some(Export::Node { .. }) => self.nodes.remove(gid),

@@ -7,10 +7,12 @@
 use crate::entity::{peer_name, Guid, ParticipantId, RequestId};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
-use crate::payload::{CycloneHeader, Payload};
+use crate::owed::{Owed, Reply, Step};
+use crate::payload::Payload;
 use crate::writer::Responder;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient, Response};
+use shoal_bridge_core::local::action::presume_accepted;
+use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient};
 use shoal_bridge_core::rejections::{Excess, Rejections};
 use shoal_bridge_core::time::Time;
 use shoal_rmw::{Gid, Kind, Node};
@@ -28,13 +30,6 @@ struct Mirror {
     responder: Box<dyn Responder>,
     /// With the name in the domain.
     endpoint: Endpoint,
-}
-
-/// What is needed to answer a request.
-#[derive(Clone, Copy)]
-struct Reply {
-    id: RequestId,
-    cyclone_header: Option<CycloneHeader>,
 }
 
 struct Request {
@@ -69,6 +64,7 @@ pub(crate) struct Requests {
     waiting: EarlyRequests<Request>,
     /// The senders of these requests, and since when.
     waiting_senders: HashMap<(ParticipantId, String), Time>,
+    owed: Owed,
     inbox: Inbox,
     /// The quota for one message, in bytes.
     longest: usize,
@@ -85,7 +81,7 @@ fn unlist<K: Eq + std::hash::Hash, V: PartialEq>(lists: &mut HashMap<K, Vec<V>>,
 }
 
 impl Requests {
-    pub(crate) fn new(inbox: Inbox, longest: usize, rejections: Arc<Rejections>) -> Self {
+    pub(crate) fn new(owed: Owed, inbox: Inbox, longest: usize, rejections: Arc<Rejections>) -> Self {
         Self {
             mirrors: HashMap::new(),
             leaving: Vec::new(),
@@ -97,6 +93,7 @@ impl Requests {
             departed: Vec::new(),
             waiting: EarlyRequests::default(),
             waiting_senders: HashMap::new(),
+            owed,
             inbox,
             longest,
             rejections,
@@ -109,17 +106,18 @@ impl Requests {
         self.mirrors.insert(gid, Mirror { responder, endpoint });
     }
 
-    pub(crate) fn remove_service(&mut self, gid: &Gid) {
+    pub(crate) fn remove_service(&mut self, now: Time, gid: &Gid) {
         let Some(name) = self.mirrors.get(gid).map(|mirror| mirror.endpoint.name.clone()) else { return };
         // A local service may leave right after its last response.
         let waiting = self.stand_ins.iter().filter(|(_, it)| it.service() == name && it.is_waiting());
         let waiting: Vec<_> = waiting.map(|(guid, _)| *guid).collect();
         for guid in &waiting {
-            self.forward_responses(*guid);
+            self.forward_responses(now, *guid);
         }
         self.leaving.extend(self.mirrors.remove(gid).map(|mirror| mirror.responder).filter(|it| it.is_sending()));
         unlist(&mut self.by_name, &name, gid);
         if !self.by_name.contains_key(&name) {
+            self.owed.interrupt(now, |client| self.stand_ins.get(&client).is_some_and(|it| it.service() == name));
             for stand_in in self.stand_ins.values_mut().filter(|it| it.service() == name) {
                 stand_in.give_up();
             }
@@ -137,6 +135,7 @@ impl Requests {
     }
 
     pub(crate) fn remove_client(&mut self, now: Time, guid: Guid, name: &str) {
+        self.owed.interrupt(now, |client| client == guid);
         let sender = (guid.participant(), name.to_owned());
         unlist(&mut self.by_sender, &sender, &guid);
         let Some(removed) = self.stand_ins.remove(&guid).filter(ProxyClient::is_waiting) else { return };
@@ -146,7 +145,7 @@ impl Requests {
         };
         if removed.client().on_new_response(self.inbox.callback(move || Event::LocalResponses(heir))).is_ok() {
             self.stand_ins.insert(heir, removed);
-            self.forward_responses(heir);
+            self.forward_responses(now, heir);
         }
     }
 
@@ -188,7 +187,9 @@ impl Requests {
             return self.rejections.exceed_with_message(&peer_name(participant), Excess::Message, name, body.0.len());
         }
         let cyclone_header = participant.is_cyclone().then(|| body.remove_cyclone_header()).flatten();
-        self.send(now, Request { service: name.clone(), reply: Reply { id, cyclone_header }, body });
+        let reply = Reply { id, cyclone_header };
+        self.owed.note_request(name, reply, &body.0);
+        self.send(now, Request { service: name.clone(), reply, body });
     }
 
     /// Sends a request, or keeps it. It never overtakes a waiting request of the same sender.
@@ -211,20 +212,34 @@ impl Requests {
     }
 
     /// Forwards the responses that the stand-in of a DDS client has received.
-    pub(crate) fn forward_responses(&mut self, guid: Guid) {
-        let Some(stand_in) = self.stand_ins.get_mut(&guid) else { return };
-        let mirror = first_mirror(&self.by_name, &self.mirrors, stand_in.service());
-        while let Some(Response { reply, bytes, .. }) = stand_in.take_response() {
-            let mut response = Payload(bytes);
-            if let Some(header) = reply.cyclone_header {
-                response.insert_cyclone_header(header);
-            }
-            if let Some(Err(reason)) = mirror.map(|mirror| mirror.responder.respond(reply.id, &mut response)) {
-                log::warn!(
-                    "a response of {:?} to {} is lost: {reason}",
-                    stand_in.service(),
-                    peer_name(guid.participant())
-                );
+    pub(crate) fn forward_responses(&mut self, now: Time, guid: Guid) {
+        while let Some(response) = self.stand_ins.get_mut(&guid).and_then(ProxyClient::take_response) {
+            self.respond(now, guid, response.reply, Payload(response.bytes));
+        }
+    }
+
+    fn respond(&mut self, now: Time, stand_in: Guid, reply: Reply, mut response: Payload) {
+        let Some(service) = self.stand_ins.get(&stand_in).map(ProxyClient::service) else { return };
+        self.owed.note_response(now, reply.id, &response.0);
+        if let Some(header) = reply.cyclone_header {
+            response.insert_cyclone_header(header);
+        }
+        let mirror = first_mirror(&self.by_name, &self.mirrors, service);
+        if let Some(Err(reason)) = mirror.map(|mirror| mirror.responder.respond(reply.id, &mut response)) {
+            log::warn!("a response of {service:?} to {} is lost: {reason}", peer_name(stand_in.participant()));
+        }
+    }
+
+    fn continue_interrupted(&mut self, now: Time) {
+        let is_reachable =
+            |client| self.stand_ins.get(&client).is_some_and(|it| self.by_name.contains_key(it.service()));
+        for (reply, step) in self.owed.take_due(now, is_reachable) {
+            let client = reply.id.client;
+            let service = self.stand_ins[&client].service().to_owned();
+            match step {
+                Step::Request(body) => self.send(now, Request { service, reply, body: Payload(body) }),
+                Step::Accept => self.respond(now, client, reply, Payload(presume_accepted(&service))),
+                Step::Respond(response) => self.respond(now, client, reply, Payload(response)),
             }
         }
     }
@@ -233,6 +248,7 @@ impl Requests {
     pub(crate) fn expire(&mut self, now: Time) {
         self.waiting.expire(now);
         self.send_waiting();
+        self.continue_interrupted(now);
         self.leaving.retain(|responder| responder.is_sending());
         let ended = self.temporary.iter().filter(|(_, _, end)| *end <= now);
         for (guid, name) in ended.map(|(guid, name, _)| (*guid, name.clone())).collect::<HashSet<_>>() {
@@ -279,7 +295,9 @@ mod tests {
 
     /// Two mirrors of the same name, which both receive two requests.
     fn with_two_requests(remote: &Arc<Node>, responses: &Responses) -> Requests {
-        let mut requests = Requests::new(Inbox::new(GuardCondition::new(remote.context())).0, 100, Arc::default());
+        let owed = Owed::open(remote.context().clone(), 0, at(0));
+        let mut requests =
+            Requests::new(owed, Inbox::new(GuardCondition::new(remote.context())).0, 100, Arc::default());
         for gid in [Gid([1; 16]), Gid([2; 16])] {
             requests.add_service(gid, endpoint(Kind::Service, Qos::DEFAULT), Box::new(responses.clone()));
             for number in [7, 8] {
@@ -297,7 +315,7 @@ mod tests {
         let mut requests = with_two_requests(&remote, &responses);
         requests.add_client(CLIENT, &remote, &endpoint(Kind::Client, Qos::DEFAULT)).expect("a stand-in");
         assert_eq!(echo(&service), 2);
-        requests.forward_responses(CLIENT);
+        requests.forward_responses(at(0), CLIENT);
         assert_eq!(*responses.borrow(), [(7, vec![7]), (8, vec![8])]);
     }
 

@@ -17,6 +17,7 @@ use crate::ledger::Ledger;
 use crate::losses;
 use crate::mirrors::Mirrors;
 use crate::outward::Outward;
+use crate::owed::Owed;
 use crate::participants::Participants;
 use crate::requests::Requests;
 use crate::routes::Routes;
@@ -106,6 +107,7 @@ impl Session {
         let space = member.context.dir().space().map_or(u64::MAX, |space| space.total);
         let memory = MemoryQuotas::new(space, quotas.memory, quotas.message, rejections.clone());
         let (rules, settings) = (options.view.rules.clone(), options.topics.clone());
+        let owed = Owed::open(member.context.clone(), options.view.domain_id, now());
         Ok(Self {
             startup: Some(Startup::begin()),
             routes: Routes {
@@ -117,8 +119,8 @@ impl Session {
                     ledger.clone(),
                 )?,
                 inward: Inward::new(settings, memory, ledger.clone()),
-                requests: Requests::new(inbox.clone(), quotas.message, rejections.clone()),
-                calls: Calls::new(inbox.clone()),
+                requests: Requests::new(owed, inbox.clone(), quotas.message, rejections.clone()),
+                calls: Calls::new(now(), &member.context, options.view.domain_id, ledger.clone(), inbox.clone()),
             },
             mirrors: Mirrors::new(participants, inbox.clone()),
             stand_ins: StandIns::new(&member.context, options.view.clone()),
@@ -151,7 +153,7 @@ impl Session {
                     }
                 }
                 Event::DdsRequest(service, id, request) => requests.forward_request(now(), service, id, request),
-                Event::LocalResponses(client) => requests.forward_responses(client),
+                Event::LocalResponses(client) => requests.forward_responses(now(), client),
                 Event::LocalRequests(service) => calls.take_requests(now(), &service),
                 Event::DdsResponse(client, sequence, response) => {
                     calls.forward_response(now(), client, sequence, response)
@@ -187,6 +189,10 @@ impl Session {
     /// Sends the requests of local clients, and returns when there is more to do. The caller has mirrored the
     /// subscriptions that were created before these requests.
     pub(crate) fn send_requests(&mut self) -> Option<Time> {
+        least([self.send_unless_held(), self.routes.calls.save_if_due(now())])
+    }
+
+    fn send_unless_held(&mut self) -> Option<Time> {
         if !self.has_unsent_requests() {
             return None;
         }

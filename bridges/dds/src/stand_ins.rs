@@ -126,7 +126,7 @@ impl StandIns {
             Kind::Subscription => {
                 routes.outward.add_reader(guid, &node, endpoint, self.view.to_network(endpoint.kind, &endpoint.name))
             }
-            Kind::Service => routes.calls.add_service(guid, &node, endpoint),
+            Kind::Service => routes.calls.add_service(now(), guid, &node, endpoint),
             Kind::Client => routes.requests.add_client(guid, &node, endpoint),
             Kind::Node => Ok(()),
         });

@@ -3,7 +3,6 @@
 mod entities;
 mod events;
 
-use crate::domain::files::left_behind;
 use crate::error::{link, Error, Result};
 use crate::format::{frame, token};
 use crate::gateway::links::Links;
@@ -24,6 +23,7 @@ use crate::routes::nodes::Nodes;
 use crate::routes::peer_rules::filters;
 use crate::routes::sites::Sites;
 use crate::routes::tokens;
+use shoal_bridge_core::files::left_behind;
 use shoal_bridge_core::local::graph::slots_for_proxies;
 use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::member::{Member, Stop, ZENOH_NODE};

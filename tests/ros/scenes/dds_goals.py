@@ -1,58 +1,38 @@
 """Goals cross `shoal bridge --dds` in both directions, while the link is cut and the bridge is killed."""
 import time
-from pathlib import Path
 
-from .commands import GOALS_PER_FAULT
 from .dds import robot_and_laptop, start_bridge
-from .program import Program
+from .orders import CANCELED, GOALS_PER_FAULT, Orders
 from .stage import Stage
 
 #: Fast DDS gives up a peer after 20 s without an announcement, and there is one every 3 s.
 SHORTEST_LEASE = 17
 
 
-class Orders:
-    """A client and its server. Every second goal runs until it is canceled."""
-
-    def __init__(self, name: str, client: Program, server: Program) -> None:
-        self.name, self.client, self.server = name, client, server
-        self.sent = 0
-        #: The goals that were open when a bridge logged that calls of the action get no response.
-        self.given_up: set[int] = set()
-        self.warnings = 0
-
-    def open_goals(self) -> set[int]:
-        return set(range(self.sent)) - set(map(int, self.client.ask("results"))) - self.given_up
-
-    def count_warnings(self, logs: list[str]) -> int:
-        lines = [line for log in logs for line in Path(log).read_text(errors="replace").splitlines()]
-        return sum(f'"/{self.name}/_action/' in line and "no response" in line for line in lines)
-
-
 def goals(stage: Stage) -> None:
     robot, laptop, link = robot_and_laptop(stage)
     bridge = start_bridge(stage, robot)
-    logs = [bridge.log]
-    both = [Orders(name, stage.node(one, "commands.order", name), stage.node(other, "commands.drive", name))
+    both = [Orders(stage, name, stage.node(one, "commands.order", name), stage.node(other, "commands.drive", name))
             for name, one, other in (("outward", robot, laptop), ("inward", laptop, robot))]
+    outward, inward = both
 
-    def send(orders: Orders, count: int) -> None:
-        orders.client.ask(count)
-        orders.sent += count
-
-    def wait_for_results(orders: Orders) -> None:
-        stage.wait(lambda: (left := orders.open_goals()) and f"the {orders.name} goals {sorted(left)} have no result")
-
-    def reconnect(orders: Orders) -> None:
+    def connect(orders: Orders) -> None:
         """DDS loses a call until both sides have matched, and the graph does not show that."""
         stage.wait(lambda: not orders.client.ask("probe") and f"the {orders.name} server does not answer")
 
+    def lacks_handles() -> str:
+        left = set(inward.latest).intersection(inward.server.ask("started")) - set(inward.client.ask("accepted"))
+        return f"the client cannot cancel the inward goals {sorted(left)}" if left else ""
+
     for orders in both:
-        reconnect(orders)
+        connect(orders)
     for fault in range(stage.options.goals // GOALS_PER_FAULT):
         for orders in both:
-            orders.warnings = orders.count_warnings(logs)
-            send(orders, GOALS_PER_FAULT)
+            orders.client.ask("hold")
+            # The server has the request for the held goal's result when it answers a later one.
+            connect(orders)
+        for orders in both:
+            orders.send()
         time.sleep(stage.random.uniform(0.2, 0.7))
         is_kill = fault % 2 == 1
         seconds = stage.random.uniform(0, 2 if is_kill else stage.options.longest_outage)
@@ -61,22 +41,22 @@ def goals(stage: Stage) -> None:
             stage.kill_bridge(bridge)
             time.sleep(seconds)
             bridge = start_bridge(stage, robot)
-            logs.append(bridge.log)
         else:
             link.cut()
             time.sleep(seconds)
             link.mend()
+        if is_kill or seconds > SHORTEST_LEASE:
+            stage.wait(lambda: outward.missing_after_restart(bridge) if is_kill else outward.missing())
+            # Fast DDS discards the requests that have not reached the bridge. Only the client's graph shows that.
+            stage.wait(lambda: not inward.has_seen_a_new_server() and inward.missing())
+            stage.wait(lacks_handles)
+        else:
+            for orders in both:
+                orders.wait_until_all_have_run()
         for orders in both:
-            reconnect(orders)
-            if is_kill or seconds > SHORTEST_LEASE:
-                stage.wait(lambda: orders.open_goals() and orders.count_warnings(logs) == orders.warnings
-                           and f"{orders.name} goals have no result, and the bridge has not logged that")
-                orders.given_up |= orders.open_goals()
-            wait_for_results(orders)
+            connect(orders)
+            status = orders.client.ask("release")
+            stage.check(status == CANCELED, f"the held {orders.name} goal has the status {status}")
 
     for orders in both:
-        started, results = orders.server.ask("started"), orders.client.ask("results")
-        stage.check(len(started) == len(set(started)), f"{orders.name} goals have run twice: {sorted(started)}")
-        wrong = [goal for goal, was_canceled in results.items() if was_canceled != (int(goal) % 2 == 1)]
-        stage.check(not wrong, f"the {orders.name} goals {wrong} have the wrong result")
-        stage.note(f"{orders.name}: {len(results)} of {orders.sent} goals have their result, the others a warning")
+        orders.check()

@@ -9,8 +9,12 @@
 //! - `leases`: liveliness, in both directions
 //! - `client`: the proxy of a remote client
 //! - `services`: the proxies of remote services, and the open calls of local clients
+//! - `checkpoint`, `recorded`: how those calls pass to the next bridge
+//! - `action`: how a call continues whose response is lost
 //! - `graph`: type hashes for peers that have none, and the limit on registry slots
 
+pub mod action;
+mod checkpoint;
 pub mod client;
 pub mod cursor;
 mod gaps;
@@ -18,6 +22,7 @@ pub mod graph;
 pub mod leases;
 pub mod outbound;
 pub mod publisher;
+pub mod recorded;
 pub mod services;
 pub mod stream;
 #[cfg(test)]

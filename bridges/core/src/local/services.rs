@@ -6,6 +6,7 @@
 //! A *call* is open from the moment that its request is taken until the bridge closes it. An open call waits to be
 //! sent, or was sent and waits for its response.
 
+use super::action::Recovery;
 use super::client::MAX_UNANSWERED;
 use crate::endpoint::Endpoint;
 use crate::time::Time;
@@ -35,6 +36,16 @@ impl Call {
     /// The ID of the call.
     pub fn id(&self) -> CallId {
         (self.info.client, self.info.sequence)
+    }
+
+    /// What to do if the response is lost.
+    pub fn recovery(&self) -> Recovery {
+        Recovery::of(&self.group, &self.request)
+    }
+
+    /// Whether a service may get the request twice.
+    pub fn may_repeat(&self) -> bool {
+        self.recovery() == Recovery::Repeat
     }
 }
 
@@ -209,7 +220,7 @@ impl<Id: PartialEq> ProxyServices<Id> {
         self.sent.remove(&id).or_else(|| self.unsent.remove(&id))
     }
 
-    /// Passes a response to the client of an open call, and closes the call.
+    /// Passes a response to the client of an open call, and closes the call. A call without a proxy stays open.
     ///
     /// # Errors
     /// There is no shared memory for the response. The call stays open then.
@@ -217,8 +228,8 @@ impl<Id: PartialEq> ProxyServices<Id> {
         let call = self.sent.get(&id).or_else(|| self.unsent.get(&id));
         if let Some(service) = call.and_then(|call| self.forwarder(&call.group)) {
             service.respond(id.0, id.1, response)?;
+            self.close(id);
         }
-        self.close(id);
         Ok(())
     }
 

@@ -4,7 +4,6 @@
 //! bridge's main loop. That loop gets all other frames, and sends all answers to the sending bridges.
 
 use super::tallies::{stream_id, StreamId, Tallies};
-use crate::domain::files::LeftFile;
 use crate::domain::stand_in::{RemovalCause, StandIn};
 use crate::error::{link, Result};
 use crate::format::frame::{Extension, Frame, FrameBody, Id, Site};
@@ -14,6 +13,7 @@ use crate::routes::exports::Exports;
 use crate::routes::inbox::{Event, Inbox};
 use crate::routes::sites::Sites;
 use parking_lot::Mutex;
+use shoal_bridge_core::files::LeftFile;
 use shoal_bridge_core::time::{now, Time};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_feed::ends::{Sink, Tally, Transmit};

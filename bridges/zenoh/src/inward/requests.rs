@@ -8,8 +8,10 @@ use crate::format::attachment::Attachment;
 use crate::format::call::{CallHeader, ALREADY_ANSWERED, GET_RESULT};
 use crate::format::token::EndpointToken;
 use crate::routes::inbox::{Event, Inbox};
+use shoal_bridge_core::endpoint::Serialized;
+use shoal_bridge_core::local::action::{presume_accepted, Recovery};
 use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient, Response};
-use shoal_bridge_core::time::Time;
+use shoal_bridge_core::time::{timestamp, Time};
 use shoal_rmw::{Context, Gid, Node, Waitable};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -44,6 +46,24 @@ fn refuse(Pending { header, query }: Pending, reason: &str) {
     if header.oldest_open.is_some() {
         // If this fails, the request comes again.
         let _ = query.reply_err(reason).wait();
+    }
+}
+
+/// Continues a call that may have been executed, and whose response this bridge does not have.
+fn recover(proxy: &mut ProxyClient<Pending>, request: Pending) {
+    let bytes = request.query.payload().map(|payload| payload.to_bytes().into_owned()).unwrap_or_default();
+    match Recovery::of(proxy.service(), &bytes) {
+        Recovery::Repeat => {
+            // If this fails, the request comes again.
+            let _ = proxy.send(&Serialized { bytes: &bytes, relayed: None }, request);
+        }
+        Recovery::Accept => {
+            reply(
+                &request,
+                Answer { payload: presume_accepted(proxy.service()).into(), source_timestamp: timestamp() },
+            );
+        }
+        Recovery::GiveUp => refuse(request, "it may have been executed, but the bridge there has lost the response"),
     }
 }
 
@@ -183,9 +203,7 @@ impl Requests {
                     self.executed.withdraw(&header);
                 }
             }
-            Verdict::Executed => {
-                refuse(request, "it may have been executed, but the bridge there has lost the response")
-            }
+            Verdict::Executed => recover(proxy, request),
             Verdict::Answered(answer) => reply(&request, answer),
             Verdict::Closed => refuse(request, ALREADY_ANSWERED),
         }

@@ -7,7 +7,7 @@
 //! The tallies are records of a file in the domain, for the next bridge. A record is overwritten after each frame. If
 //! the bridge dies before that, the next one may count the messages of that frame as lost.
 
-use crate::domain::files::{self, LeftFile};
+use shoal_bridge_core::files::{self, LeftFile};
 use shoal_bridge_core::time::Time;
 use shoal_bridge_feed::ends::Tally;
 use shoal_rmw::Context;

@@ -5,11 +5,9 @@
 //! - `ledger`: the file in which a bridge records for its successor how far its messages have arrived
 //! - `route`, `senders`: the publishers of a topic, and all topics
 //! - `query`, `attempts`, `calls`: requests to services on the network
-//! - `checkpoint`: the file in which a bridge records its open calls for its successor
 
 mod attempts;
 pub(crate) mod calls;
-mod checkpoint;
 mod ledger;
 mod publication;
 mod query;

@@ -6,6 +6,7 @@ use crate::format::call::{CallHeader, ALREADY_ANSWERED, GET_RESULT, LONGEST_CALL
 use crate::format::names::parse_data_key;
 use crate::link::callers::Callers;
 use crate::routes::inbox::{Event, Inbox};
+use shoal_bridge_core::local::recorded;
 use shoal_bridge_core::local::services::{Call, CallId};
 use shoal_rmw::{ErrorKind, Service};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -93,9 +94,8 @@ pub(super) fn name_of(key: &str) -> String {
     parse_data_key(key).map_or_else(|| key.to_owned(), |(name, _)| name)
 }
 
-/// ROS cannot report a failed call to its client, so this line is all that the user gets.
 pub(super) fn warn_of_no_response(key: &str, reason: &str) {
-    log::warn!("a request to {:?} gets no response: {reason}", name_of(key));
+    recorded::warn_of_no_response(&name_of(key), reason);
 }
 
 impl Query {

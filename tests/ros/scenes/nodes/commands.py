@@ -3,7 +3,6 @@ import itertools
 import time
 from typing import Any
 
-from action_msgs.msg import GoalStatus
 from rclpy.action import ActionClient, ActionServer, CancelResponse
 from support import ros
 from test_msgs.action import Fibonacci
@@ -45,10 +44,13 @@ def drive(action: str = "drive") -> None:
 
 
 def order(action: str = "drive") -> None:
-    """Sends as many more goals as the scene asks for, and tells for each goal with a result whether it was canceled."""
+    """Sends as many more goals as the scene asks for, and tells what has become of them."""
     node = ros.start("operator")
     client = ActionClient(node, Fibonacci, action)
-    results: dict[int, bool] = {}
+    results: dict[int, int] = {}
+    handles: dict[int, Any] = {}
+    servers: set[bytes] = set()
+    arrivals = 0
     unsent: list[int] = []
     count = 0
 
@@ -58,9 +60,10 @@ def order(action: str = "drive") -> None:
         number = unsent.pop(0)
 
         def finish(result: Any) -> None:
-            results[number] = result.result().status == GoalStatus.STATUS_CANCELED
+            results[number] = result.result().status
 
         def follow(accepted: Any) -> None:
+            handles[number] = accepted.result()
             accepted.result().get_result_async().add_done_callback(finish)
             if number % 2 == 1:
                 accepted.result().cancel_goal_async()
@@ -78,8 +81,24 @@ def order(action: str = "drive") -> None:
     node.create_timer(GOAL_PERIOD, send_next)
     while True:
         ros.spin(0.02)
+        present = {bytes(it.endpoint_gid) for it in node.get_publishers_info_by_topic(f"/{action}/_action/status")}
+        arrivals += len(present - servers)
+        servers = present
         if (request := hear(0)) == "results":
             tell(results)
+        elif request == "accepted":
+            tell(list(handles))
+        elif request == "arrivals":
+            tell(arrivals)
+        elif request == "hold":
+            held = client.send_goal_async(Fibonacci.Goal(order=next(probes) + 1))
+            spin_until(held.done, "the response to the held goal")
+            held_result = held.result().get_result_async()
+            tell("running")
+        elif request == "release":
+            held.result().cancel_goal_async()
+            spin_until(held_result.done, "the result of the held goal")
+            tell(held_result.result().status)
         elif request == "probe":
             tell(is_answered())
         elif request:

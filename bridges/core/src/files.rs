@@ -3,18 +3,20 @@
 use std::collections::HashSet;
 
 /// The name of a context's file of this kind.
-pub(crate) fn name(kind: &str, context: u64) -> String {
+pub fn name(kind: &str, context: u64) -> String {
     format!("{kind}.{context:016x}")
 }
 
 /// A file of a context that has ended.
-pub(crate) struct LeftFile<'a> {
-    pub(crate) kind: &'a str,
-    pub(crate) name: &'a str,
+pub struct LeftFile<'a> {
+    /// The part of the name before the context.
+    pub kind: &'a str,
+    /// The whole name.
+    pub name: &'a str,
 }
 
 /// Those of the folder's `files` whose contexts are not among the `living`.
-pub(crate) fn left_behind<'a>(files: &'a [String], living: &'a HashSet<u64>) -> impl Iterator<Item = LeftFile<'a>> {
+pub fn left_behind<'a>(files: &'a [String], living: &'a HashSet<u64>) -> impl Iterator<Item = LeftFile<'a>> {
     files.iter().filter_map(|name| {
         let (kind, rest) = name.split_once('.')?;
         let context = u64::from_str_radix(rest.get(..16)?, 16).ok()?;

@@ -2,21 +2,18 @@
 //!
 //! The file is replaced atomically, right after requests were taken and sent. A client keeps its last request, so the
 //! next bridge reads that again, and takes the requests that the file does not know. If the numbers show that the
-//! client no longer has one of them, the next bridge logs that. It repeats no request, because the remote bridge
-//! recognizes them. It removes the file when it has taken everything over, or when the requests are too old.
+//! client no longer has one of them, the next bridge logs that. It removes the file when it has taken everything
+//! over, or when the requests are too old.
 
-use super::query::name_of;
-use crate::domain::files::{self, LeftFile};
+use super::services::Call;
+use crate::files::LeftFile;
+use crate::time::{timestamp, Time};
 use serde::{Deserialize, Serialize};
-use shoal_bridge_core::local::services::Call;
-use shoal_bridge_core::time::{wall, Time};
 use shoal_rmw::{Context, Gid, ServiceInfo};
 use std::collections::{HashMap, HashSet};
 use std::io::{self, Read};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
-
-const KIND: &str = "calls";
 
 /// The requests in one file have at most this many bytes. Further ones are recorded without their bytes.
 const MAX_REQUEST_BYTES: usize = 1 << 20;
@@ -24,12 +21,7 @@ const MAX_REQUEST_BYTES: usize = 1 << 20;
 /// Longer files are not read.
 const MAX_FILE_BYTES: u64 = 64 << 20;
 
-/// The time in nanoseconds since 1970, as requests have it.
-pub(super) fn timestamp() -> i64 {
-    (wall() * 1e9) as i64
-}
-
-/// The number by which a file knows the services with this Zenoh key.
+/// The number by which a file knows a group of services.
 pub(super) fn group_id(key: &str) -> u64 {
     xxh3_64(key.as_bytes())
 }
@@ -62,18 +54,17 @@ pub(super) struct Handover<'a> {
 impl Handover<'_> {
     /// Keeps those of the requests that the clients still have which that bridge has not recorded. Logs the ones that
     /// are missing before them.
-    pub(super) fn keep_unknown(&self, calls: &mut Vec<Call>) {
+    pub(super) fn keep_unknown(&self, calls: &mut Vec<Call>, service: &str) {
         let mut clients = HashSet::new();
-        calls.retain(|Call { info, group, .. }| {
+        calls.retain(|Call { info, .. }| {
             let last = self.taken.get(&info.client).copied().unwrap_or(0);
             let is_unknown = info.source_timestamp >= self.since && info.sequence > last;
             let is_oldest = clients.insert(info.client);
             if is_oldest && is_unknown && info.sequence - 1 > last {
                 log::warn!(
-                    "{} requests to {:?} may get no response: they were sent before this bridge started, and their \
+                    "{} requests to {service:?} may get no response: they were sent before this bridge started, and their \
                      client no longer has them",
-                    info.sequence - 1 - last,
-                    name_of(group)
+                    info.sequence - 1 - last
                 );
             }
             is_unknown
@@ -98,16 +89,13 @@ impl Progress {
     }
 }
 
-fn name(context: u64) -> String {
-    files::name(KIND, context)
-}
-
 /// Writes the file of this bridge. Removes it instead if there is nothing to continue.
 ///
 /// # Errors
 /// Usually there is no space. The outdated file is removed.
 pub(super) fn write<'a>(
     context: &Context,
+    name: &str,
     progress: &Progress,
     open: impl Iterator<Item = &'a Call>,
 ) -> io::Result<()> {
@@ -120,12 +108,12 @@ pub(super) fn write<'a>(
     };
     let open: Vec<_> = open.map(save).collect();
     if progress.is_empty() && open.is_empty() {
-        let _ = context.dir().unlink(&name(context.id()));
+        let _ = context.dir().unlink(name);
         return Ok(());
     }
     let bytes = postcard::to_extend(&(progress, open), Vec::new()).map_err(io::Error::other);
-    let written = bytes.and_then(|bytes| context.dir().replace(&name(context.id()), &bytes));
-    written.inspect_err(|_| drop(context.dir().unlink(&name(context.id()))))
+    let written = bytes.and_then(|bytes| context.dir().replace(name, &bytes));
+    written.inspect_err(|_| drop(context.dir().unlink(name)))
 }
 
 /// What a bridge that has ended has left to this one.
@@ -159,8 +147,8 @@ pub(super) struct Checkpoints(HashMap<String, Checkpoint>);
 impl Checkpoints {
     /// Reads the checkpoints that are new among these files.
     pub(super) fn find<'a>(&mut self, context: &Context, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
-        for LeftFile { kind, name } in files {
-            if kind != KIND || self.0.contains_key(name) {
+        for LeftFile { name, .. } in files {
+            if self.0.contains_key(name) {
                 continue;
             }
             match read(context, now, name) {
@@ -176,7 +164,12 @@ impl Checkpoints {
 
     /// Takes the open calls that `is_wanted` accepts.
     pub(super) fn take_calls(&mut self, is_wanted: impl Fn(&Call) -> bool) -> Vec<Call> {
-        self.0.values_mut().flat_map(|it| it.open.extract_if(.., |call| is_wanted(call)).collect::<Vec<_>>()).collect()
+        let mut taken = Vec::new();
+        for checkpoint in self.0.values_mut() {
+            taken.extend(checkpoint.open.iter().filter(|call| is_wanted(call)).cloned());
+            checkpoint.open.retain(|call| !is_wanted(call));
+        }
+        taken
     }
 
     /// Takes a group of services over. `None`: no earlier bridge has offered the group.
@@ -193,19 +186,24 @@ impl Checkpoints {
 
     /// Removes the checkpoints of which everything was taken over. The caller has written that into its own file.
     pub(super) fn remove_used(&mut self, context: &Context) {
-        for (file, _) in self.0.extract_if(|_, checkpoint| checkpoint.progress.is_empty() && checkpoint.open.is_empty())
-        {
-            let _ = context.dir().unlink(&file);
-        }
+        self.remove(context, |checkpoint| checkpoint.progress.is_empty() && checkpoint.open.is_empty());
     }
 
     /// Removes the checkpoints that were written before `oldest`, and returns the calls that nobody has taken.
     pub(super) fn expire(&mut self, context: &Context, oldest: Time) -> Vec<Call> {
+        self.remove(context, |checkpoint| checkpoint.written < oldest)
+    }
+
+    fn remove(&mut self, context: &Context, is_over: impl Fn(&Checkpoint) -> bool) -> Vec<Call> {
         let mut lost = Vec::new();
-        for (file, checkpoint) in self.0.extract_if(|_, checkpoint| checkpoint.written < oldest) {
-            let _ = context.dir().unlink(&file);
-            lost.extend(checkpoint.open);
-        }
+        self.0.retain(|file, checkpoint| {
+            if !is_over(checkpoint) {
+                return true;
+            }
+            let _ = context.dir().unlink(file);
+            lost.append(&mut checkpoint.open);
+            false
+        });
         lost
     }
 }
@@ -213,15 +211,18 @@ impl Checkpoints {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::files;
     use shoal_test_fixtures::{context, domain};
 
     #[test]
     fn a_group_that_was_about_to_be_offered_is_taken_over_once() {
         let context = context(domain());
         let offered = HashMap::from([(group_id("old"), 3)]);
-        write(&context, &Progress { offered, adding_since: Some(5), ..Progress::default() }, [].iter()).expect("room");
+        let name = files::name("calls", context.id());
+        write(&context, &name, &Progress { offered, adding_since: Some(5), ..Progress::default() }, [].iter())
+            .expect("room");
         let mut checkpoints = Checkpoints::default();
-        checkpoints.find(&context, Time(0), files::left_behind(&[name(context.id())], &HashSet::new()));
+        checkpoints.find(&context, Time(0), files::left_behind(&[name], &HashSet::new()));
         let since = ["old", "new", "old", "new"].map(|key| checkpoints.take_group(key).map(|handover| handover.since));
         assert_eq!(since, [Some(3), Some(5), None, None]);
     }

@@ -1,0 +1,76 @@
+//! How a bridge continues a call that may have been executed, and whose response is lost.
+//!
+//! In general it cannot. But the three services of an action begin with the same fields for each type of action.
+
+use crate::endpoint::HEADER;
+
+const GOAL_ID: usize = 16;
+const STAMP: usize = 8;
+
+/// What to do with a call whose response is lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recovery {
+    /// Send the request again. It asks for a result, or cancels one goal.
+    Repeat,
+    /// Answer with [`presume_accepted`]. A server rejects a goal that it gets twice, or runs it twice, or fails.
+    Accept,
+    /// The call gets no response.
+    GiveUp,
+}
+
+/// Which service of an action this is. `group` is the name of a service, which further segments may follow.
+pub fn service_of(group: &str) -> Option<&str> {
+    group.rsplit_once("/_action/")?.1.split('/').next()
+}
+
+impl Recovery {
+    /// `request` is serialized, with its header.
+    pub fn of(group: &str, request: &[u8]) -> Self {
+        match service_of(group) {
+            Some("get_result") => Self::Repeat,
+            Some("cancel_goal") if cancels_one_goal(request) => Self::Repeat,
+            Some("send_goal") => Self::Accept,
+            _ => Self::GiveUp,
+        }
+    }
+}
+
+/// Any other cancel could hit a goal that has begun since.
+fn cancels_one_goal(request: &[u8]) -> bool {
+    let fields = request.get(HEADER..HEADER + GOAL_ID + STAMP).map(|fields| fields.split_at(GOAL_ID));
+    fields.is_some_and(|(id, stamp)| id != [0; GOAL_ID] && stamp == [0; STAMP])
+}
+
+/// The serialized response to a goal. Its stamp is zero.
+pub fn goal_response(is_accepted: bool) -> Vec<u8> {
+    let mut response = vec![0, 1, 0, 0, is_accepted.into(), 0, 0, 0];
+    response.extend([0; STAMP]);
+    response
+}
+
+/// The response to a goal that may be running. With it the client can cancel the goal and ask for the result. A server
+/// that does not have the goal answers that with `STATUS_UNKNOWN`.
+pub fn presume_accepted(service: &str) -> Vec<u8> {
+    log::warn!(
+        "a goal to {service:?} or its response was lost. The goal is reported as accepted, and its result has the \
+         status UNKNOWN if the server does not have it"
+    );
+    goal_response(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_cancel_of_one_goal_is_repeated() {
+        let cancel = |id, stamp| [&[0, 1, 0, 0][..], &[id; GOAL_ID], &[stamp; STAMP]].concat();
+        for group in ["/drive/_action/cancel_goal", "0/drive/_action/cancel_goal/type/hash"] {
+            assert_eq!(Recovery::of(group, &cancel(1, 0)), Recovery::Repeat);
+            for other in [cancel(0, 0), cancel(0, 1), cancel(1, 1), vec![1]] {
+                assert_eq!(Recovery::of(group, &other), Recovery::GiveUp);
+            }
+        }
+        assert_eq!(Recovery::of("/cancel_goal", &cancel(1, 0)), Recovery::GiveUp);
+    }
+}

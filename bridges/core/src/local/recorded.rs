@@ -1,0 +1,213 @@
+//! The open calls of local clients, which a bridge records for its successor and takes over from its predecessors.
+
+use super::action;
+use super::checkpoint::{self, group_id, inherit, Checkpoints, Progress};
+use super::services::{Call, ProxyServices};
+use crate::endpoint::Endpoint;
+use crate::files::{self, LeftFile};
+use crate::time::{self, least, timestamp, Time};
+use shoal_rmw::{Callback, Context, Gid, Node, Result};
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The checkpoint is written at most this long after a change. Urgent changes wait only so long that writing takes one
+/// part in `SAVE_SHARE` of the bridge's time.
+const SAVE_DELAY: Duration = Duration::from_millis(20);
+const SAVE_SHARE: u32 = 4;
+
+/// ROS cannot report a failed call to its client, so the bridge logs it.
+pub fn warn_of_no_response(service: &str, reason: &str) {
+    log::warn!("a request to {service:?} gets no response: {reason}");
+}
+
+/// The proxies of the remote services, with their checkpoint. `Id` identifies a remote service.
+pub struct RecordedCalls<Id> {
+    /// For sending and closing calls. Adding and removing proxies, and taking requests, have to be recorded.
+    pub services: ProxyServices<Id>,
+    context: Arc<Context>,
+    kind: String,
+    name_of: fn(&str) -> String,
+    patience: Duration,
+    /// When this bridge started, as a [`timestamp`].
+    started: i64,
+    progress: Progress,
+    inherited: Checkpoints,
+    save_at: Option<Time>,
+    earliest_save: Time,
+    /// The last attempt to write the checkpoint has failed.
+    cannot_save: bool,
+}
+
+impl<Id: PartialEq> RecordedCalls<Id> {
+    /// Bridges whose [files] are of the same `kind` continue each other's calls, if they reach the services within
+    /// `patience`. `name_of` returns the name of a group for the log.
+    pub fn new(context: Arc<Context>, kind: String, name_of: fn(&str) -> String, patience: Duration) -> Self {
+        Self {
+            services: ProxyServices::default(),
+            context,
+            kind,
+            name_of,
+            patience,
+            started: timestamp(),
+            progress: Progress::default(),
+            inherited: Checkpoints::default(),
+            save_at: None,
+            earliest_save: Time::default(),
+            cannot_save: false,
+        }
+    }
+
+    /// Reads the checkpoints of bridges that have ended. The calls that may be repeated are opened at once, because the
+    /// patience does not apply to them.
+    pub fn inherit<'a>(&mut self, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
+        self.inherited.find(&self.context, now, files.filter(|file| file.kind == self.kind));
+        for call in self.inherited.take_calls(Call::may_repeat) {
+            self.reopen(now, call);
+        }
+        self.expire_inherited(now);
+    }
+
+    fn expire_inherited(&mut self, now: Time) {
+        for call in self.inherited.expire(&self.context, now - self.patience) {
+            let reason = format!("the bridge has restarted, and has not reached the service in {:?}", self.patience);
+            warn_of_no_response(&(self.name_of)(&call.group), &reason);
+        }
+    }
+
+    /// Opens a call that an earlier proxy has taken.
+    pub fn reopen(&mut self, now: Time, call: Call) {
+        if call.request.is_empty() {
+            let reason = "the bridge has restarted, and the request was too long to be kept for that";
+            return warn_of_no_response(&(self.name_of)(&call.group), reason);
+        }
+        self.services.reopen(call);
+        self.note_change(now);
+    }
+
+    /// Works like [`ProxyServices::add`], and opens the calls that have waited for the group.
+    ///
+    /// # Errors
+    /// A name is over-long, or the registry is full.
+    pub fn add(
+        &mut self,
+        now: Time,
+        group: &str,
+        id: Id,
+        node: &Arc<Node>,
+        endpoint: &Endpoint,
+        on_request: Option<Callback>,
+    ) -> Result<()> {
+        let created = timestamp();
+        if self.progress.adding_since.is_none() {
+            // A client may call as soon as it sees the proxy, so the next bridge has to know of it before that.
+            self.progress.adding_since = Some(created);
+            self.write();
+        }
+        self.note_change(now);
+        let handover = self.inherited.take_group(group);
+        let may_be_awaited = matches!(action::service_of(group), Some("get_result" | "cancel_goal"));
+        if self.services.forwarder(group).is_some() || handover.is_none() && !may_be_awaited {
+            self.services.add(group, id, node, endpoint, on_request)?;
+            self.progress.offered.entry(group_id(group)).or_insert(created);
+            return Ok(());
+        }
+        let mut calls = self.services.resume(now, group, id, node, endpoint, on_request)?;
+        let taken: Vec<_> = calls.iter().map(Call::id).collect();
+        match &handover {
+            Some(handover) => handover.keep_unknown(&mut calls, &(self.name_of)(group)),
+            // A client that has a goal cancels it, or asks for its result, also while the server is out of reach.
+            None => calls.retain(|call| {
+                let since = if call.may_repeat() { self.started } else { created };
+                let last = self.progress.taken.get(&call.info.client).copied().unwrap_or(0);
+                call.info.source_timestamp >= since && call.info.sequence > last
+            }),
+        }
+        self.progress.taken.extend(taken);
+        self.progress.offered.insert(group_id(group), handover.map_or(created, |handover| handover.since));
+        let calls =
+            calls.into_iter().map(|call| if call.info.source_timestamp < created { inherit(now, call) } else { call });
+        for call in self.inherited.take_calls(|call| *call.group == *group).into_iter().chain(calls) {
+            self.reopen(now, call);
+        }
+        Ok(())
+    }
+
+    /// Works like [`ProxyServices::remove`], but the calls that may be repeated stay open for the next service.
+    pub fn remove(&mut self, now: Time, group: &str, id: &Id) -> Vec<Call> {
+        self.take_requests(now, group);
+        let (kept, closed): (Vec<_>, _) = self.services.remove(now, group, id).into_iter().partition(Call::may_repeat);
+        for call in kept {
+            self.reopen(now, call);
+        }
+        if self.services.forwarder(group).is_none() {
+            self.progress.offered.remove(&group_id(group));
+            self.note_change(now);
+        }
+        closed
+    }
+
+    /// Opens a call for each request that the proxies of a group have received. Returns whether there was any.
+    pub fn take_requests(&mut self, now: Time, group: &str) -> bool {
+        let taken = self.services.take_requests(now, group);
+        if taken.is_empty() {
+            return false;
+        }
+        self.progress.taken.extend(taken);
+        self.note_change(now);
+        true
+    }
+
+    /// Records that the checkpoint is outdated.
+    pub fn note_change(&mut self, now: Time) {
+        self.save_at.get_or_insert(now + SAVE_DELAY);
+    }
+
+    /// Records that the checkpoint lacks a call which the next bridge could continue.
+    pub fn note_urgent_change(&mut self) {
+        self.save_at = least([self.save_at, Some(self.earliest_save)]);
+    }
+
+    /// Forgets the clients that have left, and writes the checkpoint so that its age shows that this bridge is alive.
+    pub fn tidy(&mut self, now: Time, is_present: impl Fn(&Gid) -> bool) {
+        self.expire_inherited(now);
+        // The client of a call that waits may be newer than the bridge's view of the graph.
+        let waiting: HashSet<_> = self.services.open_calls().map(|call| call.info.client).collect();
+        self.services.tidy(&is_present);
+        self.progress.taken.retain(|client, _| is_present(client) || waiting.contains(client));
+        self.save();
+    }
+
+    /// When the checkpoint has to be written.
+    pub fn due(&self) -> Option<Time> {
+        self.save_at
+    }
+
+    /// Writes the checkpoint if that is [due](Self::due).
+    pub fn save_if_due(&mut self, now: Time) {
+        if self.save_at.is_some_and(|at| at <= now) {
+            self.save();
+        }
+    }
+
+    /// Writes the checkpoint, from which the next bridge continues the calls.
+    pub fn save(&mut self) {
+        let begun = time::now();
+        self.save_at = None;
+        self.progress.adding_since = None;
+        self.write();
+        if !self.cannot_save {
+            self.inherited.remove_used(&self.context);
+        }
+        self.earliest_save = begun + SAVE_DELAY.min((time::now() - begun) * SAVE_SHARE);
+    }
+
+    fn write(&mut self) {
+        let name = files::name(&self.kind, self.context.id());
+        let failure = checkpoint::write(&self.context, &name, &self.progress, self.services.open_calls()).err();
+        if let Some(reason) = failure.as_ref().filter(|_| !self.cannot_save) {
+            log::warn!("cannot record the open calls, so a restart of the bridge would lose them: {reason}");
+        }
+        self.cannot_save = failure.is_some();
+    }
+}

@@ -1,0 +1,300 @@
+//! Forwards the requests of local clients to DDS services.
+//!
+//! Each local client has a mirror on DDS, and each DDS service has a stand-in service in the domain. A request is written
+//! once, and DDS repeats it until the service has it. So it is executed at most once. When the lease of the
+//! service or the bridge itself has ended meanwhile, the call continues according to its [`Recovery`].
+
+use crate::entity::{Guid, REMATCH};
+use crate::error::Result;
+use crate::events::{Event, Inbox};
+use crate::ledger::Ledger;
+use crate::payload::Payload;
+use crate::sent::SentRequests;
+use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::files::left_behind;
+use shoal_bridge_core::local::action::{self, Recovery};
+use shoal_bridge_core::local::client::MAX_UNANSWERED;
+use shoal_bridge_core::local::recorded::{warn_of_no_response, RecordedCalls};
+use shoal_bridge_core::local::services::{Attempt, Call, CallId};
+use shoal_bridge_core::time::{least, Time};
+use shoal_rmw::{Context, Error, Gid, Node};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A request waits for the mirror of its client for at most this long.
+const LONGEST_EARLY: Duration = Duration::from_secs(10);
+
+/// No older request is sent for the first time, except for a result or the cancel of one goal.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// A service drops its responses until it has found the mirror again, which DDS does not report. So the requests that may
+/// be repeated are sent once more, this long after the service has returned.
+const SECOND_TRY: Duration = Duration::from_secs(5);
+
+/// The mirror of a client that has left with open calls stays for this long, so that DDS can deliver the requests.
+const LINGER: Duration = Duration::from_secs(2);
+
+/// The pause before a response that has found no shared memory is tried again.
+const RETRY: Duration = Duration::from_millis(100);
+
+/// A client on DDS. It reports each response as [`Event::DdsResponse`].
+pub(crate) trait Caller {
+    /// The time before which a request could be lost.
+    fn ready_at(&self) -> Time;
+    /// Returns the number of the request.
+    fn send(&mut self, request: Payload) -> Result<i64>;
+}
+
+struct Mirror {
+    caller: Box<dyn Caller>,
+    sent: SentRequests,
+    /// The client's numbers for its requests, by their numbers on DDS.
+    unanswered: BTreeMap<i64, i64>,
+    /// When the mirror is removed. `None`: its client is in the graph.
+    leaves_at: Option<Time>,
+}
+
+impl Mirror {
+    fn send(&mut self, call: &Call) -> Attempt {
+        self.sent.record(call.info.sequence);
+        let sequence = match self.caller.send(Payload(call.request.to_vec())) {
+            Ok(sequence) => sequence,
+            Err(reason) => return give_up(call, &reason.to_string()),
+        };
+        self.unanswered.insert(sequence, call.info.sequence);
+        if self.unanswered.len() > MAX_UNANSWERED {
+            self.unanswered.pop_first();
+        }
+        Attempt::Sent
+    }
+}
+
+fn give_up(call: &Call, reason: &str) -> Attempt {
+    warn_of_no_response(&call.group, reason);
+    Attempt::GivenUp
+}
+
+pub(crate) struct Calls {
+    /// By the GIDs of the local clients.
+    mirrors: HashMap<Gid, Mirror>,
+    /// Grouped by their names in the domain.
+    open: RecordedCalls<Guid>,
+    /// The services for which calls have waited, and when they returned.
+    returned: HashMap<Arc<str>, Time>,
+    /// The responses for which there was no shared memory, and when they were last tried.
+    undelivered: Vec<(CallId, Payload, Time)>,
+    started: Time,
+    ledger: Ledger,
+    inbox: Inbox,
+}
+
+impl Calls {
+    /// Takes over the calls of the earlier bridges to this DDS domain, which have all ended.
+    pub(crate) fn new(now: Time, context: &Arc<Context>, dds_domain: usize, ledger: Ledger, inbox: Inbox) -> Self {
+        let mut open = RecordedCalls::new(context.clone(), format!("dds-calls-{dds_domain}"), str::to_owned, PATIENCE);
+        open.inherit(now, left_behind(&context.dir().names().unwrap_or_default(), &HashSet::new()));
+        Self {
+            mirrors: HashMap::new(),
+            open,
+            returned: HashMap::new(),
+            undelivered: Vec::new(),
+            started: now,
+            ledger,
+            inbox,
+        }
+    }
+
+    /// The DDS service that gets the requests to this name in the domain.
+    pub(crate) fn service(&self, name: &str) -> Option<Guid> {
+        self.open.services.members(name).next().copied()
+    }
+
+    pub(crate) fn add_client(&mut self, gid: Gid, caller: Box<dyn Caller>) {
+        let sent = SentRequests::load(&self.ledger, gid);
+        self.mirrors.insert(gid, Mirror { caller, sent, unanswered: BTreeMap::new(), leaves_at: None });
+        // The responses to an earlier mirror are lost.
+        self.recover(|call| call.info.client == gid);
+    }
+
+    /// Stops waiting for the responses to some calls. Each continues according to its [`Recovery`].
+    fn recover(&mut self, is_concerned: impl Fn(&Call) -> bool) {
+        let calls: Vec<_> = self.open.services.open_calls().filter(|call| is_concerned(call)).map(Call::id).collect();
+        for call in calls {
+            self.open.services.repeat(call);
+        }
+    }
+
+    pub(crate) fn remove_client(&mut self, now: Time, gid: &Gid) {
+        if self.open.services.oldest_of(*gid).is_none() {
+            self.mirrors.remove(gid);
+        } else if let Some(mirror) = self.mirrors.get_mut(gid) {
+            mirror.leaves_at = Some(now + LINGER);
+        }
+    }
+
+    /// `endpoint` has the name in the domain.
+    pub(crate) fn add_service(&mut self, now: Time, guid: Guid, node: &Arc<Node>, endpoint: &Endpoint) -> Result<()> {
+        let name = Arc::<str>::from(&*endpoint.name);
+        let on_request = self.inbox.callback(move || Event::LocalRequests(name.clone()));
+        let name = &*endpoint.name;
+        let is_first = self.service(name).is_none();
+        self.open.add(now, name, guid, node, endpoint, on_request)?;
+        let waiting = self.open.services.unsent_calls().filter(|call| *call.group == *name);
+        for call in waiting.filter(|_| is_first) {
+            if let Some(stand_in) = self.open.services.forwarder(name) {
+                stand_in.take_over(call.info.client);
+            }
+            self.returned.insert(call.group.clone(), now);
+        }
+        Ok(())
+    }
+
+    /// The caller has handled the responses that arrived before the service left.
+    pub(crate) fn remove_service(&mut self, now: Time, guid: Guid, name: &str) {
+        let mut unanswered = 0;
+        for call in self.open.remove(now, name, &guid) {
+            if call.recovery() == Recovery::Accept {
+                self.open.reopen(now, call);
+            } else {
+                unanswered += 1;
+            }
+        }
+        if unanswered > 0 {
+            log::warn!("the DDS service {name:?} has left or is out of reach, so {unanswered} calls get no response");
+        }
+        let waiting = self.open.services.unsent_calls().filter(|call| *call.group == *name).count();
+        if waiting > 0 && self.service(name).is_none() {
+            log::warn!("the DDS service {name:?} is out of reach, so {waiting} calls get no response until it returns");
+        }
+        // A server that has restarted is on DDS before the lease of the old one ends.
+        self.recover(|call| *call.group == *name && call.recovery() != Recovery::GiveUp);
+    }
+
+    /// Takes the requests that the stand-ins with this name have received.
+    pub(crate) fn take_requests(&mut self, now: Time, name: &str) {
+        if self.open.take_requests(now, name) && action::service_of(name).is_some() {
+            // If the bridge dies before this, the next one finds the request only if it is still its client's last.
+            self.open.save();
+        }
+    }
+
+    /// Whether a request waits whose service is on DDS.
+    pub(crate) fn has_unsent(&self) -> bool {
+        self.open.services.unsent_calls().any(|call| self.service(&call.group).is_some())
+    }
+
+    /// Records the open calls for the next bridge. Returns when to do so again.
+    pub(crate) fn save_if_due(&mut self, now: Time) -> Option<Time> {
+        self.open.save_if_due(now);
+        self.open.due()
+    }
+
+    /// The clients that have requests but no mirror, each with the name of its service.
+    pub(crate) fn clients_without_mirror(&self) -> HashMap<Gid, Arc<str>> {
+        let unsent = self.open.services.open_calls().filter(|call| call.first_sent.is_none());
+        let waiting = unsent.filter(|call| !self.mirrors.contains_key(&call.info.client));
+        waiting.map(|call| (call.info.client, call.group.clone())).collect()
+    }
+
+    /// Sends the requests whose clients have a mirror. Returns when there is more to do without an event.
+    pub(crate) fn send_requests(&mut self, now: Time) -> Option<Time> {
+        let mut due = None;
+        let mut own_responses = Vec::new();
+        self.open.services.send(now, |stand_ins, call| {
+            let has_service = stand_ins.forwarder(&call.group).is_some();
+            let Some(mirror) = self.mirrors.get_mut(&call.info.client).filter(|_| has_service) else {
+                return Attempt::Later;
+            };
+            let rematched = self.returned.get(&call.group).map_or(now, |at| *at + REMATCH);
+            let ready = mirror.caller.ready_at().max(rematched);
+            if ready > now {
+                due = least([due, Some(ready)]);
+                return Attempt::Later;
+            }
+            let was_sent = call.first_sent.is_some() && mirror.sent.may_include(&call.info);
+            let response = match call.recovery() {
+                Recovery::Repeat => return mirror.send(call),
+                _ if !was_sent && now - call.taken < PATIENCE => return mirror.send(call),
+                Recovery::Accept if was_sent => action::presume_accepted(&call.group),
+                Recovery::Accept => {
+                    log::warn!("a goal to {:?} is rejected, because it could not be sent in time", call.group);
+                    action::goal_response(false)
+                }
+                Recovery::GiveUp if was_sent => {
+                    return give_up(call, "it may have been executed before an interruption")
+                }
+                Recovery::GiveUp => return give_up(call, "it could not be sent in time"),
+            };
+            own_responses.push((call.id(), Payload(response)));
+            Attempt::Sent
+        });
+        for (call, response) in own_responses {
+            self.respond(now, call, response);
+        }
+        due
+    }
+
+    pub(crate) fn forward_response(&mut self, now: Time, client: Gid, sequence: i64, response: Payload) {
+        if let Some(sequence) = self.mirrors.get_mut(&client).and_then(|it| it.unanswered.remove(&sequence)) {
+            self.respond(now, (client, sequence), response);
+        }
+    }
+
+    fn respond(&mut self, now: Time, call: CallId, response: Payload) {
+        self.open.note_change(now);
+        if !self.deliver(call, &response) {
+            if self.undelivered.is_empty() {
+                log::warn!("shared memory is full, so a response from DDS waits until there is room");
+            }
+            self.undelivered.push((call, response, now));
+        }
+    }
+
+    /// Returns false if the response has to wait for shared memory.
+    fn deliver(&mut self, call: CallId, response: &Payload) -> bool {
+        match self.open.services.respond(call, &response.outgoing(None)) {
+            Ok(()) => {}
+            Err(Error::Alloc { .. }) => return false,
+            Err(reason) => {
+                log::warn!("a response from DDS is lost: {reason}");
+                self.open.services.close(call);
+            }
+        }
+        true
+    }
+
+    /// Delivers the responses that have waited for shared memory. Returns when to try again.
+    pub(crate) fn retry_responses(&mut self, now: Time) -> Option<Time> {
+        for (call, response, tried) in std::mem::take(&mut self.undelivered) {
+            if now < tried + RETRY {
+                self.undelivered.push((call, response, tried));
+            } else if !self.deliver(call, &response) {
+                self.undelivered.push((call, response, now));
+            }
+        }
+        self.undelivered.iter().map(|(_, _, tried)| *tried + RETRY).min()
+    }
+
+    /// Removes the mirrors and the calls of clients that have left, and makes the second tries.
+    pub(crate) fn expire(&mut self, now: Time) {
+        self.mirrors.retain(|_, mirror| mirror.leaves_at.is_none_or(|end| now < end));
+        self.open.services.send(now, |_, call| {
+            if self.mirrors.contains_key(&call.info.client) || now - call.taken.max(self.started) < LONGEST_EARLY {
+                return Attempt::Later;
+            }
+            give_up(call, "its client is not on DDS")
+        });
+        self.open.tidy(now, |client| self.mirrors.contains_key(client));
+        for (name, at) in std::mem::take(&mut self.returned) {
+            if now < at + SECOND_TRY {
+                self.returned.insert(name, at);
+            } else {
+                self.recover(|call| call.group == name && call.may_repeat());
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,218 @@
+//! The responses that the action clients on DDS may still wait for.
+//!
+//! Such a client never repeats a request. So the bridge keeps its calls, also in a file for the next bridge, and
+//! continues them when the client is reachable after an interruption. DDS does not report whether a response has
+//! arrived, so the last responses before an interruption are sent again. A client ignores a second response.
+
+use crate::entity::{Guid, RequestId, REMATCH};
+use crate::payload::CycloneHeader;
+use serde::{Deserialize, Serialize};
+use shoal_bridge_core::local::action::Recovery;
+use shoal_bridge_core::local::client::MAX_UNANSWERED;
+use shoal_bridge_core::time::Time;
+use shoal_rmw::Context;
+use std::collections::HashMap;
+use std::io::{self, Read};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A response has arrived if its client is still there after this time, which is longer than the usual leases.
+const UNCONFIRMED: Duration = Duration::from_secs(30);
+
+/// How long the calls of a client that is out of reach are kept.
+const LONGEST_ABSENCE: Duration = Duration::from_secs(600);
+
+/// The default depth of a client. So many responses are kept for it, and half as many calls are continued at once.
+const CLIENT_DEPTH: usize = 10;
+
+/// A longer result is not kept, but requested again.
+const MAX_MESSAGE_BYTES: usize = 1024;
+const MAX_FILE_BYTES: u64 = 16 << 20;
+
+/// What is needed to answer a request.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Reply {
+    pub(crate) id: RequestId,
+    pub(crate) cyclone_header: Option<CycloneHeader>,
+}
+
+/// How a call continues.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Step {
+    Request(Vec<u8>),
+    Accept,
+    Respond(Vec<u8>),
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+enum State {
+    Open,
+    Answered(Time),
+    Interrupted(Time),
+    /// The client is reachable again since this time.
+    Returned(Time),
+}
+
+#[derive(Serialize, Deserialize)]
+struct Call {
+    /// Names the client's writer.
+    reply: Reply,
+    step: Step,
+    state: State,
+}
+
+pub(crate) struct Owed {
+    context: Arc<Context>,
+    file: String,
+    /// In the order of their requests, or of their responses once they are answered.
+    calls: Vec<Call>,
+    is_saved: bool,
+    has_warned: bool,
+}
+
+fn read(context: &Context, file: &str) -> Option<Vec<Call>> {
+    let mut bytes = Vec::new();
+    context.dir().open_to_read(file).ok()?.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
+    postcard::from_bytes(&bytes).ok()
+}
+
+impl Owed {
+    /// Takes over the calls of the previous bridge to this DDS domain.
+    pub(crate) fn open(context: Arc<Context>, dds_domain: usize, now: Time) -> Self {
+        let file = format!("dds-requests.{dds_domain}");
+        let calls = read(&context, &file).unwrap_or_default();
+        let mut owed = Self { context, file, calls, is_saved: true, has_warned: false };
+        owed.interrupt(now, |_| true);
+        owed
+    }
+
+    fn remove(&mut self, id: RequestId) -> Option<Call> {
+        let id = id.with_writer();
+        let place = self.calls.iter().rposition(|call| call.reply.id == id)?;
+        Some(self.calls.remove(place))
+    }
+
+    /// Records a request before the service gets it. So no goal runs of which the next bridge knows nothing.
+    pub(crate) fn note_request(&mut self, service: &str, reply: Reply, request: &[u8]) {
+        let step = match Recovery::of(service, request) {
+            Recovery::Repeat if request.len() <= MAX_MESSAGE_BYTES => Step::Request(request.to_vec()),
+            Recovery::Accept => Step::Accept,
+            _ => return,
+        };
+        // A device with fixed GUIDs uses its numbers again after a restart.
+        let id = reply.id.with_writer();
+        self.calls.retain(|call| call.reply.id.client != id.client || call.reply.id.sequence < id.sequence);
+        if self.calls.len() >= MAX_UNANSWERED {
+            self.calls.remove(self.calls.iter().position(|call| !matches!(call.state, State::Open)).unwrap_or(0));
+        }
+        self.calls.push(Call { reply: Reply { id, ..reply }, step, state: State::Open });
+        self.save();
+    }
+
+    pub(crate) fn note_response(&mut self, now: Time, id: RequestId, response: &[u8]) {
+        let Some(mut call) = self.remove(id) else { return };
+        if response.len() <= MAX_MESSAGE_BYTES {
+            call.step = Step::Respond(response.to_vec());
+        }
+        if matches!(call.state, State::Open) {
+            call.state = State::Answered(now);
+        }
+        let client = call.reply.id.client;
+        self.calls.push(call);
+        let answered = |call: &&Call| call.reply.id.client == client && matches!(call.state, State::Answered(_));
+        if let Some(surplus) = self.calls.iter().rev().filter(answered).nth(CLIENT_DEPTH).map(|call| call.reply.id) {
+            self.remove(surplus);
+        }
+        self.is_saved = false;
+    }
+
+    /// Records that the clients with these writers have lost their way to the service.
+    pub(crate) fn interrupt(&mut self, now: Time, is_concerned: impl Fn(Guid) -> bool) {
+        for call in self.calls.iter_mut().filter(|call| is_concerned(call.reply.id.client)) {
+            if !matches!(call.state, State::Interrupted(_)) {
+                call.state = State::Interrupted(now);
+                self.is_saved = false;
+            }
+        }
+    }
+
+    /// Returns the calls to continue now, and drops those that have outlived their time. Call this each second.
+    pub(crate) fn take_due(&mut self, now: Time, is_reachable: impl Fn(Guid) -> bool) -> Vec<(Reply, Step)> {
+        let before = self.calls.len();
+        self.calls.retain(|call| match call.state {
+            State::Answered(at) => now - at < UNCONFIRMED,
+            State::Interrupted(at) => now - at < LONGEST_ABSENCE,
+            State::Open | State::Returned(_) => true,
+        });
+        if !self.is_saved || self.calls.len() < before {
+            self.save();
+        }
+        let mut due = Vec::new();
+        let mut counts = HashMap::<Guid, usize>::new();
+        for call in self.calls.iter_mut().rev().filter(|call| is_reachable(call.reply.id.client)) {
+            let count = counts.entry(call.reply.id.client).or_default();
+            match call.state {
+                State::Interrupted(_) => call.state = State::Returned(now),
+                State::Returned(at) if now - at >= REMATCH && *count < CLIENT_DEPTH / 2 => {
+                    *count += 1;
+                    call.state = State::Open;
+                    due.push((call.reply, call.step.clone()));
+                }
+                _ => {}
+            }
+        }
+        due
+    }
+
+    fn save(&mut self) {
+        let bytes = postcard::to_extend(&self.calls, Vec::new()).map_err(io::Error::other);
+        let failure = bytes.and_then(|bytes| self.context.dir().replace(&self.file, &bytes)).err();
+        if let Some(reason) = failure.as_ref().filter(|_| !self.has_warned) {
+            log::warn!("cannot record the calls of DDS clients, so a restart of the bridge would lose them: {reason}");
+        }
+        self.has_warned = failure.is_some();
+        self.is_saved = failure.is_none();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::at;
+    use shoal_test_fixtures::{context, domain};
+
+    fn reply(client: u8, sequence: i64) -> Reply {
+        Reply { id: RequestId { client: Guid([client; 16]), sequence }, cyclone_header: None }
+    }
+
+    fn steps(owed: &mut Owed, now: Time) -> Vec<Step> {
+        assert!(owed.take_due(now, |_| true).is_empty());
+        owed.take_due(now + REMATCH, |_| true).into_iter().map(|(_, step)| step).collect()
+    }
+
+    #[test]
+    fn the_next_bridge_continues_the_calls_of_actions_once() {
+        let context = context(domain());
+        let mut killed = Owed::open(context.clone(), 0, at(0));
+        killed.note_request("/a/_action/send_goal", reply(1, 1), &[1]);
+        killed.note_response(at(0), reply(1, 1).id, &[2]);
+        killed.note_request("/a/_action/send_goal", reply(1, 2), &[3]);
+        killed.note_request("/stop", reply(2, 1), &[4]);
+        killed.note_request("/a/_action/get_result", reply(3, 1), &[5]);
+        let mut next = Owed::open(context, 0, at(0));
+        assert_eq!(steps(&mut next, at(0)), [Step::Request(vec![5]), Step::Accept, Step::Respond(vec![2])]);
+        assert_eq!(steps(&mut next, at(9000)), []);
+    }
+
+    #[test]
+    fn only_the_responses_that_an_outage_may_have_cost_are_sent_again() {
+        let mut owed = Owed::open(context(domain()), 0, at(0));
+        for (number, answered) in [(1, at(0)), (2, at(0) + UNCONFIRMED)] {
+            owed.note_request("/a/_action/get_result", reply(1, number.into()), &[0]);
+            owed.note_response(answered, reply(1, number.into()).id, &[number]);
+            assert_eq!(steps(&mut owed, answered), []);
+        }
+        owed.interrupt(at(50_000), |_| true);
+        assert_eq!(steps(&mut owed, at(100_000)), [Step::Respond(vec![2])]);
+    }
+}
