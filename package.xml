@@ -21,6 +21,7 @@
 
   <depend>rcutils</depend>
   <depend>rmw</depend>
+  <depend condition="$ROS_DISTRO == lyrical or $ROS_DISTRO == rolling">rosidl_buffer_backend_registry</depend>
   <depend>rosidl_runtime_c</depend>
 
   <member_of_group>rmw_implementation_packages</member_of_group>

@@ -57,6 +57,7 @@ const HEADERS: &[&str] = &[
     "shoal.h",
     "shoal_captures.h",
     concat!(env!("CARGO_MANIFEST_DIR"), "/src/typesupport/bridge.h"),
+    concat!(env!("CARGO_MANIFEST_DIR"), "/src/devices/backends.h"),
 ];
 
 /// Headers that only some distributions have.
@@ -74,7 +75,11 @@ const NOT_EVERYWHERE: &[&str] = &[
     "is_cft_supported",
     "is_rosidl_buffer_",
     "rmw_get_clients_info_by_service",
+    BACKENDS,
 ];
+
+/// `backends.h` declares this name if ROS has the registry of buffer back ends.
+const BACKENDS: &str = "shoal_ros_backends";
 
 /// The folder of shoal.h.
 const INCLUDE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/include");
@@ -99,8 +104,13 @@ fn run() -> Result<(), String> {
     name_distribution(&prefixes)?;
     select_libclang(workspace);
     let headers = include_dirs(&prefixes);
-    emit_cfgs(&generate(&headers, &out)?);
-    compile_bridge(&headers)?;
+    let bindings = generate(&headers, &out)?;
+    emit_cfgs(&bindings);
+    let has_backends = bindings.contains(BACKENDS);
+    compile_bridge(&headers, has_backends)?;
+    if has_backends {
+        println!("cargo::rustc-link-lib=dylib=rosidl_buffer_backend_registry");
+    }
     link(&prefixes, &out)
 }
 
@@ -198,17 +208,20 @@ fn clang_args(headers: &[PathBuf]) -> Vec<String> {
 
 /// Compiles the C++ functions that access the containers of C++ messages. This also checks that the introspection
 /// structures of C++ have the layout of those of C, which the bindings use.
-fn compile_bridge(headers: &[PathBuf]) -> Result<(), String> {
-    for file in ["bridge.cc", "bridge.h"] {
-        println!("cargo::rerun-if-changed=src/typesupport/{file}");
+fn compile_bridge(headers: &[PathBuf], has_backends: bool) -> Result<(), String> {
+    for file in ["typesupport/bridge.cc", "typesupport/bridge.h", "devices/backends.cc", "devices/backends.h"] {
+        println!("cargo::rerun-if-changed=src/{file}");
     }
     let mut build = cc::Build::new();
     build.cpp(true).std("c++17").warnings(true).extra_warnings(true).flag("-fvisibility=hidden");
     build.file("src/typesupport/bridge.cc");
+    if has_backends {
+        build.file("src/devices/backends.cc");
+    }
     for dir in headers {
         build.flag(format!("-isystem{}", dir.display()));
     }
-    build.try_compile("shoal_bridge").map_err(|e| format!("src/typesupport/bridge.cc: {e}"))
+    build.try_compile("shoal_bridge").map_err(|e| format!("the C++ part of the plugin: {e}"))
 }
 
 /// Links the plugin, through symbolic links in the target folder to the libraries of the prefixes. Cargo adds search

@@ -81,3 +81,13 @@ pub fn take_buffer_backends(options: &mut sys::rmw_subscription_options_t) -> *c
     let list = std::ptr::null();
     list
 }
+
+/// The functions of ROS's buffer back ends. `None` if ROS has no registry of them.
+pub fn buffer_backends() -> Option<&'static sys::shoal_backends_t> {
+    #[cfg(ros_has = "shoal_ros_backends")]
+    // SAFETY: a constant of `backends.cc`.
+    let functions = Some(unsafe { &sys::shoal_ros_backends });
+    #[cfg(not(ros_has = "shoal_ros_backends"))]
+    let functions = None;
+    functions
+}

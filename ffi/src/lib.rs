@@ -4,6 +4,7 @@
 pub mod boundary;
 mod captures;
 mod content_filter;
+mod devices;
 pub mod distribution;
 pub mod entry;
 mod handle;

@@ -36,6 +36,18 @@ impl<'a> Typed<'a> {
         Ok(Typed { plan, message: message.pointer()?.cast(), call: PhantomData })
     }
 
+    /// See [`Plan::for_each_buffer`].
+    pub fn for_each_buffer(&self, visit: &mut dyn FnMut(*const u8, usize)) {
+        // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
+        unsafe { self.plan.for_each_buffer(self.message, visit) }
+    }
+
+    /// See [`Plan::encode_without_devices`].
+    pub fn without_devices(&self) -> shoal_rmw::Result<Vec<u8>> {
+        // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
+        Ok(unsafe { self.plan.encode_without_devices(self.message) }?)
+    }
+
     /// Returns the size of the serialized body, and how many of its bytes come before and after `array`. The second
     /// value is `None` if the message does not contain the array.
     pub fn around(&self, array: &Placed) -> shoal_rmw::Result<(usize, Option<Around>)> {

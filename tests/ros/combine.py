@@ -34,6 +34,10 @@ HERE = Path(__file__).resolve().parent
 GAP_RACE = ("source=dds,trouble=killed-reader,reader=filtered,size=over-quota,place=zenoh,durability=mixed,depth=all,"
             "reliability=reliable,joins=early,memory=64MB")
 
+#: Only these choices together let messages travel as descriptors alone, which no pair ensures.
+ON_GPU = ("source=gpu,place=robot,reader=plain,durability=volatile,depth=10|1,size=100kB,"
+          "trouble=stopped-source|killed-source|killed-reader|full-memory")
+
 #: The name of a combination, and the combination.
 Task = tuple[str, Combination]
 
@@ -64,6 +68,7 @@ def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
         chosen, left = choices.cover_pairs(waiting)
         tasks = [(f"pairs-{index}", combination) for index, combination in enumerate(chosen, 1)]
         tasks += [(f"gap-{index}", choices.draw(index, choices.parse(GAP_RACE))) for index in range(8)]
+        tasks += [(f"gpu-{index}", choices.draw(index, choices.parse(ON_GPU))) for index in range(1, 5)]
         return tasks, f"they cover every pair of choices but {len(left)} that wait"
     tasks = []
     first = 1 if options.seed is None else options.seed

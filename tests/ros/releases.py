@@ -14,9 +14,10 @@ from pathlib import Path
 from typing import Any
 
 from std_msgs.msg import Int32, UInt8MultiArray
-from support import ros, shoal
+from support import device, ros, shoal
 from support.actor import Me
 from support.case import SCALE, TABLE, Trial, case, run
+from support.device_nodes import Camera, Remote, Viewer
 from test_msgs.srv import BasicTypes
 
 OLD, NEW = 0, 1
@@ -156,6 +157,16 @@ def a_storm_of_both_releases_affects_no_survivor(t: Trial) -> None:
     t.equal([actor.leave() for actor in survivors], [0, 0], "the ends of the survivors")
     t.equal(files(), [], "the files that are left")
     t.note(f"{KILLS} kills; the survivors exchanged {sum(sent)} messages and as many calls")
+
+
+@case()
+def an_old_node_gets_the_bytes_of_buffers_on_a_device(t: Trial) -> None:
+    device.build(t.work)
+    camera = Remote(t, Camera, "camera", release=NEW)
+    new = Remote(t, Viewer, "new", release=NEW)
+    old = Remote(t, Viewer, "old", release=OLD)
+    t.equal((camera("send", 1), new("take"), old("take")), (1, ([1], 1), ([1], 0)), "copies, and both viewers")
+    t.equal((camera("send", 2), new("take"), old("take_serialized")), (1, ([2], 1), 2), "the same, serialized")
 
 
 def listener(me: Me, release: int) -> None:

@@ -29,6 +29,9 @@ fn set(
     let filter = condition.as_ref().map(|condition| condition.compile(&data.message)).transpose()?;
     if let Ok(subscription) = data.subscription.get() {
         subscription.set_filter(filter)?;
+        if let Some(devices) = &data.devices {
+            devices.set_filtered(&subscription, condition.is_some());
+        }
     }
     let enabled = condition.is_some();
     *current = condition;

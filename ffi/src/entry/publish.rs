@@ -41,11 +41,16 @@ fn publish(
     publish_copy(publisher, message)
 }
 
-/// Publishes a copy of the whole message, and leaves the message unchanged.
+/// Publishes a copy of the message, apart from buffers that stay on a device, and leaves the message unchanged.
 pub(super) fn publish_copy(publisher: In<sys::rmw_publisher_t>, message: In<c_void>) -> Result<(), Failure> {
     let data = publisher.handle()?;
     let traced = |stamp| trace::publish(publisher, message, stamp);
-    data.publisher.get()?.publish(&Traced(Typed::new(&data.message.plan, message)?, traced))?;
+    let sender = data.publisher.get()?;
+    let outgoing = Traced(Typed::new(&data.message.plan, message)?, traced);
+    match &data.devices {
+        None => sender.publish(&outgoing),
+        Some(devices) => devices.publish(&sender, &data.message, &outgoing.0, &outgoing),
+    }?;
     Ok(())
 }
 

@@ -76,6 +76,7 @@ fn create(
     let type_support = type_support_at;
     let made = PublisherData {
         publisher,
+        devices: message.plan.has_buffers().then(Default::default),
         profile,
         gid,
         late_loans: Default::default(),

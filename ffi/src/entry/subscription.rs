@@ -8,9 +8,11 @@ use shoal_rmw::{ArrayUse, Gid, Kind, Qos, Subscription, SubscriptionOptions};
 use super::endpoints;
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::content_filter::Condition;
+use crate::devices::Receiver;
 use crate::distribution::take_buffer_backends;
 use crate::handle::{NodeData, SubscriptionData};
-use crate::{log, names, qos, sys, trace};
+use crate::typesupport::test_device;
+use crate::{names, qos, sys, trace};
 
 exports! {
     /// Creates a subscription and adds it to the graph.
@@ -53,9 +55,10 @@ fn create(
     endpoints::check_options("rmw_create_subscription", topic, flow, options.rmw_specific_subscription_payload)?;
     let message = endpoints::message_type(type_support)?;
     let qos = settle(node, topic, profile)?;
+    let backends = test_device::accepted().unwrap_or(take_buffer_backends(&mut options));
     // SAFETY: NULL, or a string that the caller keeps during the call.
-    let backends = unsafe { In::from_raw(take_buffer_backends(&mut options), "acceptable_buffer_backends") };
-    check_buffer_backends(topic, backends)?;
+    let backends = unsafe { In::from_raw(backends, "acceptable_buffer_backends") };
+    let backends = if backends.pointer_or_null().is_null() { "" } else { backends.text()? };
     let condition = condition(&options)?;
     let filter = condition.as_ref().map(|condition| condition.compile(&message)).transpose()?;
     let own = SubscriptionOptions { ignore_local_publications: options.ignore_local_publications, filter };
@@ -67,10 +70,15 @@ fn create(
     if let Some(subscription) = made.as_ref().ok().filter(|_| message.has_numbers()) {
         subscription.tell_arrays(ArrayUse::Copied);
     }
+    let devices = made.as_ref().ok().and_then(|subscription| {
+        let devices = Receiver::new(subscription, topic, &message, backends)?;
+        devices.set_filtered(subscription, condition.is_some());
+        Some(devices)
+    });
     let gid = made.as_ref().map_or(Gid::default(), |subscription| subscription.gid());
     let (subscription, profile, topic) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(topic)?);
     let condition = Mutex::new(condition);
-    let made = SubscriptionData { subscription, profile, message, condition, topic }.expose(kept(options));
+    let made = SubscriptionData { subscription, devices, profile, message, condition, topic }.expose(kept(options));
     trace::subscription_init(made, gid);
     Ok(made)
 }
@@ -83,21 +91,6 @@ fn condition(options: &sys::rmw_subscription_options_t) -> Result<Option<Conditi
         Ok(filter) if !filter.filter_expression.is_null() => Condition::read(given),
         _ => Ok(None),
     }
-}
-
-/// Warns if a subscription lists a device, such as "cuda", in whose memory it accepts a `uint8[]`. No list is refused:
-/// every subscription also accepts CPU memory, where all messages of this RMW arrive.
-fn check_buffer_backends(topic: &str, list: In<c_char>) -> Result<(), Failure> {
-    if list.pointer_or_null().is_null() {
-        return Ok(());
-    }
-    let names = list.text()?.split(',').map(str::trim);
-    let devices: Vec<&str> = names.filter(|name| !["", "any", "cpu"].contains(name)).collect();
-    if !devices.is_empty() {
-        let devices = devices.join(", ");
-        log::warn(&format!("{topic}: messages arrive in CPU memory, not in the memory of {devices}"));
-    }
-    Ok(())
 }
 
 /// The options to store in the handle. The content filter is left out, because the caller owns its memory;

@@ -76,7 +76,11 @@ fn take_typed(
     if target.accepts_in_place() {
         return take_in_place(subscription, data, target);
     }
-    let taken = data.subscription.get()?.take(&mut |incoming| target.fill(incoming))?;
+    let receiver = data.subscription.get()?;
+    let taken = match &data.devices {
+        None => receiver.take(&mut |incoming| target.fill(incoming)),
+        Some(devices) => devices.take(&receiver, target),
+    }?;
     trace::take(subscription, target.address(), taken.as_ref());
     Ok(taken)
 }
@@ -91,7 +95,10 @@ pub(super) fn take_in_place(
     let holder: Holder =
         &mut |incoming, held| target.fill_in_place(&data.message, incoming, held).map(|any| stayed = any);
     let receiver = data.subscription.get()?;
-    let taken = receiver.take_held(in_place::MIN_ARRAY_BYTES, holder)?;
+    let taken = match &data.devices {
+        None => receiver.take_held(in_place::MIN_ARRAY_BYTES, holder),
+        Some(devices) => devices.take_bytes(&receiver, Some(in_place::MIN_ARRAY_BYTES), holder),
+    }?;
     if taken.is_some() {
         receiver.tell_arrays(if stayed { ArrayUse::ZeroCopy } else { ArrayUse::FellBack });
     }
@@ -113,7 +120,11 @@ fn take_bytes(
             shoal_rmw::Error::Other("the message could not be copied out".into())
         })
     };
-    let taken = data.subscription.get()?.take(&mut sink);
+    let receiver = data.subscription.get()?;
+    let taken = match &data.devices {
+        None => receiver.take(&mut sink),
+        Some(devices) => devices.take_bytes(&receiver, None, &mut |incoming, _| sink(incoming)),
+    };
     if let Some(failure) = failed {
         return Err(failure);
     }

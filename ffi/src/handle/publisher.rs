@@ -8,6 +8,7 @@ use shoal_rmw::Publisher;
 use super::c_struct::{expose, handle, IDENTIFIER};
 use super::entity::Entity;
 use super::late_loans::LateLoans;
+use crate::devices::Sender;
 use crate::in_place::Margins;
 use crate::sys;
 use crate::typesupport::MessageType;
@@ -16,6 +17,8 @@ use crate::typesupport::MessageType;
 pub struct PublisherData {
     /// The publisher, which its context owns.
     pub publisher: Entity<Publisher>,
+    /// Only for a type that can have buffers on devices. It is dropped after the publisher has ended.
+    pub devices: Option<Sender>,
     /// The actual QoS profile of the publisher.
     pub profile: sys::rmw_qos_profile_t,
     /// The GID of the publisher.

@@ -9,6 +9,7 @@ use shoal_rmw::Subscription;
 use super::c_struct::{expose, handle, IDENTIFIER};
 use super::entity::Entity;
 use crate::content_filter::Condition;
+use crate::devices::Receiver;
 use crate::distribution::offer_content_filter;
 use crate::sys;
 use crate::typesupport::MessageType;
@@ -17,6 +18,8 @@ use crate::typesupport::MessageType;
 pub struct SubscriptionData {
     /// The subscription, which its context owns.
     pub subscription: Entity<Subscription>,
+    /// Only for a subscription that accepts buffers on devices.
+    pub devices: Option<Box<Receiver>>,
     /// The actual QoS profile of the subscription.
     pub profile: sys::rmw_qos_profile_t,
     /// The type of the subscription's messages.

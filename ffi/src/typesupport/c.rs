@@ -4,8 +4,8 @@ use std::ffi::c_void;
 
 use shoal_message::cdr::{Resize, SequenceAccess, StringAccess, Words};
 
-use super::buffers;
 use super::introspection::{Binding, InitFunction, Member};
+use super::{buffers, test_device};
 use crate::sys;
 
 pub(super) static BINDING: Binding = Binding {
@@ -20,7 +20,7 @@ pub(super) static BINDING: Binding = Binding {
 };
 
 fn sequence(member: &Member, resize: Resize) -> Option<SequenceAccess> {
-    Some(buffers::in_c(member).unwrap_or(SequenceAccess::Struct { resize }))
+    Some(test_device::access(member).or(buffers::in_c(member)).unwrap_or(SequenceAccess::Struct { resize }))
 }
 
 fn words(member: &Member) -> Option<Words> {

@@ -18,6 +18,7 @@ mod lookup;
 mod model;
 mod portable;
 mod scratch;
+pub(crate) mod test_device;
 mod types;
 
 pub use arrays::{Array, Named};

@@ -62,6 +62,11 @@ impl Scratch {
         Ok(body)
     }
 
+    /// The first byte of the message, for a caller that keeps the message valid.
+    pub(crate) fn as_mut_ptr(&mut self) -> *mut u8 {
+        self.memory.as_mut_ptr().cast()
+    }
+
     /// The first byte of the message.
     pub(super) fn ptr(&self) -> *const u8 {
         self.memory.as_ptr().cast()

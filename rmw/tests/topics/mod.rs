@@ -1,5 +1,6 @@
 //! Topics: each reader gets the samples that its profile asks for, once and in order.
 
+mod attachments;
 mod filters;
 mod held;
 mod joining;

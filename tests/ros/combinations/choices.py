@@ -7,7 +7,7 @@ from typing import Iterator
 
 CHOICES = {
     "source": ["plain", "serialized", "zero-copy", "short-lived", "play", "lock-step", "lock-step-node", "journal",
-               "dds", "zenoh"],
+               "dds", "zenoh", "gpu"],
     "trouble": ["none", "stopped-reader", "stopped-source", "killed-reader", "killed-source", "restarted-source",
                 "full-memory", "outage", "slow-link", "restarted-bridge", "clock-reset"],
     "reader": ["plain", "filtered", "zero-copy", "record", "record-split", "record-snapshot", "echo", "service",

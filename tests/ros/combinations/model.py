@@ -63,6 +63,13 @@ def keeps_remote_journal(combination: Combination) -> bool:
     return combination.source == "journal" and combination.depth != "1"
 
 
+def needs_running_source(combination: Combination) -> bool:
+    """Whether the reader has to import buffers from the GPU of a source that is stopped or killed."""
+    imports = combination.source == "gpu" and combination.reader == "plain" and combination.place == "robot"
+    has_bytes = is_latched(combination) or combination.depth == "all"
+    return imports and not has_bytes and combination.trouble in ("stopped-source", "killed-source")
+
+
 def may_refuse(combination: Combination, phase: Phase) -> bool:
     """Whether the source may fail to send a message, which it reports to its own user."""
     if phase is Phase.TROUBLE and combination.trouble == "full-memory":
@@ -125,6 +132,8 @@ def _duty_of_kept(combination: Combination, phase: Phase, later: int) -> Duty:
     if is_held_back and not combination.bridges:
         return Duty.REQUIRED
     if is_short_of_memory(combination, phase):
+        return Duty.COUNTED
+    if phase is Phase.TROUBLE and needs_running_source(combination):
         return Duty.COUNTED
     if phase is Phase.TROUBLE and combination.trouble == "restarted-bridge":
         return Duty.COUNTED

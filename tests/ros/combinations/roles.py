@@ -2,6 +2,7 @@
 import array
 import base64
 import ctypes
+import functools
 import json
 import os
 import queue
@@ -23,6 +24,7 @@ from rclpy.signals import SignalHandlerOptions
 from rosgraph_msgs.msg import Clock
 from shoal import _library
 from std_msgs.msg import UInt8MultiArray
+from support.device import Device
 from test_msgs.action import Fibonacci
 from test_msgs.srv import BasicTypes
 
@@ -34,6 +36,11 @@ Report = Callable[..., None]
 def load_types() -> None:
     for kind in (UInt8MultiArray, Clock, BasicTypes, Fibonacci, CancelGoal, ParameterEvent):
         kind.__class__.__import_type_support__()
+
+
+@functools.cache
+def gpu() -> Device:
+    return Device(os.environ["TEST_DEVICE_FOLDER"])
 
 
 def profile(depth: str, reliable: bool = True, latched: bool = False) -> QoSProfile:
@@ -95,6 +102,10 @@ class Talker:
                 self.publisher.publish(payload.serialize(number, size))
             elif self.style == "zero-copy":
                 shoal.publish(self.publisher, message, data=payload.make(number, size))
+            elif self.style == "gpu":
+                with gpu().buffer(payload.make(number, size)) as buffer:
+                    message.data = buffer
+                    self.publisher.publish(message)
             else:
                 message.data = array.array("B", payload.make(number, size))
                 self.publisher.publish(message)
@@ -232,6 +243,8 @@ def serve(role: str, name: str, settings: dict[str, Any], orders: TextIO, connec
         os._exit(0)
 
     report("pid", os.getpid())
+    if "TEST_DEVICE_FOLDER" in os.environ:
+        gpu()
     rclpy.init(signal_handler_options=SignalHandlerOptions.NO)
     node = Node(name, start_parameter_services=False, enable_rosout=False)
     executor = SingleThreadedExecutor()

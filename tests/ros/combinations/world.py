@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Callable
 
 from scenes.network import Host, Link
+from support import device
 
 from .choices import Combination
 from .processes import Fault, Node, Process, Program, wait
@@ -41,6 +42,8 @@ class World:
 
     def open(self) -> None:
         combination = self.combination
+        if combination.source == "gpu":
+            device.build(str(self.folder))
         self.robot = self._host("robot", on_dds=False)
         self.source_host = self.robot
         self.reader_host = self.robot
@@ -91,6 +94,8 @@ class World:
         self.wait(missing)
 
     def node(self, host: Host, role: str, name: str, variables: dict[str, str] | None = None, **settings: Any) -> Node:
+        if self.combination.source == "gpu":
+            variables = {"TEST_DEVICE_FOLDER": str(self.folder)} | (variables or {})
         order = {"host": host.pid, "role": role, "name": name, "settings": settings, "log": str(self._log(name)),
                  "variables": self._variables(host) | (variables or {})}
         zygote = self.options.zygotes / ("dds" if host.foreign else "shoal")

@@ -17,8 +17,11 @@ pub const CMAKE: [&str; 5] = [
 ];
 
 /// The libraries that the plugin is linked against, and their dependencies.
-const LIBRARIES: [&str; 4] =
-    ["librcutils.so", "librmw.so", "librosidl_dynamic_typesupport.so", "librosidl_runtime_c.so"];
+const LIBRARIES: [&str; 5] =
+    ["librcutils.so", "librmw.so", "librosidl_dynamic_typesupport.so", "librosidl_runtime_c.so", BACKEND_REGISTRY];
+
+/// Only from Lyrical on.
+const BACKEND_REGISTRY: &str = "librosidl_buffer_backend_registry.so";
 
 /// Makes an arm64 prefix in `folder`. It has the headers of the `native` prefix, and stub libraries that export the
 /// same symbols but contain no code. That is enough to link against.
@@ -34,6 +37,9 @@ pub fn prefix(native: &Prefix, folder: &Path) -> Result<Prefix, Failure> {
     for name in LIBRARIES {
         let library = native.root.join("lib").join(name);
         if native.distro == Distro::Humble && name == "librosidl_dynamic_typesupport.so" {
+            continue;
+        }
+        if name == BACKEND_REGISTRY && !library.exists() {
             continue;
         }
         let symbols =

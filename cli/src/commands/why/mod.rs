@@ -1,11 +1,12 @@
 //! `shoal why`: reports whether the messages of a topic, service or node arrive, and if not, why and what to do.
 //!
 //! `question` resolves the arguments, and `answer` gives the verdict (with `nothing`, if no endpoint has the name).
-//! `sides` describes each endpoint, `copying` adds whether the endpoint copies its messages, and `node` describes a
-//! node.
+//! `sides` describes each endpoint, `copying` and `devices` add whether the endpoint copies its messages, and `node`
+//! describes a node.
 
 mod answer;
 mod copying;
+mod devices;
 mod node;
 mod nothing;
 mod question;

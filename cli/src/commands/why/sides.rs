@@ -1,6 +1,7 @@
 //! Describes the endpoints on both sides of a topic or service, in sentences and as JSON.
 
 use super::copying::Copying;
+use super::devices::DeviceBuffers;
 use super::question::Question;
 use crate::diagnosis::cause::pair::obstacle;
 use crate::diagnosis::cause::process::described;
@@ -91,8 +92,12 @@ fn reader(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
     sentences
 }
 
-fn copying(topic: &Topic<'_>, end: Endpoint<'_>) -> Option<String> {
-    Copying::of(topic, end)?.sentence(end.detail.kind).map(str::to_owned)
+fn copying(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
+    if let Some(buffers) = DeviceBuffers::of(topic, end) {
+        return buffers.sentences();
+    }
+    let sentence = Copying::of(topic, end).and_then(|copying| copying.sentence(end.detail.kind));
+    sentence.into_iter().map(str::to_owned).collect()
 }
 
 /// A sentence with a QoS profile, in the words that the ROS 2 client libraries use.
@@ -151,6 +156,7 @@ pub fn json<'a>(endpoints: impl Iterator<Item = (&'a Topic<'a>, Endpoint<'a>)>) 
         object["stopped"] = json!(process.map(|process| process.is_stopped));
         object["cpu_percent"] = json!(end.cpu_percent());
         object["copying"] = json!(Copying::of(topic, end).map(Copying::word));
+        object["device_buffers"] = json!(DeviceBuffers::of(topic, end).map(|buffers| buffers.json()));
         if end.detail.kind != Kind::Publisher {
             object["lost"] = json!(end.lost());
         }

@@ -1,0 +1,194 @@
+//! Takes messages for a subscription that accepts buffers on devices.
+
+use std::sync::{Arc, Weak};
+
+use shoal_message::cdr::DecodeError;
+use shoal_message::devices::{encode, Manifest, SubscriptionNote};
+use shoal_rmw::{read_endpoint_note, Attachment, Context, Gid, Holder, MessageInfo, Mutex, Subscription};
+
+use super::backend::{incoming, Backend, Endpoint, Imported};
+use super::importer::Importer;
+use crate::log;
+use crate::message::Target;
+use crate::typesupport::{MessageType, Scratch};
+
+/// How many publishers the note of a subscription lists. It forgets the oldest first.
+const MAX_PUBLISHERS: usize = 256;
+
+const FILTERED: &str = "it has a content filter";
+const TAKES_BYTES: &str = "it takes serialized or zero-copy messages";
+const TOO_LATE: &str = "the subscription was further behind than its publisher keeps buffers; take faster";
+
+type Taken = shoal_rmw::Result<Option<MessageInfo>>;
+
+/// Makes a message from the CDR body without its buffers, and from these buffers.
+type Assemble<'a> = &'a mut dyn FnMut(&[u8], Vec<Imported>) -> Result<(), String>;
+
+/// The part of a subscription that accepts at least one installed back end.
+pub struct Receiver {
+    message_type: Arc<MessageType>,
+    state: Mutex<State>,
+}
+
+impl Receiver {
+    /// `accepted` is the subscription's `acceptable_buffer_backends`. No list is refused, because every subscription
+    /// also accepts CPU memory. Publishers learn of the result from [`set_filtered`](Self::set_filtered).
+    pub fn new(
+        subscription: &Subscription,
+        topic: &str,
+        message_type: &Arc<MessageType>,
+        accepted: &str,
+    ) -> Option<Box<Receiver>> {
+        let names: Vec<_> = accepted.split(',').map(str::trim).filter(|name| !["", "cpu"].contains(name)).collect();
+        if names.is_empty() || !message_type.plan.has_buffers() {
+            return None;
+        }
+        let own = Endpoint::subscription(subscription.gid(), message_type);
+        let backends = Backend::for_endpoint(&own, |name| names.contains(&name) || names.contains(&"any"));
+        for name in names.iter().filter(|name| **name != "any" && backends.iter().all(|it| it.name != **name)) {
+            log::warn(&format!("{topic}: there is no buffer back end {name}, so its buffers arrive in CPU memory"));
+        }
+        if backends.is_empty() {
+            return None;
+        }
+        let state = State {
+            own,
+            context: Arc::downgrade(subscription.context()),
+            note: SubscriptionNote { backends: Backend::announce(&backends), ..SubscriptionNote::default() },
+            announced: SubscriptionNote::default(),
+            importer: Importer::new(backends),
+        };
+        Some(Box::new(Receiver { message_type: message_type.clone(), state: Mutex::new(state) }))
+    }
+
+    /// Tells the publishers whether the subscription has a content filter, which needs the bytes.
+    pub fn set_filtered(&self, subscription: &Subscription, is_filtered: bool) {
+        let state = &mut *self.state.lock();
+        state.note.refusal = is_filtered.then(|| FILTERED.into());
+        state.announce(subscription);
+    }
+
+    /// Takes a message, and leaves its buffers on their devices if the sample has descriptors for this subscription.
+    #[inline(never)]
+    pub fn take(&self, subscription: &Subscription, target: &Target<'_>) -> Taken {
+        let assemble: Assemble = &mut |rest, buffers| {
+            target.fill(incoming(rest)).map_err(|error| error.to_string())?;
+            // SAFETY: the target is a message of the subscription's type, which this call may write.
+            unsafe { Imported::install(buffers, &self.message_type, target.address().cast_mut().cast()) }
+        };
+        let state = &mut *self.state.lock();
+        state.recover();
+        let sink = &mut |attachment: Attachment<'_>| state.receive(&attachment, assemble);
+        let taken = subscription.take_attached(sink, None, &mut |message, _| target.fill(message));
+        state.announce(subscription);
+        taken
+    }
+
+    /// Takes a message with all its bytes, like [`Subscription::take_held`], and asks the publishers for copies from
+    /// now on. The buffers of earlier samples are imported and copied here.
+    #[inline(never)]
+    pub fn take_bytes(&self, subscription: &Subscription, least: Option<usize>, holder: Holder<'_>) -> Taken {
+        let mut copy = None;
+        let assemble: Assemble = &mut |rest, buffers| {
+            let mut message = Scratch::new(&self.message_type).map_err(|error| error.to_string())?;
+            message.fill(incoming(rest)).map_err(|error| error.to_string())?;
+            // SAFETY: a message of this type that only this call has.
+            unsafe { Imported::install(buffers, &self.message_type, message.as_mut_ptr()) }?;
+            copy = Some(message.body().map_err(|error| error.to_string())?);
+            Ok(())
+        };
+        let state = &mut *self.state.lock();
+        state.recover();
+        state.note.refusal.get_or_insert_with(|| TAKES_BYTES.into());
+        let sink =
+            &mut |attachment: Attachment<'_>| Ok(!attachment.has_message && state.receive(&attachment, assemble)?);
+        let taken = subscription.take_attached(sink, least, holder);
+        state.announce(subscription);
+        if let Some(body) = copy {
+            holder(incoming(&body), None)?;
+        }
+        taken
+    }
+}
+
+struct State {
+    own: Endpoint,
+    context: Weak<Context>,
+    importer: Importer,
+    note: SubscriptionNote,
+    /// The note as the publishers know it.
+    announced: SubscriptionNote,
+}
+
+impl State {
+    /// Returns whether a message was assembled. After a failure, the take uses the sample's bytes, or counts a loss.
+    fn receive(&mut self, attachment: &Attachment<'_>, assemble: Assemble<'_>) -> shoal_rmw::Result<bool> {
+        match self.import(attachment).and_then(|(rest, buffers)| assemble(rest, buffers)) {
+            Ok(()) => Ok(true),
+            Err(_) if attachment.has_message => Ok(false),
+            Err(reason) => {
+                self.note.loss = Some(reason.clone());
+                Err(DecodeError::Device(reason).into())
+            }
+        }
+    }
+
+    fn import<'a>(&mut self, attachment: &'a Attachment<'_>) -> Result<(&'a [u8], Vec<Imported>), String> {
+        let (manifest, rest) = Manifest::split(&attachment.bytes).ok_or("its descriptors are damaged")?;
+        let Manifest { process, backends, kept_for, readers } = manifest;
+        let own = readers.into_iter().find(|(reader, _)| *reader == self.own.gid);
+        let (_, descriptors) = own.ok_or("it was sent while the subscription joined")?;
+        let check_kept = || if (attachment.newer)() < kept_for { Ok(()) } else { Err(TOO_LATE) };
+        check_kept()?;
+        let publisher = self.own.peer(attachment.publisher);
+        if self.note.import_from(publisher.gid).is_none() {
+            for backend in &self.importer.backends {
+                backend.discover(&publisher, &backends);
+            }
+        }
+        let imported = self.importer.import(publisher, process, descriptors);
+        // A back end may not notice that it has reused the memory. If the publisher still keeps the buffers now, it has
+        // kept them during the import.
+        check_kept()?;
+        self.note_import(attachment.publisher, imported.as_ref().map(|_| ()).map_err(String::clone));
+        Ok((rest, imported?))
+    }
+
+    fn note_import(&mut self, publisher: Gid, result: Result<(), String>) {
+        let imports = &mut self.note.imports;
+        match imports.iter_mut().find(|(known, _)| *known == publisher) {
+            Some((_, last)) => *last = result,
+            None => imports.push((publisher, result)),
+        }
+        if imports.len() > MAX_PUBLISHERS {
+            drop(imports.remove(0));
+        }
+    }
+
+    /// Asks the publishers that answer again for descriptors.
+    fn recover(&mut self) {
+        while let Some(publisher) = self.importer.recover() {
+            self.note.imports.retain(|(known, _)| *known != publisher);
+        }
+    }
+
+    fn announce(&mut self, subscription: &Subscription) {
+        if self.note == self.announced {
+            return;
+        }
+        subscription.announce_note(&encode(&self.note));
+        // If shared memory is full, the publishers send copies, and the next take tries again.
+        self.announced = SubscriptionNote::default();
+        if read_endpoint_note(subscription.context().dir(), self.own.gid).is_some() {
+            self.announced = self.note.clone();
+        }
+    }
+}
+
+impl Drop for State {
+    fn drop(&mut self) {
+        if let Some(context) = self.context.upgrade() {
+            context.set_endpoint_note(self.own.gid, None);
+        }
+    }
+}

@@ -1,0 +1,239 @@
+//! Publishes messages that have buffers on devices.
+
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock, Weak};
+
+use shoal_message::devices::{decode, encode, Descriptor, Manifest, Process, PublisherNote, SubscriptionNote};
+use shoal_rmw::{read_endpoint_note, Audience, AudienceMember, Context, Gid, Mutex, Outgoing, Publisher};
+
+use super::backend::{Backend, DeviceField, Endpoint, Imported};
+use super::importer::{this_process, Importer};
+use super::kept::{self, Kept, Store};
+use crate::message::Typed;
+use crate::typesupport::MessageType;
+
+/// The part of a publisher whose type can have buffers. It loads the back ends at the first buffer on a device.
+#[derive(Default)]
+pub struct Sender(OnceLock<Box<Mutex<State>>>);
+
+impl Sender {
+    /// Publishes `typed`. `outgoing` serializes the same message with all its bytes.
+    #[inline(never)]
+    pub fn publish(
+        &self,
+        publisher: &Publisher,
+        message_type: &MessageType,
+        typed: &Typed<'_>,
+        outgoing: &dyn Outgoing,
+    ) -> shoal_rmw::Result<u64> {
+        let buffers = DeviceField::all_in(typed, message_type);
+        if buffers.is_empty() {
+            return publisher.publish(outgoing);
+        }
+        let state = self.0.get_or_init(|| Box::new(Mutex::new(State::new(publisher, message_type))));
+        // The state is not locked during the send, which may wait for readers, and may call the user's callbacks.
+        let described = state.lock().describe(publisher, &buffers)?;
+        let mut sent = None;
+        if let Some(Described { manifest, only_for, .. }) = &described {
+            let attachment = manifest.attach_to(typed.without_devices()?);
+            sent = publisher.publish_attached(outgoing, &attachment, *only_for)?;
+            if sent.is_none() {
+                // A reader has joined meanwhile, and may need the bytes.
+                sent = publisher.publish_attached(outgoing, &attachment, None)?;
+            }
+        }
+        let sequence = sent.map_or_else(|| publisher.publish(outgoing), Ok)?;
+        state.lock().keep(publisher, sequence, described);
+        Ok(sequence)
+    }
+}
+
+/// A message that is sent with descriptors.
+struct Described {
+    manifest: Manifest,
+    /// The publisher's own imports of the buffers.
+    imports: Vec<Imported>,
+    /// The generation of the audience, if none of its members needs the bytes.
+    only_for: Option<u64>,
+}
+
+/// A subscription that accepts buffers on devices.
+struct Peer {
+    note: SubscriptionNote,
+    /// The back ends that can share buffers with the subscription.
+    compatible: Vec<&'static Backend>,
+}
+
+struct State {
+    own: Endpoint,
+    process: Process,
+    context: Weak<Context>,
+    importer: Importer,
+    /// The generation of the audience for which `peers` was read.
+    generation: Option<u64>,
+    peers: HashMap<Gid, Peer>,
+    store: Option<Arc<Store>>,
+    note: Option<PublisherNote>,
+}
+
+impl State {
+    fn new(publisher: &Publisher, message_type: &MessageType) -> State {
+        let own = Endpoint::publisher(publisher.gid(), message_type);
+        State {
+            importer: Importer::new(Backend::for_endpoint(&own, |_| true)),
+            own,
+            process: this_process(),
+            context: Arc::downgrade(publisher.context()),
+            generation: None,
+            peers: HashMap::new(),
+            store: None,
+            note: None,
+        }
+    }
+
+    /// Decides what each reader gets. `None`: all get copies.
+    fn describe(&mut self, publisher: &Publisher, buffers: &[DeviceField<'_>]) -> shoal_rmw::Result<Option<Described>> {
+        let audience = publisher.audience()?;
+        self.update(publisher.context(), &audience);
+        let mut imports = None;
+        let mut readers = Vec::new();
+        let mut reasons = Vec::new();
+        let mut depth = 0;
+        for member in &audience.members {
+            let made = self.descriptors(&audience, member, buffers).and_then(|descriptors| {
+                let imported = imports.get_or_insert_with(|| self.import_own(&audience, member, buffers));
+                imported.as_ref().map_err(|reason| format!("its publisher cannot keep the buffer: {reason}"))?;
+                Ok(descriptors)
+            });
+            reasons.push((member.gid, made.as_ref().err().cloned()));
+            if let Ok(descriptors) = made {
+                readers.push((member.gid, descriptors));
+                depth = depth.max(member.depth.unwrap_or(0));
+            }
+        }
+        let copy = self.reason_to_copy(&audience, readers.len());
+        self.show(publisher.context(), PublisherNote { readers: reasons, copy: copy.map(str::to_owned) });
+        if readers.is_empty() && copy.is_some() {
+            return Ok(None);
+        }
+        let kept_for = kept::kept_for(depth, buffers.iter().map(|buffer| buffer.size).sum());
+        let backends = Backend::announce(&self.importer.backends);
+        Ok(Some(Described {
+            manifest: Manifest { process: self.process, backends, kept_for, readers },
+            imports: imports.and_then(Result::ok).unwrap_or_default(),
+            only_for: copy.is_none().then_some(audience.generation),
+        }))
+    }
+
+    /// Releases what was read, and reads the notes of the subscriptions if they may have changed.
+    fn update(&mut self, context: &Context, audience: &Audience) {
+        if let Some(store) = &self.store {
+            store.release_read(audience);
+        }
+        if self.generation.replace(audience.generation) == Some(audience.generation) {
+            return;
+        }
+        let mut known = std::mem::take(&mut self.peers);
+        for &AudienceMember { gid, .. } in &audience.members {
+            let note = read_endpoint_note(context.dir(), gid).and_then(|bytes| decode::<SubscriptionNote>(&bytes));
+            let Some(note) = note else { continue };
+            let discover = || {
+                let backends = self.importer.backends.iter().copied();
+                backends.filter(|backend| backend.discover(&self.own.peer(gid), &note.backends)).collect()
+            };
+            let compatible = known.remove(&gid).map_or_else(discover, |peer| peer.compatible);
+            self.peers.insert(gid, Peer { note, compatible });
+        }
+    }
+
+    /// The descriptors for one reader, or why that reader gets a copy.
+    fn descriptors(
+        &self,
+        audience: &Audience,
+        member: &AudienceMember,
+        buffers: &[DeviceField<'_>],
+    ) -> Result<Vec<Descriptor>, String> {
+        let peer = self.peers.get(&member.gid).ok_or("it accepts no buffer back end")?;
+        if !audience.allows_attachments {
+            return Err("its publisher has a journal, keys, a stream or a work queue".into());
+        }
+        if member.depth.is_none() {
+            return Err("it must not miss a message, as with KEEP_ALL or in a lock-step run".into());
+        }
+        if let Some(reason) = &peer.note.refusal {
+            return Err(reason.clone());
+        }
+        if let Some(Err(reason)) = peer.note.import_from(self.own.gid) {
+            return Err(format!("an import has failed: {reason}"));
+        }
+        let describe = |buffer: &DeviceField<'_>| {
+            let backend = Backend::of(&self.importer.backends, buffer);
+            let backend = backend.ok_or("the back end of the buffer is not installed for its publisher")?;
+            let name = &backend.name;
+            if !peer.note.backends.iter().any(|(accepted, _)| accepted == name) {
+                return Err(format!("it does not accept the back end {name}"));
+            }
+            if !peer.compatible.iter().any(|compatible| compatible.name == *name) {
+                return Err(format!("the back end {name} cannot reach it, for example on another device"));
+            }
+            backend.describe(buffer, &self.own.peer(member.gid))
+        };
+        buffers.iter().map(describe).collect()
+    }
+
+    /// Imports the buffers as `member` will. The descriptors are new ones, because an import may use a descriptor up.
+    fn import_own(
+        &mut self,
+        audience: &Audience,
+        member: &AudienceMember,
+        buffers: &[DeviceField<'_>],
+    ) -> Result<Vec<Imported>, String> {
+        let descriptors = self.descriptors(audience, member, buffers)?;
+        self.importer.recover();
+        self.importer.import(self.own.clone(), self.process, descriptors)
+    }
+
+    /// Why the sample needs the bytes, if `described` readers get descriptors.
+    fn reason_to_copy(&self, audience: &Audience, described: usize) -> Option<&'static str> {
+        if !audience.allows_attachments {
+            Some("it has a journal, keys, a stream or a work queue")
+        } else if described < audience.members.len() {
+            Some("a subscription gets copies")
+        } else if audience.expects_more {
+            Some("it keeps messages for a late joiner, a recorder or a bridge")
+        } else if self.peers.values().any(|peer| peer.note.import_from(self.own.gid).is_none()) {
+            Some("a subscription has not imported a buffer yet")
+        } else {
+            None
+        }
+    }
+
+    fn show(&mut self, context: &Context, note: PublisherNote) {
+        if self.note.as_ref() != Some(&note) {
+            context.set_endpoint_note(self.own.gid, Some(&encode(&note)));
+            // If shared memory is full, the next publish tries again.
+            self.note = read_endpoint_note(context.dir(), self.own.gid).map(|_| note);
+        }
+    }
+
+    /// Keeps the buffers of a sample that was just sent.
+    fn keep(&mut self, publisher: &Publisher, sequence: u64, described: Option<Described>) {
+        if let Some(Described { manifest, imports, .. }) = described.filter(|it| !it.imports.is_empty()) {
+            let readers = manifest.readers.iter().map(|(gid, _)| *gid).collect();
+            let kept = Kept { _buffers: imports, readers, until: sequence + manifest.kept_for };
+            self.store.get_or_insert_with(|| Store::new(publisher)).add(kept);
+        }
+        if let Some(store) = &self.store {
+            store.release_expired(sequence);
+        }
+    }
+}
+
+impl Drop for State {
+    fn drop(&mut self) {
+        if let Some(context) = self.context.upgrade() {
+            context.set_endpoint_note(self.own.gid, None);
+        }
+        kept::release_ended();
+    }
+}

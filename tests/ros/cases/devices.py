@@ -1,0 +1,119 @@
+"""Buffers on a device travel as descriptors, and every other reader gets their bytes."""
+import json
+from typing import Any
+
+from rclpy.qos import HistoryPolicy, QoSProfile
+from support import device, ros, shoal, system
+from support.case import Trial, case
+from support.device_nodes import TOPIC, Camera, Remote, Viewer
+
+from .waiting import plugin_only
+
+
+def start(t: Trial, qos: Any = 10) -> tuple[Remote, Remote]:
+    """A camera, and a viewer that has imported its first frame."""
+    plugin_only()
+    device.build(t.work)
+    camera = Remote(t, Camera, "camera", qos=qos)
+    viewer = Remote(t, Viewer, "viewer", qos=qos)
+    t.equal((camera("send", 1), viewer("take")), (1, ([1], 1)), "the first frame, which has bytes and descriptors")
+    return camera, viewer
+
+
+def why() -> dict[str, Any]:
+    """What `shoal why` reports of each node."""
+    return {end["node"].lstrip("/"): end for end in json.loads(shoal.run("why", "--json", TOPIC))["endpoints"]}
+
+
+def check_loss(t: Trial, count: int, reason: str) -> None:
+    viewer = why()["viewer"]
+    t.equal(viewer["lost"], count, "lost frames")
+    t.check(reason in viewer["device_buffers"]["last_loss"], f"the reason is not '{reason}': {viewer}")
+
+
+@case()
+def the_depth_holds_for_buffers_on_a_device_and_read_ones_are_released(t: Trial) -> None:
+    camera, viewer = start(t)
+    t.equal((camera("send", *range(2, 22)), camera("count", "blocks")), (0, 11), "copied and kept frames")
+    t.equal(viewer("take"), (list(range(12, 22)), 10), "a viewer that is ten frames behind")
+    t.equal((camera("send", 22), camera("count", "blocks")), (0, 1), "copied and kept frames after the take")
+    camera("close")
+    t.equal(viewer("take"), ([22], 1), "the last frame of a destroyed publisher")
+
+
+@case()
+def a_slow_or_killed_subscriber_holds_a_bounded_number_of_buffers_on_a_device(t: Trial) -> None:
+    camera, viewer = start(t, qos=100)
+    camera("send", 2)
+    viewer("set", "stops_in_open")
+    viewer.process.tell(["take"])
+    system.wait_for_state(viewer.process.pid, "T")
+    t.equal((camera("send", *range(3, 69)), camera("count", "blocks")), (0, 64), "copied and kept frames")
+    viewer.process.resume()
+    t.equal(viewer.process.expect(), (list(range(5, 69)), 64), "a viewer whose frame was reused during its import")
+    check_loss(t, 3, "further behind")
+    camera("send", 69, 70)
+    viewer.process.kill()
+    t.check(camera("has_viewers", 0), "the killed viewer stays in the graph")
+    t.equal((camera("send", 71), camera("count", "blocks")), (0, 0), "copied and kept frames without a viewer")
+
+
+@case()
+def readers_that_need_bytes_cost_one_copy_and_the_others_stay_on_the_device(t: Trial) -> None:
+    camera, viewer = start(t)
+    camera("set", "stops_in_describe")
+    camera.process.tell(["send", 2])
+    system.wait_for_state(camera.process.pid, "T")
+    others = [Remote(t, Viewer, "plain", accepted="cpu"), Remote(t, Viewer, "apart", device="second"),
+              Remote(t, Viewer, "complete", qos=QoSProfile(history=HistoryPolicy.KEEP_ALL)),
+              Remote(t, Viewer, "broken")]
+    others[-1]("set", "fails")
+    camera.process.resume()
+    t.equal((camera.process.expect(), camera("send", 3)), (1, 1), "copies while and after the readers join")
+    t.equal([other("take") for other in others], [([2, 3], 0)] * 4, "the readers that joined during a publish")
+    t.equal((camera("send", 4), others[0]("take_serialized")), (1, 4), "copies, and the serialized frame")
+    t.equal(viewer("take"), ([2, 3, 4], 3), "the viewer")
+    routes = {node: end["device_buffers"] for node, end in why().items()}
+    t.equal(routes["viewer"]["route"], "descriptors", "the route of the viewer")
+    reasons = {"camera": "a subscription", "plain": "accepts no", "apart": "cannot reach", "complete": "KEEP_ALL",
+               "broken": "is broken"}
+    for node, words in reasons.items():
+        t.check(words in routes[node]["reason"], f"the reason of {node} lacks '{words}': {routes[node]}")
+    for other in others:
+        other.process.leave()
+    t.equal((camera("send", 5), viewer("take_serialized")), (0, 5), "a serialized take of descriptors")
+    t.equal((camera("send", 6), viewer("take_serialized")), (1, 6), "the next serialized take")
+
+
+@case()
+def a_late_joiner_gets_the_bytes_of_latched_buffers_on_a_device(t: Trial) -> None:
+    camera, viewer = start(t, qos=ros.latched(2))
+    t.equal((camera("send", 2, 3), viewer("take")), (2, ([2, 3], 2)), "copies, and the viewer")
+    camera.process.stop()
+    t.equal(Remote(t, Viewer, "late", qos=ros.latched(2))("take"), ([2, 3], 0), "the late joiner")
+    camera.process.resume()
+    camera("close")
+    t.equal(camera("count", "blocks"), 0, "kept frames of a destroyed publisher")
+
+
+@case()
+def buffers_on_the_device_of_a_stopped_or_killed_publisher_are_counted_losses(t: Trial) -> None:
+    camera, viewer = start(t)
+    second = Remote(t, Camera, "second")
+    camera("send", 2, 3)
+    camera.process.stop()
+    second("send", 4)
+    t.equal(viewer("take"), ([4], 1), "the frames of a stopped and of a running camera")
+    check_loss(t, 2, "does not answer")
+    camera.process.resume()
+
+    def is_back_on_the_device() -> bool:
+        copies: int = camera("send", 5)
+        t.equal(viewer("take")[0], [5], "a frame of the resumed camera")
+        return copies == 0
+
+    t.check(ros.until(is_back_on_the_device), "the resumed camera keeps copying")
+    camera("send", 6)
+    camera.process.kill()
+    t.equal(viewer("take"), ([], 0), "the frame of a killed camera")
+    check_loss(t, 3, "0 of 5001 bytes")
