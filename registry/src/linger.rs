@@ -19,9 +19,16 @@ impl Registry {
     /// of every reader that is behind, no reader needs the older samples. The result is always true for freed slots.
     /// Once it is true for a closed data writer, its slot may be freed.
     pub fn is_drained(&self, s: SlotId) -> bool {
-        match self.word(s.index) {
+        self.drained_check(1)(s)
+    }
+
+    /// [`is_drained`](Self::is_drained) for `count` data writers that were closed before this call. Many of them share
+    /// one scan of the directory.
+    pub fn drained_check(&self, count: usize) -> impl Fn(SlotId) -> bool + '_ {
+        let search = self.search_for(count);
+        move |s: SlotId| match self.word(s.index) {
             Some(word) if word.incarnation() == s.incarnation && word.is_readable() => {
-                self.is_unwanted(&Search::Directory, s.index, word)
+                self.is_unwanted(&search, s.index, word)
             }
             _ => true,
         }

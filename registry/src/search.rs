@@ -233,6 +233,21 @@ mod tests {
     }
 
     #[test]
+    fn many_closed_publishers_are_checked_in_linear_time() {
+        let root = Root::new("closed");
+        let registry = root.join();
+        enter(&registry, Kind::Subscription, "/t", 100);
+        let slots: Vec<_> = (0..MANY).map(|_| enter(&registry, Kind::Publisher, "/t", 1)).collect();
+        for slot in &slots {
+            registry.close(*slot);
+        }
+        is_linear(|| {
+            let is_drained = registry.drained_check(MANY);
+            assert!(slots.iter().filter(|slot| !is_drained(**slot)).eq(&slots[MANY - 100..]));
+        });
+    }
+
+    #[test]
     fn publishers_of_topics_that_nobody_reads_come_and_go_without_a_scan() {
         let root = Root::new("unread");
         let registry = root.join();

@@ -134,12 +134,13 @@ impl ClosedWriters {
         if unread == Unread::Evict {
             list.closed.sort_by_key(|closed| Reverse(closed.memory.cache.bytes()));
         }
+        let is_drained = registry.drained_check(list.closed.len());
         // The largest data writers lose their samples, until the others have little memory together.
         let mut remaining = list.bytes();
         list.closed.retain_mut(|Closed { slot, memory }| {
             let is_much = remaining > KEEP;
             remaining -= memory.cache.bytes();
-            if let Some(done) = slot.take_if(|slot| registry.is_drained(*slot)) {
+            if let Some(done) = slot.take_if(|slot| is_drained(*slot)) {
                 registry.withdraw(done);
             }
             let Some(slot) = slot else {
