@@ -189,6 +189,7 @@ impl BagInput<'_> {
             Next::Message(message) => Ok(Some(message)),
             Next::Nothing(Outcome::EndOfStream) => {
                 self.has_ended = true;
+                self.notes.extend(self.feed.take_warnings());
                 Ok(None)
             }
             Next::Nothing(_) => Err(DiffError::NotClosed(self.path.to_owned())),

@@ -97,6 +97,14 @@ impl Feed {
         matches!(self.from, Input::Files(_))
     }
 
+    /// Removes and returns a warning for each file whose messages could not be sorted so far.
+    pub fn take_warnings(&mut self) -> Vec<String> {
+        match &mut self.from {
+            Input::Merged(merge) => std::mem::take(&mut merge.topics.troubles),
+            Input::Files(_) => Vec::new(),
+        }
+    }
+
     /// As [`Follower::next`].
     ///
     /// # Errors

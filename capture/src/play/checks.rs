@@ -3,7 +3,8 @@
 use super::clock;
 use super::error::{PlayError, Result};
 use super::options::{ClockOptions, PlayOptions};
-use crate::read::bag::{folder_of, Bag};
+use crate::read::bag::{folder_of, is_own, Bag};
+use crate::read::metadata;
 use crate::read::topics::{Topic, Topics};
 use crate::record::report::{Losses, INCOMPLETE};
 use crate::topic::name::full_topic;
@@ -69,6 +70,17 @@ pub(super) fn without_effect(topics: &Topics, options: &PlayOptions) -> Vec<Stri
         notes.extend(topics.overrides.get(&topic.name).into_iter().flat_map(|wanted| surprises(topic, wanted)));
     }
     notes
+}
+
+/// The warning for skipping a part of a recorded file without `metadata.yaml`, which has the QoS of later publishers.
+pub(super) fn without_metadata(bags: &[Bag]) -> Option<String> {
+    let mut files = bags.iter().filter(|bag| bag.metadata.is_none()).flat_map(|bag| bag.files());
+    let file = files.find(|file| file.is_file() && !file.with_file_name(metadata::NAME).exists() && is_own(file))?;
+    Some(format!(
+        "{} has no metadata.yaml, so a topic that became latched during the recording lacks its skipped messages; \
+         copy the whole folder of the bag, or play from the start",
+        file.display()
+    ))
 }
 
 /// The warning for a seek in a bag whose log times begin again.

@@ -49,6 +49,8 @@ pub(super) struct Prefetcher {
     queued_time: Option<u64>,
     first_messages: FirstMessages,
     shared_histories: SharedHistories,
+    /// A warning for the first round that skips messages.
+    skip_warning: Option<String>,
 }
 
 /// The player has ended, or the user has sought another time.
@@ -92,6 +94,7 @@ impl Prefetcher {
             queued_time: None,
             first_messages: FirstMessages::default(),
             shared_histories: SharedHistories::default(),
+            skip_warning: checks::without_metadata(&bags),
         };
         Ok((prefetcher, times))
     }
@@ -139,6 +142,10 @@ impl Prefetcher {
     }
 
     fn round(&mut self, start: u64) -> Queued {
+        let skips = self.merge.times.is_some_and(|(first, _)| start > first);
+        if let Some(warning) = self.skip_warning.take_if(|_| skips) {
+            self.push(Item::Note(warning))?;
+        }
         self.merge.topics.start = start;
         self.merge.rewind();
         self.shared_histories.rewind();

@@ -220,4 +220,7 @@ fn a_file_that_cannot_be_sorted_is_reported() {
     write(&folder.join("bag.mcap"), &WriteOptions::new().use_chunks(false), &sent);
     let (_, said) = read(&folder, |_| {}).expect("it can be played");
     assert!(said.len() == 1 && said[0].contains("out of order"), "{said:?}");
+    let mut feed = crate::Feed::in_time_order(&folder).expect("it can be read");
+    while matches!(feed.try_next(), Ok(crate::Next::Message(_))) {}
+    assert_eq!(feed.take_warnings(), said);
 }

@@ -77,7 +77,11 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     let mut printer = MessagePrinter { options, decoders: Decoders::default(), errors: HashMap::new(), decoded: 0 };
     loop {
         let budget = options.timeout.map(|timeout| timeout.saturating_sub(last_printed.elapsed()));
-        let outcome = match follower.next(budget)? {
+        let next = follower.next(budget)?;
+        for warning in follower.take_warnings() {
+            eprintln!("{}", plain(&warning));
+        }
+        let outcome = match next {
             Next::Message(message) => {
                 let topic = &message.channel.topic;
                 if options.selects(topic) {

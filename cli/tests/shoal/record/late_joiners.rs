@@ -61,6 +61,8 @@ fn each_publisher_keeps_its_history_in_a_bag_and_in_each_of_its_files() {
     assert_eq!(late_joiner(&robot.bag(), "/t", LAST, &["--start-offset", "50"]), LIVE);
     assert_eq!(late_joiner(last_file, "/t", LAST, &[]), LIVE);
     robot.says(&["validate", "--strict", "bag"]);
+    std::fs::copy(&files(&robot.bag())[0], robot.folder.join("copy.mcap")).expect("a copy");
+    assert!(robot.says(&["play", "copy.mcap", "--rate=1000", "--start-offset=5"]).contains("has no metadata.yaml"));
 
     // Without its indexes, the repair has to write the chunk again.
     let bytes = std::fs::read(last_file).expect("the file is there");
