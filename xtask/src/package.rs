@@ -101,7 +101,7 @@ pub fn install_programs() -> Result<(), Failure> {
 /// Jobs that install the packages as users do, and run the demo on each installation.
 pub fn jobs(prefix: &Prefix) -> Result<Vec<Job<'_>>, Failure> {
     at(paths::packages(), std::fs::create_dir_all(paths::packages()))?;
-    let tests = [colcon::test, deb::test, cargo_settings];
+    let tests = [colcon::test, deb::test, cargo_settings, pinned_tools];
     Ok(tests.map(|test| Job::new("packages", move || test(prefix))).into())
 }
 
@@ -111,6 +111,13 @@ fn cargo_settings(prefix: &Prefix) -> Result<Counts, Failure> {
     let mut command = cases::python(prefix, None, "cargo_settings.py");
     command.arg(cmake.get_program());
     run_one("cargo settings", command, Duration::from_secs(600), &paths::packages().join("cargo-settings.log"))
+}
+
+/// Checks that the build tools can be installed on the Ubuntu of each distribution.
+fn pinned_tools(prefix: &Prefix) -> Result<Counts, Failure> {
+    let mut python = tools::Tools::find_or_fetch()?.command("python", prefix, &prefix.root)?;
+    python.arg(paths::workspace().join("tests/packages/pins.py"));
+    run_one("pinned tools", python, Duration::from_secs(60), &paths::packages().join("pinned-tools.log"))
 }
 
 #[cfg(test)]
