@@ -6,6 +6,7 @@
 
 use crate::bitmap::bits;
 use crate::hash::{TopicHash, HASH_MASK};
+use crate::hot_qos::FLAG_REMOTE;
 use crate::ident::{Kind, SlotId};
 use crate::layout::{seqlock, ContextEntry, ContextState, DetailWords, HotCell, SlotState, Word, HASH_FIELD};
 use crate::qos::Qos;
@@ -178,6 +179,14 @@ impl Registry {
     pub fn have_same_type_name(&self, one: SlotId, other: SlotId) -> bool {
         let (Some(one), Some(other)) = (self.words_of(one), self.words_of(other)) else { return false };
         one.has_type_name_of(&other)
+    }
+
+    /// Whether `peer` is the proxy of a remote endpoint that has the type name of `own`, but no type hash. Its bridge
+    /// replaces it by one with the hash of the local endpoints. `None` if a slot is not visible. It does not allocate.
+    pub fn awaits_type_hash(&self, peer: SlotId, own: SlotId) -> Option<bool> {
+        let peer = self.words_of(peer)?;
+        let lacks_hash = peer.flags() & FLAG_REMOTE != 0 && !peer.type_hash().is_known();
+        Some(lacks_hash && peer.has_type_name_of(&self.words_of(own)?))
     }
 
     fn words_of(&self, s: SlotId) -> Option<DetailWords> {

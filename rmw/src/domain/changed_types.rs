@@ -134,7 +134,7 @@ pub(crate) fn warn_of_changed_type(registry: &Registry, own: SlotId, peer: SlotI
     }
     let Some(own) = registry.detail(own) else { return };
     let Some(peer) = registry.detail(peer) else { return };
-    // A bridge is about to give a remote endpoint without a hash the hash of the local endpoints.
+    // Without a hash, nothing is known about the peer's definition.
     if peer.type_hash.is_known() {
         let (topic, why) = (&own.name, explain(registry, &own, &peer));
         log::warn!("messages on {topic} cannot be delivered: {why}. `shoal why {topic}` names the nodes");

@@ -118,6 +118,22 @@ fn both_sides_are_told_of_another_type_on_their_topic() {
     assert_eq!(reader.event(EventKind::IncompatibleQos).take().unwrap(), Status::IncompatibleQos(totals(0, 0), None));
 }
 
+#[test]
+fn a_proxy_without_a_hash_has_another_type_only_if_its_name_differs() {
+    let context = context(domain());
+    let writer = other_type(&node(&context, "near"), "/t");
+    let event = writer.event(EventKind::IncompatibleType);
+    let far = shoal_rmw::Node::new_remote(&context, "far", "/", 5).expect("a node");
+    for (name, version, expected) in
+        [("Other", 0, totals(0, 0)), ("Third", 0, totals(1, 1)), ("Other", 1, totals(2, 1))]
+    {
+        let ty =
+            TypeInfo { name: format!("test/msg/{name}"), hash: TypeHash { version, value: [0; 32] }, ..bytes_type() };
+        let _proxy = Subscription::new(&far, "/t", ty, Qos::default(), SubscriptionOptions::default()).unwrap();
+        assert_eq!(event.take().unwrap(), Status::Counted(expected), "{name}, {version}");
+    }
+}
+
 /// Every node asks for these events by default, so they must cost nothing while nothing happens.
 #[test]
 fn events_that_neither_time_nor_a_killed_peer_brings_cost_nothing_while_nothing_happens() {

@@ -172,7 +172,7 @@ impl PeerEvents {
         if found.hot.match_key() != endpoint.channel.match_key {
             let same = endpoint.registry.has_name(found.slot, &self.topic)?;
             let relation = if same { Relation::OtherType } else { Relation::OtherTopic };
-            if same {
+            if same && !endpoint.registry.awaits_type_hash(found.slot, endpoint.slot)? {
                 state.types.add(1);
                 warn_of_changed_type(&endpoint.registry, endpoint.slot, found.slot);
             }
