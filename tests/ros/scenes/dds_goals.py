@@ -37,6 +37,7 @@ def goals(stage: Stage) -> None:
         is_kill = fault % 2 == 1
         seconds = stage.random.uniform(0, 2 if is_kill else stage.options.longest_outage)
         stage.say(f"{'no bridge' if is_kill else 'an outage'} for {seconds:.1f} s")
+        begun = time.monotonic()
         if is_kill:
             stage.kill_bridge(bridge)
             time.sleep(seconds)
@@ -45,7 +46,8 @@ def goals(stage: Stage) -> None:
             link.cut()
             time.sleep(seconds)
             link.mend()
-        if is_kill or seconds > SHORTEST_LEASE:
+        # On a busy machine, an outage lasts longer than planned.
+        if is_kill or time.monotonic() - begun > SHORTEST_LEASE:
             stage.wait(lambda: outward.missing_after_restart(bridge) if is_kill else outward.missing())
             # Fast DDS discards the requests that have not reached the bridge. Only the client's graph shows that.
             stage.wait(lambda: not inward.has_seen_a_new_server() and inward.missing())

@@ -71,11 +71,12 @@ def order(action: str = "drive") -> None:
         client.send_goal_async(Fibonacci.Goal(order=number)).add_done_callback(follow)
 
     def is_answered() -> bool:
-        """Whether a goal and its result cross now. Such a goal has a negative number."""
+        """Whether a goal, its result and a cancel cross now. Such a goal has a negative number."""
         accepted = client.send_goal_async(Fibonacci.Goal(order=next(probes)))
         if not ros.spin_until(accepted.done, 2):
             return False
-        return bool(ros.spin_until(accepted.result().get_result_async().done, 2))
+        calls = accepted.result().get_result_async, accepted.result().cancel_goal_async
+        return all(ros.spin_until(call().done, 2) for call in calls)
 
     probes = itertools.count(-2, -2)
     node.create_timer(GOAL_PERIOD, send_next)
