@@ -171,6 +171,21 @@ def check_black_box(machine: Machine) -> None:
     print("shoal-black-box runs")
 
 
+def check_order_of_black_box(machine: Machine) -> None:
+    """As at a boot and a shutdown, one target starts and stops a node and the black box."""
+    node, box = "shoal-node@ordered.service", "shoal-black-box.service"
+    machine.path("/etc/shoal/nodes/ordered.env").write_text('COMMAND="sleep infinity"\n')
+    target = f"[Unit]\nWants={node} {box}\nPropagatesStopTo={node} {box}\n"
+    machine.path("/etc/systemd/system/both.target").write_text(target)
+    machine.run("systemctl daemon-reload; systemctl start both.target; test -d /var/lib/shoal-black-box/current")
+    machine.run("systemctl stop both.target")
+
+    def finished_jobs() -> list[str]:
+        units = machine.run(f"journalctl JOB_RESULT=done UNIT={node} UNIT={box} --output=cat --output-fields=UNIT")
+        return units.split()
+    until("the black box has run around the node", lambda: finished_jobs()[-4:] == [box, node, node, box])
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--restarts", type=int, required=True, help="how often each service is restarted")
@@ -190,6 +205,7 @@ def main() -> None:
             live_through(robot, "/run/shoal", options.restarts)
             check_shipped_setup(robot)
             check_black_box(machine)
+            check_order_of_black_box(machine)
             for bridge in options.programs[1:]:
                 check_bridge(machine, bridge.name)
             robot.units("stop", *NODES)

@@ -3,6 +3,7 @@
 //! - `size`, `black_box`, `choice`, `storage`, `options`: the command line
 //! - `line`: the output during a recording
 //! - `commands`, `signals`: how other processes make the recorder flush, stop, pause and so on
+//! - `systemd`: the readiness of a black box
 
 mod black_box;
 mod choice;
@@ -12,6 +13,7 @@ mod options;
 mod signals;
 mod size;
 mod storage;
+mod systemd;
 
 pub use options::Options;
 
@@ -35,11 +37,16 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let wanted = options.wanted(place.joinable()?)?;
     let has_snapshots = wanted.has_snapshots();
     let writes_only_snapshots = wanted.snapshots.is_some();
+    let is_black_box = wanted.black_box.is_some();
     let recorder = Recorder::new(wanted).map_err(|error| match error {
         Error::DiskFull { path, free } => Problem::DiskFull { folder: path, free },
         error => error.into(),
     })?;
     signals::obey(recorder.control())?;
+    if is_black_box {
+        // If a service manager waits for this in vain, it reports its time-out.
+        let _ = systemd::report_ready();
+    }
     let pending = Arc::new(Pending::default());
     if options.commands {
         Commands { control: recorder.control(), has_snapshots, in_frames: options.frames.is_some() }
