@@ -3,13 +3,14 @@
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
-    graph, remote_identity, Context, Encapsulation, Incoming, JournalOptions, Node, Outgoing, Publisher, Relayed,
+    graph, remote_identity, Context, Encapsulation, Incoming, JournalOptions, Node, Outgoing, Publisher, Qos, Relayed,
     Result, Subscription, SubscriptionOptions, CDR_LITTLE_ENDIAN,
 };
 use std::sync::Arc;
+use std::time::Duration;
 
-/// A message that another computer has sent.
-struct Passed(Relayed);
+/// A message that another computer has sent, and its age.
+struct Passed(Relayed, Duration);
 
 impl Outgoing for Passed {
     fn size(&self) -> Result<usize> {
@@ -28,11 +29,15 @@ impl Outgoing for Passed {
     fn relayed(&self) -> Option<Relayed> {
         Some(self.0)
     }
+
+    fn age(&self) -> Duration {
+        self.1
+    }
 }
 
 fn pass(publisher: &Publisher, origin: u32, sequence: u32, is_history: bool) {
     let relayed = Relayed { origin, sequence, is_history, source_timestamp: 77 };
-    publisher.publish(&Passed(relayed)).expect("publishing works");
+    publisher.publish(&Passed(relayed, Duration::ZERO)).expect("publishing works");
 }
 
 fn remote(context: &Arc<Context>) -> Arc<Node> {
@@ -141,4 +146,19 @@ fn endpoints_of_other_computers_do_not_meet_here() {
     let identities: Vec<_> = entries.iter().filter(|entry| entry.name == "far").map(remote_identity).collect();
     assert_eq!(identities, [Some(5); 2]);
     assert!(entries.iter().filter(|entry| entry.name == "near").all(|entry| remote_identity(entry).is_none()));
+}
+
+#[test]
+fn a_message_that_arrives_expired_does_not_hide_the_history_before_it() {
+    const LIFESPAN: Duration = Duration::from_secs(20);
+    let context = context(domain());
+    let qos = Qos { lifespan: LIFESPAN.as_nanos() as i64, ..latched(7) };
+    let writer = publisher(&remote(&context), "/map", qos);
+    let reader = subscription(&node(&context, "r"), "/map", latched(7));
+    for sequence in 1..=10 {
+        let relayed = Relayed { origin: 9, sequence, is_history: false, source_timestamp: 77 };
+        let age = if sequence == 6 { LIFESPAN } else { Duration::ZERO };
+        writer.publish(&Passed(relayed, age)).expect("publishing works");
+    }
+    assert_eq!(numbers(&reader), [4, 5, 7, 8, 9, 10]);
 }

@@ -120,8 +120,9 @@ impl Samples {
         ring::preview(&memory, cell.ring(), source.in_ring(sequence)).map(|preview| preview.meta)
     }
 
-    /// The number of any unread sample that has expired, if the source has its history in its ring. The earlier samples
-    /// have expired too, even if the ring has reused their slots.
+    /// The number of the oldest unread sample that still has its slot, if that sample has expired and the source has its
+    /// history in its ring. The earlier samples then count as expired too. A later sample would prove nothing, because
+    /// a bridge backdates its samples.
     pub(super) fn find_expired_history(
         &mut self,
         sources: &Sources,
@@ -132,15 +133,17 @@ impl Samples {
             return None;
         }
         let mut unknown = source.watermark() + 1..sources.head(source)?.saturating_add(1);
+        let mut expired = None;
         while !unknown.is_empty() {
             let middle = unknown.start + (unknown.end - unknown.start) / 2;
-            match self.slot_of(sources, source, middle) {
-                Some(meta) if is_expired(meta.sent_at) => return Some(middle),
-                Some(_) => unknown.end = middle,
-                None => unknown.start = middle + 1,
+            if let Some(meta) = self.slot_of(sources, source, middle) {
+                expired = is_expired(meta.sent_at).then_some(middle);
+                unknown.end = middle;
+            } else {
+                unknown.start = middle + 1;
             }
         }
-        None
+        expired
     }
 
     /// The send time of the source's first unread sample.
