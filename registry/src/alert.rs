@@ -25,7 +25,7 @@ impl Registry {
     /// lock.
     pub fn is_cut_off(&self) -> bool {
         self.check_files();
-        self.removals.has(Removal::CutOff)
+        self.removals.has(Removal::CutOff) || self.removals.has(Removal::Hidden)
     }
 
     /// Checks the domain's files, and logs each finding once. The caller must hold no lock.
@@ -54,6 +54,9 @@ impl Registry {
     }
 
     fn removed_names(&self) -> Option<Removal> {
+        if self.dir.is_lost() {
+            return Some(if self.dir.is_removed() { Removal::CutOff } else { Removal::Hidden });
+        }
         let is_split = self.beacon.sees_others();
         let has_registry = self.map.file().is_some_and(|file| self.dir.names_file(FILE, file));
         if has_registry && self.lock.is_named(&self.dir, LOCK) {
@@ -82,7 +85,7 @@ impl Registry {
     /// This also finds survivors of older releases, which have no beacon.
     pub fn report_survivors(&self) {
         let mut others = survivors::in_proc(self.dir.path());
-        others.retain(|process| process.lock != self.lock.inode());
+        others.retain(|process| !process.uses_lock(self.lock.inode()));
         for other in &others {
             other.alert();
         }

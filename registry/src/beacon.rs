@@ -57,6 +57,14 @@ impl Beacon {
         }
     }
 
+    /// Whether another process is a member with the same lock file.
+    pub(crate) fn is_lit(&self) -> bool {
+        self.places.iter().any(|(file, bytes)| {
+            let own = bytes.start + self.own;
+            file.has_byte_lock(own..own + 1)
+        })
+    }
+
     /// Whether the domain has members with another lock file than this process.
     pub(crate) fn sees_others(&self) -> bool {
         self.places.iter().any(|(file, bytes)| {

@@ -35,7 +35,7 @@ pub enum ObserveError {
         path: PathBuf,
     },
     /// The domain has members, but its files were removed, and this process cannot get them from the members.
-    #[error("nodes run in {path}, but their files were removed: new nodes do not see them. Start all of them again")]
+    #[error("nodes run in {path}, but their files were removed or renamed: new nodes do not see them. Start all of them again")]
     Removed {
         /// The domain directory.
         path: PathBuf,
@@ -298,7 +298,7 @@ pub fn has_survivors(path: &Path, observer: Option<&Observer>) -> bool {
         let named = || path.join(LOCK).metadata().map_or(0, |found| found.ino());
         let own = observer.filter(|observer| observer.is_inhabited()).map_or_else(named, |it| it.lock.inode());
         Beacon::open(path, own).is_ok_and(|beacon| beacon.sees_others())
-            || survivors::in_proc(path).iter().any(|process| process.lock != own)
+            || survivors::in_proc(path).iter().any(|process| !process.uses_lock(own))
     };
     // A domain that is created during the first check looks like survivors.
     check() && check()

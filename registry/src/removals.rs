@@ -14,6 +14,8 @@ pub(crate) enum Removal {
     Names,
     /// Newcomers start a second domain.
     CutOff,
+    /// Newcomers start a second domain, because the path no longer leads to the directory, which still exists.
+    Hidden,
     /// This context is in a second domain, beside survivors.
     Beside,
     /// The context with this id has lost a segment.
@@ -29,9 +31,12 @@ impl Removal {
                  them, unless they run on an older rmw_shoal or cannot reach a running node. {ADVICE}"
             ),
             Removal::CutOff => REMOVED.to_owned(),
+            Removal::Hidden => "the folder of this domain was renamed, or hidden by a mount, while its nodes run. Nodes \
+                                that start from now on do not see them: start all of them again"
+                .to_owned(),
             Removal::Beside => format!(
-                "nodes still run in this domain whose files were removed, so this process is in a second domain and does \
-                 not see them: start those nodes again. {ADVICE}"
+                "nodes still run in this domain whose files were removed, renamed or hidden by a mount, so this process \
+                 is in a second domain and does not see them: start those nodes again. {ADVICE}"
             ),
             Removal::Segment(owner) if owner == own => format!(
                 "files with messages of this process were removed, so other nodes lose those messages: start this \

@@ -1,13 +1,14 @@
-//! *Survivors*: living members of a domain whose files somebody has removed.
+//! *Survivors*: living members of a domain whose files somebody has removed, renamed, or hidden by a mount.
 //!
 //! A removed file cannot get its name back, but the survivors still have it open. So a newcomer gets `lock` and
 //! `registry` from a survivor: from its [keeper](crate::keeper) in a group's domain, and otherwise through `/proc`. That
 //! helps only while the domain's directory exists, because no process can create a file in a removed directory.
 
-use crate::beacon;
+use crate::beacon::{self, Beacon};
 use crate::layout::{Header, Identity, Map, FILE, HEADER_LEN, LOCK, PRESENCE, REGISTRY_LEN};
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{receive_files, send_files, DomainDir, Segment};
+use std::collections::BTreeSet;
 use std::fs::{read_dir, read_link, File, Metadata, OpenOptions};
 use std::io::ErrorKind;
 use std::os::fd::{AsFd, AsRawFd};
@@ -82,13 +83,17 @@ fn ask_keepers(dir: &DomainDir) -> Option<Files> {
 /// A member of a domain, as `/proc` shows it to its own user and to root.
 pub(crate) struct Process {
     files: Files,
-    /// The inode of the member's lock file.
-    pub(crate) lock: u64,
+    lock: Metadata,
     /// Whether the member's directory is the one that the domain's path leads to.
     has_directory: bool,
 }
 
 impl Process {
+    /// Whether the member's lock file is the one with this inode in the domain's current directory.
+    pub(crate) fn uses_lock(&self, inode: u64) -> bool {
+        self.has_directory && self.lock.ino() == inode
+    }
+
     /// Makes the members of this process's domain check their files, and log what they find.
     pub(crate) fn alert(&self) {
         let segment = Segment::reopen(&self.files.registry, FILE.into(), HEADER_LEN, REGISTRY_LEN).ok();
@@ -110,44 +115,68 @@ pub(crate) fn in_proc(path: &Path) -> Vec<Process> {
     let pids = entries.filter(|entry| entry.file_name().to_str().is_some_and(|name| name.parse::<u32>().is_ok()));
     let mut found: Vec<Process> = Vec::new();
     for pid in pids {
-        let is_new = |process: &Process| found.iter().all(|known| known.lock != process.lock);
-        let process = examine(&Descriptors::of(&pid.path(), &root), &root, &dir).filter(is_new);
-        found.extend(process);
+        let open = Descriptors::of(&pid.path());
+        for process in open.domains().into_iter().filter_map(|held| examine(&open, held, &root, &dir)) {
+            if !found.iter().any(|known| is_same(&known.lock, &process.lock)) {
+                found.push(process);
+            }
+        }
     }
     found
 }
 
-fn examine(open: &Descriptors, root: &Path, dir: &Path) -> Option<Process> {
-    let files = Files { registry: open.only(&dir.join(FILE))?, lock: open.only(&dir.join(LOCK))? };
-    // In another mount namespace, the same path may lead to another directory.
-    let theirs = open.only(root)?.metadata().ok()?;
+/// Checks whether a process that has the directory `held` open is a member of the domain with the directory `dir`.
+fn examine(open: &Descriptors, held: &Path, root: &Path, dir: &Path) -> Option<Process> {
+    let files = Files { registry: open.only(&held.join(FILE))?, lock: open.only(&held.join(LOCK))? };
+    let lock = files.lock.metadata().ok().filter(Metadata::is_file)?;
     let ours = root.metadata().ok()?;
-    let is_here = is_same(&theirs, &ours) || (theirs.nlink() == 0 && theirs.dev() == ours.dev());
-    if !is_here || !files.lock.metadata().ok()?.is_file() {
+    let is_here = if held == dir {
+        // In another mount namespace, the same path may lead to another directory.
+        let theirs = open.only(root)?.metadata().ok()?;
+        is_same(&theirs, &ours) || (theirs.nlink() == 0 && theirs.dev() == ours.dev()) || open.has_our_mounts()
+    } else {
+        // The beacon of a renamed directory still has the old name.
+        lock.dev() == ours.dev() && Beacon::open(dir, lock.ino()).is_ok_and(|beacon| beacon.is_lit())
+    };
+    // A process keeps the files open for some time after it has left.
+    if !is_here || !LockFile::reopen(&files.lock).ok()?.is_held_by_another(PRESENCE).ok()? {
         return None;
     }
-    // A process keeps the files open for some time after it has left.
-    let lock = LockFile::reopen(&files.lock).ok().filter(|lock| lock.is_held_by_another(PRESENCE).unwrap_or(false))?;
-    let theirs = open.only(dir).and_then(|dir| dir.metadata().ok());
+    let theirs = open.only(held).and_then(|dir| dir.metadata().ok());
     let has_directory = match (theirs, dir.metadata()) {
         (Some(theirs), Ok(ours)) => is_same(&theirs, &ours),
         _ => false,
     };
-    Some(Process { files, lock: lock.inode(), has_directory })
+    Some(Process { files, lock, has_directory })
 }
 
 fn is_same(one: &Metadata, other: &Metadata) -> bool {
     one.dev() == other.dev() && one.ino() == other.ino()
 }
 
-/// The files that a process has open below a directory: each link in `/proc`, and the path that the file has or had.
-struct Descriptors(Vec<(PathBuf, PathBuf)>);
+/// The files that a process has open.
+struct Descriptors {
+    process: PathBuf,
+    /// Each link in `/proc`, and the path that its file has or had.
+    links: Vec<(PathBuf, PathBuf)>,
+}
 
 impl Descriptors {
-    fn of(process: &Path, root: &Path) -> Descriptors {
+    fn of(process: &Path) -> Descriptors {
         let links = read_dir(process.join("fd")).into_iter().flatten().flatten().map(|entry| entry.path());
-        let with_target = |link: PathBuf| target_of(&link).filter(|to| to.starts_with(root)).map(|to| (link, to));
-        Descriptors(links.filter_map(with_target).collect())
+        let with_target = |link: PathBuf| target_of(&link).map(|to| (link, to));
+        Descriptors { process: process.to_owned(), links: links.filter_map(with_target).collect() }
+    }
+
+    /// The directories in which the process has a registry open.
+    fn domains(&self) -> BTreeSet<&Path> {
+        self.links.iter().filter(|(_, to)| to.ends_with(FILE)).filter_map(|(_, to)| to.parent()).collect()
+    }
+
+    /// Whether the process is in the mount namespace of this thread.
+    fn has_our_mounts(&self) -> bool {
+        let theirs = read_link(self.process.join("ns/mnt")).ok();
+        theirs.is_some() && theirs == read_link("/proc/thread-self/ns/mnt").ok()
     }
 
     /// The file with this path. `None` if the process has several, because then it is unknown which files belong
@@ -158,7 +187,7 @@ impl Descriptors {
         let is_it = |file: &File| {
             target_of(Path::new(&format!("/proc/self/fd/{}", file.as_raw_fd()))).is_some_and(|to| to == path)
         };
-        let mut files = self.0.iter().filter(|(_, to)| to == path).filter_map(|(link, _)| open(link)).filter(is_it);
+        let mut files = self.links.iter().filter(|(_, to)| to == path).filter_map(|(link, _)| open(link)).filter(is_it);
         let first = files.next()?;
         let found = first.metadata().ok()?;
         files.all(|other| other.metadata().is_ok_and(|other| is_same(&other, &found))).then_some(first)

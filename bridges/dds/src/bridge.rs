@@ -131,7 +131,7 @@ impl Bridge {
 
     /// Returns a reason if the worker has to restart.
     fn tick(&mut self) -> Result<Option<&'static str>> {
-        if self.member.context.dir().is_removed() {
+        if self.member.context.dir().is_lost() {
             return Ok(Some("the files of the domain were removed"));
         }
         if self.active.is_none() {

@@ -262,7 +262,7 @@ impl Bridge {
 
     fn tick(&mut self) -> Result<()> {
         self.next_tick = Instant::now() + TICK;
-        if self.member.context.dir().is_removed() {
+        if self.member.context.dir().is_lost() {
             return Err(Error::Outlived("the files of the domain were removed"));
         }
         if self.outbox.links.is_abandoned() {

@@ -9,6 +9,7 @@ use nix::sys::pthread::{pthread_self, Pthread};
 use parking_lot::{RwLock, RwLockReadGuard};
 use shoal_registry::{ClaimError, JoinOptions, Registration, Registry, SlotId, Unread};
 use shoal_shm::arena::{Arena, Cache};
+use shoal_shm::segment::Space;
 use shoal_shm::sync::{AtomicU32, Mutex, Ordering};
 
 use crate::domain::adaptive_spin;
@@ -18,7 +19,8 @@ use crate::domain::eviction::Evictable;
 use crate::domain::lock_step::gate::{Gate, StepState};
 use crate::domain::neighbours::{other_shm, Advertisement};
 use crate::domain::peers::Peers;
-use crate::domain::place::Place;
+use crate::domain::pinned::PinnedMemory;
+use crate::domain::place::{is_chosen_mount_point, Place};
 use crate::domain::room::RoomSearch;
 use crate::journal::folder::Home;
 use crate::values::config::Config;
@@ -58,6 +60,7 @@ pub struct Context {
     joined: JoinOptions,
     arena: Arc<Mutex<Arena>>,
     peers: Peers,
+    pinned: PinnedMemory,
     callbacks: Arc<dyn Callbacks>,
     gate: Arc<Gate>,
     next_endpoint: AtomicU32,
@@ -111,8 +114,11 @@ impl Context {
             registry.clear_deserted(&join, &private_prefix(options.domain_id));
         } else {
             registry.start_keeper();
-            // If all their files were removed, only their names on the network show survivors of older releases.
-            if registry.is_first() && other_shm::has_own_shm(&join.root, options.domain_id as u64) {
+            // No beacon shows the survivors of older releases, or those below a new mount.
+            let may_have_survivors = || {
+                other_shm::has_or_had_own_shm(&join.root, options.domain_id as u64) || is_chosen_mount_point(&join.root)
+            };
+            if registry.is_first() && may_have_survivors() {
                 registry.report_survivors();
             }
         }
@@ -122,6 +128,7 @@ impl Context {
         let arena = Arc::new(Mutex::new(Arena::new(registry.dir().clone(), prefix)));
         Ok(Arc::new(Self {
             peers: Peers::of_member(&registry),
+            pinned: PinnedMemory::new(),
             closed: ClosedWriters::new(registry.clone(), arena.clone()),
             arena,
             registry,
@@ -324,6 +331,12 @@ impl Context {
             let unused_for = u64::try_from(unused_for.as_nanos()).unwrap_or(u64::MAX);
             Evictable::find(&self.registry, &self.peers, unused_for).evict_unneeded(u64::MAX);
         }
+    }
+
+    /// By how many bytes a queue would exceed its limit, if its memory that cannot be evicted grew from `owned` to
+    /// `needed` bytes.
+    pub(crate) fn excess_of_pinned(&self, space: Space, owned: u64, needed: u64) -> u64 {
+        self.pinned.excess(&self.registry, &self.peers, space, owned, needed)
     }
 
     /// Claims a registry slot. Makes room if the registry has to grow in a full file system.

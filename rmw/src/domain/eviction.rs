@@ -13,6 +13,7 @@ use shoal_shm::offer::{Offer, Route};
 use crate::domain::interest::{Interest, Interests};
 use crate::domain::peers::Peers;
 use crate::values::clock::mono_ns;
+use crate::values::space::Usage;
 
 /// A block that may be evicted.
 struct Candidate {
@@ -38,6 +39,8 @@ pub(super) struct Evictable<'a> {
     unread: HashMap<Route, Queue>,
     /// The bytes of the blocks that readers hold or that other processes are evicting, which may be free soon.
     busy: u64,
+    /// The bytes of the samples in rings that QoS promises.
+    promised: u64,
 }
 
 impl<'a> Evictable<'a> {
@@ -50,7 +53,7 @@ impl<'a> Evictable<'a> {
         let latest = mono_ns().saturating_sub(unused_for);
         all.retain(|candidate| candidate.offer.used_at <= latest);
         all.sort_by_key(|Candidate { offer, .. }| (offer.used_at, offer.sample.map(|sample| sample.sequence)));
-        let mut found = Self { registry, unneeded: Vec::new(), unread: HashMap::new(), busy: 0 };
+        let mut found = Self { registry, unneeded: Vec::new(), unread: HashMap::new(), busy: 0, promised: 0 };
         let mut interests = Interests::new(registry, peers);
         for candidate in all {
             found.add(candidate, &mut interests);
@@ -65,6 +68,10 @@ impl<'a> Evictable<'a> {
         let interest =
             sample.filter(|_| evictor.is_none()).map_or(Interest::None, |sample| interests.of(&sample, used_at));
         if interest == Interest::Promised {
+            // The copies in a key table count as pinned, because only their owner can drop them.
+            if sample.is_some_and(|sample| sample.route.addressee != sample.route.sender) {
+                self.promised = self.promised.saturating_add(len);
+            }
             return;
         }
         let is_held =
@@ -89,6 +96,14 @@ impl<'a> Evictable<'a> {
     /// The bytes that may be free soon.
     pub(super) fn busy_bytes(&self) -> u64 {
         self.busy
+    }
+
+    /// What the memory of the domain consists of.
+    pub(super) fn usage(&self) -> Usage {
+        let unneeded = self.unneeded.iter().map(|candidate| candidate.offer.len);
+        let evictable = unneeded.fold(self.unread_bytes(), u64::saturating_add);
+        let offered = evictable.saturating_add(self.busy).saturating_add(self.promised);
+        Usage { evictable, pinned: self.registry.dir().bytes_of_files().saturating_sub(offered) }
     }
 
     /// Evicts blocks that nobody will read, until the file system has `wanted` free bytes.

@@ -10,6 +10,7 @@ use shoal_shm::ring;
 use crate::domain::marks::{class_bit, is_drained};
 use crate::domain::matching::{is_lossless, kept};
 use crate::domain::peers::{PeerViews, Peers};
+use crate::domain::queue;
 use crate::values::clock::{mono_ns, RECORDER_PATIENCE};
 
 /// How much a sample is wanted.
@@ -22,7 +23,7 @@ pub(super) enum Interest {
     /// Like `Unread`, but the reader is reliable and KEEP_ALL, and the publisher has ended. A publisher that restarts
     /// leaves such samples each time, so they cannot be promised.
     Left,
-    /// The sample is history, or a reliable KEEP_ALL subscription has not read it.
+    /// The sample is history or an unacknowledged item, or a reliable KEEP_ALL subscription has not read it.
     Promised,
 }
 
@@ -108,11 +109,15 @@ impl<'a> Interests<'a> {
     fn by_all_readers(&self, sender: SlotId) -> Option<Wanted> {
         let (detail, cell) = (self.registry.detail(sender)?, self.registry.hot(sender.index)?);
         let readers = if detail.kind == Kind::Client { Kind::Service } else { Kind::Subscription };
-        // A journal has the promised samples on disk.
-        let makes_promises = readers == Kind::Subscription && !cell.qos().is_journaled();
+        let items = queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()?;
+        // A journal has the promised samples on disk, and a work queue promises only its unacknowledged items.
+        let makes_promises = readers == Kind::Subscription && !cell.qos().is_journaled() && items.is_none();
         let mut wanted = Wanted { awaits_recorder: cell.qos().has_first_samples(), ..UNWANTED };
         if readers == Kind::Subscription && cell.qos().has_lifespan() {
             wanted.lifespan = u64::try_from(detail.qos.lifespan).unwrap_or(u64::MAX);
+        }
+        if let Some(items) = items {
+            wanted.promised_after = items.done_up_to(0, ring::newest(cell.head()));
         }
         // History ends with its publisher.
         let is_closed = self.registry.slot_state(sender) == Some(SlotState::Closed);

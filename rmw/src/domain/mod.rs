@@ -18,6 +18,7 @@ pub(crate) mod note_file;
 pub(crate) mod notes;
 pub(crate) mod notice;
 pub(crate) mod peers;
+mod pinned;
 pub(crate) mod place;
 pub(crate) mod queue;
 pub(crate) mod room;

@@ -1,12 +1,22 @@
 //! How the publishers of a computer share the file system of shared memory.
 //!
 //! The rule is that of a network switch whose ports share one buffer: a queue may be only as long as the free space
-//! allows. So no publisher needs to know what the others have, and programs that are not ROS nodes count, too.
+//! allows. So no publisher needs to know what the others have, and programs that are not ROS nodes count, too. Only when
+//! memory is tight do the queues that cannot be evicted have a [common limit](limit_of_pinned).
 
 use shoal_shm::segment::Space;
 
-/// Every publisher may use this many bytes, however full the file system is.
+/// The smallest share, however full the file system is.
 const MIN_SHARE_BYTES: u64 = 32 << 10;
+
+/// Every queue may use this many bytes, whatever the others use. They hold 15 short messages.
+pub(crate) const MIN_QUEUE_BYTES: u64 = 8 << 10;
+
+/// A domain may always pin this many bytes, so that a few queues keep their shares in a nearly full file system.
+const MIN_PINNED_BYTES: u64 = 4 << 20;
+
+/// A queue grows by at most this many bytes before it asks the file system again.
+pub(crate) const STEP: u64 = 64 << 10;
 
 /// The bytes that are kept free for new messages: a quarter of the file system.
 fn reserve(space: Space) -> u64 {
@@ -32,6 +42,34 @@ pub(crate) fn share(space: Space, owned: u64) -> u64 {
 pub(crate) fn share_of_small(space: Space, owned: u64) -> u64 {
     let available = space.free.saturating_add(owned);
     (available.saturating_sub(2 * reserve(space)) / 2).max(least_share(space, available))
+}
+
+/// What the memory of a domain consists of, in bytes. Large samples that QoS promises are in neither part.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Usage {
+    /// What any process can free.
+    pub(crate) evictable: u64,
+    /// What only its owner can free: rings, small samples, and blocks that are not offered.
+    pub(crate) pinned: u64,
+}
+
+/// How many pinned bytes a queue may have, which has `owned` of them now.
+///
+/// The least shares of many idle queues would fill any file system. So they end when the pinned memory is twice as
+/// large as the room that a new message can get.
+pub(crate) fn limit_of_pinned(space: Space, usage: Usage, owned: u64) -> u64 {
+    let available = space.free.saturating_add(owned);
+    let of_others = usage.pinned.saturating_sub(owned);
+    let headroom = available.saturating_add(usage.evictable).saturating_sub(of_others / 2);
+    let least = MIN_PINNED_BYTES.saturating_sub(of_others).max(MIN_QUEUE_BYTES);
+    (available.saturating_sub(2 * reserve(space)) / 2).max(headroom / 32).max(least)
+}
+
+/// How many bytes a queue of `owned` bytes may use before it asks the file system again. Thousands of queues may use
+/// their grants much later, so a grant exceeds the queue by little.
+pub(crate) fn grant(space: Option<Space>, owned: u64) -> u64 {
+    let step = space.map_or(STEP, |space| (owned / 16).max(space.total / 16_384));
+    owned + step.clamp(MIN_QUEUE_BYTES / 2, STEP)
 }
 
 /// How many free bytes a context may keep reserved for its next allocations.
@@ -97,6 +135,16 @@ mod tests {
             }
         }
         assert!(space.free > 12 * MIB, "{space:?}");
+    }
+
+    #[test]
+    fn any_number_of_pinned_queues_leave_the_reserve_beyond_their_minimum() {
+        let mut space = Space { free: 64 * MIB, total: 64 * MIB };
+        for _ in 0..10_000 {
+            let usage = Usage { evictable: 0, pinned: space.total - space.free };
+            space.free -= limit_of_pinned(space, usage, 0) - MIN_QUEUE_BYTES;
+        }
+        assert!(!is_short(space), "{space:?}");
     }
 
     #[test]

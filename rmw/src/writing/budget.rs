@@ -20,18 +20,17 @@ use shoal_shm::sync::AtomicU64;
 
 use crate::domain::context::Context;
 use crate::values::clock::mono_ns;
-use crate::values::{error, space};
+use crate::values::error;
+use crate::values::space::{self, MIN_QUEUE_BYTES, STEP};
 use crate::writing::readers::{Offer, Readers};
 use crate::writing::sample::{Prepared, Scratch};
-
-/// A data writer may grow by this many bytes before it asks the file system again.
-pub(crate) const STEP: u64 = 64 << 10;
 
 /// A data writer that has reached its share asks the file system for its free space at most once in this many
 /// nanoseconds, unless a new shortage of memory was reported in the domain.
 const RECHECK: u64 = 100_000_000;
 
-/// A data writer does not wait for its readers while it uses at most this many bytes, however small its share is.
+/// A data writer does not wait for its readers while it uses at most this many bytes, however small its share is,
+/// unless it has reached its [`ceiling`].
 const LEAST_IN_FLIGHT: u64 = 256 << 10;
 
 /// A data writer that wants a larger share takes only blocks that their owners have not used for this long. So it
@@ -43,6 +42,8 @@ pub(crate) const UNUSED: Duration = Duration::from_secs(1);
 pub(crate) struct Budget {
     /// How many bytes the data writer may use before it drops unread samples.
     share: u64,
+    /// How many bytes the data writer may use before it waits for its readers. This is at least `share`.
+    in_flight: u64,
     /// The data writer may use this many bytes without asking the file system again. This is at most `share`.
     granted: u64,
     /// When the data writer last asked the file system, in ns of CLOCK_MONOTONIC.
@@ -128,24 +129,22 @@ impl RingMemory<'_> {
     }
 
     /// Lets other processes evict the large samples. The readers must have their marks, because an evictor concludes
-    /// from a missing mark that a reader has read everything. Only this data writer knows which items it may drop.
+    /// from a missing mark that a reader has read everything.
     #[inline]
     pub(crate) fn offer_samples(&mut self) {
-        if !matches!(self.promise, Promise::ItemsAfter(_)) {
-            let route = Route { sender: self.offer.slot.word(), addressee: 0 };
-            self.writer.offer(self.cache, route, |chunk| self.readers.is_read_by_user(chunk));
-        }
+        let route = Route { sender: self.offer.slot.word(), addressee: 0 };
+        self.writer.offer(self.cache, route, |chunk| self.readers.is_read_by_user(chunk));
     }
 
     /// For a data writer that waits for its readers: how many samples fit into its share, including the next one, which
     /// needs `more` bytes. That is at least one. `None`: no sample has to go.
     pub(crate) fn affordable_window(&mut self, more: u64) -> Option<u32> {
         let growth = self.writer.growth();
-        if self.cache.in_use() + more + growth <= self.budget.granted.max(LEAST_IN_FLIGHT) {
+        if self.cache.in_use() + more + growth <= self.budget.granted {
             return None;
         }
         self.update_share(more + growth);
-        let share = self.budget.share.max(LEAST_IN_FLIGHT);
+        let share = self.budget.in_flight;
         let needed = self.cache.in_use() + more;
         let mut excess = needed.saturating_sub(share).min(self.writer.kept_bytes());
         let mut surplus = 0;
@@ -262,7 +261,10 @@ impl RingMemory<'_> {
         let (registry, now, has_news) = (self.context.registry(), mono_ns(), self.has_news_of_a_shortage());
         let (needed, owned) = (self.cache.in_use() + more, self.cache.bytes());
         let has_asked_lately = self.budget.share > 0 && now.saturating_sub(self.budget.asked_at) < RECHECK;
-        if needed > self.budget.share && has_asked_lately && !has_news {
+        // Promised samples make a data writer grow beyond its share, and then it has to check its ceiling.
+        let grows_in_flight =
+            owned < needed && needed <= self.budget.in_flight && self.writer.kept() <= self.promised();
+        if needed > self.budget.share && has_asked_lately && !has_news && !grows_in_flight {
             return;
         }
         let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.promised().max(1);
@@ -280,9 +282,12 @@ impl RingMemory<'_> {
             self.context.free_unneeded_memory(UNUSED);
             found = registry.dir().space();
         }
-        let share = found.map_or(u64::MAX, |found| rule(found, owned));
-        let granted = share.min(needed.max(owned) + STEP);
-        *self.budget = Budget { share, granted, asked_at: now, shortages: registry.shortages(), ..*self.budget };
+        let most = found.map_or(u64::MAX, |found| ceiling(self.context, found, self.writer, self.size, more, needed));
+        let share = found.map_or(u64::MAX, |found| rule(found, owned)).min(most);
+        let in_flight = share.max(LEAST_IN_FLIGHT).min(most);
+        let granted = share.min(space::grant(found, needed.max(owned)));
+        *self.budget =
+            Budget { share, in_flight, granted, asked_at: now, shortages: registry.shortages(), ..*self.budget };
     }
 
     /// Asks readers to copy instead of holding samples, while the held samples and the history together would exceed
@@ -386,6 +391,22 @@ pub(crate) fn share_rule(writer: &Writer, size: usize, is_awaited: bool) -> fn(S
         space::share_of_calls
     } else {
         space::share
+    }
+}
+
+/// How many bytes a ring may use, so that its slots and small samples stay within their [limit](space::limit_of_pinned).
+/// The ring needs `needed` bytes, of which `more` are for its next sample of `size` bytes. `u64::MAX` if that is within
+/// the limit.
+pub(crate) fn ceiling(context: &Context, found: Space, writer: &Writer, size: usize, more: u64, needed: u64) -> u64 {
+    if !space::is_tight(found) || needed <= MIN_QUEUE_BYTES + size as u64 {
+        return u64::MAX;
+    }
+    let small_chunks = writer.chunks().flatten().map(|block| block.len).filter(|len| *len < LARGE);
+    let owned = writer.region_bytes() + small_chunks.sum::<u64>();
+    let pinned = if (size as u64) < LARGE { owned + more } else { owned };
+    match context.excess_of_pinned(found, owned, pinned) {
+        0 => u64::MAX,
+        excess => needed.saturating_sub(excess),
     }
 }
 

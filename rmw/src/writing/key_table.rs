@@ -23,7 +23,7 @@ use crate::domain::keys::{Drops, DROPS_ENTRY, MAX_KEYS};
 use crate::values::clock::mono_ns;
 use crate::values::message::Encapsulation;
 use crate::values::space;
-use crate::writing::budget::{STEP, UNUSED};
+use crate::writing::budget::UNUSED;
 
 /// The bytes before the body of a copy, which hold its sequence number.
 const PREFIX: usize = size_of::<u64>();
@@ -365,7 +365,14 @@ impl Allowance {
             context.free_unneeded_memory(UNUSED);
             share = find_share();
         }
-        self.granted = share.min(needed + STEP);
+        let found = context.registry().dir().space();
+        let is_limited = if size < LARGE { space::is_tight } else { space::is_short };
+        let excess =
+            found.filter(|found| is_limited(*found)).map_or(0, |found| context.excess_of_pinned(found, owned, needed));
+        if excess > 0 {
+            share = share.min(needed - excess);
+        }
+        self.granted = share.min(space::grant(found, needed));
         if needed > share {
             self.refused_until = now + RECHECK;
         }

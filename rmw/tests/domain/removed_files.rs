@@ -4,12 +4,13 @@
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::common::*;
 use shoal_rmw::{graph, wait, Context, Waitable};
-use shoal_test_support::{domain_root, isolated, listen, say, Process};
+use shoal_test_support::{domain_root, isolated, listen, mount, own_mounts, say, Process};
 
 /// The word of a registry with the time of the last sweep for dead processes. A sweep also notices removed files.
 struct LastSweep(File);
@@ -149,6 +150,63 @@ fn both_sides_log_a_second_domain_beside_nodes_whose_directory_was_removed() {
             survivor.finish();
             drop((newcomers, context(domain)));
             assert_eq!(logged::said().len(), before + 2, "{level}: the survivor has ended");
+        }
+    });
+}
+
+/// A process that waits for messages until it has logged something.
+#[test]
+#[ignore = "role"]
+fn spinner() {
+    logged::listen();
+    let context = context(parent_domain());
+    say("ready");
+    while logged::said().is_empty() {
+        wait(&context, &[], &mut [], Some(Duration::from_millis(50))).expect("waiting works");
+    }
+    say(logged::said()[0].contains("renamed, or hidden by a mount"));
+}
+
+/// `hide` gets the directory of a domain with a publishing and a spinning process.
+fn both_sides_log_a_second_domain(hide: impl FnOnce(&Path)) {
+    let domain = domain();
+    let before = logged::said().len();
+    let survivor = start_survivor(domain);
+    let spinner = start_child("removed_files::spinner", domain);
+    spinner.hears("ready");
+    let path = context(domain).dir().path().to_owned();
+    hide(&path);
+    let _newcomer = context(domain);
+    let told = survivor.ask("publish");
+    assert!(told.contains("renamed, or hidden by a mount"), "{told}");
+    spinner.hears("true");
+    let said = &logged::said()[before..];
+    assert!(said.len() == 1 && said[0].contains("second domain"), "{said:?}");
+    assert!(shoal_registry::has_survivors(&path, None), "`doctor` and `why` find nothing");
+}
+
+#[test]
+fn both_sides_log_a_second_domain_beside_nodes_whose_directory_was_renamed() {
+    isolated(|| {
+        logged::listen();
+        for level in 0..2 {
+            both_sides_log_a_second_domain(|path| {
+                let folder = path.ancestors().nth(level).expect("a directory");
+                std::fs::rename(folder, folder.with_file_name("old")).expect("ours");
+            });
+        }
+    });
+}
+
+#[test]
+fn both_sides_log_a_second_domain_beside_nodes_whose_directory_was_mounted_over() {
+    isolated(|| {
+        logged::listen();
+        // In two new file systems, the two lock files may have the same inode number.
+        let cover = || mount("tmpfs", domain_root(), 0, "size=16m");
+        match own_mounts().and_then(|()| cover()) {
+            Ok(()) => both_sides_log_a_second_domain(|_| cover().expect("it has worked before")),
+            Err(why) => println!("skipped: no rights for a file system of its own ({why})"),
         }
     });
 }

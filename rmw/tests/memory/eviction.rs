@@ -392,6 +392,25 @@ fn a_work_queue_waits_at_its_share_for_its_consumers() {
 }
 
 #[test]
+fn the_items_of_an_idle_work_queue_are_evicted_only_once_they_are_acknowledged() {
+    in_small_memory(|domain| {
+        let producer = publisher(&process(domain), "/t", keep_all());
+        producer.stream().make_queue(64, Duration::from_secs(3600)).expect("a queue");
+        for _ in 0..2 {
+            film(&producer, 1..=3);
+            assert!(publisher(&process(domain), "/map", depth(1)).publish(&Bytes(vec![1; MAP])).is_err());
+            let consumer = worker(&context(domain));
+            for number in 1..=3 {
+                let (body, item) = claim(&consumer).expect("an item");
+                assert!(body == vec![number; IMAGE] && acknowledge(&consumer, &item));
+            }
+            an_unrelated_message_arrives(domain, MAP);
+            assert_eq!(lost(&consumer), 0);
+        }
+    });
+}
+
+#[test]
 fn a_message_that_cannot_fit_evicts_no_live_queue_beside_a_killed_publisher() {
     in_small_memory(|domain| {
         let history = publisher(&process(domain), "/history", latched(1));

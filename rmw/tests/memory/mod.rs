@@ -6,3 +6,4 @@ mod keys;
 mod mappings;
 mod services;
 mod shortage;
+mod small_queues;

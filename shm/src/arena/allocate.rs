@@ -95,7 +95,9 @@ impl Arena {
     fn grow(&mut self, needed: u64) -> Result<(), AllocError> {
         let page = (page_size() as u64).min(FIRST_SEGMENT as u64);
         let needed = needed.next_multiple_of(page);
-        let wanted = segment_for(needed, self.pool.committed());
+        // No other process can evict the unused part of a segment.
+        let most = self.backing.total().map_or(MAX_GROWTH, |total| MAX_GROWTH.min(total / 64));
+        let wanted = segment_for(needed, self.pool.committed(), most);
         let number = u16::try_from(self.next_number).map_err(|_| AllocError::TooManySegments)?;
         let segment = match self.backing.create(number, wanted) {
             Err(AllocError::NoSpace { .. }) if wanted > needed => self.backing.create(number, needed)?,
@@ -109,10 +111,10 @@ impl Arena {
 }
 
 /// The length of the next segment, a multiple of the `needed` block size. A large arena grows by at most a quarter of
-/// its `committed` bytes, unless [`DOUBLING`] or one block is more. So few pages are reserved needlessly, and readers
-/// still have few files to map.
-fn segment_for(needed: u64, committed: u64) -> u64 {
-    let quarter = (committed / 4).min(MAX_GROWTH);
+/// its `committed` bytes and by at most `most`, unless [`DOUBLING`] or one block is more. So few pages are reserved
+/// needlessly, and readers still have few files to map.
+fn segment_for(needed: u64, committed: u64, most: u64) -> u64 {
+    let quarter = (committed / 4).min(most);
     let step = committed.clamp(FIRST_SEGMENT as u64, DOUBLING).max(quarter);
     (step / needed).max(1) * needed
 }

@@ -30,6 +30,12 @@ impl Backing {
         Backing::Heap { left: budget }
     }
 
+    /// The size of the file system in bytes, if it has one.
+    pub(super) fn total(&self) -> Option<u64> {
+        let Backing::Files { dir, .. } = self else { return None };
+        dir.space().map(|space| space.total)
+    }
+
     /// A new segment of `len` reserved bytes.
     pub(super) fn create(&mut self, number: u16, len: u64) -> Result<Segment, AllocError> {
         let bytes = usize::try_from(len).map_err(|_| AllocError::TooLarge { asked: len, most: usize::MAX as u64 })?;

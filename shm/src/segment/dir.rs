@@ -126,6 +126,12 @@ impl DomainDir {
         self.dir.metadata().is_ok_and(|held| held.nlink() == 0)
     }
 
+    /// Whether other processes cannot find the directory, because it was removed, renamed, or hidden by a mount.
+    pub fn is_lost(&self) -> bool {
+        // A relative path says nothing, because the working directory may have changed.
+        self.is_removed() || (self.path.is_absolute() && !self.is_current() && self.path.try_exists().is_ok())
+    }
+
     /// Removes a file.
     ///
     /// # Errors
@@ -223,6 +229,15 @@ impl DomainDir {
     /// The size and free space of the directory's file system. `None` if the file system has no limit.
     pub fn space(&self) -> Option<sys::Space> {
         sys::space(&self.dir)
+    }
+
+    /// How many bytes of the file system the directory's files take, as far as they can be listed.
+    pub fn bytes_of_files(&self) -> u64 {
+        let mut bytes = 0;
+        let _ = sys::each_name(&self.dir, &mut |name| {
+            bytes += sys::stat_at(&self.dir, name).map_or(0, |found| found.st_blocks as u64 * 512);
+        });
+        bytes
     }
 
     /// Opens an ordinary file of the directory for reading.

@@ -71,11 +71,11 @@ fn cut_off(host: &Host, path: &Path, second: Option<&Domain>) -> Finding {
     let names: Vec<String> = survivors.map(|process| format!("{} ({})", process.pid, process.name)).collect();
     let who = if names.is_empty() { String::new() } else { format!(": process {}", list(&names)) };
     let what = format!(
-        "the files in {} were removed while nodes used them. Those nodes still run, and they and all nodes that have \
-         started since do not see each other{who}",
+        "the files in {} were removed, renamed or hidden by a mount while nodes used them. Those nodes still run, and \
+         they and all nodes that have started since do not see each other{who}",
         path.display()
     );
-    wrong(what, format!("start again the nodes that ran before the removal. {PREVENTION}")).cause("removed")
+    wrong(what, format!("start again the nodes that ran before that. {PREVENTION}")).cause("removed")
 }
 
 fn lost_segments(domain: &Domain) -> Option<Finding> {

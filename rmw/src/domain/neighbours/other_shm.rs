@@ -59,9 +59,10 @@ fn advertised() -> Vec<(u64, Mounts)> {
     String::from_utf8_lossy(&sockets).lines().filter_map(parse).collect()
 }
 
-/// Whether a context of any user is in `domain` and has the `/dev/shm` of this process.
-pub(crate) fn has_own_shm(root: &Path, domain: u64) -> bool {
-    Mounts::own(root).is_some_and(|own| advertised().iter().any(|(id, other)| *id == domain && other.shm == own.shm))
+/// Whether a context of any user is in `domain`, and has the `/dev/shm` of this process or one that it has replaced.
+pub(crate) fn has_or_had_own_shm(root: &Path, domain: u64) -> bool {
+    let Some(own) = Mounts::own(root) else { return false };
+    advertised().iter().any(|(id, other)| *id == domain && (other.shm == own.shm || other.namespace == own.namespace))
 }
 
 /// Reads the name at the end of a line of `/proc/net/unix`.

@@ -1,0 +1,53 @@
+//! Measures the *pinned* memory of a domain, which no other process can evict, and limits the queues that add to it.
+//!
+//! The measure comes from the sizes of the domain's files and from the offers. So it includes stopped processes and
+//! older releases, and there is no shared count that a killed process could leave wrong.
+
+use shoal_registry::Registry;
+use shoal_shm::segment::Space;
+use shoal_shm::sync::Mutex;
+
+use crate::domain::eviction::Evictable;
+use crate::domain::peers::Peers;
+use crate::values::clock::mono_ns;
+use crate::values::space::{limit_of_pinned, Usage};
+
+/// A measurement is used for at most this many nanoseconds.
+const MAX_AGE: u64 = 100_000_000;
+
+#[derive(Clone, Copy)]
+struct Measurement {
+    usage: Usage,
+    free: u64,
+    taken_at: u64,
+}
+
+/// A context's last measurement. Measuring takes a system call for each file of the domain.
+pub(super) struct PinnedMemory(Mutex<Option<Measurement>>);
+
+impl PinnedMemory {
+    pub(super) fn new() -> Self {
+        Self(Mutex::new(None))
+    }
+
+    /// By how many bytes a queue would exceed its limit, if its pinned bytes grew from `owned` to `needed`.
+    pub(super) fn excess(&self, registry: &Registry, peers: &Peers, space: Space, owned: u64, needed: u64) -> u64 {
+        let worst = Usage { evictable: 0, pinned: space.total.saturating_sub(space.free) };
+        if needed <= limit_of_pinned(space, worst, owned) {
+            return 0;
+        }
+        needed.saturating_sub(limit_of_pinned(space, self.usage(registry, peers, space), owned))
+    }
+
+    fn usage(&self, registry: &Registry, peers: &Peers, space: Space) -> Usage {
+        let is_current = |last: &Measurement| {
+            mono_ns().saturating_sub(last.taken_at) < MAX_AGE && last.free.abs_diff(space.free) <= space.total / 128
+        };
+        if let Some(last) = self.0.lock().filter(is_current) {
+            return last.usage;
+        }
+        let usage = Evictable::find(registry, peers, 0).usage();
+        *self.0.lock() = Some(Measurement { usage, free: space.free, taken_at: mono_ns() });
+        usage
+    }
+}
