@@ -82,6 +82,8 @@ pub(crate) struct Calls {
     open: RecordedCalls<Guid>,
     /// The services for which calls have waited, and when they returned.
     returned: HashMap<Arc<str>, Time>,
+    /// The goals that were open when one of several servers left, and until when another server may still answer them.
+    doubted: HashMap<CallId, Time>,
     /// The responses for which there was no shared memory, and when they were last tried.
     undelivered: Vec<(CallId, Payload, Time)>,
     started: Time,
@@ -98,6 +100,7 @@ impl Calls {
             mirrors: HashMap::new(),
             open,
             returned: HashMap::new(),
+            doubted: HashMap::new(),
             undelivered: Vec::new(),
             started: now,
             ledger,
@@ -168,7 +171,14 @@ impl Calls {
             log::warn!("the DDS service {name:?} is out of reach, so {waiting} calls get no response until it returns");
         }
         // A server that has restarted is on DDS before the lease of the old one ends.
-        self.recover(|call| *call.group == *name && call.recovery() != Recovery::GiveUp);
+        self.recover(|call| *call.group == *name && call.may_repeat());
+        let is_goal = |call: &Call| *call.group == *name && call.recovery() == Recovery::Accept;
+        if self.service(name).is_none() {
+            self.recover(is_goal);
+        } else {
+            let goals = self.open.services.open_calls().filter(|call| is_goal(call));
+            self.doubted.extend(goals.map(|call| (call.id(), now + SECOND_TRY)));
+        }
     }
 
     /// Takes the requests that the stand-ins with this name have received.
@@ -286,6 +296,13 @@ impl Calls {
             give_up(call, "its client is not on DDS")
         });
         self.open.tidy(now, |client| self.mirrors.contains_key(client));
+        for (goal, until) in std::mem::take(&mut self.doubted) {
+            if now < until {
+                self.doubted.insert(goal, until);
+            } else {
+                self.recover(|call| call.id() == goal);
+            }
+        }
         for (name, at) in std::mem::take(&mut self.returned) {
             if now < at + SECOND_TRY {
                 self.returned.insert(name, at);

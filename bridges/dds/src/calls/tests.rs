@@ -123,3 +123,25 @@ fn the_calls_of_an_action_continue_when_its_server_returns() {
     assert_eq!(across_an_interruption("/a/_action/send_goal", false), (vec![1], Some(true.into())));
     assert_eq!(across_an_interruption("/a/_action/get_result", false), (vec![1, 1, 2], None));
 }
+
+#[test]
+fn a_remaining_server_has_time_to_reject_a_goal_when_another_one_leaves() {
+    const NAME: &str = "/a/_action/send_goal";
+    let (local, remote) = nodes();
+    let (mut calls, client) = (start(&remote, ledger(&remote)), client(&local, NAME));
+    let service = Endpoint { name: NAME.into(), ..endpoint(Kind::Service, Qos::DEFAULT) };
+    for number in 0..2 {
+        calls.add_service(at(0), Guid([number; 16]), &remote, &service).expect("a stand-in");
+    }
+    calls.add_client(client.gid(), Box::new(FakeCaller(Sent::default(), at(0))));
+    let [rejected, unanswered] = [1, 2].map(|goal| client.send(&Bytes(vec![goal])).expect("sent"));
+    calls.take_requests(at(0), NAME);
+    calls.send_requests(at(0));
+    calls.remove_service(at(0), Guid([0; 16]), NAME);
+    calls.send_requests(at(0));
+    calls.forward_response(at(100), client.gid(), 101, payload(0));
+    assert_eq!([response(&client), response(&client)], [Some((vec![0], rejected)), None]);
+    calls.expire(at(0) + SECOND_TRY);
+    calls.send_requests(at(0) + SECOND_TRY);
+    assert_eq!(response(&client).map(|(body, sequence)| (body[0], sequence)), Some((1, unanswered)));
+}
