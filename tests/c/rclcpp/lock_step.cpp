@@ -31,7 +31,7 @@ int main(int argc, char ** argv)
   }
   // The timers of the events executor follow the wall clock, also with use_sim_time.
   if (executor == "single") {
-    entities.push_back(node->create_timer(250ms, [&] { add(0); }));
+    entities.push_back(rclcpp::create_timer(node, node->get_clock(), rclcpp::Duration(250ms), [&] { add(0); }));
     rclcpp::spin(node);
   } else if (executor == "polling") {
     for (; rclcpp::ok(); std::this_thread::sleep_for(1ms)) {

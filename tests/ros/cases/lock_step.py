@@ -220,7 +220,10 @@ def the_executors_of_rclcpp_in_lock_step_give_the_same_bag(t: Trial) -> None:
     nodes: dict[str, Callable[[], Any]] = {
         name: partial(rclcpp.start, program, name, "single" if name == "join" else name, name, *inputs, "--ros-args",
                       "-p", "use_sim_time:=true") for name, inputs in robot.items()}
-    same_runs(t, bag(t, 201, 20), nodes, 3, {"single": 242, "events": 443, "multi": 201, "join": 443 + 402 + 41})
+    # Humble's rcl fires a timer twice when the clock jumps by a multiple of its period, as it does at the start.
+    ticks = 42 if os.environ["ROS_DISTRO"] == "humble" else 41
+    counts = {"single": 201 + ticks, "events": 402 + ticks, "multi": 201, "join": 804 + 2 * ticks}
+    same_runs(t, bag(t, 201, 20), nodes, 3, counts)
 
 
 @case(limit=120)
