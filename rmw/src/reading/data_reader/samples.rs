@@ -10,6 +10,7 @@ use super::key_index::{self, KeyIndex, Stored};
 use super::sources::{JournalLink, SendTime, Source, SourceId, Sources};
 use crate::domain::peers::{AllViews, LoanViews};
 use crate::reading::hazard::hazard;
+use crate::values::attachment::AttachmentHeader;
 use crate::values::error::Result;
 use crate::values::message::{Incoming, Sink};
 use crate::values::relayed::Related;
@@ -253,7 +254,8 @@ pub(super) fn is_wanted_sample(sources: &Sources, source: &Source, meta: &SlotMe
     is_registered(sources, source)
         && match (Related::of_sample(meta), source.journal) {
             (Related::JournalNumber(number), JournalLink::Found { .. }) => number == sequence,
-            (Related::JournalNumber(_), link) => link == JournalLink::Damaged,
+            // An attachment without its message looks like a number in a journal.
+            (Related::JournalNumber(_), link) => link == JournalLink::Damaged && AttachmentHeader::of(meta).is_none(),
             _ => true,
         }
 }
