@@ -49,3 +49,16 @@ impl Sender {
         (lifespan > 0).then_some(Sender { id: u64::from_le_bytes(*id), depth: u32::from_le_bytes(*depth), lifespan })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_record_has_these_bytes_in_stored_bags() {
+        let stored = b"\x81\x19\0\0\0\0\0\0\0shoal\x01\0\0\0\0\0\0\0\x02\0\0\0\x03\0\0\0\0\0\0\0";
+        let sender = Sender { id: 1, depth: 2, lifespan: 3 };
+        assert_eq!(sender.record(), stored);
+        assert_eq!(Sender::parse(&stored[HEAD..]), Some(sender));
+    }
+}
