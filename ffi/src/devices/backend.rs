@@ -205,7 +205,7 @@ impl Imported {
     /// Moves each buffer into its field.
     ///
     /// # Safety
-    /// `message` is an initialized message of this type, which nobody else uses during the call.
+    /// `message` is an initialized message of this type, which no other thread uses during the call.
     pub unsafe fn install(buffers: Vec<Imported>, message_type: &MessageType, message: *mut u8) -> Result<(), String> {
         let mut fields = Vec::new();
         // SAFETY: the caller guarantees a valid message.

@@ -68,7 +68,7 @@ impl Store {
     }
 }
 
-/// Releases the buffers of the publishers whose samples nobody can take any more.
+/// Releases the buffers of the publishers whose samples no reader can take any more.
 pub fn release_ended() {
     release_where(|store| (store.has_ended)());
 }

@@ -31,7 +31,7 @@ fn has_buffers(program: &Program) -> bool {
 }
 
 /// # Safety
-/// `msg` is a valid structure of the program's type. Nobody writes to it during the call.
+/// `msg` is a valid structure of the program's type. No thread writes to it during the call.
 unsafe fn walk(program: &Program, msg: *const u8, visit: &mut dyn FnMut(*const u8, usize)) {
     for op in &program.ops {
         // SAFETY: `Plan::compile` checked that every operation is inside the structure at `msg`, and that the field

@@ -23,7 +23,7 @@ fn other_topics_work(domain: usize) {
     send(&publisher(&process(domain), "/map", depth(1)), vec![1; SIZE / 4]);
 }
 
-/// Each topic sends one message while memory is free. Then one after another sends `count` more, which nobody takes.
+/// Each topic sends one message while memory is free. Then each in turn sends `count` more, which stay unread.
 fn idle_topics_leave_the_reserve(topics: usize, sizes: &[usize], count: usize) {
     in_small_memory(|domain| {
         let node = process(domain);
