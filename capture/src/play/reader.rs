@@ -187,7 +187,7 @@ impl Prefetcher {
         if offer.durability == Durability::Volatile || start - message.time >= offer.lifespan as u64 {
             return Ok(());
         }
-        let key = topic.key_of(&message);
+        let key = topic.key_of(&message.data);
         self.play(latched.add(message, key, offer.depth), start)
     }
 

@@ -60,7 +60,7 @@ impl History {
     /// Returns false if the message may replace another one.
     fn add(&mut self, topic: &Topic, message: &Message) -> bool {
         let offer = topic.offer();
-        let times = self.times.entry(topic.key_of(message)).or_default();
+        let times = self.times.entry(topic.key_of(&message.data)).or_default();
         let expired = times.partition_point(|time| message.time.saturating_sub(*time) >= offer.lifespan as u64);
         times.drain(..expired);
         times.push_back(message.time);

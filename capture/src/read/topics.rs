@@ -1,6 +1,5 @@
 //! The topics of the bags that are read, and which channel of a file belongs to which.
 
-use super::message::Message;
 use crate::file::index::{Index, Schema};
 use crate::file::sender::Sender;
 use crate::topic::name::full_topic;
@@ -56,8 +55,8 @@ impl Topic {
     }
 
     /// `None`: the type has no keys.
-    pub(crate) fn key_of(&self, message: &Message) -> Option<Key> {
-        self.keys.as_ref().map(|fields| fields.key(&message.data))
+    pub(crate) fn key_of(&self, message: &[u8]) -> Option<Key> {
+        self.keys.as_ref().map(|fields| fields.key(message))
     }
 
     /// Includes the QoS profiles that another file, or the bag's metadata, has for the topic.

@@ -2,7 +2,7 @@
 //!
 //! On plain DDS, a volatile reader that has matched meanwhile would not get that message.
 
-use super::publication::ReaderId;
+use super::reader_id::ReaderId;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
 use crate::error::Result;
 use crate::send_queue::Audience;

@@ -5,6 +5,7 @@
 //! without DDS readers has no relay, and costs nothing.
 //!
 //! - `mirror`: the writers
+//! - `reader_id`: what a relay stands for
 //! - `watchers`: the relays that stand for no DDS reader
 //! - `publication`: sends the messages of one publisher
 //! - `backlog`: which readers get a message that has waited
@@ -16,6 +17,7 @@ mod backlog;
 mod departed;
 mod mirror;
 mod publication;
+mod reader_id;
 #[cfg(test)]
 mod tests;
 mod threads;
@@ -28,7 +30,7 @@ use crate::keys;
 use crate::ledger::Ledger;
 use crate::writer::WriterFactory;
 use mirror::{Lookup, Mirror, Mirrors};
-use publication::ReaderId;
+use reader_id::ReaderId;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::rules::Rules;

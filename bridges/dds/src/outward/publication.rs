@@ -3,6 +3,7 @@
 use super::backlog::Backlog;
 use super::departed::Departed;
 use super::mirror::Mirror;
+use super::reader_id::ReaderId;
 use crate::deviations::{Deviation, Deviations};
 use crate::entity::{Guid, WRITER_DISCOVERY};
 use crate::error::Result;
@@ -39,25 +40,6 @@ const CONGESTION_POLL: Duration = Duration::from_millis(1);
 
 /// Every node has a history with a lifespan on this topic, and an older log line does no harm.
 const LOG_TOPIC: &str = "/rosout";
-
-/// Identifies a relay.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum ReaderId {
-    /// The stand-in of a DDS reader.
-    Dds(Guid),
-    /// A hidden relay: see [`watchers`](super::watchers).
-    Watcher(u64),
-}
-
-impl ReaderId {
-    /// `None`: the relay stands for no DDS reader.
-    pub(super) fn guid(&self) -> Option<&Guid> {
-        match self {
-            Self::Dds(guid) => Some(guid),
-            Self::Watcher(_) => None,
-        }
-    }
-}
 
 /// The state that all publishers of a topic share.
 pub(super) struct Shared {

@@ -2,7 +2,8 @@
 
 use super::departed::{Departed, JournalPosition, LINGER};
 use super::mirror::{Lookup, Mirror, Mirrors};
-use super::publication::{Publication, ReaderId, Shared};
+use super::publication::{Publication, Shared};
+use super::reader_id::ReaderId;
 use crate::entity::Guid;
 use crate::error::Result;
 use crate::ledger::Ledger;
