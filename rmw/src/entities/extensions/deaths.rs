@@ -48,6 +48,11 @@ impl Deaths {
     /// # Errors
     /// The context was shut down or belongs to a parent process.
     pub fn find(&mut self, context: &Context) -> Result<Vec<String>> {
+        if self.known.is_empty() {
+            // The graph may still show earlier deaths, because reading it sweeps only at intervals.
+            let _using = context.using()?;
+            context.registry().sweep_now();
+        }
         let mut living = BTreeMap::<u64, Member>::new();
         for entry in graph::entries(context)? {
             let member = living.entry(entry.ctx_id).or_default();
