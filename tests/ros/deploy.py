@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from deployment.machine import HERE, Machine, Unavailable, boot, until
+from deployment.machine import HERE, LIMIT, Machine, Unavailable, boot, until
 
 SHIPPED = HERE.parents[2] / "packaging/systemd"
 NODES = ("driver", "planner", "logger")
@@ -48,6 +48,7 @@ def files() -> dict[str, str]:
         "/etc/shoal/bridge-dds.toml": "",
         "/etc/systemd/system/robot.target": "[Unit]\nWants=systemd-journald.service dbus.socket\n"
                                             "Wants=systemd-logind.service\nAfter=systemd-logind.service\n",
+        "/etc/systemd/system/shoal-black-box.service.d/busy-machine.conf": f"[Service]\nTimeoutStartSec={LIMIT}\n",
         "/etc/systemd/logind.conf.d/zz-test.conf": "[Login]\nRemoveIPC=yes\nUserStopDelaySec=0\n",
         "/etc/pam.d/engineer": "auth required pam_permit.so\naccount required pam_permit.so\n"
                                "session required pam_systemd.so\n",
@@ -186,6 +187,16 @@ def check_order_of_black_box(machine: Machine) -> None:
     until("the black box has run around the node", lambda: finished_jobs()[-4:] == [box, node, node, box])
 
 
+def check_hanging_black_box(machine: Machine) -> None:
+    """The black box hangs at its start, and does not react to SIGTERM."""
+    settings = machine.path("/etc/systemd/system/shoal-black-box.service.d/hanging.conf")
+    settings.write_text("[Service]\nExecStart=\nExecStart=env --ignore-signal=TERM sleep infinity\n"
+                        "TimeoutStartSec=1\nTimeoutStopSec=infinity\nRestartSec=1h\n")
+    machine.run("systemctl daemon-reload; systemctl start both.target; systemctl is-active shoal-node@ordered")
+    settings.unlink()
+    machine.run("systemctl stop both.target shoal-black-box; systemctl daemon-reload; systemctl reset-failed")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--restarts", type=int, required=True, help="how often each service is restarted")
@@ -206,6 +217,7 @@ def main() -> None:
             check_shipped_setup(robot)
             check_black_box(machine)
             check_order_of_black_box(machine)
+            check_hanging_black_box(machine)
             for bridge in options.programs[1:]:
                 check_bridge(machine, bridge.name)
             robot.units("stop", *NODES)
