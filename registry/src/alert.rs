@@ -62,6 +62,9 @@ impl Registry {
         if has_registry && self.lock.is_named(&self.dir, LOCK) {
             return is_split.then_some(Removal::Beside);
         }
+        if self.dir.is_denied() {
+            return Some(Removal::Denied);
+        }
         // A newcomer of an older release has no beacon, but creates a registry.
         let is_replaced = !has_registry && self.dir.has(FILE);
         Some(if is_split || is_replaced || self.dir.is_removed() { Removal::CutOff } else { Removal::Names })
@@ -101,6 +104,14 @@ impl Registry {
     pub fn report_missing_segment(&self, owner: u64, name: &str) {
         if self.has_lost_segment(owner, |used| used == name) {
             self.report_removed_segment(owner);
+        }
+    }
+
+    /// For a reader that could not open a file. If it has lost its access to the domain, it logs that later.
+    #[cold]
+    pub fn check_access(&self) {
+        if self.dir.is_denied() {
+            self.note(Removal::Denied);
         }
     }
 

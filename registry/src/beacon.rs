@@ -5,11 +5,16 @@
 //! system call tells whether the domain has members with another lock file. `SHOAL_DIR` itself can be removed too, so a
 //! member has a second beacon on the top directory of the file system.
 //!
+//! A mount hides both of these. So a third beacon is on `/`. Its hash includes the mount namespace, because the same path
+//! may lead elsewhere in another one. Its lower half includes the device, because two file systems have the same inodes.
+//!
 //! A member lights its beacon after it has entered, and puts it out before it leaves. The kernel puts out the beacon of a
 //! killed process, perhaps a moment after it has released the process's other locks.
 
 use crate::hash::name_hash;
 use shoal_shm::lock::LockFile;
+use shoal_shm::segment::mount_namespace;
+use std::fs::Metadata;
 use std::io;
 use std::ops::Range;
 use std::os::unix::ffi::OsStrExt;
@@ -21,9 +26,34 @@ const BYTES: u64 = 1 << 32;
 
 /// The beacons of one domain, as seen by a process with a certain lock file.
 pub(crate) struct Beacon {
-    /// Each directory that has beacons, with the domain's bytes there.
-    places: Vec<(LockFile, Range<u64>)>,
+    places: Vec<Place>,
+}
+
+/// A directory that has beacons.
+struct Place {
+    file: LockFile,
+    /// The bytes of the domain.
+    bytes: Range<u64>,
+    /// The byte of the members with this process's lock file.
     own: u64,
+}
+
+impl Place {
+    fn open(directory: &Path, name: &Path, lock: u64) -> io::Result<Place> {
+        // The number of a byte has at most 63 bits.
+        let start = (name_hash(name.as_os_str().as_bytes()) >> 34) * BYTES;
+        Ok(Place { file: LockFile::open_directory(directory)?, bytes: start..start + BYTES, own: start + lock % BYTES })
+    }
+
+    /// The place on `/`, for the lock file with this device and inode.
+    fn above_mounts(path: &Path, device: u64, lock: u64) -> Option<Place> {
+        let name = std::path::absolute(path).ok()?.join(mount_namespace()?.to_string());
+        Place::open(Path::new("/"), &name, name_hash(&device.to_le_bytes()).wrapping_add(lock)).ok()
+    }
+
+    fn is_lit(&self) -> bool {
+        self.file.has_byte_lock(self.own..self.own + 1)
+    }
 }
 
 impl Beacon {
@@ -32,45 +62,45 @@ impl Beacon {
     pub(crate) fn open(path: &Path, lock: u64) -> io::Result<Beacon> {
         let mut places = Vec::new();
         if let Some((root, name)) = split(path) {
-            places.push((LockFile::open_directory(&root)?, bytes_of(&name)));
+            places.push(Place::open(&root, &name, lock)?);
             let top = top_of(&root);
             if top != root {
                 // The top directory may be closed to this user.
-                let file = LockFile::open_directory(top).ok();
-                places.extend(file.map(|file| (file, bytes_of(&root.join(name)))));
+                places.extend(Place::open(top, &root.join(name), lock).ok());
             }
+            places.extend(device_of(&root).and_then(|device| Place::above_mounts(path, device, lock)));
         }
-        Ok(Beacon { places, own: lock % BYTES })
+        Ok(Beacon { places })
     }
 
     /// Shows that this process is in the domain.
     pub(crate) fn light(&self) {
-        for (file, bytes) in &self.places {
+        for place in &self.places {
             // Some file systems cannot lock a directory. The domain works without its beacons.
-            let _ = file.try_shared(bytes.start + self.own);
+            let _ = place.file.try_shared(place.own);
         }
     }
 
     pub(crate) fn put_out(&self) {
-        for (file, bytes) in &self.places {
-            file.unlock(bytes.start + self.own);
+        for place in &self.places {
+            place.file.unlock(place.own);
         }
-    }
-
-    /// Whether another process is a member with the same lock file.
-    pub(crate) fn is_lit(&self) -> bool {
-        self.places.iter().any(|(file, bytes)| {
-            let own = bytes.start + self.own;
-            file.has_byte_lock(own..own + 1)
-        })
     }
 
     /// Whether the domain has members with another lock file than this process.
     pub(crate) fn sees_others(&self) -> bool {
-        self.places.iter().any(|(file, bytes)| {
-            let own = bytes.start + self.own;
-            file.has_byte_lock(bytes.start..own) || file.has_byte_lock(own + 1..bytes.end)
+        self.places.iter().any(|Place { file, bytes, own }| {
+            file.has_byte_lock(bytes.start..*own) || file.has_byte_lock(own + 1..bytes.end)
         })
+    }
+}
+
+/// Whether a living process has joined the domain with the directory `path`, and has got this lock file.
+pub(crate) fn has_member_with(path: &Path, lock: &Metadata) -> bool {
+    if split(path).and_then(|(root, _)| device_of(&root)) == Some(lock.dev()) {
+        Beacon::open(path, lock.ino()).is_ok_and(|beacon| beacon.places.iter().any(Place::is_lit))
+    } else {
+        Place::above_mounts(path, lock.dev(), lock.ino()).is_some_and(|place| place.is_lit())
     }
 }
 
@@ -95,13 +125,10 @@ pub(crate) fn split(path: &Path) -> Option<(PathBuf, PathBuf)> {
 
 /// The highest directory above `root` that is in the same file system.
 fn top_of(root: &Path) -> &Path {
-    let device = |path: &Path| path.metadata().ok().map(|found| found.dev());
-    let own = device(root);
-    root.ancestors().take_while(|path| device(path) == own).last().unwrap_or(root)
+    let own = device_of(root);
+    root.ancestors().take_while(|path| device_of(path) == own).last().unwrap_or(root)
 }
 
-fn bytes_of(name: &Path) -> Range<u64> {
-    // The number of a byte has at most 63 bits.
-    let start = (name_hash(name.as_os_str().as_bytes()) >> 34) * BYTES;
-    start..start + BYTES
+fn device_of(path: &Path) -> Option<u64> {
+    path.metadata().ok().map(|found| found.dev())
 }

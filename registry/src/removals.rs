@@ -18,6 +18,8 @@ pub(crate) enum Removal {
     Hidden,
     /// This context is in a second domain, beside survivors.
     Beside,
+    /// This process may no longer open the files.
+    Denied,
     /// The context with this id has lost a segment.
     Segment(u64),
 }
@@ -38,6 +40,10 @@ impl Removal {
                 "nodes still run in this domain whose files were removed, renamed or hidden by a mount, so this process \
                  is in a second domain and does not see them: start those nodes again. {ADVICE}"
             ),
+            Removal::Denied => "this process may no longer open the files of its domain, so it loses messages and may \
+                                fail to publish. If it changes its user, do that before ROS is initialized, or set \
+                                SHOAL_GROUP to a group that it keeps"
+                .to_owned(),
             Removal::Segment(owner) if owner == own => format!(
                 "files with messages of this process were removed, so other nodes lose those messages: start this \
                  process again. {ADVICE}"

@@ -4,7 +4,7 @@
 //! `registry` from a survivor: from its [keeper](crate::keeper) in a group's domain, and otherwise through `/proc`. That
 //! helps only while the domain's directory exists, because no process can create a file in a removed directory.
 
-use crate::beacon::{self, Beacon};
+use crate::beacon;
 use crate::layout::{Header, Identity, Map, FILE, HEADER_LEN, LOCK, PRESENCE, REGISTRY_LEN};
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{receive_files, send_files, DomainDir, Segment};
@@ -116,7 +116,7 @@ pub(crate) fn in_proc(path: &Path) -> Vec<Process> {
     let mut found: Vec<Process> = Vec::new();
     for pid in pids {
         let open = Descriptors::of(&pid.path());
-        for process in open.domains().into_iter().filter_map(|held| examine(&open, held, &root, &dir)) {
+        for process in open.domains().into_iter().filter_map(|held| examine(&open, held, path, &root, &dir)) {
             if !found.iter().any(|known| is_same(&known.lock, &process.lock)) {
                 found.push(process);
             }
@@ -125,8 +125,9 @@ pub(crate) fn in_proc(path: &Path) -> Vec<Process> {
     found
 }
 
-/// Checks whether a process that has the directory `held` open is a member of the domain with the directory `dir`.
-fn examine(open: &Descriptors, held: &Path, root: &Path, dir: &Path) -> Option<Process> {
+/// Checks whether a process that has the directory `held` open is a member of the domain with the directory `path`.
+/// `dir` is that path without symbolic links, and `root` is its directory of all domains.
+fn examine(open: &Descriptors, held: &Path, path: &Path, root: &Path, dir: &Path) -> Option<Process> {
     let files = Files { registry: open.only(&held.join(FILE))?, lock: open.only(&held.join(LOCK))? };
     let lock = files.lock.metadata().ok().filter(Metadata::is_file)?;
     let ours = root.metadata().ok()?;
@@ -135,18 +136,16 @@ fn examine(open: &Descriptors, held: &Path, root: &Path, dir: &Path) -> Option<P
         let theirs = open.only(root)?.metadata().ok()?;
         is_same(&theirs, &ours) || (theirs.nlink() == 0 && theirs.dev() == ours.dev()) || open.has_our_mounts()
     } else {
-        // The beacon of a renamed directory still has the old name.
-        lock.dev() == ours.dev() && Beacon::open(dir, lock.ino()).is_ok_and(|beacon| beacon.is_lit())
+        // The beacon of a renamed or unmounted directory still has the old name.
+        beacon::has_member_with(path, &lock)
     };
     // A process keeps the files open for some time after it has left.
     if !is_here || !LockFile::reopen(&files.lock).ok()?.is_held_by_another(PRESENCE).ok()? {
         return None;
     }
-    let theirs = open.only(held).and_then(|dir| dir.metadata().ok());
-    let has_directory = match (theirs, dir.metadata()) {
-        (Some(theirs), Ok(ours)) => is_same(&theirs, &ours),
-        _ => false,
-    };
+    // A process that has ended meanwhile is no survivor.
+    let theirs = open.only(held)?.metadata().ok()?;
+    let has_directory = dir.metadata().is_ok_and(|ours| is_same(&theirs, &ours));
     Some(Process { files, lock, has_directory })
 }
 

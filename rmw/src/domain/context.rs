@@ -114,7 +114,7 @@ impl Context {
             registry.clear_deserted(&join, &private_prefix(options.domain_id));
         } else {
             registry.start_keeper();
-            // No beacon shows the survivors of older releases, or those below a new mount.
+            // No beacon shows the survivors of older releases.
             let may_have_survivors = || {
                 other_shm::has_or_had_own_shm(&join.root, options.domain_id as u64) || is_chosen_mount_point(&join.root)
             };

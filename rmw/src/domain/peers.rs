@@ -160,6 +160,8 @@ impl PeerMemory<'_> {
             Err(error) => {
                 if error.is_refusal() {
                     self.refusal.set(Some(error));
+                } else if let Some(registry) = &self.peers.registry {
+                    registry.check_access();
                 }
                 return None;
             }

@@ -2,13 +2,17 @@
 //!
 //! A test that removes the files of its whole process, or reads its log, has a process of its own.
 
+use std::ffi::CString;
 use std::fs::File;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::common::*;
+use crate::memory::shortage::in_small_memory;
+use nix::unistd::{geteuid, seteuid};
 use shoal_rmw::{graph, wait, Context, Waitable};
 use shoal_test_support::{domain_root, isolated, listen, mount, own_mounts, say, Process};
 
@@ -176,12 +180,12 @@ fn both_sides_log_a_second_domain(hide: impl FnOnce(&Path)) {
     spinner.hears("ready");
     let path = context(domain).dir().path().to_owned();
     hide(&path);
-    let _newcomer = context(domain);
+    let _newcomers = [context(domain), context(domain)];
     let told = survivor.ask("publish");
     assert!(told.contains("renamed, or hidden by a mount"), "{told}");
     spinner.hears("true");
     let said = &logged::said()[before..];
-    assert!(said.len() == 1 && said[0].contains("second domain"), "{said:?}");
+    assert!(said.len() == 2 && said.iter().all(|line| line.contains("second domain")), "{said:?}");
     assert!(shoal_registry::has_survivors(&path, None), "`doctor` and `why` find nothing");
 }
 
@@ -208,6 +212,62 @@ fn both_sides_log_a_second_domain_beside_nodes_whose_directory_was_mounted_over(
             Ok(()) => both_sides_log_a_second_domain(|_| cover().expect("it has worked before")),
             Err(why) => println!("skipped: no rights for a file system of its own ({why})"),
         }
+    });
+}
+
+#[test]
+fn both_sides_log_a_second_domain_beside_nodes_whose_file_system_was_unmounted() {
+    in_small_memory(|_| {
+        logged::listen();
+        both_sides_log_a_second_domain(|_| {
+            let root = CString::new(domain_root().as_os_str().as_bytes()).expect("no NUL");
+            // SAFETY: the string lives through the call.
+            assert_eq!(unsafe { libc::umount2(root.as_ptr(), libc::MNT_DETACH) }, 0);
+        });
+    });
+}
+
+#[test]
+fn a_process_that_changes_its_own_root_or_mounts_is_not_cut_off() {
+    in_small_memory(|domain| {
+        let context = context(domain);
+        let changes: [fn() -> std::io::Result<()>; 2] = [
+            || std::os::unix::fs::chroot(domain_root()),
+            || own_mounts().and_then(|()| mount("tmpfs", domain_root(), 0, "size=1m")),
+        ];
+        for change in changes {
+            let context = context.clone();
+            let confined = std::thread::spawn(move || {
+                // SAFETY: takes no pointer. It keeps the change from the other threads.
+                assert_eq!(unsafe { libc::unshare(libc::CLONE_FS) }, 0);
+                change().expect("this user may mount");
+                context.is_cut_off()
+            });
+            assert!(!confined.join().expect("no panic"));
+        }
+    });
+}
+
+#[test]
+fn a_reader_that_has_changed_its_user_logs_why_it_gets_nothing() {
+    isolated(|| {
+        logged::listen();
+        let domain = domain();
+        let publisher = publisher(&node(&context(domain), "p"), "/t", depth(1));
+        let context = context(domain);
+        let subscription = subscription(&node(&context, "s"), "/t", depth(1));
+        send(&publisher, [1]);
+        let user = geteuid();
+        if !user.is_root() || seteuid(1234.into()).is_err() {
+            println!("skipped: only root can run processes of other users");
+            return;
+        }
+        assert_eq!(take_all(&subscription).len(), 0);
+        wait(&context, &[], &mut [], Some(Duration::ZERO)).expect("waiting works");
+        let said = logged::said();
+        assert!(said.len() == 1 && said[0].contains("changes its user"), "{said:?}");
+        assert!(!context.is_cut_off(), "no file was removed");
+        seteuid(user).expect("it is the real user");
     });
 }
 

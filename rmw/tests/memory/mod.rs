@@ -5,5 +5,5 @@ mod freeing;
 mod keys;
 mod mappings;
 mod services;
-mod shortage;
+pub mod shortage;
 mod small_queues;

@@ -23,7 +23,7 @@ impl LockFile {
     ///
     /// # Errors
     /// `NotFound` if the directory was removed (open the directory again). Other errors: the file is a symlink or
-    /// belongs to another user, this process has 2048 lock files open, or a system call fails.
+    /// belongs to another user, this process has 2560 lock files open, or a system call fails.
     pub fn open(dir: &DomainDir, name: &str) -> io::Result<LockFile> {
         let open = || {
             let file = dir.open_or_create_file(name)?;

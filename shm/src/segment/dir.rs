@@ -7,6 +7,7 @@ use super::access::{Access, Sharing, ATTEMPTS};
 use super::error::{DirError, OpenError};
 use super::level::{self, enter, not_opened, verify};
 use super::sys;
+use super::viewpoint::Viewpoint;
 use parent::Root;
 use std::fs::{File, Metadata, OpenOptions, Permissions};
 use std::io;
@@ -23,6 +24,8 @@ pub struct DomainDir {
     parent_name: String,
     domain: String,
     path: PathBuf,
+    /// From where `path` has led to the directory.
+    viewpoint: Viewpoint,
     access: Access,
     /// Whether the directory's file system stores an owner and a mode for each file.
     has_owners: bool,
@@ -61,6 +64,7 @@ impl DomainDir {
                         path,
                         access,
                         has_owners: true,
+                        viewpoint: Viewpoint::current(),
                     });
                 }
             }
@@ -94,6 +98,7 @@ impl DomainDir {
             path,
             access,
             has_owners: true,
+            viewpoint: Viewpoint::current(),
         })
     }
 
@@ -128,8 +133,18 @@ impl DomainDir {
 
     /// Whether other processes cannot find the directory, because it was removed, renamed, or hidden by a mount.
     pub fn is_lost(&self) -> bool {
-        // A relative path says nothing, because the working directory may have changed.
-        self.is_removed() || (self.path.is_absolute() && !self.is_current() && self.path.try_exists().is_ok())
+        self.is_removed() || (!self.is_current() && self.can_follow_path())
+    }
+
+    /// Whether the path means to this thread what it means to a new process. It does not after a `chroot`, in another
+    /// mount namespace, or if it is relative, because the working directory may have changed.
+    fn can_follow_path(&self) -> bool {
+        self.path.is_absolute() && self.path.try_exists().is_ok() && self.viewpoint == Viewpoint::current()
+    }
+
+    /// Whether this process may no longer open the directory's files, as after a change of its user.
+    pub fn is_denied(&self) -> bool {
+        sys::stat_at(&self.dir, ".").is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
     }
 
     /// Removes a file.

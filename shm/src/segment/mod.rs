@@ -11,7 +11,7 @@
 //!   SIGBUS.
 //! - If a page is missing anyway, because somebody truncated the file, the page reads as zeros (module `fault`).
 //!
-//! Files, in order of dependency: `sys` (system calls), `access` (who may join), `error`, `level` and `dir`
+//! Files, in order of dependency: `sys` (system calls), `access` (who may join), `error`, `viewpoint`, `level` and `dir`
 //! (directories), `socket`, `protection`, `fault` and `map` (mappings), `owned` ([`Segment`]), `view` ([`View`]).
 
 mod access;
@@ -27,6 +27,7 @@ pub(crate) mod sys;
 #[cfg(test)]
 pub(crate) mod tests;
 mod view;
+mod viewpoint;
 
 pub use access::Access;
 pub use dir::DomainDir;
@@ -35,3 +36,4 @@ pub use owned::Segment;
 pub use socket::{receive_files, send_files};
 pub use sys::{reopen, Space};
 pub use view::View;
+pub use viewpoint::mount_namespace;

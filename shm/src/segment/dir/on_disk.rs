@@ -7,6 +7,7 @@ use super::{check_name, open_root, DomainDir};
 use crate::segment::access::Access;
 use crate::segment::error::DirError;
 use crate::segment::sys;
+use crate::segment::viewpoint::Viewpoint;
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -56,7 +57,8 @@ impl DomainDir {
         };
         let parent = level(&root_dir, &parent_name)?;
         let (dir, domain) = (level(&parent, domain)?, domain.to_owned());
-        Ok(DomainDir { root: root_dir, parent, dir, parent_name, domain, path, access, has_owners: false })
+        let viewpoint = Viewpoint::current();
+        Ok(DomainDir { root: root_dir, parent, dir, parent_name, domain, path, viewpoint, access, has_owners: false })
     }
 }
 
