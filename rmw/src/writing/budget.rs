@@ -189,6 +189,10 @@ impl RingMemory<'_> {
 
     fn settle_slow(&mut self, ring: &AtomicU64, deepest: u32) {
         let size = self.size as u64;
+        if self.history_can_expire() && self.cache.in_use() > KEEP {
+            // No share limits a history, and its publisher may be idle when the lifespan ends.
+            self.cache.offer_smaller_blocks();
+        }
         self.admit(|_| 0);
         if self.writer.region_bytes() > self.budget.share.max(KEEP) {
             self.shrink_ring(ring);
@@ -209,6 +213,19 @@ impl RingMemory<'_> {
         self.cache.tidy(mono_ns());
         self.budget.granted = self.budget.granted.min(self.cache.bytes() + STEP);
         self.report_growth();
+    }
+
+    /// For a publisher that is being destroyed, and whose history ends with it. No other process can evict small
+    /// samples, so they are cut down to the share of a queue if memory is tight.
+    pub(crate) fn end_history(&mut self) {
+        let is_pinned = matches!(self.promise, Promise::History(1..)) && has_small_samples(self.writer);
+        let registry = self.context.registry();
+        if is_pinned && self.cache.in_use() > KEEP && registry.dir().space().is_some_and(space::is_tight) {
+            self.readers.refresh_if_moved(registry, self.offer);
+            self.promise = Promise::History(0);
+            *self.budget = Budget::default();
+            self.admit(|_| 0);
+        }
     }
 
     /// Moves a ring that is larger than the share into a region that fits, as far as the promised samples allow.
@@ -353,13 +370,17 @@ impl RingMemory<'_> {
         true
     }
 
+    fn history_can_expire(&self) -> bool {
+        self.offer.qos.lifespan != Qos::INFINITE && matches!(self.promise, Promise::History(1..))
+    }
+
     /// Whether the lifespan of the two oldest samples of a history has ended. One expired sample has to stay: readers
     /// conclude from it that the earlier samples have expired too, and are no loss.
     fn has_expired_history(&self) -> bool {
-        let lifespan = self.offer.qos.lifespan;
-        if lifespan == Qos::INFINITE || !matches!(self.promise, Promise::History(1..)) {
+        if !self.history_can_expire() {
             return false;
         }
+        let lifespan = self.offer.qos.lifespan;
         let is_expired = |sequence| {
             let sent_at = self.writer.sent_at(&*self.cache, sequence);
             sent_at.is_some_and(|sent_at| sent_at.saturating_add(lifespan as u64) <= mono_ns())
@@ -385,13 +406,18 @@ impl RingMemory<'_> {
 /// The function that computes the share of a ring whose next sample has `size` bytes. `is_awaited`: the ring carries
 /// requests, responses or the messages of a lock-step run, so somebody waits for each sample.
 pub(crate) fn share_rule(writer: &Writer, size: usize, is_awaited: bool) -> fn(Space, u64) -> u64 {
-    if (size as u64) < LARGE && writer.kept_bytes() <= writer.kept() as u64 * LARGE {
+    if (size as u64) < LARGE && has_small_samples(writer) {
         space::share_of_small
     } else if is_awaited {
         space::share_of_calls
     } else {
         space::share
     }
+}
+
+/// Whether the kept samples are, on average, too small to be evicted.
+fn has_small_samples(writer: &Writer) -> bool {
+    writer.kept_bytes() <= writer.kept() as u64 * LARGE
 }
 
 /// How many bytes a ring may use, so that its slots and small samples stay within their [limit](space::limit_of_pinned).

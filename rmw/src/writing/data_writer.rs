@@ -416,6 +416,9 @@ fn prepare<'a>(
 
 impl Drop for DataWriter {
     fn drop(&mut self) {
+        if let Ok(_using) = self.context.using() {
+            self.memory(&mut self.state.lock(), 0).0.end_history();
+        }
         let endpoint = self.hot().ok().map(|hot| hot.owner().1);
         let WriterState { writer, cache, loans, mode, keys, .. } = self.state.get_mut();
         for reserved in loans.end_all() {

@@ -174,6 +174,22 @@ fn expired_history_of_small_messages_stays_within_its_share_and_is_no_loss() {
 }
 
 #[test]
+fn a_history_of_scans_that_expires_while_its_publisher_is_idle_is_evicted_and_is_no_loss() {
+    in_small_memory(|domain| {
+        let lidar = publisher(&process(domain), "/scan", Qos { lifespan: 1_000_000_000, ..latched(700) });
+        let slow = subscription(&process(domain), "/scan", latched(700));
+        for _ in 0..700 {
+            send(&lidar, vec![1; 20_000]);
+        }
+        let sent_at = Instant::now();
+        until("the end of the lifespan", || sent_at.elapsed() > Duration::from_secs(1));
+        an_unrelated_message_arrives(domain, SIZE / 2);
+        assert_eq!((numbers(&slow), lost(&slow)), (vec![], 0));
+        send(&lidar, vec![2; 20_000]);
+    });
+}
+
+#[test]
 fn history_stays_expired_when_its_ring_grows() {
     in_small_memory(|domain| {
         let mapper = publisher(&process(domain), "/image", Qos { lifespan: 1_000_000_000, ..latched(100) });

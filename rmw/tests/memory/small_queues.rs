@@ -77,6 +77,21 @@ fn idle_keep_all_queues_whose_messages_were_read_leave_the_reserve() {
 }
 
 #[test]
+fn the_history_of_a_destroyed_publisher_leaves_the_reserve() {
+    in_small_memory(|domain| {
+        let node = process(domain);
+        let reader = subscription(&node, "/scan", latched(700));
+        let writer = publisher(&node, "/scan", latched(700));
+        for _ in 0..700 {
+            send(&writer, vec![1; 20_000]);
+        }
+        drop(writer);
+        other_topics_work(domain);
+        assert_eq!(take_all(&reader).len() + lost(&reader) as usize, 700);
+    });
+}
+
+#[test]
 fn responses_to_many_paused_clients_leave_the_reserve() {
     in_small_memory(|domain| {
         let node = process(domain);

@@ -4,7 +4,6 @@ use super::allocator::Arena;
 use super::block::{Block, MAX_SEGMENT};
 use super::entries::OwnEntry;
 use super::error::AllocError;
-use crate::offer::LARGE;
 use crate::segment::sys::page_size;
 use crate::sync::FIRST_SEGMENT;
 use std::sync::Arc;
@@ -41,9 +40,14 @@ impl Arena {
         block.ok_or(AllocError::TooLarge { asked: len as u64, most: MAX_SEGMENT })
     }
 
-    /// Like [`alloc`](Self::alloc). A large block also gets an entry, through which it can be offered.
-    pub(super) fn alloc_with_entry(&mut self, len: usize) -> Result<(Block, Option<OwnEntry>), AllocError> {
-        if rounded(len).is_none_or(|len| len < LARGE) {
+    /// Like [`alloc`](Self::alloc). A block of `min_offered` bytes or more also gets an entry, through which it can be
+    /// offered.
+    pub(super) fn alloc_with_entry(
+        &mut self,
+        len: usize,
+        min_offered: u64,
+    ) -> Result<(Block, Option<OwnEntry>), AllocError> {
+        if rounded(len).is_none_or(|len| len < min_offered) {
             return Ok((self.alloc(len)?, None));
         }
         self.usable()?;

@@ -15,6 +15,9 @@ use std::sync::Arc;
 /// A spare block that was not needed for this many nanoseconds goes back to the arena.
 const PERIOD: u64 = 2_000_000_000;
 
+/// The shortest block that contains a whole page of 4 KiB, wherever it begins.
+const TWO_PAGES: u64 = 8 << 10;
+
 /// One endpoint's part of the arena of its context.
 ///
 /// A freed block stays here as a spare. So an endpoint that needs no more memory than before takes no lock that another
@@ -30,6 +33,8 @@ pub struct Cache {
     spares: Spares,
     /// The entries of the large blocks, by segment and offset.
     entries: BTreeMap<(u16, u64), OwnEntry>,
+    /// New blocks of at least this many bytes get an entry.
+    min_offered: u64,
     in_use: u64,
     /// When the current [`PERIOD`] ends, in nanoseconds of the clock that the caller passes to `tidy`.
     period_ends: u64,
@@ -50,6 +55,7 @@ impl Cache {
             segments: Vec::new(),
             spares: Spares::default(),
             entries: BTreeMap::new(),
+            min_offered: LARGE,
             in_use: 0,
             period_ends: 0,
         }
@@ -90,7 +96,7 @@ impl Cache {
 
     fn fetch(&mut self, len: usize) -> Result<Block, AllocError> {
         let mut arena = self.arena.lock();
-        let (block, entry) = arena.alloc_with_entry(len)?;
+        let (block, entry) = arena.alloc_with_entry(len, self.min_offered)?;
         if let Some(entry) = entry {
             self.entries.insert((block.segment, block.offset), entry);
         }
@@ -123,6 +129,11 @@ impl Cache {
         }
     }
 
+    /// From now on, also offers the new blocks below [`LARGE`] of which an evictor can free a page.
+    pub fn offer_smaller_blocks(&mut self) {
+        self.min_offered = TWO_PAGES;
+    }
+
     /// Notes that the sample in a block is retired, although the block cannot be freed yet.
     pub fn retired(&self, block: Block) {
         if let Some(entry) = self.entry(block) {
@@ -143,7 +154,7 @@ impl Cache {
 
     #[inline]
     fn entry(&self, block: Block) -> Option<Entry<'_>> {
-        if block.len < LARGE {
+        if block.len < self.min_offered {
             return None;
         }
         self.entries.get(&(block.segment, block.offset))?.get()
