@@ -5,8 +5,9 @@
 //! system call tells whether the domain has members with another lock file. `SHOAL_DIR` itself can be removed too, so a
 //! member has a second beacon on the top directory of the file system.
 //!
-//! A mount hides both of these. So a third beacon is on `/`. Its hash includes the mount namespace, because the same path
-//! may lead elsewhere in another one. Its lower half includes the device, because two file systems have the same inodes.
+//! A mount hides both of these. So a third beacon is on `/`. Its hash includes the mount namespace, because the same
+//! path may lead elsewhere in another one. Its lower half includes the device, because two file systems have the same
+//! inodes.
 //!
 //! A member lights its beacon after it has entered, and puts it out before it leaves. The kernel puts out the beacon of a
 //! killed process, perhaps a moment after it has released the process's other locks.

@@ -11,8 +11,8 @@
 //!   SIGBUS.
 //! - If a page is missing anyway, because somebody truncated the file, the page reads as zeros (module `fault`).
 //!
-//! Files, in order of dependency: `sys` (system calls), `access` (who may join), `error`, `viewpoint`, `level` and `dir`
-//! (directories), `socket`, `protection`, `fault` and `map` (mappings), `owned` ([`Segment`]), `view` ([`View`]).
+//! Files, in order of dependency: `sys` (system calls), `access` (who may join), `error`, `viewpoint`, `level` and
+//! `dir` (directories), `socket`, `protection`, `fault` and `map` (mappings), `owned` ([`Segment`]), `view` ([`View`]).
 
 mod access;
 mod dir;
