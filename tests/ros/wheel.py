@@ -49,7 +49,9 @@ class Environment:
         return self.run("python", "-m", "pip", "install", "--no-index", wheel)
 
     def files(self) -> set[Path]:
-        return set(self.root.rglob("*"))
+        """All files and folders, except the folders below `share`: pip leaves those behind when it empties them."""
+        paths = self.root.rglob("*")
+        return {path for path in paths if not (path.is_dir() and path.is_relative_to(self.root / "share"))}
 
 
 def must(true: bool, otherwise: str) -> None:
