@@ -43,14 +43,19 @@ fn a_process_that_locks_its_memory_fills_no_hole_and_reads_the_rest_without_a_pa
             return println!("skipped: this user may not lock memory");
         }
         for open in [View::open, View::open_to_edit] {
-            let view = open(&dir, "a").unwrap();
-            assert_eq!(blocks(), before);
-            let read = |at| assert_eq!(view.words(at, 1).unwrap()[0].load(Ordering::Relaxed), 7);
-            // Run the loop once first, so that loading its code causes no page fault later.
-            pages().take(1).for_each(read);
-            let faults = page_faults();
-            pages().for_each(read);
-            assert_eq!(page_faults(), faults);
+            let faults_in_a_new_view = || {
+                let view = open(&dir, "a").unwrap();
+                assert_eq!(blocks(), before);
+                let faults = page_faults();
+                for at in pages() {
+                    assert_eq!(view.words(at, 1).unwrap()[0].load(Ordering::Relaxed), 7);
+                }
+                page_faults() - faults
+            };
+            // The count includes faults in the test's own code, which is not locked. Those do not repeat, but a page
+            // that `open` does not load faults in every view.
+            let faults: Vec<i64> = std::iter::repeat_with(faults_in_a_new_view).take(3).collect();
+            assert!(faults.contains(&0), "{faults:?}");
         }
     });
 }
