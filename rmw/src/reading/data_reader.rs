@@ -6,8 +6,8 @@
 //! buffers. History and live samples are stored in the same ring, so the reader gets each sample once.
 //!
 //! A plain take needs three modules: `sources` knows how far each data writer has been read, `take` chooses the next
-//! sample, and `samples` reads it. Each extension is a module with its own data. This file holds the lock, and decides
-//! which extensions can be combined.
+//! sample, and `samples` reads it. Each extension is a module with its own data. This file holds the lock, and `state`
+//! has what the lock protects.
 
 pub(crate) mod arrivals;
 mod attachments;
@@ -28,6 +28,7 @@ mod remote_losses;
 mod samples;
 pub(crate) mod setup;
 pub(crate) mod sources;
+mod state;
 pub(crate) mod streams;
 pub(crate) mod take;
 pub(crate) mod tapped;
@@ -37,7 +38,7 @@ pub(crate) mod work;
 
 use std::sync::{Arc, Weak};
 
-use shoal_registry::{Gid, Interest, Kind, Qos, Registry, SlotId, KEEP_ALL_DEPTH};
+use shoal_registry::{Gid, Interest, Kind, Qos, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::{Mutex, Ordering};
@@ -53,14 +54,14 @@ use crate::reading::loan::Holder;
 use crate::values::attachment::AttachmentSink;
 use crate::values::bounds::Limits;
 use crate::values::demand::Demand;
-use crate::values::error::{Error, Result};
+use crate::values::error::Result;
 use crate::values::message::Sink;
 use arrivals::Arrivals;
 use bounds::SourceLag;
-use filter::Filtered;
 use setup::ReaderSetup;
 use shoal_message::filter::SampleFilter;
 use sources::Sources;
+use state::{invalid, Delivery, ReaderState, ONLY_WORK};
 use streams::{StreamEvent, Streams};
 use take::{ReadOne, SampleQueue, Taken};
 use tapped::Origin;
@@ -71,25 +72,6 @@ use work::{ClaimEnd, Work, WorkItem};
 pub(crate) struct DataReader {
     setup: Arc<ReaderSetup>,
     state: Arc<Mutex<ReaderState>>,
-}
-
-/// What a data reader keeps under its lock.
-struct ReaderState {
-    queue: SampleQueue,
-    delivery: Delivery,
-    /// The reader has told network bridges that it has a filter or consumes work queues.
-    has_demand: bool,
-    /// A lower bound for the reader's history depth. A lock-step run (a deterministic replay) raises it, so that no
-    /// sample is skipped.
-    least_depth: u32,
-}
-
-/// How samples reach the user.
-enum Delivery {
-    Direct,
-    Filtered(Filtered),
-    /// The user claims items of work queues.
-    Work(Work),
 }
 
 /// Joining and taking.
@@ -112,7 +94,7 @@ impl DataReader {
         if let Some(limits) = limits {
             queue.bounds.set(&mut queue.sources, limits);
         }
-        let mut state = ReaderState { queue, delivery: Delivery::Direct, has_demand: false, least_depth: 1 };
+        let mut state = ReaderState::new(queue);
         state.set_filter(filter)?;
         state.queue.scan().join();
         if state.queue.sources.has_remote {
@@ -175,28 +157,7 @@ impl DataReader {
     fn take_under_lock(&self, read: ReadOne<'_>) -> Result<Option<Taken>> {
         let _using = self.setup.context.using()?;
         self.setup.context.note_take(self.setup.slot);
-        let state = &mut *self.state.lock();
-        let taken = match &mut state.delivery {
-            Delivery::Direct => state.queue.take(read),
-            Delivery::Filtered(filtered) => {
-                let taken = filtered.take(&mut state.queue, read);
-                state.settle();
-                taken
-            }
-            Delivery::Work(_) => {
-                return invalid("this subscription shares work: claim items instead of taking messages")
-            }
-        };
-        if let (Ok(Some(taken)), Some(record)) = (&taken, state.queue.sources.registry.record(self.setup.slot)) {
-            record.took(taken.meta.sent_at);
-        }
-        // Clear the marks of the classes that have nothing unread now. Their data writers keep the samples until then.
-        state.queue.prune();
-        if matches!(taken, Ok(None)) {
-            // The take may have found only samples that are gone, and no later sample may come.
-            state.queue.report_intake();
-        }
-        taken
+        self.state.lock().take(read)
     }
 
     /// Whether a take would find a sample now. An executor asks hundreds of readers in each wait, and nearly all are
@@ -214,16 +175,7 @@ impl DataReader {
     #[inline(never)]
     fn has_data_slow(&self) -> bool {
         let Ok(_using) = self.setup.context.using() else { return false };
-        let ReaderState { queue, delivery, .. } = &mut *self.state.lock();
-        match delivery {
-            Delivery::Direct => {
-                queue.poll_and_count();
-                queue.prune();
-                queue.sources.active() != 0
-            }
-            Delivery::Filtered(filtered) => filtered.has_data(queue),
-            Delivery::Work(work) => work.has_data(queue),
-        }
+        self.state.lock().has_data()
     }
 
     /// Unmaps the memory of publishers that have gone. The kernel frees a removed file only when nobody maps it.
@@ -501,112 +453,11 @@ impl DataReader {
 
     /// Records the events that are due, and then calls `f`.
     fn with_streams<R>(&self, f: impl FnOnce(&mut Streams) -> R) -> R {
-        let ReaderState { queue, delivery, .. } = &mut *self.state.lock();
+        let state = &mut *self.state.lock();
         if let (Ok(_using), true) = (self.setup.context.using(), self.watches_streams()) {
-            match delivery {
-                Delivery::Direct => queue.poll_and_count(),
-                Delivery::Filtered(_) | Delivery::Work(_) => _ = queue.poll(),
-            }
-            queue.scan().if_changed();
-            match delivery {
-                // If the update fails, the next claim reports the error.
-                Delivery::Work(work) => _ = work.update(queue),
-                Delivery::Direct | Delivery::Filtered(_) => queue.prune(),
-            }
-            queue.streams.note_all(&queue.sources);
+            state.record_stream_events();
         }
-        f(&mut queue.streams)
-    }
-}
-
-impl ReaderState {
-    fn set_filter(&mut self, filter: Option<Arc<dyn SampleFilter>>) -> Result<()> {
-        let demand = filter.as_ref().and_then(|filter| filter.portable()).map(Demand::Filter);
-        match &mut self.delivery {
-            Delivery::Work(_) if filter.is_some() => return invalid(ONLY_WORK),
-            Delivery::Work(_) => return Ok(()),
-            Delivery::Filtered(filtered) => filtered.set(filter),
-            Delivery::Direct => self.delivery = filter.map(Filtered::new).map_or(Delivery::Direct, Delivery::Filtered),
-        }
-        self.set_demand(demand);
-        self.settle();
-        Ok(())
-    }
-
-    /// Returns to direct delivery when the filter was removed and the samples that passed it were taken.
-    fn settle(&mut self) {
-        if let Delivery::Filtered(filtered) = &self.delivery {
-            // Treat all filtered samples as counted for the user's callback. Otherwise direct delivery would later
-            // report the rejected samples as new.
-            let sources = &mut self.queue.sources;
-            for index in 0..sources.len() {
-                sources.count_to(index, sources[index].watermark());
-            }
-            if filtered.is_over() {
-                self.delivery = Delivery::Direct;
-            }
-        }
-        self.update_window();
-    }
-
-    /// Sets how many of each source's newest samples the reader reads: by its bounds, its filter or its depth.
-    fn update_window(&mut self) {
-        let SampleQueue { sources, bounds, .. } = &mut self.queue;
-        let unbounded = match self.delivery {
-            Delivery::Filtered(_) => filter::window(sources.depth),
-            Delivery::Direct | Delivery::Work(_) => sources.setup.depth_per_writer.max(self.least_depth).into(),
-        };
-        bounds.set_window(sources, unbounded);
-    }
-
-    /// Tells network bridges which samples the reader wants. `None`: all samples.
-    fn set_demand(&mut self, demand: Option<Demand>) {
-        let setup = &self.queue.sources.setup;
-        if std::mem::replace(&mut self.has_demand, demand.is_some()) || demand.is_some() {
-            setup.context.set_demand(setup.slot, demand.as_ref());
-        }
-    }
-
-    fn for_joining(&mut self) -> joining::Joiner<'_> {
-        self.queue.scan().if_changed();
-        let filtered = if let Delivery::Filtered(filtered) = &mut self.delivery { Some(filtered) } else { None };
-        joining::Joiner { queue: &mut self.queue, filtered }
-    }
-
-    fn count_arrivals(&mut self, context: &Context) -> ArrivalCount {
-        let ReaderState { queue, delivery, .. } = self;
-        let Ok(_using) = context.using() else {
-            queue.counter.is_incomplete = false;
-            return ArrivalCount { arrived: queue.counter.arrived, available: 0 };
-        };
-        let is_first = !std::mem::replace(&mut queue.counter.is_on, true);
-        let available = match delivery {
-            Delivery::Direct => {
-                queue.counter.is_incomplete = false;
-                if queue.poll() || is_first {
-                    queue.counter.count(&mut queue.sources);
-                }
-                counting::available(&queue.sources, &mut queue.samples)
-            }
-            Delivery::Filtered(filtered) => filtered.count(queue),
-            Delivery::Work(work) => work.count(queue),
-        };
-        ArrivalCount { arrived: queue.counter.arrived, available }
-    }
-}
-
-impl Drop for ReaderState {
-    fn drop(&mut self) {
-        let setup = self.queue.sources.setup.clone();
-        if !setup.is_retired.load(Ordering::Relaxed) && setup.context.must_withdraw() {
-            if let Delivery::Work(work) = &self.delivery {
-                work.give_back_all(setup.context.registry());
-            }
-            self.set_demand(None);
-            setup.context.registry().withdraw(setup.slot);
-            self.queue.sources.free_acks();
-            setup.context.collect_drained();
-        }
+        f(&mut state.queue.streams)
     }
 }
 
@@ -644,17 +495,6 @@ impl Countable for DataReader {
     }
 }
 
-impl QueueDepth for Mutex<ReaderState> {
-    fn set_keeps_all(&self, on: bool) {
-        let setup = self.lock().queue.sources.setup.clone();
-        let Ok(_using) = setup.context.using() else { return };
-        let state = &mut *self.lock();
-        state.least_depth = if on { KEEP_ALL_DEPTH } else { 1 };
-        state.queue.sources.depth = setup.depth.max(state.least_depth).into();
-        state.update_window();
-    }
-}
-
 /// Counts the stream events of a reader for a callback.
 pub(crate) struct StreamEventCounter(pub(crate) DataReader);
 
@@ -666,10 +506,4 @@ impl Countable for StreamEventCounter {
     fn needs_sweeps(&self) -> bool {
         true
     }
-}
-
-const ONLY_WORK: &str = "a subscription that shares work neither filters nor holds credit; create another one";
-
-fn invalid<T>(why: &str) -> Result<T> {
-    Err(Error::InvalidArgument(why.into()))
 }

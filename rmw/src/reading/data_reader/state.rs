@@ -1,0 +1,205 @@
+//! The state of a data reader: its queue of samples, and the way in which they reach the user.
+
+use std::sync::Arc;
+
+use shoal_message::filter::SampleFilter;
+use shoal_registry::KEEP_ALL_DEPTH;
+use shoal_shm::sync::{Mutex, Ordering};
+
+use super::filter::{self, Filtered};
+use super::take::{ReadOne, SampleQueue, Taken};
+use super::work::Work;
+use super::{counting, joining};
+use crate::domain::callbacks::{ArrivalCount, QueueDepth};
+use crate::domain::context::Context;
+use crate::values::demand::Demand;
+use crate::values::error::{Error, Result};
+
+/// What a data reader keeps under its lock.
+pub(super) struct ReaderState {
+    pub(super) queue: SampleQueue,
+    pub(super) delivery: Delivery,
+    /// The reader has told network bridges that it has a filter or consumes work queues.
+    has_demand: bool,
+    /// A lower bound for the reader's history depth. A lock-step run (a deterministic replay) raises it, so that no
+    /// sample is skipped.
+    least_depth: u32,
+}
+
+/// How samples reach the user.
+pub(super) enum Delivery {
+    Direct,
+    Filtered(Filtered),
+    /// The user claims items of work queues.
+    Work(Work),
+}
+
+impl ReaderState {
+    pub(super) fn new(queue: SampleQueue) -> Self {
+        Self { queue, delivery: Delivery::Direct, has_demand: false, least_depth: 1 }
+    }
+
+    #[inline]
+    pub(super) fn take(&mut self, read: ReadOne<'_>) -> Result<Option<Taken>> {
+        let taken = match &mut self.delivery {
+            Delivery::Direct => self.queue.take(read),
+            Delivery::Filtered(filtered) => {
+                let taken = filtered.take(&mut self.queue, read);
+                self.settle();
+                taken
+            }
+            Delivery::Work(_) => {
+                return invalid("this subscription shares work: claim items instead of taking messages")
+            }
+        };
+        if let (Ok(Some(taken)), Some(record)) =
+            (&taken, self.queue.sources.registry.record(self.queue.sources.setup.slot))
+        {
+            record.took(taken.meta.sent_at);
+        }
+        // Clear the marks of the classes that have nothing unread now. Their data writers keep the samples until then.
+        self.queue.prune();
+        if matches!(taken, Ok(None)) {
+            // The take may have found only samples that are gone, and no later sample may come.
+            self.queue.report_intake();
+        }
+        taken
+    }
+
+    #[inline]
+    pub(super) fn has_data(&mut self) -> bool {
+        let ReaderState { queue, delivery, .. } = self;
+        match delivery {
+            Delivery::Direct => {
+                queue.poll_and_count();
+                queue.prune();
+                queue.sources.active() != 0
+            }
+            Delivery::Filtered(filtered) => filtered.has_data(queue),
+            Delivery::Work(work) => work.has_data(queue),
+        }
+    }
+
+    /// Records the events of streams that are due.
+    pub(super) fn record_stream_events(&mut self) {
+        let ReaderState { queue, delivery, .. } = self;
+        match delivery {
+            Delivery::Direct => queue.poll_and_count(),
+            Delivery::Filtered(_) | Delivery::Work(_) => _ = queue.poll(),
+        }
+        queue.scan().if_changed();
+        match delivery {
+            // If the update fails, the next claim reports the error.
+            Delivery::Work(work) => _ = work.update(queue),
+            Delivery::Direct | Delivery::Filtered(_) => queue.prune(),
+        }
+        queue.streams.note_all(&queue.sources);
+    }
+
+    pub(super) fn set_filter(&mut self, filter: Option<Arc<dyn SampleFilter>>) -> Result<()> {
+        let demand = filter.as_ref().and_then(|filter| filter.portable()).map(Demand::Filter);
+        match &mut self.delivery {
+            Delivery::Work(_) if filter.is_some() => return invalid(ONLY_WORK),
+            Delivery::Work(_) => return Ok(()),
+            Delivery::Filtered(filtered) => filtered.set(filter),
+            Delivery::Direct => self.delivery = filter.map(Filtered::new).map_or(Delivery::Direct, Delivery::Filtered),
+        }
+        self.set_demand(demand);
+        self.settle();
+        Ok(())
+    }
+
+    /// Returns to direct delivery when the filter was removed and the samples that passed it were taken.
+    fn settle(&mut self) {
+        if let Delivery::Filtered(filtered) = &self.delivery {
+            // Treat all filtered samples as counted for the user's callback. Otherwise direct delivery would later
+            // report the rejected samples as new.
+            let sources = &mut self.queue.sources;
+            for index in 0..sources.len() {
+                sources.count_to(index, sources[index].watermark());
+            }
+            if filtered.is_over() {
+                self.delivery = Delivery::Direct;
+            }
+        }
+        self.update_window();
+    }
+
+    /// Sets how many of each source's newest samples the reader reads: by its bounds, its filter or its depth.
+    pub(super) fn update_window(&mut self) {
+        let SampleQueue { sources, bounds, .. } = &mut self.queue;
+        let unbounded = match self.delivery {
+            Delivery::Filtered(_) => filter::window(sources.depth),
+            Delivery::Direct | Delivery::Work(_) => sources.setup.depth_per_writer.max(self.least_depth).into(),
+        };
+        bounds.set_window(sources, unbounded);
+    }
+
+    /// Tells network bridges which samples the reader wants. `None`: all samples.
+    pub(super) fn set_demand(&mut self, demand: Option<Demand>) {
+        let setup = &self.queue.sources.setup;
+        if std::mem::replace(&mut self.has_demand, demand.is_some()) || demand.is_some() {
+            setup.context.set_demand(setup.slot, demand.as_ref());
+        }
+    }
+
+    pub(super) fn for_joining(&mut self) -> joining::Joiner<'_> {
+        self.queue.scan().if_changed();
+        let filtered = if let Delivery::Filtered(filtered) = &mut self.delivery { Some(filtered) } else { None };
+        joining::Joiner { queue: &mut self.queue, filtered }
+    }
+
+    pub(super) fn count_arrivals(&mut self, context: &Context) -> ArrivalCount {
+        let ReaderState { queue, delivery, .. } = self;
+        let Ok(_using) = context.using() else {
+            queue.counter.is_incomplete = false;
+            return ArrivalCount { arrived: queue.counter.arrived, available: 0 };
+        };
+        let is_first = !std::mem::replace(&mut queue.counter.is_on, true);
+        let available = match delivery {
+            Delivery::Direct => {
+                queue.counter.is_incomplete = false;
+                if queue.poll() || is_first {
+                    queue.counter.count(&mut queue.sources);
+                }
+                counting::available(&queue.sources, &mut queue.samples)
+            }
+            Delivery::Filtered(filtered) => filtered.count(queue),
+            Delivery::Work(work) => work.count(queue),
+        };
+        ArrivalCount { arrived: queue.counter.arrived, available }
+    }
+}
+
+impl Drop for ReaderState {
+    fn drop(&mut self) {
+        let setup = self.queue.sources.setup.clone();
+        if !setup.is_retired.load(Ordering::Relaxed) && setup.context.must_withdraw() {
+            if let Delivery::Work(work) = &self.delivery {
+                work.give_back_all(setup.context.registry());
+            }
+            self.set_demand(None);
+            setup.context.registry().withdraw(setup.slot);
+            self.queue.sources.free_acks();
+            setup.context.collect_drained();
+        }
+    }
+}
+
+impl QueueDepth for Mutex<ReaderState> {
+    fn set_keeps_all(&self, on: bool) {
+        let setup = self.lock().queue.sources.setup.clone();
+        let Ok(_using) = setup.context.using() else { return };
+        let state = &mut *self.lock();
+        state.least_depth = if on { KEEP_ALL_DEPTH } else { 1 };
+        state.queue.sources.depth = setup.depth.max(state.least_depth).into();
+        state.update_window();
+    }
+}
+
+pub(super) const ONLY_WORK: &str =
+    "a subscription that shares work neither filters nor holds credit; create another one";
+
+pub(super) fn invalid<T>(why: &str) -> Result<T> {
+    Err(Error::InvalidArgument(why.into()))
+}
