@@ -55,7 +55,7 @@ enum Command {
     Doctor(doctor::Options),
     /// Remove what killed processes left, and nothing else
     Clean(clean::Options),
-    /// Record topics to a bag that rosbag2 and Foxglove read
+    /// Record topics to a bag in the MCAP format of rosbag2
     Record(Box<record::Options>),
     /// Publish the messages of a bag again
     Play(Box<play::Options>),

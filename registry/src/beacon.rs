@@ -27,11 +27,11 @@ const BYTES: u64 = 1 << 32;
 
 /// The beacons of one domain, as seen by a process with a certain lock file.
 pub(crate) struct Beacon {
-    places: Vec<Place>,
+    places: Vec<BeaconDir>,
 }
 
 /// A directory that has beacons.
-struct Place {
+struct BeaconDir {
     file: LockFile,
     /// The bytes of the domain.
     bytes: Range<u64>,
@@ -39,17 +39,21 @@ struct Place {
     own: u64,
 }
 
-impl Place {
-    fn open(directory: &Path, name: &Path, lock: u64) -> io::Result<Place> {
+impl BeaconDir {
+    fn open(directory: &Path, name: &Path, lock: u64) -> io::Result<BeaconDir> {
         // The number of a byte has at most 63 bits.
         let start = (name_hash(name.as_os_str().as_bytes()) >> 34) * BYTES;
-        Ok(Place { file: LockFile::open_directory(directory)?, bytes: start..start + BYTES, own: start + lock % BYTES })
+        Ok(BeaconDir {
+            file: LockFile::open_directory(directory)?,
+            bytes: start..start + BYTES,
+            own: start + lock % BYTES,
+        })
     }
 
     /// The place on `/`, for the lock file with this device and inode.
-    fn above_mounts(path: &Path, device: u64, lock: u64) -> Option<Place> {
+    fn above_mounts(path: &Path, device: u64, lock: u64) -> Option<BeaconDir> {
         let name = std::path::absolute(path).ok()?.join(mount_namespace()?.to_string());
-        Place::open(Path::new("/"), &name, name_hash(&device.to_le_bytes()).wrapping_add(lock)).ok()
+        BeaconDir::open(Path::new("/"), &name, name_hash(&device.to_le_bytes()).wrapping_add(lock)).ok()
     }
 
     fn is_lit(&self) -> bool {
@@ -63,13 +67,13 @@ impl Beacon {
     pub(crate) fn open(path: &Path, lock: u64) -> io::Result<Beacon> {
         let mut places = Vec::new();
         if let Some((root, name)) = split(path) {
-            places.push(Place::open(&root, &name, lock)?);
+            places.push(BeaconDir::open(&root, &name, lock)?);
             let top = top_of(&root);
             if top != root {
                 // The top directory may be closed to this user.
-                places.extend(Place::open(top, &root.join(name), lock).ok());
+                places.extend(BeaconDir::open(top, &root.join(name), lock).ok());
             }
-            places.extend(device_of(&root).and_then(|device| Place::above_mounts(path, device, lock)));
+            places.extend(device_of(&root).and_then(|device| BeaconDir::above_mounts(path, device, lock)));
         }
         Ok(Beacon { places })
     }
@@ -90,7 +94,7 @@ impl Beacon {
 
     /// Whether the domain has members with another lock file than this process.
     pub(crate) fn sees_others(&self) -> bool {
-        self.places.iter().any(|Place { file, bytes, own }| {
+        self.places.iter().any(|BeaconDir { file, bytes, own }| {
             file.has_byte_lock(bytes.start..*own) || file.has_byte_lock(own + 1..bytes.end)
         })
     }
@@ -99,9 +103,9 @@ impl Beacon {
 /// Whether a living process has joined the domain with the directory `path`, and has got this lock file.
 pub(crate) fn has_member_with(path: &Path, lock: &Metadata) -> bool {
     if split(path).and_then(|(root, _)| device_of(&root)) == Some(lock.dev()) {
-        Beacon::open(path, lock.ino()).is_ok_and(|beacon| beacon.places.iter().any(Place::is_lit))
+        Beacon::open(path, lock.ino()).is_ok_and(|beacon| beacon.places.iter().any(BeaconDir::is_lit))
     } else {
-        Place::above_mounts(path, lock.dev(), lock.ino()).is_some_and(|place| place.is_lit())
+        BeaconDir::above_mounts(path, lock.dev(), lock.ino()).is_some_and(|place| place.is_lit())
     }
 }
 

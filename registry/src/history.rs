@@ -1,6 +1,6 @@
 //! Statistics for observers: when an entity was created, what it has read or dropped, and how it left the graph.
 
-use crate::ages::Ages;
+use crate::ages::AgeSum;
 use crate::capability::Capability;
 use crate::hash::TopicHash;
 use crate::layout::{seqlock, DetailWords, Gone, SlotState, Word};
@@ -19,7 +19,7 @@ pub struct EntityStats {
     /// For a subscription or service: how old that sample or request was when it was taken, in ns.
     pub last_age: u64,
     /// For a subscription or service: the ages of everything that it has taken.
-    pub ages: Ages,
+    pub ages: AgeSum,
     /// For a subscription: how many samples its content filter rejected.
     pub rejected: u64,
     /// For a publisher, client or service: how many of its samples were dropped because shared memory was short.

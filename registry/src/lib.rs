@@ -108,7 +108,7 @@ mod version;
 mod waker;
 mod watch;
 
-pub use ages::Ages;
+pub use ages::AgeSum;
 pub use capability::{Capabilities, Capability};
 pub use changes::GraphChanges;
 pub use counters::COUNTER_COUNT;

@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 
 /// The heap messages that one publisher has lent after the shutdown, by address.
 #[derive(Default)]
-pub struct LateLoans(Mutex<HashMap<usize, Box<[u128]>>>);
+pub struct LoansAfterShutdown(Mutex<HashMap<usize, Box<[u128]>>>);
 
-impl LateLoans {
+impl LoansAfterShutdown {
     /// Lends zeroed memory of at least `size` bytes, aligned for every field.
     pub fn lend(&self, size: usize) -> NonNull<u8> {
         let mut scrap = vec![0_u128; size.div_ceil(16).max(1)].into_boxed_slice();

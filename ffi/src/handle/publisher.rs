@@ -7,7 +7,7 @@ use shoal_rmw::Publisher;
 
 use super::c_struct::{expose, handle, IDENTIFIER};
 use super::entity::Entity;
-use super::late_loans::LateLoans;
+use super::late_loans::LoansAfterShutdown;
 use crate::devices::Sender;
 use crate::in_place::Margins;
 use crate::sys;
@@ -24,7 +24,7 @@ pub struct PublisherData {
     /// The GID of the publisher.
     pub gid: sys::rmw_gid_t,
     /// Heap memory for the messages that the user borrows after the context was shut down. They are never sent.
-    pub late_loans: LateLoans,
+    pub late_loans: LoansAfterShutdown,
     /// For zero-copy publishing: how many serialized bytes came before and after the array in the last message whose
     /// array the user wrote directly into shared memory.
     pub margins: Margins,

@@ -12,13 +12,13 @@
 //!        92   of a publisher, client or service: how many of its samples were dropped because shared memory was short
 //!        93   of a data reader: how old the newest sample that it took was at the take, in ns
 //!             of a proxy publisher: how many of the losses in words 91 and 94 are older than its history
-//!        94   of a data reader: the sum and count of such ages (`Ages`)
+//!        94   of a data reader: the sum and count of such ages (`AgeSum`)
 //!             of a proxy publisher: as word 91, for messages that only subscriptions with a history get
 //!        95   of a subscription, service or client: how many samples it lost although its QoS would have kept them
 //! ```
 //! Word 89 stays after the slot was freed, until another tenant fills the slot.
 
-use crate::ages::Ages;
+use crate::ages::AgeSum;
 use crate::ident::Kind;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::{AtomicU64, Ordering};
@@ -169,8 +169,8 @@ impl Record<'_> {
         self.load(LAST_AGE)
     }
 
-    pub(crate) fn ages(self) -> Ages {
-        Ages(self.load(AGES))
+    pub(crate) fn ages(self) -> AgeSum {
+        AgeSum(self.load(AGES))
     }
 
     pub(crate) fn rejections(self) -> u64 {

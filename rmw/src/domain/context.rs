@@ -78,11 +78,11 @@ pub struct Context {
     /// The user or group and the domain whose journals this context reads and writes.
     home: Home,
     /// The publishers of this context, for [`end_of_day`](Self::end_of_day) and for the shutdown.
-    publishers: Mutex<Vec<Weak<dyn HasDays>>>,
+    publishers: Mutex<Vec<Weak<dyn ContextPublisher>>>,
 }
 
 /// The operations that a context needs from each of its publishers.
-pub(crate) trait HasDays: Send + Sync {
+pub(crate) trait ContextPublisher: Send + Sync {
     /// Ends the current session ("day") of the publisher's stream after the samples sent so far.
     fn end_of_day(&self) -> Result<()>;
     /// Releases the publisher's journal, so that another publisher can continue it.
@@ -227,7 +227,7 @@ impl Context {
         said.filter(|said| !matches!(said, Err(Error::Finished))).fold(Ok(()), Result::and)
     }
 
-    pub(crate) fn note_publisher(&self, publisher: Weak<dyn HasDays>) {
+    pub(crate) fn note_publisher(&self, publisher: Weak<dyn ContextPublisher>) {
         let mut publishers = self.publishers.lock();
         // Remove dropped publishers only when the list is full, and then double its room. Otherwise creating many
         // publishers would take quadratic time.

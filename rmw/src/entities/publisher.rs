@@ -7,7 +7,7 @@ use std::sync::Arc;
 use shoal_message::KeyFields;
 use shoal_registry::{gid, ArrayUse, Durability, Gid, Kind, Qos};
 
-use crate::domain::context::HasDays;
+use crate::domain::context::ContextPublisher;
 use crate::domain::graph;
 use crate::domain::sender::CallsBack;
 use crate::entities::endpoint::{enter, Entry};
@@ -59,8 +59,8 @@ impl Publisher {
         let events = Events::of_publisher(topic, &data_writer);
         let (loanable, on_events) = (Loanable::of(&ty), EventCallbacks::default());
         let publisher = Arc::new(Self { on_events, data_writer, gid, events, loanable, _node: node.clone() });
-        let with_days: Arc<dyn HasDays> = publisher.clone();
-        context.note_publisher(Arc::downgrade(&with_days));
+        let for_context: Arc<dyn ContextPublisher> = publisher.clone();
+        context.note_publisher(Arc::downgrade(&for_context));
         Ok(publisher)
     }
 

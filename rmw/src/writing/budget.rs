@@ -54,7 +54,7 @@ pub(crate) struct Budget {
     reported: u64,
     /// The data writer has asked its readers to copy samples instead of *holding* them (keeping them zero-copy).
     asks_for_copies: bool,
-    /// The largest history depth of a reader when spare memory was last trimmed. If it falls, more is freed.
+    /// The largest depth of any reader when spare memory was last freed. A smaller depth needs less spare memory.
     deepest: u32,
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use shoal_shm::wait::Outcome;
 
-use crate::domain::context::HasDays;
+use crate::domain::context::ContextPublisher;
 use crate::domain::sender::CallsBack;
 use crate::entities::publisher::Publisher;
 use crate::values::error::Result;
@@ -93,7 +93,7 @@ impl StreamWriter<'_> {
     }
 }
 
-impl HasDays for Publisher {
+impl ContextPublisher for Publisher {
     fn end_of_day(&self) -> Result<()> {
         self.stream().end_of_day()
     }
