@@ -37,11 +37,38 @@ impl Plan {
                 other => return Err(DecodeError::Encapsulation(other)),
             }
         };
-        read.map_err(|failure| self.decode_error(failure))
+        match read {
+            Ok(()) => Ok(()),
+            // SAFETY: the caller's promise.
+            Err(failure) if encapsulation[1] == 1 => Err(unsafe { self.native_error(failure, body, len, msg) }),
+            Err(failure) => Err(self.decode_error(failure)),
+        }
+    }
+
+    /// The error of the native program, which knows only the first of the fields that it has joined. The other program
+    /// joins none, so a second reading finds the field itself.
+    ///
+    /// # Safety
+    /// As for [`decode`](Self::decode).
+    #[cold]
+    #[inline(never)]
+    pub(super) unsafe fn native_error(
+        &self,
+        failure: Failure,
+        body: *const u8,
+        len: usize,
+        msg: *mut u8,
+    ) -> DecodeError {
+        if !matches!(failure.cause, Cause::Truncated { .. } | Cause::Value(_)) {
+            return self.decode_error(failure);
+        }
+        // SAFETY: the caller's promise. Both programs are for this type, and only a swap needs a particular one.
+        let again = unsafe { walk::<false, _>(&self.swapped, &mut Decoder::new(self, body, len), msg, &mut CopyAll) };
+        self.decode_error(again.err().unwrap_or(failure))
     }
 
     #[cold]
-    pub(super) fn decode_error(&self, failure: Failure) -> DecodeError {
+    fn decode_error(&self, failure: Failure) -> DecodeError {
         let field = self.field(failure.field);
         match failure.cause {
             Cause::Truncated { needed, left } => DecodeError::Truncated { field, needed, left },

@@ -61,7 +61,8 @@ impl Plan {
                     // SAFETY: the message still exists, and the caller promises that nobody else uses it.
                     unsafe { placed.empty() };
                 }
-                Err(self.decode_error(failure))
+                // SAFETY: the caller's promise. No array of the message points into the body any more.
+                Err(unsafe { self.native_error(failure, body, len, msg) })
             }
         }
     }

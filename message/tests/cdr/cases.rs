@@ -187,6 +187,12 @@ fn errors_name_the_path() {
 }
 
 #[test]
+fn an_error_names_the_missing_one_of_several_numbers_in_a_row() {
+    let ty = message(&[(Type::Primitive(4), One), (Type::Primitive(4), One), (Type::Primitive(4), One)]);
+    assert_eq!(decode(&ty, &[0; 8]), Err(DecodeError::Truncated { field: "f2".into(), needed: 4, left: 0 }));
+}
+
+#[test]
 fn layouts_that_contradict_themselves_do_not_compile() {
     let compile = |offset, kind, extent, size_of| {
         let fields = vec![Field { name: "x".into(), offset, kind, extent }];

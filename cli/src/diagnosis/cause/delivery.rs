@@ -8,6 +8,7 @@ use crate::diagnosis::observe::{Endpoint, Process, Received};
 use crate::format::{count, distinct, latency, list, rate, span, things};
 use shoal_registry::{Durability, Kind};
 use shoal_rmw::observe::Lag;
+use shoal_rmw::remote_identity;
 use shoal_shm::futex::Deadline;
 
 /// A reader is stuck if it has taken nothing for this many ns, although messages are waiting.
@@ -250,8 +251,8 @@ impl<'a> MatchedReader<'a> {
     }
 }
 
-/// A finding if an endpoint has ever lost something that its QoS would have kept.
-pub fn earlier_losses(end: Endpoint<'_>) -> Option<Finding> {
+/// A finding if an endpoint has ever lost something that its QoS would have kept. `peers` are the other side.
+pub fn earlier_losses(end: Endpoint<'_>, peers: &[Endpoint<'_>]) -> Option<Finding> {
     let lost = usize::try_from(end.lost().filter(|lost| *lost > 0)?).unwrap_or(usize::MAX);
     let thing = match end.detail.kind {
         Kind::Service => "request",
@@ -260,10 +261,18 @@ pub fn earlier_losses(end: Endpoint<'_>) -> Option<Finding> {
     };
     let (node, name) = (end.node(), &end.detail.name);
     let what = format!("{node} has lost {} of {name} that its QoS would have kept", count(lost, thing));
-    let advice = format!(
-        "see the log of {node}. If shared memory was short, make /dev/shm larger (docker run --shm-size=1g), or let \
-         {node} take its {thing}s sooner"
-    );
+    let advice = if peers.iter().any(|peer| remote_identity(peer.detail).is_some()) {
+        format!(
+            "see the logs of {node} and of the bridge. The network may have lost them, or the other computer may have \
+             another definition of {}, which {node} cannot deserialize",
+            end.detail.type_name
+        )
+    } else {
+        format!(
+            "see the log of {node}. If shared memory was short, make /dev/shm larger (docker run --shm-size=1g), or \
+             let {node} take its {thing}s sooner"
+        )
+    };
     Some(note(what, advice).cause("lost").on(name).of([node]))
 }
 

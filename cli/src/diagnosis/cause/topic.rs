@@ -92,7 +92,8 @@ impl<'a> Topic<'a> {
         found.extend(self.absence(is_asked));
         found.extend(self.senders.iter().filter_map(|sender| clock::trouble(*sender)));
         if is_asked {
-            found.extend(self.endpoints().filter_map(earlier_losses));
+            found.extend(self.senders.iter().filter_map(|end| earlier_losses(*end, &self.readers)));
+            found.extend(self.readers.iter().filter_map(|end| earlier_losses(*end, &self.senders)));
             found.extend(replay::idle_player(&self.senders));
         }
         if self.name == logging::ROSOUT {
