@@ -1,6 +1,7 @@
 //! The bridge as a member of the domain.
 
-use shoal_rmw::{Context, ContextOptions, Detail, Discovery, Error, GuardCondition, Node, Result};
+use shoal_rmw::{Context, ContextOptions, Detail, Discovery, Error, Gid, GuardCondition, Kind, Node, Result};
+use std::collections::HashSet;
 use std::os::unix::fs::MetadataExt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
@@ -74,6 +75,47 @@ impl Member {
 
     /// The nodes and endpoints of the domain.
     pub fn entries(&self) -> Result<Vec<Detail>> {
-        shoal_rmw::graph::entries(&self.context)
+        with_their_nodes(|| shoal_rmw::graph::entries(&self.context))
+    }
+}
+
+/// The registry is read slot by slot, so an endpoint may be listed without a node that has just come or gone. A bridge
+/// would take such a publisher for one that must not cross, and drop its messages for good.
+fn with_their_nodes(mut read: impl FnMut() -> Result<Vec<Detail>>) -> Result<Vec<Detail>> {
+    let entries = read()?;
+    let before = orphans(&entries);
+    if before.is_empty() {
+        return Ok(entries);
+    }
+    // The graph has changed again if there are other orphans now, so the bridge will read it once more.
+    let mut entries = read()?;
+    let new = &orphans(&entries) - &before;
+    entries.retain(|entry| !new.contains(&entry.gid));
+    Ok(entries)
+}
+
+/// The endpoints whose nodes are not listed.
+fn orphans(entries: &[Detail]) -> HashSet<Gid> {
+    let nodes: HashSet<_> = entries.iter().filter(|entry| entry.kind == Kind::Node).map(|node| node.slot).collect();
+    entries.iter().filter(|entry| entry.node.is_some_and(|node| !nodes.contains(&node))).map(|it| it.gid).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_test_fixtures::{context, depth, domain, node, publisher};
+
+    #[test]
+    fn a_publisher_is_not_listed_before_its_node() {
+        let context = context(domain());
+        let nodes = ["first", "second"].map(|name| node(&context, name));
+        let _publishers = nodes.each_ref().map(|node| publisher(node, "/t", depth(1)));
+        let mut overlooked = ["first", "second"].into_iter();
+        let read = || {
+            let name = overlooked.next().expect("two readings are enough");
+            Ok(shoal_rmw::graph::entries(&context)?.into_iter().filter(|entry| entry.name != name).collect())
+        };
+        let entries = with_their_nodes(read).expect("the context is open");
+        assert_eq!((entries.len(), orphans(&entries).len()), (2, 0));
     }
 }
