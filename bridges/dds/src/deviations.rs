@@ -14,6 +14,7 @@ pub(crate) enum Deviation {
     UnseenAssertions,
     DelayedBestEffort,
     BacklogForNewReader,
+    WithheldFromNewReader,
 }
 
 impl Deviation {
@@ -24,7 +25,7 @@ impl Deviation {
                  to twice that age. Check the stamp in the reader"
             }
             Self::HistoryInQueue => {
-                "a late joiner's history has come while a volatile subscription had unread messages, and may replace \
+                "a late joiner's history has come while another subscription had unread messages, and may replace \
                  them. Add the publisher's depth to that subscription's depth"
             }
             Self::UnnoticedRestart => {
@@ -44,6 +45,10 @@ impl Deviation {
                  that has waited for a lost one. Make all subscriptions best effort, or set max-age"
             }
             Self::BacklogForNewReader => BACKLOG_WARNING,
+            Self::WithheldFromNewReader => {
+                "a new volatile DDS reader may miss its first messages. They have waited in the bridge while another \
+                 reader came or left, and DDS does not report which reader came when"
+            }
         }
     }
 }

@@ -36,7 +36,7 @@ use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_core::traffic::Counters;
-use shoal_rmw::{qos_compatible, Durability, Gid, History, Kind, Liveliness, Node, Qos, Reliability};
+use shoal_rmw::{kept, qos_compatible, Durability, Gid, History, Kind, Liveliness, Node, Qos, Reliability};
 use stand_in::{Admission, StandIn};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -125,9 +125,10 @@ impl Inward {
     }
 
     fn add_mirror(&mut self, gid: Gid, topic: &str, node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<()> {
+        let depth = kept(endpoint.qos.history, endpoint.qos.depth);
         let endpoint = Endpoint { qos: reader_qos(endpoint.qos), ..endpoint.clone() };
         let shared = self.topic(topic);
-        shared.lock().add_reader(gid, endpoint.qos);
+        shared.lock().add_reader(gid, Qos { depth, ..endpoint.qos });
         let reader =
             DdsReader::new(node, &endpoint, move |info, message| shared.lock().receive(now(), gid, info, message));
         let reader = reader.inspect_err(|_| self.change(topic, |topic| topic.remove_reader(&gid)))?;

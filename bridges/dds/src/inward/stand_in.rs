@@ -78,11 +78,15 @@ pub(super) struct StandIn {
     /// The losses of volatile subscriptions that are not in their lost event yet.
     volatile_losses: u64,
     volatile_subscriptions: Vec<Gid>,
+    /// Each with its depth.
+    latched_subscriptions: Vec<(Gid, u64)>,
     best_effort_subscriptions: Vec<Gid>,
     /// A message that a best-effort reader has received before the carriers, and when.
     awaited: Option<(u64, Time)>,
     /// The last message that was published is for volatile subscriptions, too.
     was_live: bool,
+    /// The last message that was published had not been published before.
+    was_new: bool,
     /// Since when a latched writer has sent only messages that are older than its newest one.
     repeats_since: Option<Time>,
     losses: Losses,
@@ -118,8 +122,10 @@ impl StandIn {
             volatile_losses: 0,
             volatile_subscriptions: Vec::new(),
             best_effort_subscriptions: Vec::new(),
+            latched_subscriptions: Vec::new(),
             awaited: None,
             was_live: false,
+            was_new: false,
             repeats_since: None,
             losses: Losses::default(),
             deviations: Deviations::default(),
@@ -150,6 +156,8 @@ impl StandIn {
         self.carriers.choose(&matching);
         let volatile = matching.iter().filter(|(_, qos)| !is_latched(qos));
         self.volatile_subscriptions = volatile.map(|(gid, _)| *gid).collect();
+        let latched = matching.iter().filter(|(_, qos)| is_latched(qos));
+        self.latched_subscriptions = latched.map(|(gid, qos)| (*gid, qos.depth.into())).collect();
         let best_effort = matching.iter().filter(|(_, qos)| qos.reliability == Reliability::BestEffort);
         self.best_effort_subscriptions = best_effort.map(|(gid, _)| *gid).collect();
         self.awaited = None;
@@ -248,6 +256,7 @@ impl StandIn {
             self.lose_for_late_joiner()
         } else {
             self.check_volatile_queues(now, is_live);
+            self.check_latched_queues(now, reader, sequence, is_new);
             self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)))
         };
         self.count(now, traffic, if is_late { "they were older than max-age" } else { UNPUBLISHED });
@@ -277,6 +286,24 @@ impl StandIn {
             }
         }
         self.was_live = is_live;
+    }
+
+    /// The same for the earlier latched subscriptions. They can lose only messages that the history does not repeat.
+    fn check_latched_queues(&mut self, now: Time, joiner: Gid, sequence: u64, is_new: bool) {
+        if !std::mem::replace(&mut self.was_new, is_new) || is_new {
+            return;
+        }
+        let last = self.carriers.last;
+        let repeated = (last - sequence).saturating_add(1);
+        let loses = |depth: u64, unread: u64| repeated < depth.min(unread) && unread > depth - repeated;
+        let unread = |gid: Gid| {
+            let lags = self.proxy.publisher().stream().lag().unwrap_or_default();
+            lags.iter().find(|lag| lag.gid == gid).map_or(0, |lag| lag.messages.unwrap_or(last))
+        };
+        let mut others = self.latched_subscriptions.iter().filter(|(gid, _)| *gid != joiner);
+        if others.any(|&(gid, depth)| loses(depth, last) && loses(depth, unread(gid))) {
+            self.report(now, Deviation::HistoryInQueue);
+        }
     }
 
     pub(super) fn report(&mut self, now: Time, deviation: Deviation) {

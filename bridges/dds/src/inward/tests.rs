@@ -301,6 +301,29 @@ fn a_history_that_may_replace_unread_messages_of_a_volatile_subscription_is_repo
 }
 
 #[test]
+fn a_history_that_replaces_unread_messages_of_a_latched_subscription_is_reported() {
+    for depth in [1, 3, 4] {
+        let mut bridge = Bridge::new(latched(depth));
+        let topic = bridge.inward.topic("/t");
+        topic.lock().add_reader(bridge.subscription.gid(), latched(depth));
+        bridge.discover_writer();
+        for number in 1..=3 {
+            bridge.receive_one(number.into(), number.into(), payload(number));
+        }
+        let joiner = Gid([2; 16]);
+        topic.lock().add_reader(joiner, latched(1));
+        topic.lock().receive(
+            at(1),
+            joiner,
+            SampleInfo { writer: WRITER, sequence: 3, source_timestamp: 3 },
+            payload(3),
+        );
+        let has_lost = bridge.receive(&[]).len() < depth.min(3) as usize;
+        assert_eq!(bridge.has_reported(1, Deviation::HistoryInQueue), has_lost, "depth {depth}");
+    }
+}
+
+#[test]
 fn a_restart_that_looks_like_a_repeated_history_is_reported() {
     let history = [(2, 12), (3, 13)];
     let cases: [(&[(u64, u8)], bool); 3] = [(&history, false), (&[(2, 2)], true), (&[(2, 2), (3, 3)], true)];

@@ -10,6 +10,10 @@ use crate::writer::Writer;
 use shoal_bridge_core::local::outbound::{JoinPoints, Relays, NOTABLE_WAIT};
 use shoal_bridge_core::time::Time;
 use shoal_rmw::{Durability, Peeked, Relay};
+use std::collections::VecDeque;
+
+/// So many of the times at which readers have matched are kept.
+const MAX_MATCHES: usize = 64;
 
 fn is_latched(relay: &Relay) -> bool {
     relay.qos().durability == Durability::TransientLocal
@@ -19,9 +23,21 @@ fn is_latched(relay: &Relay) -> bool {
 pub(super) struct Backlog {
     /// When the last message was reserved, and for whom.
     last: Option<(Time, Audience)>,
+    matches: VecDeque<Time>,
+    /// When a message was last reserved whose publisher may have had a matched reader without a stand-in.
+    doubted: Option<Time>,
 }
 
 impl Backlog {
+    /// Call this whenever the publisher has sent something.
+    pub(super) fn note_matches(&mut self, writer: &dyn Writer) {
+        let Some(matched) = writer.last_match().filter(|it| self.matches.back() != Some(it)) else { return };
+        if self.matches.len() == MAX_MATCHES {
+            self.matches.pop_front();
+        }
+        self.matches.push_back(matched);
+    }
+
     /// Call this before a message is written. Reserves it if a reader has matched while it waited.
     pub(super) fn reserve(
         &mut self,
@@ -33,6 +49,10 @@ impl Backlog {
     ) -> Result<()> {
         if message.age < NOTABLE_WAIT || writer.last_match().is_none_or(|matched| now - matched > message.age) {
             return Ok(());
+        }
+        let published = now - message.age;
+        if self.matches.iter().any(|matched| (*matched..*matched + 2 * ANNOUNCEMENT_DELAY).contains(&published)) {
+            self.doubted = Some(now);
         }
         let mut audience = Audience::default();
         for (id, joined) in join_points {
@@ -50,6 +70,12 @@ impl Backlog {
             audience.add(reader, is_latched(relay));
             writer.add_to_reservations(reader, is_latched(relay));
         }
+    }
+
+    /// Whether a message may just have been kept from a reader that had matched before it was published.
+    pub(super) fn has_withheld_in_doubt(&self, now: Time) -> bool {
+        self.doubted.is_some_and(|doubted| now - doubted < 2 * ANNOUNCEMENT_DELAY)
+            && self.last.as_ref().is_some_and(|(_, audience)| !audience.excluded.is_empty())
     }
 
     /// Whether a reserved message may just have reached an excluded reader.

@@ -197,6 +197,7 @@ impl Publication {
         if self.recorded.is_none() {
             self.count_missed_without_bridge(now, shared);
         }
+        self.backlog.note_matches(&**mirror.writer.lock());
         let mut pause = self.wait_for_discovery(now, &mirror, relays);
         for _ in 0..BATCH {
             if !self.is_behind() || pause.is_some() {
@@ -206,6 +207,9 @@ impl Publication {
         }
         if self.backlog.has_leaked(now, &**mirror.writer.lock()) {
             self.deviations.report(now, &shared.topic, Deviation::BacklogForNewReader);
+        }
+        if self.backlog.has_withheld_in_doubt(now) {
+            self.deviations.report(now, &shared.topic, Deviation::WithheldFromNewReader);
         }
         self.record_progress(&shared.ledger);
         let dropped = self.count_dropped(&shared.counter);

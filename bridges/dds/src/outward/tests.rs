@@ -451,6 +451,23 @@ fn a_backlog_is_kept_from_new_volatile_readers_or_is_reported() {
         assert_eq!(stepped.network.lock().reserved, [(0, audience)]);
         let deviations = &stepped.topic.outbound.publications[&stepped.publisher.gid()].deviations;
         assert_eq!(deviations.is_recent(at(1000), Deviation::BacklogForNewReader), is_encrypted);
+        assert!(!deviations.is_recent(at(1000), Deviation::WithheldFromNewReader));
+    }
+}
+
+#[test]
+fn a_backlog_that_is_kept_from_a_reader_which_may_have_matched_in_time_is_reported() {
+    let (mut network, mut backlog) = (Recorder::default(), backlog::Backlog::default());
+    for matched in [1000, 1500] {
+        network.lock().last_match = Some(at(matched));
+        backlog.note_matches(&network);
+    }
+    let join_points = [(ReaderId::Dds(READER), 5)].into();
+    for published in [900, 1100] {
+        let age = at(2000) - at(published);
+        let message = shoal_rmw::Peeked { sequence: 1, source_timestamp: 0, age, is_history: false };
+        backlog.reserve(at(2000), &mut network, &message, &join_points, &[].into()).expect("reserved");
+        assert_eq!(backlog.has_withheld_in_doubt(at(2000)), published > 1000);
     }
 }
 
