@@ -56,6 +56,7 @@ SCENES: dict[str, Callable[[Stage], None]] = {
     "dds-cyclone": dds_cyclone.plain_peer,
     "dds-participants": dds_participants.several_and_replaced,
     "dds-goals": dds_goals.goals,
+    "dds-one-way": dds_goals.one_way_outage,
     "dds-churn": dds_churn.peers_come_and_go,
     "dds-slow-link": slow_links.across_dds,
     "dds-nodes": dds_speed.many_nodes,

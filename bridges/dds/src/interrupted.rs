@@ -42,6 +42,21 @@ fn counterpart(remote: &Endpoint) -> (Kind, &'static str) {
     }
 }
 
+fn loss_in_outage(remote: &Endpoint) -> &'static str {
+    if matches!(remote.kind, Kind::Client | Kind::Service) {
+        CALLS
+    } else {
+        MESSAGES
+    }
+}
+
+/// What an outage may cost a DDS endpoint. `None`: it communicates with none of the local endpoints.
+pub(crate) fn loss_of<'a>(remote: &Endpoint, mut locals: impl Iterator<Item = &'a Export>) -> Option<&'static str> {
+    locals
+        .any(|local| local.name() == remote.name && local.is_of(counterpart(remote).0))
+        .then(|| loss_in_outage(remote))
+}
+
 impl Interrupted {
     /// `exports` have lost their mirrors.
     pub(crate) fn add(&mut self, now: Time, exports: &[(Gid, Export)]) {
@@ -57,7 +72,7 @@ impl Interrupted {
         let names: HashSet<_> = gone.iter().map(|(_, remote)| &*remote.name).collect();
         let locals: Vec<_> = exports.iter().map(|(_, local)| local).filter(|it| names.contains(it.name())).collect();
         for (guid, remote) in gone {
-            if locals.iter().any(|local| local.name() == remote.name && local.is_of(counterpart(remote).0)) {
+            if loss_of(remote, locals.iter().copied()).is_some() {
                 self.absent.push_back(*guid);
             }
         }
@@ -67,7 +82,7 @@ impl Interrupted {
     /// What may be lost, if a DDS endpoint that has just appeared was there before.
     pub(crate) fn take_returned(&mut self, guid: Guid, remote: &Endpoint) -> Option<&'static str> {
         self.absent.remove(self.absent.iter().position(|absent| *absent == guid)?);
-        Some(if matches!(remote.kind, Kind::Client | Kind::Service) { CALLS } else { MESSAGES })
+        Some(loss_in_outage(remote))
     }
 
     /// What may be lost, if an endpoint on DDS is the counterpart of an interrupted one. Returns that once for each name.

@@ -3,7 +3,7 @@
 //! Each local node and endpoint gets a *mirror* on DDS, and each node and endpoint on DDS gets a *stand-in* in the
 //! domain. A module imports only from the modules that come earlier in this list.
 //! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `losses`, `deviations`: plain data
-//! - `send_queue`: the order in which datagrams leave
+//! - `send_queue`, `acknowledgements`: the order in which datagrams leave, and what the bridge learns from datagrams
 //! - `writer`, `fast_dds`: what the bridge needs from DDS, and the installed `rmw_fastrtps_cpp`
 //! - `discovery`, `views`: the graph on DDS
 //! - `events`: what other threads send to the main loop
@@ -28,6 +28,7 @@ cfg_if::cfg_if! {
             shoal_bridge_core::program::main::<on_humble::NoBridge>()
         }
     } else {
+        mod acknowledgements;
         mod announcement;
         mod bridge;
         mod callers;

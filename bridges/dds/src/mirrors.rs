@@ -70,6 +70,10 @@ impl Mirrors {
         self.mirrored.get(gid).map(|mirrored| mirrored.export.name())
     }
 
+    pub(crate) fn exports(&self) -> impl Iterator<Item = &Export> {
+        self.mirrored.values().map(|mirrored| &mirrored.export)
+    }
+
     /// The names in the domain of the endpoints that are not on DDS, each with the reason.
     pub(crate) fn troubles(&self) -> impl Iterator<Item = (String, String)> + '_ {
         self.mirrored.values().filter_map(|Mirrored { export, failure, .. }| {

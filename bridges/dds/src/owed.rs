@@ -3,11 +3,14 @@
 //! Such a client never repeats a request. So the bridge keeps its calls, also in a file for the next bridge, and
 //! continues them when the client is reachable after an interruption. DDS does not report whether a response has
 //! arrived, so the last responses before an interruption are sent again. A client ignores a second response.
+//!
+//! DDS does not repeat a request to the next bridge, or after a lease. But a client numbers its requests, so the bridge
+//! finds out which ones it has *missed*, and owes these a response too.
 
 use crate::entity::{Guid, RequestId, REMATCH};
 use crate::payload::CycloneHeader;
 use serde::{Deserialize, Serialize};
-use shoal_bridge_core::local::action::Recovery;
+use shoal_bridge_core::local::action::{self, Recovery};
 use shoal_bridge_core::local::client::MAX_UNANSWERED;
 use shoal_bridge_core::time::Time;
 use shoal_rmw::Context;
@@ -24,6 +27,9 @@ const LONGEST_ABSENCE: Duration = Duration::from_secs(600);
 
 /// The default depth of a client. So many responses are kept for it, and half as many calls are continued at once.
 const CLIENT_DEPTH: usize = 10;
+
+/// Only so many of the requests that were missed in a row are answered.
+const MAX_MISSED: i64 = 256;
 
 /// A longer result is not kept, but requested again.
 const MAX_MESSAGE_BYTES: usize = 1024;
@@ -42,6 +48,8 @@ pub(crate) enum Step {
     Request(Vec<u8>),
     Accept,
     Respond(Vec<u8>),
+    /// No bridge has passed the request on, and its content is not known.
+    Missed,
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -61,29 +69,44 @@ struct Call {
     state: State,
 }
 
+/// For the writer of each client: its last request that was received or missed, and when it was last reachable.
+type Clients = HashMap<Guid, (i64, Time)>;
+
 pub(crate) struct Owed {
     context: Arc<Context>,
     file: String,
+    clients: Clients,
     /// In the order of their requests, or of their responses once they are answered.
     calls: Vec<Call>,
     is_saved: bool,
     has_warned: bool,
 }
 
-fn read(context: &Context, file: &str) -> Option<Vec<Call>> {
+fn read(context: &Context, file: &str) -> Option<(Vec<Call>, Clients)> {
     let mut bytes = Vec::new();
     context.dir().open_to_read(file).ok()?.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
-    postcard::from_bytes(&bytes).ok()
+    let (calls, rest) = postcard::take_from_bytes(&bytes).ok()?;
+    // The file of an older release ends after the calls.
+    Some((calls, postcard::from_bytes(rest).unwrap_or_default()))
 }
 
 impl Owed {
     /// Takes over the calls of the previous bridge to this DDS domain.
     pub(crate) fn open(context: Arc<Context>, dds_domain: usize, now: Time) -> Self {
         let file = format!("dds-requests.{dds_domain}");
-        let calls = read(&context, &file).unwrap_or_default();
-        let mut owed = Self { context, file, calls, is_saved: true, has_warned: false };
+        let (calls, mut clients) = read(&context, &file).unwrap_or_default();
+        for (_, reachable) in clients.values_mut() {
+            *reachable = now;
+        }
+        let mut owed = Self { context, file, clients, calls, is_saved: true, has_warned: false };
         owed.interrupt(now, |_| true);
         owed
+    }
+
+    /// Leaves a call without a response.
+    pub(crate) fn give_up(&mut self, id: RequestId) {
+        self.remove(id);
+        self.is_saved = false;
     }
 
     fn remove(&mut self, id: RequestId) -> Option<Call> {
@@ -93,20 +116,47 @@ impl Owed {
     }
 
     /// Records a request before the service gets it. So no goal runs of which the next bridge knows nothing.
-    pub(crate) fn note_request(&mut self, service: &str, reply: Reply, request: &[u8]) {
+    pub(crate) fn note_request(&mut self, now: Time, service: &str, reply: Reply, request: &[u8]) {
+        if action::service_of(service).is_none() {
+            return;
+        }
         let step = match Recovery::of(service, request) {
-            Recovery::Repeat if request.len() <= MAX_MESSAGE_BYTES => Step::Request(request.to_vec()),
-            Recovery::Accept => Step::Accept,
-            _ => return,
+            Recovery::Repeat if request.len() <= MAX_MESSAGE_BYTES => Some(Step::Request(request.to_vec())),
+            Recovery::Accept => Some(Step::Accept),
+            _ => None,
         };
-        // A device with fixed GUIDs uses its numbers again after a restart.
+        // A device with fixed GUIDs uses its numbers again after a restart. And a request may have been taken for a
+        // missed one while it was on its way to the main loop.
         let id = reply.id.with_writer();
         self.calls.retain(|call| call.reply.id.client != id.client || call.reply.id.sequence < id.sequence);
+        self.note_passed(now, id.client, id.sequence.saturating_sub(1));
+        if let Some(step) = step {
+            self.push(Call { reply: Reply { id, ..reply }, step, state: State::Open });
+        }
+        self.clients.insert(id.client, (id.sequence, now));
+        self.save();
+    }
+
+    /// Records that no more requests up to the number `last` will come from a client's writer. Without an earlier record
+    /// of the client nothing counts as missed, because another bridge may have executed those requests.
+    pub(crate) fn note_passed(&mut self, now: Time, client: Guid, last: i64) {
+        let before = self.clients.get(&client).map(|(before, _)| *before);
+        if before >= Some(last) {
+            return;
+        }
+        for previous in before.unwrap_or(last).max(last.saturating_sub(MAX_MISSED))..last {
+            let reply = Reply { id: RequestId { client, sequence: previous + 1 }, cyclone_header: None };
+            self.push(Call { reply, step: Step::Missed, state: State::Interrupted(now) });
+        }
+        self.clients.insert(client, (last, now));
+        self.is_saved = false;
+    }
+
+    fn push(&mut self, call: Call) {
         if self.calls.len() >= MAX_UNANSWERED {
             self.calls.remove(self.calls.iter().position(|call| !matches!(call.state, State::Open)).unwrap_or(0));
         }
-        self.calls.push(Call { reply: Reply { id, ..reply }, step, state: State::Open });
-        self.save();
+        self.calls.push(call);
     }
 
     pub(crate) fn note_response(&mut self, now: Time, id: RequestId, response: &[u8]) {
@@ -138,6 +188,12 @@ impl Owed {
 
     /// Returns the calls to continue now, and drops those that have outlived their time. Call this each second.
     pub(crate) fn take_due(&mut self, now: Time, is_reachable: impl Fn(Guid) -> bool) -> Vec<(Reply, Step)> {
+        self.clients.retain(|client, (_, reachable)| {
+            if is_reachable(*client) {
+                *reachable = now;
+            }
+            now - *reachable < LONGEST_ABSENCE
+        });
         let before = self.calls.len();
         self.calls.retain(|call| match call.state {
             State::Answered(at) => now - at < UNCONFIRMED,
@@ -165,10 +221,12 @@ impl Owed {
     }
 
     fn save(&mut self) {
-        let bytes = postcard::to_extend(&self.calls, Vec::new()).map_err(io::Error::other);
+        let bytes = postcard::to_extend(&(&self.calls, &self.clients), Vec::new()).map_err(io::Error::other);
         let failure = bytes.and_then(|bytes| self.context.dir().replace(&self.file, &bytes)).err();
         if let Some(reason) = failure.as_ref().filter(|_| !self.has_warned) {
             log::warn!("cannot record the calls of DDS clients, so a restart of the bridge would lose them: {reason}");
+            // With the outdated file, the next bridge would reject goals that are running.
+            let _ = self.context.dir().unlink(&self.file);
         }
         self.has_warned = failure.is_some();
         self.is_saved = failure.is_none();
@@ -185,6 +243,14 @@ mod tests {
         Reply { id: RequestId { client: Guid([client; 16]), sequence }, cyclone_header: None }
     }
 
+    fn first() -> Owed {
+        Owed::open(context(domain()), 0, at(0))
+    }
+
+    fn successor(killed: Owed) -> Owed {
+        Owed::open(killed.context, 0, at(0))
+    }
+
     fn steps(owed: &mut Owed, now: Time) -> Vec<Step> {
         assert!(owed.take_due(now, |_| true).is_empty());
         owed.take_due(now + REMATCH, |_| true).into_iter().map(|(_, step)| step).collect()
@@ -192,23 +258,37 @@ mod tests {
 
     #[test]
     fn the_next_bridge_continues_the_calls_of_actions_once() {
-        let context = context(domain());
-        let mut killed = Owed::open(context.clone(), 0, at(0));
-        killed.note_request("/a/_action/send_goal", reply(1, 1), &[1]);
+        let mut killed = first();
+        killed.note_request(at(0), "/a/_action/send_goal", reply(1, 1), &[1]);
         killed.note_response(at(0), reply(1, 1).id, &[2]);
-        killed.note_request("/a/_action/send_goal", reply(1, 2), &[3]);
-        killed.note_request("/stop", reply(2, 1), &[4]);
-        killed.note_request("/a/_action/get_result", reply(3, 1), &[5]);
-        let mut next = Owed::open(context, 0, at(0));
+        killed.note_request(at(0), "/a/_action/send_goal", reply(1, 2), &[3]);
+        killed.note_request(at(0), "/stop", reply(2, 1), &[4]);
+        killed.note_request(at(0), "/a/_action/get_result", reply(3, 1), &[5]);
+        let mut next = successor(killed);
         assert_eq!(steps(&mut next, at(0)), [Step::Request(vec![5]), Step::Accept, Step::Respond(vec![2])]);
         assert_eq!(steps(&mut next, at(9000)), []);
     }
 
     #[test]
+    fn only_the_requests_that_no_bridge_has_received_are_missed() {
+        let client = reply(1, 0).id.client;
+        let mut killed = first();
+        killed.note_passed(at(0), client, 3);
+        killed.note_request(at(0), "/a/_action/send_goal", reply(1, 4), &[0]);
+        let mut next = successor(killed);
+        next.note_passed(at(0), client, 6);
+        next.note_request(at(0), "/a/_action/send_goal", reply(1, 6), &[0]);
+        next.note_request(at(0), "/a/_action/send_goal", reply(1, 8), &[0]);
+        next.note_passed(at(0), client, 9);
+        let missed = next.calls.iter().filter(|call| call.step == Step::Missed);
+        assert_eq!(Vec::from_iter(missed.map(|call| call.reply.id.sequence)), [5, 7, 9]);
+    }
+
+    #[test]
     fn only_the_responses_that_an_outage_may_have_cost_are_sent_again() {
-        let mut owed = Owed::open(context(domain()), 0, at(0));
+        let mut owed = first();
         for (number, answered) in [(1, at(0)), (2, at(0) + UNCONFIRMED)] {
-            owed.note_request("/a/_action/get_result", reply(1, number.into()), &[0]);
+            owed.note_request(at(0), "/a/_action/get_result", reply(1, number.into()), &[0]);
             owed.note_response(answered, reply(1, number.into()).id, &[number]);
             assert_eq!(steps(&mut owed, answered), []);
         }

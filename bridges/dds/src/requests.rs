@@ -7,11 +7,12 @@
 use crate::entity::{peer_name, Guid, ParticipantId, RequestId};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
+use crate::losses;
 use crate::owed::{Owed, Reply, Step};
 use crate::payload::Payload;
 use crate::writer::Responder;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::local::action::presume_accepted;
+use shoal_bridge_core::local::action::{self, presume_accepted};
 use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient};
 use shoal_bridge_core::rejections::{Excess, Rejections};
 use shoal_bridge_core::time::Time;
@@ -188,7 +189,7 @@ impl Requests {
         }
         let cyclone_header = participant.is_cyclone().then(|| body.remove_cyclone_header()).flatten();
         let reply = Reply { id, cyclone_header };
-        self.owed.note_request(name, reply, &body.0);
+        self.owed.note_request(now, name, reply, &body.0);
         self.send(now, Request { service: name.clone(), reply, body });
     }
 
@@ -230,7 +231,38 @@ impl Requests {
         }
     }
 
-    fn continue_interrupted(&mut self, now: Time) {
+    /// `passed` returns the last request of a client that has arrived or will never arrive.
+    pub(crate) fn find_missed(&mut self, now: Time, passed: impl Fn(&Guid) -> Option<u64>) {
+        for (client, _) in self.stand_ins.iter().filter(|(_, it)| action::service_of(it.service()).is_some()) {
+            if let Some(last) = passed(client) {
+                self.owed.note_passed(now, *client, last as i64);
+            }
+        }
+    }
+
+    /// Tells an action client that its request has failed. It would otherwise wait forever.
+    fn fail_missed(&mut self, now: Time, service: String, reply: Reply) {
+        let client = reply.id.client;
+        match action::service_of(&service) {
+            Some("send_goal") => {
+                losses::warn(now, &service, "a goal of a DDS client was lost, and is rejected");
+                self.respond(now, client, reply, Payload(action::goal_response(false)));
+            }
+            Some("cancel_goal") => {
+                losses::warn(now, &service, "a cancel of a DDS client was lost, and is rejected. The goal continues");
+                self.respond(now, client, reply, Payload(action::rejected_cancel()));
+            }
+            Some("get_result") => {
+                let text = "a request of a DDS client was lost, and gets the status UNKNOWN. The goal may still run";
+                losses::warn(now, &service, text);
+                self.send(now, Request { service, reply, body: Payload(action::request_for_unknown_result()) });
+            }
+            _ => self.owed.give_up(reply.id),
+        }
+    }
+
+    /// `has_other_way`: whether a client of this service may get the response to a missed request in another way.
+    pub(crate) fn continue_interrupted(&mut self, now: Time, has_other_way: impl Fn(Guid, &str) -> bool) {
         let is_reachable =
             |client| self.stand_ins.get(&client).is_some_and(|it| self.by_name.contains_key(it.service()));
         for (reply, step) in self.owed.take_due(now, is_reachable) {
@@ -240,6 +272,15 @@ impl Requests {
                 Step::Request(body) => self.send(now, Request { service, reply, body: Payload(body) }),
                 Step::Accept => self.respond(now, client, reply, Payload(presume_accepted(&service))),
                 Step::Respond(response) => self.respond(now, client, reply, Payload(response)),
+                Step::Missed if self.by_name[&service].len() > 1 || has_other_way(client, &service) => {
+                    self.owed.give_up(reply.id);
+                }
+                // Cyclone DDS identifies a call by a header within the request.
+                Step::Missed if client.participant().is_cyclone() => {
+                    losses::warn(now, &service, "a request of a Cyclone DDS client was lost, and gets no response");
+                    self.owed.give_up(reply.id);
+                }
+                Step::Missed => self.fail_missed(now, service, reply),
             }
         }
     }
@@ -248,7 +289,6 @@ impl Requests {
     pub(crate) fn expire(&mut self, now: Time) {
         self.waiting.expire(now);
         self.send_waiting();
-        self.continue_interrupted(now);
         self.leaving.retain(|responder| responder.is_sending());
         let ended = self.temporary.iter().filter(|(_, _, end)| *end <= now);
         for (guid, name) in ended.map(|(guid, name, _)| (*guid, name.clone())).collect::<HashSet<_>>() {

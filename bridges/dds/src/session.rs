@@ -8,9 +8,9 @@ use crate::environment::has_interface_list;
 use crate::error::Result;
 use crate::events::{Event, Inbox};
 use crate::exports::{Export, Exports, CALL_DEPTH};
-use crate::fast_dds::ParticipantFactory;
+use crate::fast_dds::{ParticipantFactory, ACKNOWLEDGEMENTS};
 use crate::imports::{bridges, Import, Imports, Situation};
-use crate::interrupted::Interrupted;
+use crate::interrupted::{loss_of, Interrupted};
 use crate::inward::Inward;
 use crate::keys;
 use crate::ledger::Ledger;
@@ -214,6 +214,27 @@ impl Session {
         inward.expire(now());
         requests.expire(now());
         calls.expire(now());
+        requests.find_missed(now(), |client| ACKNOWLEDGEMENTS.lock().take_passed(client));
+        // Another bridge repeats its requests itself, and a server on DDS may have got the request.
+        requests.continue_interrupted(now(), |client, service| {
+            bridges(&self.graph).contains_key(&client.participant()) || calls.service(service).is_some()
+        });
+        self.resume_after_rediscovery();
+    }
+
+    /// Handles the interruptions that the graph does not show, because a lease has ended only at the peer.
+    fn resume_after_rediscovery(&mut self) {
+        let present = self.graph.participants();
+        ACKNOWLEDGEMENTS.lock().expire(now(), &present);
+        let peers = ACKNOWLEDGEMENTS.lock().take_rediscovering();
+        let imports = self.stand_ins.imports.endpoints.iter();
+        for (_, Import { endpoint, .. }) in imports.filter(|(guid, _)| peers.contains(&guid.participant())) {
+            let Some(loss) = loss_of(endpoint, self.mirrors.exports()) else { continue };
+            losses::warn(now(), &endpoint.name, loss);
+            if endpoint.kind == Kind::Service {
+                self.routes.calls.resume(now(), &endpoint.name);
+            }
+        }
     }
 
     /// Reads the graph of the domain, and updates both sides. Returns when to do so again even if no graph changes.

@@ -1,31 +1,33 @@
 """Goals cross `shoal bridge --dds` in both directions, while the link is cut and the bridge is killed."""
 import time
+from pathlib import Path
 
 from .dds import robot_and_laptop, start_bridge
-from .orders import CANCELED, GOALS_PER_FAULT, Orders
+from .network import Host
+from .orders import CANCELED, GOALS_PER_FAULT, SUCCEEDED, UNKNOWN, Orders
 from .stage import Stage
 
 #: Fast DDS gives up a peer after 20 s without an announcement, and there is one every 3 s.
 SHORTEST_LEASE = 17
 
 
+def connect(orders: Orders) -> None:
+    """DDS loses a call until both sides have matched, and the graph does not show that."""
+    orders.stage.wait(lambda: not orders.client.ask("probe") and f"the {orders.name} server does not answer")
+
+
+def both_directions(stage: Stage, robot: Host, laptop: Host) -> list[Orders]:
+    both = [Orders(stage, name, stage.node(one, "commands.order", name), stage.node(other, "commands.drive", name))
+            for name, one, other in (("outward", robot, laptop), ("inward", laptop, robot))]
+    for orders in both:
+        connect(orders)
+    return both
+
+
 def goals(stage: Stage) -> None:
     robot, laptop, link = robot_and_laptop(stage)
     bridge = start_bridge(stage, robot)
-    both = [Orders(stage, name, stage.node(one, "commands.order", name), stage.node(other, "commands.drive", name))
-            for name, one, other in (("outward", robot, laptop), ("inward", laptop, robot))]
-    outward, inward = both
-
-    def connect(orders: Orders) -> None:
-        """DDS loses a call until both sides have matched, and the graph does not show that."""
-        stage.wait(lambda: not orders.client.ask("probe") and f"the {orders.name} server does not answer")
-
-    def lacks_handles() -> str:
-        left = set(inward.latest).intersection(inward.server.ask("started")) - set(inward.client.ask("accepted"))
-        return f"the client cannot cancel the inward goals {sorted(left)}" if left else ""
-
-    for orders in both:
-        connect(orders)
+    both = outward, inward = both_directions(stage, robot, laptop)
     for fault in range(stage.options.goals // GOALS_PER_FAULT):
         for orders in both:
             orders.client.ask("hold")
@@ -49,9 +51,7 @@ def goals(stage: Stage) -> None:
         # On a busy machine, an outage lasts longer than planned.
         if is_kill or time.monotonic() - begun > SHORTEST_LEASE:
             stage.wait(lambda: outward.missing_after_restart(bridge) if is_kill else outward.missing())
-            # Fast DDS discards the requests that have not reached the bridge. Only the client's graph shows that.
-            stage.wait(lambda: not inward.has_seen_a_new_server() and inward.missing())
-            stage.wait(lacks_handles)
+            stage.wait(inward.missing)
         else:
             for orders in both:
                 orders.wait_until_all_have_run()
@@ -60,5 +60,29 @@ def goals(stage: Stage) -> None:
             status = orders.client.ask("release")
             stage.check(status == CANCELED, f"the held {orders.name} goal has the status {status}")
 
-    for orders in both:
-        orders.check()
+    outward.check()
+    logs = [Path(it.log).read_text(errors="replace") for it in stage.programs if "dds-bridge" in Path(it.log).name]
+    inward.check(lost_results="".join(logs).count("was lost, and gets the status UNKNOWN"))
+
+
+def one_way_outage(stage: Stage) -> None:
+    """The laptop stops hearing the robot, so the lease ends only there. Both clients still get an answer."""
+    robot, laptop, link = robot_and_laptop(stage)
+    bridge = start_bridge(stage, robot)
+    outward, inward = both_directions(stage, robot, laptop)
+    outward.client.ask("hold")
+    connect(outward)
+    inward.client.ask("hold")
+    link.cut([laptop])
+    stage.wait(lambda: inward.client.ask("servers") and "the laptop still sees the robot")
+    inward.client.ask("call")
+    stage.wait(lambda: outward.server.ask("clients") and "the laptop's server still sees its client")
+    outward.server.ask("finish")
+    link.mend([laptop])
+    status = outward.client.ask("result")
+    stage.check(status == SUCCEEDED, f"the goal that has ended during the outage has the status {status}")
+    answers = inward.client.ask("answers")
+    stage.check(answers == {"accepted": False, "canceling": 0, "status": UNKNOWN}, f"lost requests have got {answers}")
+    log = Path(bridge.log).read_text(errors="replace")
+    stage.check("during an interruption" in log, "the bridge has not logged the interruption")
+    stage.note("a result is fetched again; a lost goal, cancel and request for a result are answered")

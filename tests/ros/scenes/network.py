@@ -8,6 +8,7 @@ import os
 import shutil
 import struct
 import subprocess
+from typing import Sequence
 
 from support import system
 from support.case import Skip
@@ -98,14 +99,14 @@ class Link:
         for host in self.ends:
             host.configure(f"tc qdisc add dev {self.device} root tbf rate {megabits}mbit burst 32k {queue}")
 
-    def cut(self) -> None:
+    def cut(self, ends: Sequence[Host] = ()) -> None:
         """Drops packets where they arrive. So the sender gets no error, as on a radio link that is out of range."""
         chain = f"chain input {{ type filter hook input priority 0 ; iifname {self.device} drop ; }}"
-        for host in self.ends:
+        for host in ends or self.ends:
             host.configure(f"nft table inet {self.device} {{ {chain} ; }}")
 
-    def mend(self) -> None:
-        for host in self.ends:
+    def mend(self, ends: Sequence[Host] = ()) -> None:
+        for host in ends or self.ends:
             host.configure(f"nft delete table inet {self.device}")
 
     def carried(self) -> int:

@@ -10,9 +10,12 @@ GOALS_PER_FAULT = 10
 #: The values of `action_msgs/GoalStatus`.
 UNKNOWN, SUCCEEDED, CANCELED = 0, 4, 5
 
+#: In place of a status: the goal was not accepted.
+REJECTED = -1
+
 
 class Orders:
-    """Every second goal runs until it is canceled. The client never repeats a call."""
+    """Every second goal runs until it is canceled. The client repeats only a rejected cancel."""
 
     def __init__(self, stage: Stage, name: str, client: Program, server: Program) -> None:
         self.stage, self.name, self.client, self.server = stage, name, client, server
@@ -47,12 +50,16 @@ class Orders:
         left = sorted(set(self.latest) - set(self.server.ask("started")))
         self.stage.check(not left, f"the {self.name} goals {left} have not run")
 
-    def check(self) -> None:
+    def check(self, lost_results: int = 0) -> None:
+        """`lost_results`: for so many requests for a result, a bridge has logged that they were lost."""
         started, results = self.server.ask("started"), self.results()
         self.stage.check(len(started) == len(set(started)), f"{self.name} goals have run twice: {sorted(started)}")
         expected = {goal: CANCELED if goal % 2 == 1 else SUCCEEDED for goal in started}
-        wrong = {goal: status for goal, status in results.items() if status != expected.get(goal, UNKNOWN)}
+        wrong = {goal: status for goal, status in results.items()
+                 if status not in (expected.get(goal, REJECTED), UNKNOWN)}
         self.stage.check(not wrong, f"{self.name} goals have the wrong status: {wrong}")
-        unknown = list(results.values()).count(UNKNOWN)
-        self.stage.note(f"{self.name}: {len(results) - unknown} results, {unknown} UNKNOWN, "
-                        f"{self.latest.stop - len(results)} with only a new server in the graph")
+        unreported = [goal for goal in started if results.get(goal) == UNKNOWN]
+        self.stage.check(len(unreported) <= lost_results, f"{self.name} goals have run, but are UNKNOWN: {unreported}")
+        unknown, rejected = map(list(results.values()).count, (UNKNOWN, REJECTED))
+        self.stage.note(f"{self.name}: {len(results) - unknown - rejected} results, {rejected} rejected, "
+                        f"{unknown} UNKNOWN, {self.latest.stop - len(results)} with only a new server in the graph")

@@ -90,7 +90,8 @@ def beside_a_camera(stage: Stage, start_bridges: StartBridges) -> None:
         stage.check(viewer["images"] > 0, f"no image has crossed {megabits} Mbit/s")
         for name, found, target in (("the same link", viewer, SAME_LINK_TARGET), ("a cable", base, cable_target)):
             is_complete = found["numbers"] == list(range(stage.options.commands))
-            stage.check(is_complete, f"commands are missing on {name} next to {megabits} Mbit/s")
+            missing = sorted(set(range(stage.options.commands)) - set(found["numbers"]))
+            stage.check(is_complete, f"commands are missing on {name} next to {megabits} Mbit/s: {missing}")
             late = [(number, round(age * 1e3)) for number, age in zip(found["numbers"], found["ages"]) if age > target]
             stage.say(f"the first late commands, with their ages in ms: {late[:30]}")
             age = p99(found["ages"])

@@ -48,6 +48,16 @@ pub fn goal_response(is_accepted: bool) -> Vec<u8> {
     response
 }
 
+/// The serialized response to a cancel that has changed nothing: `ERROR_REJECTED`, and no goals.
+pub fn rejected_cancel() -> Vec<u8> {
+    vec![0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0]
+}
+
+/// A serialized request that each server answers with `STATUS_UNKNOWN`, and with an empty result of the right type.
+pub fn request_for_unknown_result() -> Vec<u8> {
+    [&[0, 1, 0, 0][..], &[0xff; GOAL_ID]].concat()
+}
+
 /// The response to a goal that may be running. With it the client can cancel the goal and ask for the result. A server
 /// that does not have the goal answers that with `STATUS_UNKNOWN`.
 pub fn presume_accepted(service: &str) -> Vec<u8> {

@@ -137,8 +137,8 @@ impl<Request> EarlyRequests<Request> {
         self.0.drain(..before.saturating_sub(MAX_EARLY_REQUESTS));
         self.0.retain(|(arrived, _)| now - *arrived < LONGEST_EARLY);
         if self.0.len() < before {
-            log::info!(
-                "dropped {} requests of remote clients that the bridge has not discovered",
+            log::warn!(
+                "dropped {} requests of remote clients, because the bridge has not discovered these or shared memory was full",
                 before - self.0.len()
             );
         }

@@ -70,6 +70,10 @@ impl Mirror {
     }
 }
 
+fn is_goal_to(name: &str, call: &Call) -> bool {
+    *call.group == *name && call.recovery() == Recovery::Accept
+}
+
 fn give_up(call: &Call, reason: &str) -> Attempt {
     warn_of_no_response(&call.group, reason);
     Attempt::GivenUp
@@ -172,13 +176,22 @@ impl Calls {
         }
         // A server that has restarted is on DDS before the lease of the old one ends.
         self.recover(|call| *call.group == *name && call.may_repeat());
-        let is_goal = |call: &Call| *call.group == *name && call.recovery() == Recovery::Accept;
         if self.service(name).is_none() {
-            self.recover(is_goal);
+            self.recover(|call| is_goal_to(name, call));
         } else {
-            let goals = self.open.services.open_calls().filter(|call| is_goal(call));
-            self.doubted.extend(goals.map(|call| (call.id(), now + SECOND_TRY)));
+            self.doubt_goals(now, name);
         }
+    }
+
+    /// Continues the calls to a service that has stayed in the graph, but had lost the bridge and dropped its responses.
+    pub(crate) fn resume(&mut self, now: Time, name: &str) {
+        self.returned.insert(name.into(), now);
+        self.doubt_goals(now, name);
+    }
+
+    fn doubt_goals(&mut self, now: Time, name: &str) {
+        let goals = self.open.services.open_calls().filter(|call| is_goal_to(name, call));
+        self.doubted.extend(goals.map(|call| (call.id(), now + SECOND_TRY)));
     }
 
     /// Takes the requests that the stand-ins with this name have received.

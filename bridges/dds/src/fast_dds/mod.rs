@@ -38,6 +38,6 @@ pub(crate) use own::{add_own, is_own};
 pub(crate) use participant::{DdsNode, Discovered, GraphWatcher, Participant, ParticipantFactory};
 pub(crate) use plugin::{prepare_environment, Plugin};
 pub(crate) use services::{DdsClient, DdsService};
-pub(crate) use sockets::Silence;
+pub(crate) use sockets::{Silence, ACKNOWLEDGEMENTS};
 pub(crate) use topics::{DdsReader, DdsWriter};
 pub(crate) use type_support::supports_keys;

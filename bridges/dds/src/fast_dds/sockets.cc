@@ -1,4 +1,6 @@
-// The dynamic loader prefers a program's own functions to those of the C library. So Fast DDS calls these two.
+// The dynamic loader prefers a program's own functions to those of the C library. So Fast DDS calls these four.
+// A fortified header would define `recvfrom` itself.
+#undef _FORTIFY_SOURCE
 #include "shoal-bridge-dds/src/fast_dds/sockets.h"
 
 #include <dlfcn.h>
@@ -6,6 +8,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <vector>
 
 #include "shoal-bridge-dds/src/fast_dds/sockets.rs.h"
@@ -46,6 +49,24 @@ extern "C" ssize_t sendmsg(int socket, const msghdr * message, int flags)
   }
   const auto * to = static_cast<const sockaddr *>(message->msg_name);
   return sendto(socket, bytes.data(), bytes.size(), flags, to, message->msg_namelen);
+}
+
+extern "C" ssize_t recvfrom(int socket, void * bytes, size_t size, int flags, sockaddr * from, socklen_t * length)
+{
+  const ssize_t received = syscall(SYS_recvfrom, socket, bytes, size, flags, from, length);
+  if (received > 0 && size > 0 && from != nullptr) {
+    shoal_dds::note_received(slice(bytes, std::min<size_t>(size, received)));
+  }
+  return received;
+}
+
+extern "C" ssize_t recvmsg(int socket, msghdr * message, int flags)
+{
+  const ssize_t received = syscall(SYS_recvmsg, socket, message, flags);
+  if (received > 0 && message->msg_name != nullptr && message->msg_iovlen == 1 && message->msg_iov->iov_len > 0) {
+    shoal_dds::note_received(slice(message->msg_iov->iov_base, std::min<size_t>(message->msg_iov->iov_len, received)));
+  }
+  return received;
 }
 
 bool shoal_dds::replaces_send_functions()

@@ -1,11 +1,12 @@
 //! Passes the UDP datagrams of Fast DDS through the [send queues](crate::send_queue).
 //!
 //! The RMW API has no setting for a participant's transport, and the user's XML profiles have to keep working. So
-//! sockets.cc replaces `sendto` and `sendmsg` in this process.
+//! sockets.cc replaces `sendto` and `sendmsg` in this process. It also shows this module the datagrams that arrive.
 
+use crate::acknowledgements::Acknowledgements;
 use crate::entity::{Guid, ParticipantId};
 use crate::error::{Error, Result};
-use crate::send_queue::{sender, Audience, Datagram, Receipt, SendQueues, Socket, Via, PIECE};
+use crate::send_queue::{acknowledgements, sender, Audience, Datagram, Receipt, SendQueues, Socket, Via, PIECE};
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{poll, PollFd, PollFlags};
@@ -22,6 +23,7 @@ use std::sync::{Arc, LazyLock};
 mod ffi {
     extern "Rust" {
         fn take_datagram(socket: i32, address: &[u8], bytes: &[u8]) -> bool;
+        fn note_received(bytes: &[u8]);
     }
 
     unsafe extern "C++" {
@@ -55,6 +57,9 @@ impl Sockets {
 
 static SOCKETS: LazyLock<Mutex<Sockets>> = LazyLock::new(Mutex::default);
 static HAS_BACKLOG: Condvar = Condvar::new();
+
+/// The threads of Fast DDS lock this, so its holder must not call into DDS.
+pub(crate) static ACKNOWLEDGEMENTS: LazyLock<Mutex<Acknowledgements>> = LazyLock::new(Mutex::default);
 
 thread_local! {
     /// Belongs to the message that this thread is writing.
@@ -92,12 +97,21 @@ fn send_backlogs() {
     }
 }
 
+fn note_received(bytes: &[u8]) {
+    for received in acknowledgements(bytes) {
+        ACKNOWLEDGEMENTS.lock().note_received(now(), received);
+    }
+}
+
 /// Returns false if the caller has to send the datagram itself. `address` is a `sockaddr`.
 fn take_datagram(socket: i32, address: &[u8], bytes: &[u8]) -> bool {
     let Some(participant) = sender(bytes) else { return false };
     // SAFETY: the function copies at most the given length, and checks the family.
     let address = unsafe { SockaddrStorage::from_raw(address.as_ptr().cast(), Some(address.len() as _)) };
     let Some(to) = address.as_ref().and_then(ip_address) else { return false };
+    for sent in acknowledgements(bytes) {
+        ACKNOWLEDGEMENTS.lock().note_sent(now(), sent);
+    }
     let mut sockets = SOCKETS.lock();
     if !sockets.revealed.contains(&participant) {
         let held = sockets.held.entry(participant).or_default();

@@ -18,7 +18,7 @@ mod withheld;
 
 pub(crate) use path::{Socket, PIECE};
 pub(crate) use reserved::Audience;
-pub(crate) use rtps::sender;
+pub(crate) use rtps::{acknowledgements, sender, Acknowledgement};
 
 use crate::entity::{Guid, ParticipantId};
 use path::{Backlog, Path};

@@ -7,6 +7,7 @@ const HEADER: usize = 20;
 const SUBMESSAGE_HEADER: usize = 4;
 
 const PAD: u8 = 0x01;
+const ACKNACK: u8 = 0x06;
 const HEARTBEAT: u8 = 0x07;
 const GAP: u8 = 0x08;
 const INFO_TS: u8 = 0x09;
@@ -123,14 +124,45 @@ pub(super) fn messages(datagram: &[u8]) -> Vec<(u64, Guid)> {
         if submessage[0] == INFO_DST {
             destination = ParticipantId(*body.first_chunk()?);
         }
-        let word = |at: usize| {
-            let bytes = *body.get(at..)?.first_chunk()?;
-            Some(u64::from(if submessage[1] & 1 == 1 { u32::from_le_bytes(bytes) } else { u32::from_be_bytes(bytes) }))
-        };
-        let found = (word(12)? << 32 | word(16)?, destination.guid(*body.get(4..)?.first_chunk()?));
+        let found = (sequence_at(submessage, 12)?, destination.guid(*body.get(4..)?.first_chunk()?));
         matches!(submessage[0], DATA | DATA_FRAG).then_some(found)
     };
     whole_submessages(datagram).filter_map(message).collect()
+}
+
+/// The sequence number at this offset in the body of a submessage.
+fn sequence_at(submessage: &[u8], offset: usize) -> Option<u64> {
+    let word = |at: usize| {
+        let bytes = *submessage.get(SUBMESSAGE_HEADER + at..)?.first_chunk()?;
+        Some(u64::from(if submessage[1] & 1 == 1 { u32::from_le_bytes(bytes) } else { u32::from_be_bytes(bytes) }))
+    };
+    Some(word(offset)? << 32 | word(offset + 4)?)
+}
+
+/// What a reader reports to a writer.
+#[derive(Clone, Copy)]
+pub(crate) struct Acknowledgement {
+    pub(crate) sender: ParticipantId,
+    pub(crate) writer: Guid,
+    /// The first message that the reader still expects. Zero: it has not heard from the writer.
+    pub(crate) expected: u64,
+}
+
+/// The acknowledgements in a datagram, which may have any content.
+pub(crate) fn acknowledgements(datagram: &[u8]) -> impl Iterator<Item = Acknowledgement> + '_ {
+    let mut destination = None;
+    let rtps = if sender(datagram).is_some() { datagram } else { &[] };
+    whole_submessages(rtps).filter_map(move |submessage| {
+        let body = &submessage[SUBMESSAGE_HEADER..];
+        if submessage[0] == INFO_DST {
+            destination = body.first_chunk().copied().map(ParticipantId);
+        }
+        if submessage[0] != ACKNACK {
+            return None;
+        }
+        let writer = destination?.guid(*body.get(4..)?.first_chunk()?);
+        Some(Acknowledgement { sender: sender(datagram)?, writer, expected: sequence_at(submessage, 8)? })
+    })
 }
 
 /// Whether a message with this address is for `reader`. A part of an address is zero if it stands for several readers.
@@ -220,6 +252,14 @@ pub(super) mod tests {
         assert_eq!(writer(&fragment(1, 1, 1, 100)), writer(&heartbeat(1)));
         assert_ne!(writer(&heartbeat(2)), writer(&heartbeat(1)));
         assert!(parts(&heartbeat(1)).is_empty());
+    }
+
+    #[test]
+    fn an_acknowledgement_names_its_writer_unless_it_is_cut_off() {
+        let mut whole = [&heartbeat(1)[..], &[INFO_DST, 1, 12, 0], &[9; 12], &[ACKNACK, 1, 24, 0]].concat();
+        whole.extend([[1; 4], [9; 4], [0; 4], [5, 0, 0, 0], [0; 4], [0; 4]].concat());
+        assert_eq!(Vec::from_iter(acknowledgements(&whole).map(|it| (it.writer, it.expected))), [(Guid([9; 16]), 5)]);
+        assert!((0..whole.len()).all(|length| acknowledgements(&whole[..length]).next().is_none()));
     }
 
     #[test]

@@ -3,10 +3,12 @@ import itertools
 import time
 from typing import Any
 
+from action_msgs.srv import CancelGoal
 from rclpy.action import ActionClient, ActionServer, CancelResponse
 from support import ros
 from test_msgs.action import Fibonacci
 
+from ..orders import REJECTED
 from . import hear, spin_until, tell
 
 #: The seconds between two goals, and how long a goal runs if nobody cancels it.
@@ -39,7 +41,14 @@ def drive(action: str = "drive") -> None:
             if goal.is_cancel_requested or (goal.request.order % 2 == 0 and due < time.monotonic()):
                 running.remove((due, goal))
                 goal.execute()
-        if hear(0):
+        if (request := hear(0)) == "clients":
+            tell(node.count_subscribers(f"/{action}/_action/status"))
+        elif request == "finish":
+            while running:
+                running.pop()[1].execute()
+            ros.spin(GOAL_TIME)
+            tell("finished")
+        elif request:
             tell(started)
 
 
@@ -62,18 +71,25 @@ def order(action: str = "drive") -> None:
         def finish(result: Any) -> None:
             results[number] = result.result().status
 
+        def cancel_if_rejected(response: Any) -> None:
+            if response.result().return_code == CancelGoal.Response.ERROR_REJECTED:
+                handles[number].cancel_goal_async()
+
         def follow(accepted: Any) -> None:
+            if not accepted.result().accepted:
+                results[number] = REJECTED
+                return
             handles[number] = accepted.result()
             accepted.result().get_result_async().add_done_callback(finish)
             if number % 2 == 1:
-                accepted.result().cancel_goal_async()
+                accepted.result().cancel_goal_async().add_done_callback(cancel_if_rejected)
 
         client.send_goal_async(Fibonacci.Goal(order=number)).add_done_callback(follow)
 
     def is_answered() -> bool:
         """Whether a goal, its result and a cancel cross now. Such a goal has a negative number."""
         accepted = client.send_goal_async(Fibonacci.Goal(order=next(probes)))
-        if not ros.spin_until(accepted.done, 2):
+        if not ros.spin_until(accepted.done, 2) or not accepted.result().accepted:
             return False
         calls = accepted.result().get_result_async, accepted.result().cancel_goal_async
         return all(ros.spin_until(call().done, 2) for call in calls)
@@ -87,8 +103,6 @@ def order(action: str = "drive") -> None:
         servers = present
         if (request := hear(0)) == "results":
             tell(results)
-        elif request == "accepted":
-            tell(list(handles))
         elif request == "arrivals":
             tell(arrivals)
         elif request == "hold":
@@ -96,8 +110,19 @@ def order(action: str = "drive") -> None:
             spin_until(held.done, "the response to the held goal")
             held_result = held.result().get_result_async()
             tell("running")
-        elif request == "release":
-            held.result().cancel_goal_async()
+        elif request == "servers":
+            tell(len(servers))
+        elif request == "call":
+            goal = client.send_goal_async(Fibonacci.Goal(order=next(probes)))
+            cancel, result = held.result().cancel_goal_async(), held.result().get_result_async()
+            tell("called")
+        elif request == "answers":
+            spin_until(lambda: goal.done() and cancel.done() and result.done(), "the answers to three calls")
+            tell({"accepted": goal.result().accepted, "canceling": len(cancel.result().goals_canceling),
+                  "status": result.result().status})
+        elif request in ("release", "result"):
+            if request == "release":
+                held.result().cancel_goal_async()
             spin_until(held_result.done, "the result of the held goal")
             tell(held_result.result().status)
         elif request == "probe":
