@@ -11,11 +11,12 @@ use crate::registry::Registry;
 use crate::search::Search;
 use shoal_shm::sync::{fence, Ordering};
 use shoal_shm::unread;
+use std::sync::Once;
 
 impl Registry {
     /// Whether nobody needs the samples of this data writer any more: every matched reader has read them or is gone.
     ///
-    /// Data writers of the same topic that closed later also leave samples. Once those newer samples fill the history
+    /// Other closed data writers of the same topic also leave samples. Once their newer samples fill the history
     /// of every reader that is behind, no reader needs the older samples. The result is always true for freed slots.
     /// Once it is true for a closed data writer, its slot may be freed.
     pub fn is_drained(&self, s: SlotId) -> bool {
@@ -66,7 +67,36 @@ impl Registry {
                 deepest = deepest.max(kept_for(reader, f.hot.qos())).max(least);
             }
         });
-        deepest == 0 || self.closed_after(search, index, word, hot) >= deepest as usize
+        if deepest == 0 {
+            return true;
+        }
+        let least = if offered.is_keyed() { KEYED_KEPT } else { 0 };
+        let is_surplus = self.successors(search, index, word, hot) >= deepest.max(least) as usize;
+        if is_surplus && samples && offered.is_keyed() {
+            self.warn_of_dropped_keys(me);
+        }
+        is_surplus
+    }
+
+    #[cold]
+    fn warn_of_dropped_keys(&self, publisher: SlotId) {
+        static WARNING: Once = Once::new();
+        WARNING.call_once(|| {
+            let topic = self.detail(publisher).map(|detail| detail.name).unwrap_or_default();
+            log::warn!(
+                "{topic}: a subscription has not read the last {KEYED_KEPT} publishers that have ended, and loses the \
+                 keys of earlier ones. Keep one publisher for all keys, or subscribe with KEEP_ALL"
+            );
+        });
+    }
+
+    /// Records when a data writer of this context sent its newest sample, in ns of CLOCK_MONOTONIC. Peers read this only
+    /// after they have seen the slot CLOSED, so it needs no ordering of its own.
+    #[inline]
+    pub fn note_sent(&self, s: SlotId, sent_at: u64) {
+        if let Some(time) = self.map.last_sent(s.index) {
+            time.store(sent_at, Ordering::Relaxed);
+        }
     }
 
     /// Marks the data writer as unread at every reader, and wakes them. The process that cleans up after a dead owner
@@ -129,6 +159,9 @@ impl Registry {
 
 /// How many ended publishers of a topic are kept for a reader that watches for ends of streams but does not take them.
 const ENDINGS_KEPT: u32 = 64;
+
+/// How many ended publishers with keys are kept at least, because each may have a key that the others lack.
+const KEYED_KEPT: u32 = 256;
 
 /// Whether a reader wants to know how the streams of its publishers end.
 fn wants_endings(reader: &HotCell) -> bool {

@@ -6,11 +6,13 @@
 
 use crate::find::{count_words, Found};
 use crate::hash::TopicHash;
-use crate::ident::{Kind, Side};
+use crate::ident::{Kind, Side, SlotId};
 use crate::layout::{HotCell, SlotState, Word};
+use crate::qos::Qos;
 use crate::registry::Registry;
 use shoal_shm::sync::{fence, Ordering};
 use shoal_shm::unread;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// For fewer slots than this, a scan for each is cheaper than an index, and allocates nothing.
 const INDEX_FROM: usize = 64;
@@ -26,13 +28,23 @@ pub(crate) enum Search {
 /// A topic's hash, and a kind of endpoint.
 type Key = (u64, u8);
 
+/// Sorts the closed data writers of a topic: by group, and then the one with the oldest samples first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// The data writers of a group match the same readers, so the samples of one can replace those of another.
+    group: u64,
+    /// When a publisher sent its newest sample. 0: unknown.
+    last_sent: u64,
+    closed_at: u64,
+}
+
 /// A snapshot of the directory, as two lists that are sorted by topic and kind.
 #[derive(Default)]
 pub(crate) struct Index {
     /// The slots of live contexts.
     slots: Vec<(Key, u32)>,
-    /// The match key (a hash of topic and type) and the `closed_at` stamp (the order of closing) of each CLOSED slot.
-    closed: Vec<(Key, u64, u64)>,
+    /// The CLOSED slots.
+    closed: Vec<(Key, Rank)>,
     /// The classes of the publishers that recorders had not subscribed to before the lists were made.
     newcomers: u64,
 }
@@ -58,7 +70,8 @@ impl Registry {
             let Some(kind) = word.kind() else { continue };
             let Some(hot) = self.map.hot(slot) else { continue };
             if word.state() == Some(SlotState::Closed) {
-                index.closed.push((key(word.topic(), kind), hot.match_key(), self.closing_order(slot)));
+                let rank = self.rank(SlotId { index: slot, incarnation: word.incarnation() }, kind, hot);
+                index.closed.push((key(word.topic(), kind), rank));
             } else if self.is_live_entry(hot.owner().0, hot.ctx_id()) {
                 index.slots.push((key(word.topic(), kind), slot));
             }
@@ -112,23 +125,42 @@ impl Registry {
         }
     }
 
-    /// How many data writers of the same topic and type closed later than this one.
-    pub(crate) fn closed_after(&self, search: &Search, slot: u32, word: Word, hot: &HotCell) -> usize {
+    /// How many closed data writers of the same topic and [group](Rank::group) have newer samples than this one.
+    pub(crate) fn successors(&self, search: &Search, slot: u32, word: Word, hot: &HotCell) -> usize {
         let Some(kind) = word.kind().filter(|_| word.state() == Some(SlotState::Closed)) else { return 0 };
-        let (topic, match_key, mine) = (word.topic(), hot.match_key(), self.closing_order(slot));
+        let topic = word.topic();
+        let mine = self.rank(SlotId { index: slot, incarnation: word.incarnation() }, kind, hot);
+        let last = Rank { last_sent: u64::MAX, closed_at: u64::MAX, ..mine };
         match search {
             Search::Directory => {
                 let mut later = 0;
-                self.for_each_matching(&[kind], topic, match_key, &mut |f| {
-                    later += usize::from(f.state == SlotState::Closed && self.closing_order(f.slot.index) > mine);
+                self.for_each_matching(&[kind], topic, hot.match_key(), &mut |f| {
+                    if f.state == SlotState::Closed {
+                        let other = self.rank(f.slot, kind, f.hot);
+                        later += usize::from(mine < other && other <= last);
+                    }
                 });
                 later
             }
             Search::Index(Index { closed, .. }) => {
-                let up_to = |order| closed.partition_point(|entry| *entry <= (key(topic, kind), match_key, order));
-                up_to(u64::MAX) - up_to(mine)
+                let up_to = |rank| closed.partition_point(|entry| *entry <= (key(topic, kind), rank));
+                up_to(last) - up_to(mine)
             }
         }
+    }
+
+    fn rank(&self, slot: SlotId, kind: Kind, hot: &HotCell) -> Rank {
+        let closed_at = self.closing_order(slot.index);
+        if kind != Kind::Publisher {
+            return Rank { group: hot.match_key(), last_sent: 0, closed_at };
+        }
+        // An older release leaves the time of the slot's previous owner, which is before the slot was filled again.
+        let last_sent = self.map.last_sent(slot.index).map(|time| time.load(Ordering::Relaxed));
+        let last_sent = last_sent.filter(|time| *time >= self.creation_time(slot.index));
+        let offered = self.profile(slot, hot).map(|qos| Qos { depth: 0, ..qos });
+        let mut group = DefaultHasher::new();
+        (hot.match_key(), offered, hot.qos().is_keyed(), hot.has_samples(), last_sent.is_some()).hash(&mut group);
+        Rank { group: group.finish(), last_sent: last_sent.unwrap_or(0), closed_at }
     }
 
     /// The `closed_at` stamp of a CLOSED slot. A slot that has no stamp yet counts as the newest.

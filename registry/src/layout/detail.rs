@@ -27,6 +27,8 @@ pub(crate) const DETAIL_WORDS: usize = 80;
 pub(crate) const CLOSED_AT: usize = 79;
 /// The descriptor of a publisher's key table, after the record.
 pub(crate) const KEY_TABLE: usize = 96;
+/// When a data writer sent its newest sample.
+pub(crate) const LAST_SENT: usize = 97;
 /// The words that say where a publisher's days (sessions within its stream) ended.
 pub(crate) const DAYS: std::ops::Range<usize> = 80..80 + shoal_shm::ending::WORDS;
 /// Longest name, type name or namespace in bytes.

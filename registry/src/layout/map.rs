@@ -3,7 +3,7 @@
 //! sample) and a *detail slot* (names and QoS).
 
 use super::context::ContextEntry;
-use super::detail::{CLOSED_AT, DAYS, KEY_TABLE};
+use super::detail::{CLOSED_AT, DAYS, KEY_TABLE, LAST_SENT};
 use super::header::Header;
 use super::hot::HotCell;
 use super::record::Record;
@@ -252,6 +252,12 @@ impl Map {
     /// The graph generation at which a data writer closed. 0 before it closes.
     pub(crate) fn closed_at(&self, index: u32) -> Option<&AtomicU64> {
         self.detail(index)?.get(CLOSED_AT)
+    }
+
+    /// When a data writer sent its newest sample, in ns of CLOCK_MONOTONIC.
+    #[inline]
+    pub(crate) fn last_sent(&self, index: u32) -> Option<&AtomicU64> {
+        self.detail(index)?.get(LAST_SENT)
     }
 
     /// The descriptor of a publisher's key table.

@@ -60,6 +60,7 @@ fn the_buckets_and_the_words_that_follow_a_detail() {
     assert_eq!(buckets, [4096 + 48, 4096 + 56]);
     let detail = &map.detail(0).expect("a slot")[0];
     assert_eq!(map.closed_at(0).map(|word| offset(detail, word)), Some(632));
+    assert_eq!(map.last_sent(0).map(|word| offset(detail, word)), Some(776));
     assert_eq!(map.day_words(0).map(|words| (offset(detail, words), words.len())), Some((640, 8)));
 }
 

@@ -60,3 +60,29 @@ fn a_publisher_is_read_from_its_first_sample_however_many_had_its_slot_before() 
     send(&last, [7]);
     assert_eq!(take_all(&reader), [[7]]);
 }
+
+#[test]
+fn the_newest_sample_stays_in_whichever_order_its_publishers_close() {
+    let domain = domain();
+    let publishing = node(&context(domain), "p");
+    let reader = subscription(&node(&context(domain), "r"), "/t", depth(1));
+    let mut publishers: Vec<_> = (0..40).map(|_| publisher(&publishing, "/t", depth(1))).collect();
+    for (number, publisher) in (0..).zip(publishers.iter().rev()) {
+        send(publisher, [number]);
+    }
+    publishers.clear();
+    assert_eq!(take_all(&reader), [[39]]);
+}
+
+#[test]
+fn closed_publishers_that_a_reader_does_not_match_replace_none_of_its_samples() {
+    let domain = domain();
+    let (publishing, reading) = (node(&context(domain), "p"), node(&context(domain), "r"));
+    let reader = subscription(&reading, "/t", latched(1));
+    let volatile = subscription(&reading, "/t", depth(1));
+    send(&publisher(&publishing, "/t", latched(1)), [0]);
+    for number in 1..40 {
+        send(&publisher(&publishing, "/t", depth(1)), [number]);
+    }
+    assert_eq!([take_all(&reader), take_all(&volatile)], [[[0]], [[39]]]);
+}
