@@ -61,16 +61,20 @@ impl Context {
 
     /// The key fields of a topic's type, as the process of one of its endpoints describes them, or else as the type is
     /// installed. `None`: the type has no key, or its definition is not at hand.
+    ///
+    /// The type hash does not cover `@key`, so the descriptions may differ. Those of publishers come first.
     pub fn key_fields(&self, topic: &str, ty: &TypeInfo) -> Option<KeyFields> {
         let mut contexts = BTreeSet::new();
         if let Ok(_using) = self.using() {
-            let (kinds, key) = ([Kind::Publisher, Kind::Subscription], match_key(topic, &ty.name, &ty.hash));
-            self.registry().for_each_matching(&kinds, TopicHash::of(topic), key, &mut |found| {
-                contexts.insert(found.hot.ctx_id());
-            });
+            let key = match_key(topic, &ty.name, &ty.hash);
+            for (rank, kind) in [Kind::Publisher, Kind::Subscription].into_iter().enumerate() {
+                self.registry().for_each_matching(&[kind], TopicHash::of(topic), key, &mut |found| {
+                    contexts.insert((rank, found.hot.ctx_id()));
+                });
+            }
         }
         let name = note_name(&ty.name);
-        let read = |context| postcard::from_bytes(&read_note(self.dir(), context, &name)?).ok();
+        let read = |(_, context)| postcard::from_bytes(&read_note(self.dir(), context, &name)?).ok();
         contexts.into_iter().filter_map(read).find(|keys| fits(keys, ty)).or_else(|| installed_keys(ty))
     }
 }

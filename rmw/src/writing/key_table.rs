@@ -219,7 +219,15 @@ impl KeyTable {
     fn make_room(&mut self, index: usize, history: u32, memory: &mut TableMemory<'_>) {
         let ring = &self.entries[index].ring;
         let chunk = if self.copy.len() > ring.inline_capacity() { self.copy.len() as u64 } else { 0 };
-        let growth = ring.growth();
+        // What is kept only for slow readers leaves room for the history of new keys.
+        while history > 0 && self.entries[index].samples.len() >= history as usize {
+            let more = self.entries[index].ring.growth() + chunk;
+            if more == 0 || self.affords(more + self.bytes / 4, memory) {
+                break;
+            }
+            self.drop_oldest_of(index, memory);
+        }
+        let growth = self.entries[index].ring.growth();
         if growth > 0 && !self.affords(growth, memory) {
             self.drop_oldest_of(index, memory);
         }

@@ -60,6 +60,8 @@ pub(crate) struct MatchedReader {
     remote: Option<u64>,
     /// The reader joined after this sample, so it needs no earlier sample even if it has not acknowledged any.
     start: u64,
+    /// The reader is a late joiner that may not have read the history in the data writer's key table yet.
+    needs_key_history: bool,
     /// The reader had read up to this sample when it was asked for acknowledgements. This is used while the reader has
     /// no table of acknowledgements. It is 0 if unknown, also after each scan.
     pub(crate) known: u64,
@@ -158,8 +160,10 @@ impl Readers {
     fn reader(&mut self, registry: &Registry, offer: &Offer, found: &Found<'_>) -> MatchedReader {
         let (requested, context_id) = (found.hot.qos(), found.hot.ctx_id());
         let is_latched = [offer.qos.durability, requested.durability()] == [Durability::TransientLocal; 2];
+        let mut needs_key_history = is_latched && self.checked_after > 0 && !requested.is_remote();
         let (start, views) = match self.earlier.binary_search_by_key(&found.slot.index, |known| known.slot.index) {
             Ok(at) if self.earlier[at].slot == found.slot => {
+                needs_key_history = self.earlier[at].needs_key_history;
                 (self.earlier[at].start, std::mem::take(&mut self.earlier[at].views))
             }
             _ if is_latched => (0, PeerViews::new(context_id)),
@@ -184,6 +188,7 @@ impl Readers {
                 && requested.history() == History::KeepAll,
             remote: is_remote.then(|| registry.flags_of(found.slot)).flatten(),
             start,
+            needs_key_history,
             known: 0,
             views,
         }
@@ -333,12 +338,18 @@ impl Readers {
     }
 
     /// Works like [`deepest_unread`](Self::deepest_unread) for the readers whose depth counts for each key. The others
-    /// want every sample, and find them in the ring.
-    pub(crate) fn deepest_unread_by_key(&self, registry: &Registry, bit: u64) -> u32 {
-        let has_unread =
-            |reader: &&MatchedReader| registry.hot(reader.slot.index).is_some_and(|hot| !is_drained(hot, bit));
-        let depths = self.list.iter().filter(has_unread).map(|reader| reader.depth);
-        depths.filter(|depth| *depth < KEEP_ALL_DEPTH).max().unwrap_or(0)
+    /// want every sample, and find them in the ring. They count only until they have caught up once, because the ring
+    /// lacks the history of rare keys.
+    pub(crate) fn deepest_unread_by_key(&mut self, registry: &Registry, bit: u64) -> u32 {
+        let mut deepest = 0;
+        for reader in &mut self.list {
+            if registry.hot(reader.slot.index).is_none_or(|hot| is_drained(hot, bit)) {
+                reader.needs_key_history = false;
+            } else if reader.depth < KEEP_ALL_DEPTH || reader.needs_key_history {
+                deepest = deepest.max(reader.depth);
+            }
+        }
+        deepest
     }
 
     /// Marks the data writer's class as pending with each reader, and wakes the threads that wait for those readers.

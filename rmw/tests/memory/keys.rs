@@ -43,6 +43,19 @@ fn a_deep_reader_of_a_frequent_key_does_not_cost_a_rare_key_its_history() {
 }
 
 #[test]
+fn the_backlog_of_a_stopped_reader_leaves_room_for_the_history_of_new_keys() {
+    in_small_memory(|domain| {
+        let publisher = keyed_publisher(&process(domain), latched(1));
+        send_pair(&publisher, (0, 0), 100_000);
+        let _stopped = subscription(&process(domain), "/t", depth(1000));
+        for key in [1; 300].into_iter().chain([2, 3]) {
+            send_pair(&publisher, (key, 0), 100_000);
+        }
+        assert_eq!(take_pairs(&subscription(&process(domain), "/t", latched(1))), [(0, 0), (1, 0), (2, 0), (3, 0)]);
+    });
+}
+
+#[test]
 fn the_evicted_messages_of_an_ended_publisher_count_as_lost() {
     in_small_memory(|domain| {
         for has_own_process in [false, true] {

@@ -215,12 +215,34 @@ fn a_subscription_that_keeps_all_gets_the_history_by_key_and_then_every_message(
 }
 
 #[test]
+fn newer_messages_do_not_replace_the_unread_history_of_a_subscription_that_keeps_all() {
+    let domain = domain();
+    let publisher = keyed_publisher(&node(&context(domain), "p"), latched(1));
+    send_all(&publisher, &[(1, 0), (1, 1), (2, 2), (3, 3)]);
+    let reader = subscription(&node(&context(domain), "r"), "/t", Qos { history: History::KeepAll, ..latched(1) });
+    send_all(&publisher, &[(1, 4), (1, 5), (2, 6)]);
+    assert_eq!(take_pairs(&reader), [(1, 1), (2, 2), (3, 3), (1, 4), (1, 5), (2, 6)]);
+}
+
+#[test]
 fn the_unread_keys_of_a_publisher_outlive_it() {
     let domain = domain();
     let (publishing, reading) = (node(&context(domain), "p"), node(&context(domain), "r"));
     let reader = subscription(&reading, "/t", depth(1));
     send_all(&keyed_publisher(&publishing, depth(1)), &[(1, 0), (2, 1), (2, 2), (3, 3)]);
     assert_eq!(take_pairs(&reader), [(1, 0), (2, 2), (3, 3)]);
+}
+
+#[test]
+fn short_lived_publishers_replace_only_their_own_keys() {
+    let domain = domain();
+    let (publishing, reading) = (node(&context(domain), "p"), node(&context(domain), "r"));
+    let reader = subscription(&reading, "/t", depth(1));
+    let pairs: Vec<(u32, u32)> = (0..40).map(|value| (value % 30, value)).collect();
+    for pair in &pairs {
+        send_all(&keyed_publisher(&publishing, depth(1)), &[*pair]);
+    }
+    assert_eq!(take_pairs(&reader), pairs[10..]);
 }
 
 #[test]
@@ -255,6 +277,23 @@ fn a_filtered_subscription_keeps_its_depth_of_the_messages_of_each_key_that_pass
         send_all(&publisher, &[(2, value)]);
     }
     assert_eq!(take_pairs(&reader.expect("a subscription")), [(7, 0), (1, 4), (2, 500)]);
+}
+
+#[test]
+fn a_filter_that_runs_beside_the_publisher_keeps_every_key() {
+    let domain = domain();
+    let publisher = keyed_publisher(&node(&context(domain), "p"), depth(1));
+    let options = SubscriptionOptions { filter: Some(Arc::new(EvenValues)), ..SubscriptionOptions::default() };
+    let reader = Subscription::new(&node(&context(domain), "r"), "/t", bytes_type(), depth(1), options);
+    let reader = reader.expect("a subscription");
+    let pairs: Vec<(u32, u32)> = (0..500).map(|key| (key, 0)).collect();
+    std::thread::scope(|scope| {
+        let sender = scope.spawn(|| send_all(&publisher, &pairs));
+        while !sender.is_finished() {
+            reader.has_data();
+        }
+    });
+    assert_eq!(take_pairs(&reader), pairs);
 }
 
 #[test]

@@ -51,7 +51,7 @@ struct Passed {
     is_stale: bool,
     /// The sample's source is read by key.
     is_keyed: bool,
-    /// The sample's key, if that is known. The depth counts the samples that have the same value here.
+    /// The sample's key, if that is known. The depth counts for each key, and for all sources without keys together.
     key: Option<Key>,
 }
 
@@ -171,7 +171,9 @@ impl Filtered {
             record.rejected();
         }
         sources.advance(index, sequence);
-        if passes && self.passed.len() as u64 > sources.depth && sources.skips_beyond_depth() {
+        // A sample whose key is not known yet may be the only one of that key.
+        let is_counted = passes && (!is_keyed || key.is_some());
+        if is_counted && self.passed.len() as u64 > sources.depth && sources.skips_beyond_depth() {
             self.skip_beyond_depth(sources, key);
         }
         Ok(())
@@ -179,7 +181,7 @@ impl Filtered {
 
     /// Removes the oldest sample with this key, if more than the reader's depth have passed.
     fn skip_beyond_depth(&mut self, sources: &mut Sources, key: Option<Key>) {
-        let has_key = |passed: &Passed| passed.key == key;
+        let has_key = |passed: &Passed| passed.key == key && passed.is_keyed == key.is_some();
         if sources.has_keys && self.passed.iter().filter(|passed| has_key(passed)).count() as u64 <= sources.depth {
             return;
         }
