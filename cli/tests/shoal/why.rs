@@ -58,6 +58,22 @@ fn names_that_were_mixed_up_are_found() {
 }
 
 #[test]
+fn doctor_does_not_take_names_that_differ_on_purpose_for_mistakes() {
+    for (plans, is_mistake) in [
+        (["a; sub /scan; pub /filtered/scan", "b; pub /map"], false),
+        (["a; pub /ping; pub /wheel_fl", "b; sub /pong; sub /wheel_rr"], false),
+        (["a; pub /cmd_vel", "b; sub /cmd_vle"], true),
+        (["a; pub /map", "b; sub /Map"], true),
+        (["a; pub /imu/raw", "b; sub /imu_raw"], true),
+    ] {
+        let root = Root::new();
+        let _peers = plans.map(|plan| Peer::start(&root, plan));
+        let said = String::from_utf8(root.shoal(&["doctor", "--json"]).stdout).expect("UTF-8");
+        assert_eq!(said.contains("--ros-args -r"), is_mistake, "{plans:?}: {said}");
+    }
+}
+
+#[test]
 fn a_node_that_uses_another_name_is_told_so() {
     let plans = ["a; pub /scan", "b; sub /scan", "/ns/mapper; sub /scans"];
     check(&plans, &["/scan", "mapper"], "name", &["/ns/mapper does not use /scan, but /scans"]);

@@ -1,6 +1,6 @@
 //! Findings for a topic or service with endpoints on one side only: where the missing node may be.
 
-use super::alike::{closest, Likeness};
+use super::alike::{are_siblings, closest, Likeness};
 use crate::diagnosis::finding::{note, wrong, Finding};
 use crate::diagnosis::observe::{full_name, Domain, Endpoint, Host};
 use crate::format::{count, distinct, list, span, whose};
@@ -45,9 +45,10 @@ pub struct MissingPeer<'a> {
 }
 
 impl MissingPeer<'_> {
-    /// A finding on where the missing node seems to be. `None`: there is no evidence.
-    pub fn explained(&self) -> Option<Finding> {
-        let found = self.ended(true).or_else(|| self.elsewhere()).or_else(|| self.misnamed());
+    /// A finding on where the missing node seems to be. `None`: there is no evidence. Weak evidence counts only if
+    /// the user has asked about this name.
+    pub fn explained(&self, is_asked: bool) -> Option<Finding> {
+        let found = self.ended(true).or_else(|| self.elsewhere()).or_else(|| self.misnamed(is_asked));
         let found = found.or_else(|| self.ended(false));
         found.map(|finding| finding.on(self.name))
     }
@@ -133,13 +134,15 @@ impl MissingPeer<'_> {
     }
 
     /// A finding that the missing endpoint exists under a similar name.
-    fn misnamed(&self) -> Option<Finding> {
+    fn misnamed(&self, is_asked: bool) -> Option<Finding> {
         let types: BTreeSet<&str> = self.ends.iter().map(|end| end.detail.type_name.as_str()).collect();
-        let others: Vec<Endpoint<'_>> =
+        let mut others: Vec<Endpoint<'_>> =
             self.home.all(self.missing).filter(|end| types.contains(end.detail.type_name.as_str())).collect();
+        let (here, name) = (self.nodes(), self.name);
+        // The input and the output of one node have different names on purpose.
+        others.retain(|end| !here.contains(&end.node()) && (is_asked || !are_siblings(name, &end.detail.name)));
         let (other, how) = closest(self.name, others.iter().map(|end| end.detail.name.as_str()))?;
         let there = distinct(others.iter().filter(|end| end.detail.name == other).map(|end| end.node()));
-        let (here, name) = (self.nodes(), self.name);
         let (is, does) = (verb(self.here(), here.len()), verb(self.missing, there.len()));
         let why = match how {
             Likeness::Case => "upper and lower case differ",

@@ -1,5 +1,7 @@
 //! Finds names that a user may have mixed up: `/Scan` and `/scan`, `/scan` and `/robot/scan`, `/chater` and `/chatter`.
 
+use std::collections::BTreeSet;
+
 /// How two names resemble each other. The strongest sign of a mistake comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Likeness {
@@ -37,6 +39,16 @@ fn are_misspelt(a: &str, b: &str) -> bool {
     let longest = a.chars().count().max(b.chars().count());
     let allowed = if longest > 8 { 2 } else { 1 };
     longest > 3 && digits(a) == digits(b) && strsim::osa_distance(a, b) <= allowed
+}
+
+/// Whether two names differ only by the choice of short words, as `/ping` and `/pong`, or `/wheel_fl` and `/wheel_rr` do.
+pub fn are_siblings(a: &str, b: &str) -> bool {
+    let letters = |word: &str| word.to_lowercase().chars().collect::<BTreeSet<_>>();
+    let is_other_word = |a: &str, b: &str| a.len() == b.len() && a.len() <= 4 && letters(a) != letters(b);
+    let mut words = a.split(['/', '_']).zip(b.split(['/', '_']));
+    a.len() == b.len()
+        && a.replace('/', "_") != b.replace('/', "_")
+        && words.all(|(a, b)| a == b || is_other_word(a, b))
 }
 
 #[cfg(test)]

@@ -107,7 +107,7 @@ impl<'a> Topic<'a> {
     fn absence(&self, is_asked: bool) -> Option<Finding> {
         let missing = self.missing_peer().filter(|_| is_asked || !self.is_background())?;
         let is_missed = is_asked || self.kind == TopicKind::Service || self.senders.is_empty();
-        let explained = missing.explained().filter(|_| is_missed);
+        let explained = missing.explained(is_asked).filter(|_| is_missed);
         explained.or_else(|| (is_asked || self.kind == TopicKind::Service).then(|| missing.unexplained()))
     }
 
