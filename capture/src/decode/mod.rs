@@ -8,8 +8,7 @@ pub(crate) mod value;
 
 use crate::topic::types;
 use mcap::Channel;
-use shoal_message::msg::parse_definition;
-use shoal_message::{idl, FieldPath, Segment, TypeHash, TypeModel};
+use shoal_message::{FieldPath, Segment, TypeHash, TypeModel};
 use std::collections::HashMap;
 use std::sync::Arc;
 use value::{DecodeError, Value};
@@ -20,9 +19,16 @@ pub struct Decoder {
     model: TypeModel,
 }
 
-/// Keeps the decoder of each topic of a bag, for as long as the topic keeps its channel.
+/// Keeps the decoders of each topic of a bag: one for each version of its type.
 #[derive(Default)]
-pub struct Decoders(HashMap<String, (Arc<Channel<'static>>, Result<Decoder, DecodeError>)>);
+pub struct Decoders(HashMap<(String, Option<TypeHash>), ChannelDecoder>);
+
+type ChannelDecoder = (Arc<Channel<'static>>, Result<Decoder, DecodeError>);
+
+/// The type hash of a channel's publishers, if the bag has it.
+pub(crate) fn recorded_hash(channel: &Channel<'_>) -> Option<TypeHash> {
+    types::recorded(channel.metadata.get("topic_type_hash")?)
+}
 
 impl Decoders {
     /// The decoder for the messages of `channel`.
@@ -30,10 +36,11 @@ impl Decoders {
     /// # Errors
     /// The messages are not in CDR, or there is no usable definition.
     pub fn get(&mut self, channel: &Arc<Channel<'static>>) -> Result<&Decoder, &DecodeError> {
-        if self.0.get(&channel.topic).is_none_or(|(known, _)| known != channel) {
-            self.0.insert(channel.topic.clone(), (Arc::clone(channel), Decoder::for_channel(channel)));
+        let key = (channel.topic.clone(), recorded_hash(channel));
+        if self.0.get(&key).is_none_or(|(known, _)| known != channel) {
+            self.0.insert(key.clone(), (Arc::clone(channel), Decoder::for_channel(channel)));
         }
-        self.0[&channel.topic].1.as_ref()
+        self.0[&key].1.as_ref()
     }
 }
 
@@ -58,16 +65,27 @@ impl Decoder {
         let Some(schema) = channel.schema.as_ref().filter(|_| channel.message_encoding == "cdr") else {
             return Err(DecodeError::NotRos(channel.message_encoding.clone()));
         };
-        let text = String::from_utf8_lossy(&schema.data);
-        let model = match schema.encoding.as_str() {
-            // An empty text is either a type without fields, or a recorder's way to store no definition.
-            "ros2msg" if text.is_empty() && !schema.name.ends_with("/Empty") => None,
-            "ros2msg" => parse_definition(&schema.name, &text),
-            "ros2idl" => idl::parse_definition(&schema.name, &text),
-            _ => None,
+        // An empty text is either a type without fields, or a recorder's way to store no definition.
+        let is_defined = !schema.data.is_empty() || schema.name.ends_with("/Empty");
+        let hash = recorded_hash(channel);
+        let installed = || Decoder::installed(&schema.name, &hash.unwrap_or_default());
+        let Some(model) = types::recorded_model(&schema.name, &schema.encoding, &schema.data).filter(|_| is_defined)
+        else {
+            return installed();
         };
-        let hash = channel.metadata.get("topic_type_hash").and_then(|text| types::recorded(text));
-        model.map_or_else(|| Decoder::installed(&schema.name, &hash.unwrap_or_default()), |model| Ok(Decoder { model }))
+        // Other recorders store the definition of their own shell, whichever version the publisher has.
+        if hash.is_some_and(|hash| hash != model.hash()) {
+            if let Ok(decoder) = installed() {
+                return Ok(decoder);
+            }
+            log::warn!(
+                "{}: the fields may be wrong, because the bag's definition of {} does not have the publisher's type \
+                 hash; source the publisher's workspace",
+                channel.topic,
+                schema.name
+            );
+        }
+        Ok(Decoder { model })
     }
 
     /// Decodes a message that begins with its encapsulation header. Arrays of numbers are not copied.

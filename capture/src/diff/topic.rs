@@ -3,6 +3,7 @@
 use super::fields::Walk;
 use super::report::{Difference, ShowValue, TopicReport};
 use super::rules::Rules;
+use crate::decode::recorded_hash;
 use crate::{Decoders, Message};
 use std::collections::VecDeque;
 
@@ -82,6 +83,12 @@ impl<'a> TopicDiff<'a> {
         let [first, second] = &mut self.decoders;
         let first = first.get(&pair[0].channel).ok();
         let second = second.get(&pair[1].channel).ok();
+        if first.is_none() || second.is_none() {
+            let hashes = recorded_hash(&pair[0].channel).zip(recorded_hash(&pair[1].channel));
+            if let Some((a, b)) = hashes.filter(|(a, b)| a != b) {
+                return Some(("(type hash)".into(), [a.to_string(), b.to_string()]));
+            }
+        }
         // An SQLite bag of Humble has no definitions, although its conversion to MCAP has them.
         let a = first.or(second).and_then(|decoder| decoder.decode(&pair[0].data).ok());
         let b = second.or(first).and_then(|decoder| decoder.decode(&pair[1].data).ok());

@@ -172,6 +172,9 @@ impl FileSequence {
 
     fn is_repeated(&mut self, message: &Message<'_>) -> bool {
         let Channel { topic, metadata, .. } = &*message.channel;
+        if self.follower.had_sender() {
+            self.repeats.note_latched(topic);
+        }
         let fingerprint = Fingerprint::of(message.sequence, message.publish_time, &message.data);
         let profiles = || metadata.get("offered_qos_profiles").map(|text| offer::read(text)).unwrap_or_default();
         self.repeats.is_repeated(topic, fingerprint, self.follower.may_have_repeated(), profiles)

@@ -133,6 +133,11 @@ impl Follower {
         self.messages <= self.reader.repeated.into()
     }
 
+    /// Whether the file names the publisher of the last message read, as it does on latched topics.
+    pub(super) fn had_sender(&self) -> bool {
+        self.reader.had_sender
+    }
+
     /// The schemas and channels that were read.
     pub(crate) fn into_topics(self) -> Index {
         self.reader.topics

@@ -30,6 +30,9 @@ pub(super) struct MessageParser {
     channels: BTreeMap<u16, Arc<Channel<'static>>>,
     /// How many messages at the start of the file are repeated from the previous file.
     pub(super) repeated: u32,
+    /// Whether a sender's record came before the last message, and after it.
+    pub(super) had_sender: bool,
+    next_has_sender: bool,
     is_behind_data: bool,
 }
 
@@ -48,6 +51,8 @@ impl MessageParser {
             topics: Index::default(),
             channels: BTreeMap::new(),
             repeated: 0,
+            had_sender: false,
+            next_has_sender: false,
             is_behind_data: false,
         }
     }
@@ -64,7 +69,10 @@ impl MessageParser {
                     Err(error) => Err(error),
                 },
                 Some(Item::Description(record)) => self.topics.describe(record),
-                Some(Item::Private(_)) => Ok(()),
+                Some(Item::Private(sender)) => {
+                    self.next_has_sender = sender.is_some();
+                    Ok(())
+                }
                 None => match self.reader.next_event().transpose().map_err(Error::other)? {
                     None => return Ok(None),
                     Some(LinearReadEvent::ReadRequest(wanted)) => return Ok(Some(ParseStep::Read(wanted))),
@@ -85,6 +93,7 @@ impl MessageParser {
 
     fn message(&mut self, header: MessageHeader, data: Vec<u8>) -> Result<Message<'static>> {
         let MessageHeader { channel_id: id, sequence, log_time, publish_time } = header;
+        self.had_sender = std::mem::take(&mut self.next_has_sender);
         let channel = match self.channels.entry(id) {
             Entry::Occupied(known) => known.get().clone(),
             Entry::Vacant(new) => {
@@ -132,8 +141,8 @@ fn chunk(body: &[u8]) -> Result<VecDeque<Item>> {
         match item {
             // Collecting schemas and channels in an index limits their size and removes duplicates.
             Item::Description(record) => described.describe(record)?,
-            Item::Private(_) => {}
-            message => found.push_back(message),
+            Item::Private(None) => {}
+            other => found.push_back(other),
         }
     }
     for record in described.into_records() {

@@ -18,6 +18,10 @@ use std::time::Duration;
 /// An error message lists at most this many topics.
 const LISTED: usize = 20;
 
+/// The warning for a bag with latched topics, at the first seek or repetition.
+pub(super) const HISTORIES_STAY: &str = "a node that joins after a seek or a loop may also get latched messages that \
+                                         were played before it; to avoid that, start the player again";
+
 /// The paths of all bags, joined for an error message.
 pub(super) fn named(options: &PlayOptions) -> PathBuf {
     options.bags.iter().map(|bag| bag.display().to_string()).collect::<Vec<_>>().join(" + ").into()

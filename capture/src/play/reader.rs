@@ -51,6 +51,8 @@ pub(super) struct Prefetcher {
     shared_histories: SharedHistories,
     /// A warning for the first round that skips messages.
     skip_warning: Option<String>,
+    /// The user knows that histories outlast a seek or a loop.
+    has_warned_of_histories: bool,
 }
 
 /// The player has ended, or the user has sought another time.
@@ -95,6 +97,7 @@ impl Prefetcher {
             first_messages: FirstMessages::default(),
             shared_histories: SharedHistories::default(),
             skip_warning: checks::without_metadata(&bags),
+            has_warned_of_histories: false,
         };
         Ok((prefetcher, times))
     }
@@ -123,6 +126,9 @@ impl Prefetcher {
             self.push(Item::Note(checks::SEEK_ACROSS_EPISODES.into()))?;
         }
         loop {
+            if seek.is_some() || !self.is_first_round {
+                self.warn_of_histories()?;
+            }
             self.push(seek.map_or(Item::Begin(self.start), Item::Jump))?;
             self.queued_time = seek.or(self.start);
             let before = self.messages;
@@ -139,6 +145,15 @@ impl Prefetcher {
                 return self.push(Item::End);
             }
         }
+    }
+
+    fn warn_of_histories(&mut self) -> Queued {
+        let topics = &self.merge.topics;
+        if !self.has_warned_of_histories && (0..topics.list.len()).any(|topic| topics.is_latched(topic)) {
+            self.push(Item::Note(checks::HISTORIES_STAY.into()))?;
+            self.has_warned_of_histories = true;
+        }
+        Ok(())
     }
 
     fn round(&mut self, start: u64) -> Queued {

@@ -4,8 +4,7 @@
 use crate::decode::value::DecodeError;
 use crate::decode::Decoder;
 use crate::read::topics::Topic;
-use crate::topic::types::installed_type;
-use shoal_message::msg::parse_definition;
+use crate::topic::types::{installed_type, recorded_model};
 use shoal_message::{describe_differences, TypeHash};
 use std::collections::HashSet;
 
@@ -13,9 +12,9 @@ use std::collections::HashSet;
 pub(super) fn changed_fields(topic: &Topic) -> Option<String> {
     let hash = topic.hash?;
     let installed = installed_type(&topic.type_name)?;
-    let text = topic.schema.as_ref().map(|(_, text)| String::from_utf8_lossy(text));
-    let stored = text.and_then(|text| parse_definition(&topic.type_name, &text)).filter(|model| model.hash() == hash);
-    let recorded = stored.or_else(|| installed.shorter_version(&hash))?;
+    let stored =
+        topic.schema.as_ref().and_then(|(header, text)| recorded_model(&topic.type_name, &header.encoding, text));
+    let recorded = stored.filter(|model| model.hash() == hash).or_else(|| installed.shorter_version(&hash))?;
     describe_differences([("the bag", &recorded), ("the installed type", &installed)])
 }
 

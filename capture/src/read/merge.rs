@@ -175,6 +175,9 @@ impl Merge {
 
     fn is_repeated(&mut self, message: &Message) -> bool {
         let topic = &self.topics.list[message.topic];
+        if message.sender.is_some() {
+            self.repeats.note_latched(&topic.name);
+        }
         let fingerprint = Fingerprint::of(message.sequence, message.published, &message.data);
         self.repeats.is_repeated(&topic.name, fingerprint, message.may_be_repeated, || topic.profiles.clone())
     }

@@ -43,6 +43,13 @@ struct TopicMemory {
 }
 
 impl Repeats {
+    /// Notes that a latched publisher has joined a topic, which its recorded QoS profiles may not show.
+    pub(crate) fn note_latched(&mut self, topic: &str) {
+        if let Some(memory) = self.0.get_mut(topic) {
+            memory.capacity = LATCHED_MEMORY;
+        }
+    }
+
     /// Remembers a message, and returns whether the reader has to skip it. `may_be_repeated`: the message is at the
     /// start of its file. `profiles` returns the recorded QoS profiles of the topic.
     pub(crate) fn is_repeated(

@@ -9,8 +9,7 @@ use crate::topic::selection::{Seen, Selection};
 use crate::topic::types;
 use crate::topic::yaml::Node;
 use mcap::records::{Channel, Record};
-use shoal_message::idl;
-use shoal_message::msg::{full_type_name, parse_definition};
+use shoal_message::msg::full_type_name;
 use shoal_rmw::{installed_keys, Durability, Key, KeyFields, Qos, TypeHash, TypeInfo};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -166,7 +165,7 @@ impl Topics {
 
 fn keys_of(type_name: &str, hash: Option<TypeHash>, schema: Option<&Schema>) -> Option<KeyFields> {
     let in_idl = schema.filter(|(header, _)| header.encoding == "ros2idl");
-    let recorded = in_idl.and_then(|(_, text)| idl::parse_definition(type_name, std::str::from_utf8(text).ok()?));
+    let recorded = in_idl.and_then(|(header, text)| types::recorded_model(type_name, &header.encoding, text));
     let ty = TypeInfo { name: type_name.into(), hash: hash.unwrap_or_default(), fixed_size: None, loanable_size: None };
     recorded.and_then(KeyFields::of).or_else(|| installed_keys(&ty))
 }
@@ -240,8 +239,8 @@ impl Channels<'_> {
 fn hash_of((header, text): &Schema) -> Option<TypeHash> {
     let name = full_type_name(&header.name);
     // rosbag2 stores an empty definition when it cannot find a type's definition.
-    if header.encoding != "ros2msg" || text.is_empty() && types::installed(&name).is_some() {
+    if text.is_empty() && types::installed(&name).is_some() {
         return None;
     }
-    parse_definition(&name, std::str::from_utf8(text).ok()?).map(|model| model.hash())
+    types::recorded_model(&name, &header.encoding, text).map(|model| model.hash())
 }

@@ -69,11 +69,9 @@ impl Intake {
     pub(super) fn join(&mut self, Found { key, publishers, new }: Found, output: &mut Output, on_event: OnEvent<'_>) {
         let mut joined = None;
         if let (Some(NewTopic { mut topic, tap, warning }), Err(index)) = (new, self.find(&key)) {
-            if topic.definition.is_none() {
-                // A node that uses a type with keys describes the whole type, and a player needs the keys.
-                let keys = self.node.context().key_fields(&key.name, &key.type_info());
-                topic.definition = keys.and_then(|keys| idl::text(keys.model())).map(Arc::from);
-            }
+            // A player needs the publisher's keys. The installed type may lack them, although it has the same hash.
+            let keys = self.node.context().key_fields(&key.name, &key.type_info());
+            topic.definition = keys.and_then(|keys| idl::text(keys.model())).map(Arc::from).or(topic.definition);
             let is_defined = topic.definition.is_some();
             let Some(channel) = output.bag.add_topic(topic) else {
                 return self.add_trouble(&key.name, Error::TooManyTopics, on_event);

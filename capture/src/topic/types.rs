@@ -5,7 +5,7 @@ use super::idl_files;
 use super::name::is_word;
 use serde_json::Value;
 pub(crate) use shoal_message::idl::prefixes;
-use shoal_message::{idl, Field, FieldType, TypeHash, TypeModel};
+use shoal_message::{idl, msg, Field, FieldType, TypeHash, TypeModel};
 use shoal_rmw::TypeInfo;
 use std::path::PathBuf;
 
@@ -69,6 +69,16 @@ fn description(prefixes: &[PathBuf], type_name: &str) -> Option<Value> {
 /// Parses the type hash stored in a bag. A writer that knows no hash stores an empty text, version 0, or zeros.
 pub(crate) fn recorded(text: &str) -> Option<TypeHash> {
     TypeHash::parse(text).filter(|hash| hash.is_known() && hash.value != [0; 32])
+}
+
+/// Parses the definition stored in a bag.
+pub(crate) fn recorded_model(type_name: &str, encoding: &str, text: &[u8]) -> Option<TypeModel> {
+    let text = String::from_utf8_lossy(text);
+    match encoding {
+        "ros2msg" => msg::parse_definition(type_name, &text),
+        "ros2idl" => idl::parse_definition(type_name, &text),
+        _ => None,
+    }
 }
 
 /// Formats a type hash for a bag. The text is empty if there is no hash.

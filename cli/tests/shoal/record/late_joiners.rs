@@ -134,3 +134,35 @@ fn the_player_warns_once_a_message_of_an_unknown_publisher_is_replaced() {
         }
     }
 }
+
+#[test]
+fn the_player_warns_once_that_histories_outlast_a_loop() {
+    for (qos, warnings) in [("- {depth: 2, durability: 1}", 1), ("- {depth: 2, durability: 2}", 0)] {
+        let robot = Robot::new();
+        write(&robot.folder.join("a.mcap"), "/t", qos, &[(10, 0), (20, 1)]);
+        let listener = robot.listener("/t", Qos::default());
+        let mut player = robot.start(&["play", "a.mcap", "--loop", "--quiet"]);
+        for _ in 0..3 {
+            listener.hear_up_to(1);
+        }
+        player.signal(nix::sys::signal::Signal::SIGTERM);
+        player.wait();
+        assert_eq!(player.said().join("\n").matches("after a seek or a loop").count(), warnings, "{qos}");
+    }
+}
+
+#[test]
+fn the_message_of_a_latched_publisher_that_joined_a_busy_topic_is_read_once() {
+    let robot = Robot::new();
+    let busy = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record_on_command(&["/t"]);
+    let quiet = robot.publisher("/t", latched(1));
+    publish(&quiet, 0..1);
+    recorder.ask("join");
+    publish(&busy, 1..1500);
+    recorder.ask("split");
+    recorder.finish();
+    assert_eq!(robot.says(&["tail", "bag"]).matches("test/msg/Number").count(), 1500);
+    std::fs::remove_file(robot.bag().join("metadata.yaml")).expect("the file is there");
+    assert_eq!(robot.played("/t", &["bag", "--rate=1000"]), (0..1500).collect::<Vec<_>>());
+}

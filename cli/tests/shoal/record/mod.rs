@@ -25,4 +25,5 @@ mod services;
 mod short_memory;
 mod splits;
 mod stepping;
+mod versions;
 mod written;

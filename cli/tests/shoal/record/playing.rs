@@ -43,7 +43,7 @@ fn play(robot: &Robot, bag: &Path, arguments: &[&str]) -> Recording {
 pub fn write(file: &Path, topic: &str, qos: &str, numbers: &[(u64, u64)]) {
     let mut writer = mcap::Writer::new(std::fs::File::create(file).expect("a file")).expect("a writer");
     let schema = writer.add_schema("test/msg/Number", "ros2msg", b"uint64 n\n").expect("a type");
-    let hash = format!("RIHS01_{}", "07".repeat(32));
+    let hash = super::robot::number().hash.to_string();
     let metadata = [("offered_qos_profiles", qos), ("topic_type_hash", &hash)];
     let metadata: BTreeMap<_, _> = metadata.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     let channel_id = writer.add_channel(schema, topic, "cdr", &metadata).expect("a channel");

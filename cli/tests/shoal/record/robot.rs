@@ -2,6 +2,7 @@
 
 use nix::sys::signal::{kill, Signal};
 use nix::unistd::Pid;
+use shoal_message::msg::parse_definition;
 use shoal_rmw::{
     wait, Context, ContextOptions, Discovery, Durability, Encapsulation, Node, Outcome, Outgoing, Publisher, Qos,
     Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable, CDR_LITTLE_ENDIAN,
@@ -124,7 +125,7 @@ pub fn clock() -> TypeInfo {
 pub fn number() -> TypeInfo {
     TypeInfo {
         name: "test/msg/Number".into(),
-        hash: TypeHash { version: 1, value: [7; 32] },
+        hash: parse_definition("test/msg/Number", "uint64 n").expect("a type").hash(),
         fixed_size: None,
         loanable_size: None,
     }

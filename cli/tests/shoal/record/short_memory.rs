@@ -109,7 +109,7 @@ fn write_frames(robot: &Robot) {
     let file = std::fs::File::create(robot.folder.join("x.mcap")).expect("a file");
     let mut writer = mcap::WriteOptions::new().compression(None).create(file).expect("a writer");
     let schema = writer.add_schema("test/msg/Number", "ros2msg", b"uint64 n\n").expect("a type");
-    let metadata = [("topic_type_hash".to_owned(), format!("RIHS01_{}", "07".repeat(32)))].into();
+    let metadata = [("topic_type_hash".to_owned(), super::robot::number().hash.to_string())].into();
     let [frames, done] =
         ["/frames", "/done"].map(|topic| writer.add_channel(schema, topic, "cdr", &metadata).expect("a channel"));
     let times = (0..20).map(|time| (frames, time)).chain([(done, 20), (done, 3_600_000_000_000)]);

@@ -23,7 +23,7 @@ pub enum Mode {
 }
 
 fn hash() -> String {
-    format!("RIHS01_{}", "07".repeat(32))
+    super::robot::number().hash.to_string()
 }
 
 /// Topics whose names begin with `/map` are latched.

@@ -1,0 +1,90 @@
+//! Bags whose types differ from the installed ones.
+
+use super::robot::{files, latched, number, publish, Commanded, Robot};
+use shoal_message::idl::parse_definition;
+use shoal_message::{KeyFields, TypeModel};
+use shoal_rmw::{Publisher, TypeInfo};
+use std::process::Command;
+use std::sync::Arc;
+
+const TYPE: &str = "test/msg/Number";
+const INSTALLED: &str = "long x; long y;";
+const SWAPPED: &str = "long y; long x;";
+
+fn idl(fields: &str) -> String {
+    format!("module test {{ module msg {{ struct Number {{ {fields} }}; }}; }};")
+}
+
+fn model(fields: &str) -> TypeModel {
+    parse_definition(TYPE, &idl(fields)).expect("a type")
+}
+
+/// `shoal` in a shell that has the type with the fields [`INSTALLED`].
+fn sourced(robot: &Robot, arguments: &[&str]) -> Command {
+    let folder = robot.folder.join("prefix/share/test/msg");
+    std::fs::create_dir_all(&folder).expect("a folder");
+    std::fs::write(folder.join("Number.idl"), idl(INSTALLED)).expect("a file");
+    let mut command = robot.shoal(arguments);
+    command.env("AMENT_PREFIX_PATH", robot.folder.join("prefix"));
+    command
+}
+
+fn printed(mut command: Command) -> String {
+    let output = command.output().expect("shoal starts");
+    String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8")
+}
+
+/// Writes one message with the numbers 1 and 2. The bag has the definition of `defined`, and the hash of `hashed`.
+fn write(robot: &Robot, name: &str, defined: Option<&str>, hashed: Option<&str>) {
+    let file = std::fs::File::create(robot.folder.join(name)).expect("a file");
+    let mut writer = mcap::Writer::new(file).expect("a writer");
+    let schema = writer.add_schema(TYPE, "ros2idl", defined.map(idl).unwrap_or_default().as_bytes()).expect("a type");
+    let hash = hashed.map(|fields| ("topic_type_hash".to_owned(), model(fields).hash().to_string()));
+    let channel_id = writer.add_channel(schema, "/t", "cdr", &hash.into_iter().collect()).expect("a channel");
+    let header = mcap::records::MessageHeader { channel_id, sequence: 0, log_time: 1, publish_time: 1 };
+    writer.write_to_known_channel(&header, &[0, 1, 0, 0, 1, 0, 0, 0, 2, 0, 0, 0]).expect("a message");
+    writer.finish().expect("an end");
+}
+
+#[test]
+fn the_player_notices_a_changed_idl_definition_without_a_hash() {
+    let robot = Robot::new();
+    for (fields, has_changed) in [(INSTALLED, false), ("long x; float y;", true)] {
+        write(&robot, "a.mcap", Some(fields), None);
+        let said = printed(sourced(&robot, &["play", "a.mcap"]));
+        assert_eq!([said.contains("has changed"), said.contains("float32")], [has_changed; 2], "{said}");
+    }
+}
+
+#[test]
+fn a_stored_definition_that_is_not_the_publishers_is_replaced_or_reported() {
+    let robot = Robot::new();
+    write(&robot, "a.mcap", Some(SWAPPED), Some(INSTALLED));
+    let tail = ["tail", "a.mcap", "--decode"];
+    let said = printed(sourced(&robot, &tail));
+    assert!(said.contains("x: 1") && !said.contains("warning"), "{said}");
+    assert!(robot.says(&tail).contains("/t: the fields may be wrong"));
+}
+
+#[test]
+fn equal_bytes_of_two_versions_of_a_type_are_a_difference() {
+    let robot = Robot::new();
+    write(&robot, "a.mcap", Some(INSTALLED), Some(INSTALLED));
+    write(&robot, "b.mcap", None, Some(SWAPPED));
+    let (status, said) = robot.run(&["diff", "a.mcap", "b.mcap"]);
+    assert!(status == Some(1) && said.contains("(type hash)"), "{said}");
+}
+
+#[test]
+fn a_bag_has_the_keys_of_the_publisher_even_if_the_installed_type_has_none() {
+    let robot = Robot::new();
+    let keys = KeyFields::of(model("@key long x; long y;")).expect("a key");
+    robot.node.context().describe_keys(&keys).expect("a note");
+    let ty = TypeInfo { hash: keys.model().hash(), ..number() };
+    let publisher = Publisher::new(&robot.node, "/t", ty, latched(1)).expect("a publisher");
+    publisher.keep_by_key(Arc::new(keys)).expect("nothing was sent");
+    publish(&publisher, 0..3);
+    Commanded::start(sourced(&robot, &["record", "/t", "-o", "bag", "--commands"])).finish();
+    let bytes = std::fs::read(&files(&robot.bag())[0]).expect("the file is there");
+    assert!(String::from_utf8_lossy(&bytes).contains("@key int32 x;"));
+}
