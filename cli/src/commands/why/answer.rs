@@ -7,7 +7,7 @@ use crate::diagnosis::cause::absent::other_shm;
 use crate::diagnosis::cause::apart;
 use crate::diagnosis::cause::bridge::{obstacles, quotas};
 use crate::diagnosis::cause::dds::bridge_troubles;
-use crate::diagnosis::cause::delivery::MatchedReader;
+use crate::diagnosis::cause::delivery::ReaderAndSenders;
 use crate::diagnosis::cause::replay;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::finding::{joined, note, Finding, Level};
@@ -159,7 +159,7 @@ fn with_missing_end(question: &Question<'_>, place: &Place, mut findings: Vec<Fi
 }
 
 /// Whether messages were sent to this reader, and the reader has no problem.
-fn works(pairing: &MatchedReader<'_>) -> bool {
+fn works(pairing: &ReaderAndSenders<'_>) -> bool {
     pairing.senders.iter().any(|sender| sender.sent().total > 0) && pairing.trouble().is_none()
 }
 

@@ -27,12 +27,12 @@ const OLD: u64 = 100_000_000;
 const BACKLOG: u64 = 100;
 
 /// A subscription or service (the reader), and the publishers or clients that match it (the senders).
-pub struct MatchedReader<'a> {
+pub struct ReaderAndSenders<'a> {
     pub reader: Endpoint<'a>,
     pub senders: Vec<Endpoint<'a>>,
 }
 
-impl<'a> MatchedReader<'a> {
+impl<'a> ReaderAndSenders<'a> {
     /// Why not every message arrives. `None`: all messages arrive.
     pub fn trouble(&self) -> Option<Finding> {
         let received = self.reader.received();

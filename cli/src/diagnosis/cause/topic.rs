@@ -1,7 +1,7 @@
 //! The endpoints of one topic or service, and the findings for them.
 
 use super::absent::MissingPeer;
-use super::delivery::{earlier_losses, MatchedReader};
+use super::delivery::{earlier_losses, ReaderAndSenders};
 use super::pair::{ignores_its_own, is_match, obstacle};
 use super::{clock, logging, replay};
 use crate::diagnosis::finding::{joined, Finding};
@@ -123,19 +123,19 @@ impl<'a> Topic<'a> {
     }
 
     /// Each reader with its matching senders. Empty if the topic has no sender.
-    pub fn pairings(&self) -> Vec<MatchedReader<'a>> {
+    pub fn pairings(&self) -> Vec<ReaderAndSenders<'a>> {
         self.readers.iter().filter(|_| !self.senders.is_empty()).map(|reader| self.pairing(*reader)).collect()
     }
 
-    pub fn pairing(&self, reader: Endpoint<'a>) -> MatchedReader<'a> {
+    pub fn pairing(&self, reader: Endpoint<'a>) -> ReaderAndSenders<'a> {
         let fits = |sender: &Endpoint<'a>| {
             is_match(sender.detail, reader.detail) && ignores_its_own(*sender, reader).is_none()
         };
-        MatchedReader { reader, senders: self.senders.iter().copied().filter(fits).collect() }
+        ReaderAndSenders { reader, senders: self.senders.iter().copied().filter(fits).collect() }
     }
 
     /// Why one reader does not get every message.
-    pub fn reader_findings(&self, pairing: &MatchedReader<'a>, is_asked: bool) -> Vec<Finding> {
+    pub fn reader_findings(&self, pairing: &ReaderAndSenders<'a>, is_asked: bool) -> Vec<Finding> {
         // The goal service shows every other problem of an action, but not that its feedback is lost.
         let is_feedback = self.name.ends_with("/_action/feedback");
         if self.is_background() && !is_asked && !is_feedback {
