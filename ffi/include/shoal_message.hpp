@@ -12,7 +12,6 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
-#include <type_traits>
 #include <utility>
 
 #include "shoal.hpp"
@@ -55,7 +54,7 @@ auto described_size(const MessageT & grid, int) -> decltype(void(grid.info.resol
 }
 
 template <typename MessageT>
-std::nullopt_t described_size(const MessageT &, long)
+std::optional<size_t> described_size(const MessageT &, long)
 {
   return std::nullopt;
 }
@@ -89,8 +88,7 @@ public:
     resize(size);
   }
 
-  /// The fields, of which `data` is empty until the user fills it. While a cloud, an image or a grid has a written frame
-  /// that is not published, `data` has a few zeros instead, so that clearing it is noticed.
+  /// The fields, of which `data` is empty until the user fills it.
   MessageT * operator->()
   {
     observe();
@@ -108,7 +106,6 @@ public:
       throw std::runtime_error("the array of a zero-copy message was lost in a failed publish: resize() and write it");
     } else {
       check_frame();
-      unmark_vector();
       fill();
       *shown_fields_ = *fields_;
     }
@@ -130,11 +127,8 @@ public:
       fill();
     }
     data();
-    unmark_vector();
-    const MessageT & message = whole();
-    mark_vector();
     // The iterator gets the address of the elements, and nothing with which it could free them.
-    return IteratorT(const_cast<MessageT &>(message), field);
+    return IteratorT(const_cast<MessageT &>(whole()), field);
   }
 
   /// The first element of the array. It is arbitrary until it is written. NULL after the message was published, unless
@@ -153,7 +147,6 @@ public:
     }
     is_written_ = true;
     is_exposed_ = false;
-    mark_vector();
     return frame_->array().data();
   }
 
@@ -161,10 +154,7 @@ public:
   size_t size()
   {
     observe();
-    if (uses_vector_) {
-      return ordinary().size();
-    }
-    return is_sent() ? 0 : frame_->array().size();
+    return uses_vector_ || is_sent() ? ordinary().size() : frame_->array().size();
   }
 
   /// Changes the number of elements. Those that were written stay, so a filter can ask for the most that it may need
@@ -175,8 +165,6 @@ public:
   void resize(size_t size)
   {
     observe();
-    unmark_vector();
-    mark_ = Mark::None;
     const bool has_new_vector = uses_vector_ && is_exposed_;
     if (uses_vector_) {
       take_ordinary(size);
@@ -194,17 +182,10 @@ public:
     if (is_written_ || (has_new_vector && inherited_ > size_t{0})) {
       fill();
     }
-    mark_vector();
   }
 
 private:
   enum class Shown { Nothing, Frame, Vector };
-  enum class Mark { None, Intact, Cleared };
-
-  /// The number of zeros in a marked vector. It is less than a point, and no product of a usual width and height.
-  static constexpr size_t kMarkSize = 11;
-  static constexpr bool kHasSizeFields =
-    !std::is_same_v<decltype(detail::described_size(std::declval<const MessageT &>(), 0)), std::nullopt_t>;
 
   Array & ordinary() { return fields_->data; }
 
@@ -225,36 +206,15 @@ private:
   /// Notes what the user has done through `->` since the last call of a function of this object.
   void observe()
   {
-    if (mark_ == Mark::Intact && (ordinary().size() != kMarkSize || !vector_has_only_zeros())) {
-      mark_ = ordinary().empty() ? Mark::Cleared : Mark::None;
-    }
-    uses_vector_ = uses_vector_ || (mark_ != Mark::Intact && !ordinary().empty());
+    uses_vector_ = uses_vector_ || !ordinary().empty();
     was_described_ = was_described_ || described_size() > size_t{0};
   }
 
   /// Gives the empty vector some memory. A swap or a move then shows in its capacity, even if the vector stays empty.
   void watch_vector()
   {
-    ordinary().reserve(kHasSizeFields ? kMarkSize : 1);
+    ordinary().reserve(1);
     capacity_ = ordinary().capacity();
-  }
-
-  /// Puts zeros into the vector beside a written frame, because clear() leaves no trace in an empty vector. They are
-  /// never published: check_vector() refuses a vector with elements beside a written frame.
-  void mark_vector()
-  {
-    if (kHasSizeFields && is_written_ && !uses_vector_ && mark_ == Mark::None) {
-      ordinary().resize(kMarkSize);
-      mark_ = Mark::Intact;
-    }
-  }
-
-  void unmark_vector()
-  {
-    if (mark_ == Mark::Intact) {
-      ordinary().clear();
-      mark_ = Mark::None;
-    }
   }
 
   /// Throws if the user may have filled the vector in order to resize the frame, or to append to it.
@@ -275,8 +235,8 @@ private:
     }
   }
 
-  /// Throws if the user may have emptied the vector in order to publish no elements. Only warns where that looks
-  /// like an ordinary use.
+  /// Throws if the user may have emptied the vector in order to publish no elements, except in the one case that looks
+  /// like every ordinary use: the user has written the frame, and then used `->`.
   void check_frame()
   {
     check_frame_is_not_emptied();
@@ -296,13 +256,12 @@ private:
     }
   }
 
-  /// Throws if the vector was cleared or replaced, or if the other fields now describe an empty array.
+  /// Throws if the vector was replaced by an empty one, or if the other fields now describe an empty array.
   void check_frame_is_not_emptied()
   {
     const std::optional<size_t> described = described_size();
     const bool is_described_as_empty = described.value_or(0) == 0 && (was_described_ || (described && is_exposed_));
-    const bool is_emptied = mark_ == Mark::Cleared || ordinary().capacity() != capacity_;
-    if (!frame_->array().empty() && (is_described_as_empty || is_emptied)) {
+    if (!frame_->array().empty() && (is_described_as_empty || ordinary().capacity() != capacity_)) {
       refuse_frame();
     }
   }
@@ -412,8 +371,6 @@ private:
   bool was_described_ = false;
   /// The capacity that watch_vector() has left.
   size_t capacity_ = 0;
-  /// What has become of the zeros of mark_vector().
-  Mark mark_ = Mark::None;
 };
 
 }  // namespace shoal

@@ -393,33 +393,6 @@ void an_empty_cloud_never_has_the_points_of_another(world_t & world)
   }
 }
 
-void a_written_cloud_is_refused_if_only_its_vector_was_changed(world_t & world)
-{
-  const TopicOf<sensor_msgs::msg::PointCloud2> topic(world, "/cleared");
-  auto cloud = topic.lend(0);
-  auto & vector = cloud->data;
-  cloud->height = 1;
-  cloud->width = kSize;
-  cloud->point_step = 1;
-  const std::vector<std::function<void()>> edits = {
-    [&] { cloud->data.clear(); },      [&] { vector.clear(); },           [&] { cloud->data.resize(0); },
-    [&] { cloud->data.push_back(0); }, [&] { cloud->data.assign(1, 0); },
-  };
-  for (const auto & edit : edits) {
-    cloud.resize(2 * kSize);
-    std::fill_n(cloud.data(), kSize, 7);
-    cloud.resize(kSize);
-    edit();
-    cloud.iterator<First>("");
-    CHECK(is_refused(cloud) && is_refused(cloud));
-    cloud.resize(0);
-    cloud.resize(kSize);
-    std::fill_n(cloud.iterator<First>("").at, kSize, 8);
-    ++cloud->header.stamp.sec;
-    CHECK(topic.sends_zero_copy(cloud) && topic.send(*cloud).data == Bytes(kSize, 8) && vector.empty());
-  }
-}
-
 void the_arrow_leads_to_an_ordinary_message(const Topic & topic)
 {
   static_assert(std::is_same_v<decltype(std::declval<Lent &>().operator->()), Message *>);
@@ -524,7 +497,6 @@ int main(int argc, char ** argv)
     an_edit_of_the_vector_arrives_or_is_refused(topic);
     a_vector_that_was_filled_stays_the_array_when_it_is_emptied(topic);
     an_empty_cloud_never_has_the_points_of_another(world);
-    a_written_cloud_is_refused_if_only_its_vector_was_changed(world);
     a_message_can_be_used_after_its_publisher_had_no_memory(topic);
     the_arrow_leads_to_an_ordinary_message(topic);
     a_publish_takes_the_pointer_away(topic);
