@@ -92,7 +92,9 @@ def share_work(subscription):
 
 
 def claim(subscription):
-    """Claims the oldest item that is free (WorkItem). Returns None when there is none."""
+    """Claims the oldest item that is free (WorkItem). Returns None when there is none.
+
+    Raises rclpy's error for an item that cannot be deserialized, and acknowledges it, so that the queue goes on."""
     item, claimed = _Item(), ctypes.c_bool()
     with _serialized_message() as message:
         call("shoal_subscription_claim_serialized", subscription_handle(subscription), ctypes.byref(message),
@@ -100,4 +102,10 @@ def claim(subscription):
         if not claimed.value:
             return None
         data = ctypes.string_at(message.buffer, message.buffer_length)
-    return WorkItem(subscription, item, deserialize_message(data, subscription.msg_type))
+    work = WorkItem(subscription, item, None)
+    try:
+        work.message = deserialize_message(data, subscription.msg_type)
+    except RuntimeError:
+        work.acknowledge()
+        raise
+    return work

@@ -75,3 +75,24 @@ def work_is_shared_and_each_item_acknowledged_once_also_that_of_a_killed_process
     ends = [one.result(60) for one in workers]
     t.equal({end for end, _ in ends}, {"END_OF_STREAM"}, "how it ended for each worker")
     t.equal(sorted(number for _, done in ends for number in done), list(range(1, COUNT + 1)), "acknowledged items")
+
+
+@case(limit=60)
+def a_corrupt_work_item_raises_once_and_leaves_the_queue(t):
+    plugin_only()
+
+    def both(me):
+        node = ros.start("both")
+        shoal = package()
+        publisher = node.create_publisher(Int32, "work", keep_all())
+        shoal.make_queue(publisher, 1, 3600.0)
+        subscription = node.create_subscription(Int32, "work", lambda _: None, keep_all())
+        shoal.share_work(subscription)
+        publisher.publish(b"\0\1\0\0")
+        try:
+            return f"no error, but {shoal.claim(subscription)}"
+        except RuntimeError:
+            # The queue holds one item, so this fails if the corrupt one is still there.
+            publisher.publish(Int32(data=7))
+        return shoal.claim(subscription).message.data
+    t.equal(t.fork(both).result(50), 7, "the next item")
