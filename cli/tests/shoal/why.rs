@@ -203,6 +203,8 @@ fn lost_messages_are_reported_although_no_later_message_arrives() {
     assert!(finding.is_some(), "{said:#}");
     let reader = said["endpoints"].as_array().expect("endpoints").iter().find(|end| end["taken"].is_u64());
     assert_eq!(reader.map(|reader| (&reader["lost"], &reader["missed"])), Some((&3.into(), &3.into())), "{said:#}");
-    let text = String::from_utf8(root.shoal(&["why", "/x"]).stdout).expect("UTF-8");
-    assert!(text.contains("/b has lost 3 messages of /x"), "{text}");
+    for name in ["/x", "/b"] {
+        let text = String::from_utf8(root.shoal(&["why", name]).stdout).expect("UTF-8");
+        assert!(text.contains("/b has lost 3 messages of /x"), "{text}");
+    }
 }

@@ -79,8 +79,10 @@ impl Answer {
 
     /// The answer for a node: whether something is wrong on one of its topics or services.
     pub fn about(report: &NodeReport<'_>) -> Answer {
-        let findings = joined(report.topics.iter().flat_map(|topic| topic.troubles(false)).collect());
-        if findings.iter().any(|finding| finding.level == Level::Wrong) {
+        let mut findings: Vec<Finding> = report.topics.iter().flat_map(Topic::losses).collect();
+        let has_losses = !findings.is_empty();
+        findings.extend(joined(report.topics.iter().flat_map(|topic| topic.troubles(false)).collect()));
+        if has_losses || findings.iter().any(|finding| finding.level == Level::Wrong) {
             return Answer::of(findings, report.topics.iter().flat_map(Topic::pairings).any(|pairing| works(&pairing)));
         }
         Answer { more: findings, ..Answer::fine(report.summary()) }

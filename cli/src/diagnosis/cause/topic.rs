@@ -92,8 +92,7 @@ impl<'a> Topic<'a> {
         found.extend(self.absence(is_asked));
         found.extend(self.senders.iter().filter_map(|sender| clock::trouble(*sender)));
         if is_asked {
-            found.extend(self.senders.iter().filter_map(|end| earlier_losses(*end, &self.readers)));
-            found.extend(self.readers.iter().filter_map(|end| earlier_losses(*end, &self.senders)));
+            found.extend(self.losses());
             found.extend(replay::idle_player(&self.senders));
         }
         if self.name == logging::ROSOUT {
@@ -101,6 +100,12 @@ impl<'a> Topic<'a> {
         }
         found.sort_by_key(|finding| finding.level);
         joined(found)
+    }
+
+    /// A finding for each endpoint that has ever lost a message.
+    pub fn losses(&self) -> Vec<Finding> {
+        let of_senders = self.senders.iter().filter_map(|end| earlier_losses(*end, &self.readers));
+        of_senders.chain(self.readers.iter().filter_map(|end| earlier_losses(*end, &self.senders))).collect()
     }
 
     /// A finding if one side is missing. A topic without subscribers is normal, so it is reported only on request.
