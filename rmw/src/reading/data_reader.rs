@@ -141,6 +141,7 @@ impl DataReader {
     fn take_with(&self, read: ReadOne<'_>) -> Result<Option<Taken>> {
         let taken = self.take_under_lock(read);
         self.log_undecodable();
+        self.setup.filter_overrun.log_once(self.context().registry(), self.slot());
         taken
     }
 

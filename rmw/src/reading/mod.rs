@@ -1,6 +1,7 @@
 //! Reading: which samples come next, how far each data writer has been read, and messages on loan.
 
 pub(crate) mod data_reader;
+pub(crate) mod filter_overrun;
 mod hazard;
 pub(crate) mod loan;
 pub(crate) mod newest;

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::undecodable::lost;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
@@ -196,6 +197,39 @@ fn keep_last_counts_only_samples_that_pass() {
     assert!(!late.has_data());
     let deeper = filtered(&node_b, latched(2), &filter);
     assert_eq!(take_all(&deeper), [[10], [20]], "history, of several");
+}
+
+#[test]
+fn an_accepted_sample_that_rejected_ones_push_out_is_counted_or_logged() {
+    shoal_test_support::isolated(|| {
+        shoal_test_fixtures::logged::listen();
+        let warnings = || shoal_test_fixtures::logged::said().iter().filter(|it| it.contains("fallen behind")).count();
+        let node = node(&context(domain()), "n");
+        let publisher = publisher(&node, "/t", depth(1));
+        let reader = filtered(&node, depth(1), &Multiples::of(2));
+        for number in 0..100 {
+            send(&publisher, [number]);
+        }
+        assert_eq!(take_all(&reader), [[98]]);
+        assert_eq!((lost(&reader), warnings()), (0, 0), "a newer sample has replaced the others");
+
+        send(&publisher, [2]);
+        for _ in 0..100 {
+            reader.has_data();
+            send(&publisher, [1]);
+        }
+        assert!(take(&reader).is_none());
+        assert_eq!((lost(&reader), warnings()), (1, 0), "the sample was filtered in time");
+
+        for _ in 0..2 {
+            send(&publisher, [2]);
+            for _ in 0..100 {
+                send(&publisher, [1]);
+            }
+            assert!(take(&reader).is_none());
+            assert_eq!((lost(&reader), warnings()), (1, 1), "the sample was never filtered");
+        }
+    });
 }
 
 #[test]

@@ -28,7 +28,7 @@ fn decoded_by(mut take: impl FnMut(&mut dyn FnMut(Incoming) -> Result<()>) -> Re
     got
 }
 
-fn lost(reader: &Subscription) -> u64 {
+pub(super) fn lost(reader: &Subscription) -> u64 {
     match reader.event(EventKind::MessageLost).take().expect("a status") {
         Status::Counted(lost) => lost.total,
         other => panic!("{other:?}"),

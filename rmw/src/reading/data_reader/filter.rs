@@ -119,6 +119,7 @@ impl Filtered {
     fn filter_unread(&mut self, queue: &mut SampleQueue) -> Result<bool> {
         queue.poll();
         queue.prune();
+        let (missed, lost) = (queue.sources.missed, queue.sources.lost);
         for _ in 0..queue.sources.find_ready() {
             let Some((index, _)) = queue.oldest() else { break };
             if self.passed.len() as u64 >= queue.sources.depth
@@ -133,6 +134,12 @@ impl Filtered {
                 queue.skip_replaced(index);
             }
             queue.sources.find_ready();
+        }
+        // If the queue is full, newer samples have replaced whatever was skipped.
+        let sources = &queue.sources;
+        let has_skipped = sources.missed != missed && sources.lost == lost;
+        if has_skipped && !sources.has_keys && !sources.is_bounded && (self.passed.len() as u64) < sources.depth {
+            sources.setup.filter_overrun.note();
         }
         Ok(true)
     }
@@ -228,7 +235,12 @@ impl Filtered {
         if is_keyed {
             keyed::count_passed(sources, samples, index, sequence - 1, sequence);
         } else {
-            sources.count_unreadable(index, sequence);
+            // Only the user's bounds, or samples that are still to be filtered, may have replaced this one.
+            if sources.is_bounded || sources.is_behind(&sources[index]) {
+                sources.count_unreadable(index, sequence);
+            } else {
+                sources.count_missed(1, true);
+            }
         }
     }
 
