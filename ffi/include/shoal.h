@@ -179,7 +179,7 @@ rmw_ret_t shoal_context_end_of_day(const rmw_context_t * context);
 ///
 /// The first call starts to watch the streams, unless shoal_wait() has done so. The subscription then gets events of
 /// the publishers that have finished and still exist, and of all that finish later, or break because their process
-/// dies. rmw_wait() reports the subscription as ready once for each event. The newest 1,024 events are kept until they
+/// dies. rmw_wait() reports the subscription as ready once for each event. Up to 1,024 events are kept until they
 /// are taken.
 rmw_ret_t shoal_subscription_take_stream_event(
   const rmw_subscription_t * subscription, shoal_stream_event_t * event, bool * taken);

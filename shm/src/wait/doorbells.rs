@@ -23,8 +23,8 @@ use crate::doorbell::{Doorbells, DOORBELLS};
 use crate::lock::fork_generation;
 use crate::sync::{fence, AtomicU32, AtomicU64, Backoff, Ordering};
 
-/// How many contexts of a process can enlist. A process cannot have more, because each context has a lock file, and a
-/// process has at most 1024 of those.
+/// How many contexts of a process can enlist. A process cannot have more, because each context has several lock
+/// files, and their number is limited.
 const MAX_CONTEXTS: usize = 1024;
 
 const RAISED: u64 = 1;
