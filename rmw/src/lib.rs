@@ -53,7 +53,7 @@ pub use entities::guard_condition::GuardCondition;
 pub use entities::node::Node;
 pub use entities::publisher::Publisher;
 pub use entities::service::Service;
-pub use entities::subscription::{Subscription, SubscriptionOptions};
+pub use entities::subscription::{ReservedGid, Subscription, SubscriptionOptions};
 pub use journal::stored::{JournalFile, JournalMessage, JournalTopic};
 pub use reading::data_reader::bounds::SourceLag;
 pub use reading::data_reader::relay::{Peeked, PublisherProgress, Replaced};

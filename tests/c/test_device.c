@@ -4,6 +4,7 @@
 // the real ones: it overwrites a block as soon as the publisher's process no longer holds it, and an import does not
 // notice that; an import waits while the publisher is stopped, and returns an empty buffer if the publisher is dead.
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -35,9 +36,12 @@ typedef struct Import
 
 // What a test reads: copies to the CPU, buffers that were put into messages, and blocks in use.
 atomic_int device_copies, device_installs, device_blocks;
-// What a test sets: the process stops itself in its next call of that kind; each import fails.
-atomic_int device_stops_in_describe, device_stops_in_open, device_fails;
+// What a test sets: the process stops itself in its next call of that kind; each import or each copy fails.
+atomic_int device_stops_in_created, device_stops_in_describe, device_stops_in_open, device_fails, device_fails_to_copy;
+// An import that waits holds up all other imports of the process.
+atomic_int device_has_one_lock;
 
+static pthread_mutex_t import_lock = PTHREAD_MUTEX_INITIALIZER;
 static atomic_int holders[4096];
 
 static int open_block(int pid, uint32_t block)
@@ -82,6 +86,10 @@ static ShoalSpan view(const void * sequence)
 
 static bool fetch(const void * sequence, uint8_t * to, size_t len, char * why)
 {
+  if (device_fails_to_copy) {
+    snprintf(why, SHOAL_REASON, "there is no memory for a copy");
+    return false;
+  }
   const int file = open_block(getpid(), token_in(sequence)->block);
   const bool is_whole = read(file, to, len) == (ssize_t)len;
   close(file);
@@ -112,6 +120,9 @@ static const shoal_backend_t * backend_at(size_t index)
 
 static bool created(void * self, const rmw_topic_endpoint_info_t * own, char * why)
 {
+  if (atomic_exchange(&device_stops_in_created, 0)) {
+    raise(SIGSTOP);
+  }
   return true;
 }
 
@@ -165,8 +176,15 @@ static void * open_buffer(
   Import * import = calloc(1, sizeof(Import));
   import->descriptor = *(const Descriptor *)descriptor;
   const int pid = import->descriptor.sec;
+  const bool locks = device_has_one_lock;
+  if (locks) {
+    pthread_mutex_lock(&import_lock);
+  }
   while (state_of(pid) == 'T') {
     usleep(5000);
+  }
+  if (locks) {
+    pthread_mutex_unlock(&import_lock);
   }
   const int file = open_block(pid, import->descriptor.nanosec);
   *size = state_of(pid) == 'Z' ? 0 : (size_t)lseek(file, 0, SEEK_END);

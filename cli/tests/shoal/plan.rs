@@ -34,7 +34,7 @@ pub fn carry_out(role: &str) -> Endpoints {
             "pub" => made.publishers.push(Publisher::new(&node, name, ty, qos).expect("a publisher")),
             "sub" => {
                 let ignore_local_publications = words.contains(&"ignore_local");
-                let options = SubscriptionOptions { ignore_local_publications, filter: None };
+                let options = SubscriptionOptions { ignore_local_publications, ..SubscriptionOptions::default() };
                 let subscription = Subscription::new(&node, name, ty, qos, options).expect("a subscription");
                 made.subscriptions.push(subscription);
             }

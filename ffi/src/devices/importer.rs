@@ -1,9 +1,11 @@
 //! Imports buffers in a separate thread. A back end may ask the publisher's process for a file descriptor, and wait for
 //! ever if that process is stopped. The user's thread gives up instead, and leaves the other thread behind.
+//! Only a publisher imports its own buffers directly, as long as nothing can hold that up.
 
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::net::UnixDatagram;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, RwLock, Weak};
 use std::thread::Builder;
 use std::time::Duration;
 
@@ -20,6 +22,10 @@ const MAX_PERIODS: u32 = 50;
 
 const NO_ANSWER: &str = "the back end does not answer, as happens while a publisher is stopped";
 
+/// The threads share this lock while they import. A back end may have one lock for all imports, so a user's thread
+/// imports only while it has this lock for itself.
+static IMPORTING: RwLock<()> = RwLock::new(());
+
 type Request = (Endpoint, Vec<Descriptor>);
 type Response = Result<Vec<Imported>, String>;
 
@@ -34,6 +40,19 @@ pub struct Importer {
 impl Importer {
     pub fn new(backends: Vec<&'static Backend>) -> Importer {
         Importer { backends, worker: None, overdue: Vec::new() }
+    }
+
+    /// Works like [`import`](Self::import), for buffers of this process. It avoids the wait for another thread: on a
+    /// busy computer, a thread that has just filled a large buffer would get its core back only after milliseconds.
+    pub fn import_own(&mut self, publisher: Endpoint, process: Process, descriptors: Vec<Descriptor>) -> Response {
+        // A back end that connects to its own process waits for ever if there is no file descriptor for the other end.
+        if UnixDatagram::pair().is_ok() {
+            if let Ok(_alone) = IMPORTING.try_write() {
+                return import_all(&self.backends, &publisher, &descriptors);
+            }
+        }
+        self.recover();
+        self.import(publisher, process, descriptors)
     }
 
     /// Imports all buffers of a message, or none. Fails at once while an import from this publisher is overdue.
@@ -82,11 +101,10 @@ impl Worker {
         let life = Arc::downgrade(&alive);
         let work = move || {
             for (publisher, descriptors) in inbox {
-                let import = |descriptor: &Descriptor| {
-                    let backend = backends.iter().find(|backend| backend.name == descriptor.backend);
-                    backend.ok_or("a descriptor is for an unknown back end")?.import(descriptor, &publisher)
-                };
-                let _ = outbox.send(descriptors.iter().map(import).collect());
+                let importing = IMPORTING.read();
+                let response = import_all(&backends, &publisher, &descriptors);
+                drop(importing);
+                let _ = outbox.send(response);
             }
             drop(alive);
         };
@@ -94,6 +112,14 @@ impl Worker {
             .map_err(|error| format!("no thread can be started: {error}"))?;
         Ok(Worker { requests, responses, life })
     }
+}
+
+fn import_all(backends: &[&Backend], publisher: &Endpoint, descriptors: &[Descriptor]) -> Response {
+    let import = |descriptor: &Descriptor| {
+        let backend = backends.iter().find(|backend| backend.name == descriptor.backend);
+        backend.ok_or("a descriptor is for an unknown back end")?.import(descriptor, publisher)
+    };
+    descriptors.iter().map(import).collect()
 }
 
 pub fn this_process() -> Process {

@@ -4,7 +4,8 @@ use std::sync::{Arc, Weak};
 
 use shoal_message::cdr::DecodeError;
 use shoal_message::devices::{encode, Manifest, SubscriptionNote};
-use shoal_rmw::{read_endpoint_note, Attachment, Context, Gid, Holder, MessageInfo, Mutex, Subscription};
+use shoal_rmw::filter::SampleFilter;
+use shoal_rmw::{Attachment, Context, Gid, Holder, MessageInfo, Mutex, Subscription};
 
 use super::backend::{incoming, Backend, Endpoint, Imported};
 use super::importer::Importer;
@@ -31,19 +32,23 @@ pub struct Receiver {
 }
 
 impl Receiver {
+    /// Call this before the subscription joins its topic, so that no publisher finds the subscription without its note.
+    ///
     /// `accepted` is the subscription's `acceptable_buffer_backends`. No list is refused, because every subscription
-    /// also accepts CPU memory. Publishers learn of the result from [`set_filtered`](Self::set_filtered).
+    /// also accepts CPU memory.
     pub fn new(
-        subscription: &Subscription,
+        context: &Arc<Context>,
+        gid: Gid,
         topic: &str,
         message_type: &Arc<MessageType>,
         accepted: &str,
+        filter: Option<Arc<dyn SampleFilter>>,
     ) -> Option<Box<Receiver>> {
         let names: Vec<_> = accepted.split(',').map(str::trim).filter(|name| !["", "cpu"].contains(name)).collect();
         if names.is_empty() || !message_type.plan.has_buffers() {
             return None;
         }
-        let own = Endpoint::subscription(subscription.gid(), message_type);
+        let own = Endpoint::subscription(gid, message_type);
         let backends = Backend::for_endpoint(&own, |name| names.contains(&name) || names.contains(&"any"));
         for name in names.iter().filter(|name| **name != "any" && backends.iter().all(|it| it.name != **name)) {
             log::warn(&format!("{topic}: there is no buffer back end {name}, so its buffers arrive in CPU memory"));
@@ -51,63 +56,87 @@ impl Receiver {
         if backends.is_empty() {
             return None;
         }
-        let state = State {
+        let mut state = State {
             own,
-            context: Arc::downgrade(subscription.context()),
+            context: Arc::downgrade(context),
             note: SubscriptionNote { backends: Backend::announce(&backends), ..SubscriptionNote::default() },
-            announced: SubscriptionNote::default(),
+            written: None,
+            filter: None,
             importer: Importer::new(backends),
         };
+        state.set_filter(filter);
+        state.write_note(context);
         Some(Box::new(Receiver { message_type: message_type.clone(), state: Mutex::new(state) }))
     }
 
-    /// Tells the publishers whether the subscription has a content filter, which needs the bytes.
-    pub fn set_filtered(&self, subscription: &Subscription, is_filtered: bool) {
+    /// Call this when the subscription's content filter has changed.
+    pub fn set_filter(&self, subscription: &Subscription, filter: Option<Arc<dyn SampleFilter>>) {
         let state = &mut *self.state.lock();
-        state.note.refusal = is_filtered.then(|| FILTERED.into());
+        state.set_filter(filter);
         state.announce(subscription);
     }
 
     /// Takes a message, and leaves its buffers on their devices if the sample has descriptors for this subscription.
     #[inline(never)]
     pub fn take(&self, subscription: &Subscription, target: &Target<'_>) -> Taken {
+        let state = &mut *self.state.lock();
+        let holder: Holder = &mut |message, _| target.fill(message);
+        if state.filter.is_some() {
+            return self.take_copy(state, subscription, None, holder);
+        }
         let assemble: Assemble = &mut |rest, buffers| {
             target.fill(incoming(rest)).map_err(|error| error.to_string())?;
             // SAFETY: the target is a message of the subscription's type, which this call may write.
             unsafe { Imported::install(buffers, &self.message_type, target.address().cast_mut().cast()) }
         };
-        let state = &mut *self.state.lock();
         state.recover();
         let sink = &mut |attachment: Attachment<'_>| state.receive(&attachment, assemble);
-        let taken = subscription.take_attached(sink, None, &mut |message, _| target.fill(message));
+        let taken = subscription.take_attached(sink, None, holder);
         state.announce(subscription);
         taken
     }
 
     /// Takes a message with all its bytes, like [`Subscription::take_held`], and asks the publishers for copies from
-    /// now on. The buffers of earlier samples are imported and copied here.
+    /// now on.
     #[inline(never)]
     pub fn take_bytes(&self, subscription: &Subscription, least: Option<usize>, holder: Holder<'_>) -> Taken {
-        let mut copy = None;
-        let assemble: Assemble = &mut |rest, buffers| {
-            let mut message = Scratch::new(&self.message_type).map_err(|error| error.to_string())?;
-            message.fill(incoming(rest)).map_err(|error| error.to_string())?;
-            // SAFETY: a message of this type that only this call has.
-            unsafe { Imported::install(buffers, &self.message_type, message.as_mut_ptr()) }?;
-            copy = Some(message.body().map_err(|error| error.to_string())?);
-            Ok(())
-        };
         let state = &mut *self.state.lock();
-        state.recover();
         state.note.refusal.get_or_insert_with(|| TAKES_BYTES.into());
-        let sink =
-            &mut |attachment: Attachment<'_>| Ok(!attachment.has_message && state.receive(&attachment, assemble)?);
-        let taken = subscription.take_attached(sink, least, holder);
-        state.announce(subscription);
-        if let Some(body) = copy {
-            holder(incoming(&body), None)?;
+        self.take_copy(state, subscription, least, holder)
+    }
+
+    /// Takes a message for a subscription that has asked for copies. The samples that were sent before that request are
+    /// imported, copied and filtered here.
+    fn take_copy(
+        &self,
+        state: &mut State,
+        subscription: &Subscription,
+        least: Option<usize>,
+        holder: Holder<'_>,
+    ) -> Taken {
+        state.recover();
+        loop {
+            let mut copy = None;
+            let assemble: Assemble = &mut |rest, buffers| self.serialize(rest, buffers).map(|body| copy = Some(body));
+            let sink =
+                &mut |attachment: Attachment<'_>| Ok(!attachment.has_message && state.receive(&attachment, assemble)?);
+            let taken = subscription.take_attached(sink, least, holder);
+            state.announce(subscription);
+            let Some(body) = copy else { return taken };
+            if state.filter.as_ref().is_none_or(|filter| filter.accepts(incoming(&body))) {
+                holder(incoming(&body), None)?;
+                return taken;
+            }
         }
-        taken
+    }
+
+    /// The whole CDR body of a message, from the body without its buffers and from these buffers.
+    fn serialize(&self, rest: &[u8], buffers: Vec<Imported>) -> Result<Vec<u8>, String> {
+        let mut message = Scratch::new(&self.message_type).map_err(|error| error.to_string())?;
+        message.fill(incoming(rest)).map_err(|error| error.to_string())?;
+        // SAFETY: a message of this type that only this call has.
+        unsafe { Imported::install(buffers, &self.message_type, message.as_mut_ptr()) }?;
+        message.body().map_err(|error| error.to_string())
     }
 }
 
@@ -117,7 +146,8 @@ struct State {
     importer: Importer,
     note: SubscriptionNote,
     /// The note as the publishers know it.
-    announced: SubscriptionNote,
+    written: Option<SubscriptionNote>,
+    filter: Option<Arc<dyn SampleFilter>>,
 }
 
 impl State {
@@ -172,16 +202,23 @@ impl State {
         }
     }
 
+    /// A content filter needs the bytes.
+    fn set_filter(&mut self, filter: Option<Arc<dyn SampleFilter>>) {
+        self.note.refusal = filter.is_some().then(|| FILTERED.into());
+        self.filter = filter;
+    }
+
     fn announce(&mut self, subscription: &Subscription) {
-        if self.note == self.announced {
-            return;
+        if self.written.as_ref() != Some(&self.note) {
+            self.write_note(subscription.context());
+            subscription.announce_note();
         }
-        subscription.announce_note(&encode(&self.note));
-        // If shared memory is full, the publishers send copies, and the next take tries again.
-        self.announced = SubscriptionNote::default();
-        if read_endpoint_note(subscription.context().dir(), self.own.gid).is_some() {
-            self.announced = self.note.clone();
-        }
+    }
+
+    /// If shared memory is full, the publishers send copies, and the next take tries again.
+    fn write_note(&mut self, context: &Context) {
+        let is_written = context.set_endpoint_note(self.own.gid, Some(&encode(&self.note)));
+        self.written = is_written.then(|| self.note.clone());
     }
 }
 

@@ -12,6 +12,9 @@ use super::kept::{self, Kept, Store};
 use crate::message::Typed;
 use crate::typesupport::MessageType;
 
+/// How often a publish describes its buffers while the readers keep changing. The last try includes the bytes.
+const MAX_TRIES: u32 = 4;
+
 /// The part of a publisher whose type can have buffers. It loads the back ends at the first buffer on a device.
 #[derive(Default)]
 pub struct Sender(OnceLock<Box<Mutex<State>>>);
@@ -28,22 +31,28 @@ impl Sender {
     ) -> shoal_rmw::Result<u64> {
         let buffers = DeviceField::all_in(typed, message_type);
         if buffers.is_empty() {
-            return publisher.publish(outgoing);
+            return self.publish_bytes(publisher, outgoing);
         }
         let state = self.0.get_or_init(|| Box::new(Mutex::new(State::new(publisher, message_type))));
-        // The state is not locked during the send, which may wait for readers, and may call the user's callbacks.
-        let described = state.lock().describe(publisher, &buffers)?;
-        let mut sent = None;
-        if let Some(Described { manifest, only_for, .. }) = &described {
-            let attachment = manifest.attach_to(typed.without_devices()?);
-            sent = publisher.publish_attached(outgoing, &attachment, *only_for)?;
-            if sent.is_none() {
-                // A reader has joined meanwhile, and may need the bytes.
-                sent = publisher.publish_attached(outgoing, &attachment, None)?;
+        for tries_left in (0..MAX_TRIES).rev() {
+            // The state is not locked during the send, which may wait for readers, and may call the user's callbacks.
+            let Some(mut described) = state.lock().describe(publisher, &buffers)? else { break };
+            if tries_left == 0 {
+                described.only_for = None;
+            }
+            if let Some(sequence) = described.send(publisher, typed, outgoing)? {
+                state.lock().keep(publisher, sequence, Some(described));
+                return Ok(sequence);
             }
         }
-        let sequence = sent.map_or_else(|| publisher.publish(outgoing), Ok)?;
-        state.lock().keep(publisher, sequence, described);
+        self.publish_bytes(publisher, outgoing)
+    }
+
+    fn publish_bytes(&self, publisher: &Publisher, outgoing: &dyn Outgoing) -> shoal_rmw::Result<u64> {
+        let sequence = publisher.publish(outgoing)?;
+        if let Some(state) = self.0.get() {
+            state.lock().keep(publisher, sequence, None);
+        }
         Ok(sequence)
     }
 }
@@ -55,6 +64,26 @@ struct Described {
     imports: Vec<Imported>,
     /// The generation of the audience, if none of its members needs the bytes.
     only_for: Option<u64>,
+    /// A subscription has not imported a buffer yet, so it may turn out to need the bytes.
+    is_untried: bool,
+}
+
+impl Described {
+    /// `Ok(None)`: the readers have changed meanwhile, and nothing was sent.
+    fn send(
+        &self,
+        publisher: &Publisher,
+        typed: &Typed<'_>,
+        outgoing: &dyn Outgoing,
+    ) -> shoal_rmw::Result<Option<u64>> {
+        let attachment = self.manifest.attach_to(typed.without_devices()?);
+        let send = |only_for| publisher.publish_attached(outgoing, &attachment, only_for);
+        if self.is_untried && self.only_for.is_some() {
+            // A copy that is only a precaution must not fail the publish, for example if it exceeds shared memory.
+            return send(None).or_else(|_| send(self.only_for));
+        }
+        send(self.only_for)
+    }
 }
 
 /// A subscription that accepts buffers on devices.
@@ -111,8 +140,10 @@ impl State {
                 depth = depth.max(member.depth.unwrap_or(0));
             }
         }
-        let copy = self.reason_to_copy(&audience, readers.len());
-        self.show(publisher.context(), PublisherNote { readers: reasons, copy: copy.map(str::to_owned) });
+        let copy = Self::reason_to_copy(&audience, readers.len());
+        let is_untried = self.peers.values().any(|peer| peer.note.import_from(self.own.gid).is_none());
+        let shown = copy.or(is_untried.then_some("a subscription has not imported a buffer yet"));
+        self.show(publisher.context(), PublisherNote { readers: reasons, copy: shown.map(str::to_owned) });
         if readers.is_empty() && copy.is_some() {
             return Ok(None);
         }
@@ -122,6 +153,7 @@ impl State {
             manifest: Manifest { process: self.process, backends, kept_for, readers },
             imports: imports.and_then(Result::ok).unwrap_or_default(),
             only_for: copy.is_none().then_some(audience.generation),
+            is_untried,
         }))
     }
 
@@ -189,20 +221,17 @@ impl State {
         buffers: &[DeviceField<'_>],
     ) -> Result<Vec<Imported>, String> {
         let descriptors = self.descriptors(audience, member, buffers)?;
-        self.importer.recover();
-        self.importer.import(self.own.clone(), self.process, descriptors)
+        self.importer.import_own(self.own.clone(), self.process, descriptors)
     }
 
     /// Why the sample needs the bytes, if `described` readers get descriptors.
-    fn reason_to_copy(&self, audience: &Audience, described: usize) -> Option<&'static str> {
+    fn reason_to_copy(audience: &Audience, described: usize) -> Option<&'static str> {
         if !audience.allows_attachments {
             Some("it has a journal, keys, a stream or a work queue")
         } else if described < audience.members.len() {
             Some("a subscription gets copies")
         } else if audience.expects_more {
             Some("it keeps messages for a late joiner, a recorder or a bridge")
-        } else if self.peers.values().any(|peer| peer.note.import_from(self.own.gid).is_none()) {
-            Some("a subscription has not imported a buffer yet")
         } else {
             None
         }
@@ -210,13 +239,13 @@ impl State {
 
     fn show(&mut self, context: &Context, note: PublisherNote) {
         if self.note.as_ref() != Some(&note) {
-            context.set_endpoint_note(self.own.gid, Some(&encode(&note)));
+            let is_written = context.set_endpoint_note(self.own.gid, Some(&encode(&note)));
             // If shared memory is full, the next publish tries again.
-            self.note = read_endpoint_note(context.dir(), self.own.gid).map(|_| note);
+            self.note = is_written.then_some(note);
         }
     }
 
-    /// Keeps the buffers of a sample that was just sent.
+    /// Keeps the buffers of a sample that was just sent, and releases those that it has replaced.
     fn keep(&mut self, publisher: &Publisher, sequence: u64, described: Option<Described>) {
         if let Some(Described { manifest, imports, .. }) = described.filter(|it| !it.imports.is_empty()) {
             let readers = manifest.readers.iter().map(|(gid, _)| *gid).collect();

@@ -28,9 +28,9 @@ fn set(
     let mut current = data.condition.lock();
     let filter = condition.as_ref().map(|condition| condition.compile(&data.message)).transpose()?;
     if let Ok(subscription) = data.subscription.get() {
-        subscription.set_filter(filter)?;
+        subscription.set_filter(filter.clone())?;
         if let Some(devices) = &data.devices {
-            devices.set_filtered(&subscription, condition.is_some());
+            devices.set_filter(&subscription, filter);
         }
     }
     let enabled = condition.is_some();

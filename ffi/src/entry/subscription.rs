@@ -3,7 +3,7 @@
 use std::ffi::c_char;
 
 use parking_lot::Mutex;
-use shoal_rmw::{ArrayUse, Gid, Kind, Qos, Subscription, SubscriptionOptions};
+use shoal_rmw::{ArrayUse, Gid, Kind, Qos, ReservedGid, Subscription, SubscriptionOptions};
 
 use super::endpoints;
 use crate::boundary::{exports, Failure, In, InOut};
@@ -61,20 +61,22 @@ fn create(
     let backends = if backends.pointer_or_null().is_null() { "" } else { backends.text()? };
     let condition = condition(&options)?;
     let filter = condition.as_ref().map(|condition| condition.compile(&message)).transpose()?;
-    let own = SubscriptionOptions { ignore_local_publications: options.ignore_local_publications, filter };
     let info = endpoints::message_info(&message);
+    let mut devices = None;
     let made = node.node.get().and_then(|node| {
         endpoints::described_keys(&node, &message)?;
+        let reserved = ReservedGid::new(&node);
+        devices = Receiver::new(node.context(), reserved.gid(), topic, &message, backends, filter.clone());
+        let own = SubscriptionOptions {
+            ignore_local_publications: options.ignore_local_publications,
+            filter,
+            reserved: Some(reserved),
+        };
         Subscription::new(&node, topic, info, qos, own)
     });
     if let Some(subscription) = made.as_ref().ok().filter(|_| message.has_numbers()) {
         subscription.tell_arrays(ArrayUse::Copied);
     }
-    let devices = made.as_ref().ok().and_then(|subscription| {
-        let devices = Receiver::new(subscription, topic, &message, backends)?;
-        devices.set_filtered(subscription, condition.is_some());
-        Some(devices)
-    });
     let gid = made.as_ref().map_or(Gid::default(), |subscription| subscription.gid());
     let (subscription, profile, topic) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(topic)?);
     let condition = Mutex::new(condition);

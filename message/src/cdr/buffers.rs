@@ -7,7 +7,7 @@ use super::Plan;
 impl Plan {
     /// Whether messages of this type can have buffers.
     pub fn has_buffers(&self) -> bool {
-        has_buffers(&self.native)
+        self.native.has_buffers
     }
 
     /// Calls `visit` for each buffer in the order of the fields, with its address and with how many bytes it has on a
@@ -19,15 +19,6 @@ impl Plan {
         // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
         unsafe { walk(&self.native, msg, visit) }
     }
-}
-
-fn has_buffers(program: &Program) -> bool {
-    program.ops.iter().any(|op| match op {
-        Op::Repeat { body, .. }
-        | Op::Sequence { sequence: Sequence { element: Element::Program { body, .. }, .. }, .. } => has_buffers(body),
-        Op::Sequence { sequence, .. } => matches!(sequence.access, SequenceAccess::Buffer(_)),
-        _ => false,
-    })
 }
 
 /// # Safety
@@ -50,7 +41,7 @@ unsafe fn walk(program: &Program, msg: *const u8, visit: &mut dyn FnMut(*const u
                 Op::Repeat { mem, count, stride, body } => ((msg.add(*mem), *count), stride, body),
                 _ => continue,
             };
-            if !first.is_null() && has_buffers(body) {
+            if !first.is_null() && body.has_buffers {
                 for index in 0..count {
                     walk(body, first.add(index * stride), visit);
                 }

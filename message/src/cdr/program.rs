@@ -14,6 +14,8 @@ pub(super) struct Program {
     /// The least number of bytes that the encoded structure takes, at least 1. It limits how many elements a body can
     /// contain.
     pub min_size: usize,
+    /// The structure, or one inside it, has a sequence of bytes that may be in the memory of a device.
+    pub has_buffers: bool,
 }
 
 /// A piece of memory whose bytes equal their CDR. In a program for the other byte order, `align` is also the width of
@@ -103,7 +105,15 @@ impl Op {
 impl Program {
     pub fn new(ops: Vec<Op>) -> Program {
         let min_size = ops.iter().fold(0usize, |sum, op| sum.saturating_add(op.min_size())).max(1);
-        Program { ops, min_size }
+        let has_buffers = ops.iter().any(|op| match op {
+            Op::Repeat { body, .. }
+            | Op::Sequence { sequence: Sequence { element: Element::Program { body, .. }, .. }, .. } => {
+                body.has_buffers
+            }
+            Op::Sequence { sequence, .. } => matches!(sequence.access, SequenceAccess::Buffer(_)),
+            _ => false,
+        });
+        Program { ops, min_size, has_buffers }
     }
 
     /// The position in the body after the program, if it starts at `at` and the position is the same for every message.

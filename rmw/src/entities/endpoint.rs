@@ -44,6 +44,11 @@ pub(crate) struct Entered {
 
 /// Claims a registry slot. The caller makes the slot visible in the graph when the endpoint is ready.
 pub(crate) fn enter(node: &Arc<Node>, entry: Entry<'_>) -> Result<Entered> {
+    enter_as(node, node.context().next_endpoint(), entry)
+}
+
+/// Works like [`enter`], for an endpoint that has its number already.
+pub(crate) fn enter_as(node: &Arc<Node>, endpoint: u32, entry: Entry<'_>) -> Result<Entered> {
     let context = node.context();
     context.check()?;
     context.collect_drained();
@@ -54,7 +59,6 @@ pub(crate) fn enter(node: &Arc<Node>, entry: Entry<'_>) -> Result<Entered> {
             name.len()
         )));
     }
-    let endpoint = context.next_endpoint();
     let registration = Registration {
         kind,
         name,

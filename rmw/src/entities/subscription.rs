@@ -10,7 +10,7 @@ use crate::domain::context::Context;
 use crate::domain::graph;
 use crate::domain::matching::FLAG_IGNORE_LOCAL;
 use crate::domain::watch::Watch;
-use crate::entities::endpoint::{enter, Entry};
+use crate::entities::endpoint::{enter_as, Entry};
 use crate::entities::events::callbacks::EventCallbacks;
 use crate::entities::events::status::EventKind;
 use crate::entities::events::{Event, Events};
@@ -32,6 +32,28 @@ pub struct SubscriptionOptions {
     pub ignore_local_publications: bool,
     /// Take only samples that pass this content filter. The filter also applies to history.
     pub filter: Option<Arc<dyn SampleFilter>>,
+    /// The subscription's GID, if the caller has needed it earlier.
+    pub reserved: Option<ReservedGid>,
+}
+
+/// The GID of one subscription that a node will create.
+#[derive(Clone, Copy, Debug)]
+pub struct ReservedGid {
+    gid: Gid,
+    endpoint: u32,
+}
+
+impl ReservedGid {
+    /// Reserves a GID. It needs no release if no subscription uses it.
+    pub fn new(node: &Node) -> Self {
+        let endpoint = node.context().next_endpoint();
+        Self { gid: gid(node.context().registry().context_id(), Kind::Subscription, endpoint), endpoint }
+    }
+
+    /// The GID itself.
+    pub fn gid(self) -> Gid {
+        self.gid
+    }
 }
 
 /// Receives the samples of one topic.
@@ -98,7 +120,9 @@ impl Subscription {
         let tap = tap.unwrap_or_default();
         let ignore_local = options.ignore_local_publications;
         let flags = if ignore_local { FLAG_IGNORE_LOCAL } else { 0 };
-        let entered = enter(node, Entry { kind: Kind::Subscription, name: topic, ty: &ty, qos: &qos, flags })?;
+        let ReservedGid { gid, endpoint } = options.reserved.unwrap_or_else(|| ReservedGid::new(node));
+        let entered =
+            enter_as(node, endpoint, Entry { kind: Kind::Subscription, name: topic, ty: &ty, qos: &qos, flags })?;
         let context = node.context();
         let setup =
             ReaderSetup { start, ignore_local, tap, ..ReaderSetup::new(context, entered.slot, entered.channel, qos) };
@@ -114,7 +138,7 @@ impl Subscription {
             on_events: EventCallbacks::default(),
             loans: SubscriptionLoans::default(),
             loanable: Loanable::of(&ty),
-            gid: gid(context.registry().context_id(), Kind::Subscription, entered.endpoint),
+            gid,
             events: Events::of_subscription(topic, &data_reader),
             data_reader,
             _node: node.clone(),

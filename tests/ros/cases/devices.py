@@ -1,13 +1,14 @@
 """Buffers on a device travel as descriptors, and every other reader gets their bytes."""
 import json
+from pathlib import Path
 from typing import Any
 
 from rclpy.qos import HistoryPolicy, QoSProfile
 from support import device, ros, shoal, system
 from support.case import Trial, case
-from support.device_nodes import TOPIC, Camera, Remote, Viewer
+from support.device_nodes import TOPIC, Camera, Relay, Remote, Viewer
 
-from .waiting import plugin_only
+from .waiting import package, plugin_only
 
 
 def start(t: Trial, qos: Any = 10) -> tuple[Remote, Remote]:
@@ -86,6 +87,54 @@ def readers_that_need_bytes_cost_one_copy_and_the_others_stay_on_the_device(t: T
 
 
 @case()
+def buffers_on_a_device_are_released_when_the_publisher_changes_to_the_cpu(t: Trial) -> None:
+    camera, viewer = start(t, qos=2)
+    camera("send", 2, 3)
+    camera("send_from_cpu", 4)
+    camera("send_from_cpu", 5)
+    t.equal((camera("count", "blocks"), viewer("take")), (1, ([4, 5], 0)), "kept frames, and a viewer that is behind")
+    camera("send_from_cpu", 6)
+    t.equal(camera("count", "blocks"), 0, "kept frames after one more than the depth")
+
+
+@case()
+def a_subscription_gets_no_copies_while_its_device_starts(t: Trial) -> None:
+    camera, viewer = start(t)
+    viewer("set", "stops_in_created")
+    viewer.process.tell(["subscribe", 10])
+    system.wait_for_state(viewer.process.pid, "T")
+    camera("send", 2)
+    viewer.process.resume()
+    viewer.process.expect()
+    camera("send", 3)
+    t.equal(viewer("take"), ([3], 1), "the first frames of the new subscription")
+
+
+@case()
+def buffers_that_cannot_be_copied_from_their_device_arrive_as_descriptors(t: Trial) -> None:
+    camera, viewer = start(t)
+    camera("set", "fails_to_copy")
+    late = Remote(t, Viewer, "late")
+    camera("send", 2)
+    t.equal([viewer("take"), late("take")], [([2], 1)] * 2, "a viewer that has imported before, and a new one")
+
+
+@case()
+def a_content_filter_is_set_and_removed_while_buffers_on_a_device_are_unread(t: Trial) -> None:
+    plugin_only()
+    package()
+    camera, viewer = start(t)
+    camera("send", 2, 3, 4)
+    viewer("reject", 3)
+    t.equal((camera("send", 3, 5), viewer("take")[0]), (2, [2, 4, 5]), "copies, and the frames that pass")
+    camera("send", 6, 7)
+    t.equal(viewer("take_serialized"), 6, "the first of two frames that have passed")
+    viewer("reject", None)
+    t.equal((camera("send", 3), viewer("take")), (0, ([7, 3], 1)), "copies, and the frames without the filter")
+    t.equal(why()["viewer"]["lost"], 0, "lost frames")
+
+
+@case()
 def a_late_joiner_gets_the_bytes_of_latched_buffers_on_a_device(t: Trial) -> None:
     camera, viewer = start(t, qos=ros.latched(2))
     t.equal((camera("send", 2, 3), viewer("take")), (2, ([2, 3], 2)), "copies, and the viewer")
@@ -117,3 +166,19 @@ def buffers_on_the_device_of_a_stopped_or_killed_publisher_are_counted_losses(t:
     camera.process.kill()
     t.equal(viewer("take"), ([], 0), "the frame of a killed camera")
     check_loss(t, 3, "0 of 5001 bytes")
+
+
+@case()
+def a_publisher_needs_no_thread_for_its_device_unless_another_import_hangs(t: Trial) -> None:
+    camera, viewer = start(t)
+    threads = [name.read_text() for name in Path(f"/proc/{camera.process.pid}/task").glob("*/comm")]
+    t.check("shoal-import\n" not in threads, "the camera has waited for another thread")
+    relay = Remote(t, Relay, "relay")
+    relay("set", "has_one_lock")
+    camera("send", 2)
+    t.equal(viewer("take"), ([2], 1), "the frame of the running camera")
+    camera.process.stop()
+    t.equal(relay("take"), ([2], 0), "the copy of a frame whose import hangs")
+    relay("send", 3)
+    t.equal(viewer("take")[0], [3], "the frame of the relay")
+    camera.process.resume()

@@ -1,7 +1,6 @@
 """The nodes of a combination. The test calls the public methods of a role, and the role reports what it receives."""
 import array
 import base64
-import ctypes
 import functools
 import json
 import os
@@ -22,8 +21,8 @@ from rclpy.node import Node
 from rclpy.qos import DurabilityPolicy, HistoryPolicy, QoSProfile, ReliabilityPolicy
 from rclpy.signals import SignalHandlerOptions
 from rosgraph_msgs.msg import Clock
-from shoal import _library
 from std_msgs.msg import UInt8MultiArray
+from support.content_filter import set_filter
 from support.device import Device
 from test_msgs.action import Fibonacci
 from test_msgs.srv import BasicTypes
@@ -115,11 +114,6 @@ class Talker:
         return True
 
 
-class FilterOptions(ctypes.Structure):
-    """rmw_subscription_content_filter_options_t without parameters. Jazzy's rclpy has no call for filters."""
-    _fields_ = [("expression", ctypes.c_char_p), ("parameters", ctypes.c_size_t * 7)]
-
-
 class Listener:
     def __init__(self, node: Node, report: Report, topic: str, qos: dict[str, Any], style: str) -> None:
         def received(message: UInt8MultiArray) -> None:
@@ -133,9 +127,7 @@ class Listener:
         else:
             subscription = node.create_subscription(*arguments, event_callbacks=events)
         if style == "filtered":
-            handle = _library.rcl_handle("rcl_subscription_get_rmw_handle", subscription)
-            options = FilterOptions(payload.FILTER.encode())
-            _library.call("rmw_subscription_set_content_filter", handle, ctypes.byref(options))
+            set_filter(subscription, payload.FILTER)
 
 
 def as_text(number: int, size: int) -> str:

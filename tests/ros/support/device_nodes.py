@@ -8,6 +8,7 @@ from test_msgs.msg import MultiNested, UnboundedSequences
 from . import ros
 from .actor import Me
 from .case import Trial
+from .content_filter import set_filter
 from .device import Device
 
 TOPIC = "/frames"
@@ -65,6 +66,9 @@ class Camera(DeviceNode):
                 self.publisher.publish(frame(number, first, second))
         return self.count("copies") - before
 
+    def send_from_cpu(self, number: int) -> None:
+        self.publisher.publish(frame(number, list(pixels(number)), list(pixels(number)[:3])))
+
     def has_viewers(self, count: int) -> bool:
         return bool(ros.until(lambda: self.node.count_subscribers(TOPIC) == count))
 
@@ -75,7 +79,15 @@ class Camera(DeviceNode):
 class Viewer(DeviceNode):
     def __init__(self, folder: str, name: str, qos: Any = 10, **options: Any) -> None:
         super().__init__(folder, name, **options)
+        self.subscribe(qos)
+
+    def subscribe(self, qos: Any) -> None:
         self.inbox = ros.Inbox(MultiNested, TOPIC, qos, value=number_of)
+
+    def reject(self, number: int | None) -> None:
+        """Filters out a frame by one of its pixels. None removes the filter."""
+        expression = "" if number is None else f"array_of_unbounded_sequences[1].uint8_values[9] <> {number}"
+        set_filter(self.inbox.subscription, expression)
 
     def take(self) -> tuple[list[int], int]:
         """The unread frames, and how many of them came as descriptors."""
@@ -87,6 +99,10 @@ class Viewer(DeviceNode):
         taken = self.inbox.subscription.handle.take_message(MultiNested, True)[0]
         message = deserialize_message(taken, MultiNested)
         return number_of(message) if taken == serialize_message(message) else DAMAGED
+
+
+class Relay(Camera, Viewer):
+    """A camera and a viewer in one process."""
 
 
 def serve(me: Me, role: type, folder: str, name: str, options: dict[str, Any]) -> None:

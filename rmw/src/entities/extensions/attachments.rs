@@ -60,7 +60,8 @@ impl Publisher {
 
 impl Subscription {
     /// Works like [`take_held`](Self::take_held), but first offers the sample's attachment to `sink`. With `None` for
-    /// `least`, the holder has to copy.
+    /// `least`, the holder has to copy. A sample without its message passes any content filter, so the caller has to
+    /// filter it.
     ///
     /// # Errors
     /// As [`take`](Self::take).
@@ -76,9 +77,8 @@ impl Subscription {
         Ok(self.data_reader().take_attached(sink, least, holder)?.map(|taken| self.info(&taken)))
     }
 
-    /// Replaces the subscription's note, and changes the generation of each audience that it belongs to.
-    pub fn announce_note(&self, note: &[u8]) {
-        self.context().set_endpoint_note(self.gid(), Some(note));
+    /// Changes the generation of each audience that the subscription belongs to. Call this after its note has changed.
+    pub fn announce_note(&self) {
         if let Ok(_using) = self.context().using() {
             self.registry().tell_graph(self.data_reader().slot());
         }
@@ -87,12 +87,15 @@ impl Subscription {
 
 impl Context {
     /// Replaces or removes the note of an endpoint of this context. If shared memory is full, the note is removed.
-    pub fn set_endpoint_note(&self, endpoint: Gid, note: Option<&[u8]>) {
-        let Ok(_using) = self.using() else { return };
+    /// Returns whether a note was written.
+    pub fn set_endpoint_note(&self, endpoint: Gid, note: Option<&[u8]>) -> bool {
+        let Ok(_using) = self.using() else { return false };
         let (_, name) = place_of_note(endpoint);
-        if note.is_none_or(|note| self.write_note(&name, note).is_err()) {
+        let is_written = note.is_some_and(|note| self.write_note(&name, note).is_ok());
+        if !is_written {
             let _ = self.dir().unlink(&file(self.id(), &name));
         }
+        is_written
     }
 }
 

@@ -16,11 +16,13 @@ use std::sync::Arc;
 use shoal_message::filter::SampleFilter;
 use shoal_message::Key;
 use shoal_registry::KEEP_ALL_DEPTH;
+use shoal_shm::ring::SlotMeta;
 
 use super::keyed;
 use super::samples::Samples;
-use super::sources::{SourceId, SourceStatus, Sources};
+use super::sources::{Source, SourceId, SourceStatus, Sources};
 use super::take::{ReadOne, SampleQueue, Taken};
+use crate::values::attachment::AttachmentHeader;
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
 
@@ -148,10 +150,7 @@ impl Filtered {
     fn filter_next(&mut self, queue: &mut SampleQueue, index: usize) -> Result<()> {
         let SampleQueue { sources, samples, relayed, counter, .. } = queue;
         let (source, sequence) = (&sources[index], sources[index].watermark() + 1);
-        let verdict = samples.visit(sources, source, sequence, |meta, message| {
-            (meta, self.filter.as_ref().is_none_or(|filter| filter.accepts(message)))
-        })?;
-        let Some((meta, passes)) = verdict else {
+        let Some((meta, passes)) = self.verdict(samples, sources, source, sequence)? else {
             if queue.pass_unreadable(index, sequence)? {
                 queue.sources.count_unreadable(index, sequence);
                 queue.sources.count_to(index, sequence);
@@ -186,6 +185,25 @@ impl Filtered {
         Ok(())
     }
 
+    /// The header of a sample, and whether the sample passes. `None`: the sample is gone.
+    fn verdict(
+        &self,
+        samples: &mut Samples,
+        sources: &Sources,
+        source: &Source,
+        sequence: u64,
+    ) -> Result<Option<(SlotMeta, bool)>> {
+        let verdict = samples.visit(sources, source, sequence, |meta, message| {
+            (meta, self.filter.as_ref().is_none_or(|filter| filter.accepts(message)))
+        })?;
+        if verdict.is_some() {
+            return Ok(verdict);
+        }
+        // Only the take can make a message from an attachment, and filter it.
+        let lacks_message = |meta: &SlotMeta| AttachmentHeader::of(meta).is_some_and(|header| !header.has_message);
+        Ok(samples.meta(sources, source, sequence)?.filter(lacks_message).map(|meta| (meta, true)))
+    }
+
     /// Removes the oldest sample with this key, if more than the reader's depth have passed.
     fn skip_beyond_depth(&mut self, sources: &mut Sources, key: Option<Key>) {
         let has_key = |passed: &Passed| passed.key == key && passed.is_keyed == key.is_some();
@@ -211,10 +229,10 @@ impl Filtered {
                 || source.journal_id().is_some()
                 || sources.head(source).is_some_and(|head| head.saturating_sub(sources.window) < sequence);
             // `None`: the sample is gone.
-            let passes = match &self.filter {
+            let passes = match expires_at {
                 _ if !is_kept => None,
-                _ if expires_at.is_some_and(|end| end <= mono_ns()) => Some(false),
-                Some(filter) if is_stale => samples.visit(sources, source, sequence, |_, body| filter.accepts(body))?,
+                Some(end) if end <= mono_ns() => Some(false),
+                _ if is_stale => self.verdict(samples, sources, source, sequence)?.map(|(_, passes)| passes),
                 _ => Some(true),
             };
             if passes == Some(true) {

@@ -155,3 +155,17 @@ fn the_last_message_of_a_killed_publisher_comes_before_those_of_its_successor() 
     successor.publish(&Long).expect("it is sent");
     assert_eq!(numbers(&data_reader), [2, 3]);
 }
+
+#[test]
+fn an_attachment_is_no_message_although_its_publisher_seems_to_have_a_journal() {
+    let node = node();
+    let publisher = Publisher::new(&node, "/t", ty(), Qos::default()).expect("a publisher");
+    // The flag of a journal without its notice.
+    node.context().registry().tell_journal(publisher.data_writer().slot());
+    let data_reader = joined(&node, Qos::default(), 10);
+    let generation = publisher.audience().expect("an audience").generation;
+    assert_eq!(publisher.publish_attached(&Long, b"alone", Some(generation)).expect("sent"), Some(1));
+    assert!(data_reader.take(&mut |_| Ok(())).expect("no error").is_none());
+    assert!(data_reader.state.lock().queue.sources[0].journal == sources::JournalLink::Damaged);
+    assert_eq!(data_reader.lost(), 1);
+}

@@ -164,7 +164,7 @@ fn ask_for_the_graph(context: &Arc<Context>) {
 fn read(node: &Arc<Node>, client: &Client, damage: &mut dyn FnMut()) -> Option<()> {
     let context = node.context();
     let subscribe = |topic, ty, qos, filter: Option<Arc<dyn SampleFilter>>| {
-        let options = SubscriptionOptions { ignore_local_publications: false, filter };
+        let options = SubscriptionOptions { filter, ..SubscriptionOptions::default() };
         Subscription::new(node, topic, ty, qos, options).ok()
     };
     let plain = subscribe("/small", ty(None), latched(3), None)?;
