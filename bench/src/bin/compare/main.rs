@@ -135,9 +135,9 @@ fn measure(choice: &Choice, rows: &[Row], names: &[String], runner: &Runner) -> 
 /// first round only.
 fn is_worth_doing(work: Work, who: &str, round: usize) -> bool {
     match work {
-        Work::Loan(_) | Work::ImageTrip { .. } => who == "shoal",
+        Work::Loan(_) | Work::ImageTrip { .. } => who.starts_with("shoal"),
         Work::Images { in_place: true, .. } | Work::ImageFan { in_place: true } | Work::Held { in_place: true } => {
-            who == "shoal"
+            who.starts_with("shoal")
         }
         Work::Idle => round == 0,
         _ => true,
