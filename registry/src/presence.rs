@@ -20,7 +20,9 @@
 use crate::beacon::{self, Beacon};
 use crate::error::JoinError;
 use crate::holders;
-use crate::layout::{Header, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, LOCK, PRESENCE, REGISTRY_LEN};
+use crate::layout::{
+    random_u64, Header, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, LOCK, PRESENCE, REGISTRY_LEN,
+};
 use crate::survivors::{self, Files, Survivors};
 use shoal_shm::crash_point;
 use shoal_shm::lock::LockFile;
@@ -66,8 +68,8 @@ pub(crate) enum Arrival {
 /// Enters the domain. Waits at most five seconds for processes that are setting it up or removing it.
 pub(crate) fn enter(o: &JoinOptions) -> Result<Entered, JoinError> {
     let mut start = Instant::now();
-    // Take the first pause from the process id, so that two processes do not retry in step.
-    let mut pause = Duration::from_micros(200 + u64::from(std::process::id()) * 37 % 300);
+    // The first pause is random, so that two processes do not retry in step.
+    let mut pause = Duration::from_micros(200 + random_u64().unwrap_or(0) % 300);
     let mut is_out_of_reach = false;
     loop {
         let path = match try_enter(o, is_out_of_reach)? {

@@ -45,6 +45,14 @@ impl Folders {
         self.disk.join("tmp")
     }
 
+    /// The command's `ROS_LOG_DIR`, which ROS 2 creates below the usual one. Logs are named by the time and a PID, so
+    /// `ros2 launch` would otherwise find the folder of an earlier run, and go another way.
+    pub fn ros_logs(&self) -> PathBuf {
+        let path = |variable| std::env::var_os(variable).filter(|path| !path.is_empty()).map(PathBuf::from);
+        let ros_home = path("ROS_HOME").unwrap_or_else(|| path("HOME").unwrap_or("~".into()).join(".ros"));
+        path("ROS_LOG_DIR").unwrap_or(ros_home.join("log")).join(self.disk.file_name().unwrap_or_default())
+    }
+
     /// Replaces the names of the folders in a line of output, so that lines of two runs can be compared.
     pub fn anonymize(&self, line: &str) -> String {
         let names = [&self.memory, &self.disk].into_iter().filter_map(|folder| folder.file_name()?.to_str());

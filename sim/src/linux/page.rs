@@ -25,8 +25,11 @@ pub fn create(now: u64) -> io::Result<(File, &'static Page)> {
 pub struct Library(File);
 
 impl Library {
+    /// The name under which `/proc` lists its mappings.
+    pub const NAME: &str = "libshoal_sim.so";
+
     pub fn create() -> io::Result<Self> {
-        let mut file = File::from(memfd_create(c"libshoal_sim.so", MFdFlags::MFD_CLOEXEC)?);
+        let mut file = File::from(memfd_create(Self::NAME, MFdFlags::MFD_CLOEXEC)?);
         file.write_all(include_bytes!(concat!(env!("OUT_DIR"), "/libshoal_sim.so")))?;
         Ok(Self(file))
     }

@@ -119,7 +119,12 @@ pub fn shared_mappings(tid: Pid) -> Vec<SharedMapping> {
         let device = (hex(major)? as u32, hex(minor)? as u32);
         Some(SharedMapping { addresses: hex(start)?..hex(end)?, device, inode: fields.next()?.parse().ok()?, offset })
     };
-    String::from_utf8_lossy(&read(format!("/proc/{tid}/maps")).unwrap_or_default()).lines().filter_map(parse).collect()
+    maps(tid).lines().filter_map(parse).collect()
+}
+
+/// The contents of `/proc/TID/maps`.
+pub fn maps(tid: Pid) -> String {
+    String::from_utf8_lossy(&read(format!("/proc/{tid}/maps")).unwrap_or_default()).into_owned()
 }
 
 /// The memory of a process, until its next `execve`. Docker refuses `process_vm_readv`, but allows this file.

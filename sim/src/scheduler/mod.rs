@@ -31,6 +31,9 @@ const MAX_BUSY_PAUSE: u64 = MILLISECOND;
 const MAX_COURTESY: u64 = 10 * MILLISECOND;
 /// Some events are not reported, such as the `close` inside `fclose`. Waiting threads notice them after this time.
 const SWEEP_PERIOD: u64 = 100 * MILLISECOND;
+/// A stall counts against the limit for so many times its length. A real node passes thousands of scheduling points in
+/// a second, so independent stalls would add up to a standstill that no timeout survives.
+const RECOVERY_FACTOR: u64 = 10;
 
 /// Threads are numbered in the order of their creation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -101,6 +104,8 @@ struct Thread {
     work: u32,
     /// How long the last round of its busy loop took.
     busy_pause: u64,
+    /// When its stalls so far no longer count against the limit.
+    recovered_at: u64,
 }
 
 pub struct Scheduler {
@@ -124,7 +129,16 @@ impl Scheduler {
         self.created += 1;
         let priority = self.strategy.below(u32::MAX).into();
         let state = State::Running;
-        self.threads.push(Thread { id, state, ticket: 0, priority, is_stopped: false, work: 0, busy_pause: 0 });
+        self.threads.push(Thread {
+            id,
+            state,
+            ticket: 0,
+            priority,
+            is_stopped: false,
+            work: 0,
+            busy_pause: 0,
+            recovered_at: 0,
+        });
         id
     }
 
@@ -147,8 +161,10 @@ impl Scheduler {
 
     /// Makes a thread ready at a time, or later if the strategy stalls it.
     pub fn make_ready(&mut self, id: ThreadId, at: u64, wake: Wake) {
-        let at = at + self.strategy.stall();
-        self.enter(id, State::Ready { at, wake, courteous_until: 0 });
+        let recovered_at = self.thread(id).recovered_at.max(at);
+        let stall = self.strategy.stall((recovered_at - at) / RECOVERY_FACTOR);
+        self.thread(id).recovered_at = recovered_at.saturating_add(stall.saturating_mul(RECOVERY_FACTOR));
+        self.enter(id, State::Ready { at: at + stall, wake, courteous_until: 0 });
     }
 
     /// Forgets what a thread has waited for, because it runs outside of its turn.

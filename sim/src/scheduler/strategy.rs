@@ -49,12 +49,13 @@ impl Strategy {
         Self { random, order, limits: Limits { stall, start_delay }, stall_rarity, max_fuel }
     }
 
-    /// For how long a thread that could run now is stalled. Usually zero.
-    pub fn stall(&mut self) -> u64 {
+    /// For how long a thread that could run now is stalled. Usually zero. Its recent stalls have `used` a part of the
+    /// limit.
+    pub fn stall(&mut self, used: u64) -> u64 {
         if self.limits.stall == 0 || self.random.u32(..self.stall_rarity) != 0 {
             return 0;
         }
-        self.delay(self.limits.stall)
+        self.delay(self.limits.stall.saturating_sub(used))
     }
 
     pub fn start_delay(&mut self) -> u64 {

@@ -143,3 +143,18 @@ fn a_seed_repeats_its_schedule_and_other_seeds_have_other_schedules() {
 fn seed_zero_takes_turns_without_delays() {
     assert!(turns(0).into_iter().zip(0..).all(|(turn, number)| turn == (ThreadId(number % 3), START)));
 }
+
+#[test]
+fn the_stalls_of_a_busy_thread_do_not_add_up_to_a_standstill() {
+    for seed in 1..=50 {
+        let (mut scheduler, [thread]) = with_threads(seed);
+        let mut now = START;
+        for _ in 0..5000 {
+            scheduler.make_ready(thread, now, Wake::Turn);
+            while let Next::Idle(until) = scheduler.next(now) {
+                now = until;
+            }
+        }
+        assert!(now - START < LIMITS.stall * 12 / 10, "seed {seed} has taken {} ns", now - START);
+    }
+}

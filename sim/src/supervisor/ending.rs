@@ -50,6 +50,9 @@ impl Ending {
                 let name = if number == libc::SIGKILL { "SIGKILL" } else { "SIGTERM" };
                 world.journal.say(format_args!("{program} has not ended within {GRACE_SECONDS} s, and gets {name}"));
             }
+            if number == libc::SIGINT {
+                signals.interrupted.insert(pid);
+            }
             signals.queue(Signal { pid, tid: None, number });
         }
         self.signals_sent += 1;

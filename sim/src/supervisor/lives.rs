@@ -7,6 +7,7 @@ use super::world::{Birth, World};
 use super::{futex, signals};
 use crate::error::Error;
 use crate::linux::listener::{Answer, Call};
+use crate::linux::page::Library;
 use crate::linux::procfs::{self, ProcessMemory};
 use crate::protocol::request;
 use crate::scheduler::{ThreadId, Wake};
@@ -76,7 +77,10 @@ pub fn release_if_unprepared(world: &mut World, id: ThreadId, call: &Call) -> bo
     reload(world, id);
     let is_exit = call.number == libc::SYS_exit_group;
     // Python starts `ldconfig` to find a library. It is a static program, but reads no clock.
-    if !(is_exit && world.members.program(id).starts_with("ldconfig")) {
+    let is_ldconfig = world.members.program(id).starts_with("ldconfig");
+    // The dynamic loader ends a program before all constructors if a library or a symbol is missing.
+    let has_library = procfs::maps(world.members.thread(id).tid).contains(Library::NAME);
+    if !(is_exit && (is_ldconfig || has_library)) {
         world.mark(id, "is a static program, or does not use glibc. It runs freely, on the real clock");
     }
     if is_exit {

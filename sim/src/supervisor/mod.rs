@@ -150,7 +150,10 @@ fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
     }
     let mut command = Command::new(&options.command[0]);
     command.args(&options.command[1..]).env("LD_PRELOAD", preload);
-    command.env("SHOAL_DIR", folders.domains()).env("TMPDIR", folders.temporary());
+    command
+        .env("SHOAL_DIR", folders.domains())
+        .env("TMPDIR", folders.temporary())
+        .env("ROS_LOG_DIR", folders.ros_logs());
     command.envs(DEFAULT_VARIABLES.into_iter().filter(|(name, _)| std::env::var_os(name).is_none()));
     command
 }

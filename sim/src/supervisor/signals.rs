@@ -9,6 +9,7 @@ use crate::linux::procfs::{self, Activity, Status};
 use crate::scheduler::ThreadId;
 use nix::errno::Errno;
 use nix::unistd::{getpgid, Pid};
+use std::collections::HashSet;
 use std::sync::atomic::Ordering::Relaxed;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -21,6 +22,9 @@ pub struct Signal {
 #[derive(Default)]
 pub struct Signals {
     queue: Vec<Signal>,
+    /// The processes that have got SIGINT from the end of the run, and not yet from another process. Without a terminal,
+    /// `ros2 launch` passes its own SIGINT on to the nodes, and a second one would cut their shutdown short.
+    pub interrupted: HashSet<Pid>,
 }
 
 impl Signals {
@@ -76,6 +80,9 @@ impl Signals {
             return outside(world, id, target);
         }
         for pid in targets {
+            if number == libc::SIGINT && pid != own && self.interrupted.remove(&pid) {
+                continue;
+            }
             self.queue(Signal { pid, tid: None, number });
         }
         let_signal_arrive(world)

@@ -15,6 +15,7 @@ import sys
 import tempfile
 import threading
 import time
+import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -100,10 +101,21 @@ def sockets_and_locks() -> None:
         fcntl.flock(second, fcntl.LOCK_EX)
 
 
+def uuid_from(function: str) -> uuid.UUID:
+    """Finds the function as a program does that is linked with libuuid."""
+    ctypes.CDLL("libuuid.so.1", ctypes.RTLD_GLOBAL)
+    buffer = ctypes.create_string_buffer(16)
+    LIBC[function](buffer)
+    result = uuid.UUID(bytes=buffer.raw)
+    assert result.version == 4, result
+    return result
+
+
 def print_chances() -> None:
+    print(uuid_from("uuid_generate"), uuid_from("uuid_generate_random"), end=" ")
     with open("/dev/urandom", "rb") as device:
         print(random.random(), os.urandom(4).hex(), device.read(4).hex(), hash("text"))
-    print(id(object()), os.cpu_count(), time.time_ns())
+    print(id(object()), os.cpu_count(), time.time_ns(), LIBC.rand())
 
 
 if __name__ == "__main__":

@@ -32,6 +32,28 @@ def the_status_is_that_of_the_command_unless_the_run_has_gone_wrong(t: Trial) ->
         t.check(run.status == status and text in run.messages and "REPEATABLE" not in run.messages, f"{words}: {run}")
 
 
+#: Passes SIGINT on, as `ros2 launch` does without a terminal.
+LAUNCHER = """
+import os, signal, time
+signal.signal(signal.SIGINT, signal.default_int_handler)
+node = os.fork()
+try:
+    time.sleep(100)
+except KeyboardInterrupt:
+    if node:
+        os.kill(node, signal.SIGINT)
+        os.wait()
+    else:
+        time.sleep(1)
+        print("closed")
+"""
+
+
+@case(limit=300)
+def a_launched_node_is_interrupted_only_once_at_the_end(t: Trial) -> None:
+    t.equal(passes(t, "--duration=5s", "python3", "-c", LAUNCHER).output, "closed\n", "the output")
+
+
 def is_alive(pid: int) -> bool:
     try:
         return Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0] != "Z"

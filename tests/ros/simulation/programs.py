@@ -5,7 +5,7 @@ from pathlib import Path
 
 from support.case import Trial, case
 
-from .runs import HERE, Run, compiled, finish, leftovers, passes, sim, start
+from .runs import HERE, Run, compiled, environment, finish, leftovers, passes, sim, start
 
 
 @case(limit=300)
@@ -97,6 +97,24 @@ def a_library_is_still_found_through_the_runpath_of_its_caller(t: Trial) -> None
     compiled(t, "int plugin;", "-shared", name="libplugin.so")
     source = '#include <dlfcn.h>\nint main(void) { return !dlopen("libplugin.so", RTLD_NOW); }'
     passes(t, compiled(t, source, "-ldl", f"-Wl,--enable-new-dtags,-rpath,{t.work}"))
+
+
+@case(limit=300)
+def a_program_with_a_missing_library_is_not_called_static(t: Trial) -> None:
+    library = compiled(t, "int value;", "-shared", name="libmissing.so")
+    program = compiled(t, "extern int value; int main(void) { return value; }", f"-L{t.work}", "-lmissing")
+    Path(library).unlink()
+    run = sim(t, program)
+    t.check(run.status == 127 and "libmissing.so" in run.messages and "REPEATABLE" not in run.messages, f"{run}")
+
+
+@case(limit=300)
+def each_run_has_a_new_folder_for_the_logs_of_ros_below_the_usual_one(t: Trial) -> None:
+    script = 'test ! -e "$ROS_LOG_DIR" && mkdir -p "$ROS_LOG_DIR" && echo "$ROS_LOG_DIR"'
+    for variable, usual in [("HOME", ".ros/log"), ("ROS_HOME", "log"), ("ROS_LOG_DIR", "")]:
+        variables = {**environment(t), "ROS_HOME": "", "ROS_LOG_DIR": "", variable: f"{t.work}/{variable}"}
+        run = passes(t, "--check", "sh", "-c", script, env=variables)
+        t.equal(Path(run.output).parent, Path(t.work, variable, usual), f"the folder with {variable}")
 
 
 def is_named(t: Trial, run: Run, cause: str) -> None:
