@@ -43,9 +43,9 @@ impl FirstSamples {
             registry.for_each_matching(&[Kind::Subscription], name, 0, &mut |found| {
                 early.recorders.extend(registry.has_owner(&found).then(|| found.hot.ctx_id()));
             });
-            early.until = mono_ns() + RECORDER_PATIENCE;
         }
         if !early.recorders.is_empty() {
+            early.until = mono_ns() + RECORDER_PATIENCE;
             registry.announce_to_recorders(publisher, &early.recorders);
         }
         early

@@ -174,6 +174,14 @@ def starts_its_thread_early(node: Node) -> None:
     sys.exit(0 if found[0] else "the worker ran before the constructor had finished")
 
 
+def names_its_topics(node: Node) -> None:
+    """Has so many topics that the hashes of some names collide. The next argument is a part of each name."""
+    for number in range(150):
+        node.create_subscription(String, f"{sys.argv[2]}/in_{number}", print, 1)
+        node.create_publisher(String, f"{sys.argv[2]}/out_{number}", 1).publish(String())
+    spin_for(node, 1)
+
+
 if __name__ == "__main__":
     rclpy.init()
     spin_quietly(lambda: globals()[sys.argv[1]](rclpy.create_node(sys.argv[1])))

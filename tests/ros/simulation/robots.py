@@ -11,7 +11,7 @@ from pathlib import Path
 from support import system
 from support.case import Trial, case
 
-from .runs import ROOT, Run, environment, passes, role, sim
+from .runs import HERE, ROOT, Run, environment, passes, role, sim
 
 RUNS = int(os.environ.get("SHOAL_SIM_RUNS", 3))
 
@@ -74,6 +74,12 @@ def a_cost_overloads_a_subscriber_and_a_kill_ends_it(t: Trial) -> None:
     t.equal(scans(), 300, "scans at 100 Hz")
     t.check((count := scans("--cost=/scan=30ms")) in range(100, 104), f"{count} scans that take 30 ms each, in 3 s")
     t.check((count := scans("--kill=counts_scans@2s")) in range(98, 102), f"{count} scans before the kill")
+
+
+@case(limit=300)
+def the_schedule_does_not_depend_on_names_that_contain_a_pid(t: Trial) -> None:
+    runs = [passes(t, "python3", HERE / "nodes.py", "names_its_topics", f"launch_ros_{pid}") for pid in (1234, 5678)]
+    t.equal(runs[0].schedule, runs[1].schedule, "the schedule with another PID")
 
 
 def is_found(t: Trial, symptom: str, *roles: str) -> None:
