@@ -51,10 +51,12 @@ const FAULTS: [[&str; 4]; 2] = [
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(None)?;
     let shoal = plugin::build_cli()?;
+    let stress = build_stress(paths::workspace(), &paths::target())?;
     if choice.faults {
+        // Without a fault, the same seeds have to pass.
+        run::run(&mut search(&shoal, &stress, choice.seeds))?;
         return FAULTS.iter().try_for_each(|fault| find_fault(&shoal, fault, choice.seeds));
     }
-    let stress = build_stress(paths::workspace(), &paths::target())?;
     jobs::run_in_turn(chosen(&prefix, &plugin::build(&prefix)?, &shoal, &stress, choice)?)?.close()
 }
 
@@ -115,6 +117,14 @@ fn build_stress(workspace: &Path, target: &Path) -> Result<PathBuf, Failure> {
     Ok(paths::output(target).join("debug"))
 }
 
+/// A command that runs the relay with one seed after the other, until one fails.
+fn search(shoal: &Path, stress: &Path, seeds: u32) -> Command {
+    let mut command = Command::new(shoal);
+    command.env_remove("LD_PRELOAD").args(["sim", "--fail-fast", "--seed=0", &format!("--seeds={seeds}")]);
+    command.arg(stress.join("relay"));
+    command
+}
+
 fn find_fault(shoal: &Path, [what, file, correct, faulty]: &[&str; 4], seeds: u32) -> Result<(), Failure> {
     let home = paths::target().join("sim-faults");
     let copy = home.join("source");
@@ -127,14 +137,7 @@ fn find_fault(shoal: &Path, [what, file, correct, faulty]: &[&str; 4], seeds: u3
     let stress = build_stress(&copy, &home)?;
 
     println!("planted: {what}");
-    let relay = |options: &[&str]| {
-        let mut command = Command::new(shoal);
-        command.env_remove("LD_PRELOAD").arg("sim").args(options).arg(stress.join("relay"));
-        command
-    };
-    // Without disturbances the fault does not show.
-    run::run(&mut relay(&[]))?;
-    let mut search = relay(&["--fail-fast", &format!("--seeds={seeds}")]);
+    let mut search = search(shoal, &stress, seeds);
     let status = search.status().map_err(|source| Failure::Start { what: run::shown(&search), source })?;
     if status.code() != Some(1) {
         return Err(Failure::Advice(format!("{seeds} seeds have not found this fault: {what}")));
