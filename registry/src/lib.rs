@@ -71,6 +71,7 @@ mod clock;
 mod counters;
 mod deserted;
 mod distribution;
+mod dropped_keys;
 mod ending;
 mod error;
 mod evictors;

@@ -99,6 +99,8 @@ impl Registry {
         crash_point!("registry.leave.slots");
         self.unwatch(usize::from(self.index));
         presence::leave(&self.dir, &self.lock, &self.beacon);
+        drop(left);
+        self.removals.keys.log();
         unneeded
     }
 

@@ -1,5 +1,6 @@
 //! Whether a data writer that was deleted, or whose process died, must keep its samples for readers that are behind.
 
+use crate::dropped_keys::KEYED_KEPT;
 use crate::find::Found;
 use crate::hash::TopicHash;
 use crate::hot_qos::HotQos;
@@ -11,7 +12,6 @@ use crate::registry::Registry;
 use crate::search::Search;
 use shoal_shm::sync::{fence, Ordering};
 use shoal_shm::unread;
-use std::sync::Once;
 
 impl Registry {
     /// Whether nobody needs the samples of this data writer any more: every matched reader has read them or is gone.
@@ -73,21 +73,18 @@ impl Registry {
         let least = if offered.is_keyed() { KEYED_KEPT } else { 0 };
         let is_surplus = self.successors(search, index, word, hot) >= deepest.max(least) as usize;
         if is_surplus && samples && offered.is_keyed() {
-            self.warn_of_dropped_keys(me);
+            self.note_dropped_keys(me);
         }
         is_surplus
     }
 
     #[cold]
-    fn warn_of_dropped_keys(&self, publisher: SlotId) {
-        static WARNING: Once = Once::new();
-        WARNING.call_once(|| {
-            let topic = self.detail(publisher).map(|detail| detail.name).unwrap_or_default();
-            log::warn!(
-                "{topic}: a subscription has not read the last {KEYED_KEPT} publishers that have ended, and loses the \
-                 keys of earlier ones. Keep one publisher for all keys, or subscribe with KEEP_ALL"
-            );
-        });
+    fn note_dropped_keys(&self, publisher: SlotId) {
+        if let Some(detail) = self.detail(publisher) {
+            self.removals.keys.note(detail.name);
+            // The next `heed_alert` logs it.
+            self.removals.seen.store(u64::MAX, Ordering::Relaxed);
+        }
     }
 
     /// Records when a data writer of this context sent its newest sample, in ns of CLOCK_MONOTONIC. Peers read this only
@@ -159,9 +156,6 @@ impl Registry {
 
 /// How many ended publishers of a topic are kept for a reader that watches for ends of streams but does not take them.
 const ENDINGS_KEPT: u32 = 64;
-
-/// How many ended publishers with keys are kept at least, because each may have a key that the others lack.
-const KEYED_KEPT: u32 = 256;
 
 /// Whether a reader wants to know how the streams of its publishers end.
 fn wants_endings(reader: &HotCell) -> bool {
