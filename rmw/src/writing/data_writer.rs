@@ -265,10 +265,10 @@ impl DataWriter {
             None => mode.commit(sample, &mut memory, scratch, hot)?,
             Some(keys) => mode.commit_keyed(keys, sample, &mut memory, scratch, hot)?,
         };
-        memory.readers.notify(registry, offer, memory.writer.head());
         if let Some(meta) = memory.writer.last_meta(memory.cache) {
             registry.note_sent(offer.slot, meta.sent_at);
         }
+        memory.readers.notify(registry, offer, memory.writer.head());
         memory.offer_samples();
         if let Some(keys) = keys {
             keys.offer_newest(memory.cache, offer.slot);

@@ -137,10 +137,11 @@ impl Filtered {
             }
             queue.sources.find_ready();
         }
-        // If the queue is full, newer samples have replaced whatever was skipped.
+        // If a single source has filled the queue, newer samples have replaced whatever was skipped.
         let sources = &queue.sources;
         let has_skipped = sources.missed != missed && sources.lost == lost;
-        if has_skipped && !sources.has_keys && !sources.is_bounded && (self.passed.len() as u64) < sources.depth {
+        let is_replaced = sources.len() == 1 && self.passed.len() as u64 >= sources.depth;
+        if has_skipped && !is_replaced && !sources.has_keys && !sources.is_bounded {
             sources.setup.filter_overrun.note();
         }
         Ok(true)
@@ -219,6 +220,9 @@ impl Filtered {
         let SampleQueue { sources, samples, .. } = queue;
         while let Some(&Passed { source, sequence, expires_at, is_stale, is_keyed, .. }) = self.passed.front() {
             let Some(index) = sources.find(source).filter(|index| sources[*index].status != SourceStatus::Shed) else {
+                if sources.find(source).is_none() {
+                    sources.setup.filter_overrun.note();
+                }
                 self.passed.pop_front();
                 continue;
             };
@@ -230,8 +234,8 @@ impl Filtered {
                 || sources.head(source).is_some_and(|head| head.saturating_sub(sources.window) < sequence);
             // `None`: the sample is gone.
             let passes = match expires_at {
-                _ if !is_kept => None,
                 Some(end) if end <= mono_ns() => Some(false),
+                _ if !is_kept => None,
                 _ if is_stale => self.verdict(samples, sources, source, sequence)?.map(|(_, passes)| passes),
                 _ => Some(true),
             };
