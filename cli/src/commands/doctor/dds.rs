@@ -25,7 +25,8 @@ fn examine_domain(domain: &str, bridges: &[DdsStatus], foreign: &[&Process]) -> 
             first.pid,
             first.name
         );
-        findings.push(note(what, format!("shoal bridge --dds --domain {domain}")).cause("other-middleware"));
+        let advice = format!("restart it with RMW_IMPLEMENTATION=rmw_shoal, or: shoal bridge --dds --domain {domain}");
+        findings.push(note(what, advice).cause("other-middleware"));
     }
     findings
 }
@@ -56,7 +57,10 @@ mod tests {
         let advice = |bridges: &[DdsStatus], process| -> Vec<_> {
             examine_domain("3", bridges, &[process]).into_iter().map(|finding| finding.advice).collect()
         };
-        assert_eq!(advice(&[], &dds), ["shoal bridge --dds --domain 3"]);
+        assert_eq!(
+            advice(&[], &dds),
+            ["restart it with RMW_IMPLEMENTATION=rmw_shoal, or: shoal bridge --dds --domain 3"]
+        );
         assert_eq!(advice(&[], &zenoh), [""; 0]);
         assert_eq!(advice(&[DdsStatus::default()], &dds), [""]);
     }

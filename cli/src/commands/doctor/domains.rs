@@ -24,7 +24,9 @@ pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
     findings.extend(apart::services(place));
     findings.extend(host.other_shm.iter().copied().map(other_shm));
     match names(place) {
-        Ok(names) if names.is_empty() && !is_cut_off => findings.push(ok("no node of this user is running")),
+        Ok(names) if names.is_empty() && !is_cut_off => {
+            findings.push(ok("no node of this user is running on rmw_shoal"))
+        }
         Ok(names) => findings.extend(names.iter().filter_map(|name| deserted(place, name))),
         Err(e) => findings.push(wrong(e.to_string(), "restore the owner and the mode that it had when it was created")),
     }
