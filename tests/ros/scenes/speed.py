@@ -1,11 +1,12 @@
 """Round trips and rates between two hosts: through two bridges, and on the other RMW through its two routers.
 
 The nodes are roles of the benchmark's program `compare`. The scene reports its figures and does not judge them."""
+import itertools
 import json
 import statistics
 from typing import NamedTuple
 
-from .network import Link
+from .network import Host, Link
 from .stage import Stage
 
 #: What the bridges aim at, as a multiple of the other RMW's figure.
@@ -40,8 +41,11 @@ def beside_the_other_rmw(stage: Stage) -> None:
     for name, megabits, round_trip, rows in LINKS:
         sides = [False, True] if stage.options.rmw else [False]
         links = [connect(stage, foreign, megabits, round_trip) for foreign in sides]
+        # The hosts swap their roles after each measurement. Otherwise a new sender could match the previous receiver,
+        # whose end has not crossed the link yet, and send its first batch before the new receiver is known.
+        turns = [itertools.cycle([link.ends, (link.ends[1], link.ends[0])]) for link in links]
         for row in rows:
-            rounds = [[measure(stage, link, row) for link in links] for _ in range(stage.options.rounds)]
+            rounds = [[measure(stage, next(hosts), row) for hosts in turns] for _ in range(stage.options.rounds)]
             own, *others = map(statistics.median, zip(*rounds))
             line = f"{name:19}{row.name:32}{own:10.1f}"
             for other in others:
@@ -61,16 +65,16 @@ def connect(stage: Stage, foreign: bool, megabits: int, round_trip: float) -> Li
     return link
 
 
-def measure(stage: Stage, link: Link, row: Row) -> float:
+def measure(stage: Stage, hosts: tuple[Host, Host], row: Row) -> float:
     # With KEEP_LAST, rmw_zenoh_cpp drops what does not fit into the link at once.
     keep_all = not row.depth and (row.batch > 0 or row.size >= 1 << 20)
-    job = {"rmw": stage.library(link.ends[0]), "domain": 0, "size": row.size, "seconds": stage.options.seconds,
+    job = {"rmw": stage.library(hosts[0]), "domain": 0, "size": row.size, "seconds": stage.options.seconds,
            "count": row.batch, "keep_all": keep_all, "depth": row.depth or 10, "peers": 1,
            "rate": 0, "index": 0, "file": "", "python": "", "in_place": False, "events": False,
            "payload": "Bytes"}
     roles = ("window-sender", "window-receiver") if row.batch else ("ping", "pong")
     first, second = [stage.start(host, role, [stage.options.compare, "role", role, json.dumps(job)])
-                     for host, role in zip(link.ends, roles)]
+                     for host, role in zip(hosts, roles)]
     first.answer()
     second.answer()
     second.tell()
@@ -78,5 +82,5 @@ def measure(stage: Stage, link: Link, row: Row) -> float:
     first.finish()
     second.finish()
     stage.say(f"{job['rmw']}, {row.name}: {found}")
-    stage.check(link.ends[0].foreign or not found.get("lost"), f"{row.name}: messages did not come back: {found}")
+    stage.check(hosts[0].foreign or not found.get("lost"), f"{row.name}: messages did not come back: {found}")
     return float(found["rate" if row.batch else "p50"])
