@@ -47,6 +47,11 @@ impl ChildProcess {
         self.input = None;
     }
 
+    /// Whether the process has ended.
+    pub fn has_ended(&mut self) -> bool {
+        !matches!(self.child.try_wait(), Ok(None))
+    }
+
     /// Kills the process, which may have ended already.
     pub fn kill(&mut self) {
         let _ = self.child.kill();

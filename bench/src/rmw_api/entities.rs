@@ -82,6 +82,7 @@ impl<'s> Publisher<'s> {
     ///
     /// # Errors
     /// The RMW's.
+    #[inline]
     pub fn publish(&self, message: &Message) -> Result<()> {
         // SAFETY: a live handle and a message of its type, by the caller's choice of both.
         let code = unsafe { (self.session.api().rmw_publish)(self.handle, message.as_ptr(), null_mut()) };
@@ -105,6 +106,7 @@ impl<'s> Publisher<'s> {
     ///
     /// # Errors
     /// The RMW's; for example, the type cannot be loaned.
+    #[inline]
     pub fn publish_loan(&self, fill: impl FnOnce(*mut u8)) -> Result<()> {
         let (api, mut at) = (self.session.api(), null_mut());
         // SAFETY: the handle is live, the type is the publisher's, and the out-parameter outlives the call.
@@ -138,7 +140,7 @@ impl Drop for Publisher<'_> {
 
 /// A subscription of a session's node.
 pub struct Subscription<'s> {
-    session: &'s Session,
+    pub(super) session: &'s Session,
     pub(super) handle: *mut sys::rmw_subscription_t,
 }
 
@@ -164,6 +166,7 @@ impl<'s> Subscription<'s> {
     ///
     /// # Errors
     /// The RMW's.
+    #[inline]
     pub fn take(&self, message: &mut Message) -> Result<bool> {
         let mut taken = false;
         // SAFETY: a live handle and a message of its type, by the caller's choice of both.
@@ -190,6 +193,7 @@ impl<'s> Subscription<'s> {
     ///
     /// # Errors
     /// The RMW's; for example, the type cannot be loaned.
+    #[inline]
     pub fn take_loan<R>(&self, read: impl FnOnce(*const u8) -> R) -> Result<Option<R>> {
         let (api, mut at, mut taken) = (self.session.api(), null_mut(), false);
         // SAFETY: the handle is live, and the out-parameters outlive the call.

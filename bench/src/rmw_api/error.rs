@@ -31,6 +31,7 @@ pub enum Error {
 pub type Result<T> = std::result::Result<T, Error>;
 
 /// Turns the return code of `call` into a result.
+#[inline]
 pub(super) fn check(call: &'static str, code: sys::rmw_ret_t) -> Result<()> {
     if code == sys::RMW_RET_OK {
         return Ok(());
@@ -39,6 +40,7 @@ pub(super) fn check(call: &'static str, code: sys::rmw_ret_t) -> Result<()> {
 }
 
 /// Reads and resets the error state of this thread.
+#[cold]
 pub(super) fn failure(call: &'static str) -> Error {
     // SAFETY: thread-local state; the string is copied before it is reset.
     let said = unsafe {

@@ -1,16 +1,19 @@
-//! Safe Rust functions for the C API of an RMW that is loaded by path. All unsafe code of this library is here.
+//! Safe Rust functions for the C API of an RMW that is loaded by path.
 //!
 //! A process loads one RMW and never unloads it, so its symbols stay valid.
 
+mod byte_array;
 mod entities;
 mod error;
 mod functions;
 mod library;
 mod message;
+mod plain;
 mod session;
 mod types;
 mod waiting;
 
+pub use byte_array::ByteArray;
 pub use entities::{Client, Profile, Publisher, Request, Service, Subscription};
 pub use error::{Error, Result};
 pub use library::Rmw;

@@ -9,7 +9,7 @@ use std::path::Path;
 
 pub(super) type Members = sys::rosidl_typesupport_introspection_c__MessageMembers;
 
-const INTROSPECTION: &CStr = c"rosidl_typesupport_introspection_c";
+pub(super) const INTROSPECTION: &CStr = c"rosidl_typesupport_introspection_c";
 const INTROSPECTION_CPP: &CStr = c"rosidl_typesupport_introspection_cpp";
 
 /// The type support of a message type.

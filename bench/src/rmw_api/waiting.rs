@@ -22,6 +22,34 @@ pub struct Ready {
 /// A vector that stays on the stack for the few entities of a measured loop, so that a wait does not allocate.
 type Few<T> = SmallVec<[T; 8]>;
 
+impl Subscription<'_> {
+    /// Waits for this subscription alone, without a time-out, and with the least work outside the RMW.
+    ///
+    /// # Errors
+    /// The RMW's.
+    #[inline]
+    pub fn wait(&self) -> Result<()> {
+        // SAFETY: the handles are live. The arrays and their counts belong together and live across the call.
+        let code = unsafe {
+            let mut subscriber = (*self.handle).data;
+            (self.session.api().rmw_wait)(
+                &mut sys::rmw_subscriptions_t { subscriber_count: 1, subscribers: &mut subscriber },
+                &mut sys::rmw_guard_conditions_t { guard_condition_count: 0, guard_conditions: null_mut() },
+                &mut sys::rmw_services_t { service_count: 0, services: null_mut() },
+                &mut sys::rmw_clients_t { client_count: 0, clients: null_mut() },
+                &mut sys::rmw_events_t { event_count: 0, events: null_mut() },
+                self.session.wait_set,
+                std::ptr::null(),
+            )
+        };
+        // An RMW may report a wake-up without a message as a time-out.
+        if code == sys::RMW_RET_TIMEOUT {
+            return Ok(());
+        }
+        check("rmw_wait", code)
+    }
+}
+
 impl Session {
     /// Waits for messages, requests, the guard condition, or the time-out (`None`: no time-out).
     ///

@@ -11,6 +11,9 @@ pub enum Error {
         /// The error of the system.
         source: std::io::Error,
     },
+    /// An RMW cannot run, or its configuration has not taken effect.
+    #[error(transparent)]
+    Setup(std::io::Error),
     /// With `strict`: not all nodes started, or not all messages arrived.
     #[error("{0} of the runs are incomplete: see above, and the logs in {1}")]
     NotWhole(usize, String),

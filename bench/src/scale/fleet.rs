@@ -43,6 +43,7 @@ impl<'t> Fleet<'t> {
     fn spawn(&self, index: usize) -> Result<ChildProcess, Error> {
         let Trial { options, events, .. } = self.trial;
         let mut command = self.program()?;
+        self.trial.setup.configure(&mut command);
         command.args(["--domain", &options.domain.to_string(), "--index", &index.to_string()]);
         command.args(["--nodes", &self.trial.nodes.to_string(), "--events", &events.to_string()]);
         let workload = options.workload.to_possible_value().map(|w| w.get_name().to_owned());
@@ -59,7 +60,8 @@ impl<'t> Fleet<'t> {
 
     /// The command that starts a node, without the arguments that differ between nodes.
     fn program(&self) -> Result<Command, Error> {
-        let Trial { options, library, client, .. } = self.trial;
+        let Trial { options, setup, client, .. } = self.trial;
+        let library = &setup.library;
         Ok(match client {
             Client::Native => {
                 let program = at("this program's path", std::env::current_exe())?.with_file_name("load_node");

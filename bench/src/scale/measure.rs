@@ -22,6 +22,10 @@ struct Used {
 
 impl Trial<'_> {
     pub fn run(&self, progress: &ProgressBar) -> Result<Outcome, Error> {
+        self.setup.run(|daemon| Trial { daemon, ..self.clone() }.measure(progress)).map_err(Error::Setup)?
+    }
+
+    fn measure(&self, progress: &ProgressBar) -> Result<Outcome, Error> {
         let doing = |what: &str| {
             progress.set_message(format!("{} nodes on {}: {what}", self.nodes, self.name));
             progress.tick();
@@ -30,10 +34,13 @@ impl Trial<'_> {
         let shared = process::shared_memory(&self.root());
         doing("starting");
         let mut fleet = self.bring_up(&mut out, doing)?;
-        let pids = fleet.pids();
+        let pids: Vec<u32> = fleet.pids().into_iter().chain(self.daemon).collect();
         out.cpu_matched = seconds(pids.iter().map(|&pid| process::cpu(pid)).sum());
         out.wakeups_matched = pids.iter().map(|&pid| process::wakeups(pid)).sum();
         out.rings_matched = self.rings();
+        if let Some(&node) = pids.first() {
+            self.setup.verify(node, self.options.domain).map_err(Error::Setup)?;
+        }
         if self.events > 0 && out.matched {
             doing("parameter events");
             out.events = Some(self.events(&mut fleet));
@@ -183,10 +190,11 @@ impl Trial<'_> {
         Ok(Some((count() - before) as f64 / (2 * self.options.changes) as f64))
     }
 
-    /// What the permanent nodes have used so far.
+    /// What the permanent nodes and the daemon have used so far.
     fn used(&self, fleet: &Fleet<'_>) -> Used {
         let mut pids = fleet.pids();
         pids.truncate(self.options.workload.stay(self.nodes));
+        pids.extend(self.daemon);
         Used {
             cpu: pids.iter().map(|&pid| process::cpu(pid)).sum(),
             wakeups: pids.iter().map(|&pid| process::wakeups(pid)).sum(),
@@ -207,6 +215,9 @@ impl Trial<'_> {
     }
 
     fn root(&self) -> PathBuf {
+        if !self.setup.is_shoal() {
+            return "/dev/shm".into();
+        }
         Place::from_environment().map_or_else(|_| "/dev/shm".into(), |place| place.root)
     }
 

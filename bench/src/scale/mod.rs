@@ -7,19 +7,19 @@ mod measure;
 mod options;
 mod outcome;
 mod plot;
-mod process;
+pub mod process;
 mod targets;
 mod trial;
 
 pub use error::Error;
 pub use options::{Client, Options};
 
+use crate::peer::{namespace, Goal};
 use crate::target::Target;
 use error::at;
 use indicatif::{ProgressBar, ProgressStyle};
 use options::BASELINE;
 use outcome::Outcome;
-use std::path::Path;
 use trial::Trial;
 
 /// Makes all runs, prints a line for each, and writes `results.json` and the plots.
@@ -30,15 +30,28 @@ pub fn run(options: &Options) -> Result<(), Error> {
     at(options.out.display(), std::fs::create_dir_all(&options.out))?;
     process::raise_limits();
     let trials = trials(options);
+    if trials.iter().any(|trial| !trial.setup.is_shoal()) {
+        namespace::acquire_permission().map_err(Error::Setup)?;
+    }
     let progress = ProgressBar::new(trials.len() as u64);
     progress.set_style(
         ProgressStyle::with_template("{elapsed_precise} {bar:20} {pos}/{len} {msg}")
             .unwrap_or_else(|_| ProgressStyle::default_bar()),
     );
     let mut outcomes: Vec<Outcome> = Vec::new();
+    let mut failures = Vec::new();
     println!("{}", Outcome::heading());
     for trial in trials {
-        let mut outcome = trial.run(&progress)?;
+        let mut outcome = match trial.run(&progress) {
+            Err(Error::Setup(why)) => {
+                let line = format!("{:27} {:5} failed: {why}", trial.name, trial.nodes);
+                progress.suspend(|| println!("{line}"));
+                progress.inc(1);
+                failures.push(line);
+                continue;
+            }
+            outcome => outcome?,
+        };
         let baseline = outcomes.iter().chain([&outcome]).find(|o| o.is_baseline() && o.is_comparable_to(&outcome));
         outcome.baseline_memory = baseline.map(|baseline| baseline.memory.total());
         progress.suspend(|| println!("{}", outcome.line()));
@@ -46,12 +59,13 @@ pub fn run(options: &Options) -> Result<(), Error> {
         outcomes.push(outcome);
     }
     progress.finish_and_clear();
-    let targets = targets::check(&outcomes, &name_of(&options.rmw[0]), !options.workload.joins_at_once());
+    let own = options.peers.defaults(&options.rmw[0]).name();
+    let targets = targets::check(&outcomes, &own, !options.workload.joins_at_once());
     println!("\n{}", targets.iter().filter_map(Target::line).collect::<Vec<_>>().join("\n"));
-    outcome::write(&options.out.join("results.json"), options, &outcomes, &targets)?;
+    outcome::write(&options.out.join("results.json"), options, &outcomes, &targets, &failures)?;
     plot::draw_all(&options.out, &outcomes)?;
     println!("results.json, the plots and the logs of the nodes are in {}", options.out.display());
-    match outcomes.iter().filter(|outcome| !outcome.is_whole()).count() {
+    match failures.len() + outcomes.iter().filter(|outcome| !outcome.is_whole()).count() {
         failed if failed > 0 && options.strict => Err(Error::NotWhole(failed, options.out.display().to_string())),
         _ => Ok(()),
     }
@@ -62,18 +76,14 @@ fn trials(options: &Options) -> Vec<Trial<'_>> {
     let mut trials = Vec::new();
     for &nodes in &options.nodes {
         for &client in &options.client {
-            let trial = |name: String, library, events| Trial { options, library, name, client, nodes, events };
-            trials.push(trial(BASELINE.into(), &options.rmw[0], 0));
+            let trial =
+                |name: String, setup, events| Trial { options, setup, daemon: None, name, client, nodes, events };
+            trials.push(trial(BASELINE.into(), options.peers.defaults(&options.rmw[0]), 0));
             for events in std::iter::once(0).chain((options.events > 0).then_some(options.events)) {
-                trials.extend(options.rmw.iter().map(|path| trial(name_of(path), path, events)));
+                let setups = options.rmw.iter().flat_map(|library| options.peers.setups(library, Goal::StartUp));
+                trials.extend(setups.map(|setup| trial(setup.name(), setup, events)));
             }
         }
     }
     trials
-}
-
-/// The name of an RMW from the path of its library: `rmw_x` for `…/librmw_x.so`.
-fn name_of(path: &Path) -> String {
-    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-    stem.strip_prefix("lib").unwrap_or(&stem).to_owned()
 }

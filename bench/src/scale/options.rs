@@ -24,6 +24,9 @@ pub struct Options {
     /// The library of an RMW; repeat the option to compare several
     #[arg(long, required = true)]
     pub rmw: Vec<PathBuf>,
+    /// How the other RMWs run.
+    #[command(flatten)]
+    pub peers: crate::peer::Options,
     /// The kinds of nodes
     #[arg(long, value_enum, value_delimiter = ',', default_value = "native")]
     pub client: Vec<Client>,

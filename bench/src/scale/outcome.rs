@@ -140,8 +140,8 @@ impl Outcome {
     }
 
     pub fn heading() -> String {
-        "                          up  match  cpu ms  mem MB   above     shm          load  wakes  p50    p99  p99.9    idle\n\
-         RMW                nodes  %      s    node     all   floor      MB  deliv  cores   /s/n   us     us     us   cores"
+        "                                   up  match  cpu ms  mem MB   above     shm          load  wakes  p50    p99  p99.9    idle\n\
+         RMW                         nodes  %      s    node     all   floor      MB  deliv  cores   /s/n   us     us     us   cores"
             .to_owned()
     }
 
@@ -150,7 +150,7 @@ impl Outcome {
         let latency = load.latency.unwrap_or(Quantiles { p50: f64::NAN, p99: f64::NAN, p999: f64::NAN });
         let client = if self.client == Client::Rclpy { "py " } else { "" };
         let mut line = format!(
-            "{:18} {:5} {:3.0} {:>6} {:7.2} {:7.1} {:7.1} {:7.1} {:6.4} {:6.3} {:6.1} {:4.0} {:6.0} {:6.0} {:7.4}",
+            "{:27} {:5} {:3.0} {:>6} {:7.2} {:7.1} {:7.1} {:7.1} {:6.4} {:6.3} {:6.1} {:4.0} {:6.0} {:6.0} {:7.4}",
             format!("{client}{}", self.rmw),
             self.nodes,
             (100.0 * self.up as f64 / self.nodes as f64).floor(),
@@ -213,11 +213,18 @@ impl Outcome {
 }
 
 /// Writes all results, with the options of the runs.
-pub fn write(path: &Path, options: &Options, outcomes: &[Outcome], targets: &[Target]) -> Result<(), Error> {
+pub fn write(
+    path: &Path,
+    options: &Options,
+    outcomes: &[Outcome],
+    targets: &[Target],
+    failures: &[String],
+) -> Result<(), Error> {
     let all = json!({
         "workload": format!("{:?}", options.workload).to_lowercase(),
         "rate": options.rate, "seconds": options.seconds, "idle_seconds": options.idle,
         "changes": options.changes, "bars": targets.iter().map(Target::json).collect::<Vec<_>>(),
+        "failed": failures,
         "runs": outcomes.iter().map(Outcome::json).collect::<Vec<_>>(),
     });
     at(path.display(), std::fs::write(path, format!("{all:#}\n")))

@@ -1,11 +1,15 @@
 //! One run: a number of nodes on one RMW.
 
 use super::options::{Client, Options, BASELINE};
-use std::path::{Path, PathBuf};
+use crate::peer::Setup;
+use std::path::PathBuf;
 
+#[derive(Clone)]
 pub struct Trial<'a> {
     pub options: &'a Options,
-    pub library: &'a Path,
+    pub setup: Setup,
+    /// The PID of the setup's daemon, while the trial runs.
+    pub daemon: Option<u32>,
     pub name: String,
     pub client: Client,
     pub nodes: usize,

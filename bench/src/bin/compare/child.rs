@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 use std::sync::mpsc::Receiver;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use shoal_bench::child::ChildProcess;
@@ -14,9 +14,14 @@ use crate::role::Role;
 /// How long to wait for an answer.
 const PATIENCE: Duration = Duration::from_secs(90);
 
+/// How long processes get to end by themselves, after they have reported.
+const ENDING: Duration = Duration::from_secs(5);
+
 /// A process of a measurement.
 pub struct Process {
-    role: Role,
+    role: &'static str,
+    /// The job, if the process has one of the [`Role`]s.
+    job: Option<Job>,
     child: ChildProcess,
     lines: Receiver<String>,
 }
@@ -27,10 +32,16 @@ impl Process {
         let program = std::env::current_exe().map_err(io("find this program"))?;
         let text = serde_json::to_string(job).map_err(|e| Error::Other(e.to_string()))?;
         let mut command = Command::new(program);
-        command.arg("role").arg(role.name()).arg(text).stdout(Stdio::piped());
-        let mut child = ChildProcess::start(&mut command).map_err(io("start a process"))?;
+        job.setup.configure(command.arg("role").arg(role.name()).arg(text));
+        Ok(Process { job: Some(job.clone()), ..Process::spawn(role.name(), &mut command)? })
+    }
+
+    /// Starts any program that answers in lines of JSON.
+    pub fn spawn(role: &'static str, command: &mut Command) -> Result<Process> {
+        let started = ChildProcess::start(command.stdout(Stdio::piped()));
+        let mut child = started.map_err(io(format!("start {}", command.get_program().to_string_lossy())))?;
         let lines = child.lines().ok_or_else(|| Error::Other("a process without output".into()))?;
-        Ok(Process { role, child, lines })
+        Ok(Process { role, job: None, child, lines })
     }
 
     /// Starts several processes with the same role at once, and waits until all are ready. Each gets a number.
@@ -58,7 +69,7 @@ impl Process {
     pub fn answer_within(&mut self, patience: Duration) -> Result<Value> {
         loop {
             let line = self.lines.recv_timeout(patience).map_err(|_| {
-                let name = self.role.name();
+                let name = self.role;
                 Error::Other(format!(
                     "a process in the role {name} has ended, or has not answered for {} s",
                     patience.as_secs()
@@ -70,9 +81,13 @@ impl Process {
         }
     }
 
-    /// Waits until the process is ready.
+    /// Waits until the process is ready, and checks that its configuration has taken effect.
     pub fn ready(&mut self) -> Result<()> {
-        self.answer().map(drop)
+        self.answer()?;
+        if let Some(job) = &self.job {
+            job.setup.verify(self.id(), job.domain)?;
+        }
+        Ok(())
     }
 
     /// Tells the process to begin. The second call tells it to stop.
@@ -86,6 +101,17 @@ impl Process {
         let result = self.answer()?;
         self.end()?;
         Ok(result)
+    }
+
+    /// Lets the processes end at the same time, and kills those that hang.
+    pub fn end_all(mut processes: Vec<Process>) {
+        for process in &mut processes {
+            process.child.dismiss();
+        }
+        let end = Instant::now() + ENDING;
+        for process in &mut processes {
+            process.child.wait_until(end);
+        }
     }
 
     /// Lets the process end, and waits for it.

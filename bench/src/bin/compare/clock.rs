@@ -2,22 +2,7 @@
 
 use std::time::Duration;
 
-fn read(clock: libc::clockid_t) -> u64 {
-    let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the clock exists on every Linux and the result lives through the call.
-    unsafe { libc::clock_gettime(clock, &mut now) };
-    now.tv_sec as u64 * 1_000_000_000 + now.tv_nsec as u64
-}
-
-/// The time of CLOCK_MONOTONIC in ns.
-pub fn now() -> u64 {
-    read(libc::CLOCK_MONOTONIC)
-}
-
-/// The CPU time that this process has used, in ns.
-pub fn cpu() -> u64 {
-    read(libc::CLOCK_PROCESS_CPUTIME_ID)
-}
+pub use crate::headline::harness::{cpu, now};
 
 /// How many page faults this process has had.
 pub fn faults() -> u64 {

@@ -14,6 +14,12 @@ pub enum Error {
         /// The error of the system.
         source: std::io::Error,
     },
+    /// A peer cannot run, or its configuration has not taken effect.
+    #[error(transparent)]
+    Setup(#[from] std::io::Error),
+    /// A task or a report is malformed.
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
     /// Any other error.
     #[error("{0}")]
     Other(String),

@@ -35,6 +35,11 @@ impl Figures {
         median(self.rounds(row, who, figure))
     }
 
+    /// Whether a contender has any figure in a row.
+    pub fn has(&self, row: &str, who: &str) -> bool {
+        self.values.keys().any(|key| key.0 == row && key.1 == who)
+    }
+
     /// The names of the figures of a row.
     pub fn names(&self, row: &str) -> BTreeSet<String> {
         self.values.keys().filter(|(of, who, _)| of == row && who != BASELINE).map(|key| key.2.clone()).collect()

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use shoal_bench::peer::Setup;
 use shoal_bench::rmw_api::{MessageType, Profile, Rmw, Session};
 
 use crate::error::Result;
@@ -40,6 +41,9 @@ pub struct Job {
     pub events: bool,
     /// The type of the messages.
     pub payload: Payload,
+    /// The configuration of the RMW, which the process gets through its environment.
+    #[serde(skip)]
+    pub setup: Setup,
 }
 
 /// The types that carry a payload of any size.

@@ -3,9 +3,11 @@
 
 mod child;
 mod clock;
+mod contender;
 mod control;
 mod error;
 mod figures;
+mod headline;
 mod histogram;
 mod job;
 mod plot;
@@ -15,16 +17,18 @@ mod system;
 mod targets;
 mod work;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
+use shoal_bench::peer::{self, namespace, Goal};
 use shoal_test_support::TempDir;
 
+use contender::Contender;
 use error::{io, Error, Result};
 use figures::{Figures, BASELINE};
-use work::{Pace, Row, Runner, Work};
+use work::{Pace, Row, Runner};
 
 #[derive(Parser)]
 #[command(about = "Compare the speed of RMWs")]
@@ -40,6 +44,9 @@ enum Task {
     /// Run one process of a measurement
     #[command(hide = true)]
     Role { name: String, job: String },
+    /// Run one process of a headline row
+    #[command(hide = true)]
+    Headline(headline::Arguments),
 }
 
 #[derive(clap::Args)]
@@ -56,6 +63,17 @@ struct Choice {
     /// Measure for a shorter time
     #[arg(long)]
     quick: bool,
+    /// How many seconds each measurement lasts (default: 2, or 0.5 with --quick)
+    #[arg(long, value_parser = parse_seconds)]
+    seconds: Option<f64>,
+    #[command(flatten)]
+    peers: peer::Options,
+    /// The program of bench/iceoryx2, to measure iceoryx2 in the headline rows
+    #[arg(long)]
+    iceoryx2: Option<PathBuf>,
+    /// Do not measure the baselines
+    #[arg(long)]
+    no_baselines: bool,
     /// The Python interpreter for nodes with rclpy
     #[arg(long, default_value = "python3")]
     python: PathBuf,
@@ -68,6 +86,7 @@ fn main() -> std::process::ExitCode {
     let outcome = match Cli::parse().task {
         Task::Run(choice) => run(&choice),
         Task::Role { name, job } => play(&name, &job),
+        Task::Headline(arguments) => headline::play(&arguments).map_err(|e| Error::Other(e.to_string())),
     };
     match outcome {
         Ok(()) => std::process::ExitCode::SUCCESS,
@@ -83,29 +102,43 @@ fn play(name: &str, job: &str) -> Result<()> {
     role::Role::find(name)?.run(&job)
 }
 
-/// The short name of an RMW, from its file name: `librmw_fastrtps_cpp.so` is "fastrtps".
-fn short_name(path: &Path) -> String {
-    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-    stem.trim_start_matches("lib").trim_start_matches("rmw_").trim_end_matches("_cpp").to_owned()
+fn parse_seconds(text: &str) -> std::result::Result<f64, &'static str> {
+    text.parse().ok().filter(|seconds| (0.01..=60.0).contains(seconds)).ok_or("give a number from 0.01 to 60")
+}
+
+fn contenders(choice: &Choice) -> Vec<Contender> {
+    let setups = choice.rmws.iter().flat_map(|library| choice.peers.setups(library, Goal::Messages));
+    let mut contenders: Vec<Contender> = setups.map(Contender::Rmw).collect();
+    contenders.extend(choice.iceoryx2.clone().map(Contender::Iceoryx2));
+    if !choice.no_baselines {
+        contenders.push(Contender::Baseline);
+    }
+    contenders
 }
 
 fn run(choice: &Choice) -> Result<()> {
     let rows = work::chosen(&choice.only)?;
-    let names: Vec<String> = choice.rmws.iter().map(|path| short_name(path)).collect();
+    let contenders = contenders(choice);
+    if contenders.iter().any(|contender| matches!(contender, Contender::Rmw(setup) if !setup.is_shoal())) {
+        namespace::acquire_permission()?;
+    }
+    let names: Vec<String> = contenders.iter().map(Contender::name).filter(|name| name != BASELINE).collect();
     let folder = TempDir::in_shared_memory();
     // With its own `SHOAL_DIR`, the benchmark discovers no other nodes on this machine.
     std::env::set_var("SHOAL_DIR", folder.path());
     let pace = if choice.quick { Pace { seconds: 0.5, idle: 10.0 } } else { Pace { seconds: 2.0, idle: 60.0 } };
+    let pace = Pace { seconds: choice.seconds.unwrap_or(pace.seconds), ..pace };
     let domain = shoal_rmw::domain_id(&std::env::var("ROS_DOMAIN_ID").unwrap_or_default());
     let domain = domain.map_err(|e| Error::Other(e.to_string()))?;
-    let runner = Runner { pace, domain, dir: folder.path().into(), python: choice.python.clone() };
-    let figures = measure(choice, &rows, &names, &runner);
+    let setup = choice.peers.defaults(&choice.rmws[0]);
+    let runner = Runner { setup, pace, domain, dir: folder.path().into(), python: choice.python.clone() };
+    let figures = measure(choice, &rows, &contenders, &runner);
     report(choice, &rows, &names, &figures)
 }
 
-fn measure(choice: &Choice, rows: &[Row], names: &[String], runner: &Runner) -> Figures {
+fn measure(choice: &Choice, rows: &[Row], contenders: &[Contender], runner: &Runner) -> Figures {
     let mut figures = Figures::default();
-    let progress = ProgressBar::new((choice.rounds * rows.len() * names.len()) as u64);
+    let progress = ProgressBar::new((choice.rounds * rows.len()) as u64);
     if let Ok(style) = ProgressStyle::with_template("{elapsed_precise} {bar:30} {pos}/{len} {msg} (left: {eta})") {
         progress.set_style(style);
     }
@@ -114,34 +147,18 @@ fn measure(choice: &Choice, rows: &[Row], names: &[String], runner: &Runner) -> 
             if progress.is_hidden() {
                 eprintln!("round {} of {}: {}", round + 1, choice.rounds, row.name);
             }
-            for turn in 0..names.len() {
-                // Each round starts with a different RMW, so that no RMW always gets warmer caches.
-                let who = (round + turn) % names.len();
-                progress.set_message(format!("round {} {} {}", round + 1, row.name, names[who]));
-                if is_worth_doing(row.work, &names[who], round) {
-                    note(&mut figures, row, &names[who], runner.run(row.work, &choice.rmws[who]));
-                }
-                progress.inc(1);
+            let turns: Vec<_> = contenders.iter().filter(|contender| contender.takes_part(row.work, round)).collect();
+            // Each round starts with a different contender, so that none always gets warmer caches.
+            for contender in turns.iter().cycle().skip(round).take(turns.len()) {
+                let name = contender.name();
+                progress.set_message(format!("round {} {} {name}", round + 1, row.name));
+                note(&mut figures, row, &name, contender.measure(row.work, runner));
             }
-            note(&mut figures, row, BASELINE, runner.baselines(row.work, &choice.rmws[0]));
+            progress.inc(1);
         }
     }
     progress.finish_and_clear();
     figures
-}
-
-/// Whether to measure this work on the RMW `who` in this round. Only rmw_shoal has zero-copy images, and only rmw_shoal
-/// can loan the benchmark's types, which have only an introspection type support. Idle processes are measured in the
-/// first round only.
-fn is_worth_doing(work: Work, who: &str, round: usize) -> bool {
-    match work {
-        Work::Loan(_) | Work::ImageTrip { .. } => who.starts_with("shoal"),
-        Work::Images { in_place: true, .. } | Work::ImageFan { in_place: true } | Work::Held { in_place: true } => {
-            who.starts_with("shoal")
-        }
-        Work::Idle => round == 0,
-        _ => true,
-    }
 }
 
 fn note(figures: &mut Figures, row: &Row, who: &str, outcome: Result<Vec<work::Figure>>) {
@@ -172,7 +189,8 @@ fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) ->
     let out = &choice.out;
     std::fs::create_dir_all(out).map_err(io(format!("make {}", out.display())))?;
     let targets = targets::check(figures);
-    let text = format!("{}\n{}", report::targets(&targets), report::table(figures, rows, names));
+    let text =
+        [report::headline(figures, names), report::targets(&targets), report::table(figures, rows, names)].join("\n");
     let all = json!({ "rmws": names, "rounds": choice.rounds, "bars": report::targets_json(&targets),
         "figures": figures.to_json() });
     let write = |name: &str, text: &str| {

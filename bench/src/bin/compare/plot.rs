@@ -9,13 +9,15 @@ use crate::figures::{Figures, BASELINE};
 use crate::work::SIZES;
 
 /// Colours that people with colour blindness can tell apart (Okabe and Ito).
-const COLOURS: [RGBColor; 6] = [
+const COLOURS: [RGBColor; 8] = [
     RGBColor(0, 114, 178),
     RGBColor(213, 94, 0),
     RGBColor(230, 159, 0),
     RGBColor(204, 121, 167),
     RGBColor(0, 158, 115),
     BLACK,
+    RGBColor(86, 180, 233),
+    RGBColor(240, 228, 66),
 ];
 
 fn failed(path: &Path) -> impl Fn(&dyn std::fmt::Display) -> Error + '_ {
@@ -50,6 +52,9 @@ pub fn headline(path: &Path, figures: &Figures, names: &[String]) -> Result<()> 
 
 /// The name by which users know an RMW.
 fn product(short_name: &str) -> String {
+    if let Some(rmw) = short_name.strip_suffix("-tuned") {
+        return product(rmw) + ", tuned";
+    }
     match short_name {
         "fastrtps" => "Fast DDS".into(),
         "cyclonedds" => "Cyclone DDS".into(),
@@ -95,7 +100,7 @@ fn draw_curves(path: &Path, curves: &[Curve]) -> Result<()> {
     let mut mesh = chart.configure_mesh();
     mesh.max_light_lines(0).label_style(("sans-serif", 15)).x_label_formatter(&bytes).y_label_formatter(&time);
     mesh.y_labels(8).bold_line_style(BLACK.mix(0.1)).draw().map_err(|e| fail(&e))?;
-    for (curve, colour) in curves.iter().zip(COLOURS).filter(|(curve, _)| !curve.points.is_empty()) {
+    for (curve, colour) in curves.iter().filter(|curve| !curve.points.is_empty()).zip(COLOURS.iter().cycle()) {
         let style = colour.stroke_width(2);
         let series = LineSeries::new(curve.points.iter().copied(), style.filled()).point_size(3);
         let drawn = chart.draw_series(series).map_err(|e| fail(&e))?;
@@ -125,7 +130,7 @@ pub fn ratios(path: &Path, figures: &Figures, pairs: &[(&str, &str)], names: &[S
     };
     let mut targets = Vec::new();
     for (row, figure) in pairs {
-        for (other, colour) in others.iter().zip(&COLOURS[1..]) {
+        for (other, colour) in others.iter().zip(COLOURS[1..].iter().cycle()) {
             targets
                 .extend(ratio(other, row, figure).map(|ratio| (format!("{row}, {figure}: {other}"), ratio, *colour)));
         }

@@ -6,7 +6,41 @@ use serde_json::Value;
 use shoal_bench::target::{short, Target};
 
 use crate::figures::{Figures, BASELINE};
-use crate::work::Row;
+use crate::headline::{CPU, DELIVERED, LATENCY, ROWS};
+use crate::work::{Row, Work};
+
+/// The table of the headline rows: the median and the range of the rounds, and the first RMW's ratio to each median.
+pub fn headline(figures: &Figures, names: &[String]) -> String {
+    let mut text = String::new();
+    let Some(first) = names.first() else { return text };
+    for (row, traffic) in ROWS.iter().filter(|(row, _)| !figures.names(row).is_empty()) {
+        let _ = match traffic.rate {
+            Some(_) => writeln!(text, "{row:22} {:40} CPU time per message, µs", "one-way latency, µs"),
+            None => writeln!(text, "{row:22} round-trip latency, µs"),
+        };
+        for who in names.iter().map(String::as_str).chain([BASELINE]) {
+            let Some(latency) = cell(figures, row, [first, who], LATENCY) else { continue };
+            let cpu = cell(figures, row, [first, who], CPU).unwrap_or_default();
+            let delivered = figures.median(row, who, DELIVERED).filter(|share| *share < 1.0);
+            let losses = delivered.map_or(String::new(), |share| format!("{:.1} % delivered", 100.0 * share));
+            let name = if who == BASELINE { "baseline" } else { who };
+            let line = format!("  {name:20} {latency:40} {cpu:40} {losses}");
+            let _ = writeln!(text, "{}", line.trim_end());
+        }
+    }
+    text
+}
+
+fn cell(figures: &Figures, row: &str, [first, who]: [&str; 2], figure: &str) -> Option<String> {
+    let median = figures.median(row, who, figure)?;
+    let rounds = figures.rounds(row, who, figure).iter().copied();
+    let (min, max) = (rounds.clone().reduce(f64::min)?, rounds.reduce(f64::max)?);
+    let value = format!("{} ({} to {})", short(median), short(min), short(max));
+    match figures.median(row, first, figure) {
+        Some(own) if who != first => Some(format!("{value:24} {first} {}×", short(own / median))),
+        _ => Some(value),
+    }
+}
 
 /// The table of the targets.
 pub fn targets(targets: &[Target]) -> String {
@@ -19,20 +53,26 @@ pub fn targets(targets: &[Target]) -> String {
     text
 }
 
-/// The table of all results: the value of the first RMW, its ratio to each other RMW, then the values of the others.
+/// The table of the other rows: the value of the first RMW, its ratio to each other RMW, then the values of the others.
 pub fn table(figures: &Figures, rows: &[Row], names: &[String]) -> String {
     let mut text = String::new();
+    let rows: Vec<&Row> = rows.iter().filter(|row| !matches!(row.work, Work::Headline(_))).collect();
     let Some((first, others)) = names.split_first() else { return text };
+    let others: Vec<&String> = others.iter().filter(|who| rows.iter().any(|row| figures.has(&row.name, who))).collect();
+    let names: Vec<&str> = [first].iter().chain(&others).map(|name| name.as_str()).collect();
+    if !rows.is_empty() {
+        let _ = writeln!(text, "The ratios of {first} to the others | the values of {}", names.join(", "));
+    }
     for row in rows {
         for figure in figures.names(&row.name) {
             let own = figures.median(&row.name, first, &figure);
             let _ = write!(text, "{:20} {figure:28}", row.name);
-            for other in others {
+            for other in &others {
                 let ratio = own.zip(figures.median(&row.name, other, &figure)).map(|(own, its)| own / its);
                 let _ = write!(text, " {:>10}", ratio.map_or("-".into(), |ratio| format!("{}×", short(ratio))));
             }
             let _ = write!(text, "  |");
-            for name in names {
+            for name in &names {
                 let value = figures.median(&row.name, name, &figure);
                 let _ = write!(text, " {:>12}", value.map_or("-".into(), short));
             }

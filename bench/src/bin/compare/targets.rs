@@ -2,7 +2,9 @@
 
 use shoal_bench::target::Target;
 
+use crate::contender::ICEORYX2;
 use crate::figures::{Figures, BASELINE};
+use crate::headline::{CPU, LATENCY};
 use crate::work::SIZES;
 
 /// The name of the RMW under test.
@@ -54,6 +56,20 @@ impl Checks<'_> {
         let best = peers.iter().filter_map(|peer| self.figures.median(row, peer, "sink rate")).max_by(f64::total_cmp);
         let measured = self.own(row, "sink rate").zip(best).map(|(own, its)| own / its);
         self.target(row, format!("received per second / best of {}", peers.join(", ")), measured, limit, true);
+    }
+
+    fn headline(&mut self) {
+        for row in ["robot-64-100hz", "robot-64-100hz-to-8"] {
+            for figure in [LATENCY, CPU] {
+                let baseline = self.figures.median(row, BASELINE, figure);
+                let measured = self.own(row, figure).zip(baseline).map(|(own, baseline)| own / baseline);
+                self.target(row, format!("{figure} / baseline"), measured, 1.25, false);
+                self.peer(row, figure, ICEORYX2, 1.0);
+            }
+        }
+        self.peer("poll-64", LATENCY, ICEORYX2, 1.0);
+        self.peer("poll-loaned-64", LATENCY, ICEORYX2, 1.5);
+        self.peer("poll-loaned-8m", LATENCY, ICEORYX2, 1.5);
     }
 
     fn round_trips(&mut self) {
@@ -153,6 +169,7 @@ impl Checks<'_> {
 /// All targets, in the order of the rows.
 pub fn check(figures: &Figures) -> Vec<Target> {
     let mut checks = Checks { figures, targets: Vec::new() };
+    checks.headline();
     checks.round_trips();
     checks.streams();
     checks.images();

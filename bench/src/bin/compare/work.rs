@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use shoal_bench::peer::Setup;
 
 use crate::child::Process;
 use crate::error::{Error, Result};
+use crate::headline::{self, Traffic};
 use crate::job::{Job, Payload};
 use crate::role::Role;
 use crate::system::{self, FreshDomain};
@@ -37,6 +39,8 @@ const DEPTH: usize = 10;
 /// One kind of work.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Work {
+    /// A row that iceoryx2 does too. [`headline::measure`] measures it.
+    Headline(Traffic),
     /// Round trips with this payload size.
     RoundTrip(usize),
     /// Round trips of loaned messages.
@@ -83,7 +87,8 @@ pub struct Row {
 pub fn rows() -> Vec<Row> {
     let row = |name: &str, work| Row { name: name.into(), work };
     let in_place = |payload, size| Work::ImageTrip { payload, size, in_place: true };
-    let mut rows: Vec<Row> = SIZES.map(|(name, size)| row(&format!("rtt-{name}"), Work::RoundTrip(size))).into();
+    let mut rows: Vec<Row> = headline::ROWS.map(|(name, traffic)| row(name, Work::Headline(traffic))).into();
+    rows.extend(SIZES.map(|(name, size)| row(&format!("rtt-{name}"), Work::RoundTrip(size))));
     rows.extend(SIZES.map(|(name, size)| row(&format!("loan-{name}"), Work::Loan(size))));
     rows.extend([
         row("stream-64-keep-all", Work::Stream { size: 64, keep_all: true }),
@@ -133,7 +138,10 @@ pub struct Pace {
 }
 
 /// Runs rows.
+#[derive(Clone)]
 pub struct Runner {
+    /// The configuration of the RMW.
+    pub setup: Setup,
     /// How long to measure.
     pub pace: Pace,
     /// `ROS_DOMAIN_ID`.
@@ -162,6 +170,7 @@ impl Runner {
             in_place: false,
             events: false,
             payload: Payload::Bytes,
+            setup: self.setup.clone(),
         }
     }
 
@@ -171,6 +180,7 @@ impl Runner {
     /// A process has failed, or has not ended.
     pub fn run(&self, work: Work, rmw: &Path) -> Result<Vec<Figure>> {
         match work {
+            Work::Headline(_) => Ok(Vec::new()),
             Work::RoundTrip(size) => self.pair(Role::Ping, Role::Pong, &self.job(rmw, size)),
             Work::Loan(size) => self.pair(Role::LoanPing, Role::LoanPong, &self.job(rmw, size)),
             Work::Service => self.call(&self.job(rmw, 0)),

@@ -1,10 +1,11 @@
 //! Starts the processes of each run, kills its peers, and prints the results.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use shoal_bench::child::ChildProcess;
+use shoal_bench::peer::{self, Goal, Setup};
 
 use crate::plan::{Plan, MS};
 use crate::roles::Measured;
@@ -31,26 +32,29 @@ pub struct Options {
     /// Bind the real-time threads to this CPU (default: the kernel chooses)
     #[arg(long)]
     cpu: Option<usize>,
-    /// The program `rmw_zenohd`. It is started for the run of `rmw_zenoh_cpp`, in the network of that run
-    #[arg(long)]
-    router: Option<PathBuf>,
+    /// The SCHED_FIFO priority of the threads that the other RMWs start; 0 leaves them at ordinary priority
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(i32).range(0..=99))]
+    peer_priority: i32,
+    #[command(flatten)]
+    peers: peer::Options,
 }
 
 /// Measures the bare loop and each RMW. Fails if the first RMW misses a target.
 pub fn run(options: &Options) -> Result<()> {
     let (own_rmw, others) = options.rmw.split_first().ok_or("name an RMW with --rmw")?;
+    let own_rmw = &options.peers.defaults(own_rmw);
     println!("{}", report::heading());
     let bare = measure(options, own_rmw, true)?;
     println!("{}", report::row("bare futexes", &bare));
     let own = measure(options, own_rmw, false)?;
-    println!("{}", report::row(&name_of(own_rmw), &own));
-    for other in others {
-        match measure(options, other, false) {
-            Ok(measured) => println!("{}", report::row(&name_of(other), &measured)),
-            Err(error) => println!("{:20} failed: {error}", name_of(other)),
+    println!("{}", report::row(&own_rmw.name(), &own));
+    for other in others.iter().flat_map(|library| options.peers.setups(library, Goal::ControlLoop)) {
+        match measure(options, &other, false) {
+            Ok(measured) => println!("{}", report::row(&other.name(), &measured)),
+            Err(error) => println!("{:24} failed: {error}", other.name()),
         }
     }
-    let targets = report::targets(&name_of(own_rmw), &own, &bare);
+    let targets = report::targets(&own_rmw.name(), &own, &bare);
     println!();
     for line in targets.iter().filter_map(|target| target.line()) {
         println!("{line}");
@@ -62,42 +66,40 @@ pub fn run(options: &Options) -> Result<()> {
     }
 }
 
-fn name_of(rmw: &Path) -> String {
-    rmw.file_stem().unwrap_or_default().to_string_lossy().trim_start_matches("lib").into()
-}
-
-/// Makes one run. It uses a separate thread, so that the run's namespaces end with that thread.
-fn measure(options: &Options, rmw: &Path, is_bare: bool) -> Result<Measured> {
-    let isolated = || {
-        system::isolate()?;
-        let router = options.router.as_deref().filter(|_| name_of(rmw).contains("zenoh"));
-        // Dropping the process kills it.
-        let _router = router.map(start_router).transpose()?;
+/// Makes one run, in namespaces of its own.
+fn measure(options: &Options, setup: &Setup, is_bare: bool) -> Result<Measured> {
+    setup.run_isolated(|_| {
         let (tracepoint, from) = (system_calls::tracepoint()?, now() + u64::from(options.warm_up) * 1000 * MS);
         let until = from + u64::from(options.seconds) * 1000 * MS;
-        conduct(&Plan { rmw: rmw.to_owned(), is_bare, cpu: options.cpu, tracepoint, from, until })
-    };
-    std::thread::scope(|scope| scope.spawn(isolated).join().map_err(|_| "the run has panicked")?)
+        // No thread of rmw_shoal takes part in a delivery.
+        let middleware_priority = if setup.is_shoal() || is_bare { 0 } else { options.peer_priority };
+        let rmw = setup.library.clone();
+        conduct(&Plan { rmw, is_bare, cpu: options.cpu, middleware_priority, tracepoint, from, until }, setup)
+    })?
 }
 
-/// Nodes that start before the router listens connect to it during the warm-up.
-fn start_router(program: &Path) -> Result<ChildProcess> {
-    ChildProcess::start(Command::new(program).stdout(Stdio::null()))
-        .map_err(|error| format!("cannot start the router {}: {error}", program.display()).into())
-}
-
-fn conduct(plan: &Plan) -> Result<Measured> {
-    let [controller, plant, load] = ["controller", "plant", "load"].map(|role| Process::start(role, plan));
+fn conduct(plan: &Plan, setup: &Setup) -> Result<Measured> {
+    let [controller, plant, load] = ["controller", "plant", "load"].map(|role| Process::start(role, plan, setup));
     let (mut controller, mut plant, mut load) = (controller?, plant?, load?);
+    let mut is_verified = false;
     while plan.goes_on() {
+        if !is_verified && now() + PEER_LIFE >= plan.from {
+            setup.verify(controller.child.id(), 0)?;
+            setup.verify(plant.child.id(), 0)?;
+            is_verified = true;
+        }
         // Dropping the process kills it.
-        let _peer = Process::start("peer", plan)?;
+        let _peer = Process::start("peer", plan, setup)?;
         system::sleep_until(now() + PEER_LIFE);
     }
     let end = Instant::now() + ENDING;
     let (measured, of_plant) = (controller.result(end)?, plant.result(end)?);
     load.result(end)?;
-    Ok(Measured { costs: measured.costs.plus(of_plant.costs), ..measured })
+    if setup.is_tuned() && !is_verified {
+        return Err("the run was too short to check the tuned configuration".into());
+    }
+    let raised_threads = measured.raised_threads + of_plant.raised_threads;
+    Ok(Measured { costs: measured.costs.plus(of_plant.costs), raised_threads, ..measured })
 }
 
 struct Process {
@@ -106,10 +108,10 @@ struct Process {
 }
 
 impl Process {
-    fn start(role: &'static str, plan: &Plan) -> Result<Process> {
+    fn start(role: &'static str, plan: &Plan, setup: &Setup) -> Result<Process> {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["--role", role, "--plan", &serde_json::to_string(plan)?]).stdout(Stdio::piped());
-        command.env_remove("SHOAL_DIR").env_remove("SHOAL_GROUP");
+        setup.configure(command.env_remove("SHOAL_DIR").env_remove("SHOAL_GROUP"));
         Ok(Process { role, child: ChildProcess::start(&mut command)? })
     }
 

@@ -7,6 +7,7 @@ use shoal_bench::rmw_api::{Client, Context, Message, MessageType, Publisher, Ser
 use crate::link::{default_qos, small, COMMAND, PATIENCE, STATE};
 use crate::plan::{Plan, MS};
 use crate::system::{now, sleep_until, Result};
+use crate::threads;
 
 /// The size of a 1080p image in bytes.
 const IMAGE: usize = 1920 * 1080 * 3;
@@ -44,9 +45,9 @@ fn every(plan: &Plan, period: u64, mut step: impl FnMut() -> Result<()>) -> Resu
 pub fn run(plan: &Plan, context: &Arc<Context>, [own, other]: [&str; 2]) -> Result<()> {
     std::thread::scope(|scope| {
         let threads = [
-            scope.spawn(|| camera(plan, &Session::in_context(context, "camera")?, own)),
-            scope.spawn(|| viewer(plan, &Session::in_context(context, "viewer")?, other)),
-            scope.spawn(|| churn(plan, &Session::in_context(context, "churn")?)),
+            threads::spawn(scope, || camera(plan, &Session::in_context(context, "camera")?, own)),
+            threads::spawn(scope, || viewer(plan, &Session::in_context(context, "viewer")?, other)),
+            threads::spawn(scope, || churn(plan, &Session::in_context(context, "churn")?)),
         ];
         threads.into_iter().try_for_each(|thread| thread.join().map_err(|_| "a thread has panicked")?)
     })

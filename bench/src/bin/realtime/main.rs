@@ -2,9 +2,9 @@
 //!
 //! docs/reference/benchmarks.md describes the method. The program starts itself again for each process of a run.
 //!
-//! Files, lowest first: `system` (scheduling, namespaces, the clock), `allocations` and `system_calls` (counting them),
-//! `plan`, `meter` (what a real-time thread has cost), `link` and `bare` (the round trips), `load`, `roles` (the
-//! processes), `report`, `driver`.
+//! Files, lowest first: `system` (scheduling, the clock), `allocations` and `system_calls` (counting them), `plan`,
+//! `threads` (the priority of the middleware's threads), `meter` (what a real-time thread has cost), `link` and `bare`
+//! (the round trips), `load`, `roles` (the processes), `report`, `driver`.
 
 mod allocations;
 mod bare;
@@ -17,6 +17,7 @@ mod report;
 mod roles;
 mod system;
 mod system_calls;
+mod threads;
 
 use std::process::ExitCode;
 

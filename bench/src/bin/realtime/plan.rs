@@ -20,6 +20,8 @@ pub struct Plan {
     pub is_bare: bool,
     /// The CPU of all real-time threads. `None`: the kernel chooses.
     pub cpu: Option<usize>,
+    /// The SCHED_FIFO priority of the RMW's own threads in the controller and the plant. 0 leaves them as they are.
+    pub middleware_priority: i32,
     /// See [`tracepoint`](crate::system_calls::tracepoint).
     pub tracepoint: u64,
     /// When the warm-up ends and the measurement begins.

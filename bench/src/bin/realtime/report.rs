@@ -6,21 +6,48 @@ use crate::roles::Measured;
 
 /// The first line of the table.
 pub fn heading() -> String {
-    let columns = ["cycles", "unanswered", "p50 µs", "p99.9 µs", "max µs", "futex", "other calls", "faults", "allocs"];
+    let columns = [
+        "cycles",
+        "unanswered",
+        "p50 µs",
+        "p99.9 µs",
+        "max µs",
+        "futex",
+        "other calls",
+        "faults",
+        "allocs",
+        "missed",
+        "RMW threads",
+    ];
     line("", columns.map(String::from))
 }
 
 /// The line of one run. The counts are sums over the three real-time threads.
-pub fn row(name: &str, Measured { cycles, unanswered, cycle, costs }: &Measured) -> String {
+pub fn row(name: &str, Measured { cycles, unanswered, cycle, costs, missed, raised_threads }: &Measured) -> String {
     let [p50, p999, max] = [cycle.p50, cycle.p999, cycle.max].map(short);
     let [cycles, unanswered, futex, other, faults, allocations] =
         [*cycles, *unanswered, costs.futex_calls, costs.other_calls, costs.page_faults, costs.allocations]
             .map(|count| count.to_string());
-    line(name, [cycles, unanswered, p50, p999, max, futex, other, faults, allocations])
+    line(
+        name,
+        [
+            cycles,
+            unanswered,
+            p50,
+            p999,
+            max,
+            futex,
+            other,
+            faults,
+            allocations,
+            missed.to_string(),
+            raised_threads.to_string(),
+        ],
+    )
 }
 
-fn line(name: &str, cells: [String; 9]) -> String {
-    cells.iter().fold(format!("{name:20}"), |line, cell| format!("{line} {cell:>11}"))
+fn line(name: &str, cells: [String; 11]) -> String {
+    cells.iter().fold(format!("{name:24}"), |line, cell| format!("{line} {cell:>11}"))
 }
 
 /// The targets of the RMW under test.

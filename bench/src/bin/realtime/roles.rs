@@ -14,6 +14,7 @@ use crate::load::{self, CAMERAS};
 use crate::meter::{Costs, Meter};
 use crate::plan::{Plan, MS};
 use crate::system::{self, now, Result};
+use crate::threads::{self, with_raised_middleware};
 
 /// The priority of the controller and of the plant.
 const PRIORITY: i32 = 80;
@@ -62,14 +63,24 @@ pub struct Measured {
     /// From the wake-up of the loop to the end of its cycle.
     pub cycle: Times,
     pub costs: Costs,
+    /// Periods in which no cycle began, because the loop was late.
+    pub missed: u64,
+    /// How many threads of the RMW got a real-time priority.
+    pub raised_threads: usize,
 }
 
 pub fn play(role: Role, plan: &str) -> Result<()> {
     let plan: &Plan = &serde_json::from_str(plan)?;
     system::limit_life(Duration::from_nanos(plan.until.saturating_sub(now())) + LAST_RESORT)?;
     let measured = match role {
-        Role::Controller => controller(plan)?,
-        Role::Plant => Measured { costs: plant(plan)?, ..Measured::default() },
+        Role::Controller => {
+            let (measured, raised_threads) = with_raised_middleware(plan, || controller(plan))?;
+            Measured { raised_threads, ..measured }
+        }
+        Role::Plant => {
+            let (costs, raised_threads) = with_raised_middleware(plan, || plant(plan))?;
+            Measured { costs, raised_threads, ..Measured::default() }
+        }
         Role::Load => load::run(plan, &plan.context()?, [CAMERAS[1], CAMERAS[0]]).map(|()| Measured::default())?,
         Role::Peer => load::peer(plan).map(|()| Measured::default())?,
     };
@@ -81,7 +92,7 @@ fn controller(plan: &Plan) -> Result<Measured> {
     system::lock_memory()?;
     let context = plan.context()?;
     std::thread::scope(|scope| {
-        let load = scope.spawn(|| load::run(plan, &context, CAMERAS));
+        let load = threads::spawn(scope, || load::run(plan, &context, CAMERAS));
         let measured = if plan.is_bare { bare_loop(plan) } else { rmw_loop(plan, &context) };
         load.join().map_err(|_| "the load has panicked")?.and(measured)
     })
@@ -121,7 +132,7 @@ fn with_worker(
     control: impl FnOnce() -> Result<Measured>,
 ) -> Result<Measured> {
     std::thread::scope(|scope| {
-        let (worker, measured) = (scope.spawn(worker), control()?);
+        let (worker, measured) = (threads::spawn(scope, worker), control()?);
         let costs = measured.costs.plus(worker.join().map_err(|_| "the worker has panicked")??);
         Ok(Measured { costs, ..measured })
     })
@@ -162,7 +173,9 @@ fn control(plan: &Plan, mut cycle: impl FnMut() -> Result<bool>) -> Result<Measu
     if warm < WARM {
         return Err(format!("only {warm} cycles succeeded during the warm-up: give it more time with --warm-up").into());
     }
-    Ok(Measured { cycles: times.len(), unanswered, cycle: Times::of(&times), costs })
+    // The cycle that the loop was waiting for when the warm-up ended is not counted, but one after the end is.
+    let missed = ((plan.until - plan.from) / MS).saturating_sub(times.len());
+    Ok(Measured { cycles: times.len(), unanswered, cycle: Times::of(&times), costs, missed, raised_threads: 0 })
 }
 
 /// Answers the loop at a real-time priority, until the run ends.

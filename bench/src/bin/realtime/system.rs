@@ -1,8 +1,5 @@
-//! What the benchmark asks of the kernel: the clock, scheduling, locked memory and namespaces.
+//! What the benchmark asks of the kernel: the clock, scheduling and locked memory.
 
-use std::ffi::CStr;
-use std::net::UdpSocket;
-use std::os::fd::AsRawFd;
 use std::time::Duration;
 
 use shoal_shm::futex::Deadline;
@@ -75,32 +72,4 @@ pub fn page_faults() -> u64 {
         usage
     };
     (usage.ru_minflt + usage.ru_majflt) as u64
-}
-
-/// Gives the calling thread, and the processes that it starts, a network with only a loopback device and an empty
-/// `/dev/shm`. So the multicast of DDS reaches nobody, and killed processes leave no files.
-pub fn isolate() -> Result<()> {
-    // SAFETY: takes no pointer.
-    check("make namespaces (run this as root)", unsafe { libc::unshare(libc::CLONE_NEWNET | libc::CLONE_NEWNS) })?;
-    mount(c"none", c"/", libc::MS_REC | libc::MS_PRIVATE)?;
-    mount(c"tmpfs", c"/dev/shm", 0)?;
-    start_loopback()
-}
-
-/// Mounts a file system of the type `kind`, in the mount namespace that [`isolate`] has created.
-pub fn mount(kind: &CStr, at: &CStr, flags: libc::c_ulong) -> Result<()> {
-    // SAFETY: all strings end with NUL and outlive the call.
-    let result = unsafe { libc::mount(kind.as_ptr(), at.as_ptr(), kind.as_ptr(), flags, std::ptr::null()) };
-    check(&format!("mount {}", at.to_string_lossy()), result)
-}
-
-fn start_loopback() -> Result<()> {
-    let socket = UdpSocket::bind("0.0.0.0:0")?;
-    // SAFETY: a plain structure, for which zeros are valid. It lives through the call, as the socket does.
-    unsafe {
-        let mut request: libc::ifreq = std::mem::zeroed();
-        request.ifr_name[..2].copy_from_slice(&b"lo".map(|byte| byte as libc::c_char));
-        request.ifr_ifru.ifru_flags = (libc::IFF_UP | libc::IFF_MULTICAST) as libc::c_short;
-        check("start the loopback device", libc::ioctl(socket.as_raw_fd(), libc::SIOCSIFFLAGS, &request))
-    }
 }

@@ -6,7 +6,9 @@ use std::fs::File;
 use std::io::Read;
 use std::os::fd::{AsRawFd, FromRawFd};
 
-use crate::system::{self, check, Result};
+use shoal_bench::peer::namespace;
+
+use crate::system::{check, Result};
 
 const TRACING: &CStr = c"/sys/kernel/tracing";
 
@@ -23,11 +25,11 @@ struct Attributes {
     zeros: [u64; 6],
 }
 
-/// The number of the tracepoint. Call it after [`system::isolate`], because it may mount tracefs.
+/// The number of the tracepoint. Call it in [`namespace::isolated`], because it may mount tracefs.
 pub fn tracepoint() -> Result<u64> {
     let path = format!("{}/events/raw_syscalls/sys_enter/id", TRACING.to_string_lossy());
     if !std::fs::exists(&path)? {
-        system::mount(c"tracefs", TRACING, 0)?;
+        namespace::mount(c"tracefs", TRACING, 0)?;
     }
     let text = std::fs::read_to_string(&path).map_err(|error| format!("cannot count system calls: {path}: {error}"))?;
     Ok(text.trim().parse()?)

@@ -18,6 +18,11 @@ use crate::job::Job;
 pub(super) fn map(job: &Job, len: usize) -> Result<NonNull<u8>> {
     let open = || File::options().read(true).write(true).open(&job.file);
     let file = open().map_err(io(format!("open {}", job.file.display())))?;
+    map_file(&file, len)
+}
+
+/// Maps the first `len` bytes of a file. The mapping is never removed.
+pub fn map_file(file: &File, len: usize) -> Result<NonNull<u8>> {
     let (access, shared) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED);
     // SAFETY: no address is asked for, and the mapping is new memory of this process.
     let at = unsafe { libc::mmap(std::ptr::null_mut(), len, access, shared, file.as_raw_fd(), 0) };
@@ -36,7 +41,8 @@ pub(super) fn words(job: &Job) -> Result<[&'static AtomicU32; 2]> {
 }
 
 /// Stores a number in a word, and wakes the process that sleeps on it.
-pub(super) fn send(word: &AtomicU32, value: u32) {
+#[inline]
+pub fn send(word: &AtomicU32, value: u32) {
     word.store(value, Ordering::Release);
     // SAFETY: `word` is a valid futex word during the call.
     unsafe { libc::syscall(libc::SYS_futex, word.as_ptr(), libc::FUTEX_WAKE, 1) };
@@ -160,7 +166,7 @@ pub fn carried(size: usize) -> usize {
 }
 
 /// A buffer for `size` bytes. Writing to all of its pages makes the kernel provide them now.
-fn buffer(size: usize) -> Vec<u8> {
+pub fn buffer(size: usize) -> Vec<u8> {
     vec![1; size + PAGE]
 }
 
@@ -169,7 +175,7 @@ fn buffer(size: usize) -> Vec<u8> {
 const PAGE: usize = 4096;
 
 /// The `size` bytes that start at the first page boundary in a buffer.
-fn aligned(buffer: &mut [u8], size: usize) -> &mut [u8] {
+pub fn aligned(buffer: &mut [u8], size: usize) -> &mut [u8] {
     let start = buffer.as_ptr().align_offset(PAGE);
     &mut buffer[start..start + size]
 }

@@ -15,7 +15,7 @@ use crate::histogram::Times;
 use crate::job::Job;
 
 /// The distance in bytes between the futex words of two sinks.
-const LINE: usize = 64;
+pub const LINE: usize = 64;
 
 /// The size in bytes of the area with all futex words. The payload follows that area.
 pub const WORDS: usize = 4096;

@@ -49,6 +49,7 @@ impl Runner {
             | Work::Images { .. }
             | Work::CppImages
             | Work::Held { .. }
+            | Work::Headline(_)
             | Work::LateJoin
             | Work::Idle => Ok(Vec::new()),
         }

@@ -1,0 +1,78 @@
+//! Who takes part in which row.
+
+use std::path::PathBuf;
+
+use shoal_bench::peer::{namespace, Setup};
+
+use crate::error::Result;
+use crate::figures::BASELINE;
+use crate::headline;
+use crate::work::{Figure, Runner, Work};
+
+/// The name of native iceoryx2 in the results.
+pub const ICEORYX2: &str = "iceoryx2";
+
+/// One column of the results.
+pub enum Contender {
+    Rmw(Setup),
+    /// The program of bench/iceoryx2.
+    Iceoryx2(PathBuf),
+    Baseline,
+}
+
+impl Contender {
+    /// The name in the results: "fastrtps" or "fastrtps-tuned" for `librmw_fastrtps_cpp.so`.
+    pub fn name(&self) -> String {
+        match self {
+            Contender::Rmw(setup) => setup.name().trim_start_matches("rmw_").replace("_cpp", ""),
+            Contender::Iceoryx2(_) => ICEORYX2.into(),
+            Contender::Baseline => BASELINE.into(),
+        }
+    }
+
+    /// Whether to measure this work in this round.
+    pub fn takes_part(&self, work: Work, round: usize) -> bool {
+        let setup = match self {
+            Contender::Rmw(setup) => setup,
+            Contender::Iceoryx2(_) => return matches!(work, Work::Headline(_)),
+            Contender::Baseline => return true,
+        };
+        match work {
+            // The other RMWs do not poll in a wait.
+            Work::Headline(traffic) if traffic.rate.is_none() => setup.is_shoal(),
+            Work::Headline(traffic) => !traffic.loaned || setup.is_shoal() || setup.needs_fixed_size,
+            _ if setup.needs_fixed_size => false,
+            // Only rmw_shoal has zero-copy images, and loans a type that has only an introspection type support.
+            Work::Loan(_)
+            | Work::ImageTrip { .. }
+            | Work::Images { in_place: true, .. }
+            | Work::ImageFan { in_place: true }
+            | Work::Held { in_place: true } => setup.is_shoal(),
+            // Large segments would only slow the start. The program `scale` tunes the peers for this work.
+            Work::BringUp(_) => !setup.is_tuned(),
+            Work::Idle => round == 0,
+            _ => true,
+        }
+    }
+
+    /// Measures the work once. The baselines that need an RMW use the one of `runner`.
+    pub fn measure(&self, work: Work, runner: &Runner) -> Result<Vec<Figure>> {
+        match (self, work) {
+            (_, Work::Headline(traffic)) => headline::measure(runner, self, traffic),
+            (Contender::Rmw(setup), _) => setup.run(|_| {
+                let mut figures = Runner { setup: setup.clone(), ..runner.clone() }.run(work, &setup.library)?;
+                if setup.is_tuned() {
+                    // Shows a peer that leaves its shared memory unused for some QoS or size.
+                    figures.push(("network MiB".into(), namespace::loopback_bytes()? as f64 / f64::from(1 << 20)));
+                }
+                Ok(figures)
+            })?,
+            (Contender::Baseline, _) => runner.setup.run(|_| {
+                // A new mount namespace does not have the folder.
+                std::fs::create_dir_all(&runner.dir)?;
+                runner.baselines(work, &runner.setup.library)
+            })?,
+            (Contender::Iceoryx2(_), _) => Ok(Vec::new()),
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Gives real-time priority to the threads that a middleware has started, which are all threads but the benchmark's.
+
+use std::sync::{Mutex, PoisonError};
+use std::thread::{Scope, ScopedJoinHandle};
+
+use nix::unistd::{getpid, gettid};
+
+use crate::plan::{Plan, MS};
+use crate::system::{now, sleep_until, Result};
+
+/// The threads that the benchmark has started.
+static OWN: Mutex<Vec<libc::pid_t>> = Mutex::new(Vec::new());
+
+/// Starts a thread of the benchmark, at ordinary priority.
+pub fn spawn<'scope, T: Send + 'scope>(
+    scope: &'scope Scope<'scope, '_>,
+    run: impl FnOnce() -> Result<T> + Send + 'scope,
+) -> ScopedJoinHandle<'scope, Result<T>> {
+    scope.spawn(|| {
+        let thread = gettid().as_raw();
+        OWN.lock().unwrap_or_else(PoisonError::into_inner).push(thread);
+        // `raise` may have found this thread before it was listed.
+        set_policy(thread, libc::SCHED_OTHER, 0)?;
+        run()
+    })
+}
+
+/// Calls `run`, and raises the middleware's threads until the warm-up ends. Also returns how many there were.
+pub fn with_raised_middleware<T>(plan: &Plan, run: impl FnOnce() -> Result<T>) -> Result<(T, usize)> {
+    if plan.middleware_priority == 0 {
+        return Ok((run()?, 0));
+    }
+    std::thread::scope(|scope| {
+        let raiser = spawn(scope, || {
+            let mut count = 0;
+            while now() < plan.from {
+                count = raise(plan.middleware_priority)?;
+                sleep_until(now() + 100 * MS);
+            }
+            Ok(count)
+        });
+        Ok((run()?, raiser.join().map_err(|_| "a thread has panicked")??))
+    })
+}
+
+fn raise(priority: i32) -> Result<usize> {
+    let own = OWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut count = 0;
+    for task in std::fs::read_dir("/proc/self/task")? {
+        let thread = task?.file_name().to_string_lossy().parse()?;
+        if thread == getpid().as_raw() || own.contains(&thread) {
+            continue;
+        }
+        match set_policy(thread, libc::SCHED_FIFO, priority) {
+            Ok(()) => count += 1,
+            Err(error) if error.raw_os_error() == Some(libc::ESRCH) => {}
+            Err(error) => return Err(format!("cannot use SCHED_FIFO for a thread of the RMW: {error}").into()),
+        }
+    }
+    Ok(count)
+}
+
+fn set_policy(thread: libc::pid_t, policy: libc::c_int, priority: i32) -> std::io::Result<()> {
+    // SAFETY: the parameter lives through the call.
+    match unsafe { libc::sched_setscheduler(thread, policy, &libc::sched_param { sched_priority: priority }) } {
+        0 => Ok(()),
+        _ => Err(std::io::Error::last_os_error()),
+    }
+}

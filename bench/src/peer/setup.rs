@@ -1,0 +1,176 @@
+//! An RMW with a configuration.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::daemon::{Daemon, DISCOVERY_SERVER};
+use super::evidence::Evidence;
+use super::namespace;
+use crate::child::ChildProcess;
+
+/// The folder of the configuration files.
+const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers");
+
+const ZENOH_SETTINGS: &str = include_str!("../../peers/zenoh-tuned.txt");
+
+/// The `segment_size` of fastdds-tuned.xml.
+const FAST_DDS_SEGMENT: u64 = 64 << 20;
+
+/// What a peer is tuned for.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Goal {
+    /// Latency and CPU time between a few processes.
+    Messages,
+    /// The same, with enough memory for the load around the control loop.
+    ControlLoop,
+    /// The discovery of many processes.
+    StartUp,
+}
+
+/// An RMW with a configuration. The default value has no library and changes nothing, as the baselines need it.
+#[derive(Clone, Debug, Default)]
+pub struct Setup {
+    /// The library of the RMW.
+    pub library: PathBuf,
+    /// Whether the messages must have a type of fixed size.
+    pub needs_fixed_size: bool,
+    variables: Vec<(&'static str, String)>,
+    daemon: Option<Daemon>,
+    /// What shows that the tuning has taken effect; `None` for the defaults.
+    evidence: Option<Evidence>,
+}
+
+impl Setup {
+    pub(super) fn defaults(library: &Path, router: Option<&Path>) -> Setup {
+        let mut setup = Setup { library: library.to_owned(), ..Setup::default() };
+        if setup.is("rmw_zenoh") {
+            setup.daemon = Some(Daemon::ZenohRouter { program: router.map(Path::to_owned) });
+        }
+        setup
+    }
+
+    /// The tuned variants of the defaults.
+    pub(super) fn tuned(&self, goal: Goal) -> Vec<Setup> {
+        if self.is("rmw_fastrtps") {
+            self.clone().fast_dds(goal)
+        } else if self.is("rmw_cyclonedds") {
+            self.clone().cyclone(goal)
+        } else if self.is("rmw_zenoh") && goal != Goal::StartUp {
+            let variables = vec![("ZENOH_CONFIG_OVERRIDE", ZENOH_SETTINGS.trim().replace('\n', ";"))];
+            vec![Setup { variables, evidence: Some(Evidence::mapping(".zenoh")), ..self.clone() }]
+        } else {
+            Vec::new()
+        }
+    }
+
+    fn fast_dds(mut self, goal: Goal) -> Vec<Setup> {
+        self.leave_discovery_to_the_file();
+        let file = if goal == Goal::StartUp { "fastdds-start-up.xml" } else { "fastdds-tuned.xml" };
+        for name in ["FASTRTPS_DEFAULT_PROFILES_FILE", "FASTDDS_DEFAULT_PROFILES_FILE"] {
+            self.variables.push((name, format!("{FILES}/{file}")));
+        }
+        if goal == Goal::StartUp {
+            self.variables.push(("ROS_DISCOVERY_SERVER", DISCOVERY_SERVER.to_string()));
+            self.daemon = Some(Daemon::DiscoveryServer);
+            self.evidence = Some(Evidence::NoMulticast);
+            return vec![self];
+        }
+        self.variables.push(("RMW_FASTRTPS_USE_QOS_FROM_XML", "1".into()));
+        self.evidence = Some(Evidence::Mapping { name: "fast", min_size: FAST_DDS_SEGMENT });
+        self.with_fixed_variant(goal, Evidence::mapping("fast_datasharing"))
+    }
+
+    fn cyclone(mut self, goal: Goal) -> Vec<Setup> {
+        let file = if goal == Goal::StartUp { "cyclonedds-start-up.xml" } else { "cyclonedds-tuned.xml" };
+        self.variables.push(("CYCLONEDDS_URI", format!("file://{FILES}/{file}")));
+        if goal == Goal::StartUp {
+            self.leave_discovery_to_the_file();
+            self.evidence = Some(Evidence::NoParticipantIndex);
+            return vec![self];
+        }
+        let pools = if goal == Goal::ControlLoop { "roudi-control-loop.toml" } else { "roudi.toml" };
+        self.daemon = Some(Daemon::RouDi { pools: Path::new(FILES).join(pools) });
+        let evidence = Evidence::mapping("iceoryx_mgmt");
+        self.evidence = Some(evidence);
+        self.with_fixed_variant(goal, evidence)
+    }
+
+    /// With the range LOCALHOST, the RMWs add transports and limits of their own to those of the file.
+    fn leave_discovery_to_the_file(&mut self) {
+        for name in ["SHOAL_BENCH_DISCOVERY_RANGE", "ROS_AUTOMATIC_DISCOVERY_RANGE"] {
+            self.variables.push((name, "SUBNET".into()));
+        }
+    }
+
+    fn with_fixed_variant(self, goal: Goal, evidence: Evidence) -> Vec<Setup> {
+        if goal != Goal::Messages {
+            return vec![self];
+        }
+        let fixed = Setup { needs_fixed_size: true, evidence: Some(evidence), ..self.clone() };
+        vec![self, fixed]
+    }
+
+    /// `rmw_x` for the defaults of `librmw_x.so`, and otherwise `rmw_x-tuned` or `rmw_x-fixed`.
+    pub fn name(&self) -> String {
+        let stem = self.library.file_stem().unwrap_or_default().to_string_lossy();
+        let rmw = stem.strip_prefix("lib").unwrap_or(&stem);
+        if self.needs_fixed_size {
+            format!("{rmw}-fixed")
+        } else if self.is_tuned() {
+            format!("{rmw}-tuned")
+        } else {
+            rmw.to_owned()
+        }
+    }
+
+    fn is(&self, rmw: &str) -> bool {
+        self.name().starts_with(rmw)
+    }
+
+    /// Whether the RMW is a build of rmw_shoal.
+    pub fn is_shoal(&self) -> bool {
+        self.is("rmw_shoal")
+    }
+
+    /// Whether the configuration differs from the defaults.
+    pub fn is_tuned(&self) -> bool {
+        self.evidence.is_some()
+    }
+
+    /// Gives the configuration to a process.
+    pub fn configure(&self, command: &mut Command) {
+        command.envs(self.variables.iter().cloned());
+    }
+
+    /// Checks that the configuration has taken effect in a process that has created its endpoints.
+    ///
+    /// # Errors
+    /// The configuration has not taken effect, or the process has ended.
+    pub fn verify(&self, process: u32, domain: usize) -> io::Result<()> {
+        self.evidence.map_or(Ok(()), |evidence| evidence.check(process, domain))
+    }
+
+    /// Calls `measure` in new namespaces, with the PID of the daemon if the setup has one. The daemon ends afterwards.
+    ///
+    /// # Errors
+    /// The namespaces cannot be created, or the daemon does not start.
+    pub fn run_isolated<T: Send>(&self, measure: impl FnOnce(Option<u32>) -> T + Send) -> io::Result<T> {
+        namespace::isolated(|| {
+            let daemon = self.daemon.as_ref().map(|daemon| daemon.start(&self.library)).transpose()?;
+            Ok(measure(daemon.as_ref().map(ChildProcess::id)))
+        })?
+    }
+
+    /// Like [`run_isolated`](Self::run_isolated), except for rmw_shoal, which uses no network and so needs no
+    /// permission to create namespaces.
+    ///
+    /// # Errors
+    /// As for [`run_isolated`](Self::run_isolated).
+    pub fn run<T: Send>(&self, measure: impl FnOnce(Option<u32>) -> T + Send) -> io::Result<T> {
+        if self.is_shoal() {
+            return Ok(measure(None));
+        }
+        self.run_isolated(measure)
+    }
+}
