@@ -172,6 +172,7 @@ impl<'a> Target<'a> {
     }
 
     /// Whether the user allows every take into this message to be zero-copy.
+    #[inline]
     pub fn accepts_in_place(&self) -> bool {
         in_place::accepts(self.message)
     }
@@ -207,6 +208,7 @@ impl<'a> Target<'a> {
     }
 
     /// Deserializes into the message.
+    #[inline]
     pub fn fill(&self, incoming: Incoming) -> shoal_rmw::Result<()> {
         self.clear();
         let (encapsulation, ptr, len) = (incoming.encapsulation, incoming.body.as_ptr(), incoming.body.len());

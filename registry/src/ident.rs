@@ -92,6 +92,7 @@ impl SlotId {
 const PRESENT: u64 = 1 << 63;
 
 /// The GID of an endpoint: its context's random id, then its kind and its number within the context. Little endian.
+#[inline]
 pub fn gid(ctx_id: u64, kind: Kind, endpoint: u32) -> Gid {
     let mut out = [0; 16];
     out[..8].copy_from_slice(&ctx_id.to_le_bytes());

@@ -16,7 +16,7 @@ use parking_lot::{Mutex, RwLock};
 use shoal_shm::crash_point;
 use shoal_shm::doorbell::{DoorbellId, Doorbells, Parked, Parking, DOORBELLS};
 use shoal_shm::hazard::HazardTable;
-use shoal_shm::lock::{fork_generation, LockFile};
+use shoal_shm::lock::{has_forked_since, LockFile};
 use shoal_shm::segment::DomainDir;
 use shoal_shm::sync::{AtomicUsize, Ordering};
 use shoal_shm::turn::TurnCell;
@@ -46,7 +46,7 @@ pub struct Registry {
     pub(crate) index: u16,
     pub(crate) incarnation: u16,
     pub(crate) id: u64,
-    /// What [`fork_generation`] returned when the context joined. In a forked child it returns another number.
+    /// What `fork_generation` returned when the context joined. In a forked child it returns another number.
     fork: u32,
     /// True once the context has left. Threads that claim a slot hold this lock for reading, so no claim is under way
     /// while it leaves.
@@ -207,7 +207,7 @@ impl Registry {
     /// Whether this process was forked from the process that joined the domain.
     #[inline]
     pub fn is_forked(&self) -> bool {
-        self.fork != fork_generation()
+        has_forked_since(self.fork)
     }
 
     /// This context's doorbells.
@@ -229,7 +229,7 @@ impl Registry {
     }
 
     /// Like [`park`](Self::park), at the given doorbell.
-    #[inline]
+    #[inline(always)]
     pub fn park_at(&self, at: DoorbellId) -> Parked<'_> {
         self.parking[at.index()].park(self.doorbell().at(at))
     }

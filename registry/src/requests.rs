@@ -27,8 +27,13 @@ impl Registry {
     #[inline]
     pub fn listen(&self, s: SlotId, doorbell: DoorbellId) {
         if self.hot(s.index).is_some_and(|hot| hot.doorbells() & doorbell.name() == 0) {
-            self.with_own(s, |hot| hot.add_doorbell(doorbell));
+            self.listen_slow(s, doorbell);
         }
+    }
+
+    #[cold]
+    fn listen_slow(&self, s: SlotId, doorbell: DoorbellId) {
+        self.with_own(s, |hot| hot.add_doorbell(doorbell));
     }
 
     /// Ends what [`listen`](Self::listen) began.

@@ -24,12 +24,14 @@ impl Failure {
 
     /// `RMW_RET_ERROR`: a failure that is not caused by the caller's arguments.
     #[track_caller]
+    #[cold]
     pub fn error(message: impl Into<String>) -> Failure {
         Failure::new(sys::RMW_RET_ERROR, message.into())
     }
 
     /// `RMW_RET_INVALID_ARGUMENT`.
     #[track_caller]
+    #[cold]
     pub fn invalid(message: impl Into<String>) -> Failure {
         Failure::new(sys::RMW_RET_INVALID_ARGUMENT, message.into())
     }
@@ -107,6 +109,7 @@ impl Failure {
 
 impl From<shoal_rmw::Error> for Failure {
     #[track_caller]
+    #[cold]
     fn from(e: shoal_rmw::Error) -> Failure {
         use shoal_rmw::ErrorKind;
         let code = match e.kind() {

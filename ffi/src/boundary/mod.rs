@@ -47,11 +47,16 @@ pub fn run<R: Returned>(name: &'static str, body: impl FnOnce(&Call) -> Result<R
         hooks::panic_if_asked(name);
         body(&Call::new())
     }));
-    let failure = match outcome {
-        Ok(Ok(value)) => return R::success(value),
-        Ok(Err(failure)) => failure,
-        Err(panic) => Failure::error(format!("internal error (panic): {}; please report it", panic_text(&*panic))),
-    };
+    match outcome {
+        Ok(Ok(value)) => R::success(value),
+        Ok(Err(failure)) => fail(name, failure),
+        Err(panic) => fail(name, of_panic(panic)),
+    }
+}
+
+#[cold]
+#[inline(never)]
+fn fail<R: Returned>(name: &str, failure: Failure) -> R {
     if let Some(quiet) = R::late().filter(|_| failure.is_late() && !FAIL_AFTER_SHUTDOWN.contains(&name)) {
         return quiet;
     }
@@ -59,9 +64,11 @@ pub fn run<R: Returned>(name: &'static str, body: impl FnOnce(&Call) -> Result<R
     R::failure(failure.code())
 }
 
-fn panic_text(panic: &(dyn Any + Send)) -> &str {
+#[cold]
+fn of_panic(panic: Box<dyn Any + Send>) -> Failure {
     let text = panic.downcast_ref::<&str>().copied();
-    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message")
+    let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message");
+    Failure::error(format!("internal error (panic): {text}; please report it"))
 }
 
 /// Defines exported functions: `fn rmw_name(argument: c_type, ..) -> c_type = body;`.

@@ -77,6 +77,7 @@ impl Receiver {
     }
 
     /// Takes a message, and leaves its buffers on their devices if the sample has descriptors for this subscription.
+    #[cold]
     #[inline(never)]
     pub fn take(&self, subscription: &Subscription, target: &Target<'_>) -> Taken {
         let state = &mut *self.state.lock();

@@ -21,6 +21,7 @@ pub struct Sender(OnceLock<Box<Mutex<State>>>);
 
 impl Sender {
     /// Publishes `typed`. `outgoing` serializes the same message with all its bytes.
+    #[cold]
     #[inline(never)]
     pub fn publish(
         &self,

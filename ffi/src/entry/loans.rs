@@ -89,6 +89,10 @@ fn check_type(publisher: &PublisherData, type_support: In<sys::rosidl_message_ty
 }
 
 fn check_loanable(message: &MessageType) -> Result<(), Failure> {
+    // `message_info` allocates.
+    if message.loanable_size().is_some() {
+        return Ok(());
+    }
     Ok(shoal_rmw::check_loanable(&endpoints::message_info(message))?)
 }
 

@@ -42,6 +42,7 @@ fn publish(
 }
 
 /// Publishes a copy of the message, apart from buffers that stay on a device, and leaves the message unchanged.
+#[inline(always)]
 pub(super) fn publish_copy(publisher: In<sys::rmw_publisher_t>, message: In<c_void>) -> Result<(), Failure> {
     let data = publisher.handle()?;
     let traced = |stamp| trace::publish(publisher, message, stamp);
@@ -57,6 +58,7 @@ pub(super) fn publish_copy(publisher: In<sys::rmw_publisher_t>, message: In<c_vo
 /// Publishes a message whose array the user has written into this publisher's shared memory. If the other fields do not
 /// fit around the array, the message is copied. Afterwards the array is empty, unless `shoal_message_keep_array` was
 /// called. If nothing was sent, the message keeps the array and can be published again.
+#[inline(never)]
 fn publish_lent(
     publisher: In<sys::rmw_publisher_t>,
     sender: &Publisher,

@@ -68,6 +68,7 @@ fn to_info(info: &MessageInfo) -> sys::rmw_message_info_t {
     }
 }
 
+#[inline(always)]
 fn take_typed(
     subscription: In<sys::rmw_subscription_t>,
     data: &SubscriptionData,
@@ -134,6 +135,7 @@ fn take_bytes(
 }
 
 /// Writes whether a message was taken, and its message info if the caller has asked for it.
+#[inline(always)]
 pub(super) fn report(
     outcome: Option<MessageInfo>,
     taken: InOut<bool>,

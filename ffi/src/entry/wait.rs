@@ -121,6 +121,7 @@ fn emptied<'to>(list: Vec<Waitable<'_>>) -> Vec<Waitable<'to>> {
 }
 
 /// The entity that an entry of `rmw_wait` refers to, kept alive during the wait.
+#[repr(u8)]
 enum Item {
     Subscription(Arc<Subscription>),
     Guard(Arc<GuardCondition>),
@@ -267,6 +268,7 @@ pub(super) fn wait_in(
 }
 
 /// Waits until the calls that triggered the `ready` guard conditions have returned.
+#[inline(never)]
 fn outlast_triggers(waitables: &[Waitable<'_>], ready: &[bool]) {
     for (waitable, &is_ready) in waitables.iter().zip(ready) {
         if let Waitable::Guard(guard) = waitable {

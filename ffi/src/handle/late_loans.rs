@@ -1,14 +1,14 @@
 //! Memory for messages that a program borrows after its context was shut down, before the program notices the shutdown.
 //! These messages are never sent.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::ptr::NonNull;
 
 use parking_lot::Mutex;
 
 /// The heap messages that one publisher has lent after the shutdown, by address.
 #[derive(Default)]
-pub struct LoansAfterShutdown(Mutex<HashMap<usize, Box<[u128]>>>);
+pub struct LoansAfterShutdown(Mutex<BTreeMap<usize, Box<[u128]>>>);
 
 impl LoansAfterShutdown {
     /// Lends zeroed memory of at least `size` bytes, aligned for every field.

@@ -71,7 +71,12 @@ impl Waiting<'_> {
         if own.as_ref().is_some_and(|own| !own.is_shut_down()) {
             return own;
         }
-        let Some(next) = next() else { return own };
+        self.move_on(own, next())
+    }
+
+    #[cold]
+    fn move_on(&mut self, own: Option<Arc<Context>>, next: Option<Arc<Context>>) -> Option<Arc<Context>> {
+        let Some(next) = next else { return own };
         *self.0 = Arc::downgrade(&next);
         Some(next)
     }

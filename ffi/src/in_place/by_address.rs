@@ -7,7 +7,7 @@
 //! or free the same address at once, and a program that passes a message to another thread synchronizes the two threads
 //! anyway. A mutex protects each value.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::OnceLock;
 
 use shoal_rmw::{ForkSafe, Mutex};
@@ -25,6 +25,9 @@ type Link<T> = OnceLock<Box<Entry<T>>>;
 
 pub(super) struct ByAddress<T>([Link<T>; 1 << BUCKET_BITS]);
 
+/// Whether any table has ever had an entry. Most programs never add one, and so need not touch the buckets' pages.
+static IS_USED: AtomicBool = AtomicBool::new(false);
+
 pub(super) struct Entry<T> {
     address: AtomicUsize,
     pub(super) value: Mutex<T>,
@@ -37,7 +40,16 @@ impl<T: Default> ByAddress<T> {
     }
 
     /// Finds the entry of an address, without a lock.
+    #[inline]
     pub(super) fn find(&self, address: *const u8) -> Option<&Entry<T>> {
+        if !IS_USED.load(Ordering::Relaxed) {
+            return None;
+        }
+        self.search(address)
+    }
+
+    #[inline(never)]
+    fn search(&self, address: *const u8) -> Option<&Entry<T>> {
         let mut entries = std::iter::successors(self.bucket(address).get(), |entry| entry.next.get());
         let found = entries.find(|entry| entry.address.load(Ordering::Relaxed) == address.addr());
         found.filter(|_| address.addr() != FREE).map(Box::as_ref)
@@ -48,6 +60,7 @@ impl<T: Default> ByAddress<T> {
         if let Some(known) = self.find(address) {
             return known;
         }
+        IS_USED.store(true, Ordering::Relaxed);
         let mut link = self.bucket(address);
         loop {
             let entry = link.get().map_or_else(|| grow(link), Box::as_ref);

@@ -59,6 +59,7 @@ pub fn accept(message: *const u8) {
 }
 
 /// Whether a take into this message may be zero-copy.
+#[inline]
 pub fn accepts(message: *const u8) -> bool {
     inspect(message, |state| state.accepts).unwrap_or(false)
 }
@@ -71,6 +72,7 @@ pub fn note(message: *const u8, arrays: Arc<Arrays>) {
 }
 
 /// The arrays of a message that are in shared memory.
+#[inline]
 pub fn arrays(message: *const u8) -> Option<Arc<Arrays>> {
     inspect(message, |state| state.arrays.clone()).flatten()
 }

@@ -22,6 +22,7 @@ unsafe impl Sync for Resize {}
 
 /// How to access the elements of a sequence. The elements are always contiguous in memory.
 #[derive(Clone, Copy, Debug)]
+#[repr(u8)]
 pub enum SequenceAccess {
     /// The C layout `{data, size, capacity}`, in which all elements up to `capacity` are initialised.
     Struct {

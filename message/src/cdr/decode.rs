@@ -5,7 +5,7 @@ use super::access::{BoolVectorFunctions, StringAccess, StringFunctions};
 use super::bulk;
 use super::error::DecodeError;
 use super::place::{CopyAll, Keep, Placed};
-use super::program::{Element, FieldId, Op, Program, Run, Sequence};
+use super::program::{padding, Element, FieldId, Op, Program, Run, Sequence};
 use super::resize::{resize_raw_string, resize_sequence, resize_to_overwrite};
 use super::Plan;
 
@@ -41,7 +41,7 @@ impl Plan {
             Ok(()) => Ok(()),
             // SAFETY: the caller's promise.
             Err(failure) if encapsulation[1] == 1 => Err(unsafe { self.native_error(failure, body, len, msg) }),
-            Err(failure) => Err(self.decode_error(failure)),
+            Err(failure) => Err(self.decode_error(*failure)),
         }
     }
 
@@ -54,17 +54,17 @@ impl Plan {
     #[inline(never)]
     pub(super) unsafe fn native_error(
         &self,
-        failure: Failure,
+        failure: Box<Failure>,
         body: *const u8,
         len: usize,
         msg: *mut u8,
     ) -> DecodeError {
         if !matches!(failure.cause, Cause::Truncated { .. } | Cause::Value(_)) {
-            return self.decode_error(failure);
+            return self.decode_error(*failure);
         }
         // SAFETY: the caller's promise. Both programs are for this type, and only a swap needs a particular one.
         let again = unsafe { walk::<false, _>(&self.swapped, &mut Decoder::new(self, body, len), msg, &mut CopyAll) };
-        self.decode_error(again.err().unwrap_or(failure))
+        self.decode_error(*again.err().unwrap_or(failure))
     }
 
     #[cold]
@@ -86,6 +86,15 @@ pub(super) struct Failure {
     cause: Cause,
 }
 
+impl Failure {
+    /// A failure is boxed, so that the result of each step fits into a register.
+    #[cold]
+    #[inline(never)]
+    fn new(field: FieldId, cause: Cause) -> Box<Self> {
+        Box::new(Self { field, cause })
+    }
+}
+
 enum Cause {
     Truncated { needed: usize, left: usize },
     OverBound { len: usize, bound: usize },
@@ -94,7 +103,7 @@ enum Cause {
     Allocation { len: usize },
 }
 
-pub(super) type Decoded = Result<(), Failure>;
+pub(super) type Decoded = Result<(), Box<Failure>>;
 
 /// The body, and a position in it that never passes the end.
 pub(super) struct Decoder {
@@ -117,13 +126,13 @@ impl Decoder {
 
     /// Whether a value that is aligned to `align` within the body is also aligned in memory.
     fn is_aligned(&self, align: usize) -> bool {
-        self.body.addr() % align == 0
+        padding(self.body.addr(), align) == 0
     }
 
     /// Skips padding and consumes `len` bytes, which are readable at the returned address.
     #[inline]
-    fn take(&mut self, align: usize, len: usize, field: FieldId) -> Result<*const u8, Failure> {
-        let start = self.at.next_multiple_of(align);
+    fn take(&mut self, align: usize, len: usize, field: FieldId) -> Result<*const u8, Box<Failure>> {
+        let start = self.at + padding(self.at, align);
         match start.checked_add(len).filter(|end| *end <= self.len) {
             Some(end) => {
                 self.at = end;
@@ -131,13 +140,13 @@ impl Decoder {
             }
             None => {
                 let needed = (start - self.at).saturating_add(len);
-                Err(Failure { field, cause: Cause::Truncated { needed, left: self.left() } })
+                Err(Failure::new(field, Cause::Truncated { needed, left: self.left() }))
             }
         }
     }
 
     #[inline]
-    fn number<const SWAP: bool>(&mut self, field: FieldId) -> Result<u32, Failure> {
+    fn number<const SWAP: bool>(&mut self, field: FieldId) -> Result<u32, Box<Failure>> {
         let from = self.take(4, 4, field)?;
         // SAFETY: `take` returned 4 readable bytes.
         let value = unsafe { from.cast::<u32>().read_unaligned() };
@@ -146,14 +155,14 @@ impl Decoder {
 
     /// Reads the number of elements. Each of them takes at least `each` bytes, and at most `bound` are allowed.
     #[inline]
-    fn count<const SWAP: bool>(&mut self, each: usize, bound: usize, field: FieldId) -> Result<usize, Failure> {
+    fn count<const SWAP: bool>(&mut self, each: usize, bound: usize, field: FieldId) -> Result<usize, Box<Failure>> {
         let len = self.number::<SWAP>(field)? as usize;
         let needed = len.saturating_mul(each);
         if needed > self.left() {
-            return Err(Failure { field, cause: Cause::Truncated { needed, left: self.left() } });
+            return Err(Failure::new(field, Cause::Truncated { needed, left: self.left() }));
         }
         if len > bound {
-            return Err(Failure { field, cause: Cause::OverBound { len, bound } });
+            return Err(Failure::new(field, Cause::OverBound { len, bound }));
         }
         Ok(len)
     }
@@ -229,7 +238,7 @@ unsafe fn bools(decoder: &mut Decoder, len: usize, to: *mut u8, field: FieldId) 
         unsafe {
             let value = from.add(i).read();
             if value > 1 {
-                return Err(Failure { field, cause: Cause::Value(value.into()) });
+                return Err(Failure::new(field, Cause::Value(value.into())));
             }
             to.add(i).write(value);
         }
@@ -239,6 +248,7 @@ unsafe fn bools(decoder: &mut Decoder, len: usize, to: *mut u8, field: FieldId) 
 
 /// # Safety
 /// `at` is a valid vector object of the class of these functions.
+#[inline(never)]
 unsafe fn bool_vector<const SWAP: bool>(
     decoder: &mut Decoder,
     functions: &BoolVectorFunctions,
@@ -254,11 +264,11 @@ unsafe fn bool_vector<const SWAP: bool>(
         for i in 0..len {
             let value = from.add(i).read();
             if value > 1 {
-                return Err(Failure { field, cause: Cause::Value(value.into()) });
+                return Err(Failure::new(field, Cause::Value(value.into())));
             }
         }
         if !(functions.write)(at.cast(), from, len) {
-            return Err(Failure { field, cause: Cause::Allocation { len } });
+            return Err(Failure::new(field, Cause::Allocation { len }));
         }
     }
     Ok(())
@@ -276,9 +286,7 @@ unsafe fn string<const SWAP: bool>(
     let from = decoder.take(1, len, field)?;
     let len = match len.checked_sub(1) {
         // SAFETY: `take` returned len + 1 readable bytes.
-        Some(len) if unsafe { from.add(len).read() } != 0 => {
-            return Err(Failure { field, cause: Cause::NotTerminated })
-        }
+        Some(len) if unsafe { from.add(len).read() } != 0 => return Err(Failure::new(field, Cause::NotTerminated)),
         Some(len) => len,
         // Some implementations write the empty string without a terminator.
         None => 0,
@@ -290,7 +298,7 @@ unsafe fn string<const SWAP: bool>(
             // SAFETY: the caller's promise, and the body has `len` bytes there.
             return unsafe { assign(at.cast(), from, len) }
                 .then_some(())
-                .ok_or(Failure { field, cause: Cause::Allocation { len } });
+                .ok_or_else(|| Failure::new(field, Cause::Allocation { len }));
         }
     }
     // SAFETY: `resize` makes room for `len` bytes, and the body has as many.
@@ -303,6 +311,7 @@ unsafe fn string<const SWAP: bool>(
 
 /// # Safety
 /// As for [`string`].
+#[inline(never)]
 unsafe fn wstring<const SWAP: bool>(
     decoder: &mut Decoder,
     access: StringAccess,
@@ -317,13 +326,13 @@ unsafe fn wstring<const SWAP: bool>(
         for i in 0..len {
             let wide = from.add(4 * i).cast::<u32>().read_unaligned();
             let wide = if SWAP { wide.swap_bytes() } else { wide };
-            let unit = u16::try_from(wide).map_err(|_| Failure { field, cause: Cause::Value(wide) })?;
+            let unit = u16::try_from(wide).map_err(|_| Failure::new(field, Cause::Value(wide)))?;
             to.add(i).write_unaligned(unit);
         }
         if decoder.checks_utf16 {
             let units = (0..len).map(|i| to.add(i).read_unaligned());
             if let Some(error) = char::decode_utf16(units).find_map(Result::err) {
-                return Err(Failure { field, cause: Cause::Value(error.unpaired_surrogate().into()) });
+                return Err(Failure::new(field, Cause::Value(error.unpaired_surrogate().into())));
             }
         }
     }
@@ -340,7 +349,7 @@ unsafe fn resize_string(
     len: usize,
     width: usize,
     field: FieldId,
-) -> Result<*mut u8, Failure> {
+) -> Result<*mut u8, Box<Failure>> {
     let data = match access {
         // SAFETY: the caller promises that a string with this layout is here.
         StringAccess::Struct => unsafe { resize_raw_string(at.cast(), len, width) },
@@ -348,7 +357,7 @@ unsafe fn resize_string(
         StringAccess::Functions(functions) => unsafe { (functions.resize)(at.cast(), len).cast() },
     };
     if data.is_null() {
-        return Err(Failure { field, cause: Cause::Allocation { len } });
+        return Err(Failure::new(field, Cause::Allocation { len }));
     }
     Ok(data)
 }
@@ -369,7 +378,7 @@ unsafe fn sequence<const SWAP: bool, K: Keep>(
         unsafe { resize_sequence(at, access, 0) };
         return Ok(());
     }
-    let made = |data: Option<*mut u8>| data.ok_or(Failure { field, cause: Cause::Allocation { len } });
+    let made = |data: Option<*mut u8>| data.ok_or_else(|| Failure::new(field, Cause::Allocation { len }));
     // SAFETY: the caller's promise, and that of `decode_in_place`: the only caller that keeps arrays. After a resize
     // the container has `len` elements at `data`, each as large as `element` says. The products cannot overflow,
     // because `len` elements of `min_size` fit into the body.

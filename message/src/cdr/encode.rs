@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::access::{BufferFunctions, RawSequence, SequenceAccess, Span, StringAccess, REASON};
 use super::bulk;
 use super::error::EncodeError;
-use super::program::{Element, FieldId, Op, Program, Run, Sequence};
+use super::program::{padding, Element, FieldId, Op, Program, Run, Sequence};
 use super::Plan;
 
 impl Plan {
@@ -18,13 +18,14 @@ impl Plan {
     /// # Safety
     /// `msg` is a valid, initialised message of the type for which this plan was compiled. Nobody writes to it during
     /// the call.
+    #[inline]
     pub unsafe fn size(&self, msg: *const u8) -> Result<usize, EncodeError> {
         if let Some(size) = self.fixed_size {
             return Ok(size);
         }
         let mut counter = Counter(0);
         // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
-        unsafe { walk(&self.native, msg, &mut counter) }.map_err(|failure| self.encode_error(failure))?;
+        unsafe { walk(&self.native, msg, &mut counter) }.map_err(|failure| self.encode_error(*failure))?;
         Ok(counter.0)
     }
 
@@ -39,10 +40,11 @@ impl Plan {
     ///
     /// # Safety
     /// As for [`Plan::size`].
+    #[inline]
     pub unsafe fn encode(&self, msg: *const u8, out: &mut [u8]) -> Result<usize, EncodeError> {
         let mut writer = BodyWriter { out, at: 0 };
         // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
-        unsafe { walk(&self.native, msg, &mut writer) }.map_err(|failure| self.encode_error(failure))?;
+        unsafe { walk(&self.native, msg, &mut writer) }.map_err(|failure| self.encode_error(*failure))?;
         Ok(writer.at)
     }
 
@@ -61,7 +63,7 @@ impl Plan {
     ) -> Result<(usize, Option<Range<usize>>), EncodeError> {
         let mut finder = Finder { counter: Counter(0), first, found: None };
         // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
-        unsafe { walk(&self.native, msg, &mut finder) }.map_err(|failure| self.encode_error(failure))?;
+        unsafe { walk(&self.native, msg, &mut finder) }.map_err(|failure| self.encode_error(*failure))?;
         Ok((finder.counter.0, finder.found))
     }
 
@@ -75,7 +77,7 @@ impl Plan {
     pub unsafe fn encode_without_devices(&self, msg: *const u8) -> Result<Vec<u8>, EncodeError> {
         let mut body = WithoutDevices(Vec::new());
         // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
-        unsafe { walk(&self.native, msg, &mut body) }.map_err(|failure| self.encode_error(failure))?;
+        unsafe { walk(&self.native, msg, &mut body) }.map_err(|failure| self.encode_error(*failure))?;
         Ok(body.0)
     }
 
@@ -99,6 +101,15 @@ struct Failure {
     cause: Cause,
 }
 
+impl Failure {
+    /// A failure is boxed, so that the result of each step fits into a register.
+    #[cold]
+    #[inline(never)]
+    fn new(field: FieldId, cause: Cause) -> Box<Self> {
+        Box::new(Self { field, cause })
+    }
+}
+
 enum Cause {
     NoRoom { needed: usize, left: usize },
     NullData { size: usize },
@@ -108,7 +119,7 @@ enum Cause {
     OnDevice { len: usize, reason: String },
 }
 
-type Encoded = Result<(), Failure>;
+type Encoded = Result<(), Box<Failure>>;
 
 /// Receives the bytes of a body: writes them to memory, or only counts them.
 trait Sink {
@@ -127,8 +138,9 @@ struct Counter(usize);
 impl Sink for Counter {
     #[inline]
     fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
-        let end = self.0.checked_next_multiple_of(align).and_then(|at| at.checked_add(len));
-        self.0 = end.ok_or(Cause::TooLong { len })?;
+        let end = self.0.checked_add(padding(self.0, align)).and_then(|at| at.checked_add(len));
+        let Some(end) = end else { return Err(Cause::TooLong { len }) };
+        self.0 = end;
         Ok(std::ptr::null_mut())
     }
 }
@@ -173,11 +185,16 @@ struct BodyWriter<'a> {
 impl Sink for BodyWriter<'_> {
     #[inline]
     fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
-        let start = self.at.next_multiple_of(align);
-        let left = self.out.len() - self.at;
-        let end = start.checked_add(len).filter(|end| *end <= self.out.len());
-        let end = end.ok_or(Cause::NoRoom { needed: (start - self.at).saturating_add(len), left })?;
-        self.out[self.at..start].fill(0);
+        let start = self.at + padding(self.at, align);
+        let Some(end) = start.checked_add(len).filter(|end| *end <= self.out.len()) else {
+            return Err(Cause::NoRoom {
+                needed: (start - self.at).saturating_add(len),
+                left: self.out.len() - self.at,
+            });
+        };
+        if start > self.at {
+            self.out[self.at..start].fill(0);
+        }
         self.at = end;
         Ok(self.out[start..end].as_mut_ptr())
     }
@@ -217,8 +234,8 @@ unsafe fn walk<S: Sink>(program: &Program, msg: *const u8, sink: &mut S) -> Enco
 }
 
 #[inline]
-fn room<S: Sink>(align: usize, len: usize, field: FieldId, sink: &mut S) -> Result<*mut u8, Failure> {
-    sink.room(align, len).map_err(|cause| Failure { field, cause })
+fn room<S: Sink>(align: usize, len: usize, field: FieldId, sink: &mut S) -> Result<*mut u8, Box<Failure>> {
+    sink.room(align, len).map_err(|cause| Failure::new(field, cause))
 }
 
 /// # Safety
@@ -238,6 +255,7 @@ unsafe fn copy<S: Sink>(from: *const u8, run: Run, field: FieldId, sink: &mut S)
 
 /// # Safety
 /// As for [`copy`], with `len` bytes.
+#[inline(never)]
 unsafe fn bools<S: Sink>(from: *const u8, len: usize, field: FieldId, sink: &mut S) -> Encoded {
     let to = room(1, len, field, sink)?;
     if !to.is_null() {
@@ -251,8 +269,9 @@ unsafe fn bools<S: Sink>(from: *const u8, len: usize, field: FieldId, sink: &mut
 }
 
 /// Writes a 32-bit little-endian number.
+#[inline]
 fn number<S: Sink>(value: usize, len: usize, field: FieldId, sink: &mut S) -> Encoded {
-    let value = u32::try_from(value).map_err(|_| Failure { field, cause: Cause::TooLong { len } })?;
+    let value = u32::try_from(value).map_err(|_| Failure::new(field, Cause::TooLong { len }))?;
     let to = room(4, 4, field, sink)?;
     if !to.is_null() {
         // SAFETY: `room` returned 4 bytes.
@@ -262,9 +281,10 @@ fn number<S: Sink>(value: usize, len: usize, field: FieldId, sink: &mut S) -> En
 }
 
 /// Checks and writes the count of a sequence.
+#[inline]
 fn count<S: Sink>(len: usize, bound: usize, field: FieldId, sink: &mut S) -> Encoded {
     if len > bound {
-        return Err(Failure { field, cause: Cause::OverBound { len, bound } });
+        return Err(Failure::new(field, Cause::OverBound { len, bound }));
     }
     number(len, len, field, sink)
 }
@@ -274,7 +294,7 @@ fn count<S: Sink>(len: usize, bound: usize, field: FieldId, sink: &mut S) -> Enc
 /// # Safety
 /// `at` is a string object of the kind that `access` is for.
 #[inline]
-unsafe fn view(at: *const u8, access: StringAccess, field: FieldId) -> Result<Span, Failure> {
+unsafe fn view(at: *const u8, access: StringAccess, field: FieldId) -> Result<Span, Box<Failure>> {
     let span = match access {
         // SAFETY: the caller promises that an object with this layout is here.
         StringAccess::Struct => unsafe {
@@ -285,7 +305,7 @@ unsafe fn view(at: *const u8, access: StringAccess, field: FieldId) -> Result<Sp
         StringAccess::Functions(functions) => unsafe { (functions.view)(at.cast()) },
     };
     if span.data.is_null() && span.len > 0 {
-        return Err(Failure { field, cause: Cause::NullData { size: span.len } });
+        return Err(Failure::new(field, Cause::NullData { size: span.len }));
     }
     Ok(span)
 }
@@ -313,7 +333,7 @@ unsafe fn string<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, s
         std::slice::from_raw_parts(to, span.len)
     };
     match memchr(written) {
-        Some(at) => Err(Failure { field, cause: Cause::NulInString { at } }),
+        Some(at) => Err(Failure::new(field, Cause::NulInString { at })),
         None => Ok(()),
     }
 }
@@ -328,11 +348,12 @@ fn memchr(bytes: &[u8]) -> Option<usize> {
 ///
 /// # Safety
 /// As for [`view`].
+#[inline(never)]
 unsafe fn wstring<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, sink: &mut S) -> Encoded {
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
     let span = unsafe { view(at, access, field)? };
     number(span.len, span.len, field, sink)?;
-    let bytes = span.len.checked_mul(4).ok_or(Failure { field, cause: Cause::TooLong { len: span.len } })?;
+    let bytes = span.len.checked_mul(4).ok_or_else(|| Failure::new(field, Cause::TooLong { len: span.len }))?;
     let to = room(4, bytes, field, sink)?;
     if !to.is_null() {
         for i in 0..span.len {
@@ -363,10 +384,10 @@ unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, 
         return match access {
             // SAFETY: the caller upholds the contract in this function's `# Safety` section.
             SequenceAccess::Buffer(functions) => unsafe { fetch(at, functions, len, field, sink) },
-            _ => Err(Failure { field, cause: Cause::NullData { size: len } }),
+            _ => Err(Failure::new(field, Cause::NullData { size: len })),
         };
     }
-    let bytes = |each: usize| len.checked_mul(each).ok_or(Failure { field, cause: Cause::TooLong { len } });
+    let bytes = |each: usize| len.checked_mul(each).ok_or_else(|| Failure::new(field, Cause::TooLong { len }));
     // SAFETY: there are `len` elements at `data`, each as large as `element` says.
     unsafe {
         match element {
@@ -397,5 +418,5 @@ unsafe fn fetch<S: Sink>(
     }
     let text = reason.iter().map(|c| c.to_ne_bytes()[0]).take_while(|byte| *byte != 0).collect::<Vec<u8>>();
     let reason = String::from_utf8_lossy(&text).into_owned();
-    Err(Failure { field, cause: Cause::OnDevice { len, reason } })
+    Err(Failure::new(field, Cause::OnDevice { len, reason }))
 }

@@ -27,8 +27,15 @@ pub(super) struct Run {
     pub align: usize,
 }
 
+/// How many bytes follow `at` up to the next multiple of `align`, which is a power of two.
+#[inline]
+pub(super) fn padding(at: usize, align: usize) -> usize {
+    at.wrapping_neg() & (align - 1)
+}
+
 /// One operation. `mem` is its offset in the structure.
 #[derive(Debug)]
+#[repr(u8)]
 pub(super) enum Op {
     /// Copy bytes.
     Run { mem: usize, run: Run, field: FieldId },
@@ -58,6 +65,7 @@ pub(super) struct Sequence {
 
 /// The elements of a sequence.
 #[derive(Debug)]
+#[repr(u8)]
 pub(super) enum Element {
     /// One copy moves all elements. `len` is a multiple of `align`.
     Run(Run),

@@ -37,6 +37,7 @@ pub(super) unsafe fn resize_raw_string(raw: *mut RawSequence, len: usize, width:
 ///
 /// # Safety
 /// As for [`resize_sequence`]. Any bytes are a valid element, and the caller writes all of them.
+#[inline]
 pub(super) unsafe fn resize_to_overwrite(
     at: *mut u8,
     access: &SequenceAccess,
@@ -59,6 +60,7 @@ pub(super) unsafe fn resize_to_overwrite(
 ///
 /// # Safety
 /// `at` is a valid sequence object of that kind.
+#[inline]
 pub(super) unsafe fn resize_sequence(at: *mut u8, access: &SequenceAccess, len: usize) -> Option<*mut u8> {
     let grow = |resize: &Resize| {
         // SAFETY: this is the resize function that the message's type support supplies for this container.

@@ -132,6 +132,7 @@ impl HotCell {
 
     /// The part of the QoS profile that every peer needs. A data reader's depth may be more than its QoS profile says:
     /// see [`Registry::set_kept_depth`](crate::Registry::set_kept_depth).
+    #[inline]
     pub fn qos(&self) -> HotQos {
         HotQos(self.0[5].load(Ordering::Relaxed))
     }
@@ -160,6 +161,7 @@ impl HotCell {
 
     /// The doorbells at which threads of the owner wait for what peers send to this endpoint: one bit for each. Read
     /// them after marking the endpoint and then executing a `fence(SeqCst)`.
+    #[inline]
     pub fn doorbells(&self) -> u16 {
         (self.0[6].load(Ordering::Relaxed) >> DOORBELLS_AT) as u16
     }

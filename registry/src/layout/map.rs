@@ -17,7 +17,7 @@ use crate::capability::Capabilities;
 use crate::hash::TopicHash;
 use shoal_shm::ending;
 use shoal_shm::ring::RingDesc;
-use shoal_shm::segment::{CreateError, Segment, View};
+use shoal_shm::segment::{has_lost_pages, CreateError, Segment, View};
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::turn::TurnCell;
 use shoal_shm::wait::{enlist, Enlisted};
@@ -115,6 +115,11 @@ impl Map {
     /// False once a page of the file was found missing.
     #[inline]
     pub(crate) fn is_whole(&self) -> bool {
+        !has_lost_pages() || self.is_whole_slow()
+    }
+
+    #[cold]
+    fn is_whole_slow(&self) -> bool {
         match &self.memory {
             RegistryMemory::Joined(segment) => segment.is_whole(),
             RegistryMemory::Observed(view) => view.is_whole(),

@@ -66,10 +66,12 @@ impl<'a> Record<'a> {
         Some(Record(detail.get(RECORD)?.try_into().ok()?))
     }
 
+    #[inline]
     fn load(self, word: usize) -> u64 {
         self.0[word].load(Ordering::Relaxed)
     }
 
+    #[inline]
     fn store(self, word: usize, value: u64) {
         self.0[word].store(value, Ordering::Relaxed);
     }
@@ -169,6 +171,7 @@ impl Record<'_> {
         self.load(LAST_AGE)
     }
 
+    #[inline]
     pub(crate) fn ages(self) -> AgeSum {
         AgeSum(self.load(AGES))
     }

@@ -33,9 +33,6 @@ pub enum SlotState {
     Dying = 5,
 }
 
-const STATES: [SlotState; 6] =
-    [SlotState::Free, SlotState::Claimed, SlotState::Joining, SlotState::Live, SlotState::Closed, SlotState::Dying];
-
 const HASH_SHIFT: u32 = 40;
 /// The bits of the topic hash, for searching the directory.
 pub(crate) const HASH_FIELD: u64 = HASH_MASK << HASH_SHIFT;
@@ -61,14 +58,24 @@ impl Word {
     }
 
     /// The state of the slot. `None` if the word holds an invalid state.
+    #[inline]
     pub(crate) fn state(self) -> Option<SlotState> {
-        STATES.get((self.0 & 0xf) as usize).copied()
+        match self.0 & 0xf {
+            0 => Some(SlotState::Free),
+            1 => Some(SlotState::Claimed),
+            2 => Some(SlotState::Joining),
+            3 => Some(SlotState::Live),
+            4 => Some(SlotState::Closed),
+            5 => Some(SlotState::Dying),
+            _ => None,
+        }
     }
 
     pub(crate) fn kind(self) -> Option<Kind> {
         Kind::from_bits(self.0 >> 4 & 0xf)
     }
 
+    #[inline]
     pub(crate) fn incarnation(self) -> u32 {
         (self.0 >> 8) as u32
     }
@@ -92,6 +99,7 @@ impl Word {
     }
 
     /// Whether others may read the slot: its hot cell and its detail are complete.
+    #[inline]
     pub(crate) fn is_readable(self) -> bool {
         matches!(self.state(), Some(SlotState::Joining | SlotState::Live | SlotState::Closed))
     }

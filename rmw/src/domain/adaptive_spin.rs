@@ -143,6 +143,12 @@ impl SlowWait {
         self.before.polls() && MAY_POLL.load(Ordering::Relaxed) && poll_until(self.until, found)
     }
 
+    /// Works like [`poll`](Self::poll), and also returns true if the wait's own `end` comes first.
+    pub(crate) fn poll_before(&self, end: Option<Deadline>, mut found: impl FnMut() -> bool) -> bool {
+        let early_end = end.filter(|end| *end < self.until);
+        self.poll(|| found() || early_end.is_some_and(Deadline::passed))
+    }
+
     /// Ends a wait that found something, and awards a point if the wait was short.
     fn end(self) {
         if !self.until.passed() {
@@ -160,6 +166,7 @@ thread_local! {
 
 /// Ends a wait. `found` says whether the wait found something. `pause` is `Some` if the thread polled or slept, and
 /// `None` if the first check ended the wait.
+#[inline]
 pub(crate) fn end_wait(pause: Option<SlowWait>, found: bool) {
     // Query the scheduling now, so that its system calls happen in the thread's first wait instead of in a later,
     // time-critical wait.

@@ -287,7 +287,7 @@ impl Context {
     /// Like [`check`](Self::check), and also keeps the context from leaving while the caller holds the returned guard.
     /// Hold the guard while storing into an endpoint's cell in the registry, because after a shutdown the cell may
     /// belong to another process.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn using(&self) -> Result<RwLockReadGuard<'_, ()>> {
         // Check before locking: in a forked child, a lock that another thread of the parent held at the fork is never
         // released.

@@ -29,5 +29,10 @@ pub(crate) fn is_drained(hot: &HotCell, bit: u64) -> bool {
 
 /// The hot cell of one of this context's own slots.
 pub(crate) fn hot_cell(registry: &Registry, slot: SlotId) -> Result<&HotCell> {
-    registry.hot(slot.index).ok_or_else(|| Error::Other(format!("registry slot {} is out of range", slot.index)))
+    registry.hot(slot.index).ok_or_else(|| out_of_range(slot))
+}
+
+#[cold]
+fn out_of_range(slot: SlotId) -> Error {
+    Error::Other(format!("registry slot {} is out of range", slot.index))
 }

@@ -115,12 +115,18 @@ pub(crate) struct AllViews {
 
 impl AllViews {
     /// Gives access to one peer's memory for one read.
+    #[inline]
     pub(crate) fn memory<'a>(&'a mut self, context: u64, peers: &'a Peers) -> PeerMemory<'a> {
-        let at = self.of_each.binary_search_by_key(&context, |views| views.context).unwrap_or_else(|at| {
-            self.of_each.insert(at, PeerViews::new(context));
-            at
-        });
-        self.of_each[at].memory(peers)
+        match self.of_each.binary_search_by_key(&context, |views| views.context) {
+            Ok(at) => self.of_each[at].memory(peers),
+            Err(at) => self.insert(at, context).memory(peers),
+        }
+    }
+
+    #[cold]
+    fn insert(&mut self, at: usize, context: u64) -> &mut PeerViews {
+        self.of_each.insert(at, PeerViews::new(context));
+        &mut self.of_each[at]
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -148,6 +154,11 @@ impl PeerMemory<'_> {
         if let Some((_, view)) = self.views.views.iter().find(|(number, _)| *number == segment) {
             return Some(view);
         }
+        self.map(segment)
+    }
+
+    #[cold]
+    fn map(&self, segment: u16) -> Option<&Arc<View>> {
         let view = match self.peers.view(self.views.context, segment) {
             Ok(view) => view,
             Err(OpenError::Missing { .. }) => {

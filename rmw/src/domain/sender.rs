@@ -17,6 +17,7 @@ thread_local! {
 
 /// Notes that this thread has sent something to an endpoint of its own context that has a callback. Returns false if
 /// the thread is exiting and so cannot make the call.
+#[inline(never)]
 fn note_sent(to: SlotId) -> bool {
     SENT_TO.try_with(|sent| sent.borrow_mut().push(to)).is_ok()
 }
@@ -26,11 +27,18 @@ fn note_sent(to: SlotId) -> bool {
 pub(crate) struct CallsBack<'a>(pub(crate) &'a Arc<Context>);
 
 impl Drop for CallsBack<'_> {
+    #[inline]
     fn drop(&mut self) {
-        let sent = SENT_TO.try_with(RefCell::take).unwrap_or_default();
-        if sent.is_empty() {
-            return;
+        if SENT_TO.try_with(|sent| !sent.borrow().is_empty()).unwrap_or(false) {
+            self.call();
         }
+    }
+}
+
+impl CallsBack<'_> {
+    #[inline(never)]
+    fn call(&self) {
+        let sent = SENT_TO.take();
         // Clone the context, because a callback may drop the last other reference to it. A callback may also fork and
         // return in the child, which must make no further calls.
         let context = self.0.clone();

@@ -111,6 +111,7 @@ impl DataReader {
 
     /// Takes the oldest unread sample, if there is one. If the sink fails, the sample is used up all the same. If it
     /// cannot deserialize the sample, that counts as lost, and the sink gets the next sample.
+    #[inline]
     pub(crate) fn take(&self, sink: Sink<'_>) -> Result<Option<Taken>> {
         self.take_with(&mut |samples, sources, source, sequence| samples.read(sources, source, sequence, sink))
     }
@@ -163,6 +164,7 @@ impl DataReader {
 
     /// Whether a take would find a sample now. An executor asks hundreds of readers in each wait, and nearly all are
     /// idle. So this takes no lock for an idle reader.
+    #[inline]
     pub(crate) fn has_data(&self) -> bool {
         let ReaderSetup { context, slot, departures, shares_work, must_retry, .. } = &*self.setup;
         let registry: &Registry = context.registry();
@@ -210,7 +212,16 @@ impl DataReader {
     }
 
     /// When a wait has to check the reader again without a wake-up, in ns of CLOCK_MONOTONIC.
+    #[inline]
     pub(crate) fn next_moment(&self) -> Option<u64> {
+        if self.setup.shares_work.load(Ordering::Relaxed) || self.setup.must_retry.load(Ordering::Relaxed) {
+            return self.next_moment_slow();
+        }
+        None
+    }
+
+    #[cold]
+    fn next_moment_slow(&self) -> Option<u64> {
         self.of_work(|_, work| work.next_lease_end).into_iter().chain(self.next_retry()).min()
     }
 
@@ -402,6 +413,8 @@ impl DataReader {
 
     /// Reads the state of the work queues. After a shutdown this returns `None`: the expiry time of a claim would never
     /// be updated again, and would keep a waiting thread awake.
+    #[cold]
+    #[inline(never)]
     fn of_work<R>(&self, f: impl FnOnce(&Sources, &Work) -> Option<R>) -> Option<R> {
         if !self.setup.shares_work.load(Ordering::Relaxed) || self.context().check().is_err() {
             return None;
@@ -415,6 +428,8 @@ impl DataReader {
 /// Events of streams. An event says, for example, that a stream has ended.
 impl DataReader {
     /// From now on the reader records the ends of streams, and those wake waiting threads.
+    #[cold]
+    #[inline(never)]
     pub(crate) fn watch_streams(&self) {
         if !self.setup.watches_streams.swap(true, Ordering::Relaxed) {
             // First ask the data writers to set a mark when their streams end, and then check for streams that have
@@ -453,6 +468,8 @@ impl DataReader {
     }
 
     /// Records the events that are due, and then calls `f`.
+    #[cold]
+    #[inline(never)]
     fn with_streams<R>(&self, f: impl FnOnce(&mut Streams) -> R) -> R {
         let state = &mut *self.state.lock();
         if let (Ok(_using), true) = (self.setup.context.using(), self.watches_streams()) {

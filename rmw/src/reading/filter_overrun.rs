@@ -19,7 +19,14 @@ impl FilterOverrun {
     /// The caller holds no lock of the subscription, because the logger may publish.
     #[inline]
     pub(crate) fn log_once(&self, registry: &Registry, subscription: SlotId) {
-        if self.has_happened.load(Ordering::Relaxed) && !self.is_logged.swap(true, Ordering::Relaxed) {
+        if self.has_happened.load(Ordering::Relaxed) {
+            self.log_once_slow(registry, subscription);
+        }
+    }
+
+    #[cold]
+    fn log_once_slow(&self, registry: &Registry, subscription: SlotId) {
+        if !self.is_logged.swap(true, Ordering::Relaxed) {
             let name = registry.detail(subscription).map(|own| own.name).unwrap_or_default();
             log::warn!(
                 "a filtered subscription of {name} has fallen behind, and may have missed messages that its filter \

@@ -1,6 +1,6 @@
 //! Loans of a subscription: messages that the user reads in their publisher's memory.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -68,7 +68,7 @@ pub(crate) enum Loan {
 /// The loans of one subscription by their address, each with the number of times that it is on loan. A broken publisher
 /// may name one block of memory in several samples.
 #[derive(Default)]
-pub(crate) struct SubscriptionLoans(Mutex<HashMap<usize, (Loan, usize)>>);
+pub(crate) struct SubscriptionLoans(Mutex<BTreeMap<usize, (Loan, usize)>>);
 
 impl SubscriptionLoans {
     /// Keeps a loan, and returns the address of its message.

@@ -30,9 +30,13 @@ impl Undecodable {
     /// logger may publish.
     #[inline]
     pub(crate) fn log_once(&self, what: &str, registry: &Registry, endpoint: SlotId) {
-        if self.count() == 0 {
-            return;
+        if self.count() > 0 {
+            self.log_once_slow(what, registry, endpoint);
         }
+    }
+
+    #[cold]
+    fn log_once_slow(&self, what: &str, registry: &Registry, endpoint: SlotId) {
         let Some(reason) = self.reason.lock().take() else { return };
         let name = registry.detail(endpoint).map(|own| own.name).unwrap_or_default();
         let reason = match reason {

@@ -3,9 +3,7 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use nix::sys::time::TimeValLike;
-use nix::time::{clock_gettime, ClockId};
-use shoal_shm::futex::Deadline;
+use shoal_shm::futex::{coarse_monotonic_nanos, coarse_wall_nanos, Deadline};
 
 /// A recorder that has not subscribed to a new publisher after this many nanoseconds does not want the topic, or was
 /// killed.
@@ -19,11 +17,13 @@ const COARSE_ATTEMPTS: usize = 16;
 static WALL_AHEAD: AtomicI64 = AtomicI64::new(0);
 
 /// Now, in nanoseconds of CLOCK_MONOTONIC.
+#[inline]
 pub(crate) fn mono_ns() -> u64 {
     Deadline::now().nanos()
 }
 
 /// Converts a time of CLOCK_MONOTONIC to nanoseconds since 1970, according to the current setting of the wall clock.
+#[inline]
 pub(crate) fn wall_at(moment: u64) -> i64 {
     i64::try_from(moment).unwrap_or(i64::MAX).saturating_add(wall_ahead())
 }
@@ -32,10 +32,10 @@ pub(crate) fn wall_at(moment: u64) -> i64 {
 /// machine was suspended. The coarse clocks are cheap, and advance with the kernel's tick. Within one tick their
 /// difference is exact. So a sample's time is never later than the time that the user reads from the wall clock after
 /// taking it.
-#[inline]
+#[inline(always)]
 fn wall_ahead() -> i64 {
     // Two readings that give the known difference again need no check.
-    let ahead = read(ClockId::CLOCK_REALTIME_COARSE) - read(ClockId::CLOCK_MONOTONIC_COARSE);
+    let ahead = coarse_wall_nanos() - coarse_monotonic_nanos();
     let ahead = if ahead == WALL_AHEAD.load(Ordering::Relaxed) { ahead } else { measure_wall_ahead() };
     ahead.saturating_add(Deadline::offset())
 }
@@ -45,17 +45,12 @@ fn wall_ahead() -> i64 {
 fn measure_wall_ahead() -> i64 {
     let mut ahead = 0;
     for _ in 0..COARSE_ATTEMPTS {
-        let before = read(ClockId::CLOCK_MONOTONIC_COARSE);
-        ahead = read(ClockId::CLOCK_REALTIME_COARSE) - before;
-        if read(ClockId::CLOCK_MONOTONIC_COARSE) == before {
+        let before = coarse_monotonic_nanos();
+        ahead = coarse_wall_nanos() - before;
+        if coarse_monotonic_nanos() == before {
             break;
         }
     }
     WALL_AHEAD.store(ahead, Ordering::Relaxed);
     ahead
-}
-
-#[inline]
-fn read(clock: ClockId) -> i64 {
-    clock_gettime(clock).map_or(0, |time| time.num_nanoseconds())
 }

@@ -37,6 +37,7 @@ const HISTORY: u64 = 1 << 62;
 const ORIGIN: u32 = (1 << 30) - 1;
 
 impl Related {
+    #[inline(always)]
     pub(crate) fn word(self) -> u64 {
         match self {
             Self::Nothing => 0,

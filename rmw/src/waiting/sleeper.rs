@@ -106,7 +106,7 @@ impl<'a> Sleeper<'a> {
 
     /// Whether an item is ready, or the wait has to react to a shutdown or an interruption.
     #[inline]
-    pub(super) fn must_stay_awake(&self) -> bool {
+    fn must_stay_awake(&self) -> bool {
         self.was_cut_short()
             || self.has_unseen_shutdown()
             || self.mode.would_interrupt()
@@ -145,7 +145,7 @@ impl<'a> Sleeper<'a> {
 
     /// The earliest of the end of the wait, the next sweep for killed processes, and the times at which items may
     /// become ready by themselves. Call this after [`may_sleep`](Self::may_sleep), which updates the items' times.
-    #[inline]
+    #[inline(always)]
     fn wake_up_time(&self) -> Option<Deadline> {
         let mut earliest = self.at;
         let mut include = |time: Deadline| earliest = Some(earliest.map_or(time, |earliest| earliest.min(time)));

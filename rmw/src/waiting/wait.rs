@@ -54,100 +54,106 @@ pub fn wait_in(
     ready: &mut [bool],
     timeout: Option<Duration>,
 ) -> Result<Outcome> {
-    if context.registry().is_forked() {
-        return Err(Error::Forked);
-    }
+    context.check_not_forked()?;
     if ready.len() < items.len() {
-        return Err(Error::InvalidArgument(format!(
-            "the wait has {} items, but the array of results has room for {}",
-            items.len(),
-            ready.len()
-        )));
+        return Err(too_few_results(items.len(), ready.len()));
     }
-    let at = timeout.map(|timeout| if timeout.is_zero() { Deadline::at(0) } else { Deadline::after(timeout) });
+    let start = timeout.filter(|timeout| !timeout.is_zero()).map(|_| Deadline::now());
+    let limit = timeout.map(|timeout| (timeout, start.map_or(Deadline::at(0), |start| start.plus(timeout))));
     if mode == InterruptMode::UntilResumed {
         // A caller that asks why a wait ended wants to know of streams that end.
         for item in items {
             item.watch_streams();
         }
     }
+    let mut wait = Wait { mode, context, items, ready, limit };
     // A busy executor finds work at once, and need not prepare to sleep.
-    match step_or_collect(mode, context, items, ready, timeout, at) {
-        Some(outcome) => {
-            lock_step::announce(items);
-            adaptive_spin::end_wait(None, true);
-            Ok(outcome)
-        }
-        None => wait_slow(mode, context, items, ready, timeout, at),
+    if let Some(outcome) = wait.check() {
+        lock_step::announce(items);
+        adaptive_spin::end_wait(None, true);
+        return Ok(outcome);
     }
+    wait.poll_and_sleep(start.unwrap_or_else(Deadline::now))
 }
 
-/// The rest of a wait whose first check has found nothing ready.
-fn wait_slow(
+#[cold]
+fn too_few_results(items: usize, room: usize) -> Error {
+    Error::InvalidArgument(format!("the wait has {items} items, but the array of results has room for {room}"))
+}
+
+/// A wait in progress.
+struct Wait<'a> {
     mode: InterruptMode,
-    context: &Arc<Context>,
-    items: &[Waitable<'_>],
-    ready: &mut [bool],
-    timeout: Option<Duration>,
-    at: Option<Deadline>,
-) -> Result<Outcome> {
-    let mut sleeper = Sleeper::new(mode, context, items, at);
-    let mut pause: Option<SlowWait> = None;
-    loop {
-        if !sleeper.was_cut_short() {
-            // Fail if the domain's registry file was truncated, because no other process could end this wait any more.
-            context.check_whole()?;
+    context: &'a Arc<Context>,
+    items: &'a [Waitable<'a>],
+    ready: &'a mut [bool],
+    /// The caller's timeout, and when it ends.
+    limit: Option<(Duration, Deadline)>,
+}
+
+impl Wait<'_> {
+    /// The rest of a wait whose first check has found nothing ready.
+    fn poll_and_sleep(&mut self, mut now: Deadline) -> Result<Outcome> {
+        let mut sleeper = Sleeper::new(self.mode, self.context, self.items, self.limit.map(|(_, end)| end));
+        let mut pause: Option<SlowWait> = None;
+        loop {
+            if !sleeper.was_cut_short() {
+                // If the domain's registry file was truncated, no other process could end this wait any more.
+                self.context.check_whole()?;
+            }
+            sleeper.check_shutdown(now);
+            if sleeper.was_cut_short() || sleeper.at.is_some_and(|end| end <= now) {
+                adaptive_spin::end_wait(pause, false);
+                return Ok(if sleeper.ends_as_ready { Outcome::Ready } else { Outcome::TimedOut });
+            }
+            let mut outcome = None;
+            let is_over = || {
+                outcome = self.check();
+                outcome.is_some()
+            };
+            let has_ended = pause.is_none() && pause.insert(SlowWait::begin_at(now)).poll_before(sleeper.at, is_over);
+            if !has_ended {
+                sleeper.sleep();
+                outcome = self.check();
+            }
+            if let Some(outcome) = outcome {
+                adaptive_spin::end_wait(pause, outcome != Outcome::Interrupted);
+                return Ok(outcome);
+            }
+            now = Deadline::now();
         }
-        let now = Deadline::now();
-        sleeper.check_shutdown(now);
-        if sleeper.was_cut_short() || sleeper.at.is_some_and(|end| end <= now) {
-            adaptive_spin::end_wait(pause, false);
-            return Ok(if sleeper.ends_as_ready { Outcome::Ready } else { Outcome::TimedOut });
+    }
+
+    /// Reports an interruption, or the items that are ready. During a lock-step run (in which one thread of the domain
+    /// works at a time), this first waits for the thread's turn.
+    #[inline(never)]
+    fn check(&mut self) -> Option<Outcome> {
+        let Wait { mode, context, items, .. } = *self;
+        context.registry().heed_alert();
+        if let Some(gate) = context.gate() {
+            if let Some(outcome) = lock_step::wait(gate, mode, context, items, self.ready, self.limit) {
+                return Some(outcome);
+            }
         }
-        let is_over = || sleeper.at.is_some_and(Deadline::passed) || sleeper.must_stay_awake();
-        let found = pause.is_none() && pause.insert(SlowWait::begin_at(now)).poll(is_over);
-        if !found {
-            sleeper.sleep();
+        if mode.is_interrupted() {
+            self.ready.fill(false);
+            return Some(Outcome::Interrupted);
         }
-        if let Some(outcome) = step_or_collect(mode, context, items, ready, timeout, at) {
-            adaptive_spin::end_wait(pause, outcome != Outcome::Interrupted);
-            return Ok(outcome);
+        if items.iter().any(Waitable::needs_sweeps) {
+            sweep(items);
         }
+        collect_ready(mode, items, self.ready)
     }
 }
 
-/// During a lock-step run (in which one thread of the domain works at a time), waits for the thread's turn. Otherwise
-/// as [`sweep_and_collect`].
-#[inline]
-fn step_or_collect(
-    mode: InterruptMode,
-    context: &Context,
-    items: &[Waitable<'_>],
-    ready: &mut [bool],
-    timeout: Option<Duration>,
-    at: Option<Deadline>,
-) -> Option<Outcome> {
-    context.registry().heed_alert();
-    if let Some(gate) = context.gate() {
-        if let Some(outcome) = lock_step::wait(gate, mode, context, items, ready, timeout.zip(at)) {
-            return Some(outcome);
-        }
-    }
-    sweep_and_collect(mode, items, ready)
-}
-
-/// Like [`collect_ready`], but first checks for an interruption, and sweeps for killed processes if an item depends on
-/// them.
-fn sweep_and_collect(mode: InterruptMode, items: &[Waitable<'_>], ready: &mut [bool]) -> Option<Outcome> {
-    if mode.is_interrupted() {
-        ready.fill(false);
-        return Some(Outcome::Interrupted);
-    }
+/// Checks for killed processes in the domains of the items that depend on them.
+#[cold]
+#[inline(never)]
+fn sweep(items: &[Waitable<'_>]) {
     let mut swept = std::ptr::null();
     for registry in items.iter().filter(|item| item.needs_sweeps()).filter_map(Waitable::context_registry) {
         if std::mem::replace(&mut swept, Arc::as_ptr(registry)) != Arc::as_ptr(registry) {
             registry.sweep();
         }
     }
-    collect_ready(mode, items, ready)
 }

@@ -17,6 +17,7 @@ use crate::waiting::interrupt_mode::InterruptMode;
 
 /// An item that a wait can wait for.
 #[derive(Clone, Copy)]
+#[repr(u8)]
 pub enum Waitable<'a> {
     /// A sample can be taken.
     Subscription(&'a Subscription),
@@ -61,6 +62,7 @@ impl Waitable<'_> {
         }
     }
 
+    #[inline(always)]
     fn report(&self, mode: InterruptMode) -> Report {
         let ready = match self {
             Waitable::Guard(guard) => guard.consume(),
@@ -94,6 +96,7 @@ impl Waitable<'_> {
     }
 
     /// Makes senders to this item wake the threads that sleep on `doorbell`, a futex word.
+    #[inline(always)]
     pub(super) fn listen(&self, doorbell: DoorbellId) {
         match self {
             Waitable::Subscription(subscription) => subscription.listen(doorbell),
@@ -117,6 +120,7 @@ impl Waitable<'_> {
 
     /// Whether the item depends on the death of other processes. A killed process sends no wake-up, so the wait must
     /// check for dead processes periodically.
+    #[inline]
     pub(super) fn needs_sweeps(&self) -> bool {
         match self {
             Waitable::Event(event) => event.needs_sweeps(),
@@ -129,6 +133,7 @@ impl Waitable<'_> {
     }
 
     /// The next time at which the item may become ready without a wake-up, in ns of CLOCK_MONOTONIC.
+    #[inline]
     pub(super) fn next_moment(&self) -> Option<u64> {
         match self {
             Waitable::Event(event) => event.next_moment(),
@@ -144,6 +149,7 @@ fn streams_of(subscription: &Subscription) -> Option<&DataReader> {
 }
 
 /// Checks a subscription for a caller that handles streams: the result is samples, a stream event, or nothing.
+#[cold]
 fn report_stream(subscription: &Subscription, data_reader: &DataReader) -> Report {
     // Ask for samples first. Then the check below also finds the end of a day (a publisher's session) that comes before
     // these samples.
@@ -157,6 +163,7 @@ fn report_stream(subscription: &Subscription, data_reader: &DataReader) -> Repor
 
 /// Reports which items are ready, and consumes what it reports. Ready samples take priority over stream events, except
 /// for events after which the stream continues.
+#[inline(always)]
 pub(super) fn collect_ready(mode: InterruptMode, items: &[Waitable<'_>], ready: &mut [bool]) -> Option<Outcome> {
     let mut found: Option<Outcome> = None;
     for (item, ready) in items.iter().zip(ready.iter_mut()) {

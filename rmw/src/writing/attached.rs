@@ -24,6 +24,7 @@ impl Attached<'_> {
     /// Writes the sample into a chunk, and checks the readers once more. A reader that joins between this check and the
     /// commit counts a sample without a message as lost.
     #[cold]
+    #[inline(never)]
     pub(crate) fn prepare(&self, memory: &mut RingMemory<'_>, scratch: &mut Scratch) -> Result<Prepared<'_>> {
         let size = memory.size;
         let reserved = memory.reserve_chunk().map_err(|source| no_memory(size, source))?;

@@ -102,6 +102,8 @@ impl BackPressure<'_> {
     /// Some readers limit their unread samples, and want the publisher to wait at that limit. Waits until they all have
     /// room for one more sample. After [`MAX_BLOCKING`] the publisher stops waiting for the readers that are still
     /// behind.
+    #[cold]
+    #[inline(never)]
     pub(crate) fn wait_for_bounded(&self, readers: &mut Readers) {
         let held_back = |readers: &mut Readers| readers.held_back_by(self.context, self.offer, self.head);
         if !readers.any_waited_for() || held_back(readers).is_none() {

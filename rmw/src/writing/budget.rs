@@ -122,6 +122,11 @@ impl RingMemory<'_> {
         if self.writer.growth() == 0 {
             return Ok(());
         }
+        self.grow_ring(ring)
+    }
+
+    #[cold]
+    fn grow_ring(&mut self, ring: &AtomicU64) -> Result<(), AllocError> {
         self.admit(Writer::growth);
         self.allocate(self.writer.growth(), |writer, cache| writer.make_room(cache, ring))?;
         self.offer_samples();
@@ -160,7 +165,7 @@ impl RingMemory<'_> {
     }
 
     /// Makes a sample visible to readers. Returns its sequence number.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn commit(&mut self, sample: Prepared<'_>, scratch: &Scratch, hot: &HotCell) -> error::Result<u64> {
         let hold = &mut |chunk| self.readers.hold(self.context.registry(), self.offer, chunk);
         sample.commit(self.cache, self.writer, scratch, hot.head(), hot.ring(), hold)
@@ -174,6 +179,7 @@ impl RingMemory<'_> {
     }
 
     /// Retires all samples. The caller has checked that no reader needs them.
+    #[inline(never)]
     pub(crate) fn retire_all(&mut self) {
         self.writer.retire_all(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.offer, chunk));
     }
@@ -187,6 +193,7 @@ impl RingMemory<'_> {
         }
     }
 
+    #[inline(never)]
     fn settle_slow(&mut self, ring: &AtomicU64, deepest: u32) {
         let size = self.size as u64;
         if self.history_can_expire() && self.cache.in_use() > KEEP {

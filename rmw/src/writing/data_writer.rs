@@ -195,6 +195,7 @@ impl DataWriter {
     }
 
     /// Waits until the samples that may not be dropped leave room for one more, in number and in the share of memory.
+    #[inline(never)]
     fn wait_for_lossless(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<()> {
         state.update_acknowledged();
         let window = match state.retention.queue_window {
@@ -249,7 +250,7 @@ impl DataWriter {
     /// done any waiting for slow readers.
     fn send_now(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
         let (registry, offer, hot) = (self.context.registry(), &self.offer, self.hot()?);
-        let (window, last_chunk) = self.retention(state, size, content);
+        let (window, last_chunk) = self.retention(state, hot, size, content);
         let deepest = state.readers.deepest();
         let (mut memory, SendState { scratch, loans, mode, mut keys }) = self.memory(state, size);
         memory.writer.set_window(window + u32::from(last_chunk == LastChunk::FreeAfterwards));
@@ -265,9 +266,7 @@ impl DataWriter {
             None => mode.commit(sample, &mut memory, scratch, hot)?,
             Some(keys) => mode.commit_keyed(keys, sample, &mut memory, scratch, hot)?,
         };
-        if let Some(meta) = memory.writer.last_meta(memory.cache) {
-            registry.note_sent(offer.slot, meta.sent_at);
-        }
+        registry.note_sent(offer.slot, memory.writer.last_meta().sent_at);
         memory.readers.notify(registry, offer, memory.writer.head());
         memory.offer_samples();
         if let Some(keys) = keys {
@@ -283,14 +282,14 @@ impl DataWriter {
 
     /// How many of the newest samples have to stay in the ring, including the one that is about to be sent. Those are
     /// the history for late joiners, and the samples that a matched reader has not read, up to that reader's depth.
-    fn retention(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> (u32, LastChunk) {
+    fn retention(&self, state: &mut WriterState, hot: &HotCell, size: usize, content: Content<'_>) -> (u32, LastChunk) {
         let WriterState { writer, readers, early, retention, history, .. } = state;
         let backlog = readers.backlog(&self.context, &self.offer, writer.head(), size);
         if let Some(window) = retention.queue_window {
             return (backlog.max(window as u32), LastChunk::Keep);
         }
         let first_samples = early.kept(readers, writer.head(), size);
-        self.show_kept(backlog > 0, first_samples > 0);
+        self.show_kept(hot, backlog > 0, first_samples > 0);
         let backlog = backlog.max(first_samples);
         let depth = readers.deepest_unread(self.context.registry(), self.offer.bit());
         let unread = match self.offer.readers {
@@ -311,11 +310,10 @@ impl DataWriter {
 
     /// Tells evictors of the samples that are kept for readers which may not be in the registry.
     #[inline]
-    fn show_kept(&self, has_backlog: bool, has_first_samples: bool) {
-        let registry = self.context.registry();
-        let Some(shown) = registry.hot(self.offer.slot.index).map(HotCell::qos) else { return };
+    fn show_kept(&self, hot: &HotCell, has_backlog: bool, has_first_samples: bool) {
+        let shown = hot.qos();
         if shown.has_backlog() != has_backlog || shown.has_first_samples() != has_first_samples {
-            registry.show_kept(self.offer.slot, has_backlog, has_first_samples);
+            self.context.registry().show_kept(self.offer.slot, has_backlog, has_first_samples);
         }
     }
 

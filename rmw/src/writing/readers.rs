@@ -213,6 +213,15 @@ impl Readers {
     /// `head`.
     #[inline]
     pub(crate) fn backlog(&mut self, context: &Context, offer: &Offer, head: u64, size: usize) -> u32 {
+        if self.backlog.is_none() {
+            return 0;
+        }
+        self.add_to_backlog(context, offer, head, size)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn add_to_backlog(&mut self, context: &Context, offer: &Offer, head: u64, size: usize) -> u32 {
         let Some(backlog) = &mut self.backlog else { return 0 };
         let arrived = self.list.iter_mut().filter(|reader| reader.remote.is_some()).map(|reader| {
             let table = context.registry().hot(reader.slot.index)?.ack_table();
@@ -329,12 +338,15 @@ impl Readers {
 
     /// The largest depth of a matched reader that has unread samples of this data writer's class. 0: all readers have
     /// read everything.
+    #[inline]
     pub(crate) fn deepest_unread(&self, registry: &Registry, bit: u64) -> u32 {
-        let unread = self.list.iter().filter(|reader| {
-            let hot = registry.hot(reader.slot.index);
-            hot.is_some_and(|hot| !is_drained(hot, bit))
-        });
-        unread.map(|reader| reader.depth).max().unwrap_or(0)
+        let mut deepest = 0;
+        for reader in &self.list {
+            if reader.depth > deepest && registry.hot(reader.slot.index).is_some_and(|hot| !is_drained(hot, bit)) {
+                deepest = reader.depth;
+            }
+        }
+        deepest
     }
 
     /// Works like [`deepest_unread`](Self::deepest_unread) for the readers whose depth counts for each key. The others

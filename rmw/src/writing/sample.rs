@@ -29,6 +29,7 @@ pub(crate) struct Sample<'a> {
 
 impl<'a> Sample<'a> {
     /// Serializes the message into reserved memory. A body that goes into a slot is in `scratch` afterwards.
+    #[inline(always)]
     pub(crate) fn prepare(
         &self,
         mut reserved: Reservation,
@@ -50,10 +51,7 @@ impl<'a> Sample<'a> {
                     logged: None,
                 });
             }
-            Ok(written) => Error::Other(format!(
-                "the message changed while it was serialized: {written} bytes written, {} announced",
-                self.size
-            )),
+            Ok(written) => has_changed(written, self.size),
             Err(error) => error,
         };
         writer.abandon(cache, reserved);
@@ -61,6 +59,12 @@ impl<'a> Sample<'a> {
     }
 }
 
+#[cold]
+fn has_changed(written: usize, announced: usize) -> Error {
+    Error::Other(format!("the message changed while it was serialized: {written} bytes written, {announced} announced"))
+}
+
+#[cold]
 pub(crate) fn no_memory(size: usize, source: AllocError) -> Error {
     Error::Alloc { what: format!("a sample of {size} bytes"), source }
 }
@@ -105,6 +109,7 @@ impl<'a> Prepared<'a> {
     }
 
     /// Reads the clock, passes the sample's number and time to the callback, and returns the sample's metadata.
+    #[inline(always)]
     fn stamp(&self, sequence: u64) -> SlotMeta {
         let sent_at = mono_ns();
         let source_timestamp = wall_at(sent_at);
@@ -160,6 +165,7 @@ impl<'a> Prepared<'a> {
 
     /// Gives the sample the next sequence number of the ring, and makes it visible to readers. `scratch` is the buffer
     /// with which the sample was prepared.
+    #[inline(always)]
     pub(crate) fn commit(
         self,
         cache: &mut Cache,

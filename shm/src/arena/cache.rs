@@ -221,6 +221,15 @@ impl Cache {
 
     #[inline]
     fn find(&self, number: u16) -> Result<usize, usize> {
+        // Most endpoints have all their blocks in one segment.
+        if self.segments.first().is_some_and(|first| first.number == number) {
+            return Ok(0);
+        }
+        self.search(number)
+    }
+
+    #[inline(never)]
+    fn search(&self, number: u16) -> Result<usize, usize> {
         self.segments.binary_search_by_key(&number, |mapped| mapped.number)
     }
 

@@ -25,6 +25,7 @@ impl Parking {
         self.park_with(doorbell, || fence(Ordering::SeqCst))
     }
 
+    #[inline]
     pub(crate) fn park_with<'a>(&'a self, doorbell: Doorbell<'a>, fence: impl FnOnce()) -> Parked<'a> {
         let mut threads = self.threads.lock();
         *threads += 1;

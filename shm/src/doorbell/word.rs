@@ -31,6 +31,7 @@ impl<'a> Doorbell<'a> {
 
     /// Clears PARKED, because no thread sleeps here any more. Do not call this while another thread of the process is
     /// parked here: see [`Parking`](super::Parking).
+    #[inline]
     pub fn disarm(&self) {
         self.0.fetch_and(!PARKED, Ordering::Relaxed);
     }
@@ -43,6 +44,7 @@ impl<'a> Doorbell<'a> {
 
     /// Like [`wake`](Self::wake), for a caller that has executed `fence(SeqCst)` since it stored its work. So one fence
     /// serves many doorbells.
+    #[inline]
     pub fn wake_after_fence(&self) -> bool {
         self.wake_with(|| ())
     }
@@ -58,10 +60,12 @@ impl<'a> Doorbell<'a> {
     }
 
     /// The word to sleep on.
+    #[inline]
     pub fn word(&self) -> &'a AtomicU32 {
         self.0
     }
 
+    #[inline]
     pub(crate) fn arm_with(&self, fence: impl FnOnce()) -> u32 {
         let mut word = self.0.load(Ordering::Relaxed);
         let armed = loop {
@@ -78,6 +82,7 @@ impl<'a> Doorbell<'a> {
         armed
     }
 
+    #[inline]
     fn wake_with(&self, fence: impl FnOnce()) -> bool {
         let Some(woken) = self.announce_with(fence) else { return false };
         crash_point!("doorbell.announced");
@@ -87,6 +92,7 @@ impl<'a> Doorbell<'a> {
     }
 
     /// The first half of a ring. Returns the announced word if threads are parked here. The caller must then wake them.
+    #[inline]
     pub(crate) fn announce_with(&self, fence: impl FnOnce()) -> Option<u32> {
         // ORDERING(park.ring): the work is stored before the read of PARKED. Pairs with the fence of `arm`. Model:
         // doorbell::models.
@@ -103,6 +109,7 @@ impl<'a> Doorbell<'a> {
     }
 
     /// The second half of a ring, after the wake: clears PARKED, unless the word has changed since the announcement.
+    #[inline]
     pub(crate) fn settle(&self, woken: u32) {
         // When this fails, a thread has armed or left, or another ringer has announced. That ringer then settles.
         let _ = self.0.compare_exchange(woken, woken & !(PARKED | RUNG), Ordering::Relaxed, Ordering::Relaxed);

@@ -24,11 +24,13 @@ impl Deadline {
     }
 
     /// The time at which the host's CLOCK_MONOTONIC shows `nanos`.
+    #[inline]
     pub fn at(nanos: u64) -> Deadline {
         Deadline(nanos.min(i64::MAX as u64))
     }
 
     /// The deadline in nanoseconds of the host's CLOCK_MONOTONIC.
+    #[inline]
     pub fn nanos(self) -> u64 {
         self.0
     }
@@ -45,6 +47,7 @@ impl Deadline {
     }
 
     /// Whether the deadline has been reached.
+    #[inline]
     pub fn passed(self) -> bool {
         now_nanos() >= self.0
     }
@@ -68,10 +71,27 @@ impl Deadline {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn now_nanos() -> u64 {
+    read(libc::CLOCK_MONOTONIC).wrapping_sub(Deadline::offset()).max(0) as u64
+}
+
+/// The wall clock at the kernel's last tick, in nanoseconds since 1970.
+#[inline]
+pub fn coarse_wall_nanos() -> i64 {
+    read(libc::CLOCK_REALTIME_COARSE)
+}
+
+/// This process's own CLOCK_MONOTONIC at the kernel's last tick, in nanoseconds.
+#[inline]
+pub fn coarse_monotonic_nanos() -> i64 {
+    read(libc::CLOCK_MONOTONIC_COARSE)
+}
+
+#[inline]
+fn read(clock: libc::clockid_t) -> i64 {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the clock exists on every Linux, and `now` lives through the call.
-    unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC, &mut now) };
-    (now.tv_sec as u64 * 1_000_000_000 + now.tv_nsec as u64).saturating_add_signed(-Deadline::offset())
+    // SAFETY: these clocks exist on every Linux, and `now` lives through the call.
+    unsafe { libc::clock_gettime(clock, &mut now) };
+    now.tv_sec * 1_000_000_000 + now.tv_nsec
 }

@@ -12,6 +12,6 @@ mod one;
 #[cfg(test)]
 mod tests;
 
-pub use deadline::Deadline;
+pub use deadline::{coarse_monotonic_nanos, coarse_wall_nanos, Deadline};
 pub use many::wait_any;
 pub use one::{wait, wake_all, WaitEnd};

@@ -57,10 +57,15 @@ pub fn wake_all(word: &AtomicU32) -> u32 {
 
 /// Interprets the result of a futex system call. That call must be the thread's last system call, because this function
 /// reads errno.
+#[inline]
 pub(super) fn end_of(result: libc::c_long) -> WaitEnd {
     if result >= 0 {
         return WaitEnd::Woken;
     }
+    end_of_error()
+}
+
+fn end_of_error() -> WaitEnd {
     match std::io::Error::last_os_error().raw_os_error() {
         Some(libc::ETIMEDOUT) => WaitEnd::TimedOut,
         Some(libc::EINTR) => WaitEnd::Signal,

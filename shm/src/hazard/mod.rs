@@ -128,6 +128,7 @@ impl<'a> HazardTable<'a> {
         }
     }
 
+    #[inline]
     fn slot(&self, word: &'a AtomicU64, index: usize) -> HazardSlot<'a> {
         if self.words[0].load(Ordering::Relaxed) < index as u64 {
             // Word 0 is raised before any announcement in the new word, and the reader's fence keeps that order. So a
@@ -171,7 +172,21 @@ impl HazardSlot<'_> {
     }
 }
 
+/// Gives a reader its hazard word. A reader asks only for a sample that has a chunk.
+pub trait Hazard {
+    /// `None` if no word is free.
+    fn slot(&self) -> Option<&HazardSlot<'_>>;
+}
+
+impl Hazard for HazardSlot<'_> {
+    #[inline]
+    fn slot(&self) -> Option<&HazardSlot<'_>> {
+        Some(self)
+    }
+}
+
 impl Drop for HazardSlot<'_> {
+    #[inline]
     fn drop(&mut self) {
         if !self.kept {
             release(self.word, &self.taken, self.bit);
@@ -180,6 +195,7 @@ impl Drop for HazardSlot<'_> {
 }
 
 /// Clears a hazard word and marks it as free.
+#[inline]
 fn release(word: &AtomicU64, taken: &AtomicU64, bit: u64) {
     // ORDERING(hazard.clear): Release: the reads of the chunk are over before its memory is used again. Pairs with
     // `scan`.

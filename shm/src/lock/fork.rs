@@ -34,7 +34,6 @@ static INSTALL: Once = Once::new();
 /// A number that differs between a forked child and its parent. An object stores the number when it is created. If the
 /// number has changed since, an ancestor of this process created the object, and this process does not hold the
 /// object's locks.
-#[inline]
 pub fn fork_generation() -> u32 {
     INSTALL.call_once(|| {
         // SAFETY: three handlers of the right type, which live as long as the code does.
@@ -44,6 +43,12 @@ pub fn fork_generation() -> u32 {
         assert!(failed == 0, "pthread_atfork failed with {failed}");
     });
     GENERATION.load(Ordering::Relaxed)
+}
+
+/// Whether it was an ancestor of this process that got `generation` from [`fork_generation`].
+#[inline]
+pub fn has_forked_since(generation: u32) -> bool {
+    GENERATION.load(Ordering::Relaxed) != generation
 }
 
 /// An open lock file, which `fork` closes in the child.

@@ -17,4 +17,4 @@ mod fork;
 mod tests;
 
 pub use file::LockFile;
-pub use fork::{fork_generation, ForkSafe};
+pub use fork::{fork_generation, has_forked_since, ForkSafe};

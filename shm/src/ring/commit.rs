@@ -47,6 +47,7 @@ impl<S: Strength> Writer<S> {
     /// # Panics
     /// When `inline` is shorter than was reserved.
     #[expect(clippy::too_many_arguments, reason = "the hot cell's words and the hazards belong to the layer above")]
+    #[inline(always)]
     pub fn commit(
         &mut self,
         arena: &mut impl BlockAllocator,
@@ -65,6 +66,7 @@ impl<S: Strength> Writer<S> {
         }
         crash_point!("ring.slot_committed");
         self.head = seq;
+        self.last_meta = meta;
         self.chunks.push_back(reservation.block);
         self.kept_bytes += reservation.block.map_or(0, |block| block.len);
         head.store(seq, S::HEAD);
@@ -74,7 +76,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Writes the sample into its slot.
-    #[inline]
+    #[inline(always)]
     fn fill(
         &self,
         arena: &impl BlockAllocator,
@@ -120,16 +122,16 @@ impl Slot<'_> {
 /// Stores bytes as words, and pads the last word with zeros. Bytes that do not fit into `words` are dropped.
 #[inline]
 fn store_bytes(words: &[AtomicU64], bytes: &[u8]) {
-    let mut words = words.iter();
-    let mut rest = bytes;
-    while let Some((eight, tail)) = rest.split_first_chunk::<8>() {
-        let Some(word) = words.next() else { return };
-        word.store(u64::from_ne_bytes(*eight), Ordering::Relaxed);
-        rest = tail;
+    let whole = bytes.chunks_exact(8);
+    let rest = whole.remainder();
+    for (word, eight) in words.iter().zip(whole) {
+        word.store(u64::from_ne_bytes(eight.try_into().unwrap_or_default()), Ordering::Relaxed);
     }
-    if let (false, Some(word)) = (rest.is_empty(), words.next()) {
-        let mut last = [0; 8];
-        last[..rest.len()].copy_from_slice(rest);
-        word.store(u64::from_ne_bytes(last), Ordering::Relaxed);
+    if rest.is_empty() {
+        return;
+    }
+    if let Some(word) = words.get(bytes.len() / 8) {
+        let last = rest.iter().rev().fold(0, |last, byte| last << 8 | u64::from(*byte));
+        word.store(last.to_le(), Ordering::Relaxed);
     }
 }

@@ -14,7 +14,14 @@ impl<S: Strength> Writer<S> {
     #[inline]
     pub fn offer(&mut self, arena: &impl BlockAllocator, route: Route, is_in_use: impl Fn(u64) -> bool) {
         let new = self.head - std::mem::replace(&mut self.offered, self.head);
-        let Some(region) = self.region.filter(|_| self.kept_bytes >= LARGE) else { return };
+        if self.kept_bytes >= LARGE {
+            self.offer_newest(arena, new, route, is_in_use);
+        }
+    }
+
+    #[inline(never)]
+    fn offer_newest(&self, arena: &impl BlockAllocator, new: u64, route: Route, is_in_use: impl Fn(u64) -> bool) {
+        let Some(region) = self.region else { return };
         for (chunk, sequence) in self.chunks.iter().rev().zip((self.head + 1 - new..=self.head).rev()) {
             let Some(block) = *chunk else { continue };
             if chunk_ref(block).is_some_and(|chunk| is_in_use(chunk.id(self.owner_ctx))) {

@@ -27,6 +27,26 @@ impl Default for InlineBuf {
     }
 }
 
+/// Memory for the copy of an inline body.
+pub(super) trait Buffer {
+    /// Room for `count` words, which fit into a slot.
+    fn room(&mut self, count: usize) -> &mut [u64];
+}
+
+impl Buffer for InlineBuf {
+    #[inline]
+    fn room(&mut self, count: usize) -> &mut [u64] {
+        &mut self.words[..count]
+    }
+}
+
+impl Buffer for Vec<u64> {
+    fn room(&mut self, count: usize) -> &mut [u64] {
+        self.resize(count, 0);
+        self
+    }
+}
+
 /// A sample's body, which stays mapped for `'a`. An inline body is 8-aligned. A body in a chunk may begin at any byte.
 ///
 /// A chunk is in memory that its owner can write. A correct owner does not write it while the reader's hazard is set,

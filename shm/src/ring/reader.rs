@@ -3,14 +3,14 @@
 //! *hazard* word, so that the writer does not reuse the chunk meanwhile.
 
 use super::desc::{ChunkRef, RingDesc};
-use super::payload::{InlineBuf, Loan, LoanedBody, Payload};
+use super::payload::{Buffer, InlineBuf, Loan, LoanedBody, Payload};
 use super::segments::Segments;
 use super::slot::{
     classify, committed, retired, BodyLocation, Header, Slot, SlotMeta, SlotStatus, HEADER, MAX_SEQUENCE,
 };
 use super::strength::{Full, Strength};
 use crate::crash_point;
-use crate::hazard::{Announcement, HazardSlot};
+use crate::hazard::{Announcement, Hazard, HazardSlot};
 use crate::sync::{AtomicU64, Ordering};
 
 /// How often a reader retries because the ring has moved. No ring moves that often: each move doubles the capacity,
@@ -121,14 +121,13 @@ impl<'a> SlotLookup<'a> {
     /// Copies the header, and an inline body into `buf`, and checks that both belong to the sample. For a body in a
     /// chunk the check is left to the caller, which must announce the chunk first.
     #[inline]
-    fn copy<S: Strength>(&self, buf: &mut InlineBuf) -> Result<(SlotMeta, BodyLocation), Miss> {
+    fn copy<S: Strength>(&self, buf: &mut impl Buffer) -> Result<(SlotMeta, BodyLocation), Miss> {
         let header = Header::load(self.slot.header);
         let location = header.location(self.inline);
         match location {
             Ok(BodyLocation::Chunk(..)) => {}
             Ok(BodyLocation::Inline(len)) => {
-                let words = len.div_ceil(8);
-                for (to, from) in buf.words.iter_mut().zip(&self.slot.body[..words.min(self.slot.body.len())]) {
+                for (to, from) in buf.room(len.div_ceil(8)).iter_mut().zip(self.slot.body) {
                     *to = from.load(Ordering::Relaxed);
                 }
                 self.validate::<S>()?;
@@ -175,7 +174,7 @@ fn unless_moved<S: Strength>(desc: &AtomicU64, word: u64, answer: ReadError) -> 
 }
 
 /// Repeats `attempt` until the ring does not move during it.
-#[inline]
+#[inline(always)]
 fn retrying<T>(mut attempt: impl FnMut() -> Result<T, Miss>) -> Result<T, ReadError> {
     for _ in 0..MAX_MOVES {
         match attempt() {
@@ -275,7 +274,7 @@ pub fn read<R>(
     desc: &AtomicU64,
     owner_ctx: u16,
     seq: u64,
-    hazard: &HazardSlot<'_>,
+    hazard: &impl Hazard,
     buf: &mut InlineBuf,
     f: impl FnOnce(SlotMeta, Payload<'_>) -> R,
 ) -> Result<R, ReadError> {
@@ -288,7 +287,7 @@ pub(super) fn read_with<S: Strength, R>(
     desc: &AtomicU64,
     owner_ctx: u16,
     seq: u64,
-    hazard: &HazardSlot<'_>,
+    hazard: &impl Hazard,
     buf: &mut InlineBuf,
     f: impl FnOnce(SlotMeta, Payload<'_>) -> R,
 ) -> Result<R, ReadError> {
@@ -308,19 +307,20 @@ enum Located<'a> {
     Chunk(ChunkRef, Payload<'a>, Announcement<'a>),
 }
 
-#[inline]
+#[inline(always)]
 fn locate<'a, S: Strength>(
     segs: &'a (impl Segments + ?Sized),
     desc: &AtomicU64,
     owner_ctx: u16,
     seq: u64,
-    hazard: &'a HazardSlot<'_>,
-    buf: &mut InlineBuf,
+    hazard: &'a impl Hazard,
+    buf: &mut impl Buffer,
 ) -> Result<(SlotMeta, Located<'a>), Miss> {
     let lookup = SlotLookup::open::<S>(segs, desc, seq)?;
     match lookup.copy::<S>(buf)? {
         (meta, BodyLocation::Inline(len)) => Ok((meta, Located::Buffer(len))),
         (meta, BodyLocation::Chunk(chunk, len)) => {
+            let hazard = hazard.slot().ok_or_else(|| Miss::invalid("no hazard word is free"))?;
             let held =
                 hazard.announce(chunk.id(owner_ctx)).ok_or_else(|| Miss::invalid("the hazard slot is in use"))?;
             crash_point!("reader.announced");
@@ -337,12 +337,12 @@ pub fn read_loan<'a>(
     seq: u64,
     hazard: HazardSlot<'a>,
 ) -> Result<Loan<'a>, ReadError> {
-    let mut buf = InlineBuf::new();
+    let mut buf = Vec::new();
     let (meta, located) = retrying(|| locate::<Full>(segs, desc, owner_ctx, seq, &hazard, &mut buf))?;
     // The loan keeps the hazard slot, which clears the word when the loan is dropped.
     let located = std::mem::ManuallyDrop::new(located);
     Ok(match *located {
-        Located::Buffer(len) => Loan { meta, len, body: LoanedBody::Copy(buf.words[..len.div_ceil(8)].to_vec()) },
+        Located::Buffer(len) => Loan { meta, len, body: LoanedBody::Copy(buf) },
         Located::Chunk(chunk, body, _) => Loan { meta, len: body.len(), body: LoanedBody::Chunk(chunk, hazard) },
     })
 }

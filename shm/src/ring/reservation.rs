@@ -59,6 +59,7 @@ pub struct Body<'a> {
 impl Reservation {
     /// The bytes of the chunk, to write the body into them. No reader sees them before the commit. `None` if the body
     /// is inline.
+    #[inline(always)]
     pub fn body<'a>(&'a mut self, arena: &impl BlockAllocator) -> Option<Body<'a>> {
         let block = self.block?;
         let segment = arena.segment(block.segment)?.clone();

@@ -32,7 +32,7 @@ impl<S: Strength> Writer<S> {
 
     /// Retires the oldest sample, even if it is within the window. A reader that has not read it gets
     /// `ReadError::Lapped`.
-    #[inline]
+    #[inline(never)]
     pub fn retire_oldest(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
         let seq = self.head + 1 - self.chunks.len() as u64;
         let Some(chunk) = self.chunks.pop_front() else { return };
@@ -47,6 +47,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Frees the chunk of a slot that was just retired, and the chunks in limbo that no hazard names any more.
+    #[inline(never)]
     fn release(&mut self, arena: &mut impl BlockAllocator, block: Block, hazard_held: &mut dyn FnMut(u64) -> bool) {
         S::retired();
         if !self.limbo.is_empty() {

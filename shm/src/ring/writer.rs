@@ -27,6 +27,7 @@ pub struct Writer<S = Full> {
     pub(super) stride: usize,
     pub(super) window: u32,
     pub(super) head: u64,
+    pub(super) last_meta: SlotMeta,
     pub(super) generation: u64,
     pub(super) region: Option<Region>,
     /// The samples that are kept, with the chunk of each that has one. The last one is sample `head`.
@@ -57,6 +58,7 @@ impl<S: Strength> Writer<S> {
             stride: stride.clamp(LINE as usize, MAX_STRIDE).next_multiple_of(LINE as usize),
             window: window.clamp(1, MAX_WINDOW),
             head: 0,
+            last_meta: SlotMeta::default(),
             generation: 0,
             region: None,
             chunks: VecDeque::new(),
@@ -102,9 +104,9 @@ impl<S: Strength> Writer<S> {
         self.head
     }
 
-    /// The metadata of the last sample. `None` before the first commit.
-    pub fn last_meta(&self, arena: &impl BlockAllocator) -> Option<SlotMeta> {
-        self.slot(arena, self.head).map(|slot| Header::load(slot.header).meta)
+    /// The metadata of the last sample. All zero before the first commit.
+    pub fn last_meta(&self) -> SlotMeta {
+        self.last_meta
     }
 
     /// When a sample was sent, in ns of CLOCK_MONOTONIC. `None` if the writer does not keep the sample.
@@ -121,7 +123,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// The slot of a sequence number. `None` before the first commit.
-    #[inline]
+    #[inline(always)]
     pub(super) fn slot<'m>(&self, arena: &'m impl BlockAllocator, seq: u64) -> Option<Slot<'m>> {
         let region = self.region?;
         slot_at(arena.words(region.block), region.log2_capacity, self.stride, seq)

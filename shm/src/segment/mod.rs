@@ -32,6 +32,7 @@ mod viewpoint;
 pub use access::Access;
 pub use dir::DomainDir;
 pub use error::{with_remedy, CreateError, DirError, OpenError, REMOVED};
+pub use fault::has_lost_pages;
 pub use owned::Segment;
 pub use socket::{receive_files, send_files};
 pub use sys::{reopen, Space};

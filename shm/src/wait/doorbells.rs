@@ -191,6 +191,7 @@ static PROCESS: OnceLock<DoorbellTable> = OnceLock::new();
 
 /// The table of this process. The first context or [`Interrupt`](super::Interrupt) creates the table, so that no signal
 /// handler has to.
+#[inline]
 pub(super) fn process() -> &'static DoorbellTable {
     PROCESS.get_or_init(|| {
         // SAFETY: a handler of the right type that lives as long as the code does.
@@ -209,6 +210,7 @@ extern "C" fn start_child() {
 }
 
 /// The interrupt flag of the process.
+#[inline]
 pub fn interruption() -> Interruption {
     process().interruption()
 }

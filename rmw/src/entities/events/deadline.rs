@@ -72,7 +72,12 @@ impl OfferedDeadline {
     /// Notes that a sample was published. Returns true for the first sample: from then on, waiting threads must also
     /// watch the clock.
     pub(super) fn published(&self) -> bool {
-        let Some(periods) = &self.0 else { return false };
+        self.0.as_ref().is_some_and(Self::begin_period)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn begin_period(periods: &Mutex<Periods>) -> bool {
         let mut periods = periods.lock();
         let first = periods.last.is_none();
         periods.sample(mono_ns());

@@ -56,6 +56,8 @@ impl Assertions {
     /// Asserts that the publisher with this cell in the shared registry is alive. Returns true if the publisher was not
     /// alive until now. The caller must then wake the subscriptions that watch its liveliness. The lease began `age`
     /// nanoseconds ago. If that lease has already ended, nothing changes.
+    #[cold]
+    #[inline(never)]
     pub(super) fn assert(&self, cell: &HotCell, age: u64) -> bool {
         let Some(asserted) = &self.0 else { return false };
         let asserted = &mut *asserted.lock();

@@ -99,11 +99,13 @@ impl Events {
 
     /// Asserts that the publisher is alive. Returns true if the publisher was not alive until now. The caller must then
     /// wake the subscriptions that watch its liveliness.
+    #[inline]
     pub(crate) fn assert_liveliness(&self) -> bool {
         self.assert_liveliness_since(0)
     }
 
     /// Works like [`assert_liveliness`](Self::assert_liveliness), for a lease that began `age` nanoseconds ago.
+    #[inline]
     pub(crate) fn assert_liveliness_since(&self, age: u64) -> bool {
         let Own::Publisher { assertions, .. } = &self.own else { return false };
         assertions.are_needed()
@@ -112,6 +114,7 @@ impl Events {
 
     /// The publisher has sent a sample. `revived` is what [`assert_liveliness`](Self::assert_liveliness) returned
     /// before that.
+    #[inline]
     pub(crate) fn published(&self, revived: bool) {
         let Own::Publisher { offered, .. } = &self.own else { return };
         if offered.published() || revived {

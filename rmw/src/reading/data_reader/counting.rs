@@ -19,6 +19,7 @@ pub(super) struct ArrivalCounter {
 
 impl ArrivalCounter {
     /// Counts the samples that have arrived since the last count.
+    #[inline(never)]
     pub(super) fn count(&mut self, sources: &mut Sources) {
         for index in 0..sources.len() {
             if let Some(head) = sources.head(&sources[index]).filter(|_| sources[index].is_reading()) {

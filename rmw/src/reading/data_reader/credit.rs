@@ -22,6 +22,8 @@ struct Run {
 
 impl HeldCredit {
     /// Holds the credit of a sample that the user has just taken.
+    #[cold]
+    #[inline(never)]
     pub(super) fn hold(&mut self, sources: &mut Sources, index: usize, sequence: u64) {
         sources.add_held(index, sequence);
         self.count += 1;

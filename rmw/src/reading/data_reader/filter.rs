@@ -81,6 +81,8 @@ impl Filtered {
     }
 
     /// Whether a take would find a sample, or report an error.
+    #[cold]
+    #[inline(never)]
     pub(super) fn has_data(&mut self, queue: &mut SampleQueue) -> bool {
         let found = self.filter_unread(queue).and_then(|_| self.front(queue));
         queue.prune();
@@ -98,6 +100,8 @@ impl Filtered {
     }
 
     /// Takes the oldest sample that passes.
+    #[cold]
+    #[inline(never)]
     pub(super) fn take(&mut self, queue: &mut SampleQueue, read: ReadOne<'_>) -> Result<Option<Taken>> {
         self.filter_unread(queue)?;
         while let Some((index, sequence)) = self.front(queue)? {

@@ -23,6 +23,8 @@ pub(super) struct RelayedSeen(Vec<(u32, u32)>);
 impl RelayedSeen {
     /// Skips the next samples of the publisher at `index`, as long as they are duplicates, or were published before
     /// a reader that wants no history has joined. Returns whether it skipped any.
+    #[cold]
+    #[inline(never)]
     pub(super) fn skip_known(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> bool {
         sources.advance_while(index, |sources, source| {
             let Ok(Some(meta)) = samples.meta(sources, source, source.watermark() + 1) else { return false };
@@ -40,6 +42,8 @@ impl RelayedSeen {
         }
     }
 
+    #[cold]
+    #[inline(never)]
     fn note_slow(&mut self, meta: &SlotMeta) {
         let Related::Relayed(relayed @ Relayed { origin, sequence, .. }) = Related::of_sample(meta) else { return };
         // Never move the remembered number back. A filter sees a message before the user takes it, and may have seen

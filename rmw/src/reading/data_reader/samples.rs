@@ -9,7 +9,7 @@ use super::journal::Journals;
 use super::key_index::{self, KeyIndex, Stored};
 use super::sources::{JournalLink, SendTime, Source, SourceId, Sources};
 use crate::domain::peers::{AllViews, LoanViews};
-use crate::reading::hazard::hazard;
+use crate::reading::hazard::{hazard, LazyHazard};
 use crate::values::attachment::AttachmentHeader;
 use crate::values::error::Result;
 use crate::values::message::{Incoming, Sink};
@@ -52,7 +52,7 @@ impl Samples {
     ) -> Result<Option<R>> {
         let mut visitor = Some(visitor);
         if let Some(cell) = sources.cell(source) {
-            let hazard = hazard(&sources.registry)?;
+            let hazard = LazyHazard::new(&sources.registry);
             let memory = self.views.memory(source.context_id, sources.setup.context.peers());
             let (number, buffer) = (source.in_ring(sequence), self.buffer.get_or_insert_default());
             let found = ring::read(&memory, cell.ring(), source.context, number, &hazard, buffer, |meta, body| {
@@ -67,11 +67,13 @@ impl Samples {
                 }
                 Err(_) => memory.granted()?,
             }
+            hazard.granted()?;
         }
         visitor.map_or(Ok(None), |visitor| self.visit_outside_ring(sources, source, sequence, visitor))
     }
 
     /// Works like [`visit`](Self::visit), for a sample that the ring no longer has.
+    #[cold]
     pub(super) fn visit_outside_ring<R>(
         &mut self,
         sources: &Sources,

@@ -294,8 +294,10 @@ impl Sources {
     #[inline]
     pub(super) fn class(&self, bit: u64) -> Range<usize> {
         let class = bit.trailing_zeros();
-        let from = self.list.partition_point(|source| source.id.class() < class);
-        from..from + self.list[from..].iter().take_while(|source| source.id.class() == class).count()
+        if let [only] = &self.list[..] {
+            return 0..usize::from(only.id.class() == class);
+        }
+        range_of_class(&self.list, class)
     }
 
     /// Deactivates the classes that have no unread samples. `last_visit` gets each of their sources before that, because
@@ -318,6 +320,7 @@ impl Sources {
 
     /// Skips the samples that are older than the window, and lists the sources that have samples above their
     /// watermarks in [`ready`](Self::ready). Returns the number of those samples.
+    #[inline(always)]
     pub(super) fn find_ready(&mut self) -> u64 {
         let mut total = 0u64;
         self.ready.clear();
@@ -365,6 +368,8 @@ impl Sources {
     }
 
     /// Skips all samples up to `sequence`, because more samples came than are kept.
+    #[cold]
+    #[inline(never)]
     pub(super) fn skip_to(&mut self, index: usize, sequence: u64) {
         self.count_skipped(sequence - self.list[index].watermark);
         self.advance(index, sequence);
@@ -434,12 +439,15 @@ impl Sources {
     }
 
     /// Counts a sample that is no message of the reader's type.
+    #[cold]
     pub(super) fn count_undecodable(&mut self, reason: DecodeError) {
         self.setup.undecodable.note(reason);
         self.count_missed(1, true);
     }
 
     /// Counts the messages that the bridges' data writers in these classes have lost since the last call.
+    #[cold]
+    #[inline(never)]
     pub(super) fn count_lost_on_the_way(&mut self, classes: u64) {
         for bit in bits(classes) {
             for index in self.class(bit) {
@@ -496,8 +504,11 @@ impl Sources {
     }
 
     /// Writes a source's entry of the table of acknowledgements, and wakes the data writer if it waits for that entry.
+    #[inline]
     pub(super) fn acknowledge(&self, index: usize) {
-        self.acks.acknowledge(&self.registry, &self.list, index);
+        if self.has_acks() {
+            self.acks.acknowledge(&self.registry, &self.list, index);
+        }
     }
 
     /// Makes the reader keep a table of acknowledgements from its next [`rebuild_acks`](Self::rebuild_acks) on.
@@ -553,6 +564,12 @@ impl Sources {
         self.acks.acknowledge_arrival(&self.registry, &self.list, index);
         self.acknowledge(index);
     }
+}
+
+#[inline(never)]
+fn range_of_class(sorted: &[Source], class: u32) -> Range<usize> {
+    let from = sorted.partition_point(|source| source.id.class() < class);
+    from..from + sorted[from..].iter().take_while(|source| source.id.class() == class).count()
 }
 
 fn position(sorted: &[Source], id: SourceId) -> Option<usize> {

@@ -27,6 +27,7 @@ pub(super) struct ReaderState {
 }
 
 /// How samples reach the user.
+#[repr(u8)]
 pub(super) enum Delivery {
     Direct,
     Filtered(Filtered),
@@ -110,6 +111,7 @@ impl ReaderState {
     }
 
     /// Returns to direct delivery when the filter was removed and the samples that passed it were taken.
+    #[inline(never)]
     fn settle(&mut self) {
         if let Delivery::Filtered(filtered) = &self.delivery {
             // Treat all filtered samples as counted for the user's callback. Otherwise direct delivery would later
@@ -200,6 +202,7 @@ impl QueueDepth for Mutex<ReaderState> {
 pub(super) const ONLY_WORK: &str =
     "a subscription that shares work neither filters nor holds credit; create another one";
 
+#[cold]
 pub(super) fn invalid<T>(why: &str) -> Result<T> {
     Err(Error::InvalidArgument(why.into()))
 }

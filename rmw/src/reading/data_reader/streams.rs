@@ -98,6 +98,7 @@ impl Streams {
     }
 
     #[cold]
+    #[inline(never)]
     fn note_end_slow(&mut self, sources: &Sources, source: &Source) {
         self.note_days(&sources.registry, source, source.taken());
         // The ending is loaded first, because the last sample may have come since the caller checked for samples.

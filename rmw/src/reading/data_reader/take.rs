@@ -88,18 +88,31 @@ impl SampleQueue {
             if self.skip_relayed(index) {
                 continue;
             }
-            if let Some(read) = read(&mut self.samples, &self.sources, &self.sources[index], sequence)? {
-                let taken = read.map(|meta| self.deliver(index, sequence, meta));
-                self.sources.advance(index, sequence);
-                let Err(Error::Decode(reason)) = taken else { return taken.map(Some) };
-                self.sources.count_undecodable(reason);
-                continue;
-            }
-            if self.pass_unreadable(index, sequence)? {
-                bounds::count_unreadable(&mut self.sources, &mut self.streams, index, sequence);
+            match read(&mut self.samples, &self.sources, &self.sources[index], sequence)? {
+                Some(Ok(meta)) => {
+                    let taken = self.deliver(index, sequence, meta);
+                    self.sources.advance(index, sequence);
+                    return Ok(Some(taken));
+                }
+                Some(Err(error)) => self.pass_refused(index, sequence, error)?,
+                None => {
+                    if self.pass_unreadable(index, sequence)? {
+                        bounds::count_unreadable(&mut self.sources, &mut self.streams, index, sequence);
+                    }
+                }
             }
         }
         Ok(None)
+    }
+
+    /// Uses up a sample for which the user's sink has failed. A sample that cannot be deserialized counts as lost, and
+    /// any other error is returned.
+    #[cold]
+    fn pass_refused(&mut self, index: usize, sequence: u64, error: Error) -> Result<()> {
+        self.sources.advance(index, sequence);
+        let Error::Decode(reason) = error else { return Err(error) };
+        self.sources.count_undecodable(reason);
+        Ok(())
     }
 
     /// Notes which classes of data writers have announced samples, which makes those classes *active*, and finds new
@@ -176,6 +189,7 @@ impl SampleQueue {
         }
     }
 
+    #[cold]
     #[inline(never)]
     fn skip_unwanted_slow(&mut self) {
         for bit in bits(self.sources.active()) {
@@ -202,6 +216,7 @@ impl SampleQueue {
     }
 
     /// How many unread samples of the [ready](Sources::ready) sources are counted by key, and not against the depth.
+    #[cold]
     fn unread_by_key(&self) -> u64 {
         let sources = &self.sources;
         let by_key = sources.ready().iter().map(|index| &sources[*index]).filter(|source| sources.reads_by_key(source));
@@ -235,6 +250,7 @@ impl SampleQueue {
     }
 
     /// Skips messages from another computer that the reader has already. Returns whether it skipped any.
+    #[inline]
     pub(super) fn skip_relayed(&mut self, index: usize) -> bool {
         self.sources[index].is_remote && self.relayed.skip_known(&mut self.sources, &mut self.samples, index)
     }
@@ -264,6 +280,7 @@ impl SampleQueue {
     }
 
     /// Records that the user has got a sample.
+    #[inline(always)]
     pub(super) fn deliver(&mut self, index: usize, sequence: u64, meta: SlotMeta) -> Taken {
         if let Some(credit) = &mut self.credit {
             credit.hold(&mut self.sources, index, sequence);

@@ -73,6 +73,8 @@ pub(super) struct Work {
 
 impl Work {
     /// Whether an item is free to claim, or a claim would report an error.
+    #[cold]
+    #[inline(never)]
     pub(super) fn has_data(&mut self, queue: &mut SampleQueue) -> bool {
         queue.poll();
         self.update(queue).is_err() || self.find_free(&queue.sources).is_some()

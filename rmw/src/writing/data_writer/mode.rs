@@ -11,6 +11,7 @@ use crate::writing::key_table::{Depths, KeyTable, TableMemory};
 use crate::writing::sample::{Prepared, Scratch};
 
 /// What a data writer does in addition to sending samples.
+#[repr(u8)]
 pub(super) enum Mode {
     Plain,
     /// The samples are the chunks of a stream with flow control: only a bounded number (the *window*) may be
@@ -60,7 +61,7 @@ impl Mode {
     }
 
     /// Commits a sample. Returns the number under which readers get the sample.
-    #[inline]
+    #[inline(always)]
     pub(super) fn commit(
         &mut self,
         sample: Prepared<'_>,
@@ -79,6 +80,7 @@ impl Mode {
     }
 
     /// Works like [`commit`](Self::commit), and then stores a copy of the sample with its key.
+    #[cold]
     #[inline(never)]
     pub(super) fn commit_keyed(
         &mut self,
@@ -95,7 +97,7 @@ impl Mode {
         let depths = Depths { history, readers: memory.readers.deepest_unread_by_key(registry, offer.bit()) };
         sample.with_body(memory.cache, scratch, |encapsulation, body| keys.prepare(encapsulation, body));
         let sequence = self.commit(sample, memory, scratch, hot)?;
-        let meta = memory.writer.last_meta(memory.cache).unwrap_or_default();
+        let meta = memory.writer.last_meta();
         let hold = &mut |chunk| memory.readers.hold(registry, offer, chunk);
         let context = memory.context;
         let table_memory = &mut TableMemory { context, registry, slot: offer.slot, cache: memory.cache, hold };
@@ -130,6 +132,8 @@ pub(super) struct Journaled {
 
 impl Journaled {
     /// Writes a sample to disk and commits it, or does neither. Returns the sample's number in the journal.
+    #[cold]
+    #[inline(never)]
     fn commit(
         &mut self,
         mut sample: Prepared<'_>,

@@ -31,7 +31,7 @@ mod tests;
 use super::protection::Protection;
 use super::sys::page_size;
 use std::io;
-use std::sync::atomic::{AtomicU16, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, AtomicUsize, Ordering};
 use std::sync::OnceLock;
 
 /// The size of the table: as many mappings as Linux allows a process by default (`vm.max_map_count`). Mappings beyond
@@ -61,11 +61,18 @@ const START_AT: u32 = UNITS_AT + UNITS_BITS;
 static MAPPINGS: [AtomicU64; MAX_MAPPINGS] = [const { AtomicU64::new(0) }; MAX_MAPPINGS];
 /// How often each mapping has caused SIGSEGV.
 static FAULTS: [AtomicU16; MAX_MAPPINGS] = [const { AtomicU16::new(0) }; MAX_MAPPINGS];
+static HAS_LOST_PAGES: AtomicBool = AtomicBool::new(false);
 static PAGE: AtomicUsize = AtomicUsize::new(UNIT);
 
 /// What SIGBUS and SIGSEGV did before this process installed its handler.
 static BUS: OnceLock<libc::sigaction> = OnceLock::new();
 static SEGV: OnceLock<libc::sigaction> = OnceLock::new();
+
+/// Whether this process has ever touched a missing page. If not, all its mappings are whole.
+#[inline]
+pub fn has_lost_pages() -> bool {
+    HAS_LOST_PAGES.load(Ordering::Relaxed)
+}
 
 /// The index of a mapping in [`MAPPINGS`], or `None` if the table was full. Dropping the guard removes the entry.
 #[derive(Debug)]
@@ -179,6 +186,7 @@ fn last_unit(entry: u64) -> u64 {
 fn patch(at: usize) -> bool {
     let Some((place, entry)) = find(at) else { return false };
     MAPPINGS[place].fetch_or(LOST, Ordering::Relaxed);
+    HAS_LOST_PAGES.store(true, Ordering::Relaxed);
     put_zeros(at, entry & (WRITABLE | EDITED) != 0)
 }
 

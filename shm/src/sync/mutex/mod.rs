@@ -29,6 +29,9 @@ pub type Mutex<T> = lock_api::Mutex<RawMutex, T>;
 /// Holds a [`Mutex`] until it is dropped.
 pub type MutexGuard<'a, T> = lock_api::MutexGuard<'a, RawMutex, T>;
 
+/// The bit that the kernel sets in the word while threads wait.
+const WAITERS: u32 = 1 << 31;
+
 /// How long a thread sleeps before it tries again, if the kernel refuses to queue it.
 const RETRY: Duration = Duration::from_micros(50);
 
@@ -137,7 +140,8 @@ unsafe impl lock_api::RawMutex for RawMutex {
 
     #[inline]
     unsafe fn unlock(&self) {
-        if !release::<Full>(&self.0, thread_id()) {
+        let holder = self.0.load(Ordering::Relaxed) & !WAITERS;
+        if !release::<Full>(&self.0, holder) {
             self.unlock_slow();
         }
     }
