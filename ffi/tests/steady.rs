@@ -13,7 +13,7 @@ use std::ops::Range;
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicPtr, AtomicU8, AtomicUsize, Ordering};
 
-use common::{take_error, Text, World};
+use common::{default_profile, symbol, take_error, Text, World};
 use rmw_shoal::sys;
 
 /// Counts the allocations of each thread.
@@ -292,6 +292,40 @@ fn publishing_does_not_allocate_once_warm() {
     unsafe {
         assert_eq!(sys::rmw_destroy_subscription(world.node, subscription), sys::RMW_RET_OK);
         assert_eq!(sys::rmw_destroy_publisher(world.node, publisher), sys::RMW_RET_OK);
+    }
+}
+
+#[test]
+fn loaned_messages_do_not_allocate_once_warm() {
+    let world = World::new();
+    let get = symbol(
+        "libstd_msgs__rosidl_typesupport_introspection_c.so",
+        "rosidl_typesupport_introspection_c__get_message_type_support_handle__std_msgs__msg__Float64",
+    );
+    let ok = |code| assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
+    // SAFETY: the signature that rosidl gives the symbol; handles and places that live across the calls.
+    unsafe {
+        type Get = extern "C" fn() -> *const sys::rosidl_message_type_support_t;
+        let types = std::mem::transmute::<*mut std::ffi::c_void, Get>(get)();
+        let options = sys::rmw_get_default_publisher_options();
+        let publisher = sys::rmw_create_publisher(world.node, types, c"/t".as_ptr(), &default_profile(), &options);
+        let options = sys::rmw_get_default_subscription_options();
+        let subscription =
+            sys::rmw_create_subscription(world.node, types, c"/t".as_ptr(), &default_profile(), &options);
+        let exchange = || {
+            for _ in 0..50 {
+                let mut lent = null_mut();
+                ok(sys::rmw_borrow_loaned_message(publisher, types, &mut lent));
+                ok(sys::rmw_publish_loaned_message(publisher, lent, null_mut()));
+                let mut got = null_mut();
+                ok(sys::rmw_take_loaned_message(subscription, &mut got, &mut false, null_mut()));
+                ok(sys::rmw_return_loaned_message_from_subscription(subscription, got));
+            }
+        };
+        exchange();
+        assert_eq!(allocations(exchange), 0);
+        ok(sys::rmw_destroy_subscription(world.node, subscription));
+        ok(sys::rmw_destroy_publisher(world.node, publisher));
     }
 }
 
