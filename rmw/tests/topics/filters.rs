@@ -200,6 +200,25 @@ fn keep_last_counts_only_samples_that_pass() {
 }
 
 #[test]
+fn a_publisher_that_ended_publishers_of_rejected_samples_push_out_is_logged() {
+    shoal_test_support::isolated(|| {
+        shoal_test_fixtures::logged::listen();
+        let warnings = || shoal_test_fixtures::logged::said().iter().filter(|it| it.contains("fallen behind")).count();
+        let node = node(&context(domain()), "n");
+        let reader = filtered(&node, depth(1), &Multiples::of(2));
+        let taken_after = |rejected| {
+            send(&publisher(&node, "/t", depth(1)), [2]);
+            for _ in 0..rejected {
+                send(&publisher(&node, "/t", depth(1)), [1]);
+            }
+            take_all(&reader).len()
+        };
+        assert_eq!((taken_after(60), warnings()), (1, 0));
+        assert_eq!((taken_after(100), warnings()), (0, 1));
+    });
+}
+
+#[test]
 fn an_accepted_sample_that_rejected_ones_push_out_is_counted_or_logged() {
     shoal_test_support::isolated(|| {
         shoal_test_fixtures::logged::listen();

@@ -35,6 +35,13 @@ pub(super) fn window(depth: u64) -> u64 {
     depth.max(depth.saturating_mul(WINDOW_FACTOR).clamp(LEAST_WINDOW, KEEP_ALL_DEPTH.into()))
 }
 
+/// Whether the reader has as many ended publishers to read as the registry keeps for it. Earlier ones may then have
+/// been freed before the reader knew of them.
+fn is_at_limit_of_ended(sources: &Sources) -> bool {
+    let ended = sources.ready().iter().filter(|index| !sources.is_in_graph(&sources[**index]));
+    sources.ready().len() as u64 >= sources.window && ended.count() as u64 >= sources.window
+}
+
 /// A reader's filter, and the samples that have passed it and were not taken yet.
 pub(super) struct Filtered {
     /// `None`: the user has removed the filter, and every sample passes.
@@ -126,7 +133,9 @@ impl Filtered {
         queue.poll();
         queue.prune();
         let (missed, lost) = (queue.sources.missed, queue.sources.lost);
-        for _ in 0..queue.sources.find_ready() {
+        let unread = queue.sources.find_ready();
+        let may_lack_publishers = is_at_limit_of_ended(&queue.sources);
+        for _ in 0..unread {
             let Some((index, _)) = queue.oldest() else { break };
             if self.passed.len() as u64 >= queue.sources.depth
                 && queue.sources.reads_whole_journal(&queue.sources[index])
@@ -145,7 +154,7 @@ impl Filtered {
         let sources = &queue.sources;
         let has_skipped = sources.missed != missed && sources.lost == lost;
         let is_replaced = sources.len() == 1 && self.passed.len() as u64 >= sources.depth;
-        if has_skipped && !is_replaced && !sources.has_keys && !sources.is_bounded {
+        if (has_skipped || may_lack_publishers) && !is_replaced && !sources.has_keys && !sources.is_bounded {
             sources.setup.filter_overrun.note();
         }
         Ok(true)
