@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// What the program counts, and the most instructions that it may take on x86-64. Each limit is a tenth above the count
 /// in docs/internals/performance.md, which leaves room for other compilers and C libraries.
-const LIMITS: [(&str, u64); 2] = [("a publish", 2_900), ("a wait and a take", 5_200)];
+const LIMITS: [(&str, u64); 2] = [("a publish", 2_150), ("a wait and a take", 3_750)];
 
 const COUNTED_FUNCTIONS: [&str; 3] = ["rmw_publish", "rmw_wait", "rmw_take_with_info"];
 const ROUNDS: u64 = 100;
