@@ -313,16 +313,22 @@ fn loaned_messages_do_not_allocate_once_warm() {
         let subscription =
             sys::rmw_create_subscription(world.node, types, c"/t".as_ptr(), &default_profile(), &options);
         let exchange = || {
-            for _ in 0..50 {
-                let mut lent = null_mut();
-                ok(sys::rmw_borrow_loaned_message(publisher, types, &mut lent));
-                ok(sys::rmw_publish_loaned_message(publisher, lent, null_mut()));
-                let mut got = null_mut();
-                ok(sys::rmw_take_loaned_message(subscription, &mut got, &mut false, null_mut()));
-                ok(sys::rmw_return_loaned_message_from_subscription(subscription, got));
+            let mut messages = [null_mut(); 20];
+            for message in &mut messages {
+                ok(sys::rmw_borrow_loaned_message(publisher, types, message));
+            }
+            for message in &mut messages {
+                ok(sys::rmw_publish_loaned_message(publisher, *message, null_mut()));
+                *message = null_mut();
+                ok(sys::rmw_take_loaned_message(subscription, message, &mut false, null_mut()));
+            }
+            for message in messages {
+                ok(sys::rmw_return_loaned_message_from_subscription(subscription, message));
             }
         };
-        exchange();
+        for _ in 0..5 {
+            exchange();
+        }
         assert_eq!(allocations(exchange), 0);
         ok(sys::rmw_destroy_subscription(world.node, subscription));
         ok(sys::rmw_destroy_publisher(world.node, publisher));

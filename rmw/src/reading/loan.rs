@@ -1,6 +1,5 @@
 //! Loans of a subscription: messages that the user reads in their publisher's memory.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -65,10 +64,10 @@ pub(crate) enum Loan {
     Copied(Box<[u64]>),
 }
 
-/// The loans of one subscription by their address, each with the number of times that it is on loan. A broken publisher
-/// may name one block of memory in several samples.
+/// The loans of one subscription, sorted by their address. An address may repeat, because a broken publisher may name
+/// one block of memory in several samples.
 #[derive(Default)]
-pub(crate) struct SubscriptionLoans(Mutex<BTreeMap<usize, (Loan, usize)>>);
+pub(crate) struct SubscriptionLoans(Mutex<Vec<(usize, Loan)>>);
 
 impl SubscriptionLoans {
     /// Keeps a loan, and returns the address of its message.
@@ -77,8 +76,9 @@ impl SubscriptionLoans {
             Loan::ZeroCopy(held) => held.message().body.as_ptr(),
             Loan::Copied(words) => words.as_ptr().cast(),
         };
-        // The hazard word of the first loan at an address also protects the later loans at that address.
-        self.0.lock().entry(at.addr()).and_modify(|(_, times)| *times += 1).or_insert((loan, 1));
+        let mut loans = self.0.lock();
+        let index = loans.partition_point(|(address, _)| *address <= at.addr());
+        loans.insert(index, (at.addr(), loan));
         at
     }
 
@@ -89,11 +89,8 @@ impl SubscriptionLoans {
     /// Ends one loan of the message at this address.
     pub(crate) fn end(&self, at: *const u8) -> Result<()> {
         let mut loans = self.0.lock();
-        let (_, times) = loans.get_mut(&at.addr()).ok_or_else(|| not_on_loan(at, "subscription"))?;
-        *times -= 1;
-        if *times == 0 {
-            loans.remove(&at.addr());
-        }
+        let index = loans.binary_search_by_key(&at.addr(), |(address, _)| *address);
+        loans.remove(index.map_err(|_| not_on_loan(at, "subscription"))?);
         Ok(())
     }
 }

@@ -114,9 +114,8 @@ impl Wait<'_> {
             let has_ended = pause.is_none() && pause.insert(SlowWait::begin_at(now)).poll_before(sleeper.at, is_over);
             if !has_ended {
                 sleeper.sleep();
-                outcome = self.check();
             }
-            if let Some(outcome) = outcome {
+            if let Some(outcome) = outcome.or_else(|| self.check()) {
                 adaptive_spin::end_wait(pause, outcome != Outcome::Interrupted);
                 return Ok(outcome);
             }

@@ -1,6 +1,5 @@
 //! Which chunks a publisher has lent to its user.
 
-use std::collections::BTreeMap;
 use std::ptr::NonNull;
 
 use shoal_shm::ring::Reservation;
@@ -35,31 +34,47 @@ impl Lent {
 /// The chunks that are lent to the publisher's user.
 #[derive(Default)]
 pub(super) struct PublisherLoans {
-    /// The chunks by the address of their first byte, each with the number of its loan.
-    chunks: BTreeMap<usize, (u64, Reservation)>,
+    /// Sorted by address.
+    chunks: Vec<LentChunk>,
     made: u64,
+}
+
+struct LentChunk {
+    address: usize,
+    /// The number of the loan.
+    number: u64,
+    reserved: Reservation,
 }
 
 impl PublisherLoans {
     pub(super) fn begin(&mut self, at: NonNull<u8>, reserved: Reservation) -> Lent {
         self.made += 1;
-        self.chunks.insert(at.addr().get(), (self.made, reserved));
+        let address = at.addr().get();
+        let index = self.chunks.partition_point(|chunk| chunk.address < address);
+        self.chunks.insert(index, LentChunk { address, number: self.made, reserved });
         Lent { at, number: self.made }
     }
 
     pub(super) fn find(&self, at: *const u8) -> Option<Lent> {
-        Some(Lent { at: NonNull::new(at.cast_mut())?, number: self.chunks.get(&at.addr())?.0 })
+        Some(Lent { at: NonNull::new(at.cast_mut())?, number: self.chunks[self.index_at(at)?].number })
     }
 
     pub(super) fn get(&self, lent: Lent) -> Option<&Reservation> {
-        let (number, reserved) = self.chunks.get(&lent.at.addr().get())?;
-        (*number == lent.number).then_some(reserved)
+        Some(&self.chunks[self.index_of(lent)?].reserved)
     }
 
     /// Ends a loan, and returns its chunk. `None` if the loan has ended before.
     pub(super) fn end(&mut self, lent: Lent) -> Option<Reservation> {
-        self.get(lent)?;
-        self.chunks.remove(&lent.at.addr().get()).map(|(_, reserved)| reserved)
+        let index = self.index_of(lent)?;
+        Some(self.chunks.remove(index).reserved)
+    }
+
+    fn index_at(&self, at: *const u8) -> Option<usize> {
+        self.chunks.binary_search_by_key(&at.addr(), |chunk| chunk.address).ok()
+    }
+
+    fn index_of(&self, lent: Lent) -> Option<usize> {
+        self.index_at(lent.at.as_ptr()).filter(|index| self.chunks[*index].number == lent.number)
     }
 
     pub(super) fn len(&self) -> usize {
@@ -72,6 +87,6 @@ impl PublisherLoans {
 
     /// Ends all loans.
     pub(super) fn end_all(&mut self) -> impl Iterator<Item = Reservation> {
-        std::mem::take(&mut self.chunks).into_values().map(|(_, reserved)| reserved)
+        std::mem::take(&mut self.chunks).into_iter().map(|chunk| chunk.reserved)
     }
 }

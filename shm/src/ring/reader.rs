@@ -264,7 +264,8 @@ fn first_bytes(segs: &(impl Segments + ?Sized), chunk: ChunkRef) -> Option<[u8; 
 }
 
 /// Reads sample `seq` of the ring that `desc` describes, and calls `f` with it. `owner_ctx` is the index of the owner's
-/// context. An inline body is copied into `buf`. A chunk is announced in `hazard` while `f` runs.
+/// context. An inline body is copied into `buf`. A chunk is announced in `hazard` while `f` runs. If `hazard` has
+/// no word for that, the result is [`ReadError::Invalid`], although the sample may exist.
 ///
 /// `f` runs at most once. `desc` is in a slot of the registry, which may belong to another writer by now. So `f` must
 /// check that slot's directory word (its state and incarnation) again before it uses the body.
