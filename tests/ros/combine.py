@@ -38,6 +38,10 @@ GAP_RACE = ("source=dds,trouble=killed-reader,reader=filtered,size=over-quota,pl
 ON_GPU = ("source=gpu,place=robot,reader=plain,durability=volatile,depth=10|1,size=100kB,"
           "trouble=stopped-source|killed-source|killed-reader|full-memory")
 
+#: A restarted bridge gets a history again whose losses the reader has counted. No pair ensures that either.
+LOST_HISTORY = ("place=robot,reader=plain|echo,trouble=restarted-bridge,size=over-quota,"
+                "durability=latched,depth=all,reliability=reliable,joins=late")
+
 #: The name of a combination, and the combination.
 Task = tuple[str, Combination]
 
@@ -69,6 +73,8 @@ def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
         tasks = [(f"pairs-{index}", combination) for index, combination in enumerate(chosen, 1)]
         tasks += [(f"gap-{index}", choices.draw(index, choices.parse(GAP_RACE))) for index in range(8)]
         tasks += [(f"gpu-{index}", choices.draw(index, choices.parse(ON_GPU))) for index in range(1, 5)]
+        for source in ("dds", "zenoh"):
+            tasks.append((f"lost-history-{source}", choices.draw(1, choices.parse(f"source={source},{LOST_HISTORY}"))))
         return tasks, f"they cover every pair of choices but {len(left)} that wait"
     tasks = []
     first = 1 if options.seed is None else options.seed

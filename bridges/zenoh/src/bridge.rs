@@ -277,7 +277,7 @@ impl Bridge {
         }
         self.exports.tidy(now());
         self.calls.tidy(now(), &self.exports);
-        self.feeds.tidy(now());
+        self.feeds.tidy(now(), self.samples.streams());
         self.requests.tidy(now());
         self.write_status();
         Ok(())

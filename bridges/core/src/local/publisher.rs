@@ -4,7 +4,7 @@ use super::gaps::Gaps;
 use crate::endpoint::{Endpoint, Serialized, HEADER};
 use crate::memory::{history, Account, Room};
 use crate::rejections::Excess;
-use crate::time::{span, Time};
+use crate::time::{self, span, Time};
 use crate::traffic::Traffic;
 use shoal_rmw::{
     kept, Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result, MAX_KEYS,
@@ -30,6 +30,20 @@ pub enum Unpublished {
     Refused,
 }
 
+/// The subscriptions that count a message as lost if it is not published.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Affected {
+    /// All subscriptions.
+    All,
+    /// The transient-local subscriptions that have joined after this time. The others have got or counted the message.
+    JoinedAfter(Time),
+}
+
+impl Affected {
+    /// All transient-local subscriptions.
+    pub const LATCHED: Self = Self::JoinedAfter(Time(0));
+}
+
 /// A publish that has waited in vain for a KEEP_ALL subscription.
 struct Stall {
     since: Time,
@@ -42,6 +56,7 @@ struct Waiting {
     since: Time,
     bytes: Vec<u8>,
     relayed: Option<Relayed>,
+    affected: Affected,
 }
 
 /// The local publisher that represents a remote one.
@@ -201,35 +216,36 @@ impl ProxyPublisher {
 
     /// Publishes a message that the network will not send again. A reliable or latched message that finds no room waits
     /// for [`retry`](Self::retry), until newer ones replace it. Returns what was published and what was lost, which the
-    /// subscriptions have been told.
-    pub fn publish_or_keep(&mut self, now: Time, message: &dyn Outgoing) -> Traffic {
+    /// `affected` subscriptions have been told.
+    pub fn publish_or_keep(&mut self, now: Time, message: &dyn Outgoing, affected: Affected) -> Traffic {
         let mut traffic = self.retry(now);
         let outcome = if self.waiting.is_empty() { self.publish(now, message) } else { Err(Unpublished::NoRoom) };
         let may_wait = self.endpoint.qos.reliability == Reliability::Reliable || history(&self.endpoint.qos) > 0;
         traffic += match outcome {
             Ok(_) => Traffic::message(length_of(message)),
-            Err(Unpublished::NoRoom) if may_wait => self.keep(now, message),
-            Err(_) => self.give_up(message.relayed()),
+            Err(Unpublished::NoRoom) if may_wait => self.keep(now, message, affected),
+            Err(_) => self.give_up(1, affected),
         };
         traffic
     }
 
-    fn keep(&mut self, now: Time, message: &dyn Outgoing) -> Traffic {
+    fn keep(&mut self, now: Time, message: &dyn Outgoing, affected: Affected) -> Traffic {
         let mut bytes = vec![0; length_of(message)];
         bytes[..HEADER].copy_from_slice(&message.encapsulation());
         if message.write(&mut bytes[HEADER..]).is_err() {
-            return self.give_up(message.relayed());
+            return self.give_up(1, affected);
         }
         let qos = &self.endpoint.qos;
         let depth = if self.is_keyed() { MAX_KEYS } else { kept(qos.history, qos.depth).max(1) as usize };
-        let mut replaced = 0;
+        let mut replaced = Traffic::default();
         while self.waiting.len() >= depth || self.waiting_bytes > MAX_WAITING_BYTES {
-            self.waiting_bytes -= self.waiting.pop_front().map_or(self.waiting_bytes, |oldest| oldest.bytes.len());
-            replaced += 1;
+            let Some(oldest) = self.waiting.pop_front() else { break };
+            self.waiting_bytes -= oldest.bytes.len();
+            replaced += self.give_up(1, oldest.affected);
         }
         self.waiting_bytes += bytes.len();
-        self.waiting.push_back(Waiting { since: now, bytes, relayed: message.relayed() });
-        self.count_lost(replaced)
+        self.waiting.push_back(Waiting { since: now, bytes, relayed: message.relayed(), affected });
+        replaced
     }
 
     /// Whether messages wait for [`retry`](Self::retry).
@@ -246,7 +262,7 @@ impl ProxyPublisher {
             let outcome = if has_expired { Err(Unpublished::Refused) } else { self.publish(now, &message) };
             traffic += match outcome {
                 Ok(_) => Traffic::message(oldest.bytes.len()),
-                Err(Unpublished::Refused) => self.give_up(oldest.relayed),
+                Err(Unpublished::Refused) => self.give_up(1, oldest.affected),
                 Err(Unpublished::NoRoom) => {
                     self.waiting.push_front(oldest);
                     break;
@@ -281,12 +297,12 @@ impl ProxyPublisher {
         Traffic::dropped(count)
     }
 
-    /// Counts one message as lost, for the subscriptions that would have got it.
-    pub fn give_up(&mut self, message: Option<Relayed>) -> Traffic {
-        if message.is_some_and(|message| message.is_history) {
-            self.count_lost_history(1, None)
-        } else {
-            self.count_lost(1)
+    /// Counts messages as lost, for the subscriptions that would have got them.
+    pub fn give_up(&mut self, count: u64, affected: Affected) -> Traffic {
+        match affected {
+            Affected::All => self.count_lost(count),
+            Affected::JoinedAfter(_) if count == 0 => Traffic::default(),
+            Affected::JoinedAfter(joined) => self.count_lost_history(count, Some(time::now() - joined)),
         }
     }
 
@@ -322,7 +338,9 @@ impl ProxyPublisher {
 
 impl Drop for ProxyPublisher {
     fn drop(&mut self) {
-        self.count_lost(self.waiting.len() as u64);
+        while let Some(message) = self.waiting.pop_front() {
+            self.give_up(1, message.affected);
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use super::cursor::{Cursor, End, Limits};
 use super::graph::{slots_for_proxies, TypeHashes, MAX_PROXIES};
 use super::leases::{Heartbeat, Leases};
 use super::outbound::{LocalPublisher, Outbound, Sending};
-use super::publisher::{ProxyPublisher, Unpublished};
+use super::publisher::{Affected, ProxyPublisher, Unpublished};
 use super::services::{Attempt, ProxyServices};
 use crate::endpoint::{Endpoint, Serialized};
 use crate::memory::{Account, MemoryQuotas};
@@ -150,7 +150,7 @@ fn a_message_beyond_a_quota_is_lost_for_the_subscriptions_of_that_time_and_the_s
     let rejections = Arc::default();
     let reader = subscription(&near, "/t", depth(1));
     let mut proxy = proxy(&far, depth(1), &rejections);
-    assert_eq!(proxy.publish_or_keep(at(0), &serialized(&[0; 101])), Traffic::dropped(1));
+    assert_eq!(proxy.publish_or_keep(at(0), &serialized(&[0; 101]), Affected::All), Traffic::dropped(1));
     let late = subscription(&near, "/t", depth(1));
     assert_eq!([lost(&reader), lost(&late)], [1, 0]);
     proxy.count_lost(3);
@@ -165,7 +165,7 @@ fn a_late_joiner_counts_a_lost_message_while_it_is_part_of_the_history() {
     let (near, far) = nodes();
     let mut proxy = proxy(&far, latched(2), &Arc::default());
     let mut lost_after = |length| {
-        proxy.publish_or_keep(at(0), &serialized(&vec![0; length]));
+        proxy.publish_or_keep(at(0), &serialized(&vec![0; length]), Affected::All);
         [latched(10), depth(10)].map(|qos| lost(&subscription(&near, "/t", qos)))
     };
     assert_eq!([8, 101, 101, 101, 8, 8].map(&mut lost_after), [[0, 0], [1, 0], [2, 0], [2, 0], [1, 0], [0, 0]]);
@@ -192,7 +192,7 @@ fn a_history_beyond_the_memory_quota_keeps_its_newest_messages_and_a_late_joiner
         let numbers = |subscription: &Subscription| Vec::from_iter(take_all(subscription).iter().map(|body| body[0]));
         for number in 1..=5 {
             let bytes = [&[0, 1, 0, 0][..], &[number; 100_000]].concat();
-            assert_eq!(proxy.publish_or_keep(at(0), &serialized(&bytes)).messages, 1);
+            assert_eq!(proxy.publish_or_keep(at(0), &serialized(&bytes), Affected::All).messages, 1);
             assert_eq!(numbers(&reader), [number]);
         }
         let late = subscription(&near, "/t", qos);
@@ -211,7 +211,7 @@ fn a_reliable_message_that_finds_no_room_is_published_when_there_is_room() {
         published += 1;
     }
     for number in [1, 2] {
-        assert_eq!(proxy.publish_or_keep(at(0), &serialized(&[0, 1, 0, 0, number])), Traffic::default());
+        assert_eq!(proxy.publish_or_keep(at(0), &serialized(&[0, 1, 0, 0, number]), Affected::All), Traffic::default());
     }
     assert_eq!(take_all(&reader).len(), published);
     assert_eq!(proxy.retry(at(60_000)).messages, 2);

@@ -7,6 +7,7 @@
 
 use crate::entity::{Guid, SampleInfo};
 use crate::ledger::{Entry, Ledger, Section};
+use shoal_bridge_core::time::Time;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// What is known about the current incarnation of a writer.
@@ -22,6 +23,8 @@ struct Record {
     highest_timestamp: i64,
     /// A local subscription wants the messages after `last`.
     is_wanted: bool,
+    /// The latched subscriptions that existed at this time have got or counted the messages up to `last`.
+    counted_at: Time,
     /// The last message for volatile subscriptions. Zero: none of them wants the next one.
     last_live: u64,
 }
@@ -39,14 +42,15 @@ impl Incarnation {
     pub(super) fn new(writer: Guid, is_latched: bool, ledger: &Ledger, unique: u64) -> Self {
         let section = if is_latched { Section::LatchedWriters } else { Section::VolatileWriters };
         let entry = ledger.entry(section, &writer.0);
-        let [number, last, last_timestamp, first_timestamp, highest_timestamp, is_wanted, last_live] = entry.load();
+        let [number, last, last_timestamp, first_timestamp, highest_timestamp, wanted, last_live] = entry.load();
         let record = Record {
             number: if is_latched { number } else { unique },
             last,
             last_timestamp: last_timestamp as i64,
             first_timestamp: first_timestamp as i64,
             highest_timestamp: highest_timestamp as i64,
-            is_wanted: is_wanted != 0,
+            is_wanted: wanted != 0,
+            counted_at: Time(wanted),
             last_live,
         };
         Self { writer, is_latched, record, entry }
@@ -65,6 +69,19 @@ impl Incarnation {
     /// The last message that the volatile subscriptions of an earlier stand-in have got, if they want more.
     pub(super) fn last_live(&self) -> Option<u64> {
         Some(self.record.last_live).filter(|last| *last > 0 && self.record.is_wanted)
+    }
+
+    /// The last message so far, and a time whose latched subscriptions have got or counted all up to it. `None`: no
+    /// subscription has wanted more.
+    pub(super) fn counted(&self) -> Option<(u64, Time)> {
+        self.record.is_wanted.then_some((self.record.last, self.record.counted_at))
+    }
+
+    pub(super) fn set_counted_at(&mut self, time: Time) {
+        if self.is_latched && self.record.counted_at != time {
+            self.record.counted_at = time;
+            self.store();
+        }
     }
 
     /// Records that the last volatile subscription has left.
@@ -120,9 +137,9 @@ impl Incarnation {
     /// The message is published after this. If the bridge dies in between, the next bridge finds that message in the
     /// record, keeps the origin, and publishes it.
     fn store(&self) {
-        let Record { number, last, last_timestamp, first_timestamp, highest_timestamp, is_wanted, last_live } =
-            self.record;
+        let Record { number, last, last_timestamp, first_timestamp, highest_timestamp, last_live, .. } = self.record;
+        let wanted = if self.record.is_wanted { self.record.counted_at.0.max(1) } else { 0 };
         let [at_last, at_first, highest] = [last_timestamp, first_timestamp, highest_timestamp].map(|time| time as u64);
-        self.entry.store([number, last, at_last, at_first, highest, u64::from(is_wanted), last_live]);
+        self.entry.store([number, last, at_last, at_first, highest, wanted, last_live]);
     }
 }

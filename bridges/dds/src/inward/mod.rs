@@ -8,12 +8,14 @@
 //! joins later is a *follower*: its mirror asks for no history, and it gets its messages through an earlier mirror.
 //!
 //! - `carriers`: decides which copy of a message is published
+//! - `counted`: decides which subscriptions count a loss
 //! - `incarnation`: notices that a writer has restarted under the same GUID
 //! - `forwarded`: the history of a latched writer that other bridges pass on
 //! - `stand_in`: publishes the messages of one writer
 //! - `topic`: the stand-ins of one topic, and the messages that wait for a stand-in
 
 mod carriers;
+mod counted;
 mod forwarded;
 mod incarnation;
 mod stand_in;

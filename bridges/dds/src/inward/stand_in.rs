@@ -6,6 +6,7 @@
 //! joiner would get, the stand-in can repeat that message without the writer.
 
 use super::carriers::{is_latched, Carriers, Delivery};
+use super::counted::Counted;
 use super::forwarded::{depth_for, Forwarded, MAX_DEPTH};
 use super::incarnation::Incarnation;
 use crate::deviations::{Deviation, Deviations};
@@ -14,10 +15,9 @@ use crate::error::Result;
 use crate::losses::Losses;
 use crate::payload::Payload;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::local::publisher::ProxyPublisher;
+use shoal_bridge_core::local::publisher::{Affected, ProxyPublisher};
 use shoal_bridge_core::memory::{Account, MemoryQuotas};
-use shoal_bridge_core::rejections::Excess;
-use shoal_bridge_core::time::{self, span, wall, Time};
+use shoal_bridge_core::time::{span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_bridge_core::transit::Transit;
 use shoal_rmw::{kept, qos_compatible, Gid, Node, Qos, Relayed, Reliability};
@@ -25,6 +25,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const UNPUBLISHED: &str = "they exceeded a quota, or found no room in shared memory or in a KEEP_ALL subscription";
+
+const UNDELIVERED: &str = "DDS has not delivered them. The link loses packets, or is too slow for the topic";
 
 const INTERRUPTED: &str = "they were published while no bridge ran, or during a long outage";
 
@@ -46,10 +48,6 @@ pub(super) struct Admission {
 }
 
 impl Admission {
-    fn exceeds_message_quota(&self, length: usize) -> bool {
-        matches!(Account::new(&self.memory, &self.peer, &Qos::DEFAULT).room_for(length), Err(Excess::Message))
-    }
-
     fn proxy(&self, node: &Arc<Node>, writer: &Endpoint, depth: u32) -> Result<ProxyPublisher> {
         let account = Account::new(&self.memory, &self.peer, &Qos { depth: depth.max(1), ..writer.qos });
         let endpoint = Endpoint { qos: Qos { depth, ..writer.qos }, ..writer.clone() };
@@ -69,9 +67,7 @@ pub(super) struct StandIn {
     /// The newest message of a latched writer.
     newest: Option<(Relayed, Payload)>,
     has_received: bool,
-    /// When the newest latched subscription got its reader, and when the one before it did.
-    newest_join: Time,
-    previous_join: Time,
+    counted: Counted,
     /// Up to which message the volatile subscriptions of an earlier stand-in have got or counted everything. `None`: they
     /// have got a message from this one.
     resumes_after: Option<u64>,
@@ -114,11 +110,10 @@ impl StandIn {
             admission,
             transit: Transit::default(),
             resumes_after: incarnation.last_live(),
+            counted: Counted::new(incarnation.counted().filter(|_| is_latched(&writer.qos))),
             incarnation,
             newest: None,
             has_received: false,
-            newest_join: time::now(),
-            previous_join: Time::default(),
             volatile_losses: 0,
             volatile_subscriptions: Vec::new(),
             best_effort_subscriptions: Vec::new(),
@@ -144,7 +139,7 @@ impl StandIn {
     pub(super) fn add_reader(&mut self, reader: Gid, qos: &Qos) {
         self.carriers.add_reader(reader, qos);
         if is_latched(qos) {
-            self.previous_join = std::mem::replace(&mut self.newest_join, time::now());
+            self.counted.note_join();
         }
     }
 
@@ -169,6 +164,7 @@ impl StandIn {
         self.show_volatile_losses();
         if had_carriers && self.carriers.is_empty() {
             self.incarnation.set_unwanted();
+            self.counted.forget_messages();
             // The stand-in will not learn of newer messages.
             self.newest = None;
         }
@@ -198,19 +194,21 @@ impl StandIn {
         }
         self.check_volatile_queues(now, false);
         if let Some((relayed, message)) = &self.newest {
-            self.proxy.publish_or_keep(now, &message.outgoing(Some(Relayed { is_history: true, ..*relayed })));
+            let history = message.outgoing(Some(Relayed { is_history: true, ..*relayed }));
+            self.proxy.publish_or_keep(now, &history, Affected::JoinedAfter(self.counted.newest_join));
         }
     }
 
     /// Publishes a message that the DDS reader of the subscription `reader` has received, unless it is a duplicate.
     pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
-        let SampleInfo { sequence, source_timestamp, .. } = info;
+        let sequence = info.sequence;
         let is_volatile = self.carriers.is_volatile(reader);
         self.count_interruption(now, sequence, is_volatile);
         if self.incarnation.observe(&info, self.carriers.has_gone_back(reader, sequence), is_volatile) {
             self.resumes_after = None;
             self.awaited = None;
             self.carriers.restart();
+            self.counted.forget_messages();
             self.transit = Transit::default();
             if self.repeats_since.is_some() {
                 self.report(now, Deviation::UnnoticedRestart);
@@ -227,7 +225,20 @@ impl StandIn {
             let decided = forwarded.decide(first_live);
             self.publish_all(now, decided);
         }
-        let Some(Delivery { is_new, is_live, lost }) = delivery else { return };
+        if let Some(delivery) = delivery.filter(|it| !it.is_live || !self.counted.is_ahead(sequence)) {
+            self.deliver(now, reader, info, delivery, message);
+        }
+        if self.proxy.has_waiting() {
+            // If the bridge dies now, no subscription has got or counted the messages that wait.
+            self.incarnation.set_counted_at(Time::default());
+        } else if sequence == self.incarnation.last() {
+            self.incarnation.set_counted_at(self.counted.newest_join);
+        }
+    }
+
+    fn deliver(&mut self, now: Time, reader: Gid, info: SampleInfo, delivery: Delivery, message: Payload) {
+        let SampleInfo { sequence, source_timestamp, .. } = info;
+        let Delivery { is_new, is_live, lost } = delivery;
         if !is_new && self.admission.is_forwarded {
             return self.count_missing_history(now, sequence, is_live);
         }
@@ -237,7 +248,10 @@ impl StandIn {
         // A reliable writer with keys leaves out the messages that newer ones of the same keys have replaced.
         let has_replaced = info.writer.has_key() && self.qos().reliability == Reliability::Reliable;
         let lost = if has_replaced { 0 } else { lost };
-        self.count_lost(now, lost, "DDS has not delivered them. The link loses packets, or is too slow for the topic");
+        let (repeated, affected) = self.counted.repeated_before(sequence, lost);
+        let mut undelivered = self.proxy.give_up(repeated, affected);
+        undelivered += self.proxy.count_lost(lost - repeated);
+        self.count(now, undelivered, UNDELIVERED);
         let is_late = self.admission.max_age.is_some_and(|max_age| {
             if is_new {
                 self.transit.may_be_too_late(now, wall(), source_timestamp, max_age)
@@ -252,12 +266,15 @@ impl StandIn {
         }
         let traffic = if is_late {
             Traffic::dropped(1)
-        } else if !is_new && !is_live && self.admission.exceeds_message_quota(message.0.len()) {
-            self.lose_for_late_joiner()
         } else {
             self.check_volatile_queues(now, is_live);
             self.check_latched_queues(now, reader, sequence, is_new);
-            self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)))
+            let affected = self.counted.affected(sequence, delivery, self.carriers.has_volatile());
+            let traffic = self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
+            if affected == Affected::All && !is_live && traffic.messages == 0 && !self.proxy.has_waiting() {
+                self.counted.note_ahead(sequence);
+            }
+            traffic
         };
         self.count(now, traffic, if is_late { "they were older than max-age" } else { UNPUBLISHED });
         if sequence == self.carriers.last && is_latched(self.qos()) {
@@ -320,7 +337,7 @@ impl StandIn {
         }
         // The messages in between may have come as history, which volatile subscriptions skip.
         let Some(last) = self.resumes_after.take_if(|_| is_volatile) else { return };
-        let missed = sequence.saturating_sub(last + 1);
+        let missed = sequence.saturating_sub(last + 1 + self.counted.ahead_before(sequence));
         self.count(now, Traffic::dropped(missed), INTERRUPTED);
         self.volatile_losses += missed;
         self.show_volatile_losses();
@@ -357,19 +374,16 @@ impl StandIn {
         let depth = if self.proxy.is_keyed() { u32::MAX } else { self.qos().depth };
         let lacks = |forwarded: &Forwarded| forwarded.lacks(sequence, self.carriers.last, depth);
         if !is_live && self.forwarded.as_ref().is_some_and(lacks) {
-            let traffic = self.lose_for_late_joiner();
+            let traffic = self.proxy.give_up(1, self.counted.late_joiner());
             self.count(now, traffic, "a late joiner has missed them, because a forwarded history is incomplete");
         }
     }
 
-    /// Counts a message of the history as lost, but not for the older subscriptions, which have got or counted it.
-    fn lose_for_late_joiner(&mut self) -> Traffic {
-        self.proxy.count_lost_history(1, Some(time::now() - self.previous_join))
-    }
-
     fn publish_all(&mut self, now: Time, messages: Vec<(Relayed, Payload)>) {
         for (relayed, message) in messages {
-            let traffic = self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)));
+            let delivery = Delivery { is_new: true, is_live: !relayed.is_history, lost: 0 };
+            let affected = self.counted.affected(relayed.sequence.into(), delivery, true);
+            let traffic = self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
             self.count(now, traffic, UNPUBLISHED);
         }
     }

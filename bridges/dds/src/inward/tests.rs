@@ -69,6 +69,14 @@ impl Bridge {
         take_all(&self.subscription).concat()
     }
 
+    fn receive_too_long(&mut self, reader: Gid, sequences: impl IntoIterator<Item = u64>) {
+        for sequence in sequences {
+            let info = SampleInfo { writer: WRITER, sequence, source_timestamp: sequence as i64 };
+            let message = Payload(vec![0; MAX_MESSAGE_BYTES + 1]);
+            self.inward.topic("/t").lock().receive(at(self.millis), reader, info, message);
+        }
+    }
+
     fn has_reported(&mut self, millis: u64, deviation: Deviation) -> bool {
         self.inward.expire(at(millis));
         self.inward.renew_leases(at(millis));
@@ -384,4 +392,55 @@ fn a_best_effort_subscription_that_waits_for_a_reliable_reader_is_reported() {
         assert_eq!(bridge.receive(&[(1, 1), (2, 2)]), [1, 2]);
         assert_eq!(bridge.has_reported(millis, Deviation::DelayedBestEffort), is_late);
     }
+}
+
+fn lost(subscription: &Subscription) -> u64 {
+    subscription.has_data();
+    subscription.event(EventKind::MessageLost).happened()
+}
+
+#[test]
+fn a_history_that_is_sent_again_is_not_lost_again() {
+    for interrupt in [Bridge::restart, Bridge::discover_writer] {
+        let mut bridge = Bridge::new(latched(10));
+        bridge.discover_writer();
+        bridge.receive_too_long(READER, 1..=3);
+        assert_eq!(lost(&bridge.subscription), 3);
+        let meanwhile = subscription(&bridge.local, "/t", latched(10));
+        interrupt(&mut bridge);
+        // The gap has a message that was counted before, and a new one.
+        bridge.receive_too_long(READER, [1, 2, 5]);
+        assert_eq!([lost(&bridge.subscription), lost(&meanwhile)], [5, 5]);
+        interrupt(&mut bridge);
+        bridge.receive_too_long(READER, 1..=5);
+        assert_eq!([lost(&bridge.subscription), lost(&meanwhile)], [5, 5]);
+    }
+}
+
+#[test]
+fn a_late_joiner_hides_no_loss_from_a_subscription_that_has_not_checked_yet() {
+    let (mut bridge, joiner) = (Bridge::new(latched(10)), Gid([2; 16]));
+    bridge.discover_writer();
+    bridge.receive_too_long(READER, 1..=2);
+    let late = subscription(&bridge.local, "/t", latched(10));
+    bridge.inward.topic("/t").lock().add_reader(joiner, latched(10));
+    bridge.receive_too_long(joiner, 1..=2);
+    assert_eq!([lost(&bridge.subscription), lost(&late)], [2, 2]);
+}
+
+#[test]
+fn a_volatile_and_a_latched_subscription_count_each_loss_once_across_a_restart() {
+    let (mut bridge, live) = (Bridge::new(latched(10)), Gid([2; 16]));
+    let volatile = subscription(&bridge.local, "/t", depth(10));
+    bridge.inward.topic("/t").lock().add_reader(live, depth(10));
+    bridge.discover_writer();
+    bridge.receive_too_long(live, [1]);
+    assert_eq!([lost(&bridge.subscription), lost(&volatile)], [1, 1]);
+    bridge.restart();
+    bridge.inward.topic("/t").lock().add_reader(live, depth(10));
+    bridge.receive_too_long(READER, 1..=4);
+    bridge.receive_too_long(live, 4..=5);
+    assert_eq!(lost(&bridge.subscription), 5);
+    bridge.inward.remove_reader(&READER, "/t");
+    assert_eq!(lost(&volatile), 5);
 }

@@ -291,8 +291,8 @@ impl Bridge {
             self.feeds.add((site, entity), FeedReceiver::new(stand_in, endpoint.qos, limits), counter, &self.exports);
         } else {
             let (stand_in, is_strict) = (Arc::new(stand_in.into()), max_age.is_some());
-            let target =
-                Target { stand_in, counter, max_age: least([max_age, span(endpoint.qos.lifespan)]), is_strict };
+            let max_age = least([max_age, span(endpoint.qos.lifespan)]);
+            let target = Target { stand_in, counter, max_age, is_strict, tallies: self.feeds.tallies.clone() };
             if target.max_age.is_some() {
                 self.outbox.links.warn_once(format!(
                     "{:?} has a lifespan or max-age, but rmw_zenoh_cpp does not report its clock. The bridge estimates \

@@ -50,7 +50,7 @@ type All = Mutex<HashMap<Id, Arc<Mutex<Feed>>>>;
 
 pub(crate) struct FeedReceivers {
     all: Arc<All>,
-    tallies: Arc<Mutex<Tallies>>,
+    pub(crate) tallies: Arc<Mutex<Tallies>>,
     /// When each feed has to be polled next.
     due: HashMap<Id, Time>,
     _frames: Subscriber<()>,
@@ -167,11 +167,11 @@ impl FeedReceivers {
         self.tallies.lock().inherit(now, files);
     }
 
-    /// Forgets the streams that have ended long ago.
-    pub(crate) fn tidy(&mut self, now: Time) {
+    /// Forgets the streams that have ended long ago. `others` are those that arrive without a feed.
+    pub(crate) fn tidy(&mut self, now: Time, others: impl Iterator<Item = StreamId>) {
         let feeds: Vec<_> = self.all.lock().values().cloned().collect();
         // A feed that is publishing may wait for a subscription. Its stream is counted in one of the next calls.
-        let fed = feeds.iter().filter_map(|feed| feed.try_lock()?.stream).collect();
+        let fed = feeds.iter().filter_map(|feed| feed.try_lock()?.stream).chain(others).collect();
         self.tallies.lock().tidy(now, &fed);
     }
 

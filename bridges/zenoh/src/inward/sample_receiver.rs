@@ -4,6 +4,7 @@
 //! Zenoh's threads publish into the domain themselves, so no message waits for the loop of the bridge.
 
 use super::order::{Next, Order};
+use super::tallies::{stream_id, StreamId, Tallies};
 use crate::domain::message::Arrived;
 use crate::domain::stand_in::StandIn;
 use crate::format::attachment::Attachment;
@@ -13,10 +14,12 @@ use crate::link::ask::ask;
 use crate::link::clocks::warn_of_skew;
 use crate::routes::inbox::{Event, Inbox};
 use parking_lot::{Mutex, MutexGuard};
+use shoal_bridge_core::local::publisher::Affected;
 use shoal_bridge_core::memory;
 use shoal_bridge_core::time::{now, wall};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_core::transit::Transit;
+use shoal_bridge_feed::ends::Tally;
 use shoal_rmw::{Gid, Relayed};
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Once};
@@ -52,6 +55,7 @@ pub(crate) struct Target {
     /// The user has set `max-age`. So a message is also dropped if it may be too old, and only the clocks could show
     /// that. A mere lifespan lets it pass, because nodes must keep working on computers whose clocks differ.
     pub(crate) is_strict: bool,
+    pub(crate) tallies: Arc<Mutex<Tallies>>,
 }
 
 /// The state of one remote publisher.
@@ -62,6 +66,26 @@ struct RemotePublisher {
     order: Order<Message>,
     /// The key under which the publisher answers queries for its history, once a message has revealed that key.
     place: Option<String>,
+    /// `None`: the publisher is volatile, so it repeats no message and needs no tally.
+    stream: Option<StreamId>,
+    /// How far the earlier stand-ins have come.
+    earlier: Option<Tally>,
+    /// The last message that this stand-in has got.
+    last: Option<u64>,
+}
+
+pub(super) fn origin_of(gid: &Gid) -> u32 {
+    u32::from_le_bytes([gid.0[0], gid.0[1], gid.0[2], gid.0[3]])
+}
+
+/// Which subscriptions count the loss of a message.
+fn affected(earlier: Option<Tally>, sequence: u64, is_history: bool) -> Affected {
+    match earlier {
+        Some(tally) if sequence <= tally.sequence => Affected::JoinedAfter(tally.at),
+        None if is_history => Affected::LATCHED,
+        // After an interruption, the volatile subscriptions have missed this part of the history too.
+        _ => Affected::All,
+    }
 }
 
 /// The key under which the publisher of `message` answers queries for its history.
@@ -76,10 +100,21 @@ impl RemotePublisher {
     }
 
     fn publish(&mut self, next: Vec<Next<Message>>, inbox: &Inbox) {
-        let Target { stand_in, counter, max_age, is_strict } = &mut self.target;
-        let proxy = &mut stand_in.lock().proxy;
+        let Target { stand_in, counter, max_age, is_strict, tallies } = &self.target;
+        if self.last.is_none() {
+            self.earlier = self.stream.and_then(|stream| tallies.lock().get(stream));
+        }
+        let mut stand_in = stand_in.lock();
+        let proxy = &mut stand_in.proxy;
         let was_waiting = proxy.has_waiting();
-        counter.add(proxy.count_lost(self.order.take_missing()));
+        let Tally { sequence: known, at } = self.earlier.unwrap_or_default();
+        let mut repeated = 0;
+        for sequence in next.iter().map(|next| next.sequence.max(1) as u64) {
+            repeated += self.last.map_or(0, |last| known.min(sequence - 1).saturating_sub(last));
+            self.last = Some(sequence);
+        }
+        counter.add(proxy.give_up(repeated, Affected::JoinedAfter(at)));
+        counter.add(proxy.count_lost(self.order.take_missing().saturating_sub(repeated)));
         for Next { sequence, is_history, message: Message { source_timestamp, payload } } in next {
             let relayed = Relayed { origin: self.origin, sequence: sequence as u32, is_history, source_timestamp };
             let is_late = |max_age| match (is_history, *is_strict) {
@@ -88,13 +123,24 @@ impl RemotePublisher {
                 (false, false) => self.transit.is_too_late(now(), source_timestamp, max_age),
             };
             let is_late = max_age.is_some_and(is_late);
+            let affected = affected(self.earlier, sequence as u64, is_history);
             counter.add(match Arrived::new(&payload, Some(relayed)) {
-                Some(message) if !is_late => proxy.publish_or_keep(now(), &message),
-                _ => proxy.give_up(Some(relayed)),
+                Some(message) if !is_late => proxy.publish_or_keep(now(), &message, affected),
+                _ => proxy.give_up(1, affected),
             });
         }
         if proxy.has_waiting() && !was_waiting {
             inbox.send(Event::NoRoom);
+        }
+        drop(stand_in);
+        self.note_tally();
+    }
+
+    /// Records that the present subscriptions have got or counted everything that has arrived, unless messages wait.
+    fn note_tally(&self) {
+        let (Some(stream), Some(sequence)) = (self.stream, self.last) else { return };
+        if !self.target.stand_in.lock().proxy.has_waiting() {
+            self.target.tallies.lock().note(now(), stream, Tally { sequence, at: now() });
         }
     }
 }
@@ -170,14 +216,22 @@ impl SampleReceiver {
             self.sources =
                 sources.inspect_err(|reason| log::warn!("cannot look for the history of {key:?}: {reason}")).ok();
         }
-        let origin = u32::from_le_bytes([gid.0[0], gid.0[1], gid.0[2], gid.0[3]]);
+        let origin = origin_of(&gid);
         let state = &mut *self.shared.lock();
         let mut order = Order::new(latched);
         if state.asking > 0 {
             order.wait();
         }
-        let stream =
-            RemotePublisher { target: target.clone(), transit: Transit::default(), origin, order, place: None };
+        let stream = RemotePublisher {
+            target: target.clone(),
+            transit: Transit::default(),
+            origin,
+            order,
+            place: None,
+            stream: (latched > 0).then(|| stream_id(key, origin)),
+            earlier: None,
+            last: None,
+        };
         state.streams.insert(gid, stream);
         if let Some(place) = state.missed.remove(&gid) {
             self.shared.wait_for(state, place);
@@ -195,6 +249,15 @@ impl SampleReceiver {
         let place = state.streams.remove(gid).and_then(|stream| stream.place);
         if let Some(place) = place {
             state.miss(*gid, place);
+        }
+    }
+
+    /// Call this when subscriptions may have joined.
+    pub(super) fn note_tallies(&self) {
+        // A thread that is publishing may wait for a subscription. It records its own tally afterwards.
+        let Some(state) = self.shared.state.try_lock() else { return };
+        for stream in state.streams.values() {
+            stream.note_tally();
         }
     }
 

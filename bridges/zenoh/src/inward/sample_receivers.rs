@@ -1,6 +1,7 @@
 //! Topics from `rmw_zenoh_cpp`: which publishers there are, and which of their topics the domain reads.
 
-use super::sample_receiver::{SampleReceiver, Target};
+use super::sample_receiver::{origin_of, SampleReceiver, Target};
+use super::tallies::{stream_id, StreamId};
 use crate::domain::stand_in::RemovalCause;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::Inbox;
@@ -67,11 +68,21 @@ impl SampleReceivers {
             let is_wanted = exports.read.contains_key(key) && (!topic.publishers.is_empty() || !fed.contains(key));
             match (is_wanted, topic.receiver.is_some()) {
                 (true, false) => topic.open(session, key, inbox),
-                (false, true) => topic.close(),
+                (false, true) => topic.close(key),
                 _ => {}
+            }
+            if let Some(receiver) = &topic.receiver {
+                receiver.note_tallies();
             }
             topic.receiver.is_some() || !topic.publishers.is_empty()
         });
+    }
+
+    /// The streams of all publishers.
+    pub(crate) fn streams(&self) -> impl Iterator<Item = StreamId> + '_ {
+        self.topics
+            .iter()
+            .flat_map(|(key, topic)| topic.publishers.keys().map(move |gid| stream_id(key, origin_of(gid))))
     }
 
     /// Records that a message waits for room.
@@ -115,9 +126,10 @@ impl Topic {
     }
 
     /// Stops receiving. Also drops the latched messages, because the bridge would not learn of newer ones.
-    fn close(&mut self) {
+    fn close(&mut self, key: &str) {
         self.receiver = None;
-        for target in self.publishers.values() {
+        for (gid, target) in &self.publishers {
+            target.tallies.lock().forget(stream_id(key, origin_of(gid)));
             let mut stand_in = target.stand_in.lock();
             if stand_in.proxy.endpoint().qos.durability == Durability::TransientLocal {
                 stand_in.renew();

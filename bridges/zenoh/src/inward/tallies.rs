@@ -31,7 +31,7 @@ const MAX_FILE_BYTES: u64 = 16 << 20;
 const MEMORY: Duration = Duration::from_secs(300);
 
 /// Identifies a stream.
-pub(super) type StreamId = u64;
+pub(crate) type StreamId = u64;
 
 /// `key` is the Zenoh key of the topic. Successive publishers of a journal have the same `origin`.
 pub(super) fn stream_id(key: &str, origin: u32) -> StreamId {
@@ -44,7 +44,7 @@ struct Record {
     forget_at: Time,
 }
 
-pub(super) struct Tallies {
+pub(crate) struct Tallies {
     context: Arc<Context>,
     /// Created with the first record.
     file: Option<File>,
@@ -106,8 +106,15 @@ impl Tallies {
         for (_, record) in self.records.iter_mut().filter(|(stream, _)| fed.contains(stream)) {
             record.forget_at = now + MEMORY;
         }
-        let forgotten: Vec<_> = self.records.extract_if(|_, record| record.forget_at <= now).collect();
-        for (_, Record { index, .. }) in forgotten {
+        let expired = self.records.iter().filter(|(_, record)| record.forget_at <= now);
+        let expired: Vec<_> = expired.map(|(stream, _)| *stream).collect();
+        for stream in expired {
+            self.forget(stream);
+        }
+    }
+
+    pub(super) fn forget(&mut self, stream: StreamId) {
+        if let Some(Record { index, .. }) = self.records.remove(&stream) {
             self.write(index, [0; RECORD / 8]);
             self.free.push(index);
         }

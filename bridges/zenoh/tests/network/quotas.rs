@@ -147,6 +147,33 @@ fn a_latched_message_beyond_the_quota_counts_once_for_each_subscription_across_a
 }
 
 #[test]
+fn the_lost_history_of_a_peer_without_feeds_counts_once_across_a_restart() {
+    let endpoint = endpoint();
+    let peer = Peer::listen(&endpoint);
+    let mut talker = peer.talker("/map", latched(10));
+    for body in [vec![1; 20_000], vec![2]] {
+        talker.say(&body);
+    }
+    let mut robot = Computer::new("robot", ["--connect", &endpoint], &["--quota", "memory=10K"]);
+    let viewer = subscription(&robot.node, "/map", latched(10));
+    let lost = |subscription: &Subscription| subscription.event(EventKind::MessageLost).happened();
+    assert_eq!((until_taken(&viewer, 1), lost(&viewer)), (vec![vec![2]], 1));
+    // The tally of the history is written before the next message is published.
+    talker.say(&[3]);
+    assert_eq!(until_taken(&viewer, 1), [[3]]);
+
+    robot.bridge = None;
+    until("the end of the proxy", || (viewer.matched_publishers().expect("the graph") == 0).then_some(()));
+    let meanwhile = subscription(&robot.node, "/map", latched(10));
+    for body in [vec![4; 20_000], vec![5]] {
+        talker.say(&body);
+    }
+    robot.start_bridge();
+    assert_eq!((until_taken(&viewer, 1), lost(&viewer)), (vec![vec![5]], 2));
+    assert_eq!((until_taken(&meanwhile, 3).concat(), lost(&meanwhile)), (vec![2, 3, 5], 2));
+}
+
+#[test]
 fn the_history_of_a_peer_takes_only_so_much_memory() {
     let pair = pair(&[], &["--quota", "memory=1M"]);
     let (map, viewer) =

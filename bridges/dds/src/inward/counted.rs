@@ -1,0 +1,75 @@
+//! Decides which subscriptions count a message that the stand-in cannot publish.
+//!
+//! A latched writer sends its history to each new stand-in and to each late joiner. A subscription recognizes a message
+//! that it has taken, but not a loss that it has counted. And a stand-in has only one [`Affected::JoinedAfter`] time for
+//! all its lost history. So a new message counts for all subscriptions wherever that is correct.
+
+use super::carriers::Delivery;
+use shoal_bridge_core::local::publisher::Affected;
+use shoal_bridge_core::time::{now, Time};
+
+/// Beyond this many losses before its first message, a volatile subscription may count one twice.
+const MAX_AHEAD: usize = 4096;
+
+pub(super) struct Counted {
+    /// The last message of the earlier stand-ins, and a time whose subscriptions have got or counted all up to it.
+    earlier: Option<(u64, Time)>,
+    /// When the newest latched subscription got its reader, and when the one before it did.
+    pub(super) newest_join: Time,
+    previous_join: Time,
+    /// The losses that all subscriptions have counted before the volatile carrier has come to them.
+    ahead: Vec<u64>,
+}
+
+impl Counted {
+    pub(super) fn new(earlier: Option<(u64, Time)>) -> Self {
+        Self { earlier, newest_join: now(), previous_join: Time::default(), ahead: Vec::new() }
+    }
+
+    pub(super) fn note_join(&mut self) {
+        self.previous_join = std::mem::replace(&mut self.newest_join, now());
+    }
+
+    /// Call this when the writer has restarted, or its last subscription has left.
+    pub(super) fn forget_messages(&mut self) {
+        self.earlier = None;
+        self.ahead.clear();
+    }
+
+    pub(super) fn late_joiner(&self) -> Affected {
+        Affected::JoinedAfter(self.previous_join)
+    }
+
+    /// `may_be_skipped`: there may be volatile subscriptions, which get no history.
+    pub(super) fn affected(&self, sequence: u64, delivery: Delivery, may_be_skipped: bool) -> Affected {
+        match self.earlier {
+            _ if delivery.is_live => Affected::All,
+            _ if !delivery.is_new => self.late_joiner(),
+            // The number of a forwarded message has only 32 bits.
+            Some((last, time)) if (sequence.wrapping_sub(last) as i32) <= 0 => Affected::JoinedAfter(time),
+            None if may_be_skipped => Affected::LATCHED,
+            // After an interruption, the volatile subscriptions have missed this part of the history too.
+            _ => Affected::All,
+        }
+    }
+
+    /// How many of the `count` messages directly before `sequence` an earlier stand-in has had, and who lacks them.
+    pub(super) fn repeated_before(&self, sequence: u64, count: u64) -> (u64, Affected) {
+        let (last, time) = self.earlier.unwrap_or_default();
+        (count.saturating_sub(sequence.saturating_sub(last).saturating_sub(1)), Affected::JoinedAfter(time))
+    }
+
+    pub(super) fn note_ahead(&mut self, sequence: u64) {
+        if self.ahead.len() < MAX_AHEAD {
+            self.ahead.push(sequence);
+        }
+    }
+
+    pub(super) fn is_ahead(&self, sequence: u64) -> bool {
+        self.ahead.binary_search(&sequence).is_ok()
+    }
+
+    pub(super) fn ahead_before(&self, sequence: u64) -> u64 {
+        self.ahead.partition_point(|lost| *lost < sequence) as u64
+    }
+}
