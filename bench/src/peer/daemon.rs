@@ -1,5 +1,6 @@
 //! The daemons that some setups need.
 
+use std::fs::File;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
@@ -14,6 +15,9 @@ use crate::child::ChildProcess;
 pub const DISCOVERY_SERVER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 11811);
 
 const ZENOH_PORT: u16 = 7447;
+
+/// The standard error of the daemon. The file ends with the mount namespace.
+const LOG: &str = "/dev/shm/daemon.log";
 
 /// How long a daemon may take to start.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -34,12 +38,16 @@ impl Daemon {
         }
         let mut command = self.command(library);
         let name = command.get_program().to_string_lossy().into_owned();
-        namespace::end_with_this_thread(command.stdout(Stdio::null()));
+        namespace::end_with_this_thread(command.stdout(Stdio::null()).stderr(File::create(LOG)?));
         let mut daemon = ChildProcess::start(&mut command).map_err(cannot(format!("start {name}")))?;
         let end = Instant::now() + PATIENCE;
         while !self.is_listening() {
             if daemon.has_ended() || Instant::now() > end {
-                return Err(io::Error::other(format!("{name} has ended, or does not listen")));
+                let log = std::fs::read_to_string(LOG).unwrap_or_default();
+                return Err(io::Error::other(format!(
+                    "{name} has ended, or does not listen. Its log: {:?}",
+                    log.trim()
+                )));
             }
             std::thread::sleep(Duration::from_millis(10));
         }

@@ -22,7 +22,7 @@ const FAST_DDS_SEGMENT: u64 = 64 << 20;
 pub enum Goal {
     /// Latency and CPU time between a few processes.
     Messages,
-    /// The same, with enough memory for the load around the control loop.
+    /// The same, under the load around the control loop.
     ControlLoop,
     /// The discovery of many processes.
     StartUp,
@@ -76,7 +76,10 @@ impl Setup {
             self.evidence = Some(Evidence::NoMulticast);
             return vec![self];
         }
-        self.variables.push(("RMW_FASTRTPS_USE_QOS_FROM_XML", "1".into()));
+        // The file's QoS turns data sharing on. With it, the subscribers that take nothing would block the control loop.
+        if goal == Goal::Messages {
+            self.variables.push(("RMW_FASTRTPS_USE_QOS_FROM_XML", "1".into()));
+        }
         self.evidence = Some(Evidence::Mapping { name: "fast", min_size: FAST_DDS_SEGMENT });
         self.with_fixed_variant(goal, Evidence::mapping("fast_datasharing"))
     }

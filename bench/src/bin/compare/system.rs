@@ -1,9 +1,9 @@
-//! Reads from the kernel what processes and shared memory use.
+//! Reads from the kernel what processes and shared memory use, binds processes, and removes their files.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use crate::error::{Error, Result};
+use crate::error::{io, Error, Result};
 
 /// How often the threads of a process have gone to sleep. Each time, something has to wake them.
 pub fn switches(process: u32) -> u64 {
@@ -34,7 +34,34 @@ fn field(path: &Path, name: &str) -> u64 {
     line.and_then(|rest| rest.split_whitespace().next()?.parse().ok()).unwrap_or(0)
 }
 
+/// Binds a process to one of the CPUs that this process may use, counted from 0.
+pub fn bind_to_cpu(process: u32, number: usize) -> Result<()> {
+    // SAFETY: zeros are an empty set. The set lives through the calls, and all indices are within its size.
+    let result = unsafe {
+        let mut cpus: libc::cpu_set_t = std::mem::zeroed();
+        libc::sched_getaffinity(0, size_of_val(&cpus), &mut cpus);
+        let cpu = (0..libc::CPU_SETSIZE as usize).filter(|&cpu| libc::CPU_ISSET(cpu, &cpus)).nth(number);
+        let cpu = cpu.ok_or_else(|| Error::Other("each polling process needs a CPU of its own".into()))?;
+        libc::CPU_ZERO(&mut cpus);
+        libc::CPU_SET(cpu, &mut cpus);
+        libc::sched_setaffinity(process as libc::pid_t, size_of_val(&cpus), &cpus)
+    };
+    if result != 0 {
+        return Err(io("bind a process to a CPU")(std::io::Error::last_os_error()));
+    }
+    Ok(())
+}
+
 const SHARED_MEMORY: &str = "/dev/shm";
+
+/// Removes the files in /dev/shm whose names begin with `prefix`.
+pub fn remove_shared_memory(prefix: &str) {
+    for entry in std::fs::read_dir(SHARED_MEMORY).into_iter().flatten().flatten() {
+        if entry.file_name().to_string_lossy().starts_with(prefix) {
+            let _ = std::fs::remove_file(entry.path());
+        }
+    }
+}
 
 /// The size of all files in /dev/shm in bytes.
 pub fn shared_memory() -> u64 {

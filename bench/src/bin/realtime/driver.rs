@@ -32,6 +32,9 @@ pub struct Options {
     /// Bind the real-time threads to this CPU (default: the kernel chooses)
     #[arg(long)]
     cpu: Option<usize>,
+    /// Run only the cameras and their viewers as the load: no endpoints come and go, and no process is killed
+    #[arg(long)]
+    steady_load: bool,
     /// The SCHED_FIFO priority of the threads that the other RMWs start; 0 leaves them at ordinary priority
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(i32).range(0..=99))]
     peer_priority: i32,
@@ -74,7 +77,8 @@ fn measure(options: &Options, setup: &Setup, is_bare: bool) -> Result<Measured> 
         // No thread of rmw_shoal takes part in a delivery.
         let middleware_priority = if setup.is_shoal() || is_bare { 0 } else { options.peer_priority };
         let rmw = setup.library.clone();
-        conduct(&Plan { rmw, is_bare, cpu: options.cpu, middleware_priority, tracepoint, from, until }, setup)
+        let Options { cpu, steady_load, .. } = *options;
+        conduct(&Plan { rmw, is_bare, steady_load, cpu, middleware_priority, tracepoint, from, until }, setup)
     })?
 }
 
@@ -89,7 +93,7 @@ fn conduct(plan: &Plan, setup: &Setup) -> Result<Measured> {
             is_verified = true;
         }
         // Dropping the process kills it.
-        let _peer = Process::start("peer", plan, setup)?;
+        let _peer = if plan.steady_load { None } else { Some(Process::start("peer", plan, setup)?) };
         system::sleep_until(now() + PEER_LIFE);
     }
     let end = Instant::now() + ENDING;

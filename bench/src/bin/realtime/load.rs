@@ -73,6 +73,9 @@ fn viewer(plan: &Plan, session: &Session, camera: &str) -> Result<()> {
 
 /// Ten times per second: creates endpoints, publishes a map, reads the graph, and destroys the endpoints.
 fn churn(plan: &Plan, session: &Session) -> Result<()> {
+    if plan.steady_load {
+        return Ok(());
+    }
     let (map, service) = (message(MAP)?, ServiceType::load("std_srvs", "SetBool")?);
     every(plan, 100 * MS, || {
         let publisher = Publisher::new(session, "/map", large()?, default_qos())?;

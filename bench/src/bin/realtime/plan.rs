@@ -18,6 +18,8 @@ pub struct Plan {
     pub rmw: PathBuf,
     /// The loop uses futexes and no RMW.
     pub is_bare: bool,
+    /// The load creates no endpoints after its start, and no process is killed.
+    pub steady_load: bool,
     /// The CPU of all real-time threads. `None`: the kernel chooses.
     pub cpu: Option<usize>,
     /// The SCHED_FIFO priority of the RMW's own threads in the controller and the plant. 0 leaves them as they are.

@@ -13,6 +13,7 @@ use super::harness::{percentiles, Report, Task, Traffic};
 use crate::child::Process;
 use crate::contender::Contender;
 use crate::error::{io, Error, Result};
+use crate::system;
 use crate::work::{Figure, Runner};
 
 /// The median latency in µs: one way to the slowest subscriber, or of a round trip.
@@ -32,11 +33,20 @@ const LARGE: usize = 1 << 20;
 pub fn measure(runner: &Runner, contender: &Contender, traffic: Traffic) -> Result<Vec<Figure>> {
     // Round trips without pauses collect their samples much faster.
     let seconds = if traffic.rate.is_some() { runner.pace.seconds } else { runner.pace.seconds / 5.0 };
-    let folder = TempDir::in_shared_memory();
-    let run = Run { contender, traffic, seconds, domain: runner.domain, folder: folder.path() };
+    let parent = TempDir::in_shared_memory();
+    // The names of iceoryx2's files in /dev/shm begin with the name of the folder.
+    let prefix = format!("iox{}_", std::process::id());
+    let folder = parent.path().join(&prefix);
+    std::fs::create_dir(&folder).map_err(io(format!("make {}", folder.display())))?;
+    let run = Run { contender, traffic, seconds, domain: runner.domain, folder: &folder };
     match contender {
         Contender::Rmw(setup) => setup.run(|daemon| run.measure(daemon))?,
-        Contender::Iceoryx2(_) | Contender::Baseline => run.measure(None),
+        Contender::Iceoryx2(_) => {
+            let figures = run.measure(None);
+            system::remove_shared_memory(&prefix);
+            figures
+        }
+        Contender::Baseline => run.measure(None),
     }
 }
 
@@ -74,6 +84,12 @@ impl Run<'_> {
         let mut processes = roles.map(|subscriber| self.start(subscriber)).collect::<Result<Vec<_>>>()?;
         for process in &mut processes {
             process.answer_within(PATIENCE)?;
+        }
+        // Two busy loops on one CPU would measure the scheduler's time slice. rmw_shoal does not poll when it is bound.
+        if self.traffic.rate.is_none() && !matches!(self.contender, Contender::Rmw(_)) {
+            for (number, process) in processes.iter().enumerate() {
+                system::bind_to_cpu(process.id(), number)?;
+            }
         }
         let daemon_cpu = || daemon.map_or(0, process::cpu);
         let (start, cpu_before) = (Instant::now(), daemon_cpu());
