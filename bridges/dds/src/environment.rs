@@ -81,11 +81,21 @@ impl Environment {
 
 /// Whether the user's XML profiles restrict Fast DDS to some interfaces. It resolves that list only for a new participant.
 pub(crate) fn has_interface_list() -> bool {
+    profiles().any(|xml| xml.contains("<interfaceWhiteList") || xml.contains("<allowlist"))
+}
+
+/// Whether the user has set the size of datagrams. A peer with the same setting cannot receive longer ones.
+pub(crate) fn has_datagram_limit() -> bool {
+    let mut settings = profiles().chain(std::env::var("FASTDDS_BUILTIN_TRANSPORTS"));
+    settings.any(|text| ["maxMessageSize", "max_message_size", "max_msg_size"].iter().any(|name| text.contains(name)))
+}
+
+/// The contents of the user's XML profiles.
+fn profiles() -> impl Iterator<Item = String> {
     let named =
         ["FASTDDS_DEFAULT_PROFILES_FILE", "FASTRTPS_DEFAULT_PROFILES_FILE"].into_iter().filter_map(std::env::var_os);
     let files = named.chain(["DEFAULT_FASTDDS_PROFILES.xml".into(), "DEFAULT_FASTRTPS_PROFILES.xml".into()]);
-    let mut profiles = files.filter_map(|file| std::fs::read_to_string(file).ok());
-    profiles.any(|xml| xml.contains("<interfaceWhiteList") || xml.contains("<allowlist"))
+    files.filter_map(|file| std::fs::read_to_string(file).ok())
 }
 
 #[cfg(test)]

@@ -45,8 +45,7 @@ fn check(code: u32) -> Result<()> {
 /// Sets the defaults of all writers. Call this before a participant exists: a default in the user's XML profiles is
 /// loaded later, and replaces this one.
 ///
-/// A writer cuts its messages into fragments that fit a [`PIECE`]. Fast DDS 2.14 sends a datagram for each of them,
-/// also on a fast link.
+/// A writer cuts its messages into fragments that fit a [`PIECE`]. The send queues join them for a fast link.
 pub(crate) fn set_writer_defaults() -> Result<()> {
     // SAFETY: the function is not called.
     let is_version_2 = unsafe { function::<unsafe extern "C" fn()>(IGNORE_2) }.is_ok();

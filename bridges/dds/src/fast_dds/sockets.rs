@@ -5,6 +5,7 @@
 
 use crate::acknowledgements::Acknowledgements;
 use crate::entity::{Guid, ParticipantId};
+use crate::environment::has_datagram_limit;
 use crate::error::{Error, Result};
 use crate::send_queue::{acknowledgements, sender, Audience, Datagram, Receipt, SendQueues, Socket, Via, PIECE};
 use nix::errno::Errno;
@@ -71,6 +72,7 @@ pub(super) fn start() -> Result<()> {
     if !ffi::replaces_send_functions() {
         return Err(Error::Linked);
     }
+    SOCKETS.lock().queues.may_join = !has_datagram_limit();
     std::thread::Builder::new().name("send-queues".into()).spawn(send_backlogs)?;
     Ok(())
 }
@@ -189,7 +191,15 @@ impl Socket for HostSocket {
 pub(super) fn with_receipt<R>(receipt: Receipt, write: impl FnOnce() -> R) -> (R, Receipt) {
     RECEIPT.set(Some(receipt));
     let result = write();
-    (result, RECEIPT.take().unwrap_or_default())
+    let mut receipt = RECEIPT.take().unwrap_or_default();
+    if receipt.is_unfinished() {
+        let queues = &mut SOCKETS.lock().queues;
+        queues.finish(&mut receipt, now());
+        if !queues.is_idle() {
+            HAS_BACKLOG.notify_one();
+        }
+    }
+    (result, receipt)
 }
 
 /// Keeps the message with this number, which the writer is about to send, from these readers.

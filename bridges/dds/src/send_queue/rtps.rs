@@ -15,6 +15,8 @@ const INFO_DST: u8 = 0x0e;
 const HEARTBEAT_FRAG: u8 = 0x13;
 const DATA: u8 = 0x15;
 const DATA_FRAG: u8 = 0x16;
+/// Fast DDS numbers its datagrams with this submessage, if it was built with statistics.
+const STATISTICS: u8 = 0x80;
 
 /// A message or a fragment of one, with the reader to which it is addressed. The bytes are only compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -86,6 +88,33 @@ pub(super) fn cut(datagram: &[u8], size: usize) -> Vec<Vec<u8>> {
     pieces
 }
 
+/// The contents of a datagram with one fragment.
+pub(super) struct Fragment<'a> {
+    /// The header, the destination and the timestamp.
+    pub(super) preamble: &'a [u8],
+    pub(super) submessage: &'a [u8],
+    pub(super) heartbeat: Option<&'a [u8]>,
+}
+
+impl Fragment<'_> {
+    /// The number of the message, and that of the fragment within it.
+    pub(super) fn numbers(&self) -> Option<(u64, u32)> {
+        Some((sequence_at(self.submessage, 12)?, word_at(self.submessage, 20)?))
+    }
+}
+
+/// `None`: the datagram has other contents, such as a signature, or no submessage may follow its fragment.
+pub(super) fn single_fragment(datagram: &[u8]) -> Option<Fragment<'_>> {
+    let mut rest = whole_submessages(datagram).peekable();
+    let mut preamble = HEADER;
+    while let Some(info) = rest.next_if(|it| matches!(it[0], INFO_DST | INFO_TS)) {
+        preamble += info.len();
+    }
+    let submessage = rest.next_if(|it| it[0] == DATA_FRAG && it[2..4] != [0, 0] && it.len() % 4 == 0)?;
+    let heartbeat = rest.next_if(|it| it[0] == HEARTBEAT);
+    rest.all(|it| it[0] == STATISTICS).then(|| Fragment { preamble: &datagram[..preamble], submessage, heartbeat })
+}
+
 /// The datagrams of readers, and encrypted datagrams, have the GUID of their participant with an entity ID of zero.
 pub(super) fn writer(datagram: &[u8]) -> Guid {
     let entity = submessages(datagram).find_map(|(kind, body)| match kind {
@@ -132,11 +161,12 @@ pub(super) fn messages(datagram: &[u8]) -> Vec<(u64, Guid)> {
 
 /// The sequence number at this offset in the body of a submessage.
 fn sequence_at(submessage: &[u8], offset: usize) -> Option<u64> {
-    let word = |at: usize| {
-        let bytes = *submessage.get(SUBMESSAGE_HEADER + at..)?.first_chunk()?;
-        Some(u64::from(if submessage[1] & 1 == 1 { u32::from_le_bytes(bytes) } else { u32::from_be_bytes(bytes) }))
-    };
-    Some(word(offset)? << 32 | word(offset + 4)?)
+    Some(u64::from(word_at(submessage, offset)?) << 32 | u64::from(word_at(submessage, offset + 4)?))
+}
+
+fn word_at(submessage: &[u8], offset: usize) -> Option<u32> {
+    let bytes = *submessage.get(SUBMESSAGE_HEADER + offset..)?.first_chunk()?;
+    Some(if submessage[1] & 1 == 1 { u32::from_le_bytes(bytes) } else { u32::from_be_bytes(bytes) })
 }
 
 /// What a reader reports to a writer.
@@ -225,6 +255,14 @@ pub(super) mod tests {
             submessage[2..4].copy_from_slice(&7996_u16.to_le_bytes());
             datagram.extend(submessage);
         }
+        datagram
+    }
+
+    /// A datagram of a reliable writer, with one full fragment and a heartbeat.
+    pub(in crate::send_queue) fn piece(writer: u8, number: u8) -> Vec<u8> {
+        let mut datagram = fragment(writer, 1, number, 7900);
+        datagram[HEADER + 14..][..2].copy_from_slice(&7864_u16.to_le_bytes());
+        datagram.extend(&heartbeat(writer)[HEADER..]);
         datagram
     }
 
