@@ -2,14 +2,18 @@
 
 use crate::prefix::{self, Prefix};
 use crate::run::{self, Failure};
-use crate::{env, paths, plugin};
+use crate::{env, libclang, paths, plugin};
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
+
+/// The RMWs that the plugin is compared with, if the prefix has them.
+const PEERS: [&str; 3] = ["librmw_fastrtps_cpp.so", "librmw_cyclonedds_cpp.so", "librmw_zenoh_cpp.so"];
 
 /// What to measure.
 #[derive(clap::Args)]
 pub struct Choice {
-    /// RMW libraries to compare the plugin with (default: the prefix's librmw_fastrtps_cpp.so)
+    /// RMW libraries to compare the plugin with (default: Fast DDS, Cyclone DDS and Zenoh, if the prefix has them)
     #[arg(long)]
     rmw: Vec<PathBuf>,
     /// Measure only rows whose name contains one of these words, separated by commas (default: all)
@@ -21,6 +25,12 @@ pub struct Choice {
     /// Measure for a shorter time
     #[arg(long)]
     quick: bool,
+    /// Do not build and measure iceoryx2
+    #[arg(long)]
+    no_iceoryx2: bool,
+    /// More options of the benchmark; `-- --help` lists them
+    #[arg(last = true)]
+    options: Vec<OsString>,
 }
 
 /// Builds the plugin and the benchmark, and runs it. The results are in target/bench.
@@ -30,7 +40,8 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     let mut c = Command::new(build(&prefix)?);
     c.envs(env::variables(&prefix, None)).env_remove("LD_PRELOAD");
     c.arg("run").arg("--python").arg(prefix.python()).arg("--rmw").arg(own);
-    for peer in peers(choice, &prefix) {
+    let peers = if choice.rmw.is_empty() { installed_peers(&prefix) } else { choice.rmw.clone() };
+    for peer in peers {
         c.arg("--rmw").arg(peer);
     }
     c.arg("--rounds").arg(choice.rounds.to_string()).arg("--out").arg(paths::target().join("bench"));
@@ -40,21 +51,43 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     if choice.quick {
         c.arg("--quick");
     }
-    run::run_as_is(&mut c)
+    if !choice.no_iceoryx2 {
+        match build_iceoryx2() {
+            Ok(program) => {
+                c.arg("--iceoryx2").arg(program);
+            }
+            Err(failure) => eprintln!("xtask: iceoryx2 is not measured: {failure}"),
+        }
+    }
+    run::run_as_is(c.args(&choice.options))
 }
 
 /// Builds the program `compare` (release) and returns its path.
 pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
-    let mut cargo = run::cargo();
-    cargo.args(["build", "--release", "--package", "shoal-bench", "--bin", "compare"]);
-    plugin::with_prefix(&mut cargo, prefix)?;
-    run::run(&mut cargo)?;
-    Ok(paths::built("release/compare"))
+    Ok(build_programs(prefix, &["compare"])?.join("compare"))
 }
 
-fn peers(choice: &Choice, prefix: &Prefix) -> Vec<PathBuf> {
-    if !choice.rmw.is_empty() {
-        return choice.rmw.clone();
-    }
-    Some(prefix.root.join("lib/librmw_fastrtps_cpp.so")).filter(|path| path.exists()).into_iter().collect()
+/// Builds programs of the bench crate (release) on the crates that the plugin's build has compiled, and returns their
+/// folder.
+pub fn build_programs(prefix: &Prefix, names: &[&str]) -> Result<PathBuf, Failure> {
+    let mut cargo = plugin::cargo_build("--package=shoal-bench");
+    cargo.args(names.iter().map(|name| format!("--bin={name}")));
+    plugin::with_prefix(&mut cargo, prefix)?;
+    run::run(&mut cargo)?;
+    Ok(paths::built("release"))
+}
+
+/// Builds bench/iceoryx2, which is not part of the workspace, and returns the path of its program.
+fn build_iceoryx2() -> Result<PathBuf, Failure> {
+    let target = paths::target().join("iceoryx2");
+    let mut cargo = run::cargo();
+    cargo.args(["build", "--release", "--locked", "--manifest-path", "bench/iceoryx2/Cargo.toml"]);
+    cargo.envs(libclang::find_or_fetch()?.map(|folder| ("LIBCLANG_PATH", folder)));
+    run::run(cargo.arg("--target-dir").arg(&target))?;
+    Ok(paths::output(&target).join("release/shoal-bench-iceoryx2"))
+}
+
+/// The libraries of the other RMWs in the prefix.
+pub fn installed_peers(prefix: &Prefix) -> Vec<PathBuf> {
+    PEERS.iter().map(|name| prefix.root.join("lib").join(name)).filter(|path| path.exists()).collect()
 }

@@ -25,7 +25,7 @@ pub fn with_prefix(c: &mut Command, prefix: &Prefix) -> Result<(), Failure> {
 /// The command that builds the plugin or `shoal` in release mode. Cargo selects the features of all crates from the
 /// packages that are named. Every such build, here and in CMakeLists.txt, names the same packages, so each crate is
 /// compiled once.
-fn cargo_build(part: &str) -> Command {
+pub fn cargo_build(part: &str) -> Command {
     let mut cargo = run::cargo();
     cargo.args(["build", "--release", "--package", "rmw_shoal", "--package", "shoal-cli"]);
     cargo.args(["--package", "shoal-bridge-dds", part]);

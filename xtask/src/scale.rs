@@ -5,7 +5,7 @@ use crate::jobs::Job;
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, Failure};
-use crate::{env, paths, plugin};
+use crate::{bench, env, paths, plugin};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -44,11 +44,7 @@ fn command(prefix: &Prefix, lib: &Path, programs: &Path, out: &Path) -> Command 
     scale
 }
 
-/// Builds the programs of the bench crate and returns their folder.
+/// Builds `scale` and its nodes, and returns their folder.
 pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
-    let mut cargo = run::cargo();
-    cargo.args(["build", "--release", "--package", "shoal-bench", "--bins"]);
-    plugin::with_prefix(&mut cargo, prefix)?;
-    run::run(&mut cargo)?;
-    Ok(paths::built("release"))
+    bench::build_programs(prefix, &["load_node", "scale"])
 }
