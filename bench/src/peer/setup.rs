@@ -76,7 +76,7 @@ impl Setup {
             self.evidence = Some(Evidence::NoMulticast);
             return vec![self];
         }
-        // The file's QoS turns data sharing on. With it, the subscribers that take nothing would block the control loop.
+        // The file's QoS turns data sharing on. Then subscribers that take nothing can block the control loop.
         if goal == Goal::Messages {
             self.variables.push(("RMW_FASTRTPS_USE_QOS_FROM_XML", "1".into()));
         }
