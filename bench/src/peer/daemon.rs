@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use super::error::cannot;
 use super::evidence::has_port;
-use super::{cannot, namespace};
+use super::namespace;
 use crate::child::ChildProcess;
 
 /// The address of Fast DDS's discovery server, in the network namespace of a run.

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::cannot;
+use super::error::cannot;
 
 /// The multicast group of DDS discovery, 239.255.0.1, as /proc/net/igmp shows it.
 const DISCOVERY_GROUP: &str = "0100FFEF";

@@ -2,13 +2,13 @@
 //! their own, and with their daemons.
 
 mod daemon;
+mod error;
 mod evidence;
 pub mod namespace;
 mod setup;
 
 pub use setup::{Goal, Setup};
 
-use std::io;
 use std::path::{Path, PathBuf};
 
 /// The options that choose how the peers run.
@@ -51,11 +51,6 @@ impl Options {
             _ => vec![defaults],
         }
     }
-}
-
-/// Adds what was tried to an error.
-fn cannot(what: impl std::fmt::Display) -> impl FnOnce(io::Error) -> io::Error {
-    move |error| io::Error::new(error.kind(), format!("cannot {what}: {error}"))
 }
 
 #[cfg(test)]

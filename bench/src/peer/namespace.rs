@@ -10,7 +10,7 @@ use std::process::Command;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
 
-use super::cannot;
+use super::error::cannot;
 
 fn check(what: &str, result: libc::c_int) -> io::Result<()> {
     if result < 0 {

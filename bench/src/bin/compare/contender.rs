@@ -2,12 +2,10 @@
 
 use std::path::PathBuf;
 
-use shoal_bench::peer::{namespace, Setup};
+use shoal_bench::peer::Setup;
 
-use crate::error::Result;
 use crate::figures::BASELINE;
-use crate::headline;
-use crate::work::{Figure, Runner, Work};
+use crate::work::Work;
 
 /// The name of native iceoryx2 in the results.
 pub const ICEORYX2: &str = "iceoryx2";
@@ -52,27 +50,6 @@ impl Contender {
             Work::BringUp(_) => !setup.is_tuned(),
             Work::Idle => round == 0,
             _ => true,
-        }
-    }
-
-    /// Measures the work once. The baselines that need an RMW use the one of `runner`.
-    pub fn measure(&self, work: Work, runner: &Runner) -> Result<Vec<Figure>> {
-        match (self, work) {
-            (_, Work::Headline(traffic)) => headline::measure(runner, self, traffic),
-            (Contender::Rmw(setup), _) => setup.run(|_| {
-                let mut figures = Runner { setup: setup.clone(), ..runner.clone() }.run(work, &setup.library)?;
-                if setup.is_tuned() {
-                    // Shows a peer that leaves its shared memory unused for some QoS or size.
-                    figures.push(("network MiB".into(), namespace::loopback_bytes()? as f64 / f64::from(1 << 20)));
-                }
-                Ok(figures)
-            })?,
-            (Contender::Baseline, _) => runner.setup.run(|_| {
-                // A new mount namespace does not have the folder.
-                std::fs::create_dir_all(&runner.dir)?;
-                runner.baselines(work, &runner.setup.library)
-            })?,
-            (Contender::Iceoryx2(_), _) => Ok(Vec::new()),
         }
     }
 }

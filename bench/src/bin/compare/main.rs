@@ -10,6 +10,7 @@ mod figures;
 mod headline;
 mod histogram;
 mod job;
+mod measure;
 mod plot;
 mod report;
 mod role;
@@ -152,7 +153,7 @@ fn measure(choice: &Choice, rows: &[Row], contenders: &[Contender], runner: &Run
             for contender in turns.iter().cycle().skip(round).take(turns.len()) {
                 let name = contender.name();
                 progress.set_message(format!("round {} {} {name}", round + 1, row.name));
-                note(&mut figures, row, &name, contender.measure(row.work, runner));
+                note(&mut figures, row, &name, measure::measure(contender, row.work, runner));
             }
             progress.inc(1);
         }

@@ -1,0 +1,29 @@
+//! Measures one row for one contender.
+
+use shoal_bench::peer::namespace;
+
+use crate::contender::Contender;
+use crate::error::Result;
+use crate::headline;
+use crate::work::{Figure, Runner, Work};
+
+/// Measures the work once. The baselines that need an RMW use the one of `runner`.
+pub fn measure(contender: &Contender, work: Work, runner: &Runner) -> Result<Vec<Figure>> {
+    match (contender, work) {
+        (_, Work::Headline(traffic)) => headline::measure(runner, contender, traffic),
+        (Contender::Rmw(setup), _) => setup.run(|_| {
+            let mut figures = Runner { setup: setup.clone(), ..runner.clone() }.run(work, &setup.library)?;
+            if setup.is_tuned() {
+                // Shows a peer that leaves its shared memory unused for some QoS or size.
+                figures.push(("network MiB".into(), namespace::loopback_bytes()? as f64 / f64::from(1 << 20)));
+            }
+            Ok(figures)
+        })?,
+        (Contender::Baseline, _) => runner.setup.run(|_| {
+            // A new mount namespace does not have the folder.
+            std::fs::create_dir_all(&runner.dir)?;
+            runner.baselines(work, &runner.setup.library)
+        })?,
+        (Contender::Iceoryx2(_), _) => Ok(Vec::new()),
+    }
+}
