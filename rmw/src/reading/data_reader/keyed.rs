@@ -8,12 +8,14 @@ use shoal_message::Key;
 
 use super::key_index::{KeyIndex, Stored};
 use super::samples::Samples;
-use super::sources::{Source, Sources};
+use super::sources::{KeyCheck, Source, Sources};
 
 /// Moves the watermark of a source to just before the next sample that the reader has to read.
 pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index: usize) {
     let source = &sources[index];
-    if !sources.reads_by_key(source) {
+    // Comparing each source with all others at each take would need quadratic time.
+    let check = KeyCheck { news: sources.news(), window: sources.window, watermark: source.watermark() };
+    if !sources.reads_by_key(source) || source.key_check.get() == Some(check) {
         return;
     }
     let unread = sources.head(source).map_or(0, |head| head.saturating_sub(source.watermark()));
@@ -21,7 +23,9 @@ pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index:
     if unread == 0 || (is_alone && unread <= sources.window && source.watermark() >= source.bound) {
         return;
     }
-    update_all(sources, samples);
+    if update_all(sources, samples) {
+        source.key_check.set(Some(check));
+    }
     let Some(own) = samples.key_index(source) else { return };
     let next = wanted(sources, samples, source, own).next().unwrap_or(source.base() + own.complete() + 1);
     let last = (next - 1).min(sources.key_range(source).end);
@@ -60,11 +64,13 @@ pub(super) fn count_passed(sources: &mut Sources, samples: &mut Samples, index: 
     }
 }
 
-fn update_all(sources: &Sources, samples: &mut Samples) {
+/// Returns false if a table cannot be mapped. Nothing of it is skipped then, and the next read reports the error.
+fn update_all(sources: &Sources, samples: &mut Samples) -> bool {
+    let mut is_complete = true;
     for source in sources.iter().filter(|source| source.is_keyed && sources.is_behind(source)) {
-        // If the table cannot be mapped, nothing is skipped, and the next read reports the error.
-        let _ = samples.update_key_index(sources, source);
+        is_complete &= samples.update_key_index(sources, source).is_ok();
     }
+    is_complete
 }
 
 /// The unread samples in a source's table that no newer samples have replaced, oldest first.

@@ -24,7 +24,7 @@ use crate::domain::matching::{is_lossless, Channel};
 use acknowledgements::Acknowledgements;
 use shoal_message::cdr::DecodeError;
 
-pub(super) use source::{JournalLink, SendTime, Source, SourceId, SourceStatus};
+pub(super) use source::{JournalLink, KeyCheck, SendTime, Source, SourceId, SourceStatus};
 
 pub(super) const ALL_CLASSES: u64 = u64::MAX;
 
@@ -71,6 +71,7 @@ pub(super) struct Sources {
     list: Vec<Source>,
     /// The *active* classes, one bit each: those that may have unread samples.
     active: u64,
+    news: u64,
     /// The result of [`find_ready`](Self::find_ready). It is kept, so that a take allocates nothing.
     ready: Vec<usize>,
     acks: Acknowledgements,
@@ -101,6 +102,7 @@ impl Sources {
             is_bounded: false,
             list: Vec::new(),
             active: 0,
+            news: 0,
             ready: Vec::new(),
             acks: Acknowledgements::new(setup.context.new_cache(), needs_acks),
             setup,
@@ -262,6 +264,11 @@ impl Sources {
         self.active
     }
 
+    /// A count that rises whenever the reader may have learned of new samples.
+    pub(super) fn news(&self) -> u64 {
+        self.news
+    }
+
     /// Activates the classes that data writers have marked. Returns all classes that the reader has to check.
     pub(super) fn take_marks(&mut self) -> u64 {
         self.take_marks_if(|_| true).unwrap_or(0)
@@ -272,6 +279,7 @@ impl Sources {
         let own = self.own_cell().filter(|own| is_due(own))?;
         let marked = unread::take_pending(own.pending(), own.draining());
         self.active |= marked;
+        self.news += 1;
         Some(marked)
     }
 
@@ -279,6 +287,7 @@ impl Sources {
     pub(super) fn activate(&mut self, index: usize) {
         let bit = 1 << self.list[index].id.class();
         self.active |= bit;
+        self.news += 1;
         if let Some(own) = self.own_cell() {
             unread::keep(own.draining(), bit);
         }

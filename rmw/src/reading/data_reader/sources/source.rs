@@ -76,6 +76,16 @@ pub(crate) enum SendTime {
     At(u64),
 }
 
+/// The state in which the reader has checked whether a source's next sample is replaced by newer ones of its key. The
+/// result holds while this state lasts, because a data writer sets its mark after it has updated its table of keys.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct KeyCheck {
+    /// The count of `Sources::news`.
+    pub(crate) news: u64,
+    pub(crate) window: u64,
+    pub(crate) watermark: u64,
+}
+
 /// One data writer, or one journal, as the reader knows it.
 #[derive(Clone)]
 pub(crate) struct Source {
@@ -95,6 +105,7 @@ pub(crate) struct Source {
     pub(crate) is_keyed: bool,
     /// The reader chooses the history by key too, and not only the samples after `bound`.
     pub(crate) has_key_history: bool,
+    pub(crate) key_check: Cell<Option<KeyCheck>>,
     pub(crate) status: SourceStatus,
     pub(crate) journal: JournalLink,
     /// The watermark with which the reader began.
@@ -134,6 +145,7 @@ impl Source {
             latched: None,
             is_keyed: false,
             has_key_history: false,
+            key_check: Cell::new(None),
             status: SourceStatus::Reading,
             journal: JournalLink::Absent,
             start,
