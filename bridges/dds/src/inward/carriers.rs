@@ -99,6 +99,12 @@ impl Carriers {
         self.late_joiners.get(&reader).is_some_and(|before| sequence <= *before && *before < self.last)
     }
 
+    /// Whether a carrier that joined late has not received its whole history yet.
+    pub(super) fn has_waiting_joiner(&self) -> bool {
+        let is_waiting = |reader| self.late_joiners.get(reader) > self.received.get(reader).or(Some(&0));
+        self.latched.iter().any(is_waiting)
+    }
+
     /// Forgets all messages, because the writer numbers them from 1 again.
     pub(super) fn restart(&mut self) {
         let latched = std::mem::take(&mut self.latched);

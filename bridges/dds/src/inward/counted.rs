@@ -26,8 +26,12 @@ impl Counted {
         Self { earlier, newest_join: now(), previous_join: Time::default(), ahead: Vec::new() }
     }
 
-    pub(super) fn note_join(&mut self) {
-        self.previous_join = std::mem::replace(&mut self.newest_join, now());
+    /// `is_alone`: no earlier joiner still waits for its history. Otherwise the losses count for that joiner too.
+    pub(super) fn note_join(&mut self, is_alone: bool) {
+        if is_alone {
+            self.previous_join = self.newest_join;
+        }
+        self.newest_join = now();
     }
 
     /// Call this when the writer has restarted, or its last subscription has left.

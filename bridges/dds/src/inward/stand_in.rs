@@ -137,10 +137,10 @@ impl StandIn {
 
     /// Call this before the carriers are chosen again.
     pub(super) fn add_reader(&mut self, reader: Gid, qos: &Qos) {
-        self.carriers.add_reader(reader, qos);
         if is_latched(qos) {
-            self.counted.note_join();
+            self.counted.note_join(!self.carriers.has_waiting_joiner());
         }
+        self.carriers.add_reader(reader, qos);
     }
 
     /// `readers` are all readers of the topic, sorted by age.
@@ -232,7 +232,9 @@ impl StandIn {
             // If the bridge dies now, no subscription has got or counted the messages that wait.
             self.incarnation.set_counted_at(Time::default());
         } else if sequence == self.incarnation.last() {
-            self.incarnation.set_counted_at(self.counted.newest_join);
+            let is_held = self.forwarded.as_ref().is_some_and(Forwarded::is_holding);
+            let is_delivered = self.carriers.last >= sequence && !is_held;
+            self.incarnation.set_counted_at(if is_delivered { self.counted.newest_join } else { Time::default() });
         }
     }
 

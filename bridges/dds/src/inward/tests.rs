@@ -429,6 +429,35 @@ fn a_late_joiner_hides_no_loss_from_a_subscription_that_has_not_checked_yet() {
 }
 
 #[test]
+fn subscriptions_that_join_together_both_count_a_lost_history() {
+    let mut bridge = Bridge::new(latched(10));
+    bridge.discover_writer();
+    bridge.receive_too_long(READER, 1..=2);
+    let joiners = [2, 3].map(|id| (Gid([id; 16]), subscription(&bridge.local, "/t", latched(10))));
+    for (reader, _) in &joiners {
+        bridge.inward.topic("/t").lock().add_reader(*reader, latched(10));
+    }
+    bridge.receive_too_long(joiners[0].0, 1..=2);
+    assert_eq!([lost(&bridge.subscription), lost(&joiners[0].1), lost(&joiners[1].1)], [2, 2, 2]);
+}
+
+#[test]
+fn a_history_that_a_best_effort_reader_has_overtaken_is_counted_after_a_restart() {
+    let mut bridge = Bridge::new(latched(10));
+    let live = Gid([2; 16]);
+    bridge
+        .inward
+        .topic("/t")
+        .lock()
+        .add_reader(live, Qos { reliability: shoal_rmw::Reliability::BestEffort, ..depth(10) });
+    bridge.discover_writer();
+    bridge.receive_too_long(live, [3]);
+    bridge.restart();
+    bridge.receive_too_long(READER, 1..=3);
+    assert_eq!(lost(&bridge.subscription), 3);
+}
+
+#[test]
 fn a_volatile_and_a_latched_subscription_count_each_loss_once_across_a_restart() {
     let (mut bridge, live) = (Bridge::new(latched(10)), Gid([2; 16]));
     let volatile = subscription(&bridge.local, "/t", depth(10));
