@@ -41,7 +41,7 @@ pub fn acquire_permission() -> io::Result<()> {
 }
 
 /// Calls `run` in a thread whose network has only a loopback device, and whose `/dev/shm` is empty. The processes that
-/// it starts inherit both. So the multicast of DDS reaches nobody, and killed processes leave no files.
+/// it starts inherit both. So DDS multicast stays in the namespace, and killed processes leave no files.
 ///
 /// # Errors
 /// The namespaces cannot be created. Then `run` is not called.
