@@ -101,7 +101,7 @@ class Life:
         for _ in range(20):
             self.node.get_node_names()
             self.send(1000)
-            ros.spin(0.02)
+            ros.spin_in_turns(0.02)
 
 
 def publish(publisher: Any, message: Any) -> None:
@@ -135,7 +135,7 @@ def live(me: actor.Me, name: str, number: int) -> None:
                 return None
             me.tell(getattr(life, asked[0])(asked[1]))
         life.send(chance.choice((20, 2000, 200_000)))
-        ros.spin(0.02)
+        ros.spin_in_turns(0.02)
 
 
 def visit(me: actor.Me, known: dict[str, int]) -> str:
@@ -151,6 +151,8 @@ def visit(me: actor.Me, known: dict[str, int]) -> str:
         return f"in the graph: {names}, want {sorted(known)}"
     for name in known:
         client = node.create_client(EmptySrv, f"/{name}/answer")
-        if not client.wait_for_service(20) or ros.call(client, EmptySrv.Request(), 20) is None:
+        if not client.wait_for_service(20):
+            return f"the service of {name} is not available"
+        if ros.call(client, EmptySrv.Request(), 20) is None:
             return f"{name} does not answer"
     return ""

@@ -130,6 +130,15 @@ def spin(seconds):
         _executor.spin_once(timeout_sec=left)
 
 
+def spin_in_turns(seconds: float) -> None:
+    """Like `spin`, but a full queue cannot starve the other callbacks.
+
+    Whenever the timeout changes, rclpy forgets which callbacks are ready, and starts again with the first one."""
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        _executor.spin_once(timeout_sec=seconds / 4)
+
+
 def spin_until(ready, timeout=8):
     end = time.monotonic() + timeout
     while not ready():
