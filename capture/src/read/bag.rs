@@ -50,7 +50,8 @@ impl Bag {
         }
         let mut known = BTreeSet::new();
         listed.retain(|file| known.insert(file.clone()));
-        there.retain(|file| !known.contains(file));
+        // A repair removes an empty file from the list, and leaves it in the folder.
+        there.retain(|file| !known.contains(file) && !is_empty(file));
         Ok(Bag { folder, metadata, tracks: vec![listed], unlisted: there })
     }
 
@@ -92,6 +93,10 @@ pub struct Files {
 pub fn files(bag: &Path) -> Result<Files> {
     let bag = Bag::find(bag)?;
     Ok(Files { present: bag.present(), missing: bag.missing(), unlisted: bag.unlisted })
+}
+
+pub(crate) fn is_empty(file: &Path) -> bool {
+    file.metadata().is_ok_and(|found| found.len() == 0)
 }
 
 pub(crate) fn folder_of(file: &Path) -> &Path {

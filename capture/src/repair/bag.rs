@@ -10,7 +10,7 @@ use crate::check::{summarize, validate};
 use crate::error::{at, Error, Result};
 use crate::file::format::{self, Storage};
 use crate::file::replace::beside;
-use crate::read::bag::{folder_of, is_own, Bag};
+use crate::read::bag::{folder_of, is_empty, is_own, Bag};
 use crate::read::metadata::{self, Metadata};
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -74,10 +74,6 @@ pub fn repair_bag(path: &Path, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> 
         tell(RepairEvent::Repaired(path.clone(), Box::new(repair(path)?)));
     }
     failure.map_or(Ok(()), Err)
-}
-
-fn is_empty(file: &Path) -> bool {
-    file.metadata().is_ok_and(|found| found.len() == 0)
 }
 
 /// Validates a file. Fails if the file needs a repair that is not possible.

@@ -88,7 +88,10 @@ fn an_empty_file_keeps_nobody_from_the_others() {
     }
     let (status, said) = robot.run(&["tail", "bag"]);
     assert!(status == Some(2) && said.matches("/a").count() == 5 && said.contains("x_1.mcap is empty"), "{said}");
-    robot.says(&["repair", "bag"]);
+    for command in ["repair", "validate", "repair"] {
+        let (status, said) = robot.run(&[command, "bag"]);
+        assert_eq!(status, Some(0), "{command}: {said}");
+    }
     assert_eq!(robot.played("/a", &["bag"]), [0, 1, 2, 3, 4]);
 }
 
