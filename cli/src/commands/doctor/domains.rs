@@ -74,7 +74,7 @@ fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
     findings
 }
 
-/// Counts the dead contexts. This is not a problem: most programs that end without a shutdown have simply exited.
+/// Counts the dead contexts. They block no other process.
 fn leftovers(domain: &Domain) -> Option<Finding> {
     let contexts = &domain.snapshot.contexts;
     let dead = contexts.iter().filter(|c| c.view.life == ContextLife::Dead).count();

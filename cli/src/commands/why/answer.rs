@@ -116,7 +116,7 @@ impl Answer {
 
     /// The answer from at least one finding. `gets_something`: at least one reader gets all messages of a sender.
     fn of(mut findings: Vec<Finding>, gets_something: bool) -> Answer {
-        findings.sort_by_key(|finding| finding.level);
+        findings.sort_by_key(|finding| (finding.level, Verdict::of(finding.cause) == Verdict::YesBut));
         let first = findings.remove(0);
         let verdict = match Verdict::of(first.cause) {
             // A full file system and a publisher that sends nothing affect every reader, so the verdict stays "No" for them.
@@ -209,5 +209,20 @@ fn publish(nodes: usize) -> &'static str {
         "publishes"
     } else {
         "publish"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::diagnosis::finding::wrong;
+
+    #[test]
+    fn a_cause_that_stops_messages_comes_before_one_that_lets_them_arrive() {
+        for mild in ["clock", "stamp", "log-flood", "lost"] {
+            let answer = Answer::of(vec![wrong("mild", "").cause(mild), wrong("no match", "").cause("qos")], false);
+            assert_eq!((answer.verdict, answer.text.as_str()), (Verdict::No, "no match"));
+            assert_eq!(answer.more[0].cause, mild);
+        }
     }
 }

@@ -86,7 +86,7 @@ impl MissingPeer<'_> {
         let when = ago.map_or_else(|| "a moment ago".to_owned(), |ns| format!("{} ago", span(ns)));
         let (how, advice) = if died {
             (
-                ", without a shutdown (killed, crashed, or its program was over)",
+                ", without a shutdown (killed, crashed, or exited abruptly)",
                 "start it again. If it should not have ended: check its last output and `dmesg | grep -i kill`"
                     .to_owned(),
             )

@@ -205,7 +205,7 @@ impl<'a> ReaderAndSenders<'a> {
         let (node, name) = (self.reader.node(), self.name());
         let from = list(&distinct(self.senders.iter().map(|sender| sender.node())));
         let what = format!(
-            "{node} cannot keep up with {name}: {backlog} messages wait, it takes {} per second, and {from} has to wait",
+            "{node} cannot keep up with {name}: {backlog} messages wait, it takes {} per second, and {from} may have to wait",
             rate(received.taken_per_second)
         );
         let things = things(&self.reader.detail.type_name);
