@@ -126,3 +126,34 @@ def a_program_in_python_records_beside_threads_and_forked_workers_and_hears_of_p
         assert "ended early" in refusal(recorder.close)
 
     t.fork(robot).result(80)
+
+
+@case(limit=90)
+def a_recorder_in_python_takes_all_topics_only_if_its_options_choose_none(t: Any) -> None:
+    plugin_only()
+    if not (program := os.environ.get("SHOAL_PROGRAM")):
+        raise Skip("the program shoal was not built: SHOAL_PROGRAM is not set")
+    only_camera = ["-e cam", "-ecam", "-e=cam", "--regex cam", "--regex=cam", "--topics=/camera", "/camera"]
+    both = ["", "-a", "--all", "-xrosout"]
+
+    def robot(me: Any) -> list[list[str]]:
+        os.environ["PATH"] = os.path.dirname(program) + ":" + os.environ["PATH"]
+        ros.start("robot")
+        package()
+        from shoal import captures
+        publishers = [ros.numbers(name, ros.qos(10)) for name in ("camera", "scan")]
+        found = []
+        for number, line in enumerate(only_camera + both):
+            bag = os.path.join(t.work, f"bag{number}")
+            with captures.Recorder(bag, options=line.split()):
+                for publish in publishers:
+                    publish(number)
+            topics = set()
+            with captures.Follower(bag) as follower:
+                while (message := follower.next(timeout=30.0)[1]) is not None:
+                    topics.add(message.topic)
+            found.append(sorted(topics & {"/camera", "/scan"}))
+        return found
+
+    expected = [["/camera"]] * len(only_camera) + [["/camera", "/scan"]] * len(both)
+    t.equal(t.fork(robot).result(80), expected, "the recorded topics")
