@@ -105,15 +105,17 @@ pub(super) fn across_episodes(options: &PlayOptions) -> Vec<String> {
     effects.into_iter().map(note).collect()
 }
 
-/// A warning for each played topic of which the recorder has lost messages.
+/// A warning for each selected topic of which the recorder has lost messages.
 pub(super) fn recorded_losses(topics: &Topics) -> Vec<String> {
     let entries = || topics.notes.iter().map(|(key, value)| (key.as_str(), value.text()));
     let Losses { dropped, failed } = Losses::of_notes(entries());
     let dropped = dropped.into_iter().map(|(name, count)| (name, format!("the recorder has lost {count}")));
-    let played = dropped.chain(failed).filter(|(name, _)| topics.list.iter().any(|topic| topic.name == *name));
+    // A topic that has lost all its messages has no channel, so it is not in the list, and its type is not known.
+    let is_selected = |name: &str| topics.list.iter().any(|topic| topic.name == name) || topics.wanted.has(name, "");
+    let selected = dropped.chain(failed).filter(|(name, _)| is_selected(name));
     let cut_off =
         entries().filter(|(key, _)| *key == INCOMPLETE).map(|(_, why)| format!("the bag is incomplete: {why}"));
-    played.map(|(name, why)| format!("the bag lacks messages of {name}: {why}")).chain(cut_off).collect()
+    selected.map(|(name, why)| format!("the bag lacks messages of {name}: {why}")).chain(cut_off).collect()
 }
 
 /// The warning for a bag whose `last` log time does not fit into a `/clock` message.

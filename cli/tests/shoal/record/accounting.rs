@@ -344,3 +344,17 @@ fn diff_does_not_call_empty_results_equal_without_a_word() {
     assert!(said.starts_with("equal: 1 message on 1 topic; neither bag has a message of /pose\n"), "{said}");
     assert!(said.contains("only /rosout had messages, so no result of a node was compared"), "{said}");
 }
+
+#[test]
+fn the_player_reports_the_losses_of_selected_topics_that_have_no_message() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record_on_command(&["/t", "--custom-data", "dropped /a=3", "not recorded /b=no room"]);
+    publish(&publisher, 0..1);
+    recorder.finish();
+    let dropped = "the bag lacks messages of /a: the recorder has lost 3\n";
+    let failed = "the bag lacks messages of /b: no room\n";
+    assert_eq!(robot.says(&["play", "bag", "-q"]), [dropped, failed].concat());
+    assert_eq!(robot.says(&["play", "bag", "-q", "-e", "t|b"]), failed);
+    assert_eq!(robot.says(&["play", "bag", "-q", "--topics", "/t"]), "");
+}
