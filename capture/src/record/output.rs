@@ -153,6 +153,11 @@ impl Output {
         HEADROOM.min(self.largest / 2)
     }
 
+    /// The size, including the index, at which a file has to end because of the system's limit.
+    fn size_limit(&self) -> u64 {
+        self.largest - self.headroom()
+    }
+
     /// The time until the next periodic flush.
     pub(super) fn time_to_flush(&self) -> Duration {
         self.flush_interval.saturating_sub(self.flushed.elapsed())
@@ -168,7 +173,7 @@ impl Output {
         if self.snapshots.is_some() || !self.has_new_messages() {
             return false;
         }
-        let is_at_limit = size + self.bag.size_of_index() >= self.largest - self.headroom();
+        let is_at_limit = size + self.bag.size_of_index() >= self.size_limit();
         // Repeated latched messages fill at most half of a file, even if they alone exceed `max_size`.
         let is_large = size >= self.max_size.max(2 * self.initial_size);
         is_at_limit || is_large || now.saturating_sub(*self.first_message.get_or_insert(now)) >= self.max_duration
@@ -198,14 +203,16 @@ impl Output {
         self.disk.sync(&self.bag, answers)
     }
 
-    /// Writes the buffered messages to a new file for each episode. `latched_at` gives the messages with which a file
-    /// begins, for the start of its first segment, or for now if the buffer is empty.
+    /// Writes the buffered messages to a new file for each episode, or to several if the system limits their size.
+    /// `latched_at` gives the messages with which a file begins, for the start of its first segment, or for now if the
+    /// buffer is empty.
     pub(super) fn write_snapshot(
         &mut self,
         on_event: OnEvent<'_>,
         latched_at: impl Fn(Option<SegmentStart>) -> Chunk,
     ) -> Result<()> {
         self.flush()?;
+        let size_limit = self.size_limit();
         let Some(buffer) = &mut self.snapshots else { return Ok(()) };
         if buffer.is_cut_short() {
             on_event(Event::Warning("the snapshot has fewer seconds than asked for; raise its size limit".into()));
@@ -216,9 +223,16 @@ impl Output {
         }
         for segments in episodes {
             let mut latched = latched_at(segments.first().map(|segment| segment.start));
-            let path = self.bag.begin_file(&mut latched)?;
+            let mut path = self.bag.begin_file(&mut latched)?;
             let mut messages = latched.len() as u64;
-            for segment in segments {
+            for (index, segment) in segments.iter_mut().enumerate() {
+                if index > 0 && self.bag.size_of_file() + self.bag.size_of_index() >= size_limit {
+                    latched = latched_at(Some(segment.start));
+                    let next = self.bag.begin_file(&mut latched)?;
+                    on_event(Event::Snapshot(path, messages));
+                    path = next;
+                    messages = latched.len() as u64;
+                }
                 self.bag.write(&mut segment.chunk)?;
                 messages += segment.chunk.len() as u64;
             }

@@ -150,6 +150,9 @@ impl Options {
     /// Converts the command line to the recorder's options. Prints a warning for each option that has no effect.
     pub fn wanted(&self, domain: usize) -> Result<RecordOptions, Problem> {
         self.others.answer()?;
+        if self.log_level == Some(LogLevel::Debug) {
+            no_effect("--log-level debug", "the recorder has no debug messages");
+        }
         let black_box = self.black_box.options();
         let selection = self.choice.selection(black_box.is_some())?;
         let usual = RecordOptions::new(domain, self.folder(black_box.is_some()), selection);
@@ -206,7 +209,7 @@ impl Options {
     fn snapshots(&self) -> Result<Option<Snapshots>, Problem> {
         let splits = self.max_size.is_some_and(|size| size > 0) || self.max_duration.is_some_and(|it| !it.is_zero());
         if splits && (self.snapshot_mode || self.snapshot.is_some()) {
-            no_effect("--max-bag-size or --max-bag-duration", "each snapshot is one file");
+            no_effect("--max-bag-size or --max-bag-duration", "a snapshot is not split by these limits");
         }
         if !self.snapshot_mode {
             if self.max_cache_size.is_some() || self.max_cache_duration.is_some() {

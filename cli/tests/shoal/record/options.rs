@@ -143,6 +143,28 @@ fn the_recorder_splits_before_a_file_is_as_large_as_it_may_be() {
 }
 
 #[test]
+fn a_snapshot_is_split_before_a_file_is_as_large_as_it_may_be() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let map = robot.publisher("/map", latched(1));
+    publish(&map, 7..8);
+    let shoal = robot.shoal(&["record", "/t", "/map", "-o", "bag", "--commands", "--snapshot", "1000"]);
+    let mut recorder = Commanded::start(through(&["prlimit", "--fsize=4000000"], &shoal));
+    for number in 0..100 {
+        assert!(publisher.publish(&Number(number, 100_000)).is_ok());
+    }
+    recorder.ask("snapshot");
+    recorder.finish();
+    let mut found = Vec::new();
+    for file in files(&robot.bag()) {
+        assert_eq!(numbers(&file, "/map"), [7]);
+        found.extend(numbers(&file, "/t"));
+    }
+    assert_eq!(found, (0..100).collect::<Vec<_>>());
+    assert_eq!(robot.played("/map", &["bag", "--rate", "1000"]), [7]);
+}
+
+#[test]
 fn options_of_ros2_bag_choose_what_is_recorded() {
     const TOPICS: [&str; 5] = ["/a", "/b", "/_hidden", "/add/_service_event", "/fib/_action/status"];
     let robot = Robot::new();
@@ -248,5 +270,5 @@ fn a_duration_of_zero_does_not_play_the_whole_bag() {
 #[test]
 fn bounds_of_files_are_reported_in_snapshot_mode() {
     let said = Robot::new().says(&["record", "-a", "--commands", "--snapshot-mode", "--max-bag-duration", "5"]);
-    assert!(said.contains("each snapshot is one file"), "{said}");
+    assert!(said.contains("a snapshot is not split by these limits"), "{said}");
 }
