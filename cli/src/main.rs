@@ -18,6 +18,7 @@ mod ros2_bag;
 mod seconds;
 mod selection;
 mod status_line;
+mod unused_options;
 mod warnings;
 
 use clap::{CommandFactory, Parser, Subcommand};
@@ -87,20 +88,6 @@ fn explain_topic_verbs(error: &clap::Error) {
     }
 }
 
-/// Warns if a command that only handles files has got an option that selects a domain.
-fn warn_of_domain_options(command: &Command) {
-    use Command::{Diff, Info, Repair, Tail, Validate};
-    if !matches!(command, Info(_) | Tail(_) | Diff(_) | Validate(_) | Repair(_)) {
-        return;
-    }
-    let matches = Cli::command().get_matches();
-    for option in ["domain", "dir"] {
-        if matches.value_source(option) == Some(clap::parser::ValueSource::CommandLine) {
-            ros2_bag::no_effect(&format!("--{option}"), "this command works on files, and not on a domain");
-        }
-    }
-}
-
 fn main() -> std::process::ExitCode {
     let cli = Cli::try_parse().unwrap_or_else(|error| {
         if frames::has_client() {
@@ -112,7 +99,7 @@ fn main() -> std::process::ExitCode {
         error.exit()
     });
     warnings::show();
-    warn_of_domain_options(&cli.command);
+    unused_options::warn(&Cli::command().get_matches());
     let result = match &cli.command {
         Command::Ls(options) => ls::run(&cli.place, options),
         Command::Top(options) => top::run(&cli.place, options),

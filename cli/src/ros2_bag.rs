@@ -8,6 +8,10 @@ use shoal_capture::Storage;
 use std::marker::PhantomData;
 use std::ops::RangeInclusive;
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+
+/// The warnings that [`no_effect`] has printed.
+static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// An option of `ros2` that `shoal` parses only to report that it has no effect or is refused.
 pub struct Other {
@@ -80,7 +84,14 @@ impl<T: Table> clap::Args for Given<T> {
 }
 
 pub fn no_effect(option: &str, why: &str) {
-    crate::frames::warn(&format!("{option} has no effect: {why}"));
+    let text = format!("{option} has no effect: {why}");
+    crate::frames::warn(&text);
+    WARNINGS.lock().unwrap_or_else(PoisonError::into_inner).push(text);
+}
+
+/// The warnings of [`no_effect`] so far, for a summary in JSON.
+pub fn option_warnings() -> Vec<String> {
+    WARNINGS.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
 /// `--log-level` of rosbag2.

@@ -89,8 +89,10 @@ impl Options {
     /// The command line that runs one seed with these options.
     pub(crate) fn repeating(&self, seed: u64) -> String {
         let mut words = vec![format!("--seed={seed}")];
-        words.push(format!("--max-stall={}", exact(self.max_stall)));
-        words.push(format!("--max-start-delay={}", exact(self.max_start_delay)));
+        if seed != 0 {
+            words.push(format!("--max-stall={}", exact(self.max_stall)));
+            words.push(format!("--max-start-delay={}", exact(self.max_start_delay)));
+        }
         words.extend(self.duration.map(|time| format!("--duration={}", exact(time))));
         words.extend(self.cost.iter().map(|cost| format!("--cost={}={}", cost.name, exact(cost.time))));
         words.extend(self.kill.iter().map(|kill| format!("--kill={}@{}", kill.name, exact(kill.time))));
@@ -182,5 +184,6 @@ mod tests {
         assert_eq!((second.seed, second.seeds), (Some(4), None));
         assert_eq!((first.cost, first.kill, first.command), (second.cost, second.kill, second.command));
         assert_eq!((first.duration, first.max_stall), (second.duration, second.max_stall));
+        assert_eq!(Cli::parse_from(["sim", "true"]).options.repeating(0), "shoal sim --seed=0 -- true");
     }
 }

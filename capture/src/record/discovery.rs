@@ -244,7 +244,10 @@ impl Discovery {
         let left_out = self.selection.missing(&recorded).into_iter().filter(|name| !missing.contains(name));
         let left_out = left_out.map(|name| format!("{name} was named, but another option has left it out"));
         let empty = overrides::without_effect(self.profiles.as_deref(), &self.overrides);
-        overrides.chain(empty).chain(left_out).chain(self.selection.without_effect(&seen)).collect()
+        let mut notes: Vec<_> = overrides.chain(empty).chain(left_out).collect();
+        notes.extend(self.selection.without_effect(&seen));
+        notes.extend(self.selection.overruled(&recorded));
+        notes
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::format::{count, plain, plain_json, Shortening};
 use crate::frames::warn;
 use crate::problem::Problem;
+use crate::ros2_bag::option_warnings;
 use serde_json::{json, Value};
 use shoal_capture::{
     diff, Deviation, DiffOptions, DiffReport, Difference, FieldPattern, Remap, Tolerance, TopicReport,
@@ -147,11 +148,13 @@ fn as_json(report: &DiffReport) -> Value {
         json!({"topic": topic, "message": message, "log_time": log_time, "field": field, "a": a, "b": b})
     });
     let differences: Vec<_> = differences.collect();
+    let mut warnings = option_warnings();
+    warnings.extend_from_slice(&report.notes);
     json!({
         "equal": differences.is_empty(), "topics": report.topics.len(), "equal_messages": equal_messages(report),
         "differences": differences,
         "compared": report.topics.iter().map(|(name, topic)| topic_json(name, topic)).collect::<Vec<_>>(),
-        "empty_topics": report.empty_topics, "warnings": report.notes,
+        "empty_topics": report.empty_topics, "warnings": warnings,
     })
 }
 

@@ -74,7 +74,7 @@ fn undelivered(reader: &Undelivered) -> String {
     format!("{node} has lost {amount}{messages} of {topic}: {cause} use a lower --rate or --lock-step")
 }
 
-/// The summary as JSON. `warnings` are the notes of the playback.
+/// The summary as JSON. `warnings` are those of the command line and of the playback.
 pub fn summary(report: &PlayReport, warnings: &[String]) -> Value {
     let end = match report.end {
         PlayEnd::Finished => "finished",

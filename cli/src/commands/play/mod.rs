@@ -26,7 +26,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let keyboard = if options.disable_keyboard_controls { None } else { Keyboard::open(&player.control()) };
     signals::obey(player.control())?;
     let reporter = Reporter::new(options.is_quiet());
-    let mut warnings = Vec::new();
+    let mut warnings = ros2_bag::option_warnings();
     let report = player.run(&mut |event| {
         reporter.tell(&event);
         if let PlayEvent::Note(text) = event {

@@ -62,6 +62,7 @@ fn each_option_that_does_not_take_effect_is_reported() {
         ("play x.mcap -m /a:=/b /a:=/c", "remapping /a to /c has no effect"),
         ("play x.mcap --topics /a /map --exclude-topics /a", "/a was named, but another option"),
         ("play x.mcap --topics /a /map -x map", "'map' has no effect on /map"),
+        ("play x.mcap -r 9 --wait-for nobody", "--wait-for has no effect: it needs --lock-step"),
         ("play x.mcap --log-level debug", "--log-level debug has no effect"),
         ("play x.mcap --playback-duration 1 --playback-until-sec 2", "the later end counts"),
         ("play x.mcap -s sqlite3", "x.mcap has the format mcap"),
@@ -78,6 +79,33 @@ fn each_option_that_does_not_take_effect_is_reported() {
         assert!(said.contains(report), "{line}: {said}");
     }
     assert!(!robot.says(&["info", "x.db3", "-s", "sqlite3"]).contains("no effect"));
+}
+
+#[test]
+fn the_recorder_reports_each_option_that_does_not_take_effect_once() {
+    let robot = Robot::new();
+    let _publishers = ["/a", "/b"].map(|topic| robot.publisher(topic, Qos::default()));
+    let line = "record /a /b -x a --exclude-topics /b --log-level debug --commands";
+    let said = robot.says(&line.split(' ').collect::<Vec<_>>());
+    for report in ["'a' has no effect on /a", "/b was named, but another", "--log-level debug has no effect"] {
+        assert_eq!(said.matches(report).count(), 1, "{report}: {said}");
+    }
+}
+
+#[test]
+fn the_warnings_in_json_include_those_of_the_command_line() {
+    let robot = robot_with_a_bag();
+    for (line, expected) in [
+        ("play x.mcap -r 9 --wait-for a --disable-loan-message -x z", "--wait-for --disable-loan-message 'z'"),
+        ("diff x.mcap x.mcap --domain 5", "--domain"),
+    ] {
+        let output = robot.shoal(&[]).args(line.split(' ')).arg("--json").output().expect("shoal starts");
+        let summary: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
+        let warnings = summary["warnings"].as_array().expect("a list").iter();
+        let options: Vec<_> =
+            warnings.filter_map(|text| Some(text.as_str()?.split_once(" has no effect")?.0)).collect();
+        assert_eq!(options.join(" "), expected, "{summary}");
+    }
 }
 
 #[test]
