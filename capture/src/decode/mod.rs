@@ -49,11 +49,15 @@ impl Decoder {
     /// is 0 if the hash is not known.
     ///
     /// # Errors
-    /// The type is not installed, or the installed definition has another hash.
+    /// The type is not installed, or no installed version has that hash.
     pub fn installed(type_name: &str, hash: &TypeHash) -> Result<Decoder, DecodeError> {
         let not_installed = || DecodeError::NotInstalled(type_name.to_owned());
-        let model = types::model(&types::prefixes(), type_name).ok_or_else(not_installed)?;
+        let prefixes = types::prefixes();
+        let model = types::model(&prefixes, type_name).ok_or_else(not_installed)?;
         if hash.is_known() && *hash != model.hash() {
+            if let Some(model) = types::model_with_hash(&prefixes, type_name, hash) {
+                return Ok(Decoder { model });
+            }
             let (used, installed) = (hash.to_string(), model.hash().to_string());
             return Err(DecodeError::OtherDefinition { type_name: type_name.to_owned(), used, installed });
         }

@@ -20,6 +20,12 @@ pub(crate) fn model(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> 
     Some(keyed.map_or(described, |keys| keys.model().clone()))
 }
 
+/// The installed version of the type that has this hash. An overlay may hide that version, so the prefixes are left out
+/// one by one.
+pub(crate) fn model_with_hash(prefixes: &[PathBuf], type_name: &str, hash: &TypeHash) -> Option<TypeModel> {
+    (0..prefixes.len()).filter_map(|skipped| model(&prefixes[skipped..], type_name)).find(|model| model.hash() == *hash)
+}
+
 fn described_model(prefixes: &[PathBuf], type_name: &str) -> Option<TypeModel> {
     let Some(description) = description(prefixes, type_name) else { return idl_files::model(prefixes, type_name) };
     let description = &description["type_description_msg"];

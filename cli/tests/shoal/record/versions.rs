@@ -67,6 +67,22 @@ fn a_stored_definition_that_is_not_the_publishers_is_replaced_or_reported() {
 }
 
 #[test]
+fn a_version_that_an_overlay_hides_is_found_by_its_hash() {
+    let robot = Robot::new();
+    let folder = robot.folder.join("overlay/share/test/msg");
+    std::fs::create_dir_all(&folder).expect("a folder");
+    std::fs::write(folder.join("Number.idl"), idl(SWAPPED)).expect("a file");
+    let prefixes = std::env::join_paths(["overlay", "prefix"].map(|name| robot.folder.join(name))).expect("paths");
+    for (fields, expected) in [(INSTALLED, "x: 1"), (SWAPPED, "x: 2")] {
+        write(&robot, "a.mcap", None, Some(fields));
+        let mut tail = sourced(&robot, &["tail", "a.mcap", "--decode"]);
+        tail.env("AMENT_PREFIX_PATH", &prefixes);
+        let said = printed(tail);
+        assert!(said.contains(expected), "{said}");
+    }
+}
+
+#[test]
 fn equal_bytes_of_two_versions_of_a_type_are_a_difference() {
     let robot = Robot::new();
     write(&robot, "a.mcap", Some(INSTALLED), Some(INSTALLED));
