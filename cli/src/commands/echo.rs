@@ -11,12 +11,13 @@ use crate::seconds::seconds;
 use crate::{contents, place};
 use shoal_capture::{full_topic, DecodeError, Decoder};
 use shoal_rmw::{
-    graph, kept, wait, Context, ContextOptions, Discovery, Durability, EventKind, FirstMessages, FoundPublisher,
-    GuardCondition, Kind, Node, Reliability, Start, Tap, TapOptions, TypeHash, TypeInfo, Waitable,
+    graph, journaled_topics, kept, wait, Context, ContextOptions, Discovery, Durability, EventKind, FirstMessages,
+    FoundPublisher, GuardCondition, Kind, Node, Reliability, Start, Subscription, Tap, TapOptions, TypeHash, TypeInfo,
+    Waitable,
 };
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use std::time::{Duration, Instant};
 
 /// How many messages may wait while the output is slow, in addition to the latched messages.
 const QUEUE: u32 = 100;
+/// The longest queue, which is also that for a configured journal.
 const MAX_QUEUE: u32 = 1 << 16;
 
 #[derive(clap::Args)]
@@ -107,12 +109,42 @@ struct Echo<'a> {
 struct Input {
     tap: Tap,
     decoder: Decoder,
+    has_checked_journal: bool,
+}
+
+impl Input {
+    /// Takes the next message of one of the tap's subscriptions. Returns false if there is none.
+    fn take(&mut self, index: usize, buffer: &mut Vec<u8>) -> Result<bool, Problem> {
+        let Some((_, origin)) = self.tap.take(index, buffer)? else { return Ok(false) };
+        if origin.is_journaled && origin.is_history && !self.has_checked_journal {
+            self.has_checked_journal = true;
+            warn_of_long_journal(&self.tap.subscriptions()[index])?;
+        }
+        Ok(true)
+    }
+}
+
+/// Call this after taking the first message of a journal. A subscription starts at most its depth before the end of the
+/// journal, and does not count the older messages as lost.
+fn warn_of_long_journal(subscription: &Subscription) -> Result<(), Problem> {
+    let depth = subscription.qos().depth;
+    let unread: u64 = subscription.bounds().lag()?.iter().map(|lag| lag.messages).sum();
+    if unread + 1 >= u64::from(depth) {
+        eprintln!(
+            "the journal may have older messages than the newest {depth}; `shoal tail --decode` with its folder prints \
+             all of them"
+        );
+    }
+    Ok(())
 }
 
 impl Echo<'_> {
     fn run(&mut self) -> Result<(), Problem> {
         let stop = GuardCondition::new(self.node.context());
         let is_stopped = stop_on_signals(&stop)?;
+        if !self.options.no_latched {
+            self.subscribe_to_journals()?;
+        }
         self.subscribe(if self.options.no_latched { Start::Now } else { Start::Latched })?;
         if self.inputs.is_empty() {
             self.report_waiting()?;
@@ -137,15 +169,15 @@ impl Echo<'_> {
     }
 
     /// Prints the next message of each subscription, or only one message with `--once`. Returns true if it printed any.
-    fn print_pending(&self, buffer: &mut Vec<u8>) -> Result<bool, Problem> {
+    fn print_pending(&mut self, buffer: &mut Vec<u8>) -> Result<bool, Problem> {
         let mut has_printed = false;
-        for Input { tap, decoder } in self.inputs.values().flatten() {
-            for index in 0..tap.subscriptions().len() {
+        for input in self.inputs.values_mut().flatten() {
+            for index in 0..input.tap.subscriptions().len() {
                 buffer.clear();
-                if has_printed && self.options.once || tap.take(index, buffer)?.is_none() {
+                if has_printed && self.options.once || !input.take(index, buffer)? {
                     continue;
                 }
-                match self.options.contents.render(decoder, buffer, self.options.json) {
+                match self.options.contents.render(&input.decoder, buffer, self.options.json) {
                     Ok(text) => {
                         writeln!(std::io::stdout(), "{text}{}", if self.options.json { "" } else { "\n---" })?;
                         has_printed = true;
@@ -178,17 +210,38 @@ impl Echo<'_> {
         }
     }
 
-    /// Subscribes to the publishers that are new on the topic. Fails if there are types and none can be decoded.
-    fn subscribe(&mut self, start: Start) -> Result<(), Problem> {
+    fn publishers_by_type(&self) -> Result<BTreeMap<Type, Vec<FoundPublisher>>, Problem> {
         let mut by_type = BTreeMap::<Type, Vec<FoundPublisher>>::new();
         for publisher in self.first_messages.publishers()?.into_iter().filter(|it| it.detail.name == self.topic) {
             let ty = (publisher.detail.type_name.clone(), publisher.detail.type_hash);
             by_type.entry(ty).or_default().push(publisher);
         }
+        Ok(by_type)
+    }
+
+    /// Subscribes to the types of the topic's journals in `SHOAL_CONFIG`. A type that cannot be decoded is no failure,
+    /// because the next publisher may have another type.
+    fn subscribe_to_journals(&mut self) -> Result<(), Problem> {
+        let journals = journaled_topics(&self.node).into_iter().filter(|journal| journal.name == self.topic);
+        let types: BTreeSet<Type> = journals.map(|journal| (journal.ty.name, journal.ty.hash)).collect();
+        for ty in types {
+            match self.input(&ty, MAX_QUEUE, Start::Latched) {
+                Ok(mut input) => {
+                    input.tap.cover(&self.publishers_by_type()?.remove(&ty).unwrap_or_default())?;
+                    self.inputs.insert(ty, Some(input));
+                }
+                Err(error) => eprintln!("{}", plain(&format!("a journal is left out: {error}"))),
+            }
+        }
+        Ok(())
+    }
+
+    /// Subscribes to the publishers that are new on the topic. Fails if there are types and none can be decoded.
+    fn subscribe(&mut self, start: Start) -> Result<(), Problem> {
         let mut errors = Vec::new();
-        for (ty, publishers) in by_type {
+        for (ty, publishers) in self.publishers_by_type()? {
             if !self.inputs.contains_key(&ty) {
-                let input = self.input(&ty, &publishers, start).map_err(|error| errors.push(error));
+                let input = self.input(&ty, queue_depth(&publishers), start).map_err(|error| errors.push(error));
                 self.inputs.insert(ty.clone(), input.ok());
             }
             if let Some(Some(input)) = self.inputs.get_mut(&ty) {
@@ -203,16 +256,13 @@ impl Echo<'_> {
         fatal.map_or(Ok(()), |error| Err(error.into()))
     }
 
-    fn input(&self, (name, hash): &Type, publishers: &[FoundPublisher], start: Start) -> Result<Input, DecodeError> {
+    fn input(&self, (name, hash): &Type, depth: u32, start: Start) -> Result<Input, DecodeError> {
         let decoder = Decoder::installed(name, hash)?;
         self.options.contents.check(&decoder)?;
-        let offers = publishers.iter().map(|publisher| publisher.detail.qos);
-        let latched = offers.filter(|qos| qos.durability == Durability::TransientLocal);
-        let depth = latched.fold(QUEUE, |sum, qos| sum.saturating_add(kept(qos.history, qos.depth))).min(MAX_QUEUE);
         let since = Some(self.first_messages.since());
         let options = TapOptions { start, since, depth, reliability: Reliability::Reliable };
         let ty = TypeInfo { name: name.clone(), hash: *hash, fixed_size: None, loanable_size: None };
-        Ok(Input { tap: Tap::new(&self.node, &self.topic, ty, options), decoder })
+        Ok(Input { tap: Tap::new(&self.node, &self.topic, ty, options), decoder, has_checked_journal: false })
     }
 
     fn report_waiting(&self) -> Result<(), Problem> {
@@ -248,6 +298,12 @@ impl Echo<'_> {
             eprintln!("{lost} skipped: the output or a bridge is slower than the topic, or /dev/shm is short");
         }
     }
+}
+
+fn queue_depth(publishers: &[FoundPublisher]) -> u32 {
+    let offers = publishers.iter().map(|publisher| publisher.detail.qos);
+    let latched = offers.filter(|qos| qos.durability == Durability::TransientLocal);
+    latched.fold(QUEUE, |sum, qos| sum.saturating_add(kept(qos.history, qos.depth))).min(MAX_QUEUE)
 }
 
 /// The first signal sets the returned flag and triggers `stop`, so that the node leaves the domain in order. A second

@@ -78,3 +78,49 @@ fn the_recorder_reports_that_snapshots_do_not_repeat_a_journal() {
     recording.signal(nix::sys::signal::Signal::SIGTERM);
     recording.hear("the journal of /log is not repeated");
 }
+
+/// What `shoal echo /log` prints on its standard output and its standard error, in a shell that has the type.
+fn echo(robot: &Robot, mut shoal: Command, options: &[&str]) -> [String; 2] {
+    let folder = robot.folder.join("prefix/share/test/msg");
+    std::fs::create_dir_all(&folder).expect("a folder");
+    let idl = "module test { module msg { struct Number { uint64 n; }; }; };";
+    std::fs::write(folder.join("Number.idl"), idl).expect("a file");
+    shoal.env("AMENT_PREFIX_PATH", robot.folder.join("prefix"));
+    shoal.args(["echo", "/log", "--json", "--field", "n", "--timeout", "1"]).args(options);
+    let output = shoal.output().expect("shoal starts");
+    [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("UTF-8"))
+}
+
+#[test]
+fn echo_prints_a_whole_journal_without_a_publisher() {
+    let robot = Robot::new();
+    leave_journal(&robot);
+    publish(&journaled(&robot), 6..300);
+    let [printed, said] = echo(&robot, with_config(&robot, &[]), &[]);
+    assert!(printed.lines().eq((0..300).map(|number| number.to_string())), "{printed}{said}");
+    assert!(!said.contains("older messages"), "{said}");
+    let [printed, said] = echo(&robot, with_config(&robot, &[]), &["--no-latched"]);
+    assert!(printed.is_empty() && said.contains("waiting for a publisher"), "{printed}{said}");
+}
+
+#[test]
+fn echo_reports_a_journal_that_is_longer_than_its_queue() {
+    let robot = Robot::new();
+    let publisher = journaled(&robot);
+    publish(&publisher, 0..66_000);
+    let [printed, said] = echo(&robot, robot.shoal(&[]), &["--once"]);
+    assert!(printed == "65899\n" && said.contains("older messages than the newest 101"), "{printed}{said}");
+    drop(publisher);
+    let [printed, said] = echo(&robot, with_config(&robot, &[]), &["--once"]);
+    assert!(printed == "464\n" && said.contains("older messages than the newest 65536"), "{printed}{said}");
+}
+
+#[test]
+fn echo_waits_for_a_publisher_if_it_cannot_decode_a_journal() {
+    let robot = Robot::new();
+    leave_journal(&robot);
+    let mut echo = Robot::watch(with_config(&robot, &["echo", "/log"]));
+    echo.hear("a journal is left out");
+    echo.hear("waiting for a publisher");
+    echo.stop();
+}
