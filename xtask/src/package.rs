@@ -30,7 +30,7 @@ pub struct Choice {
     #[arg(long)]
     distro: Option<Distro>,
     /// The CPU architecture of the Debian package
-    #[arg(long, value_enum, default_value_t = Architecture::Amd64)]
+    #[arg(long, value_enum, default_value_t = Architecture::HOST)]
     arch: Architecture,
     /// Test the packages: run the demo from a colcon workspace, and from the Debian package installed in a temporary
     /// overlay of the root file system

@@ -22,6 +22,18 @@ pub enum Architecture {
 }
 
 impl Architecture {
+    /// The architecture of this machine.
+    pub const HOST: Architecture =
+        if cfg!(target_arch = "aarch64") { Architecture::Arm64 } else { Architecture::Amd64 };
+
+    /// Whether a package of this architecture has to be cross-compiled on `host`. Fails if that is not supported.
+    fn is_cross_on(self, host: Architecture) -> Result<bool, Failure> {
+        if self == Architecture::Amd64 && host != self {
+            return Err(Failure::Advice("a package for amd64 can only be built on an amd64 machine".into()));
+        }
+        Ok(self != host)
+    }
+
     fn name(self) -> &'static str {
         match self {
             Architecture::Amd64 => "amd64",
@@ -54,23 +66,21 @@ pub(super) fn build(
     ready: Option<PathBuf>,
     out: &Path,
 ) -> Result<PathBuf, Failure> {
+    let is_cross = arch.is_cross_on(Architecture::HOST)?;
     install_programs()?;
     let tools = Tools::find_or_fetch()?;
     let distro = prefix.distro;
     let root = format!("/opt/ros/{distro}");
     let name = format!("ros-{distro}-{}", package.name().replace('_', "-"));
     let folder = paths::packages().join(format!("{name}-{}", arch.name()));
-    let prefix = match arch {
-        Architecture::Amd64 => prefix.clone(),
-        Architecture::Arm64 => cross::prefix(prefix, &folder.with_extension("ros"))?,
-    };
+    let prefix = if is_cross { cross::prefix(prefix, &folder.with_extension("ros"))? } else { prefix.clone() };
     let command = |program| {
         let mut command = tools.command(program, &prefix, Path::new(&root))?;
         command.env("DEB_HOST_ARCH", arch.name()).envs(ready.as_ref().map(|ready| (bridge::SWITCH, ready)));
         Ok::<Command, Failure>(command)
     };
     let mut configure = command("cmake")?;
-    if arch == Architecture::Arm64 {
+    if is_cross {
         configure.args(cross::CMAKE);
     }
     configure.arg("--no-warn-unused-cli").arg("-S").arg(package.folder()).arg("-B").arg(&folder);
@@ -98,7 +108,7 @@ pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
     // Both packages have the bridge, and apt has to accept that.
     let bridge = bridge::stand_in("deb")?;
     for package in [Package::Plugin, Package::Bridge] {
-        build(package, prefix, Architecture::Amd64, Some(bridge.clone()), &folder)?;
+        build(package, prefix, Architecture::HOST, Some(bridge.clone()), &folder)?;
     }
     if prefix.wheels {
         stand_in(prefix, &folder)?;
@@ -124,8 +134,9 @@ pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
 fn stand_in(prefix: &Prefix, folder: &Path) -> Result<(), Failure> {
     let (distro, tree) = (prefix.distro, folder.join("ros"));
     let needed = ["rcutils", "rmw", "rosidl-runtime-c"].map(|name| format!("ros-{distro}-{name}")).join(", ");
+    let arch = Architecture::HOST.name();
     let control = format!(
-        "Package: ros-{distro}-from-wheels\nVersion: 1\nArchitecture: amd64\nMaintainer: nobody <nobody@example.com>\n\
+        "Package: ros-{distro}-from-wheels\nVersion: 1\nArchitecture: {arch}\nMaintainer: nobody <nobody@example.com>\n\
          Provides: {needed}\nDescription: stands in for ROS 2 in a test\n"
     );
     let place = tree.join("opt/ros");
@@ -135,4 +146,15 @@ fn stand_in(prefix: &Prefix, folder: &Path) -> Result<(), Failure> {
     at(folder, std::fs::write(tree.join("DEBIAN/control"), control))?;
     run::run(Command::new("cp").arg("-a").arg(&prefix.root).arg(place.join(distro.name())))?;
     run::run(Command::new("dpkg-deb").args(["--root-owner-group", "-Znone", "--build"]).arg(&tree).arg(folder))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Architecture::{Amd64, Arm64};
+
+    #[test]
+    fn only_a_package_for_arm64_on_amd64_is_cross_compiled() {
+        assert_eq!([Amd64, Arm64].map(|arch| arch.is_cross_on(Amd64).ok()), [Some(false), Some(true)]);
+        assert_eq!([Amd64, Arm64].map(|arch| arch.is_cross_on(Arm64).ok()), [None, Some(false)]);
+    }
 }
