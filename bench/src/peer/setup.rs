@@ -14,6 +14,10 @@ const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers");
 
 const ZENOH_SETTINGS: &str = include_str!("../../peers/zenoh-tuned.txt");
 
+/// Has room for the full queue of a camera. Elsewhere the default is faster, because Zenoh reuses a buffer only when its
+/// pool is full.
+const LARGE_ZENOH_POOL: &str = "transport/shared_memory/transport_optimization/pool_size=134217728";
+
 /// The `segment_size` of fastdds-tuned.xml.
 const FAST_DDS_SEGMENT: u64 = 64 << 20;
 
@@ -57,7 +61,11 @@ impl Setup {
         } else if self.is("rmw_cyclonedds") {
             self.clone().cyclone(goal)
         } else if self.is("rmw_zenoh") && goal != Goal::StartUp {
-            let variables = vec![("ZENOH_CONFIG_OVERRIDE", ZENOH_SETTINGS.trim().replace('\n', ";"))];
+            let mut settings: Vec<_> = ZENOH_SETTINGS.lines().collect();
+            if goal == Goal::ControlLoop {
+                settings.push(LARGE_ZENOH_POOL);
+            }
+            let variables = vec![("ZENOH_CONFIG_OVERRIDE", settings.join(";"))];
             vec![Setup { variables, evidence: Some(Evidence::mapping(".zenoh")), ..self.clone() }]
         } else {
             Vec::new()

@@ -275,7 +275,11 @@ impl Service<'_> {
     pub fn respond(&self, mut to: Request, response: &Message) -> Result<()> {
         // SAFETY: a live handle and a message of its type, by the caller's choice.
         let code = unsafe { (self.session.api().rmw_send_response)(self.handle, &mut to.0, response.as_ptr()) };
-        check("rmw_send_response", code)
+        match check("rmw_send_response", code) {
+            // DDS has not discovered the client yet. rclcpp also drops such a response, and goes on.
+            Err(_) if code == sys::RMW_RET_TIMEOUT => Ok(()),
+            result => result,
+        }
     }
 
     /// Takes a request and answers it; false when there is none. Both messages are of the service's type.

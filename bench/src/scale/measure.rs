@@ -89,9 +89,9 @@ impl Trial<'_> {
     }
 
     /// Asks all nodes whether they have matched, until all answer yes. Each question costs the nodes time, so the
-    /// pauses grow.
+    /// pauses grow. They add at most a tenth to the result.
     fn wait_for_matches(&self, fleet: &mut Fleet<'_>, end: Instant) -> bool {
-        let mut pause = Duration::from_millis(10);
+        let begin = Instant::now();
         loop {
             fleet.tell("matched?");
             let answers = fleet.hear(self.nodes, "matched", end);
@@ -101,8 +101,7 @@ impl Trial<'_> {
             if Instant::now() >= end {
                 return false;
             }
-            std::thread::sleep(pause);
-            pause = (pause * 2).min(Duration::from_secs(1));
+            std::thread::sleep(Duration::from_millis(10).max(begin.elapsed() / 10));
         }
     }
 

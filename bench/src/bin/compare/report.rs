@@ -21,8 +21,8 @@ pub fn headline(figures: &Figures, names: &[String]) -> String {
         for who in names.iter().map(String::as_str).chain([BASELINE]) {
             let Some(latency) = cell(figures, row, [first, who], LATENCY) else { continue };
             let cpu = cell(figures, row, [first, who], CPU).unwrap_or_default();
-            let delivered = figures.median(row, who, DELIVERED).filter(|share| *share < 1.0);
-            let losses = delivered.map_or(String::new(), |share| format!("{:.1} % delivered", 100.0 * share));
+            let delivered = figures.rounds(row, who, DELIVERED).iter().copied().fold(1.0, f64::min);
+            let losses = if delivered < 1.0 { format!("{:.1} % delivered", 100.0 * delivered) } else { String::new() };
             let name = if who == BASELINE { "baseline" } else { who };
             let line = format!("  {name:20} {latency:40} {cpu:40} {losses}");
             let _ = writeln!(text, "{}", line.trim_end());

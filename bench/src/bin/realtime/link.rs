@@ -36,6 +36,8 @@ fn service_type() -> Result<ServiceType> {
 /// The side that starts each round trip.
 pub struct Controller<'s> {
     session: &'s Session,
+    /// Waits for the worker. Cyclone DDS rebuilds a wait set whenever the list of its entities changes.
+    guarded: &'s Session,
     command: Publisher<'s>,
     state: Subscription<'s>,
     clients: [Client<'s>; 1],
@@ -45,9 +47,10 @@ pub struct Controller<'s> {
 }
 
 impl<'s> Controller<'s> {
-    pub fn new(session: &'s Session, worker: Guard) -> Result<Controller<'s>> {
+    pub fn new(session: &'s Session, guarded: &'s Session, worker: Guard) -> Result<Controller<'s>> {
         Ok(Controller {
             session,
+            guarded,
             command: Publisher::new(session, COMMAND, small()?, default_qos())?,
             state: Subscription::new(session, STATE, small()?, default_qos())?,
             clients: [Client::new(session, SERVICE, service_type()?, default_qos())?],
@@ -64,7 +67,7 @@ impl<'s> Controller<'s> {
         self.clients[0].send(&self.call.0)?;
         let has_response = self.answer(|own| Ok(own.clients[0].take(&mut own.call.1)?))?;
         self.worker.trigger();
-        Ok(self.session.wait(&[], &[], &[], Some(PATIENCE))?.any && has_state && has_response)
+        Ok(self.guarded.wait(&[], &[], &[], Some(PATIENCE))?.any && has_state && has_response)
     }
 
     /// Waits, and takes all answers that have arrived. Otherwise, after one late answer, the next answer would seem to

@@ -108,8 +108,10 @@ fn bare_loop(plan: &Plan) -> Result<Measured> {
 }
 
 fn rmw_loop(plan: &Plan, context: &Arc<Context>) -> Result<Measured> {
-    let mut session = Session::in_context(context, "controller")?;
-    let (own_guard, (tell_guard, workers_guard)) = (session.guard()?, channel());
+    let session = Session::in_context(context, "controller")?;
+    let mut guarded = Session::in_context(context, "controller_guard")?;
+    let own_guard = guarded.guard()?;
+    let (tell_guard, workers_guard) = channel();
     let (loop_runs, loop_ended) = channel::<()>();
     let worker = move || {
         let mut session = Session::in_context(context, "worker")?;
@@ -121,7 +123,7 @@ fn rmw_loop(plan: &Plan, context: &Arc<Context>) -> Result<Measured> {
     };
     with_worker(worker, || {
         let _runs = loop_runs;
-        let mut controller = Controller::new(&session, workers_guard.recv()?)?;
+        let mut controller = Controller::new(&session, &guarded, workers_guard.recv()?)?;
         control(plan, || controller.cycle())
     })
 }

@@ -117,7 +117,7 @@ impl Run<'_> {
         if setup.is_tuned() && self.traffic.size >= LARGE {
             let messages = namespace::loopback_bytes()? / self.traffic.size as u64;
             // Zenoh sends the first messages of the warm-up through its socket, while it creates its pool.
-            if messages > super::harness::DEPTH as u64 {
+            if messages > super::harness::MIN_WARM_UP {
                 let problem = format!("{messages} messages went through the network");
                 return Err(Error::Other(format!("the tuned configuration has not taken effect: {problem}")));
             }

@@ -20,8 +20,9 @@ const WARM_UP: u64 = 1;
 /// The stamp of the last message.
 const END: u64 = 2;
 
-/// The warm-up lasts for a fifth of the measurement, but at least until each buffer of a queue has been used.
-const MIN_WARM_UP: u64 = DEPTH as u64 + 6;
+/// The warm-up lasts for a fifth of the measurement, but at least until each buffer of a queue has been used, and
+/// Zenoh has created its pool.
+pub const MIN_WARM_UP: u64 = 3 * DEPTH as u64;
 
 const MAX_ROUND_TRIPS: usize = 2_000_000;
 const SECOND: u64 = 1_000_000_000;
