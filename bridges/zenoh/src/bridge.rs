@@ -303,16 +303,17 @@ impl Bridge {
         self.hidden.clear();
         let own = tokens::outwards(&self.options.view, self.member.site, &entries, &mut self.hidden);
         self.exports.survey(&self.options.view, &entries, &own, &self.member.context.demands());
+        let living = entries.iter().map(|entry| entry.ctx_id).collect();
+        let files = self.member.context.dir().names().unwrap_or_default();
+        // The first message that arrives needs its tally.
+        self.feeds.inherit(now(), left_behind(&files, &living));
         // Listen before the tokens are declared: a remote client or publisher may send as soon as it sees a token.
         self.requests.follow(now(), session, &self.exports.served, &self.inbox);
         let fed = self.feeds.follow(&self.exports);
         self.samples.follow(session, &self.exports, &fed, &self.inbox);
         self.exports.show(session, &own);
         self.network.nodes.refresh(self.member.context.id(), &entries);
-        let living = entries.iter().map(|entry| entry.ctx_id).collect();
-        let files = self.member.context.dir().names().unwrap_or_default();
         self.calls.inherit(now(), left_behind(&files, &living));
-        self.feeds.inherit(now(), left_behind(&files, &living));
         self.settle();
         self.next_urgent_sync = Instant::now() + TICK.min(begun.elapsed());
         self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SHARE);

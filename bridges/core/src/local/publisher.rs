@@ -253,6 +253,11 @@ impl ProxyPublisher {
         !self.waiting.is_empty()
     }
 
+    /// How many messages wait for [`retry`](Self::retry).
+    pub fn waiting_count(&self) -> usize {
+        self.waiting.len()
+    }
+
     /// Publishes the messages that wait, as far as there is room now. Returns what was published and what was lost.
     pub fn retry(&mut self, now: Time) -> Traffic {
         let mut traffic = Traffic::default();

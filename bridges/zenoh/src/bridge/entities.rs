@@ -5,7 +5,7 @@ use crate::domain::stand_in::{RemovalCause, StandIn};
 use crate::error::{Error, Result};
 use crate::format::frame::{self, FrameBody, Id, Site};
 use crate::format::token::{self, EndpointToken, Token};
-use crate::inward::sample_receiver::Target;
+use crate::inward::sample_receiver::{stream_of, Target};
 use crate::routes::entity::Entity;
 use crate::routes::tokens;
 use shoal_bridge_core::local::graph::MAX_PROXIES;
@@ -192,6 +192,14 @@ impl Bridge {
         }
         for key in &changed {
             self.show(key);
+        }
+        // What another bridge delivers meanwhile must not count as lost if this one takes over again.
+        for publisher in self.network.entities.values().filter(|entity| entity.kind() == Kind::Publisher) {
+            if publisher.site().is_none()
+                && self.network.nodes.is_elsewhere(self.member.context.id(), &publisher.token.node)
+            {
+                self.feeds.tallies.lock().forget(stream_of(&publisher.topic, &publisher.gid));
+            }
         }
         // Only the bridge that shows a remote client answers the client's requests.
         for client in self.network.entities.values().filter(|entity| entity.kind() == Kind::Client) {

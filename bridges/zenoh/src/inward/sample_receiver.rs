@@ -66,15 +66,19 @@ struct RemotePublisher {
     order: Order<Message>,
     /// The key under which the publisher answers queries for its history, once a message has revealed that key.
     place: Option<String>,
-    /// `None`: the publisher is volatile, so it repeats no message and needs no tally.
-    stream: Option<StreamId>,
+    stream: StreamId,
     /// How far the earlier stand-ins have come.
     earlier: Option<Tally>,
     /// The last message that this stand-in has got.
     last: Option<u64>,
 }
 
-pub(super) fn origin_of(gid: &Gid) -> u32 {
+/// The stream of a publisher of the topic with this key.
+pub(crate) fn stream_of(key: &str, gid: &Gid) -> StreamId {
+    stream_id(key, origin_of(gid))
+}
+
+fn origin_of(gid: &Gid) -> u32 {
     u32::from_le_bytes([gid.0[0], gid.0[1], gid.0[2], gid.0[3]])
 }
 
@@ -99,10 +103,29 @@ impl RemotePublisher {
         self.place = self.place.take().or_else(|| place_of(key, message));
     }
 
+    /// Reports what was published between the last message of the earlier stand-ins and the first ones of this one.
+    fn report_interruption(&self, next: &[Next<Message>]) {
+        let (Some(earlier), Some(first)) = (self.earlier, next.first()) else { return };
+        let lost = (first.sequence.max(1) as u64 - 1).saturating_sub(earlier.sequence);
+        let latched = next.iter().filter(|next| next.is_history && next.sequence as u64 > earlier.sequence).count();
+        let missed = lost + latched as u64;
+        if missed == 0 {
+            return;
+        }
+        let proxy = &mut self.target.stand_in.lock().proxy;
+        self.target.counter.add(proxy.count_lost(lost));
+        log::warn!(
+            "{:?}: {missed} messages were published while no bridge ran, or during a long outage. {lost} are lost, and \
+             {latched} reach only transient-local subscriptions",
+            proxy.endpoint().name
+        );
+    }
+
     fn publish(&mut self, next: Vec<Next<Message>>, inbox: &Inbox) {
         let Target { stand_in, counter, max_age, is_strict, tallies } = &self.target;
         if self.last.is_none() {
-            self.earlier = self.stream.and_then(|stream| tallies.lock().get(stream));
+            self.earlier = tallies.lock().get(self.stream);
+            self.report_interruption(&next);
         }
         let mut stand_in = stand_in.lock();
         let proxy = &mut stand_in.proxy;
@@ -136,11 +159,16 @@ impl RemotePublisher {
         self.note_tally();
     }
 
-    /// Records that the present subscriptions have got or counted everything that has arrived, unless messages wait.
+    /// Records that the present subscriptions have got or counted everything but the messages that wait for room.
     fn note_tally(&self) {
-        let (Some(stream), Some(sequence)) = (self.stream, self.last) else { return };
-        if !self.target.stand_in.lock().proxy.has_waiting() {
-            self.target.tallies.lock().note(now(), stream, Tally { sequence, at: now() });
+        let waiting = self.target.stand_in.lock().proxy.waiting_count();
+        self.note_tally_without(waiting as u64);
+    }
+
+    fn note_tally_without(&self, newest: u64) {
+        if let Some(last) = self.last {
+            let tally = Tally { sequence: last.saturating_sub(newest), at: now() };
+            self.target.tallies.lock().note(tally.at, self.stream, tally);
         }
     }
 }
@@ -228,7 +256,7 @@ impl SampleReceiver {
             origin,
             order,
             place: None,
-            stream: (latched > 0).then(|| stream_id(key, origin)),
+            stream: stream_id(key, origin),
             earlier: None,
             last: None,
         };
@@ -245,14 +273,16 @@ impl SampleReceiver {
 
     pub(super) fn remove(&self, gid: &Gid) {
         let state = &mut *self.shared.lock();
+        let Some(stream) = state.streams.remove(gid) else { return };
+        // The stand-in counts the waiting messages as lost when it ends.
+        stream.note_tally_without(0);
         // Remember the key of the history, because the publisher may get a new stand-in.
-        let place = state.streams.remove(gid).and_then(|stream| stream.place);
-        if let Some(place) = place {
+        if let Some(place) = stream.place {
             state.miss(*gid, place);
         }
     }
 
-    /// Call this when subscriptions may have joined.
+    /// Call this when subscriptions may have joined, or waiting messages were published.
     pub(super) fn note_tallies(&self) {
         // A thread that is publishing may wait for a subscription. It records its own tally afterwards.
         let Some(state) = self.shared.state.try_lock() else { return };

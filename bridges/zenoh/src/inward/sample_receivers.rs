@@ -1,7 +1,7 @@
 //! Topics from `rmw_zenoh_cpp`: which publishers there are, and which of their topics the domain reads.
 
-use super::sample_receiver::{origin_of, SampleReceiver, Target};
-use super::tallies::{stream_id, StreamId};
+use super::sample_receiver::{stream_of, SampleReceiver, Target};
+use super::tallies::StreamId;
 use crate::domain::stand_in::RemovalCause;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::Inbox;
@@ -68,11 +68,12 @@ impl SampleReceivers {
             let is_wanted = exports.read.contains_key(key) && (!topic.publishers.is_empty() || !fed.contains(key));
             match (is_wanted, topic.receiver.is_some()) {
                 (true, false) => topic.open(session, key, inbox),
-                (false, true) => topic.close(key),
+                (false, true) => topic.close(),
                 _ => {}
             }
-            if let Some(receiver) = &topic.receiver {
-                receiver.note_tallies();
+            match &topic.receiver {
+                Some(receiver) => receiver.note_tallies(),
+                None => topic.forget_tallies(key),
             }
             topic.receiver.is_some() || !topic.publishers.is_empty()
         });
@@ -80,9 +81,7 @@ impl SampleReceivers {
 
     /// The streams of all publishers.
     pub(crate) fn streams(&self) -> impl Iterator<Item = StreamId> + '_ {
-        self.topics
-            .iter()
-            .flat_map(|(key, topic)| topic.publishers.keys().map(move |gid| stream_id(key, origin_of(gid))))
+        self.topics.iter().flat_map(|(key, topic)| topic.publishers.keys().map(move |gid| stream_of(key, gid)))
     }
 
     /// Records that a message waits for room.
@@ -99,6 +98,9 @@ impl SampleReceivers {
                 if proxy.has_waiting() {
                     self.retry_at = Some(now + RETRY);
                 }
+            }
+            for receiver in self.topics.values().filter_map(|topic| topic.receiver.as_ref()) {
+                receiver.note_tallies();
             }
         }
         self.retry_at
@@ -125,11 +127,17 @@ impl Topic {
         }
     }
 
-    /// Stops receiving. Also drops the latched messages, because the bridge would not learn of newer ones.
-    fn close(&mut self, key: &str) {
-        self.receiver = None;
+    /// A later subscription must not count the messages that nobody has wanted.
+    fn forget_tallies(&self, key: &str) {
         for (gid, target) in &self.publishers {
-            target.tallies.lock().forget(stream_id(key, origin_of(gid)));
+            target.tallies.lock().forget(stream_of(key, gid));
+        }
+    }
+
+    /// Stops receiving. Also drops the latched messages, because the bridge would not learn of newer ones.
+    fn close(&mut self) {
+        self.receiver = None;
+        for target in self.publishers.values() {
             let mut stand_in = target.stand_in.lock();
             if stand_in.proxy.endpoint().qos.durability == Durability::TransientLocal {
                 stand_in.renew();

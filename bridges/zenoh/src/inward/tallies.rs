@@ -2,7 +2,8 @@
 //!
 //! The sender of a feed goes back to its last receipt when this bridge restarts, and sends a history again to each new
 //! proxy. Subscriptions skip the messages that they have, but cannot recognize a loss that they have counted, or the
-//! loss of a message that they have. The *tally* of a stream lets the receiver leave those losses out.
+//! loss of a message that they have. The *tally* of a stream lets the receiver leave those losses out. It also shows
+//! how many messages of `rmw_zenoh_cpp`, which keeps none for the bridge, are missing after a restart.
 //!
 //! The tallies are records of a file in the domain, for the next bridge. A record is overwritten after each frame. If
 //! the bridge dies before that, the next one may count the messages of that frame as lost.
@@ -97,7 +98,12 @@ impl Tallies {
                     self.note(now, word(0), Tally { sequence: word(1), at: Time(word(2)) });
                 }
             }
-            let _ = self.context.dir().unlink(name);
+            if self.context.dir().unlink(name).is_ok() {
+                log::info!(
+                    "this bridge continues the topics that another one has received. If a publisher on rmw_zenoh_cpp \
+                     has begun or ended meanwhile, its messages of that time are lost, and are not counted"
+                );
+            }
         }
     }
 
@@ -113,7 +119,7 @@ impl Tallies {
         }
     }
 
-    pub(super) fn forget(&mut self, stream: StreamId) {
+    pub(crate) fn forget(&mut self, stream: StreamId) {
         if let Some(Record { index, .. }) = self.records.remove(&stream) {
             self.write(index, [0; RECORD / 8]);
             self.free.push(index);

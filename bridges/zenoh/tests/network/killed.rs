@@ -1,10 +1,11 @@
 //! The program `shoal-bridge`: killed and started again, and its status.
 
 use crate::common::*;
-use crate::pair::{pair, until_taken};
-use crate::peer::Peer;
+use crate::pair::{pair, until_taken, Computer};
+use crate::peer::{Peer, Talker};
 use crate::program::{program, Process};
 use crate::running::{endpoint, until};
+use shoal_rmw::{graph, EventKind, Kind, Qos, Subscription};
 use std::process::Output;
 use zenoh::Wait;
 
@@ -31,6 +32,82 @@ fn latched_messages_come_once_however_often_the_bridge_is_killed() {
     }
     let expected: Vec<_> = (1..=5).map(|round| vec![round]).collect();
     assert_eq!((listener.bodies(), taken), (expected.clone(), expected));
+}
+
+fn until_connected(talker: &Talker, subscription: &Subscription) {
+    until("the publishers", || (subscription.matched_publishers().expect("the graph") == 2).then_some(()));
+    until("the subscriber", || talker.is_heard().then_some(()));
+}
+
+/// Delivers message 1 to a subscription, ends the bridge, and then publishes the messages 2 to 4.
+fn interrupt(robot: &mut Computer, talkers: &mut [Talker; 2], subscription: &Subscription, end: fn(Process)) {
+    until_connected(&talkers[0], subscription);
+    // The bridge has written the first talker's tally when the message of the second one arrives.
+    for talker in talkers.iter_mut() {
+        talker.say(&[1]);
+        assert_eq!(until_taken(subscription, 1), [[1]]);
+    }
+    end(robot.bridge.take().expect("it runs"));
+    until("the end of the proxies", || (subscription.matched_publishers().expect("the graph") == 0).then_some(()));
+    until("the end of the link", || (!talkers[0].is_heard()).then_some(()));
+    for number in 2..=4 {
+        talkers[0].say(&[number]);
+    }
+}
+
+#[test]
+fn what_a_peer_without_feeds_publishes_while_no_bridge_runs_counts_as_lost() {
+    for end in [drop, Process::stop] {
+        let endpoint = endpoint();
+        let peer = Peer::listen(&endpoint);
+        let mut talkers = [(); 2].map(|()| peer.talker("/t", depth(10)));
+        let mut robot = Computer::new("robot", ["--connect", &endpoint], &[]);
+        let subscription = subscription(&robot.node, "/t", depth(10));
+        interrupt(&mut robot, &mut talkers, &subscription, end);
+        robot.start_bridge();
+        until_connected(&talkers[0], &subscription);
+        talkers[0].say(&[5]);
+        assert_eq!(until_taken(&subscription, 1), [[5]]);
+        assert_eq!(subscription.event(EventKind::MessageLost).happened(), 3);
+        robot.bridge.as_ref().expect("it runs").until_said("3 messages were published while");
+    }
+}
+
+#[test]
+fn the_history_of_such_a_peer_replaces_a_part_of_the_lost_messages() {
+    let endpoint = endpoint();
+    let peer = Peer::listen(&endpoint);
+    let mut talkers = [(); 2].map(|()| peer.talker("/t", latched(2)));
+    let mut robot = Computer::new("robot", ["--connect", &endpoint], &[]);
+    let subscription = subscription(&robot.node, "/t", latched(10));
+    interrupt(&mut robot, &mut talkers, &subscription, drop);
+    robot.start_bridge();
+    assert_eq!(until_taken(&subscription, 2), [[3], [4]]);
+    assert_eq!(subscription.event(EventKind::MessageLost).happened(), 1);
+    robot.bridge.as_ref().expect("it runs").until_said("3 messages were published while");
+}
+
+#[test]
+fn messages_that_no_subscription_has_wanted_after_a_restart_are_not_lost() {
+    let endpoint = endpoint();
+    let peer = Peer::listen(&endpoint);
+    let mut talkers = [(); 2].map(|()| peer.talker("/t", depth(10)));
+    let mut robot = Computer::new("robot", ["--connect", &endpoint], &[]);
+    let first = subscription(&robot.node, "/t", depth(10));
+    interrupt(&mut robot, &mut talkers, &first, drop);
+    drop(first);
+    robot.start_bridge();
+    let publishers = || graph::count(robot.node.context(), Kind::Publisher, "/t").expect("the graph");
+    until("the proxies", || (publishers() == 2).then_some(()));
+    // The bridge has read the graph again when it subscribes to another topic.
+    let other = peer.talker("/other", depth(10));
+    let _other = subscription(&robot.node, "/other", depth(10));
+    until("the other subscriber", || other.is_heard().then_some(()));
+    let later = subscription(&robot.node, "/t", depth(10));
+    until_connected(&talkers[0], &later);
+    talkers[0].say(&[5]);
+    assert_eq!(until_taken(&later, 1), [[5]]);
+    assert_eq!(later.event(EventKind::MessageLost).happened(), 0);
 }
 
 #[test]
@@ -68,7 +145,7 @@ fn a_clock_that_differs_is_told_once_and_costs_no_message() {
     let clock = clock.callback(|query| query.reply(query.key_expr(), 0f64.to_le_bytes()).wait().expect("it is sent"));
     let (_clock, bridge) = (clock.wait().expect("a queryable"), Process::start(domain, &["--connect", &endpoint]));
     // The messages of the peer are of 1970.
-    let qos = shoal_rmw::Qos { lifespan: 3_600_000_000_000, ..depth(10) };
+    let qos = Qos { lifespan: 3_600_000_000_000, ..depth(10) };
     let (subscription, mut talkers) = (subscription(&near, "/t", qos), [(); 2].map(|()| peer.talker("/t", qos)));
     until("the publishers", || (subscription.matched_publishers().expect("the graph") == 2).then_some(()));
     until("the subscriber", || talkers[0].is_heard().then_some(()));
