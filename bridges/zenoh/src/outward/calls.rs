@@ -16,7 +16,7 @@ use shoal_bridge_core::files::LeftFile;
 use shoal_bridge_core::local::recorded::RecordedCalls;
 use shoal_bridge_core::local::services::{Attempt, Call, CallId};
 use shoal_bridge_core::time::{least, Time};
-use shoal_rmw::{Context, Gid, Node};
+use shoal_rmw::{Context, Gid, Node, Service};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,6 +52,9 @@ pub(crate) struct Calls {
     /// The keys of the services with requests that are not taken yet.
     asked: HashSet<String>,
     attempts: Attempts,
+    /// The key and the proxy of each open attempt. They keep the proxy alive, because the news that a remote service has
+    /// gone can arrive before its last response.
+    answering: HashMap<CallId, (Arc<str>, Arc<Service>)>,
     /// The calls whose services have left while a response may still be on its way, with the keys of the services.
     orphans: HashMap<CallId, Arc<str>>,
     /// When to try to send the calls that wait.
@@ -74,6 +77,7 @@ impl Calls {
             absent: HashSet::new(),
             asked: HashSet::new(),
             attempts: Attempts::default(),
+            answering: HashMap::new(),
             orphans: HashMap::new(),
             send_at: None,
         }
@@ -121,6 +125,9 @@ impl Calls {
                 give_up(&call, "the service has left");
             }
         }
+        if cause == RemovalCause::CutOff && self.open.services.forwarder(&entity.topic).is_none() {
+            self.answering.retain(|_, (key, _)| **key != *entity.topic);
+        }
         self.send_soon(now);
     }
 
@@ -157,6 +164,9 @@ impl Calls {
             self.open.note_change(now);
         } else {
             self.attempts.note_failure(now, call, number);
+        }
+        if !self.attempts.is_open(call) {
+            self.answering.remove(&call);
         }
     }
 
@@ -225,6 +235,7 @@ impl Calls {
             };
             if query::send(callers, inbox, service, call, header, self.attempts.next_number()) {
                 self.attempts.note_sent(now, call.id(), is_tracked || call.may_repeat());
+                self.answering.insert(call.id(), (call.group.clone(), service.clone()));
                 Attempt::Sent
             } else {
                 Attempt::Later
@@ -243,6 +254,7 @@ impl Calls {
         self.open.tidy(now, |client| exports.knows(client));
         let open: HashSet<_> = self.open.services.open_calls().map(Call::id).collect();
         self.attempts.retain(|call| open.contains(call) || self.orphans.contains_key(call));
+        self.answering.retain(|call, _| self.attempts.is_open(*call));
     }
 
     pub(crate) fn save_if_due(&mut self, now: Time) {

@@ -36,8 +36,8 @@ struct Query {
     call: CallId,
     number: QueryNumber,
     key: Arc<str>,
-    /// Keeps the proxy alive, because the news that the remote service has gone can arrive before its last response.
-    service: Arc<Service>,
+    /// Weak, because Zenoh ends some queries only after hours. The proxy would accept requests until then.
+    service: Weak<Service>,
     /// The client has its response, or the remote side has said that none will come.
     is_settled: AtomicBool,
     sender: Weak<Sender>,
@@ -62,7 +62,7 @@ pub(super) fn send(
             call: call.id(),
             number,
             key: key.clone(),
-            service: service.clone(),
+            service: Arc::downgrade(service),
             is_settled: false.into(),
             sender: Arc::downgrade(&sender),
             inbox: inbox.clone(),
@@ -105,7 +105,8 @@ impl Query {
         let is_settled = match reply.into_result() {
             Ok(response) => {
                 let Some(response) = Arrived::new(response.payload(), None) else { return };
-                let sent = self.service.respond(client, sequence, &response);
+                let Some(service) = self.service.upgrade() else { return };
+                let sent = service.respond(client, sequence, &response);
                 let sent = sent.inspect_err(|reason| log::warn!("cannot pass on a response of {key:?}: {reason}"));
                 // A response that has found no room is asked for again.
                 !sent.is_err_and(|reason| reason.kind() == ErrorKind::BadAlloc)
