@@ -15,6 +15,8 @@ use std::sync::Arc;
 pub(crate) struct StandIns {
     context: Arc<Context>,
     view: View,
+    /// The option `--forward` is set.
+    forwards: bool,
     pub(crate) imports: Imports,
     nodes: HashMap<NodeKey, Arc<Node>>,
     /// The imports that could not be created, usually because the registry or shared memory was full.
@@ -22,10 +24,11 @@ pub(crate) struct StandIns {
 }
 
 impl StandIns {
-    pub(crate) fn new(context: &Arc<Context>, view: View) -> Self {
+    pub(crate) fn new(context: &Arc<Context>, view: View, forwards: bool) -> Self {
         Self {
             context: context.clone(),
             view,
+            forwards,
             imports: Imports::default(),
             nodes: HashMap::new(),
             failed: HashSet::new(),
@@ -87,6 +90,7 @@ impl StandIns {
         for (writer, endpoint) in routes.inward.waiting_writers(graph.read_at) {
             let has_left = graph.endpoints.iter().all(|(guid, _)| *guid != writer);
             let Some(key) = self.imports.fallback_node(writer.participant()).filter(|_| has_left) else { continue };
+            self.warn_if_forwarding(&endpoint);
             let node = new_node(&self.context, &key);
             if let Err(reason) = node.and_then(|node| routes.inward.add_writer(now(), writer, &node, &endpoint, false))
             {
@@ -104,12 +108,24 @@ impl StandIns {
                 guid.participant() == participant && endpoint.kind == Kind::Client && endpoint.name == dds_name
             });
             let Some(key) = self.imports.fallback_node(participant).filter(|_| !is_listed) else { continue };
+            self.warn_if_forwarding(&client);
             let node = new_node(&self.context, &key);
             if let Err(reason) =
                 node.and_then(|node| routes.requests.add_temporary_client(now, participant, &node, &client))
             {
                 log::warn!("cannot pass on a request to {:?}: {reason}", client.name);
             }
+        }
+    }
+
+    /// An unknown sender may have been another bridge, so forwarding its data could make a loop.
+    fn warn_if_forwarding(&self, sender: &Endpoint) {
+        if self.forwards {
+            log::warn!(
+                "{:?}: a sender on DDS has left before the bridge saw it. Its data reaches only the nodes of this \
+                 computer, and is not forwarded. Let it wait for a second before it exits",
+                sender.name
+            );
         }
     }
 

@@ -4,7 +4,7 @@
 //! once, and DDS repeats it until the service has it. So it is executed at most once. When the lease of the
 //! service or the bridge itself has ended meanwhile, the call continues according to its [`Recovery`].
 
-use crate::entity::{Guid, REMATCH};
+use crate::entity::{peer_name, Guid, REMATCH};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
 use crate::ledger::Ledger;
@@ -16,6 +16,7 @@ use shoal_bridge_core::local::action::{self, Recovery};
 use shoal_bridge_core::local::client::MAX_UNANSWERED;
 use shoal_bridge_core::local::recorded::{warn_of_no_response, RecordedCalls};
 use shoal_bridge_core::local::services::{Attempt, Call, CallId};
+use shoal_bridge_core::rejections::{Excess, Rejections};
 use shoal_bridge_core::time::{least, Time};
 use shoal_rmw::{Context, Error, Gid, Node};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -93,11 +94,22 @@ pub(crate) struct Calls {
     started: Time,
     ledger: Ledger,
     inbox: Inbox,
+    /// The quota for one message, in bytes.
+    longest: usize,
+    rejections: Arc<Rejections>,
 }
 
 impl Calls {
     /// Takes over the calls of the earlier bridges to this DDS domain, which have all ended.
-    pub(crate) fn new(now: Time, context: &Arc<Context>, dds_domain: usize, ledger: Ledger, inbox: Inbox) -> Self {
+    pub(crate) fn new(
+        now: Time,
+        context: &Arc<Context>,
+        dds_domain: usize,
+        ledger: Ledger,
+        inbox: Inbox,
+        longest: usize,
+        rejections: Arc<Rejections>,
+    ) -> Self {
         let mut open = RecordedCalls::new(context.clone(), format!("dds-calls-{dds_domain}"), str::to_owned, PATIENCE);
         open.inherit(now, left_behind(&context.dir().names().unwrap_or_default(), &HashSet::new()));
         Self {
@@ -109,6 +121,8 @@ impl Calls {
             started: now,
             ledger,
             inbox,
+            longest,
+            rejections,
         }
     }
 
@@ -259,8 +273,27 @@ impl Calls {
     }
 
     pub(crate) fn forward_response(&mut self, now: Time, client: Gid, sequence: i64, response: Payload) {
-        if let Some(sequence) = self.mirrors.get_mut(&client).and_then(|it| it.unanswered.remove(&sequence)) {
+        let Some(sequence) = self.mirrors.get_mut(&client).and_then(|it| it.unanswered.remove(&sequence)) else {
+            return;
+        };
+        if response.0.len() > self.longest {
+            self.refuse_response(now, (client, sequence), response.0.len());
+        } else {
             self.respond(now, (client, sequence), response);
+        }
+    }
+
+    fn refuse_response(&mut self, now: Time, call: CallId, length: usize) {
+        self.open.note_change(now);
+        let Some(call) = self.open.services.close(call) else { return };
+        warn_of_no_response(&call.group, "the response exceeds the quota 'message'");
+        if let Some(service) = self.service(&call.group) {
+            self.rejections.exceed_with_message(
+                &peer_name(service.participant()),
+                Excess::Message,
+                &call.group,
+                length,
+            );
         }
     }
 

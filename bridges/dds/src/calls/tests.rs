@@ -8,6 +8,8 @@ use shoal_test_fixtures::{client, Bytes};
 use std::cell::RefCell;
 use std::rc::Rc;
 
+const QUOTA: usize = 16 << 20;
+
 /// The bodies of the requests that were sent.
 type Sent = Rc<RefCell<Vec<Vec<u8>>>>;
 
@@ -25,7 +27,8 @@ impl Caller for FakeCaller {
 }
 
 fn start(remote: &Node, ledger: Ledger) -> Calls {
-    Calls::new(at(0), remote.context(), 0, ledger, Inbox::new(GuardCondition::new(remote.context())).0)
+    let (inbox, _) = Inbox::new(GuardCondition::new(remote.context()));
+    Calls::new(at(0), remote.context(), 0, ledger, inbox, QUOTA, Arc::default())
 }
 
 fn offer(calls: &mut Calls, now: Time, remote: &Arc<Node>, name: &str) {
@@ -61,6 +64,22 @@ fn a_request_waits_for_its_mirror_is_sent_once_and_is_answered_after_the_first_s
     calls.forward_response(at(400), client.gid(), 101, payload(2));
     calls.forward_response(at(400), client.gid(), 101, payload(3));
     assert_eq!([response(&client), response(&client)], [Some((vec![2], sequence)), None]);
+}
+
+#[test]
+fn a_response_beyond_the_quota_ends_its_call_and_is_counted() {
+    let (local, remote) = nodes();
+    let mut calls = calls_with_services(&remote, 1);
+    let client = client(&local, "/t");
+    client.send(&Bytes(vec![1])).expect("sent");
+    calls.take_requests(at(0), "/t");
+    calls.add_client(client.gid(), Box::new(FakeCaller(Sent::default(), at(0))));
+    calls.send_requests(at(200));
+    let mut long = payload(2);
+    long.0.resize(QUOTA + 1, 0);
+    calls.forward_response(at(400), client.gid(), 101, long);
+    assert!(response(&client).is_none());
+    assert_eq!((calls.open.services.open_calls().count(), calls.rejections.all().len()), (0, 1));
 }
 
 #[test]

@@ -32,6 +32,9 @@ impl Mirror {
         if policy.congestion == Some(Congestion::Block) {
             qos.history = History::KeepAll;
         }
+        if policy.drops() && !policy.is_limited() {
+            log::warn!("{:?}: congestion=drop has no effect on DDS without rate= or bytes=", endpoint.name);
+        }
         let writer = Mutex::new(factory(&endpoint)?);
         Ok(Arc::new(Self { factory: factory.clone(), endpoint, writer, created: now }))
     }
