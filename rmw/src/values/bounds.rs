@@ -53,7 +53,7 @@ impl LagBounds {
         let sheds = waits || self.when_behind == WhenBehind::Shed;
         let unlimited = if sheds { KEEP_ALL_DEPTH } else { depth };
         let messages = self.messages.unwrap_or(unlimited);
-        if !(1..=KEEP_ALL_DEPTH).contains(&messages) {
+        if messages == 0 || self.messages.is_some_and(|given| given > KEEP_ALL_DEPTH) {
             return Err(wrong(format!("{messages} messages; give 1 to {KEEP_ALL_DEPTH}")));
         }
         if self.bytes == Some(0) {
@@ -70,4 +70,15 @@ impl LagBounds {
 
 fn wrong(what: String) -> Error {
     Error::InvalidArgument(format!("a subscription cannot have a bound of {what}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bound_on_bytes_keeps_any_depth() {
+        let bounds = LagBounds { messages: None, bytes: Some(1), age: None, when_behind: WhenBehind::KeepLast };
+        assert_eq!(bounds.limits(100_000).expect("valid").messages, 100_000);
+    }
 }
