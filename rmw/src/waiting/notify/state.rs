@@ -6,6 +6,7 @@ use std::thread::ThreadId;
 
 use shoal_registry::{Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
+use shoal_shm::unread;
 
 use crate::domain::callbacks::{ArrivalCount, Callback, CallbackKind, CallbackPlace, Countable, Key, NewCallback};
 
@@ -18,7 +19,7 @@ pub(super) fn first_key(slot: SlotId) -> Key {
 #[derive(Default)]
 pub(super) struct State {
     pub(super) entries: BTreeMap<Key, Entry>,
-    /// The entry that was checked last. The next check begins after it, so that an entry with many messages does not
+    /// The next check begins at this key. It moves on after each check, so that an entry with many messages does not
     /// starve the others.
     pub(super) turn: Key,
     keys: u32,
@@ -91,6 +92,19 @@ impl State {
         match self.of_messages(slot).next() {
             Some(_) => registry.listen(slot, DoorbellId::CALLBACKS),
             None => registry.stop_listening(slot, DoorbellId::CALLBACKS),
+        }
+    }
+
+    /// Moves the turn to the next endpoint that a sender has marked. This only chooses where a round begins, so an
+    /// outdated mark does no harm.
+    pub(super) fn skip_to_marked(&mut self, registry: &Registry) {
+        let is_marked = |entry: &Entry| {
+            entry.kind == CallbackKind::Messages
+                && registry.hot(entry.slot.index).is_some_and(|hot| unread::is_marked(hot.pending()))
+        };
+        let mut in_turn = self.entries.range(self.turn..).chain(self.entries.range(..self.turn));
+        if let Some((key, _)) = in_turn.find(|(_, entry)| is_marked(entry)) {
+            self.turn = *key;
         }
     }
 

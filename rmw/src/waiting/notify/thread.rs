@@ -1,7 +1,6 @@
 //! The context's callback thread. Each callback has an *entry*. The thread *counts* an entry (asks how many messages or
 //! events have arrived), and calls the callback if there are new ones.
 
-use std::ops::Bound;
 use std::sync::{Arc, Weak};
 
 use shoal_registry::Registry;
@@ -52,8 +51,13 @@ impl Drop for ThreadExit<'_> {
 fn run(notifier: &Notifier, registry: &Weak<Registry>) {
     let _exit = ThreadExit(notifier);
     let mut is_in_lock_step = false;
+    let mut has_slept = false;
+    // Most wake-ups bring one message. After its call, the round that precedes each sleep is enough.
+    let mut expects_more = true;
     while notifier.comes_to_its_turn() {
-        let mut due = if is_in_lock_step { None } else { notifier.round(true).due };
+        let mut due = if expects_more && !is_in_lock_step { notifier.round(true).due } else { None };
+        expects_more = !has_slept || due.is_none();
+        has_slept = false;
         if due.is_none() {
             // The registry is dropped with the context, which has stopped this thread.
             let Some(registry) = registry.upgrade() else { return };
@@ -61,7 +65,7 @@ fn run(notifier: &Notifier, registry: &Weak<Registry>) {
             if is_in_lock_step {
                 due = lock_step::next_call(notifier, &registry);
             } else {
-                notifier.sleep(&registry);
+                has_slept = notifier.sleep(&registry);
             }
         }
         let awaited = due.is_some_and(|due| notifier.call(due));
@@ -99,14 +103,14 @@ impl Notifier {
     }
 
     /// Sleeps until another thread wakes this one, unless a call is due by then. This function runs no callback itself:
-    /// the caller holds a reference to the registry, and must not hold it during a callback.
-    fn sleep(&self, registry: &Registry) {
+    /// the caller holds a reference to the registry, and must not hold it during a callback. Returns whether it slept.
+    fn sleep(&self, registry: &Registry) -> bool {
         let parked = registry.park_at(DoorbellId::CALLBACKS);
         // Check once more now that the thread is registered as a sleeper: anything that arrives after this check wakes
         // the thread.
         let Round { any, moment, needs_sweeps, .. } = self.round(false);
         if any || self.is_stopping() || registry.is_in_lock_step() {
-            return;
+            return false;
         }
         let next_sweep = needs_sweeps.then(|| Deadline::after(SWEEP_PERIOD));
         // The caller checks again, whatever ended the sleep.
@@ -116,6 +120,9 @@ impl Notifier {
         if needs_sweeps {
             registry.sweep();
         }
+        // This starves no entry, because the thread has checked all of them before it slept.
+        self.state.lock().skip_to_marked(registry);
+        true
     }
 
     /// Checks the entries in turn, up to the first one whose call is due. If `begin` is true, also begins that call.
@@ -140,6 +147,10 @@ impl Notifier {
         // whose drop would destroy the entity in this thread.
         drop(source);
         let (any, due) = self.conclude(key, arrived, begin);
+        if any && !begin {
+            // The next round makes this call first.
+            self.state.lock().turn = key;
+        }
         round.any = any;
         round.due = due;
     }
@@ -152,10 +163,10 @@ impl Notifier {
             round.any = true;
             return None;
         }
-        let next = state.entries.range((Bound::Excluded(state.turn), Bound::Unbounded)).next();
+        let next = state.entries.range(state.turn..).next();
         let (key, entry) = next.or_else(|| state.entries.iter().next())?;
         let (key, source) = (*key, entry.callback.is_some().then(|| entry.source.clone()));
-        state.turn = key;
+        state.turn = key + 1;
         let source = source?;
         state.begin_count(key);
         Some((key, source))
