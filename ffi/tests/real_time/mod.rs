@@ -172,6 +172,28 @@ fn empty_waits_do_not_give_up_a_period_of_sched_deadline() {
 }
 
 #[test]
+fn only_an_ordinary_thread_yields_and_only_while_nobody_takes_the_ready_message() {
+    let world = World::new();
+    let guards = Guards::new(&world, 0);
+    let mut topic = Topic::new(&world, 40);
+    topic.publish();
+    let mut rounds = |takes: usize| {
+        for _ in 0..WARM_UP {
+            topic.both(takes);
+            assert!(topic.wait(guards.set));
+        }
+    };
+    rounds(1);
+    assert_eq!(first_call_but_futex(|| rounds(1)), None);
+    // A thread asks for its policy before it yields.
+    assert_eq!(first_call_but_futex(|| rounds(0)), Some(libc::SYS_sched_getscheduler as usize));
+    Policy::fifo().during(|| {
+        rounds(0);
+        assert_eq!(first_call_but_futex(|| rounds(0)), None);
+    });
+}
+
+#[test]
 fn a_wait_for_hundreds_of_entries_allocates_nothing_once_warm() {
     let world = World::new();
     let mut guards = Guards::new(&world, 300);

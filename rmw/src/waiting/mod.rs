@@ -1,5 +1,6 @@
 //! Waiting and callbacks: how a user's thread learns that there is something to do.
 
+mod busy_loop;
 pub(crate) mod interrupt_mode;
 mod join;
 mod lock_step;

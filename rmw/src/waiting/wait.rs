@@ -10,11 +10,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_shm::futex::Deadline;
-use shoal_shm::wait::Outcome;
+use shoal_shm::wait::{give_way, Outcome};
 
 use crate::domain::adaptive_spin::{self, SlowWait};
 use crate::domain::context::Context;
 use crate::values::error::{Error, Result};
+use crate::waiting::busy_loop;
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::lock_step;
 use crate::waiting::sleeper::Sleeper;
@@ -71,6 +72,9 @@ pub fn wait_in(
     if let Some(outcome) = wait.check() {
         lock_step::announce(items);
         adaptive_spin::end_wait(None, true);
+        if busy_loop::is_stuck(items, wait.ready) {
+            give_way();
+        }
         return Ok(outcome);
     }
     wait.poll_and_sleep(start.unwrap_or_else(Deadline::now))
