@@ -81,7 +81,7 @@ fn leftovers(domain: &Domain) -> Option<Finding> {
     (dead > 0).then(|| {
         let ended = if dead == 1 { "1 process has".to_owned() } else { format!("{dead} processes have") };
         ok(format!(
-            "domain {}: {ended} ended without a shutdown. The next node that reads the graph removes what is left",
+            "domain {}: {ended} ended without a shutdown, or with unread messages. Other nodes remove what is left",
             domain.name
         ))
     })

@@ -81,8 +81,8 @@ impl MissingPeer<'_> {
 
     /// A finding that the missing node has ended. `died` selects nodes that ended without a shutdown.
     pub fn ended(&self, died: bool) -> Option<Finding> {
-        let dead = dead(self.home, self.missing, self.name).filter(|_| died);
-        let (node, ago) = dead.or_else(|| departed(self.home, self.missing, self.name, died))?;
+        let remaining = remaining(self.home, self.missing, self.name, died);
+        let (node, ago) = remaining.or_else(|| departed(self.home, self.missing, self.name, died))?;
         let when = ago.map_or_else(|| "a moment ago".to_owned(), |ns| format!("{} ago", span(ns)));
         let (how, advice) = if died {
             (
@@ -205,17 +205,18 @@ fn departed(home: &Domain, kind: Kind, name: &str, died: bool) -> Option<(String
     let ends = home.departed.iter().filter(|gone| gone.detail.kind == kind && gone.detail.name == name);
     let last = ends.filter(|gone| gone.gone.died == died).max_by_key(|gone| gone.gone.at_ms)?;
     let ago = (Deadline::now().nanos() / 1_000_000).saturating_sub(last.gone.at_ms) * 1_000_000;
+    Some((node_of(&last.detail, home), Some(ago)))
+}
+
+/// Works like [`departed`], for an endpoint of an ended process that no other process has removed yet.
+fn remaining(home: &Domain, kind: Kind, name: &str, died: bool) -> Option<(String, Option<u64>)> {
+    let ends = if died { &home.snapshot.dead } else { &home.snapshot.destroyed };
+    let end = ends.iter().find(|end| end.kind == kind && end.name == name)?;
+    Some((node_of(end, home), None))
+}
+
+fn node_of(end: &Detail, home: &Domain) -> String {
     let nodes = home.departed.iter().map(|gone| &gone.detail).chain(&home.snapshot.dead).chain(&home.snapshot.live);
-    Some((node_of(&last.detail, nodes), Some(ago)))
-}
-
-/// Works like [`departed`], for an endpoint of a dead process that no other process has removed yet.
-fn dead(home: &Domain, kind: Kind, name: &str) -> Option<(String, Option<u64>)> {
-    let end = home.snapshot.dead.iter().find(|end| end.kind == kind && end.name == name)?;
-    Some((node_of(end, home.snapshot.dead.iter()), None))
-}
-
-fn node_of<'a>(end: &Detail, nodes: impl Iterator<Item = &'a Detail>) -> String {
     let is_it = |slot: SlotId| end.node == Some(slot);
     let mut nodes = nodes.filter(|node| node.kind == Kind::Node && is_it(node.slot));
     nodes.next().map_or_else(|| "its node".to_owned(), full_name)

@@ -43,6 +43,8 @@ pub struct Snapshot {
     pub live: Vec<Detail>,
     /// Nodes and endpoints of killed processes that have not been removed yet.
     pub dead: Vec<Detail>,
+    /// Endpoints that their process has destroyed before it ended. They stay until their last messages are read.
+    pub destroyed: Vec<Detail>,
     pub usage: Usage,
     pub generation: u64,
     /// The size of all files of the domain in bytes.
@@ -77,15 +79,29 @@ impl Snapshot {
         let memory = files.values().sum();
         let in_graph = |d: &&Detail| d.state == SlotState::Live && owner(d) == Some(ContextLife::Alive);
         let live = slots.iter().filter(in_graph).cloned().collect();
-        let dead = slots.iter().filter(|d| owner(d).is_none_or(|life| life == ContextLife::Dead)).cloned().collect();
+        let ended = slots.iter().filter(|d| owner(d).is_none_or(|life| life == ContextLife::Dead));
+        let has_died = |d: &Detail| observer.stats(d).and_then(|stats| stats.gone).is_some_and(|gone| gone.died);
+        let (destroyed, dead) = ended.cloned().partition(|d| d.state == SlotState::Closed && !has_died(d));
         let registry = FileId::of(observer.registry_file());
-        Snapshot { domain: domain.to_owned(), path, registry, contexts, live, dead, usage, generation, memory }
+        Snapshot {
+            domain: domain.to_owned(),
+            path,
+            registry,
+            contexts,
+            live,
+            dead,
+            destroyed,
+            usage,
+            generation,
+            memory,
+        }
     }
 
     /// Removes the nodes and endpoints that `keep` rejects, and the contexts that have none left.
     pub fn retain(&mut self, keep: impl Fn(&Detail) -> bool) {
         self.live.retain(&keep);
         self.dead.retain(&keep);
+        self.destroyed.retain(&keep);
         let used: HashSet<u64> = self.live.iter().map(|detail| detail.ctx_id).collect();
         self.contexts.retain(|context| used.contains(&context.view.id));
     }

@@ -2,7 +2,7 @@
 
 use super::bag::{messages, numbers};
 use super::robot::{clock, files, latched, number, publish, Commanded, Number, Robot};
-use super::written::{self, Mode};
+use super::written::{self, five, Mode};
 use nix::sys::signal::Signal;
 use serde_json::{json, Value};
 use shoal_registry::Observer;
@@ -357,4 +357,14 @@ fn the_player_reports_the_losses_of_selected_topics_that_have_no_message() {
     assert_eq!(robot.says(&["play", "bag", "-q"]), [dropped, failed].concat());
     assert_eq!(robot.says(&["play", "bag", "-q", "-e", "t|b"]), failed);
     assert_eq!(robot.says(&["play", "bag", "-q", "--topics", "/t"]), "");
+}
+
+#[test]
+fn why_does_not_call_a_player_crashed_whose_messages_are_unread() {
+    let robot = Robot::new();
+    written::file(&robot.folder.join("x.mcap"), Mode::Plain, &five("/left_unread"));
+    let _listener = robot.listener("/left_unread", Qos::default());
+    robot.says(&["play", "x.mcap"]);
+    let (_, said) = robot.run(&["why", "--json", "/left_unread"]);
+    assert!(said.contains("/left_unread any more") && !said.contains("without a shutdown"), "{said}");
 }
