@@ -26,6 +26,10 @@ const LEFT_OUT: &[(&str, &str, &str)] = &[(
     "it expects the old wording of an error",
 )];
 
+/// A release, and its case that runs in the version of this work tree. The old version's queue and time limits are too
+/// small for unoptimized plugins, also for that of its own release.
+const CORRECTED: (&str, &str) = ("8db5e678", "create_and_destroy_while_another_thread_spins");
+
 /// A short run leaves out the cases with these words. They take long and are about files or conversions, where the two
 /// plugins do not meet, or they need a speed that an unoptimized plugin on a busy machine misses.
 const NOT_IN_SHORT_RUNS: &str = "other_programs,every_type,every_message_is_the_same,random_edits,tutorial,\
@@ -82,12 +86,17 @@ fn chosen(prefix: &Prefix, only: &str, length: Length) -> Result<Vec<Job<'static
         for case in mix.cases(&new, "releases.py", only)? {
             jobs.push(mix.job(&new, "releases.py", &case, [old, &new]));
         }
+        let corrected = if old.name == CORRECTED.0 { mix.cases(&new, "run.py", CORRECTED.1)? } else { Vec::new() };
         for (index, case) in mix.cases(old, "run.py", only)?.iter().enumerate() {
+            let (of, case) = match corrected.iter().find(|corrected| corrected.name == case.name) {
+                Some(corrected) => (&new, corrected),
+                None => (old, case),
+            };
             if length == Length::Full || index % 2 == 0 {
-                jobs.push(mix.job(old, "run.py", case, [old, &new]));
+                jobs.push(mix.job(of, "run.py", case, [old, &new]));
             }
             if length == Length::Full || index % 2 == 1 {
-                jobs.push(mix.job(old, "run.py", case, [&new, old]));
+                jobs.push(mix.job(of, "run.py", case, [&new, old]));
             }
         }
     }
