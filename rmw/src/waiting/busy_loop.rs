@@ -1,4 +1,4 @@
-//! Notices a thread whose waits keep reporting messages that nobody takes.
+//! Detects a busy loop: a thread whose waits keep returning at once for the same unread messages.
 //!
 //! In rclcpp's multi-threaded executor, the thread that is about to take a message first wakes the next thread. If that
 //! thread preempts it, each wait returns at once with the same message, which is reserved for the first thread. Without

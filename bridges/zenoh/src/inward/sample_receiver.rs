@@ -165,9 +165,9 @@ impl RemotePublisher {
         self.note_tally_without(waiting as u64);
     }
 
-    fn note_tally_without(&self, newest: u64) {
+    fn note_tally_without(&self, waiting: u64) {
         if let Some(last) = self.last {
-            let tally = Tally { sequence: last.saturating_sub(newest), at: now() };
+            let tally = Tally { sequence: last.saturating_sub(waiting), at: now() };
             self.target.tallies.lock().note(tally.at, self.stream, tally);
         }
     }

@@ -127,7 +127,7 @@ impl Topic {
         }
     }
 
-    /// A later subscription must not count the messages that nobody has wanted.
+    /// Messages that are published while the topic has no subscription do not count as lost.
     fn forget_tallies(&self, key: &str) {
         for (gid, target) in &self.publishers {
             target.tallies.lock().forget(stream_of(key, gid));
