@@ -1,11 +1,10 @@
 //! The part of a storm that concerns the second host: what has to arrive there, and what has to come from there.
 
-use crate::containers::{self, BRIDGED};
+use crate::containers::{self, Container, BRIDGED};
 use crate::engine::Engine;
-use crate::judge::crossing::{droppable_after, sent_by, Crossing};
-use crate::judge::Droppable;
-use crate::problem::{at, Result};
-use std::path::Path;
+use crate::judge::crossing::{sent_by, Crossing};
+use crate::judge::shortages::Shortages;
+use crate::problem::Result;
 use std::time::{Duration, Instant};
 
 /// How long to wait for something that must cross, while nothing changes.
@@ -59,21 +58,13 @@ fn wait(engine: &dyn Engine, missing: impl Fn(&Crossing) -> Option<String>) -> R
     Ok(faults)
 }
 
-/// What the node next to each bridge has received so far.
-pub fn received(engine: &dyn Engine) -> Result<Vec<Crossing>> {
-    BRIDGED.iter().map(|container| Ok(Crossing::of(&engine.written(container.name)?))).collect()
-}
-
-/// Keeps the records of both containers in a folder, prints how much has crossed, and returns the faults. `before` is
-/// what they had [`received`] when memory became short.
-pub fn judge(engine: &dyn Engine, folder: &Path, before: &[Crossing], droppable: &Droppable) -> Result<Vec<String>> {
+/// Checks the records of the containers with a bridge, prints how much has crossed, and returns the faults.
+pub fn judge(written: &[(&Container, String)], shortages: &Shortages) -> Vec<String> {
     let mut faults = Vec::new();
-    for (name, before) in BRIDGED.iter().map(|container| container.name).zip(before) {
-        let (records, path) = (engine.written(name)?, folder.join(format!("{name}.jsonl")));
-        at(path.display(), std::fs::write(&path, &records))?;
-        let crossing = Crossing::allowing(&records, &droppable_after(before, droppable));
+    for (Container { name, .. }, records) in written {
+        let crossing = Crossing::allowing(records, shortages);
         println!("{name} read {} samples of the other host", crossing.samples);
         faults.extend(crossing.faults.iter().map(|fault| format!("{name} {fault}")));
     }
-    Ok(faults)
+    faults
 }

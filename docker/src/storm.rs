@@ -2,7 +2,7 @@
 
 use crate::containers::{self, Container, Role, BRIDGED, CONTAINERS, DOMAIN};
 use crate::engine::{apart, own_network, Docker, Engine, Namespaces, Verb};
-use crate::judge::crossing::Crossing;
+use crate::judge::shortages::Shortages;
 use crate::judge::{judge, ContainerEnd, Verdict};
 use crate::note::{now, Event, Record, Span};
 use crate::problem::{at, Problem, Result};
@@ -54,8 +54,6 @@ struct Storm<'a> {
     faults: Vec<String>,
     /// When `/dev/shm` may have been full.
     scarce: Span,
-    /// What had crossed the bridges before that.
-    crossed: Vec<Crossing>,
     /// How many containers each action was applied to.
     counts: [usize; 5],
 }
@@ -86,7 +84,6 @@ fn run_storm(options: &Options, engine: Box<dyn Engine>) -> Result<()> {
         endings: Vec::new(),
         faults: Vec::new(),
         scarce: Span { begin: 0, end: 0 },
-        crossed: Vec::new(),
         counts: [0; 5],
     };
     storm.run_phases()?;
@@ -194,9 +191,6 @@ impl Storm<'_> {
 
     /// Starts a container that fills `/dev/shm` while the others work, and then kills it.
     fn fill_memory(&mut self) -> Result<()> {
-        if self.options.second_host {
-            self.crossed = second_host::received(&*self.engine)?;
-        }
         self.scarce = Span { begin: now(), end: u64::MAX };
         self.act(Verb::Start, &["glutton"])?;
         let end = Instant::now() + PATIENCE;
@@ -207,8 +201,7 @@ impl Storm<'_> {
             }
             std::thread::sleep(TICK);
         }
-        // Messages for the paused nodes would have to be stored, but there is no memory. The publishers may drop
-        // them. No message that is sent before or after that may be lost.
+        // Messages for the paused nodes would have to be stored, but there is no memory. The publishers may drop them.
         self.act(Verb::Pause, &["steady"])?;
         std::thread::sleep(CALM);
         self.act(Verb::Resume, &["steady"])?;
@@ -284,18 +277,17 @@ impl Storm<'_> {
     /// Collects and checks the records of all containers.
     fn verdict(&mut self) -> Result<Verdict> {
         let mut written = Vec::new();
-        for container in &CONTAINERS {
+        for container in CONTAINERS.iter().chain(self.bridged()) {
             let text = self.engine.written(container.name)?;
             let path = self.options.out.join(format!("{}.jsonl", container.name));
             at(path.display(), std::fs::write(&path, &text))?;
             written.push((container, text));
         }
-        let mut verdict = judge(&written, &self.endings, self.scarce);
+        let shortages = Shortages::of(written.iter().flat_map(|(_, text)| text.lines()));
+        let (local, bridged) = written.split_at(CONTAINERS.len());
+        let mut verdict = judge(local, &self.endings, self.scarce, &shortages);
         verdict.faults.append(&mut self.faults);
-        if self.options.second_host {
-            let faults = second_host::judge(&*self.engine, &self.options.out, &self.crossed, &verdict.droppable)?;
-            verdict.faults.extend(faults);
-        }
+        verdict.faults.extend(second_host::judge(bridged, &shortages));
         Ok(verdict)
     }
 
@@ -314,7 +306,7 @@ fn print(verdict: &Verdict) -> Result<()> {
     for (kind, (sent, got)) in &verdict.kinds {
         println!("{kind:<10} {sent:>8} sent {got:>8} read");
     }
-    println!("{} messages refused while memory was full", verdict.refused);
+    println!("{} messages refused and {} dropped while memory was short", verdict.refused, verdict.dropped);
     for fault in verdict.faults.iter().take(20) {
         println!("FAULT: {fault}");
     }

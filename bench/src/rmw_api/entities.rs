@@ -208,6 +208,23 @@ impl<'s> Subscription<'s> {
         check("rmw_return_loaned_message_from_subscription", code).map(|()| Some(seen))
     }
 
+    /// The total count of the "message lost" event.
+    ///
+    /// # Errors
+    /// The RMW's.
+    pub fn lost(&self) -> Result<usize> {
+        let api = self.session.api();
+        // SAFETY: pointers and an integer, for which zeros are valid.
+        let mut event: sys::rmw_event_t = unsafe { std::mem::zeroed() };
+        // SAFETY: a live handle, and an unused event. An event owns nothing, so it needs no clean-up.
+        let code = unsafe { (api.rmw_subscription_event_init)(&mut event, self.handle, sys::RMW_EVENT_MESSAGE_LOST) };
+        check("rmw_subscription_event_init", code)?;
+        let mut status = sys::rmw_message_lost_status_t { total_count: 0, total_count_change: 0 };
+        // SAFETY: the status has the type that belongs to the event.
+        let code = unsafe { (api.rmw_take_event)(&event, (&raw mut status).cast(), &mut false) };
+        check("rmw_take_event", code).map(|()| status.total_count)
+    }
+
     /// How many publishers match.
     ///
     /// # Errors

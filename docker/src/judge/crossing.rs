@@ -1,15 +1,13 @@
 //! Checks what has crossed between the two hosts.
 //!
 //! Here a sample needs time to arrive, and a reader may miss the first samples of a new publisher. From then on it has
-//! to receive each one, once and in order, for as long as the publisher lives.
+//! to receive each one, once and in order, for as long as the publisher lives. A sample that was on its way while
+//! memory was short may be missing, if the reader has counted it as lost.
 
-use super::pair::follows;
-use super::Droppable;
+use super::pair::Arrival;
+use super::shortages::{Flow, Shortages};
 use crate::note::{Event, Record};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// A topic, and a process that publishes it.
-type Flow = (String, u64);
 
 /// The number of the last sample of each flow.
 pub type Sent = BTreeMap<Flow, u64>;
@@ -28,20 +26,13 @@ pub fn sent_by(nodes: &[String], records: &str) -> Sent {
     sent
 }
 
-/// The samples that the node next to a bridge may miss. A publisher that is short of memory drops all that its bridge
-/// has not read yet, and on a busy machine the bridge may be many samples behind.
-///
-/// `before` is what the node had received when memory became short. `local` is what a reader that keeps up may miss.
-pub fn droppable_after(before: &Crossing, local: &Droppable) -> Droppable {
-    let first_unread = |flow| before.last.get(flow).map_or(0, |last| last + 1);
-    local.iter().map(|(flow, range)| (flow.clone(), range.start.min(first_unread(flow))..range.end)).collect()
-}
-
 /// What the node next to a bridge has received from the other host.
 #[derive(Default)]
 pub struct Crossing {
     topics: BTreeSet<String>,
     last: BTreeMap<Flow, u64>,
+    /// How many samples of each topic are missing.
+    dropped: BTreeMap<String, u64>,
     /// The names of the nodes in the last graph that this node saw.
     pub graph: Vec<String>,
     pub samples: usize,
@@ -52,18 +43,24 @@ impl Crossing {
     /// Parses the output of the node's container. The output may also contain warnings of the bridge, for example that
     /// memory is full.
     pub fn of(records: &str) -> Crossing {
-        Crossing::allowing(records, &Droppable::new())
+        Crossing::allowing(records, &Shortages::default())
     }
 
-    /// Like [`of`](Self::of), but the samples in `droppable` may be missing.
-    pub fn allowing(records: &str, droppable: &Droppable) -> Crossing {
+    /// Like [`of`](Self::of), but samples may be missing because of `shortages`.
+    pub fn allowing(records: &str, shortages: &Shortages) -> Crossing {
         let mut crossing = Crossing::default();
+        let mut lost = BTreeMap::new();
         for line in records.lines().filter(|line| !line.starts_with("shoal bridge: ")) {
             match serde_json::from_str(line).map(|note: Record| note.what) {
                 Ok(Event::Joined { topic, .. }) => {
                     crossing.topics.insert(topic);
                 }
-                Ok(Event::Got { topic, from, number }) => crossing.got(&topic, from, number, droppable),
+                Ok(Event::Got { topic, from, number, at }) => {
+                    crossing.got((topic, from), Arrival { number, at }, shortages)
+                }
+                Ok(Event::Lost { topic, total }) => {
+                    lost.insert(topic, total);
+                }
                 Ok(Event::Graph { nodes, .. }) => crossing.graph = nodes,
                 Ok(Event::Torn { .. } | Event::Remains { .. }) | Err(_) => {
                     crossing.faults.push(format!("wrote {line}"))
@@ -71,15 +68,22 @@ impl Crossing {
                 Ok(_) => {}
             }
         }
+        for (topic, dropped) in &crossing.dropped {
+            let lost = lost.get(topic).unwrap_or(&0);
+            if lost < dropped {
+                crossing.faults.push(format!("on {topic} has missed {dropped}, but counted {lost} as lost"));
+            }
+        }
         crossing
     }
 
-    fn got(&mut self, topic: &str, from: u64, number: u64, droppable: &Droppable) {
+    fn got(&mut self, flow: Flow, Arrival { number, at }: Arrival, shortages: &Shortages) {
         self.samples += 1;
-        let flow = (topic.to_owned(), from);
-        let droppable = droppable.get(&flow).cloned().unwrap_or_default();
-        if let Some(before) = self.last.insert(flow, number).filter(|before| !follows(*before, number, &droppable)) {
-            self.faults.push(format!("got {number} after {before} on {topic} from {from:016x}"));
+        let Some(before) = self.last.insert(flow.clone(), number) else { return };
+        if before < number && (before + 1..number).all(|missing| shortages.may_drop(&flow, missing, at)) {
+            *self.dropped.entry(flow.0).or_default() += number - before - 1;
+        } else {
+            self.faults.push(format!("got {number} after {before} on {} from {:016x}", flow.0, flow.1));
         }
     }
 
@@ -105,18 +109,9 @@ mod tests {
 
     fn records(numbers: &[u64]) -> String {
         let joined = Event::Joined { topic: "/a".into(), history: 0, during: Span { begin: 0, end: 0 } };
-        let got = numbers.iter().map(|&number| Event::Got { topic: "/a".into(), from: 7, number });
+        let got = numbers.iter().map(|&number| Event::Got { topic: "/a".into(), from: 7, number, at: 0 });
         let line = |what| serde_json::to_string(&Record { life: 1, what }).expect("plain data") + "\n";
         [joined].into_iter().chain(got).map(line).collect()
-    }
-
-    #[test]
-    fn only_samples_that_had_not_crossed_before_the_end_of_a_shortage_may_be_missing() {
-        let local = Droppable::from([(("/a".into(), 7), 20..30)]);
-        let droppable = droppable_after(&received(&[3, 4]), &local);
-        let is_right = |numbers: &[u64]| Crossing::allowing(&records(numbers), &droppable).faults.is_empty();
-        assert!(is_right(&[3, 4, 12, 13, 30, 31]));
-        assert!(!is_right(&[2, 4, 30]) && !is_right(&[3, 4, 31]) && !is_right(&[3, 4, 30, 32]));
     }
 
     #[test]

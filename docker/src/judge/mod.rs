@@ -5,15 +5,19 @@
 //! afterwards, or the reader's container was paused meanwhile. The same rule applies to topics, latched topics,
 //! requests and responses. If the calls of two processes overlapped, or a process was killed between a call and its
 //! record, both results are correct.
+//!
+//! A sample that was unread while memory was short may be missing, if the subscription has counted it as lost.
 
 pub mod crossing;
 mod pair;
+pub mod shortages;
 #[cfg(test)]
 mod tests;
 
 use crate::containers::Container;
 use crate::note::{Event, Record, Span};
-use pair::{ReceiverLog, SenderLog};
+use pair::{Arrival, ReceiverLog, SenderLog};
+use shortages::Shortages;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// When and how the processes of a container ended.
@@ -39,11 +43,10 @@ struct ProcessLog {
     gone: Option<u64>,
     joined: HashMap<String, (Span, usize)>,
     sent: HashMap<String, Vec<Span>>,
-    got: HashMap<String, HashMap<u64, Vec<u64>>>,
+    got: HashMap<String, HashMap<u64, Vec<Arrival>>>,
+    /// The count of the "message lost" event of each topic.
+    lost: HashMap<String, u64>,
 }
-
-/// Sample numbers by topic and process.
-pub type Droppable = HashMap<(String, u64), std::ops::Range<u64>>;
 
 /// The result of checking all records.
 #[derive(Default)]
@@ -56,13 +59,18 @@ pub struct Verdict {
     /// How many messages of each kind were sent and received.
     pub kinds: BTreeMap<&'static str, (usize, usize)>,
     pub refused: usize,
-    /// The samples that may be missing because memory was full, by topic and process.
-    pub droppable: Droppable,
+    /// How many samples the readers have missed and counted.
+    pub dropped: u64,
 }
 
 /// Checks the records of all containers. `endings` lists how each container ended, and `scarce` is when `/dev/shm` may
 /// have been full.
-pub fn judge(written: &[(&'static Container, String)], endings: &[ContainerEnd], scarce: Span) -> Verdict {
+pub fn judge(
+    written: &[(&'static Container, String)],
+    endings: &[ContainerEnd],
+    scarce: Span,
+    shortages: &Shortages,
+) -> Verdict {
     let mut verdict = Verdict::default();
     let mut lives = HashMap::new();
     let mut views = Vec::new();
@@ -78,10 +86,8 @@ pub fn judge(written: &[(&'static Container, String)], endings: &[ContainerEnd],
     }
     for (id, life) in &mut lives {
         verdict.end(*id, life, endings, &views);
-        let flows = life.sent.iter().filter(|(topic, _)| kind(topic) == "samples");
-        verdict.droppable.extend(flows.map(|(topic, sent)| ((topic.clone(), *id), pair::droppable(sent, scarce))));
     }
-    verdict.compare(&lives);
+    verdict.compare(&lives, shortages);
     verdict
 }
 
@@ -111,8 +117,11 @@ impl Verdict {
                 life.joined.insert(topic, (during, history));
             }
             Event::Sent { topic, during, .. } => life.sent.entry(topic).or_default().push(during),
-            Event::Got { topic, from, number } => {
-                life.got.entry(topic).or_default().entry(from).or_default().push(number);
+            Event::Got { topic, from, number, at } => {
+                life.got.entry(topic).or_default().entry(from).or_default().push(Arrival { number, at });
+            }
+            Event::Lost { topic, total } => {
+                life.lost.insert(topic, total);
             }
             Event::Leaving { at } => life.leaving = Some(at),
             Event::Left { at } => life.left = Some(at),
@@ -146,7 +155,7 @@ impl Verdict {
     }
 
     /// Compares what each reader received with what the writers of its topic sent.
-    fn compare(&mut self, lives: &HashMap<u64, ProcessLog>) {
+    fn compare(&mut self, lives: &HashMap<u64, ProcessLog>, shortages: &Shortages) {
         let mut writers: HashMap<(usize, &str), Vec<u64>> = HashMap::new();
         for (id, life) in lives {
             for (topic, sent) in &life.sent {
@@ -157,7 +166,7 @@ impl Verdict {
         for life in lives.values() {
             for topic in life.joined.keys() {
                 let known = writers.get(&(life.domain, topic.as_str())).map_or(&[][..], Vec::as_slice);
-                self.compare_reader(lives, life, topic, known);
+                self.compare_reader(lives, life, topic, known, shortages);
             }
         }
         let unread = KINDS.iter().filter(|(_, kind)| self.kinds.get(kind).is_none_or(|(_, got)| *got == 0));
@@ -165,29 +174,45 @@ impl Verdict {
     }
 
     /// Checks one reader against all writers of its topic.
-    fn compare_reader(&mut self, lives: &HashMap<u64, ProcessLog>, life: &ProcessLog, topic: &str, writers: &[u64]) {
+    fn compare_reader(
+        &mut self,
+        lives: &HashMap<u64, ProcessLog>,
+        life: &ProcessLog,
+        topic: &str,
+        writers: &[u64],
+        shortages: &Shortages,
+    ) {
         let (joined, history) = life.joined[topic];
         let reader = ReceiverLog { joined, history, leaving: life.leaving, left: life.left };
         let nothing = HashMap::new();
         let got = life.got.get(topic).unwrap_or(&nothing);
+        let mut dropped = 0;
         for id in writers.iter().chain(got.keys()).collect::<BTreeSet<_>>() {
-            let numbers = got.get(id).map_or(&[][..], Vec::as_slice);
+            let arrivals = got.get(id).map_or(&[][..], Vec::as_slice);
             let writer = lives.get(id).filter(|writer| writer.domain == life.domain);
             let outcome = match writer {
                 Some(writer) => {
-                    let droppable = self.droppable.get(&(topic.to_owned(), *id)).cloned().unwrap_or_default();
-                    reader.judge(&SenderLog { droppable, ..writer.on(topic) }, numbers)
+                    let flow = (topic.to_owned(), *id);
+                    reader.judge(&writer.on(topic), arrivals, |number, at| shortages.may_drop(&flow, number, at))
                 }
-                None => Err(format!("{numbers:?} arrived from a process that is not in the domain")),
+                None => Err(format!("{arrivals:?} arrived from a process that is not in the domain")),
             };
             match outcome {
-                Ok(count) => self.kinds.entry(kind(topic)).or_default().1 += count,
+                Ok(count) => {
+                    dropped += count;
+                    self.kinds.entry(kind(topic)).or_default().1 += arrivals.len();
+                }
                 Err(what) => {
                     let from = writer.map_or(format!("{id:016x}"), ProcessLog::name);
                     self.fault(format!("{} on {topic}, of {from}: {what}", life.name()));
                 }
             }
         }
+        let lost = life.lost.get(topic).copied().unwrap_or(0);
+        if lost < dropped {
+            self.fault(format!("{} on {topic} has missed {dropped}, but counted {lost} as lost", life.name()));
+        }
+        self.dropped += dropped;
     }
 }
 
@@ -200,7 +225,7 @@ impl ProcessLog {
         let sent = self.sent.get(topic).cloned().unwrap_or_default();
         let may_drop_at_exit = kind(topic) == "requests";
         let (killed, ended) = (self.killed.is_some(), self.killed.or(self.left));
-        SenderLog { sent, killed, may_drop_at_exit, ended, gone: self.gone, droppable: 0..0 }
+        SenderLog { sent, killed, may_drop_at_exit, ended, gone: self.gone }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Checks what one reader must have received from one writer.
 
 use crate::note::Span;
-use std::ops::{Range, RangeInclusive};
+use std::ops::RangeInclusive;
 
 /// A process that sent messages on a topic.
 #[derive(Clone, Debug, Default)]
@@ -18,8 +18,6 @@ pub struct SenderLog {
     pub ended: Option<u64>,
     /// When the writer was no longer in the graph. A reader that joined later cannot have found the writer.
     pub gone: Option<u64>,
-    /// The samples that the writer may have dropped unread, because memory was full.
-    pub droppable: Range<u64>,
 }
 
 /// A process that read messages on a topic.
@@ -42,15 +40,11 @@ struct Expected {
     some: bool,
 }
 
-/// The samples that a writer may drop while memory is `scarce`: those sent meanwhile, and the last one before.
-pub fn droppable(sent: &[Span], scarce: Span) -> Range<u64> {
-    let before = |moment| sent.partition_point(|call| call.end < moment) as u64;
-    before(scarce.begin)..before(scarce.end) + 1
-}
-
-/// Whether a reader may get sample `next` right after sample `last`.
-pub fn follows(last: u64, next: u64, droppable: &Range<u64>) -> bool {
-    last < next && (last + 1..next).all(|missing| droppable.contains(&missing))
+/// A sample that a reader has received.
+#[derive(Clone, Copy, Debug)]
+pub struct Arrival {
+    pub number: u64,
+    pub at: u64,
 }
 
 impl SenderLog {
@@ -82,21 +76,38 @@ impl ReceiverLog {
         Expected { first, last, some }
     }
 
-    /// Returns the number of samples in `got` if they are correct. Otherwise returns what is wrong.
-    pub fn judge(&self, writer: &SenderLog, got: &[u64]) -> Result<usize, String> {
+    /// Returns how many samples were dropped, or else what is wrong. `may_drop` tells whether the sample of a number may
+    /// have been dropped before a time.
+    pub fn judge(
+        &self,
+        writer: &SenderLog,
+        got: &[Arrival],
+        may_drop: impl Fn(u64, u64) -> bool,
+    ) -> Result<u64, String> {
         let due = self.due(writer);
-        let (Some(first), Some(last)) = (got.first(), got.last()) else {
-            return if due.some { Err(format!("nothing arrived, but {due:?}")) } else { Ok(0) };
-        };
+        if got.is_empty() && !due.some {
+            return Ok(0);
+        }
         if writer.gone.is_some_and(|gone| gone < self.joined.begin) {
             return Err(format!("{got:?} arrived from a process that had ended before"));
         }
-        if let Some(pair) = got.windows(2).find(|pair| !follows(pair[0], pair[1], &writer.droppable)) {
-            return Err(format!("{1} arrived after {0}", pair[0], pair[1]));
+        if let Some(pair) = got.windows(2).find(|pair| pair[1].number <= pair[0].number) {
+            return Err(format!("{} arrived after {}", pair[1].number, pair[0].number));
         }
-        if !due.first.contains(first) || !due.last.contains(last) {
-            return Err(format!("{first} to {last} arrived, but {due:?}"));
+        let possible = *due.first.start()..=*due.last.end();
+        if let Some(wrong) = got.iter().find(|arrival| !possible.contains(&arrival.number)) {
+            return Err(format!("{} arrived, but {due:?}", wrong.number));
         }
-        Ok(got.len())
+        let end = Arrival { number: due.last.start() + 1, at: self.left.unwrap_or(u64::MAX) };
+        let mut expected = *due.first.end();
+        let mut dropped = 0;
+        for arrival in got.iter().chain([&end]) {
+            if let Some(number) = (expected..arrival.number).find(|number| !may_drop(*number, arrival.at)) {
+                return Err(format!("{number} is missing, although memory was not short; {due:?}"));
+            }
+            dropped += arrival.number.saturating_sub(expected);
+            expected = arrival.number + 1;
+        }
+        Ok(dropped)
     }
 }

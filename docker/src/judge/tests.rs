@@ -1,7 +1,10 @@
 //! Checks that the judge finds each kind of fault, and reports none if there is none.
 
-use super::pair::{droppable, ReceiverLog, SenderLog};
-use crate::note::Span;
+use super::crossing::Crossing;
+use super::pair::{Arrival, ReceiverLog, SenderLog};
+use super::shortages::Shortages;
+use crate::containers::CONTAINERS;
+use crate::note::{Event, Record, Span};
 
 /// A writer that sends a sample at 100, 200, …, each in 10 ns.
 fn writer(samples: u64) -> SenderLog {
@@ -14,6 +17,14 @@ fn reader() -> ReceiverLog {
     ReceiverLog { joined: Span { begin: 1, end: 2 }, history: 0, leaving: Some(1000), left: Some(1001) }
 }
 
+impl ReceiverLog {
+    /// Whether these samples are right if memory was never short.
+    fn accepts(&self, writer: &SenderLog, numbers: &[u64]) -> bool {
+        let got: Vec<_> = numbers.iter().map(|&number| Arrival { number, at: 1000 }).collect();
+        self.judge(writer, &got, |_, _| false) == Ok(0)
+    }
+}
+
 #[test]
 fn the_record_after_one_that_a_kill_has_cut_is_read() {
     let whole = r#"{"life":6,"what":{"Left":{"at":8}}}"#;
@@ -24,60 +35,90 @@ fn the_record_after_one_that_a_kill_has_cut_is_read() {
 
 #[test]
 fn everything_once_and_in_order_is_right_and_nothing_else() {
-    assert_eq!(reader().judge(&writer(3), &[1, 2, 3]), Ok(3));
+    assert!(reader().accepts(&writer(3), &[1, 2, 3]));
     for wrong in [&[][..], &[1, 2], &[2, 3], &[1, 3], &[1, 2, 2, 3], &[1, 3, 2], &[1, 2, 3, 4]] {
-        assert!(reader().judge(&writer(3), wrong).is_err(), "{wrong:?}");
+        assert!(!reader().accepts(&writer(3), wrong), "{wrong:?}");
     }
 }
 
 #[test]
 fn who_joins_late_gets_the_history_and_what_comes_after() {
     let late = |history| ReceiverLog { joined: Span { begin: 250, end: 260 }, history, ..reader() };
-    assert_eq!(late(0).judge(&writer(4), &[3, 4]), Ok(2));
-    assert!(late(0).judge(&writer(4), &[2, 3, 4]).is_err());
-    assert_eq!(late(1).judge(&writer(4), &[2, 3, 4]), Ok(3));
-    assert!(late(1).judge(&writer(4), &[3, 4]).is_err());
-    assert!(late(1).judge(&writer(2), &[]).is_err());
+    assert!(late(0).accepts(&writer(4), &[3, 4]));
+    assert!(!late(0).accepts(&writer(4), &[2, 3, 4]));
+    assert!(late(1).accepts(&writer(4), &[2, 3, 4]));
+    assert!(!late(1).accepts(&writer(4), &[3, 4]));
+    assert!(!late(1).accepts(&writer(2), &[]));
     // The reader joined while the sample was sent.
     let at_once = ReceiverLog { joined: Span { begin: 205, end: 215 }, ..reader() };
-    assert_eq!(at_once.judge(&writer(3), &[2, 3]), Ok(2));
-    assert_eq!(at_once.judge(&writer(3), &[3]), Ok(1));
+    assert!(at_once.accepts(&writer(3), &[2, 3]));
+    assert!(at_once.accepts(&writer(3), &[3]));
 }
 
 #[test]
 fn the_killed_are_read_to_their_end_and_may_have_sent_one_more() {
     let killed = SenderLog { killed: true, ended: Some(350), gone: Some(400), ..writer(3) };
-    assert_eq!(reader().judge(&killed, &[1, 2, 3]), Ok(3));
-    assert_eq!(reader().judge(&killed, &[1, 2, 3, 4]), Ok(4));
-    assert!(reader().judge(&killed, &[1, 2]).is_err());
+    assert!(reader().accepts(&killed, &[1, 2, 3]));
+    assert!(reader().accepts(&killed, &[1, 2, 3, 4]));
+    assert!(!reader().accepts(&killed, &[1, 2]));
     let later = |at| ReceiverLog { joined: Span { begin: at, end: at + 1 }, history: 1, ..reader() };
-    assert_eq!(later(360).judge(&killed, &[]), Ok(0));
-    assert_eq!(later(360).judge(&killed, &[3]), Ok(1));
-    assert_eq!(later(500).judge(&killed, &[]), Ok(0));
-    assert!(later(500).judge(&killed, &[3]).is_err(), "a ghost");
+    assert!(later(360).accepts(&killed, &[]));
+    assert!(later(360).accepts(&killed, &[3]));
+    assert!(later(500).accepts(&killed, &[]));
+    assert!(!later(500).accepts(&killed, &[3]), "a ghost");
 }
 
 #[test]
 fn of_a_killed_reader_only_what_it_got_is_judged() {
     let killed = ReceiverLog { leaving: None, left: None, ..reader() };
-    assert_eq!(killed.judge(&writer(3), &[]), Ok(0));
-    assert_eq!(killed.judge(&writer(3), &[1, 2]), Ok(2));
-    assert!(killed.judge(&writer(3), &[2]).is_err());
+    assert!(killed.accepts(&writer(3), &[]));
+    assert!(killed.accepts(&writer(3), &[1, 2]));
+    assert!(!killed.accepts(&writer(3), &[2]));
 }
 
 #[test]
 fn questions_whose_asker_is_gone_may_stay_unread() {
     let asker = |ended| SenderLog { may_drop_at_exit: true, ended: Some(ended), ..writer(3) };
-    assert_eq!(reader().judge(&asker(900), &[1]), Ok(1));
-    assert!(reader().judge(&asker(900), &[1, 3]).is_err());
-    assert!(reader().judge(&asker(1100), &[1]).is_err());
+    assert!(reader().accepts(&asker(900), &[1]));
+    assert!(!reader().accepts(&asker(900), &[1, 3]));
+    assert!(!reader().accepts(&asker(1100), &[1]));
+}
+
+/// The records of a node that sends six samples, and finds memory short at the fifth. It receives `numbers`, each `lag`
+/// ns after it was sent, and counts `lost`.
+fn records_of_a_shortage(numbers: &[u64], lag: u64, lost: u64) -> String {
+    let topic = || "/flow".to_owned();
+    let mut events = vec![Event::Joined { topic: topic(), history: 0, during: reader().joined }];
+    for (number, during) in (1..).zip(writer(6).sent) {
+        events.push(Event::Sent { topic: topic(), number, during, free: if number == 5 { 40 } else { 80 } });
+    }
+    events.extend(numbers.iter().map(|&number| Event::Got { topic: topic(), from: 7, number, at: 100 * number + lag }));
+    events.extend([Event::Lost { topic: topic(), total: lost }, Event::Leaving { at: 1000 }, Event::Left { at: 1001 }]);
+    events
+        .into_iter()
+        .map(|what| serde_json::to_string(&Record { life: 7, what }).expect("plain data") + "\n")
+        .collect()
 }
 
 #[test]
-fn only_samples_of_the_time_in_which_memory_was_full_may_be_missing() {
-    let writer = SenderLog { droppable: droppable(&writer(6).sent, Span { begin: 350, end: 450 }), ..writer(6) };
-    assert_eq!(reader().judge(&writer, &[1, 2, 5, 6]), Ok(4));
-    for wrong in [&[1, 5, 6][..], &[1, 2, 6], &[1, 2, 4, 4, 5, 6], &[1, 2, 4, 3, 5, 6]] {
-        assert!(reader().judge(&writer, wrong).is_err(), "{wrong:?}");
+fn a_sample_may_be_missing_only_if_it_was_unread_in_a_shortage_and_is_counted() {
+    // The last two columns tell whether that is right on one host, and across the bridges.
+    for (numbers, lag, lost, local, crossing) in [
+        (&[1, 2, 5, 6][..], 20, 2, true, true),
+        (&[1, 2, 5, 6], 20, 1, false, false),
+        (&[1, 3, 4, 5, 6], 20, 1, false, false),
+        (&[1, 3, 4, 5, 6], 300, 1, true, true),
+        (&[1, 2, 4, 4, 5, 6], 300, 9, false, false),
+        (&[1, 2, 4, 3, 5, 6], 300, 9, false, false),
+        (&[5, 6], 20, 4, true, true),
+        (&[5, 6], 20, 3, false, true),
+        (&[1, 2, 3, 4, 5], 20, 1, false, true),
+    ] {
+        let records = records_of_a_shortage(numbers, lag, lost);
+        let shortages = Shortages::of(records.lines());
+        let case = format!("{numbers:?} with a lag of {lag} and {lost} lost");
+        assert_eq!(Crossing::allowing(&records, &shortages).faults.is_empty(), crossing, "{case}");
+        let faults = super::judge(&[(&CONTAINERS[0], records)], &[], Span { begin: 0, end: 0 }, &shortages).faults;
+        assert_eq!(!faults.iter().any(|fault| fault.contains("on /flow")), local, "{case}: {faults:?}");
     }
 }
