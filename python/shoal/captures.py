@@ -14,7 +14,6 @@ import contextlib
 import dataclasses
 import math
 import os
-import re
 import select
 import struct
 import subprocess
@@ -37,13 +36,6 @@ _POLL_PERIOD = 0.01
 
 #: The longest flush that `shoal` takes: a year. The caller's timeout is kept in this process.
 _FLUSH = "flush 31536000"
-
-#: Options of `shoal record` that choose topics, so that a Recorder without names does not take all.
-_CHOOSING = ("--topics", "--services", "--actions", "--topic-types", "--regex",
-             "--all", "--all-topics", "--all-services", "--all-actions")
-
-#: The start of their short forms, as in -a, -e, -ecamera and -qa.
-_CHOOSING_SHORT = re.compile("-q?[ae]")
 
 #: The start of a frame (its kind and length), and the start of the body of a message. See cli/src/frames.rs.
 _FRAME = struct.Struct("<cQ")
@@ -197,12 +189,6 @@ def _names(topics: Iterable[str]) -> list[str]:
     return [topics] if isinstance(topics, str) else list(topics)
 
 
-def _chooses_topics(options: list[str]) -> bool:
-    if options and not options[0].startswith("-"):
-        return True  # the name of a topic
-    return any(option.partition("=")[0] in _CHOOSING or _CHOOSING_SHORT.match(option) for option in options)
-
-
 class Follower(_Program):
     """Reads a file or a bag from its beginning on, also while it is written. If the file cannot be opened, next()
     raises Error; the constructor does not."""
@@ -255,10 +241,8 @@ class Recorder(_Program):
     process. `options` are further ones of `shoal record`. It begins with what is sent after it was made."""
 
     def __init__(self, output: str | os.PathLike[str], topics: Iterable[str] = (), options: Iterable[str] = ()) -> None:
-        options = list(options)
-        is_chosen = _chooses_topics([str(option) for option in options])
         # The names come first, because an option such as --exclude-topics takes all names after it.
-        wanted = _names(topics) or ([] if is_chosen else ["--all"])
+        wanted = _names(topics) or ["--all-by-default"]
         super().__init__("record", "--commands", "--quiet", f"--output={os.fspath(output)}", *wanted, *options)
         self._is_asked = False
         self._tell("join")

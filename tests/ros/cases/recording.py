@@ -133,8 +133,9 @@ def a_recorder_in_python_takes_all_topics_only_if_its_options_choose_none(t: Any
     plugin_only()
     if not (program := os.environ.get("SHOAL_PROGRAM")):
         raise Skip("the program shoal was not built: SHOAL_PROGRAM is not set")
-    only_camera = ["-e cam", "-ecam", "-e=cam", "--regex cam", "--regex=cam", "--topics=/camera", "/camera"]
-    both = ["", "-a", "--all", "-xrosout"]
+    only_camera = ["-e cam", "-ecam", "-e=cam", "--regex cam", "--regex=cam", "--topics=/camera", "/camera",
+                   "--compression lz4 /camera", "--flush-interval=1 /camera", "-- /camera"]
+    both = ["", "-a", "--all", "-xrosout", "--exclude-topics /a /b"]
 
     def robot(me: Any) -> list[list[str]]:
         os.environ["PATH"] = os.path.dirname(program) + ":" + os.environ["PATH"]

@@ -25,6 +25,9 @@ pub struct Choice {
     /// Record all topics, except hidden ones, and the events of all services
     #[arg(long, short)]
     all: bool,
+    /// For the Python package: as --all, unless another argument chooses what to record
+    #[arg(long, hide = true)]
+    all_by_default: bool,
     /// Record all topics, except hidden ones
     #[arg(long)]
     all_topics: bool,
@@ -73,7 +76,8 @@ impl Choice {
         let has_any = lists.iter().any(|list| !list.is_empty()) || self.regex.is_some();
         let has_all = self.all || self.all_topics || self.all_services || self.all_actions;
         let is_everything = defaults_to_all && !has_any && !has_all;
-        let all_topics = is_everything || self.all || self.all_topics;
+        let all = is_everything || self.all || self.all_by_default && !has_any && !has_all;
+        let all_topics = all || self.all_topics;
         if self.include_hidden_topics && !all_topics && self.topic_types.is_empty() {
             no_effect("--include-hidden-topics", "hidden topics that are named or match -e are recorded anyway");
         }
@@ -86,7 +90,7 @@ impl Choice {
                 types: set(&self.topic_types),
             },
             all_topics,
-            all_services: is_everything || self.all || self.all_services,
+            all_services: all || self.all_services,
             all_actions: is_everything || self.all_actions,
             hidden: self.include_hidden_topics,
             matching: self.regex.clone(),
