@@ -77,6 +77,8 @@ pub struct ProxyPublisher {
     /// Oldest first.
     waiting: VecDeque<Waiting>,
     waiting_bytes: usize,
+    /// How many messages of a topic without keys may wait.
+    max_waiting: u32,
 }
 
 impl ProxyPublisher {
@@ -106,6 +108,7 @@ impl ProxyPublisher {
             stall: None,
             waiting: VecDeque::new(),
             waiting_bytes: 0,
+            max_waiting: kept(qos.history, qos.depth),
         })
     }
 
@@ -235,8 +238,7 @@ impl ProxyPublisher {
         if message.write(&mut bytes[HEADER..]).is_err() {
             return self.give_up(1, affected);
         }
-        let qos = &self.endpoint.qos;
-        let depth = if self.is_keyed() { MAX_KEYS } else { kept(qos.history, qos.depth).max(1) as usize };
+        let depth = if self.is_keyed() { MAX_KEYS } else { self.max_waiting.max(1) as usize };
         let mut replaced = Traffic::default();
         while self.waiting.len() >= depth || self.waiting_bytes > MAX_WAITING_BYTES {
             let Some(oldest) = self.waiting.pop_front() else { break };
@@ -246,6 +248,12 @@ impl ProxyPublisher {
         self.waiting_bytes += bytes.len();
         self.waiting.push_back(Waiting { since: now, bytes, relayed: message.relayed(), affected });
         replaced
+    }
+
+    /// Lets as many messages wait for room as the deepest subscription keeps, if the proxy's own depth is less. This is
+    /// for a remote publisher whose real depth is not known.
+    pub fn set_deepest_subscription(&mut self, depth: u32) {
+        self.max_waiting = depth.max(kept(self.endpoint.qos.history, self.endpoint.qos.depth));
     }
 
     /// Whether messages wait for [`retry`](Self::retry).

@@ -149,6 +149,7 @@ impl StandIn {
         let had_carriers = !self.carriers.is_empty();
         let had_volatile = self.carriers.has_volatile();
         self.carriers.choose(&matching);
+        self.proxy.set_deepest_subscription(matching.iter().map(|(_, qos)| qos.depth).max().unwrap_or(0));
         let volatile = matching.iter().filter(|(_, qos)| !is_latched(qos));
         self.volatile_subscriptions = volatile.map(|(gid, _)| *gid).collect();
         let latched = matching.iter().filter(|(_, qos)| is_latched(qos));

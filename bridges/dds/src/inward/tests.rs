@@ -7,6 +7,7 @@ use crate::payload::Payload;
 use crate::testing::{at, endpoint, ledger, nodes, payload};
 use shoal_rmw::{EventKind, Subscription};
 use shoal_test_fixtures::{depth, latched, subscription, take_all};
+use shoal_test_support::{domain_root, isolated, mount, own_mounts};
 
 const WRITER: Guid = Guid([9; 16]);
 const READER: Gid = Gid([1; 16]);
@@ -472,4 +473,33 @@ fn a_volatile_and_a_latched_subscription_count_each_loss_once_across_a_restart()
     assert_eq!(lost(&bridge.subscription), 5);
     bridge.inward.remove_reader(&READER, "/t");
     assert_eq!(lost(&volatile), 5);
+}
+
+#[test]
+fn as_many_messages_wait_for_memory_as_the_deepest_subscription_keeps() {
+    isolated(|| {
+        if let Err(why) = own_mounts().and_then(|()| mount("tmpfs", domain_root(), 0, "size=32m")) {
+            return println!("skipped: no rights for a file system of its own ({why})");
+        }
+        for (writer, reader) in [(depth(10), depth(20)), (latched(10), latched(20))] {
+            let mut bridge = Bridge::new(reader);
+            let quotas = MemoryQuotas::new(32 << 20, None, 1 << 20, Arc::default());
+            bridge.inward = Inward::new(Vec::new(), quotas, bridge.ledger.clone());
+            let topic = bridge.inward.topic("/t");
+            topic.lock().add_reader(READER, reader);
+            let writer = endpoint(Kind::Publisher, writer);
+            bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false).expect("a stand-in");
+            let filler = domain_root().join("filler");
+            assert!(std::fs::write(&filler, vec![0; 32 << 20]).is_err(), "the file system is full");
+            for number in 1..=22 {
+                let mut message = payload(number);
+                message.0.resize(200_000, 0);
+                bridge.receive_one(number.into(), number.into(), message);
+            }
+            std::fs::remove_file(filler).expect("it is there");
+            topic.lock().stand_ins.get_mut(&WRITER).expect("a stand-in").retry(at(1));
+            let numbers: Vec<_> = take_all(&bridge.subscription).iter().map(|body| body[0]).collect();
+            assert_eq!((numbers, bridge.lost()), ((3..=22).collect(), [2, 2]));
+        }
+    });
 }
