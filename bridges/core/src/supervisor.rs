@@ -26,11 +26,14 @@ const POLL: Duration = Duration::from_secs(1);
 /// A worker is replaced after so many waits without progress in which it used almost no CPU time, and wanted none.
 const IDLE: u32 = 6;
 
-/// A busy worker is replaced after this many waits without progress. Reading a large graph or resolving a host name can
-/// be slow.
-const BUSY: u32 = 45;
+/// The length of a wait in ticks of 10 ms.
+const POLL_TICKS: u64 = 100;
 
-/// A worker that uses at most this much CPU time during one wait counts as idle. The unit is a tick of 10 ms.
+/// A busy worker is replaced after this many ticks without progress. Reading a large graph or resolving a host name can
+/// be slow. Time in which the worker waits for a CPU does not count: a new worker would have even more to do.
+const BUSY_TICKS: u64 = 45 * POLL_TICKS;
+
+/// A worker that uses at most this many ticks of CPU time during one wait counts as idle.
 const IDLE_TICKS: u64 = 3;
 
 /// A worker that is asked to end is killed after so many waits.
@@ -143,15 +146,37 @@ fn start(program: &Path, tell: Sender<Event>) -> io::Result<Child> {
     Ok(worker)
 }
 
+/// What a worker has done since it last reported progress.
+#[derive(Default)]
+struct Silence {
+    waits: u32,
+    idle_waits: u32,
+    /// The time in which the worker was not waiting for a CPU.
+    ticks: u64,
+}
+
+impl Silence {
+    fn add_wait(&mut self, used_ticks: u64, wants_cpu: bool) {
+        self.waits += 1;
+        self.idle_waits += u32::from(used_ticks <= IDLE_TICKS && !wants_cpu);
+        self.ticks += if wants_cpu { used_ticks.min(POLL_TICKS) } else { POLL_TICKS };
+    }
+
+    /// A worker that has not reported progress yet may be idle, because it waits for the network.
+    fn is_too_long(&self, has_worked: bool) -> bool {
+        self.ticks >= BUSY_TICKS || has_worked && self.idle_waits >= IDLE
+    }
+}
+
 fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
     let (mut has_worked, mut hung_for, mut ending) = (false, None, None);
-    let (mut silent, mut idle, mut ticks) = (0, 0, 0);
+    let mut silence = Silence::default();
+    let mut ticks = 0;
     loop {
         match events.recv_timeout(POLL) {
             Ok(Event::Beat) => {
                 has_worked = true;
-                silent = 0;
-                idle = 0;
+                silence = Silence::default();
             }
             Ok(Event::Signal) => {
                 ending.get_or_insert(0);
@@ -160,15 +185,13 @@ fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
             Ok(Event::Ended) | Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) => {
                 let before = std::mem::replace(&mut ticks, cpu_ticks(worker.id()).unwrap_or(0));
-                let is_idle = ticks.saturating_sub(before) <= IDLE_TICKS && !wants_cpu(worker.id());
-                silent += 1;
-                idle += u32::from(has_worked && is_idle);
+                silence.add_wait(ticks.saturating_sub(before), wants_cpu(worker.id()));
                 ending = ending.map(|waits| waits + 1);
                 if ending == Some(ENDING) {
                     log::warn!("the bridge does not end, and is killed");
                 }
-                if idle >= IDLE || silent >= BUSY || ending >= Some(ENDING) {
-                    hung_for.get_or_insert(silent);
+                if silence.is_too_long(has_worked) || ending >= Some(ENDING) {
+                    hung_for.get_or_insert(silence.waits);
                     worker.kill()?;
                 }
             }
@@ -194,6 +217,21 @@ fn wants_cpu(pid: u32) -> bool {
 mod tests {
     use super::*;
     use shoal_test_support::{until, Process};
+
+    #[test]
+    fn a_worker_gets_45_seconds_of_cpu_time_also_on_an_overloaded_computer() {
+        let seconds_until_replaced = |used_ticks, wants_cpu, has_worked| {
+            let mut silence = Silence::default();
+            while !silence.is_too_long(has_worked) {
+                silence.add_wait(used_ticks, wants_cpu);
+            }
+            silence.waits
+        };
+        assert_eq!(seconds_until_replaced(10, true, true), 450, "with a tenth of a core");
+        assert_eq!(seconds_until_replaced(200, true, true), 45, "with two cores");
+        assert_eq!(seconds_until_replaced(0, false, true), 6, "blocked");
+        assert_eq!(seconds_until_replaced(0, false, false), 45, "blocked at its start");
+    }
 
     #[test]
     fn a_process_that_computes_wants_cpu_time_and_one_that_waits_does_not() {

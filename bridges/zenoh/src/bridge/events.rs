@@ -67,7 +67,7 @@ impl Bridge {
         match (is_alive, domain == own) {
             (true, true) => log::info!("reaches the bridge {name:?}"),
             (true, false) => {
-                return log::info!(
+                return log::warn!(
                     "the bridge {name:?} is in domain {domain} and this one in {own}, so nothing crosses between them; \
                      to join it, give --network-domain {domain}"
                 )

@@ -174,7 +174,7 @@ impl<'a> Connection<'a> {
     fn end(&self, reason: io::Error) -> io::Result<()> {
         let state = self.state.lock();
         let Some(link) = &state.link else { return Err(state.handshake.closed.map_or(reason, closed)) };
-        log::info!("lost the connection with {}: {}", link.address, explain(&reason));
+        log::warn!("lost the connection with {}: {}", link.address, explain(&reason));
         self.setup.links.remove(link);
         Ok(())
     }

@@ -99,7 +99,7 @@ impl Tallies {
                 }
             }
             if self.context.dir().unlink(name).is_ok() {
-                log::info!(
+                log::warn!(
                     "this bridge continues the topics that another one has received. If a publisher on rmw_zenoh_cpp \
                      has begun or ended meanwhile, its messages of that time are lost, and are not counted"
                 );

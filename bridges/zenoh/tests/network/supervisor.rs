@@ -28,6 +28,20 @@ fn a_worker_that_crashes_or_hangs_is_replaced_and_the_log_says_why() {
 }
 
 #[test]
+fn a_quiet_bridge_reports_a_lost_link_and_what_its_predecessor_may_have_lost() {
+    let pair = pair(&["--quiet"], &["--quiet"]);
+    let (publisher, subscription) = pair.topic("/t", latched(1));
+    // When the second message arrives, the bridge has recorded the first one.
+    for byte in [1, 2] {
+        send(&publisher, [byte]);
+        assert_eq!(until_taken(&subscription, 1), [[byte]]);
+    }
+    kill(worker(&pair.laptop), Signal::SIGKILL).expect("the worker runs");
+    pair.robot.bridge.as_ref().expect("it runs").until_said("lost the connection");
+    pair.laptop.bridge.as_ref().expect("it runs").until_said("that another one has received");
+}
+
+#[test]
 fn a_new_worker_has_the_settings_that_came_through_a_pipe() {
     let folder = TempDir::on_disk();
     let pipe = folder.join("bridge.toml");
