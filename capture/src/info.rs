@@ -6,8 +6,9 @@ use crate::error::Result;
 use crate::file::index::span;
 use crate::file::packed::is_packed;
 use crate::read::bag::Bag;
+use crate::read::gaps;
 use crate::read::metadata::Metadata;
-use crate::record::report::{Losses, INCOMPLETE};
+use crate::record::report::Losses;
 use crate::topic::name::full_topic;
 use shoal_message::msg::full_type_name;
 use std::path::{Path, PathBuf};
@@ -104,13 +105,10 @@ pub fn info(path: &Path) -> Result<Info> {
         distribution: metadata.map(|found| found.at("ros_distro").text().to_owned()).filter(|name| !name.is_empty()),
         faults: missing.collect(),
         notes: unlisted.collect(),
-        losses: metadata.map(losses).unwrap_or_default(),
+        losses: Losses::of_notes(&bag.notes()),
         ..Info::default()
     };
-    let reason = metadata.map_or("", |found| found.at("custom_data").at(INCOMPLETE).text());
-    if !reason.is_empty() {
-        info.notes.push(format!("{} is incomplete: {reason}", path.display()));
-    }
+    info.notes.extend(gaps::of_whole_bag(&bag, &path.display().to_string()));
     match metadata
         .filter(|found| found.times().is_some() && info.faults.is_empty() && files.iter().all(|file| is_packed(file)))
     {
@@ -118,10 +116,6 @@ pub fn info(path: &Path) -> Result<Info> {
         None => add_files(&mut info, &files)?,
     }
     Ok(info)
-}
-
-fn losses(metadata: &Metadata) -> Losses {
-    Losses::of_notes(metadata.at("custom_data").entries().iter().map(|(key, value)| (key.as_str(), value.text())))
 }
 
 fn add_files(info: &mut Info, files: &[PathBuf]) -> Result<()> {

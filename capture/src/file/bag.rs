@@ -34,6 +34,8 @@ pub(crate) struct BagWriter {
     pub(crate) retention: Option<Retention>,
     /// The time from the first new message to the newest one. Files age by this time, so silence expires none.
     pub(crate) recorded: Duration,
+    /// The files from this number on are not removed, because they are the parts of the newest snapshot.
+    pub(crate) protected_from: usize,
     /// No file is removed because of its age.
     pub(crate) keeps_old_files: bool,
     /// A file was removed only because of the limit on bytes.
@@ -92,6 +94,7 @@ impl BagWriter {
             removed: 0,
             retention: None,
             recorded: Duration::ZERO,
+            protected_from: usize::MAX,
             keeps_old_files: false,
             removed_while_open: None,
             was_cut_short: false,
@@ -142,7 +145,7 @@ impl BagWriter {
         let Some(limits) = self.retention else { return Vec::new() };
         let mut bytes: u64 = self.files.iter().map(|file| file.written.bytes).sum();
         let mut forgotten = Vec::new();
-        while let Some(oldest) = self.files.front() {
+        while let Some(oldest) = self.files.front().filter(|_| self.removed < self.protected_from) {
             let is_expired = !self.keeps_old_files && self.recorded - oldest.closed_at > limits.age;
             if self.files.len() < limits.files && !is_expired {
                 if bytes <= limits.bytes || self.files.len() == 1 {

@@ -6,6 +6,7 @@ use crate::error::{at, Error, Result};
 use crate::file::format::{self, Storage};
 use crate::file::packed;
 use crate::read::bag::{folder_of, is_own, numbered, Bag};
+use crate::read::gaps;
 use crate::read::merge::Merge;
 use crate::read::message::Trouble;
 use crate::read::repeats::{Fingerprint, Repeats};
@@ -24,6 +25,7 @@ use std::time::Duration;
 /// Reads bags as a [`Follower`] reads a file. ROS messages come as nodes read them: decompressed, and with the full
 /// names of their topic and type.
 pub struct Feed {
+    paths: Vec<PathBuf>,
     from: Input,
     /// The channels that are returned with messages, by channel ID in the open file or by index of the merged topic.
     channels: BTreeMap<usize, Arc<Channel<'static>>>,
@@ -70,7 +72,7 @@ impl Feed {
             }
             _ => Input::Merged(Box::new(Merge::open(&bags, Topics::new(Selection::everything(), false))?)),
         };
-        Ok(Feed { from, channels: BTreeMap::new(), messages: 0 })
+        Ok(Feed { paths: paths.to_vec(), from, channels: BTreeMap::new(), messages: 0 })
     }
 
     /// Reads a bag as it is now, in the order of time, whatever its format and however it is split into files. The
@@ -89,7 +91,12 @@ impl Feed {
             bag.metadata = None;
         }
         let merge = Merge::open(&[bag], Topics::new(Selection::everything(), false))?;
-        Ok(Feed { from: Input::Merged(Box::new(merge)), channels: BTreeMap::new(), messages: 0 })
+        Ok(Feed {
+            paths: vec![path.to_owned()],
+            from: Input::Merged(Box::new(merge)),
+            channels: BTreeMap::new(),
+            messages: 0,
+        })
     }
 
     /// Whether messages that are written after [`open`](Self::open) are read, too.
@@ -97,12 +104,18 @@ impl Feed {
         matches!(self.from, Input::Files(_))
     }
 
-    /// Removes and returns a warning for each file whose messages could not be sorted so far.
+    /// Removes and returns the warnings about messages that could not be sorted, or have come twice.
     pub fn take_warnings(&mut self) -> Vec<String> {
         match &mut self.from {
             Input::Merged(merge) => std::mem::take(&mut merge.topics.troubles),
             Input::Files(_) => Vec::new(),
         }
+    }
+
+    /// Warnings of what the bags lack of the selected topics, as far as their recorders have counted it by now.
+    pub fn gaps(&self, is_selected: impl Fn(&str) -> bool) -> Vec<String> {
+        let bags: Vec<_> = self.paths.iter().filter_map(|path| Bag::find(path).ok()).collect();
+        gaps::of_bags(&bags, is_selected)
     }
 
     /// As [`Follower::next`].

@@ -4,9 +4,8 @@ use super::clock;
 use super::error::{PlayError, Result};
 use super::options::{ClockOptions, PlayOptions};
 use crate::read::bag::{folder_of, is_own, Bag};
-use crate::read::metadata;
 use crate::read::topics::{Topic, Topics};
-use crate::record::report::{Losses, INCOMPLETE};
+use crate::read::{gaps, metadata};
 use crate::topic::name::full_topic;
 use crate::topic::offer;
 use crate::topic::overrides::{self, Override};
@@ -105,17 +104,10 @@ pub(super) fn across_episodes(options: &PlayOptions) -> Vec<String> {
     effects.into_iter().map(note).collect()
 }
 
-/// A warning for each selected topic of which the recorder has lost messages.
-pub(super) fn recorded_losses(topics: &Topics) -> Vec<String> {
-    let entries = || topics.notes.iter().map(|(key, value)| (key.as_str(), value.text()));
-    let Losses { dropped, failed } = Losses::of_notes(entries());
-    let dropped = dropped.into_iter().map(|(name, count)| (name, format!("the recorder has lost {count}")));
+/// Warnings of what the bags lack of the selected topics.
+pub(super) fn recorded_losses(bags: &[Bag], topics: &Topics) -> Vec<String> {
     // A topic that has lost all its messages has no channel, so it is not in the list, and its type is not known.
-    let is_selected = |name: &str| topics.list.iter().any(|topic| topic.name == name) || topics.wanted.has(name, "");
-    let selected = dropped.chain(failed).filter(|(name, _)| is_selected(name));
-    let cut_off =
-        entries().filter(|(key, _)| *key == INCOMPLETE).map(|(_, why)| format!("the bag is incomplete: {why}"));
-    selected.map(|(name, why)| format!("the bag lacks messages of {name}: {why}")).chain(cut_off).collect()
+    gaps::of_bags(bags, |name| topics.list.iter().any(|topic| topic.name == name) || topics.wanted.has(name, ""))
 }
 
 /// The warning for a bag whose `last` log time does not fit into a `/clock` message.

@@ -29,6 +29,7 @@ const MAX_GAP_NS: u64 = 3600 * 1_000_000_000;
 /// Reads the messages of bags in time order, and queues them for the player.
 pub(super) struct Prefetcher {
     options: PlayOptions,
+    bags: Vec<Bag>,
     merge: Merge,
     control: Control,
     /// The log time at which playback starts. `None`: at the first message of the bag.
@@ -98,6 +99,7 @@ impl Prefetcher {
             shared_histories: SharedHistories::default(),
             skip_warning: checks::without_metadata(&bags),
             has_warned_of_histories: false,
+            bags,
         };
         Ok((prefetcher, times))
     }
@@ -302,7 +304,7 @@ impl Prefetcher {
             return Ok(());
         }
         let mut notes = checks::without_effect(&self.merge.topics, &self.options);
-        notes.extend(checks::recorded_losses(&self.merge.topics));
+        notes.extend(checks::recorded_losses(&self.bags, &self.merge.topics));
         notes.extend(self.merge.times.and_then(|(_, last)| checks::clock_overflow(&self.options, last)));
         if self.has_episodes() {
             notes.extend(checks::across_episodes(&self.options));

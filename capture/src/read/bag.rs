@@ -6,6 +6,7 @@ use crate::file::format;
 use crate::file::frame::Frame;
 use crate::file::writer::OWN;
 use crate::record::report::CLOCK_RESETS;
+use crate::topic::yaml::Node;
 use mcap::records::{op, Record};
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -59,6 +60,31 @@ impl Bag {
         self.tracks.iter().flatten()
     }
 
+    /// The folder whose `metadata.yaml` describes the bag. A single file has one only if `shoal record` has written it.
+    pub(crate) fn notes_folder(&self) -> Option<&Path> {
+        let single = || self.files().next().filter(|file| file.is_file() && is_own(file));
+        self.folder.as_deref().or_else(|| single().map(|file| folder_of(file)))
+    }
+
+    /// The `custom_data` of the bag, or of the bag that a single file belongs to.
+    pub(crate) fn notes(&self) -> Node {
+        let around = self.notes_folder().filter(|_| self.folder.is_none());
+        let of_folder = around.and_then(|folder| Metadata::read(folder).ok().flatten());
+        let metadata = self.metadata.as_ref().or(of_folder.as_ref());
+        metadata.map_or(Node::Map(Vec::new()), |metadata| metadata.at("custom_data").clone())
+    }
+
+    /// For a folder without `metadata.yaml`: the first missing file of each gap in the numbers of `shoal record`.
+    pub(crate) fn breaks_in_numbering(&self) -> Vec<PathBuf> {
+        let has_later = |file: &Path| {
+            let Some((name, number)) = name_and_number(file) else { return false };
+            self.files().filter_map(|other| name_and_number(other)).any(|other| other.0 == name && other.1 > number)
+        };
+        let ends = self.tracks.iter().filter_map(|track| track.last());
+        let before_gaps = ends.filter(|file| self.metadata.is_none() && has_later(file) && is_own(file));
+        before_gaps.filter_map(|file| numbered(file, 1)).filter(|next| !next.exists()).collect()
+    }
+
     /// Whether the recorder's clock was set back, so that the log times may begin again in a later file.
     pub(crate) fn has_clock_resets(&self) -> bool {
         self.metadata.as_ref().is_some_and(|found| !found.at("custom_data").at(CLOCK_RESETS).text().is_empty())
@@ -105,9 +131,14 @@ pub(crate) fn folder_of(file: &Path) -> &Path {
 
 /// For the file `NAME_N.mcap`, returns the path of the file with the number N + `step`.
 pub(crate) fn numbered(file: &Path, step: i64) -> Option<PathBuf> {
-    let (name, number) = file.file_name()?.to_str()?.strip_suffix(".mcap")?.rsplit_once('_')?;
-    let number = number.parse::<u64>().ok()?.checked_add_signed(step)?;
+    let (name, number) = name_and_number(file)?;
+    let number = number.checked_add_signed(step)?;
     Some(file.with_file_name(format!("{name}_{number}.mcap")))
+}
+
+fn name_and_number(file: &Path) -> Option<(&str, u64)> {
+    let (name, number) = file.file_name()?.to_str()?.strip_suffix(".mcap")?.rsplit_once('_')?;
+    Some((name, number.parse().ok()?))
 }
 
 /// Whether `shoal record` has written this file.

@@ -3,7 +3,8 @@
 //! The files of a track are read one after the other. A track is opened when its first message is due, so only files
 //! that overlap in time are open together.
 
-use super::bag::{folder_of, is_own, Bag};
+use super::bag::Bag;
+use super::duplicates::Duplicates;
 use super::message::{Message, Messages, Survey, Trouble};
 use super::metadata::{self, Metadata};
 use super::repeats::{Fingerprint, Repeats};
@@ -35,6 +36,7 @@ pub(crate) struct Merge {
     /// the file again when playback starts and at each loop.
     unpacked: Option<(PathBuf, Store)>,
     repeats: Repeats,
+    duplicates: Duplicates,
 }
 
 /// How the log times run when the files are read in their order. If a clock was set back, the first message is not the
@@ -76,6 +78,7 @@ impl Merge {
             taken: None,
             unpacked: None,
             repeats: Repeats::default(),
+            duplicates: Duplicates::default(),
         };
         let mut known = BTreeSet::new();
         for bag in bags {
@@ -117,17 +120,10 @@ impl Merge {
         failure.filter(|_| !is_readable).map_or(Ok(()), Err)
     }
 
-    /// Adds the `custom_data` of a bag. A single file of `shoal record` gets the entries of its folder, because its
-    /// channels may lack the QoS of some publishers.
+    /// Adds the `custom_data` of a bag, because its channels may lack the QoS of some publishers.
     fn add_notes(&mut self, bag: &Bag, known: &mut BTreeSet<PathBuf>) {
-        let mut of_folder = None;
-        if let (None, Some(file)) = (&bag.folder, bag.files().next()) {
-            if file.is_file() && is_own(file) && known.insert(file.with_file_name(metadata::NAME)) {
-                of_folder = Metadata::read(folder_of(file)).ok().flatten();
-            }
-        }
-        if let Some(metadata) = bag.metadata.as_ref().or(of_folder.as_ref()) {
-            self.topics.notes.extend_from_slice(metadata.at("custom_data").entries());
+        if bag.notes_folder().is_some_and(|folder| known.insert(folder.to_owned())) {
+            self.topics.notes.extend_from_slice(bag.notes().entries());
         }
     }
 
@@ -166,20 +162,28 @@ impl Merge {
             }
             let Reverse((_, number)) = self.due.pop()?;
             self.taken = Some(number);
-            let next = self.tracks[number].next.take().filter(|message| !self.is_repeated(message));
+            let next = self.tracks[number].next.take().filter(|message| !self.is_repeated(number, message));
             if let Some(message) = next.and_then(|message| self.as_sent(message)) {
                 return Some(message);
             }
         }
     }
 
-    fn is_repeated(&mut self, message: &Message) -> bool {
+    /// Whether a latched message has to be skipped. Warns of other messages that two tracks have.
+    fn is_repeated(&mut self, track: usize, message: &Message) -> bool {
         let topic = &self.topics.list[message.topic];
         if message.sender.is_some() {
             self.repeats.note_latched(&topic.name);
         }
         let fingerprint = Fingerprint::of(message.sequence, message.published, &message.data);
-        self.repeats.is_repeated(&topic.name, fingerprint, message.may_be_repeated, || topic.profiles.clone())
+        if self.repeats.is_repeated(&topic.name, fingerprint, message.may_be_repeated, || topic.profiles.clone()) {
+            return true;
+        }
+        if self.tracks.len() > 1 && self.duplicates.is_first_duplicate(&topic.name, message.time, track, fingerprint) {
+            let warning = format!("two files have the same messages of {}, and both copies are read", topic.name);
+            self.topics.troubles.push(warning);
+        }
+        false
     }
 
     /// The next message of a track.

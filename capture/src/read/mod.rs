@@ -11,6 +11,8 @@
 
 pub(crate) mod bag;
 mod batch;
+mod duplicates;
+pub(crate) mod gaps;
 pub(crate) mod journal;
 mod mcap_file;
 pub(crate) mod merge;

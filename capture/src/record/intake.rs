@@ -118,6 +118,15 @@ impl Intake {
         names.map(|name| format!("the journal of {name} is not repeated in later files, in snapshots or after a pause"))
     }
 
+    /// Call this when a snapshot or the black box is saved.
+    pub(super) fn warn_if_not_recording(&self, on_event: OnEvent<'_>) {
+        if self.is_paused {
+            on_event(Event::Warning("the recorder is paused, so it saves no message since the pause began".into()));
+        } else if self.clock.now().is_none() {
+            on_event(Event::Warning("--use-sim-time has no time from /clock yet, so no message is saved".into()));
+        }
+    }
+
     /// What the bag lacks so far.
     pub(super) fn losses(&self) -> Losses {
         let mut dropped = BTreeMap::new();
@@ -167,6 +176,9 @@ impl Intake {
                 }
             };
             any = true;
+            if let Some(text) = topic.senders.take_warning(&topic.key.name) {
+                on_event(Event::Warning(text));
+            }
             if message.episode > Some(self.clock.episode()) {
                 self.postponed.push((topic.key.clone(), message, output.chunk.newest().to_vec()));
                 output.chunk.drop_newest();

@@ -191,7 +191,7 @@ impl Output {
             return Ok(());
         }
         match &mut self.snapshots {
-            Some(buffer) => self.chunk = buffer.push(std::mem::take(&mut self.chunk), self.episode),
+            Some(buffer) => self.chunk = buffer.push(std::mem::take(&mut self.chunk), self.episode, self.bag.recorded),
             None => self.chunk.write_all_but(late, |chunk| self.bag.write(chunk))?,
         }
         Ok(())
@@ -217,6 +217,8 @@ impl Output {
         if buffer.is_cut_short() {
             on_event(Event::Warning("the snapshot has fewer seconds than asked for; raise its size limit".into()));
         }
+        buffer.mark_written();
+        self.bag.protected_from = self.bag.files_begun();
         let mut episodes: Vec<_> = buffer.episodes().collect();
         if episodes.is_empty() {
             episodes.push(&mut []);

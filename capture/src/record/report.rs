@@ -1,6 +1,7 @@
 //! The events and the final report of a recorder.
 
 use crate::error::Error;
+use crate::topic::yaml::Node;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,6 +15,9 @@ pub(crate) const CLOCK_RESETS: &str = "clock resets";
 
 /// The key under which `custom_data` says why the bag lacks messages that the recorder could not count.
 pub(crate) const INCOMPLETE: &str = "incomplete";
+
+/// The key under which `custom_data` says that a snapshot has repeated messages of an earlier one.
+pub(crate) const SNAPSHOTS_OVERLAP: &str = "snapshots overlap";
 
 /// The callback that receives the recorder's events.
 pub(super) type OnEvent<'a> = &'a mut dyn FnMut(Event);
@@ -36,9 +40,10 @@ impl Losses {
     }
 
     /// Reads the entries of `custom_data`.
-    pub(crate) fn of_notes<'a>(notes: impl Iterator<Item = (&'a str, &'a str)>) -> Losses {
+    pub(crate) fn of_notes(notes: &Node) -> Losses {
         let mut losses = Losses::default();
-        for (key, value) in notes {
+        for (key, value) in notes.entries() {
+            let value = value.text();
             let topic = |prefix| key.strip_prefix(prefix).filter(|topic| topic.starts_with('/')).map(str::to_owned);
             if let (Some(topic), Ok(count)) = (topic(DROPPED), value.parse()) {
                 losses.dropped.insert(topic, count);

@@ -20,6 +20,9 @@ pub(super) struct Senders {
     pub(super) has_journal: bool,
     /// How many departed publishers keep their names.
     spared: usize,
+    /// A publisher of static transforms has lost its name to a newer one.
+    has_replaced: bool,
+    has_warned: bool,
 }
 
 impl Senders {
@@ -54,9 +57,21 @@ impl Senders {
         }
         if let Some(index) = self.predecessor(&living()) {
             sender.id = self.latched.remove(index).1.id;
+            self.has_replaced = self.spared > 0;
         }
         self.latched.push((gid, sender));
         Some(sender)
+    }
+
+    /// Returns a warning once, after the static transforms of a departed publisher were given up.
+    pub(super) fn take_warning(&mut self, topic: &str) -> Option<String> {
+        if !self.has_replaced || std::mem::replace(&mut self.has_warned, true) {
+            return None;
+        }
+        Some(format!(
+            "more than {MAX_DEPARTED} publishers of {topic} have left. Later files, snapshots and playbacks that \
+             start later lack the transforms of the oldest ones; keep the publishers of static transforms running"
+        ))
     }
 
     fn predecessor(&self, living: &[Gid]) -> Option<usize> {

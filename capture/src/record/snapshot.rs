@@ -1,6 +1,6 @@
 //! The buffer of the newest messages, from which snapshots are written.
 
-use super::clock::{nanos, wall_time};
+use super::clock::wall_time;
 use super::options::Snapshots;
 use crate::file::chunk::Chunk;
 use std::collections::VecDeque;
@@ -11,10 +11,9 @@ pub(super) struct Segment {
     pub(super) chunk: Chunk,
     pub(super) start: SegmentStart,
     episode: u64,
-    /// The log time of the last message.
-    last: u64,
-    /// The time of the last message on a clock that runs like the log time, but is never set back.
-    age_mark: u64,
+    /// The time from the first message of the recording to the last one of the segment. Setting the wall clock does
+    /// not change it.
+    recorded: Duration,
 }
 
 /// When a segment began.
@@ -32,6 +31,10 @@ pub(super) struct SnapshotBuffer {
     segments: VecDeque<Segment>,
     bytes: u64,
     next_number: u64,
+    /// The number of the first segment after the last snapshot.
+    unwritten: u64,
+    /// Two snapshots have a segment in common.
+    pub(super) has_overlapped: bool,
     /// The size limit has removed the last segment that left, although the time limit would have kept it.
     is_cut_short: bool,
 }
@@ -44,25 +47,23 @@ impl SnapshotBuffer {
             segments: VecDeque::new(),
             bytes: 0,
             next_number: 0,
+            unwritten: 0,
+            has_overlapped: false,
             is_cut_short: false,
         }
     }
 
     /// Adds a chunk, and drops the oldest chunks beyond the time or size limit. Returns an empty chunk for reuse.
-    pub(super) fn push(&mut self, chunk: Chunk, episode: u64) -> Chunk {
-        let (first, last, _) = chunk.summary();
-        let age_mark = self.segments.back().map_or(0, |before| {
-            let from = if before.episode == episode { before.last } else { first };
-            before.age_mark.saturating_add(last.saturating_sub(from))
-        });
+    pub(super) fn push(&mut self, chunk: Chunk, episode: u64, recorded: Duration) -> Chunk {
+        let (first, _, _) = chunk.summary();
         let wall_time = if self.uses_sim_time { wall_time() } else { first };
         let start = SegmentStart { number: self.next_number, logged: first, wall_time };
         self.next_number += 1;
         self.bytes += chunk.size() as u64;
-        self.segments.push_back(Segment { chunk, start, episode, last, age_mark });
+        self.segments.push_back(Segment { chunk, start, episode, recorded });
         let mut free = Chunk::default();
         while self.segments.len() > 1 {
-            let is_too_old = age_mark - self.segments[0].age_mark > nanos(self.limits.span);
+            let is_too_old = recorded - self.segments[0].recorded > self.limits.span;
             if !is_too_old && self.bytes <= self.limits.bytes {
                 break;
             }
@@ -82,6 +83,12 @@ impl SnapshotBuffer {
     /// The number of the segment that the pending messages will form.
     pub(super) fn next_number(&self) -> u64 {
         self.next_number
+    }
+
+    /// Notes that a snapshot has all segments of the buffer.
+    pub(super) fn mark_written(&mut self) {
+        self.has_overlapped |= self.first_number() < self.unwritten;
+        self.unwritten = self.next_number;
     }
 
     /// The segments of each episode.

@@ -138,7 +138,7 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
     for file in left_out {
         tell(RepairEvent::LeftOut(file.clone()));
     }
-    let text = description::text(folder, bag.metadata.as_ref(), &files)?;
+    let text = description::text(folder, bag.metadata.as_ref(), &files, &damage(bag, &files))?;
     let path = folder.join(metadata::NAME);
     if std::fs::read(&path).ok().as_deref() != Some(text.as_bytes()) {
         let original = description::write(&path, &text, is_recorded && bag.metadata.is_some())?;
@@ -148,6 +148,19 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
         }
     }
     Ok(())
+}
+
+/// The damage that readers could no longer see after the repair.
+fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
+    let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let mut found = Vec::new();
+    for file in bag.missing().into_iter().chain(bag.breaks_in_numbering()) {
+        found.push(format!("{} was missing at a repair", name(&file)));
+    }
+    for file in files.iter().filter(|file| file.fault_count > 0) {
+        found.push(format!("{} had corrupted bytes, so messages may be missing or altered", name(&file.path)));
+    }
+    found
 }
 
 /// Sorts files by time, and checks that they can be parts of one recording: such parts overlap by at most a second.

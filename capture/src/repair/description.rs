@@ -1,4 +1,5 @@
-//! Updates `metadata.yaml` after a repair. Counts, times and the lists of files and topics change; other keys stay.
+//! Updates `metadata.yaml` after a repair. Counts, times and the lists of files and topics change, and
+//! `custom_data` notes the damage. Other keys stay.
 
 use crate::check::contents::{Contents, TopicContents};
 use crate::error::{at, Error, Result};
@@ -8,6 +9,7 @@ use crate::file::replace::{beside, replace};
 use crate::read::bag::folder_of;
 use crate::read::metadata::{self, Metadata, TOP};
 use crate::read::store::{embedded_metadata, has_compressed_messages};
+use crate::record::report::INCOMPLETE;
 use crate::topic::profile;
 use crate::topic::yaml::{self, Node};
 use std::collections::BTreeMap;
@@ -17,13 +19,14 @@ use std::path::{Path, PathBuf};
 const PROFILES_AS_LIST: u32 = 9;
 
 /// The new text of `metadata.yaml` for `files`, which must not be empty. The text is parsed again to verify it.
-pub(super) fn text(folder: &Path, before: Option<&Metadata>, files: &[Contents]) -> Result<String> {
+pub(super) fn text(folder: &Path, before: Option<&Metadata>, files: &[Contents], damage: &[String]) -> Result<String> {
     let mut root = before.map_or_else(|| fresh(files), |before| Ok(before.0.root.clone()))?;
     let mut top = root.at(TOP).clone();
     let messages = files.iter().map(Contents::messages).sum();
     set_totals(&mut top, files.iter().fold(None, |times, file| span(times, file.times)), messages);
     set_topics(&mut top, files);
     set_files(&mut top, folder, files);
+    note_damage(&mut top, damage);
     root.set(TOP, top);
     let text = root.document();
     let is_right = |read: Metadata| {
@@ -86,6 +89,23 @@ fn fresh(files: &[Contents]) -> Result<Node> {
         }
     }
     Ok(Node::map([(TOP, top)]))
+}
+
+fn note_damage(top: &mut Node, damage: &[String]) {
+    if damage.is_empty() {
+        return;
+    }
+    let mut notes = top.at("custom_data").clone();
+    let mut reasons: Vec<_> = notes.at(INCOMPLETE).text().split_terminator("; ").collect();
+    for reason in damage {
+        // A killed repair may have noted it.
+        if !reasons.contains(&reason.as_str()) {
+            reasons.push(reason);
+        }
+    }
+    let text = reasons.join("; ");
+    notes.set(INCOMPLETE, Node::Text(text));
+    top.set("custom_data", notes);
 }
 
 fn set_totals(node: &mut Node, times: Option<(u64, u64)>, messages: u64) {

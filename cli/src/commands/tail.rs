@@ -13,7 +13,7 @@ use shoal_capture::{full_topic, Decoders, Feed, Message, Next};
 use shoal_rmw::Outcome;
 use std::collections::HashMap;
 use std::fs::File;
-use std::io::{stdin, stdout, BufWriter, Write};
+use std::io::{stderr, stdin, stdout, BufWriter, Write};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -78,9 +78,7 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     loop {
         let budget = options.timeout.map(|timeout| timeout.saturating_sub(last_printed.elapsed()));
         let next = follower.next(budget)?;
-        for warning in follower.take_warnings() {
-            eprintln!("{}", plain(&warning));
-        }
+        print_warnings(follower.take_warnings());
         let outcome = match next {
             Next::Message(message) => {
                 let topic = &message.channel.topic;
@@ -97,6 +95,7 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             writeln!(out, "{}", json!({ "outcome": name(outcome) }))?;
         }
         let file = options.file.iter().map(|file| file.display().to_string()).collect::<Vec<_>>().join(" ");
+        print_gaps(&follower, options);
         for topic in &unseen {
             eprintln!("{}", plain(&format!("{file} has no message of {topic}; `shoal info {file}` lists its topics")));
         }
@@ -124,18 +123,35 @@ fn serve(follower: &mut Feed, options: &Options) -> Result<(), Problem> {
     // `Stdout` would search each message for line breaks.
     let mut out = BufWriter::with_capacity(1 << 16, File::from(stdout().as_fd().try_clone_to_owned()?));
     frames::end(&mut out, Ok(name(Outcome::Ready)))?;
+    let mut has_ended = false;
     for _ in stdin().lines().map_while(Result::ok) {
         let end = loop {
             match follower.try_next() {
                 Ok(Next::Message(message)) if !options.selects(&message.channel.topic) => {}
                 Ok(Next::Message(message)) => frames::message(&mut out, &message)?,
-                Ok(Next::Nothing(outcome)) => break Ok(name(outcome)),
+                Ok(Next::Nothing(outcome)) => break Ok(outcome),
                 Err(error) => break Err(error.to_string()),
             }
         };
-        frames::end(&mut out, end)?;
+        print_warnings(follower.take_warnings());
+        if !has_ended && matches!(end, Ok(Outcome::EndOfStream | Outcome::Broken)) {
+            has_ended = true;
+            print_gaps(follower, options);
+        }
+        frames::end(&mut out, end.map(name))?;
     }
     Ok(())
+}
+
+fn print_gaps(follower: &Feed, options: &Options) {
+    print_warnings(follower.gaps(|topic| options.selects(topic)));
+}
+
+fn print_warnings(warnings: Vec<String>) {
+    for warning in warnings {
+        // A program that follows a bag may have closed its standard error.
+        let _ = writeln!(stderr(), "{}", plain(&warning));
+    }
 }
 
 /// Whether a topic has this name. The first slash may be left out.

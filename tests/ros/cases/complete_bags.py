@@ -159,6 +159,15 @@ def the_episodes_of_a_simulation_are_read_one_after_the_other(t: Trial) -> None:
 
 @case(limit=120)
 def a_wall_clock_that_is_set_back_does_not_change_the_order_of_a_bag(t: Trial) -> None:
+    record_across_a_step_of_the_clock(t, -3600)
+
+
+@case(limit=120)
+def a_wall_clock_that_is_set_forward_does_not_empty_a_snapshot(t: Trial) -> None:
+    record_across_a_step_of_the_clock(t, 3600, is_snapshot=True)
+
+
+def record_across_a_step_of_the_clock(t: Trial, seconds: int, is_snapshot: bool = False) -> None:
     def talker(me: Me) -> None:
         ros.start("talker")
         publish = ros.numbers("/count")
@@ -168,25 +177,28 @@ def a_wall_clock_that_is_set_back_does_not_change_the_order_of_a_bag(t: Trial) -
             me.tell(True)
 
     plugin_only()
-    library = os.path.join(t.work, "libclock_back.so")
-    sources = [str(Path(ROOT, "tests/c", name)) for name in ("step_clock.c", "clock_back_on_signal.c")]
+    library = os.path.join(t.work, "libstep_clock.so")
+    sources = [str(Path(ROOT, "tests/c", name)) for name in ("step_clock.c", "step_clock_on_signal.c")]
     plain = {name: value for name, value in os.environ.items() if name != "LD_PRELOAD"}
     subprocess.run(["cc", "-shared", "-fPIC", "-o", library, *sources], env=plain, check=True)
     actor = t.fork(talker)
     actor.expect(60)
     bag = os.path.join(t.work, "bag")
-    line, variables = shoal.command("record", "/count", "-o", bag, "--commands", "--quiet")
-    recorder = subprocess.Popen(line, env={**variables, "LD_PRELOAD": library}, text=True,
+    options = ["--snapshot=1000"] if is_snapshot else []
+    line, variables = shoal.command("record", "/count", "-o", bag, "--commands", "--quiet", *options)
+    recorder = subprocess.Popen(line, env={**variables, "LD_PRELOAD": library, "CLOCK_STEP": str(seconds)}, text=True,
                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     assert recorder.stdin and recorder.stdout and recorder.stderr
     for number in range(6):
         # The answer comes when the recorder has taken the earlier messages.
-        print("join", file=recorder.stdin, flush=True)
+        print("flush 60" if is_snapshot else "join", file=recorder.stdin, flush=True)
         recorder.stdout.readline()
         if number == 3:
             recorder.send_signal(signal.SIGWINCH)
-            said = recorder.stderr.readline() + recorder.stderr.readline()
-            t.check("the wall clock went back" in said, f"the recorder reports: {said}")
+            said = recorder.stderr.readline()
+            if seconds < 0:
+                said += recorder.stderr.readline()
+                t.check("the wall clock went back" in said, f"the recorder reports: {said}")
         actor.ask(number, 60)
-    recorder.communicate()
+    recorder.communicate("snapshot\n" if is_snapshot else "")
     t.equal(numbers_in(t, bag, "/count"), list(range(6)), "what was recorded")

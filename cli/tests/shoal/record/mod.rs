@@ -10,6 +10,7 @@ mod ending;
 mod filtered;
 mod flushing;
 mod following;
+mod gaps;
 mod joining;
 mod journals;
 mod late_joiners;

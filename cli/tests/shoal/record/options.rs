@@ -165,6 +165,24 @@ fn a_snapshot_is_split_before_a_file_is_as_large_as_it_may_be() {
 }
 
 #[test]
+fn the_limit_on_files_removes_no_part_of_the_newest_snapshot() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let shoal = robot.shoal(&["record", "/t", "-o", "bag", "--commands", "--snapshot=1000", "--max-bag-files=1"]);
+    let mut recorder = Commanded::start(through(&["prlimit", "--fsize=4000000"], &shoal));
+    for number in 0..100 {
+        assert!(publisher.publish(&Number(number, 100_000)).is_ok());
+    }
+    recorder.ask("snapshot");
+    let first = files(&robot.bag());
+    let found: Vec<_> = first.iter().flat_map(|file| numbers(file, "/t")).collect();
+    assert_eq!(found, (0..100).collect::<Vec<_>>());
+    recorder.ask("snapshot");
+    recorder.finish();
+    assert!(!first.iter().any(|file| file.exists()), "the second snapshot replaces the first");
+}
+
+#[test]
 fn options_of_ros2_bag_choose_what_is_recorded() {
     const TOPICS: [&str; 5] = ["/a", "/b", "/_hidden", "/add/_service_event", "/fib/_action/status"];
     let robot = Robot::new();

@@ -1,0 +1,48 @@
+//! Warnings of what bags lack or have twice, as far as their folders and their `metadata.yaml` show it.
+
+use super::bag::Bag;
+use crate::record::report::{Losses, CLOCK_RESETS, INCOMPLETE, SNAPSHOTS_OVERLAP};
+use std::collections::BTreeSet;
+
+/// The warnings for a reader of the selected topics of these bags.
+pub(crate) fn of_bags(bags: &[Bag], is_selected: impl Fn(&str) -> bool) -> Vec<String> {
+    let is_merged = bags.iter().map(|bag| bag.tracks.len()).sum::<usize>() > 1;
+    let mut warnings = Vec::new();
+    // Several files of one bag have the same notes.
+    let mut folders = BTreeSet::new();
+    for bag in bags.iter().filter(|bag| folders.insert((bag.notes_folder(), bag.folder.is_some()))) {
+        let notes = bag.notes();
+        let Losses { dropped, failed } = Losses::of_notes(&notes);
+        let dropped = dropped.into_iter().map(|(name, count)| (name, format!("the recorder has lost {count}")));
+        for (name, why) in dropped.chain(failed).filter(|(name, _)| is_selected(name)) {
+            warnings.push(format!("the bag lacks messages of {name}: {why}"));
+        }
+        warnings.extend(of_whole_bag(bag, "the bag"));
+        for file in &bag.unlisted {
+            warnings.push(format!("{} is not read: metadata.yaml does not list it", file.display()));
+        }
+        if is_merged && !notes.at(CLOCK_RESETS).is_nothing() {
+            let text = "the recorder's clock was set back, so merging several inputs by time may mix the episodes; \
+                        name one bag, or the files of one episode";
+            warnings.push(text.into());
+        }
+    }
+    warnings
+}
+
+/// The warnings that concern all topics of a bag, which they call `name`.
+pub(crate) fn of_whole_bag(bag: &Bag, name: &str) -> Vec<String> {
+    let notes = bag.notes();
+    let mut warnings = Vec::new();
+    let reason = notes.at(INCOMPLETE).text();
+    if !reason.is_empty() {
+        warnings.push(format!("{name} is incomplete: {reason}"));
+    }
+    for file in bag.breaks_in_numbering() {
+        warnings.push(format!("{name} is incomplete: it has no {}, but later files", file.display()));
+    }
+    if bag.files().count() > 1 && !notes.at(SNAPSHOTS_OVERLAP).is_nothing() {
+        warnings.push(format!("{name} may have messages twice, because snapshots overlap; to read one, name its file"));
+    }
+    warnings
+}

@@ -1,0 +1,144 @@
+//! Each tool tells the user if a bag lacks messages, has them twice, or is read in the wrong order.
+
+use super::robot::{clock, files, latched, number, publish, Commanded, Number, Robot};
+use nix::sys::signal::Signal;
+use shoal_rmw::{Publisher, Qos, TypeInfo};
+
+/// Records three files, each with one message of `/t`.
+fn three_files(options: &[&str]) -> Robot {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record_on_command(&[&["/t"], options].concat());
+    for number in 0..3 {
+        if number > 0 {
+            recorder.ask("split");
+        }
+        publisher.publish(&Number(number, 100_000)).expect("publishing works");
+    }
+    recorder.finish();
+    robot
+}
+
+/// What `play`, `tail`, `info` and `diff` print for a bag or a file.
+fn outputs(robot: &Robot, input: &str) -> [String; 4] {
+    [&["play", "--rate=1000", input][..], &["tail", input], &["info", input], &["diff", input, input]]
+        .map(|line| robot.says(line))
+}
+
+#[track_caller]
+fn all_say(robot: &Robot, input: &str, text: &str) {
+    for said in outputs(robot, input) {
+        assert!(said.contains(text), "{said}");
+    }
+}
+
+#[test]
+fn the_losses_of_the_recorder_are_reported_for_a_bag_and_for_one_of_its_files() {
+    let robot = three_files(&["--custom-data", "not recorded /t=no memory", "incomplete=cut off"]);
+    for input in ["bag", "bag/bag_1.mcap"] {
+        all_say(&robot, input, "no memory");
+        all_say(&robot, input, "is incomplete: cut off");
+    }
+    assert!(!robot.says(&["tail", "bag", "--topic=/other"]).contains("no memory"));
+}
+
+#[test]
+fn a_file_that_the_metadata_does_not_list_is_reported() {
+    let robot = three_files(&[]);
+    std::fs::copy(&files(&robot.bag())[0], robot.bag().join("other.mcap")).expect("a copy");
+    all_say(&robot, "bag", "metadata.yaml does not list it");
+}
+
+#[test]
+fn a_missing_file_is_reported_without_metadata_and_after_a_repair() {
+    for has_metadata in [true, false] {
+        let robot = three_files(&[]);
+        std::fs::remove_file(&files(&robot.bag())[1]).expect("it is there");
+        if !has_metadata {
+            std::fs::remove_file(robot.bag().join("metadata.yaml")).expect("it is there");
+            all_say(&robot, "bag", "bag_1.mcap");
+        }
+        robot.says(&["repair", "bag"]);
+        all_say(&robot, "bag", "bag_1.mcap");
+    }
+}
+
+#[test]
+fn corrupted_bytes_are_still_reported_after_a_repair() {
+    let robot = three_files(&[]);
+    let file = &files(&robot.bag())[1];
+    let mut bytes = std::fs::read(file).expect("it is there");
+    bytes[50_000] ^= 1;
+    std::fs::write(file, bytes).expect("it can be written");
+    robot.says(&["repair", "bag"]);
+    all_say(&robot, "bag", "bag_1.mcap had corrupted bytes");
+}
+
+#[test]
+fn snapshots_that_overlap_are_reported() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record_on_command(&["/t", "--snapshot=1000"]);
+    publish(&publisher, 0..3);
+    recorder.ask("snapshot");
+    recorder.ask("snapshot");
+    recorder.finish();
+    all_say(&robot, "bag", "snapshots overlap");
+    assert!(!outputs(&robot, "bag/bag_1.mcap").concat().contains("overlap"));
+    for command in ["play", "tail"] {
+        let said = robot.says(&[command, "bag/bag_0.mcap", "bag/bag_1.mcap"]);
+        assert_eq!(said.matches("have the same messages of /t").count(), 1, "{said}");
+    }
+}
+
+#[test]
+fn a_merge_that_mixes_episodes_is_reported() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record_on_command(&["/t", "--use-sim-time"]);
+    for (number, second) in (0..).zip([5, 6, 5]) {
+        publish(&time, second..second + 1);
+        publish(&publisher, number..number + 1);
+    }
+    recorder.finish();
+    for command in ["play", "tail"] {
+        let said = robot.says(&[command, "bag/bag_0.mcap", "bag/bag_1.mcap"]);
+        assert!(said.contains("may mix the episodes"), "{said}");
+        assert!(!robot.says(&[command, "bag"]).contains("episodes"));
+    }
+}
+
+#[test]
+fn a_recorder_that_takes_no_messages_says_so_when_it_saves() {
+    for mode in ["--black-box=30", "--snapshot=30"] {
+        for (option, reason) in [("--use-sim-time", "has no time from /clock"), ("--start-paused", "is paused")] {
+            let robot = Robot::new();
+            let _publisher = robot.publisher("/t", Qos::default());
+            let mut recording = robot.record(&["/t", mode, option]);
+            recording.hear("records /t");
+            recording.signal(Signal::SIGUSR1);
+            recording.hear(reason);
+        }
+    }
+}
+
+#[test]
+fn the_recorder_warns_when_it_gives_up_the_static_transforms_of_a_publisher_that_has_left() {
+    for (publishers, warnings) in [(17, 0), (20, 1)] {
+        let robot = Robot::new();
+        let mut command = robot.shoal(&["record", "-o", "bag", "--commands", "/tf_static"]);
+        let log = robot.folder.join("log");
+        command.stderr(std::fs::File::create(&log).expect("a file"));
+        let mut recorder = Commanded::start(command);
+        for _ in 0..publishers {
+            let transforms = TypeInfo { name: "tf2_msgs/msg/TFMessage".into(), ..number() };
+            let publisher = Publisher::new(&robot.node, "/tf_static", transforms, latched(1)).expect("a publisher");
+            publish(&publisher, 0..1);
+            recorder.ask("join");
+        }
+        recorder.finish();
+        let said = std::fs::read_to_string(log).expect("the log");
+        assert_eq!(said.matches("publishers of /tf_static have left").count(), warnings, "{said}");
+    }
+}
