@@ -5,9 +5,13 @@ use shoal_bridge_core::local::outbound::BACKLOG_WARNING;
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
 
+/// Every node has a history with a lifespan on this topic, and an older log line does no harm.
+pub(crate) const LOG_TOPIC: &str = "/rosout";
+
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Deviation {
     LongerLifespan,
+    LongerLocalLifespan,
     HistoryInQueue,
     UnnoticedRestart,
     SharedLiveliness,
@@ -23,6 +27,10 @@ impl Deviation {
             Self::LongerLifespan => {
                 "a message has reached DDS late, and its lifespan begins again there. So a DDS reader may get it at up \
                  to twice that age. Check the stamp in the reader"
+            }
+            Self::LongerLocalLifespan => {
+                "a message has come from DDS late, and its lifespan or max-age begins again here. So a slow \
+                 subscription may take it at up to twice that age. Check the stamp in the subscription"
             }
             Self::HistoryInQueue => {
                 "a late joiner's history has come while another subscription had unread messages, and may replace \
@@ -41,8 +49,9 @@ impl Deviation {
                  lease duration, so that Fast DDS reports the assertions"
             }
             Self::DelayedBestEffort => {
-                "a best-effort subscription has got messages late, because it shares them with a reliable subscription \
-                 that has waited for a lost one. Make all subscriptions best effort, or set max-age"
+                "a best-effort subscription has got messages late or not at all, because it shares them with a \
+                 reliable subscription that has waited for a lost one, or has just joined. Make all subscriptions \
+                 best effort, or set max-age"
             }
             Self::BacklogForNewReader => BACKLOG_WARNING,
             Self::WithheldFromNewReader => {

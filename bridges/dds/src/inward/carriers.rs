@@ -29,6 +29,8 @@ pub(super) struct Delivery {
 #[derive(Default)]
 pub(super) struct Carriers {
     volatile: Option<Gid>,
+    /// The volatile carrier before this one.
+    former: Option<Gid>,
     latched: Vec<Gid>,
     /// The latched carriers are reliable, and will get what the volatile carrier skips.
     is_volatile_lossy: bool,
@@ -68,6 +70,7 @@ impl Carriers {
         });
         if self.volatile != volatile.first().copied() {
             self.first_volatile = None;
+            self.former = self.volatile.filter(|former| readers.iter().any(|(gid, _)| gid == former));
         }
         self.volatile = volatile.first().copied();
         self.latched = latched;
@@ -82,8 +85,11 @@ impl Carriers {
         self.received.get(&reader).is_some_and(|last| sequence <= *last)
     }
 
-    pub(super) fn is_volatile(&self, reader: Gid) -> bool {
-        self.volatile == Some(reader)
+    /// Whether a reader carries this message for the volatile subscriptions. The writer may not have discovered a new
+    /// carrier yet. So the former one goes on until the new one receives a message, unless it would leave a gap.
+    pub(super) fn is_volatile(&self, reader: Gid, sequence: u64) -> bool {
+        let is_handover = self.former == Some(reader) && self.first_volatile.is_none() && !self.keeps_history;
+        self.volatile == Some(reader) || is_handover && sequence == self.last_live.saturating_add(1)
     }
 
     pub(super) fn has_latched(&self) -> bool {
@@ -133,8 +139,8 @@ impl Carriers {
     /// Records that a reader has received a message. `None`: this copy is not published.
     pub(super) fn receive(&mut self, reader: Gid, sequence: u64) -> Option<Delivery> {
         self.received.insert(reader, sequence);
-        let is_volatile = self.volatile == Some(reader);
-        if is_volatile {
+        let is_volatile = self.is_volatile(reader, sequence);
+        if self.volatile == Some(reader) {
             self.first_volatile.get_or_insert(sequence);
         }
         if is_volatile && self.is_volatile_lossy && sequence.saturating_sub(self.last) > 1 {

@@ -9,7 +9,7 @@ use super::carriers::{is_latched, Carriers, Delivery};
 use super::counted::Counted;
 use super::forwarded::{depth_for, Forwarded, MAX_DEPTH};
 use super::incarnation::Incarnation;
-use crate::deviations::{Deviation, Deviations};
+use crate::deviations::{Deviation, Deviations, LOG_TOPIC};
 use crate::entity::SampleInfo;
 use crate::error::Result;
 use crate::losses::Losses;
@@ -74,6 +74,8 @@ pub(super) struct StandIn {
     /// The losses of volatile subscriptions that are not in their lost event yet.
     volatile_losses: u64,
     volatile_subscriptions: Vec<Gid>,
+    /// The depth of the deepest subscription.
+    deepest: u32,
     /// Each with its depth.
     latched_subscriptions: Vec<(Gid, u64)>,
     best_effort_subscriptions: Vec<Gid>,
@@ -117,6 +119,7 @@ impl StandIn {
             volatile_losses: 0,
             volatile_subscriptions: Vec::new(),
             best_effort_subscriptions: Vec::new(),
+            deepest: 0,
             latched_subscriptions: Vec::new(),
             awaited: None,
             was_live: false,
@@ -149,7 +152,8 @@ impl StandIn {
         let had_carriers = !self.carriers.is_empty();
         let had_volatile = self.carriers.has_volatile();
         self.carriers.choose(&matching);
-        self.proxy.set_deepest_subscription(matching.iter().map(|(_, qos)| qos.depth).max().unwrap_or(0));
+        self.deepest = matching.iter().map(|(_, qos)| qos.depth).max().unwrap_or(0);
+        self.proxy.set_deepest_subscription(self.deepest);
         let volatile = matching.iter().filter(|(_, qos)| !is_latched(qos));
         self.volatile_subscriptions = volatile.map(|(gid, _)| *gid).collect();
         let latched = matching.iter().filter(|(_, qos)| is_latched(qos));
@@ -203,7 +207,7 @@ impl StandIn {
     /// Publishes a message that the DDS reader of the subscription `reader` has received, unless it is a duplicate.
     pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
         let sequence = info.sequence;
-        let is_volatile = self.carriers.is_volatile(reader);
+        let is_volatile = self.carriers.is_volatile(reader, sequence);
         self.count_interruption(now, sequence, is_volatile);
         if self.incarnation.observe(&info, self.carriers.has_gone_back(reader, sequence), is_volatile) {
             self.resumes_after = None;
@@ -262,6 +266,9 @@ impl StandIn {
                 self.transit.is_old(now, wall(), source_timestamp, max_age)
             }
         });
+        if !is_late {
+            self.check_lifespan(now, source_timestamp);
+        }
         let origin = self.incarnation.origin();
         let relayed = Relayed { origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
         if self.forwarded.is_some() && !is_late {
@@ -282,6 +289,13 @@ impl StandIn {
         self.count(now, traffic, if is_late { "they were older than max-age" } else { UNPUBLISHED });
         if sequence == self.carriers.last && is_latched(self.qos()) {
             self.newest = (traffic.dropped == 0).then_some((relayed, message));
+        }
+    }
+
+    fn check_lifespan(&mut self, now: Time, source_timestamp: i64) {
+        let Some(lifespan) = span(self.qos().lifespan) else { return };
+        if self.proxy.endpoint().name != LOG_TOPIC && self.transit.is_old(now, wall(), source_timestamp, lifespan / 4) {
+            self.report(now, Deviation::LongerLocalLifespan);
         }
     }
 
@@ -359,7 +373,10 @@ impl StandIn {
         let depth = depth_for(sequence, message.0.len());
         if forwarded.note_message(sequence) && depth != MAX_DEPTH {
             match self.admission.proxy(&self.node, self.proxy.endpoint(), depth) {
-                Ok(shallower) => self.proxy = shallower,
+                Ok(shallower) => {
+                    self.proxy = shallower;
+                    self.proxy.set_deepest_subscription(self.deepest);
+                }
                 Err(reason) => log::warn!("{:?} keeps a long history: {reason}", self.proxy.endpoint().name),
             }
         }
@@ -410,6 +427,9 @@ impl StandIn {
         self.count(now, traffic, UNPUBLISHED);
         let history = self.forwarded.as_mut().map(|forwarded| forwarded.expire(now));
         self.publish_all(now, history.unwrap_or_default());
+        if self.awaited.take_if(|(_, since)| now - *since > NOTABLE_DELAY).is_some() {
+            self.report(now, Deviation::DelayedBestEffort);
+        }
         if self.repeats_since.is_some_and(|since| now - since >= LONGEST_REPETITION) {
             self.repeats_since = None;
             self.report(now, Deviation::UnnoticedRestart);

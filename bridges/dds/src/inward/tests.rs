@@ -503,3 +503,31 @@ fn as_many_messages_wait_for_memory_as_the_deepest_subscription_keeps() {
         }
     });
 }
+
+#[test]
+fn a_best_effort_subscription_keeps_its_messages_while_the_writer_discovers_a_reliable_one() {
+    const RELIABLE: Gid = Gid([2; 16]);
+    let mut bridge = Bridge::new(Qos { reliability: Reliability::BestEffort, ..depth(10) });
+    let writer = endpoint(Kind::Publisher, depth(10));
+    bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false).expect("a stand-in");
+    let topic = bridge.inward.topic("/t");
+    topic.lock().add_reader(RELIABLE, depth(10));
+    assert_eq!(bridge.receive(&[(1, 1), (2, 2), (4, 4)]), [1, 2], "the reliable reader may still get 3");
+    assert!(!bridge.has_reported(100, Deviation::DelayedBestEffort));
+    assert!(bridge.has_reported(5000, Deviation::DelayedBestEffort));
+    for number in 2..=4 {
+        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+        topic.lock().receive(at(5000), RELIABLE, info, payload(number));
+    }
+    assert_eq!((bridge.receive(&[]), bridge.lost()), (vec![3, 4], [0, 0]));
+}
+
+#[test]
+fn a_lifespan_that_begins_again_for_an_old_message_is_reported() {
+    for (age, is_reported) in [(0.0, false), (900.0, true)] {
+        let mut bridge = Bridge::new(Qos { lifespan: 1_000_000_000_000, ..depth(10) });
+        bridge.discover_writer();
+        bridge.receive_one(1, ((shoal_bridge_core::time::wall() - age) * 1e9) as i64, payload(1));
+        assert_eq!(bridge.has_reported(1, Deviation::LongerLocalLifespan), is_reported);
+    }
+}

@@ -4,7 +4,7 @@ use super::backlog::Backlog;
 use super::departed::Departed;
 use super::mirror::Mirror;
 use super::reader_id::ReaderId;
-use crate::deviations::{Deviation, Deviations};
+use crate::deviations::{Deviation, Deviations, LOG_TOPIC};
 use crate::entity::{Guid, WRITER_DISCOVERY};
 use crate::error::Result;
 use crate::ledger::{Ledger, Section};
@@ -37,9 +37,6 @@ const RETRY: Duration = Duration::from_millis(10);
 
 /// How often a writer checks whether its links have room again.
 const CONGESTION_POLL: Duration = Duration::from_millis(1);
-
-/// Every node has a history with a lifespan on this topic, and an older log line does no harm.
-const LOG_TOPIC: &str = "/rosout";
 
 /// The state that all publishers of a topic share.
 pub(super) struct Shared {
