@@ -180,6 +180,15 @@ impl Bridge {
             let may_recover = entity.matches_any_qos().is_some_and(|(old, requested)| differs(old, requested));
             // A new relay would lose the unsent messages, such as the last ones of the publisher that has just left.
             let gets_qos = must_weaken || may_recover && self.senders.is_drained(entity);
+            if let Some(endpoint) = entity.token.endpoint.as_ref().filter(|_| must_weaken) {
+                if !self.senders.is_drained(entity) {
+                    log::warn!(
+                        "{:?}: a subscription on rmw_zenoh_cpp may miss the messages that were waiting for it, because \
+                         a publisher with a weaker QoS has joined. Give the publishers the same QoS",
+                        endpoint.name
+                    );
+                }
+            }
             if may_recover && !gets_qos {
                 self.network.deferred = least([self.network.deferred, Some(Instant::now() + TICK)]);
             }

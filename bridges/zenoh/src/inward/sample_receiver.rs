@@ -273,7 +273,10 @@ impl SampleReceiver {
 
     pub(super) fn remove(&self, gid: &Gid) {
         let state = &mut *self.shared.lock();
-        let Some(stream) = state.streams.remove(gid) else { return };
+        let Some(mut stream) = state.streams.remove(gid) else { return };
+        // The publisher's last messages may still wait for the history of another publisher.
+        let held = stream.order.release();
+        stream.publish(held, &self.shared.inbox);
         // The stand-in counts the waiting messages as lost when it ends.
         stream.note_tally_without(0);
         // Remember the key of the history, because the publisher may get a new stand-in.

@@ -28,10 +28,19 @@ pub(crate) struct SampleReceivers {
     topics: HashMap<String, Topic>,
     /// When to try again to publish the messages that wait for room.
     retry_at: Option<Time>,
+    /// The keys of the topics that have a subscription but no receiver, because only bridges send them.
+    only_fed: HashSet<String>,
 }
 
 impl SampleReceivers {
     pub(crate) fn add(&mut self, session: &Session, key: &str, gid: Gid, target: Target) {
+        if self.only_fed.remove(key) {
+            log::warn!(
+                "a publisher on rmw_zenoh_cpp has joined {:?}, which only bridges have sent so far. So its first \
+                 volatile messages may be lost; let it wait for two seconds before it publishes",
+                target.stand_in.lock().proxy.endpoint().name
+            );
+        }
         let topic = self.topics.entry(key.to_owned()).or_default();
         if let Some(receiver) = &mut topic.receiver {
             receiver.add(session, gid, &target);
@@ -61,11 +70,14 @@ impl SampleReceivers {
     /// is received only once an `rmw_zenoh_cpp` publisher is known: otherwise only those bridges' copies for
     /// `rmw_zenoh_cpp` would arrive, as duplicates.
     pub(crate) fn follow(&mut self, session: &Session, exports: &Exports, fed: &HashSet<String>, inbox: &Inbox) {
+        self.only_fed.clear();
         for key in exports.read.keys() {
-            self.topics.entry(key.clone()).or_default();
+            if self.topics.entry(key.clone()).or_default().publishers.is_empty() && fed.contains(key) {
+                self.only_fed.insert(key.clone());
+            }
         }
         self.topics.retain(|key, topic| {
-            let is_wanted = exports.read.contains_key(key) && (!topic.publishers.is_empty() || !fed.contains(key));
+            let is_wanted = exports.read.contains_key(key) && !self.only_fed.contains(key);
             match (is_wanted, topic.receiver.is_some()) {
                 (true, false) => topic.open(session, key, inbox),
                 (false, true) => topic.close(),

@@ -266,10 +266,17 @@ impl Publication {
         exports: &Exports,
         relay: &Relay,
     ) -> Result<Transport> {
+        let joined = self.local.join_points.values().copied().min().unwrap_or(0);
         let Some(sender) = exports.sender(&self.local.progress.gid, &destination.token, self.local.qos) else {
+            if !exports.knows(&self.local.progress.gid) && self.local.progress.head > joined {
+                turn.outbox.links.warn_once(format!(
+                    "{:?}: the messages of a publisher that has ended at once do not cross, because a rule may deny \
+                     its unknown node",
+                    destination.name
+                ));
+            }
             return Ok(Transport::Hidden);
         };
-        let joined = self.local.join_points.values().copied().min().unwrap_or(0);
         let kept = history(&self.local.qos);
         let reads_journal = |relay: &Relay| is_lossless(relay.qos()) && history(relay.qos()) > 0;
         if self.local.progress.journal.is_some() && joined > kept && self.local.relays(turn.relays).any(reads_journal) {

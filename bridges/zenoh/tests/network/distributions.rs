@@ -88,3 +88,33 @@ fn the_last_messages_of_a_weaker_publisher_cross_before_the_subscription_gets_it
     let shown = || graph::endpoints(robot.node.context(), Kind::Subscription, "/t").expect("the graph").pop();
     until("the requested QoS", || shown().filter(|shown| shown.qos == latched(10)));
 }
+
+#[test]
+fn messages_that_are_lost_when_a_subscription_is_weakened_are_reported() {
+    let endpoint = endpoint();
+    let peer = Peer::listen(&endpoint);
+    let robot = Computer::new("robot", ["--connect", &endpoint], &["--topic", "/t,rate=0.001"]);
+    let listener = peer.listener("/t", depth(10));
+    let reliable = publisher(&robot.node, "/t", depth(10));
+    until_matched(&reliable, 1);
+    send(&reliable, [1]);
+    until("the first message", || listener.bodies().pop());
+    send(&reliable, [2]);
+    let _weaker = publisher(&robot.node, "/t", Qos { reliability: Reliability::BestEffort, ..depth(10) });
+    robot.bridge.as_ref().expect("it runs").until_said("may miss the messages that were waiting");
+}
+
+#[test]
+fn a_publisher_on_a_topic_that_only_bridges_have_sent_is_reported() {
+    let endpoint = endpoint();
+    let peer = Peer::listen(&endpoint);
+    let [robot, laptop] = ["robot", "laptop"].map(|name| Computer::new(name, ["--connect", &endpoint], &[]));
+    let _subscription = subscription(&robot.node, "/t", depth(10));
+    let probe = peer.session.declare_publisher(peer.key("/t")).wait().expect("a publisher");
+    let is_heard = || probe.matching_status().wait().expect("a status").matching();
+    until("the subscriber", || is_heard().then_some(()));
+    let _bridged = publisher(&laptop.node, "/t", depth(10));
+    until("the end of the subscriber", || (!is_heard()).then_some(()));
+    let _talker = peer.talker("/t", depth(10));
+    robot.bridge.as_ref().expect("it runs").until_said("its first volatile messages may be lost");
+}

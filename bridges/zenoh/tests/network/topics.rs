@@ -162,3 +162,20 @@ fn a_subscription_that_has_stopped_reading_does_not_hold_up_the_other_topics_of_
         take_all(&stopped).contains(&vec![3]).then_some(())
     });
 }
+
+#[test]
+fn the_last_message_of_a_latched_publisher_arrives_while_another_history_is_awaited() {
+    use zenoh::Wait;
+    let scene = scene();
+    let subscription = subscription(&node(&scene.context, "near"), "/log", latched(10));
+    let mut talker = scene.peer.talker("/log", latched(10));
+    talker.say(&[1]);
+    assert_eq!(until_taken(&subscription, 1), [[1]]);
+    let stopped = shoal_bridge::format::history::of_source(&scene.peer.key("/log"), "a1", 1);
+    let queries = scene.peer.session.declare_queryable(stopped.clone()).wait().expect("a queryable");
+    let _token = scene.peer.declare(&stopped);
+    let _unanswered = until("the query for the history", || queries.try_recv().expect("the session"));
+    talker.say(&[2]);
+    drop(talker);
+    assert_eq!(until_taken(&subscription, 1), [[2]]);
+}

@@ -154,4 +154,5 @@ fn denied_parameters_stay_hidden_if_their_node_leaves_before_the_bridge_sees_it(
     assert_eq!(until_taken(&other, 1), [[1]]);
     send(&allowed, [2]);
     assert_eq!(until_taken(&events, 1), [[2]]);
+    pair.robot.bridge.as_ref().expect("it runs").until_said("a rule may deny its unknown node");
 }
