@@ -29,7 +29,7 @@ pub(crate) struct BagWriter {
     /// The closed files that have not been removed.
     files: VecDeque<Closed>,
     /// How many files were removed.
-    removed: usize,
+    pub(crate) removed: usize,
     /// Which files stay. `None`: all.
     pub(crate) retention: Option<Retention>,
     /// The time from the first new message to the newest one. Files age by this time, so silence expires none.

@@ -168,9 +168,8 @@ impl FileSequence {
             // Other programs hold no lock, but a file that has a successor is no longer being written.
             let is_over = outcome != Outcome::TimedOut || !self.follower.knows_its_writer() && !self.later.is_empty();
             // The recorder creates the next file before it closes the current file.
-            let unlisted = || {
-                numbered(&self.path, 1).filter(|next| self.is_recorded() && (next.exists() || self.is_left_behind()))
-            };
+            let unlisted =
+                || numbered(&self.path, 1).filter(|next| self.is_recorded() && (is_own(next) || self.is_left_behind()));
             let Some(path) = is_over.then(|| self.later.front().cloned().or_else(unlisted)).flatten() else {
                 let is_broken = self.is_broken && outcome == Outcome::EndOfStream;
                 return Ok(Next::Nothing(if is_broken { Outcome::Broken } else { outcome }));

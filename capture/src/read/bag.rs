@@ -69,20 +69,27 @@ impl Bag {
     /// The `custom_data` of the bag, or of the bag that a single file belongs to.
     pub(crate) fn notes(&self) -> Node {
         let around = self.notes_folder().filter(|_| self.folder.is_none());
-        let of_folder = around.and_then(|folder| Metadata::read(folder).ok().flatten());
+        let name = self.files().next().and_then(|file| name_and_number(file)).map(|(name, _)| name);
+        let has_that_name = |file: &PathBuf| name_and_number(file).map(|(name, _)| name) == name;
+        let of_folder = around.and_then(|folder| {
+            let metadata = Metadata::read(folder).ok()??;
+            metadata.files(folder).iter().any(has_that_name).then_some(metadata)
+        });
         let metadata = self.metadata.as_ref().or(of_folder.as_ref());
         metadata.map_or(Node::Map(Vec::new()), |metadata| metadata.at("custom_data").clone())
     }
 
-    /// For a folder without `metadata.yaml`: the first missing file of each gap in the numbers of `shoal record`.
+    /// The first file of each gap in the numbers of `shoal record`.
     pub(crate) fn breaks_in_numbering(&self) -> Vec<PathBuf> {
-        let has_later = |file: &Path| {
-            let Some((name, number)) = name_and_number(file) else { return false };
-            self.files().filter_map(|other| name_and_number(other)).any(|other| other.0 == name && other.1 > number)
-        };
-        let ends = self.tracks.iter().filter_map(|track| track.last());
-        let before_gaps = ends.filter(|file| self.metadata.is_none() && has_later(file) && is_own(file));
-        before_gaps.filter_map(|file| numbered(file, 1)).filter(|next| !next.exists()).collect()
+        let mut files: Vec<_> = self.files().filter_map(|file| Some((name_and_number(file)?, file))).collect();
+        files.sort();
+        let mut missing = Vec::new();
+        for (((name, number), file), ((next_name, next), _)) in files.iter().zip(files.iter().skip(1)) {
+            if name == next_name && next - number > 1 && is_own(file) {
+                missing.extend(numbered(file, 1));
+            }
+        }
+        missing
     }
 
     /// Whether the recorder's clock was set back, so that the log times may begin again in a later file.

@@ -12,13 +12,15 @@ pub(crate) fn of_bags(bags: &[Bag], is_selected: impl Fn(&str) -> bool) -> Vec<S
     let mut folders = BTreeSet::new();
     for bag in bags.iter().filter(|bag| folders.insert((bag.notes_folder(), bag.folder.is_some()))) {
         let notes = bag.notes();
+        let folder = bag.notes_folder().filter(|_| bags.len() > 1);
+        let subject = folder.map_or("the bag".into(), |folder| format!("the bag {}", folder.display()));
         let Losses { dropped, failed } = Losses::of_notes(&notes);
         let dropped = dropped.into_iter().map(|(name, count)| (name, format!("the recorder has lost {count}")));
         for (name, why) in dropped.chain(failed).filter(|(name, _)| is_selected(name)) {
-            warnings.push(format!("the bag lacks messages of {name}: {why}"));
+            warnings.push(format!("{subject} lacks messages of {name}: {why}"));
         }
-        warnings.extend(of_whole_bag(bag, "the bag"));
-        for file in &bag.unlisted {
+        warnings.extend(of_whole_bag(bag, &subject));
+        for file in bag.unlisted.iter().filter(|file| !bags.iter().flat_map(Bag::files).any(|named| named == *file)) {
             warnings.push(format!("{} is not read: metadata.yaml does not list it", file.display()));
         }
         if is_merged && !notes.at(CLOCK_RESETS).is_nothing() {

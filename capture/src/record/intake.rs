@@ -119,10 +119,8 @@ impl Intake {
     }
 
     /// Call this when a snapshot or the black box is saved.
-    pub(super) fn warn_if_not_recording(&self, on_event: OnEvent<'_>) {
-        if self.is_paused {
-            on_event(Event::Warning("the recorder is paused, so it saves no message since the pause began".into()));
-        } else if self.clock.now().is_none() {
+    pub(super) fn warn_without_clock(&self, on_event: OnEvent<'_>) {
+        if self.clock.now().is_none() {
             on_event(Event::Warning("--use-sim-time has no time from /clock yet, so no message is saved".into()));
         }
     }

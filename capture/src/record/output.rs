@@ -53,6 +53,8 @@ pub(super) struct Output {
     newest_message: Option<Duration>,
     /// With this buffer, messages are written only when a snapshot is requested.
     pub(super) snapshots: Option<SnapshotBuffer>,
+    /// The number of the last file that has begun with messages of the previous snapshot, or 0.
+    overlapping_file: usize,
     /// The episode of the pending messages.
     episode: u64,
     /// The user knows that the black box is shorter than its span.
@@ -86,6 +88,7 @@ impl Output {
             first_message: None,
             newest_message: None,
             snapshots: options.snapshots.map(|limits| SnapshotBuffer::new(limits, options.uses_sim_time)),
+            overlapping_file: 0,
             episode: 0,
             has_warned: false,
         })
@@ -203,6 +206,21 @@ impl Output {
         self.disk.sync(&self.bag, answers)
     }
 
+    /// Call this before [`write_snapshot`](Self::write_snapshot).
+    pub(super) fn prepare_snapshot(&mut self) -> Result<()> {
+        self.flush()?;
+        self.bag.protected_from = self.bag.files_begun();
+        if self.snapshots.as_mut().is_some_and(SnapshotBuffer::mark_written) {
+            self.overlapping_file = self.bag.files_begun();
+        }
+        Ok(())
+    }
+
+    /// Whether the bag has two snapshots with the same messages.
+    pub(super) fn has_overlap(&self) -> bool {
+        self.bag.removed < self.overlapping_file
+    }
+
     /// Writes the buffered messages to a new file for each episode, or to several if the system limits their size.
     /// `latched_at` gives the messages with which a file begins, for the start of its first segment, or for now if the
     /// buffer is empty.
@@ -211,14 +229,11 @@ impl Output {
         on_event: OnEvent<'_>,
         latched_at: impl Fn(Option<SegmentStart>) -> Chunk,
     ) -> Result<()> {
-        self.flush()?;
         let size_limit = self.size_limit();
         let Some(buffer) = &mut self.snapshots else { return Ok(()) };
         if buffer.is_cut_short() {
             on_event(Event::Warning("the snapshot has fewer seconds than asked for; raise its size limit".into()));
         }
-        buffer.mark_written();
-        self.bag.protected_from = self.bag.files_begun();
         let mut episodes: Vec<_> = buffer.episodes().collect();
         if episodes.is_empty() {
             episodes.push(&mut []);

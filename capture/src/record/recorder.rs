@@ -237,7 +237,10 @@ impl Recorder {
             self.output.bag.keeps_old_files = black_box.time_to_save().is_some();
             let is_due = black_box.time_to_save().is_some_and(|time| time.is_zero() || requests.stop);
             if is_due || requests.snapshot {
-                self.intake.warn_if_not_recording(on_event);
+                if self.intake.is_paused {
+                    on_event(Event::Warning("the black box is paused, so it lacks the newest messages".into()));
+                }
+                self.intake.warn_without_clock(on_event);
                 self.output.forget_missing_files(on_event)?;
                 // Files without new messages never expire, and would pile up in a loop of restarts.
                 if self.output.has_new_messages() || !self.output.bag.has_closed_files() {
@@ -251,7 +254,10 @@ impl Recorder {
                 self.control.set_save_failure(black_box.save_on_request(&self.output.bag, on_event).err());
             }
         } else if requests.snapshot && self.output.snapshots.is_some() {
-            self.intake.warn_if_not_recording(on_event);
+            self.intake.warn_without_clock(on_event);
+            self.output.prepare_snapshot()?;
+            // The note of an overlap comes before the new file, and goes after the old file.
+            self.store_notes()?;
             self.intake.write_snapshot(&mut self.output, on_event)?;
             self.store_notes()?;
         } else if requests.snapshot {
@@ -337,7 +343,7 @@ impl Recorder {
         notes.extend(self.discovery.offers.notes.clone());
         notes.extend((self.resets > 0).then(|| (CLOCK_RESETS.into(), self.resets.to_string())));
         notes.extend(self.is_cut_off.then(|| (INCOMPLETE.into(), Error::CutOff.to_string())));
-        if self.output.snapshots.as_ref().is_some_and(|buffer| buffer.has_overlapped) {
+        if self.output.has_overlap() {
             notes.insert(SNAPSHOTS_OVERLAP.into(), "true".into());
         }
         self.output.bag.set_notes(notes.into_iter().collect())

@@ -6,14 +6,20 @@ use crate::file::chunk::Chunk;
 use std::collections::VecDeque;
 use std::time::Duration;
 
+/// If the log time advances by this much more than the recorder's own time, the wall clock was set forward.
+const CLOCK_STEP: Duration = Duration::from_secs(1);
+
 /// The messages of one flush.
 pub(super) struct Segment {
     pub(super) chunk: Chunk,
     pub(super) start: SegmentStart,
     episode: u64,
-    /// The time from the first message of the recording to the last one of the segment. Setting the wall clock does
-    /// not change it.
-    recorded: Duration,
+    /// The log time of the last message.
+    last: u64,
+    /// When the recorder took the last message, on a clock that is never set.
+    taken: Duration,
+    /// The time of the last message on a clock that runs like the log time, but is never set.
+    age_mark: Duration,
 }
 
 /// When a segment began.
@@ -33,8 +39,6 @@ pub(super) struct SnapshotBuffer {
     next_number: u64,
     /// The number of the first segment after the last snapshot.
     unwritten: u64,
-    /// Two snapshots have a segment in common.
-    pub(super) has_overlapped: bool,
     /// The size limit has removed the last segment that left, although the time limit would have kept it.
     is_cut_short: bool,
 }
@@ -48,22 +52,27 @@ impl SnapshotBuffer {
             bytes: 0,
             next_number: 0,
             unwritten: 0,
-            has_overlapped: false,
             is_cut_short: false,
         }
     }
 
     /// Adds a chunk, and drops the oldest chunks beyond the time or size limit. Returns an empty chunk for reuse.
-    pub(super) fn push(&mut self, chunk: Chunk, episode: u64, recorded: Duration) -> Chunk {
-        let (first, _, _) = chunk.summary();
+    pub(super) fn push(&mut self, chunk: Chunk, episode: u64, taken: Duration) -> Chunk {
+        let (first, last, _) = chunk.summary();
+        let age_mark = self.segments.back().map_or(Duration::ZERO, |before| {
+            let from = if before.episode == episode { before.last } else { first };
+            let logged = Duration::from_nanos(last.saturating_sub(from));
+            let elapsed = taken - before.taken;
+            before.age_mark + if logged > elapsed + CLOCK_STEP { elapsed } else { logged }
+        });
         let wall_time = if self.uses_sim_time { wall_time() } else { first };
         let start = SegmentStart { number: self.next_number, logged: first, wall_time };
         self.next_number += 1;
         self.bytes += chunk.size() as u64;
-        self.segments.push_back(Segment { chunk, start, episode, recorded });
+        self.segments.push_back(Segment { chunk, start, episode, last, taken, age_mark });
         let mut free = Chunk::default();
         while self.segments.len() > 1 {
-            let is_too_old = recorded - self.segments[0].recorded > self.limits.span;
+            let is_too_old = age_mark - self.segments[0].age_mark > self.limits.span;
             if !is_too_old && self.bytes <= self.limits.bytes {
                 break;
             }
@@ -85,10 +94,9 @@ impl SnapshotBuffer {
         self.next_number
     }
 
-    /// Notes that a snapshot has all segments of the buffer.
-    pub(super) fn mark_written(&mut self) {
-        self.has_overlapped |= self.first_number() < self.unwritten;
-        self.unwritten = self.next_number;
+    /// Notes that a snapshot gets all segments of the buffer. Returns whether the previous one has some of them.
+    pub(super) fn mark_written(&mut self) -> bool {
+        self.first_number() < std::mem::replace(&mut self.unwritten, self.next_number)
     }
 
     /// The segments of each episode.
@@ -103,5 +111,30 @@ impl SnapshotBuffer {
 
     pub(super) fn messages(&self) -> u64 {
         self.segments.iter().map(|segment| segment.chunk.len() as u64).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::file::chunk::Stamp;
+
+    /// How many messages a buffer of 10 s keeps. Each has the seconds of its log time, and of the time it was taken.
+    fn kept(messages: &[(u64, u64)]) -> u64 {
+        let mut buffer = SnapshotBuffer::new(Snapshots { span: Duration::from_secs(10), bytes: u64::MAX }, false);
+        for &(logged, taken) in messages {
+            let mut chunk = Chunk::default();
+            let received = logged * 1_000_000_000;
+            chunk.add_copy(Stamp { channel: 1, sequence: 0, received, published: received, sender: None }, &[0]);
+            buffer.push(chunk, 0, Duration::from_secs(taken));
+        }
+        buffer.messages()
+    }
+
+    #[test]
+    fn neither_a_stalled_recorder_nor_a_step_of_the_wall_clock_shortens_a_snapshot() {
+        assert_eq!(kept(&[(0, 0), (6, 6), (12, 12)]), 2);
+        assert_eq!(kept(&[(0, 0), (1, 1), (2, 100)]), 3);
+        assert_eq!(kept(&[(0, 0), (1, 1), (100, 2)]), 3);
     }
 }

@@ -154,11 +154,24 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
 fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
     let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let mut found = Vec::new();
-    for file in bag.missing().into_iter().chain(bag.breaks_in_numbering()) {
+    for file in bag.missing() {
         found.push(format!("{} was missing at a repair", name(&file)));
     }
     for file in files.iter().filter(|file| file.fault_count > 0) {
         found.push(format!("{} had corrupted bytes, so messages may be missing or altered", name(&file.path)));
+    }
+    // A recorder that is killed leaves only its newest messages in an open file, and has counted no others.
+    let has_fewer =
+        bag.metadata.as_ref().and_then(Metadata::messages) > Some(files.iter().map(Contents::messages).sum());
+    let contents = |path: &Path| files.iter().find(|file| file.path.file_name() == path.file_name());
+    for track in &bag.tracks {
+        for (index, path) in track.iter().enumerate() {
+            let is_open = is_empty(path) || contents(path).is_some_and(|file| file.ending != Ending::Closed);
+            let mut later = track[index + 1..].iter().filter_map(|path| contents(path));
+            if is_open && (has_fewer || later.any(|file| file.messages() > 0)) {
+                found.push(format!("{} had lost its end", name(path)));
+            }
+        }
     }
     found
 }

@@ -111,15 +111,17 @@ fn a_merge_that_mixes_episodes_is_reported() {
 
 #[test]
 fn a_recorder_that_takes_no_messages_says_so_when_it_saves() {
-    for mode in ["--black-box=30", "--snapshot=30"] {
-        for (option, reason) in [("--use-sim-time", "has no time from /clock"), ("--start-paused", "is paused")] {
-            let robot = Robot::new();
-            let _publisher = robot.publisher("/t", Qos::default());
-            let mut recording = robot.record(&["/t", mode, option]);
-            recording.hear("records /t");
-            recording.signal(Signal::SIGUSR1);
-            recording.hear(reason);
-        }
+    for (mode, option, reason) in [
+        ("--black-box=30", "--use-sim-time", "has no time from /clock"),
+        ("--snapshot=30", "--use-sim-time", "has no time from /clock"),
+        ("--black-box=30", "--start-paused", "is paused"),
+    ] {
+        let robot = Robot::new();
+        let _publisher = robot.publisher("/t", Qos::default());
+        let mut recording = robot.record(&["/t", mode, option]);
+        recording.hear("records /t");
+        recording.signal(Signal::SIGUSR1);
+        recording.hear(reason);
     }
 }
 
@@ -140,5 +142,37 @@ fn the_recorder_warns_when_it_gives_up_the_static_transforms_of_a_publisher_that
         recorder.finish();
         let said = std::fs::read_to_string(log).expect("the log");
         assert_eq!(said.matches("publishers of /tf_static have left").count(), warnings, "{said}");
+    }
+}
+
+#[test]
+fn a_file_that_has_lost_its_end_is_still_reported_after_a_repair() {
+    for (number, length) in [(1, 0), (1, 50_000), (2, 0), (2, 50_000)] {
+        let robot = three_files(&[]);
+        let file = std::fs::File::options().write(true).open(&files(&robot.bag())[number]);
+        file.and_then(|file| file.set_len(length)).expect("it can be cut");
+        robot.says(&["repair", "bag"]);
+        all_say(&robot, "bag", &format!("bag_{number}.mcap had lost its end"));
+    }
+}
+
+#[test]
+fn a_file_gets_no_warning_of_another_bag_in_its_folder() {
+    let robot = three_files(&["--custom-data", "incomplete=cut off"]);
+    std::fs::copy(&files(&robot.bag())[0], robot.bag().join("other_0.mcap")).expect("a copy");
+    assert!(!outputs(&robot, "bag/other_0.mcap").concat().contains("cut off"));
+}
+
+#[test]
+fn an_overlap_of_snapshots_is_forgotten_with_their_files() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record_on_command(&["/t", "--snapshot=5", "--use-sim-time", "--max-bag-files=2"]);
+    for (second, is_reported) in [(1, false), (2, true), (20, false)] {
+        publish(&time, second..second + 1);
+        publish(&publisher, second..second + 1);
+        recorder.ask("snapshot");
+        assert_eq!(robot.says(&["info", "bag"]).contains("snapshots overlap"), is_reported, "at {second} s");
     }
 }
