@@ -93,6 +93,11 @@ impl Span {
     }
 }
 
+/// SIGKILL can end a write in the middle of a record. The next record of that container then follows in the same line.
+pub fn without_cut_record(line: &str) -> &str {
+    &line[line.rfind(r#"{"life":"#).unwrap_or(0)..]
+}
+
 pub fn now() -> u64 {
     let time = clock_gettime(ClockId::CLOCK_MONOTONIC);
     time.map_or(0, |t| t.tv_sec().unsigned_abs() * 1_000_000_000 + t.tv_nsec().unsigned_abs())

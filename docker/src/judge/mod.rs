@@ -15,7 +15,7 @@ pub mod shortages;
 mod tests;
 
 use crate::containers::Container;
-use crate::note::{Event, Record, Span};
+use crate::note::{without_cut_record, Event, Record, Span};
 use pair::{Arrival, ReceiverLog, SenderLog};
 use shortages::Shortages;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -89,11 +89,6 @@ pub fn judge(
     }
     verdict.compare(&lives, shortages);
     verdict
-}
-
-/// SIGKILL can end a write in the middle of a record. The next record of that container then follows in the same line.
-fn without_cut_record(line: &str) -> &str {
-    &line[line.rfind(r#"{"life":"#).unwrap_or(0)..]
 }
 
 impl Verdict {

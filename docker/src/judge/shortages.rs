@@ -3,7 +3,7 @@
 //! The test makes memory short on purpose. On a slow machine, the queues of readers that lag do so at other times too.
 //! So the times come from the free space that the nodes have measured.
 
-use crate::note::{Event, Record};
+use crate::note::{without_cut_record, Event, Record};
 use std::collections::HashMap;
 
 /// Memory counts as short if less than this percentage is free. A queue of small messages may be as long as the free
@@ -25,7 +25,7 @@ impl Shortages {
     /// Reads the records of all containers.
     pub fn of<'a>(lines: impl Iterator<Item = &'a str>) -> Shortages {
         let mut shortages = Shortages::default();
-        for line in lines.map(super::without_cut_record) {
+        for line in lines.map(without_cut_record) {
             if let Ok(Record { life, what: Event::Sent { topic, number, during, free } }) = serde_json::from_str(line) {
                 shortages.sent.entry((topic, life)).or_default().insert(number, during.begin);
                 if free < SHORT {

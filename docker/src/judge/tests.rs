@@ -4,7 +4,7 @@ use super::crossing::Crossing;
 use super::pair::{Arrival, ReceiverLog, SenderLog};
 use super::shortages::Shortages;
 use crate::containers::CONTAINERS;
-use crate::note::{Event, Record, Span};
+use crate::note::{without_cut_record, Event, Record, Span};
 
 /// A writer that sends a sample at 100, 200, …, each in 10 ns.
 fn writer(samples: u64) -> SenderLog {
@@ -29,7 +29,7 @@ impl ReceiverLog {
 fn the_record_after_one_that_a_kill_has_cut_is_read() {
     let whole = r#"{"life":6,"what":{"Left":{"at":8}}}"#;
     for cut in ["", "{", r#"{"life":8,"what":{"Got":{"topic":"/latched","fro"#] {
-        assert_eq!(super::without_cut_record(&format!("{cut}{whole}")), whole);
+        assert_eq!(without_cut_record(&format!("{cut}{whole}")), whole);
     }
 }
 
