@@ -30,7 +30,8 @@ impl Deviation {
             }
             Self::LongerLocalLifespan => {
                 "a message has come from DDS late, and its lifespan or max-age begins again here. So a slow \
-                 subscription may take it at up to twice that age. Check the stamp in the subscription"
+                 subscription may take it at up to twice that age. Check the stamp in the subscription, and that the \
+                 clocks agree"
             }
             Self::HistoryInQueue => {
                 "a late joiner's history has come while another subscription had unread messages, and may replace \

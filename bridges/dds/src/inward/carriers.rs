@@ -29,7 +29,7 @@ pub(super) struct Delivery {
 #[derive(Default)]
 pub(super) struct Carriers {
     volatile: Option<Gid>,
-    /// The volatile carrier before this one.
+    /// The volatile carrier before this one, if it may go on for a while.
     former: Option<Gid>,
     latched: Vec<Gid>,
     /// The latched carriers are reliable, and will get what the volatile carrier skips.
@@ -70,7 +70,8 @@ impl Carriers {
         });
         if self.volatile != volatile.first().copied() {
             self.first_volatile = None;
-            self.former = self.volatile.filter(|former| readers.iter().any(|(gid, _)| gid == former));
+            self.former =
+                self.volatile.filter(|former| !self.keeps_history && readers.iter().any(|(gid, _)| gid == former));
         }
         self.volatile = volatile.first().copied();
         self.latched = latched;
@@ -88,7 +89,7 @@ impl Carriers {
     /// Whether a reader carries this message for the volatile subscriptions. The writer may not have discovered a new
     /// carrier yet. So the former one goes on until the new one receives a message, unless it would leave a gap.
     pub(super) fn is_volatile(&self, reader: Gid, sequence: u64) -> bool {
-        let is_handover = self.former == Some(reader) && self.first_volatile.is_none() && !self.keeps_history;
+        let is_handover = self.former == Some(reader) && self.first_volatile.is_none();
         self.volatile == Some(reader) || is_handover && sequence == self.last_live.saturating_add(1)
     }
 
@@ -158,7 +159,8 @@ impl Carriers {
         }
         // The volatile carrier would receive this message next. A second copy would take a place in each subscription's
         // depth, and replace an unread message.
-        let is_next_live = self.first_volatile.is_some() && sequence == self.last_live.saturating_add(1);
+        let has_begun = self.first_volatile.is_some() || self.former.is_some_and(|it| self.received.contains_key(&it));
+        let is_next_live = has_begun && sequence == self.last_live.saturating_add(1);
         let is_after_gap = self.live_from.is_some_and(|first| sequence >= first);
         let is_live = is_volatile || is_new && (is_next_live || is_after_gap);
         let lost = if is_new && self.is_following { sequence - self.last - 1 } else { 0 };
@@ -185,6 +187,17 @@ mod tests {
         let publish =
             |&(reader, sequence): &_| Some((sequence, carriers.receive(Gid([reader; 16]), sequence)?.is_live));
         copies.iter().filter_map(publish).collect()
+    }
+
+    #[test]
+    fn a_message_is_published_once_while_the_volatile_carrier_changes() {
+        let readers = [(Gid([0; 16]), BEST_EFFORT), (Gid([1; 16]), LATCHED), (Gid([2; 16]), Qos::DEFAULT)];
+        let mut carriers = Carriers::default();
+        carriers.choose(&readers[..2]);
+        carriers.receive(readers[0].0, 1);
+        carriers.choose(&readers);
+        let copies = [1, 0, 2].map(|index| carriers.receive(readers[index].0, 2).map(|copy| copy.is_live));
+        assert_eq!(copies, [Some(true), None, None]);
     }
 
     #[test]

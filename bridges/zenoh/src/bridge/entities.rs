@@ -165,11 +165,30 @@ impl Bridge {
         }
     }
 
+    /// Sends what it can to the subscriptions with these tokens, before they get a weaker QoS. Warns of the rest.
+    fn drain(&mut self, weakened: &[String]) {
+        if weakened.is_empty() {
+            return;
+        }
+        // This fails only if the registry is damaged, which the main loop notices next.
+        let _ = self.senders.forward(&self.outbox, &self.exports);
+        for entity in weakened.iter().filter_map(|key| self.network.entities.get(key)) {
+            if let Some(endpoint) = entity.token.endpoint.as_ref().filter(|_| !self.senders.is_drained(entity)) {
+                self.outbox.links.warn_once(format!(
+                    "{:?}: a subscription on rmw_zenoh_cpp may miss the messages that were waiting for it, because a \
+                     publisher with a weaker QoS has joined. Give the publishers the same QoS",
+                    endpoint.name
+                ));
+            }
+        }
+    }
+
     /// Shows the entities that another bridge no longer shows, and hides the entities that another bridge shows. Also
     /// recreates the stand-in of a ROS 2 Humble endpoint, which has no type hash, when the domain knows its type hash,
     /// and an `rmw_zenoh_cpp` subscription when a local publisher that does not offer its QoS appears or leaves.
     pub(super) fn settle(&mut self) {
         let mut changed = Vec::new();
+        let mut weakened = Vec::new();
         for (key, entity) in &self.network.entities {
             let is_elsewhere = self.network.nodes.is_elsewhere(self.member.context.id(), &entity.token.node);
             let humble = entity.token.endpoint.as_ref().filter(|_| entity.has_no_hash());
@@ -180,14 +199,8 @@ impl Bridge {
             let may_recover = entity.matches_any_qos().is_some_and(|(old, requested)| differs(old, requested));
             // A new relay would lose the unsent messages, such as the last ones of the publisher that has just left.
             let gets_qos = must_weaken || may_recover && self.senders.is_drained(entity);
-            if let Some(endpoint) = entity.token.endpoint.as_ref().filter(|_| must_weaken) {
-                if !self.senders.is_drained(entity) {
-                    log::warn!(
-                        "{:?}: a subscription on rmw_zenoh_cpp may miss the messages that were waiting for it, because \
-                         a publisher with a weaker QoS has joined. Give the publishers the same QoS",
-                        endpoint.name
-                    );
-                }
+            if must_weaken {
+                weakened.push(key.clone());
             }
             if may_recover && !gets_qos {
                 self.network.deferred = least([self.network.deferred, Some(Instant::now() + TICK)]);
@@ -196,6 +209,7 @@ impl Bridge {
                 changed.push(key.clone());
             }
         }
+        self.drain(&weakened);
         for key in &changed {
             self.hide(key, RemovalCause::Replaced);
         }
@@ -317,7 +331,7 @@ impl Bridge {
                     endpoint.name
                 ));
             }
-            self.samples.add(&self.outbox.session, &entity.topic, entity.gid, target);
+            self.samples.add(&self.outbox, &entity.topic, entity.gid, target);
         }
         Ok(())
     }

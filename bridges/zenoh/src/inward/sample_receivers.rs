@@ -3,6 +3,7 @@
 use super::sample_receiver::{stream_of, SampleReceiver, Target};
 use super::tallies::StreamId;
 use crate::domain::stand_in::RemovalCause;
+use crate::link::outbox::Outbox;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::Inbox;
 use shoal_bridge_core::time::Time;
@@ -33,17 +34,17 @@ pub(crate) struct SampleReceivers {
 }
 
 impl SampleReceivers {
-    pub(crate) fn add(&mut self, session: &Session, key: &str, gid: Gid, target: Target) {
-        if self.only_fed.remove(key) {
-            log::warn!(
+    pub(crate) fn add(&mut self, outbox: &Outbox, key: &str, gid: Gid, target: Target) {
+        if self.only_fed.contains(key) {
+            outbox.links.warn_once(format!(
                 "a publisher on rmw_zenoh_cpp has joined {:?}, which only bridges have sent so far. So its first \
-                 volatile messages may be lost; let it wait for two seconds before it publishes",
+                 volatile messages may be lost. If they matter, publish them two seconds later",
                 target.stand_in.lock().proxy.endpoint().name
-            );
+            ));
         }
         let topic = self.topics.entry(key.to_owned()).or_default();
         if let Some(receiver) = &mut topic.receiver {
-            receiver.add(session, gid, &target);
+            receiver.add(&outbox.session, gid, &target);
         }
         topic.publishers.insert(gid, target);
     }

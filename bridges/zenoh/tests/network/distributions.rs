@@ -94,14 +94,24 @@ fn messages_that_are_lost_when_a_subscription_is_weakened_are_reported() {
     let endpoint = endpoint();
     let peer = Peer::listen(&endpoint);
     let robot = Computer::new("robot", ["--connect", &endpoint], &["--topic", "/t,rate=0.001"]);
+    let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(10) };
+    let _idle = peer.listener("/idle", depth(10));
+    until("the subscription", || {
+        graph::endpoints(robot.node.context(), Kind::Subscription, "/idle").expect("the graph").pop()
+    });
+    let sensor = publisher(&robot.node, "/idle", best_effort);
+    until_matched(&sensor, 1);
+
     let listener = peer.listener("/t", depth(10));
     let reliable = publisher(&robot.node, "/t", depth(10));
     until_matched(&reliable, 1);
     send(&reliable, [1]);
     until("the first message", || listener.bodies().pop());
     send(&reliable, [2]);
-    let _weaker = publisher(&robot.node, "/t", Qos { reliability: Reliability::BestEffort, ..depth(10) });
-    robot.bridge.as_ref().expect("it runs").until_said("may miss the messages that were waiting");
+    let _weaker = publisher(&robot.node, "/t", best_effort);
+    let bridge = robot.bridge.as_ref().expect("it runs");
+    bridge.until_said("\"/t\": a subscription on rmw_zenoh_cpp may miss");
+    assert_eq!(bridge.until_said("may miss"), 1, "nothing has waited on /idle");
 }
 
 #[test]
