@@ -60,23 +60,21 @@ impl Bag {
         self.tracks.iter().flatten()
     }
 
-    /// The folder whose `metadata.yaml` describes the bag. A single file has one only if `shoal record` has written it.
-    pub(crate) fn notes_folder(&self) -> Option<&Path> {
-        let single = || self.files().next().filter(|file| file.is_file() && is_own(file));
-        self.folder.as_deref().or_else(|| single().map(|file| folder_of(file)))
+    /// The `custom_data` of the bag, or of the bag that a single file of `shoal record` belongs to.
+    pub(crate) fn notes(&self) -> Node {
+        let around = self.files().next().filter(|_| self.folder.is_none()).and_then(|file| metadata_around(file));
+        let metadata = self.metadata.as_ref().or(around.as_ref());
+        metadata.map_or(Node::Map(Vec::new()), |metadata| metadata.at("custom_data").clone())
     }
 
-    /// The `custom_data` of the bag, or of the bag that a single file belongs to.
-    pub(crate) fn notes(&self) -> Node {
-        let around = self.notes_folder().filter(|_| self.folder.is_none());
-        let name = self.files().next().and_then(|file| name_and_number(file)).map(|(name, _)| name);
-        let has_that_name = |file: &PathBuf| name_and_number(file).map(|(name, _)| name) == name;
-        let of_folder = around.and_then(|folder| {
-            let metadata = Metadata::read(folder).ok()??;
-            metadata.files(folder).iter().any(has_that_name).then_some(metadata)
-        });
-        let metadata = self.metadata.as_ref().or(of_folder.as_ref());
-        metadata.map_or(Node::Map(Vec::new()), |metadata| metadata.at("custom_data").clone())
+    /// The folder of the bag, or for a single file its path without the number. Inputs with the same origin
+    /// have the same [`notes`](Self::notes).
+    pub(crate) fn origin(&self) -> PathBuf {
+        let of_file = |file: &PathBuf| match name_and_number(file) {
+            Some((name, _)) => file.with_file_name(name),
+            None => file.clone(),
+        };
+        self.folder.clone().or_else(|| self.files().next().map(of_file)).unwrap_or_default()
     }
 
     /// The first file of each gap in the numbers of `shoal record`.
@@ -141,6 +139,14 @@ pub(crate) fn numbered(file: &Path, step: i64) -> Option<PathBuf> {
     let (name, number) = name_and_number(file)?;
     let number = number.checked_add_signed(step)?;
     Some(file.with_file_name(format!("{name}_{number}.mcap")))
+}
+
+/// The `metadata.yaml` next to a file of `shoal record`, if it describes the same recording.
+fn metadata_around(file: &Path) -> Option<Metadata> {
+    let (name, _) = name_and_number(file).filter(|_| file.is_file() && is_own(file))?;
+    let metadata = Metadata::read(folder_of(file)).ok()??;
+    let listed = metadata.files(folder_of(file));
+    listed.iter().filter_map(|other| name_and_number(other)).any(|(other, _)| other == name).then_some(metadata)
 }
 
 fn name_and_number(file: &Path) -> Option<(&str, u64)> {

@@ -9,10 +9,10 @@ pub(crate) fn of_bags(bags: &[Bag], is_selected: impl Fn(&str) -> bool) -> Vec<S
     let is_merged = bags.iter().map(|bag| bag.tracks.len()).sum::<usize>() > 1;
     let mut warnings = Vec::new();
     // Several files of one bag have the same notes.
-    let mut folders = BTreeSet::new();
-    for bag in bags.iter().filter(|bag| folders.insert((bag.notes_folder(), bag.folder.is_some()))) {
+    let mut origins = BTreeSet::new();
+    for bag in bags.iter().filter(|bag| origins.insert(bag.origin())) {
         let notes = bag.notes();
-        let folder = bag.notes_folder().filter(|_| bags.len() > 1);
+        let folder = bag.folder.as_ref().filter(|_| bags.len() > 1);
         let subject = folder.map_or("the bag".into(), |folder| format!("the bag {}", folder.display()));
         let Losses { dropped, failed } = Losses::of_notes(&notes);
         let dropped = dropped.into_iter().map(|(name, count)| (name, format!("the recorder has lost {count}")));

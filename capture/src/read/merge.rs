@@ -81,7 +81,12 @@ impl Merge {
             duplicates: Duplicates::default(),
         };
         let mut known = BTreeSet::new();
+        let mut origins = BTreeSet::new();
         for bag in bags {
+            // The channels may lack the QoS of some publishers, which the notes have.
+            if origins.insert(bag.origin()) {
+                merge.topics.notes.extend_from_slice(bag.notes().entries());
+            }
             merge.add(bag, &mut known)?;
         }
         merge.rewind();
@@ -91,7 +96,6 @@ impl Merge {
     /// Adds the files of `bag`, except those that are already `known` from an earlier bag.
     fn add(&mut self, bag: &Bag, known: &mut BTreeSet<PathBuf>) -> Result<()> {
         check_compression(bag)?;
-        self.add_notes(bag, known);
         let (mut failure, mut is_readable) = (None, false);
         for files in &bag.tracks {
             let is_new = |path: &&PathBuf| known.insert(path.canonicalize().unwrap_or_else(|_| path.to_path_buf()));
@@ -118,13 +122,6 @@ impl Merge {
             self.tracks.push(Track { files, first, ..Track::default() });
         }
         failure.filter(|_| !is_readable).map_or(Ok(()), Err)
-    }
-
-    /// Adds the `custom_data` of a bag, because its channels may lack the QoS of some publishers.
-    fn add_notes(&mut self, bag: &Bag, known: &mut BTreeSet<PathBuf>) {
-        if bag.notes_folder().is_some_and(|folder| known.insert(folder.to_owned())) {
-            self.topics.notes.extend_from_slice(bag.notes().entries());
-        }
     }
 
     fn survey(&mut self, path: &Path, metadata: Option<&Metadata>) -> Result<Survey> {

@@ -161,8 +161,8 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
         found.push(format!("{} had corrupted bytes, so messages may be missing or altered", name(&file.path)));
     }
     // A recorder that is killed leaves only its newest messages in an open file, and has counted no others.
-    let has_fewer =
-        bag.metadata.as_ref().and_then(Metadata::messages) > Some(files.iter().map(Contents::messages).sum());
+    let counted = bag.metadata.as_ref().and_then(Metadata::messages).unwrap_or(0);
+    let has_fewer = bag.missing().is_empty() && counted > files.iter().map(Contents::messages).sum();
     let contents = |path: &Path| files.iter().find(|file| file.path.file_name() == path.file_name());
     for track in &bag.tracks {
         for (index, path) in track.iter().enumerate() {
