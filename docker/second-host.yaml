@@ -9,6 +9,8 @@ x-bridged: &bridged
     SHOAL_MEETING: "gateway:7447"
   group_add: ["2000"]
   networks: [link]
+  # On a machine whose CPUs are saturated, a debug build of the bridge falls minutes behind with an equal share.
+  cpu_shares: 4096
   stop_grace_period: 2m
 
 services:

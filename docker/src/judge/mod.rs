@@ -6,7 +6,8 @@
 //! requests and responses. If the calls of two processes overlapped, or a process was killed between a call and its
 //! record, both results are correct.
 //!
-//! A sample that was unread while memory was short may be missing, if the subscription has counted it as lost.
+//! A sample that was unread while memory was short may be missing, if the subscription has counted it as lost. The
+//! same holds for a request, if its service has logged the loss.
 
 pub mod crossing;
 mod pair;
@@ -61,6 +62,8 @@ pub struct Verdict {
     pub refused: usize,
     /// How many samples the readers have missed and counted.
     pub dropped: u64,
+    /// The services that have logged a loss of requests, each with its container. They have no lost event.
+    warned: BTreeSet<(&'static str, String)>,
 }
 
 /// Checks the records of all containers. `endings` lists how each container ended, and `scarce` is when `/dev/shm` may
@@ -77,9 +80,15 @@ pub fn judge(
     for (container, text) in written {
         for line in text.lines() {
             let line = if container.killable { without_cut_record(line) } else { line };
+            if let Some(service) = service_with_losses(line) {
+                verdict.warned.insert((container.name, service.to_owned()));
+                continue;
+            }
             match serde_json::from_str(line) {
                 Ok(Record { what: Event::Graph { at, nodes }, .. }) => views.push((at, nodes)),
                 Ok(note) => verdict.enter(&mut lives, container, note, scarce),
+                // The records of the service show whether the client was allowed to.
+                Err(_) if line.contains("drops its oldest requests") => {}
                 Err(e) => verdict.fault(format!("{} wrote {line:?}: {e}", container.name)),
             }
         }
@@ -89,6 +98,12 @@ pub fn judge(
     }
     verdict.compare(&lives, shortages);
     verdict
+}
+
+/// The name of the service, if the line is its warning of lost requests.
+fn service_with_losses(line: &str) -> Option<&str> {
+    let (_, rest) = line.split_once("the server of ")?;
+    Some(rest.split_once(" has lost requests")?.0)
 }
 
 impl Verdict {
@@ -178,7 +193,9 @@ impl Verdict {
         shortages: &Shortages,
     ) {
         let (joined, history) = life.joined[topic];
-        let reader = ReceiverLog { joined, history, leaving: life.leaving, left: life.left };
+        // A kill of the container also ends a node's input, so the node may die in its last take.
+        let leaving = life.leaving.filter(|_| life.left.is_some());
+        let reader = ReceiverLog { joined, history, leaving, left: life.left };
         let nothing = HashMap::new();
         let got = life.got.get(topic).unwrap_or(&nothing);
         let mut dropped = 0;
@@ -204,7 +221,7 @@ impl Verdict {
             }
         }
         let lost = life.lost.get(topic).copied().unwrap_or(0);
-        if lost < dropped {
+        if lost < dropped && !self.warned.contains(&(life.container, topic.to_owned())) {
             self.fault(format!("{} on {topic} has missed {dropped}, but counted {lost} as lost", life.name()));
         }
         self.dropped += dropped;

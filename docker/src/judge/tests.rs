@@ -122,3 +122,17 @@ fn a_sample_may_be_missing_only_if_it_was_unread_in_a_shortage_and_is_counted() 
         assert_eq!(!faults.iter().any(|fault| fault.contains("on /flow")), local, "{case}: {faults:?}");
     }
 }
+
+#[test]
+fn a_request_may_be_missing_only_after_a_shortage_and_a_warning_of_its_service() {
+    for (numbers, warner, is_right) in
+        [(&[1, 2, 5, 6][..], "/load", true), (&[1, 2, 5, 6], "/other", false), (&[1, 3, 4, 5, 6], "/load", false)]
+    {
+        let mut records = records_of_a_shortage(numbers, 20, 0).replace("/flow", "/load");
+        records += "{\"life\":7,\"what\":{\"Born\":{\"domain\":0,\"node\":0,\"at\":0}}}\n";
+        records += &format!("[WARN] the server of {warner} has lost requests");
+        let shortages = Shortages::of(records.lines());
+        let faults = super::judge(&[(&CONTAINERS[0], records)], &[], Span { begin: 0, end: 0 }, &shortages).faults;
+        assert_eq!(!faults.iter().any(|fault| fault.contains("on /load")), is_right, "{faults:?}");
+    }
+}
