@@ -1,9 +1,7 @@
-#!/usr/bin/env python3
 """Checks the law of DESIGN.md on combinations of a source, a reader, QoS and trouble, with real processes.
 
-Without --count and --seed, it runs combinations in which every pair of choices occurs. `cargo xtask combinations`
-builds the programs and starts this script. Exit status: 0 the law holds, 1 it does not, 77 this machine cannot show
-it."""
+Without --count and --seed, it runs combinations in which every pair of choices occurs. --seed names the first
+random combination (default: 1). `cargo xtask combinations` builds the programs and runs this suite."""
 import argparse
 import itertools
 import multiprocessing.connection
@@ -21,12 +19,12 @@ from typing import Any
 from combinations import choices, planted
 from combinations.calls import CallRun
 from combinations.choices import Combination
-from combinations.processes import Fault
 from combinations.topics import TopicRun
 from combinations.world import World
 from scenes import network
-from support import janitor, system
-from support.case import Skip
+from support import system
+from support.case import IS_LONG, Suite, Trial, case
+from support.timing import slowed
 
 HERE = Path(__file__).resolve().parent
 
@@ -46,20 +44,21 @@ LOST_HISTORY = ("place=robot,reader=plain|echo,trouble=restarted-bridge,size=ove
 Task = tuple[str, Combination]
 
 
-def parse_options() -> argparse.Namespace:
+def add_options(parser: argparse.ArgumentParser) -> None:
     names = "; ".join(f"{name}: {', '.join(values)}" for name, values in choices.CHOICES.items())
-    parser = argparse.ArgumentParser(description=__doc__, epilog=f"The choices are {names}.")
+    parser.epilog = f"The choices are {names}."
     parser.add_argument("--count", type=int, help="run this many random combinations")
-    parser.add_argument("--seed", type=int, help="the seed of the first random combination (default: 1)")
     parser.add_argument("--only", default="", help="fix some choices: source=dds,size=8B|2kB")
     parser.add_argument("--waiting", action="store_true", help="also run the combinations of waiting.txt")
     parser.add_argument("--jobs", type=int, default=3 * len(os.sched_getaffinity(0)), help="how many run at a time")
-    parser.add_argument("--patience", type=float, default=60, help="the seconds after which a message is missing")
+    parser.add_argument("--patience", type=slowed, default="60", help="the seconds after which a message is missing")
     parser.add_argument("--verbose", action="store_true", help="print a line for each combination")
-    parser.add_argument("--logs", type=Path, required=True, help="where the logs of failed combinations are kept")
+    parser.add_argument("--logs", type=Path, help="where the logs of failed combinations are kept")
     for program in ("shoal", "bridge", "dds-bridge", "readers"):
-        parser.add_argument(f"--{program}", required=True, help=argparse.SUPPRESS)
-    return parser.parse_args()
+        parser.add_argument(f"--{program}", help=argparse.SUPPRESS)
+
+
+SUITE = Suite(limit=7200 if IS_LONG else 1800, cores=1.5, add_options=add_options)
 
 
 def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
@@ -75,6 +74,9 @@ def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
         tasks += [(f"gpu-{index}", choices.draw(index, choices.parse(ON_GPU))) for index in range(1, 5)]
         for source in ("dds", "zenoh"):
             tasks.append((f"lost-history-{source}", choices.draw(1, choices.parse(f"source={source},{LOST_HISTORY}"))))
+        if IS_LONG:
+            drawn = {f"seed-{seed}": choices.draw(seed, {}) for seed in range(1, 1001)}
+            tasks += [task for task in drawn.items() if task[1] not in waiting]
         return tasks, f"they cover every pair of choices but {len(left)} that wait"
     tasks = []
     first = 1 if options.seed is None else options.seed
@@ -119,8 +121,8 @@ def run(task: Task, options: argparse.Namespace) -> str:
         else:
             TopicRun(world).run()
         world.check_bridges()
-    except Fault as error:
-        world.faults.append(str(error))
+    except Exception as error:
+        world.faults.append(f"{type(error).__name__}: {error}")
         (folder / "fault.log").write_text(f"{combination}\n{traceback.format_exc()}")
     finally:
         world.close()
@@ -164,29 +166,22 @@ def run_all(tasks: list[Task], options: argparse.Namespace) -> int:
     return failed
 
 
-def main() -> int:
-    options = parse_options()
+@case("combinations")
+def the_law_holds(t: Trial) -> None:
     planted.check_the_checker()
+    options = t.options
     try:
         tasks, remark = choose(options)
-        network.isolate()
     except ValueError as error:
-        print(error)
-        return 2
-    except Skip as reason:
-        print(reason)
-        return 77
+        sys.exit(str(error))
+    network.isolate()
     shutil.rmtree(options.logs, ignore_errors=True)
-    with janitor.temporary_folder("shoal-combinations-") as folder:
-        options.zygotes = Path(folder)
-        zygotes = start_zygotes(options.zygotes)
-        failed = run_all(tasks, options)
-        for zygote in zygotes:
-            zygote.kill()
-            zygote.wait()
-    print(f"the law holds in {len(tasks) - failed} of {len(tasks)} combinations; {remark}")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    options.zygotes = Path(t.work)
+    zygotes = start_zygotes(options.zygotes)
+    failed = run_all(tasks, options)
+    for zygote in zygotes:
+        zygote.kill()
+        zygote.wait()
+    summary = f"the law holds in {len(tasks) - failed} of {len(tasks)} combinations; {remark}"
+    t.check(not failed, summary)
+    t.note(summary)

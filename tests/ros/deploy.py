@@ -9,7 +9,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from deployment.machine import HERE, LIMIT, Machine, Unavailable, boot, until
+from deployment.machine import HERE, LIMIT, Machine, boot, until
+from support.case import Suite, Trial, case
 
 SHIPPED = HERE.parents[2] / "packaging/systemd"
 NODES = ("driver", "planner", "logger")
@@ -197,11 +198,17 @@ def check_hanging_black_box(machine: Machine) -> None:
     machine.run("systemctl stop both.target shoal-black-box; systemctl daemon-reload; systemctl reset-failed")
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--restarts", type=int, required=True, help="how often each service is restarted")
-    parser.add_argument("programs", type=Path, nargs="+", help="shoal, and then the bridges to test")
-    options = parser.parse_args()
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--restarts", type=int, default=1, help="how often each service is restarted")
+    parser.add_argument("--program", dest="programs", type=Path, action="append", help="shoal, and then each bridge")
+
+
+SUITE = Suite(limit=1800, add_options=add_options)
+
+
+@case("systemd")
+def a_robot_runs_under_systemd(t: Trial) -> None:
+    options = t.options
     mounts = {f"/opt/robot/bin/{program.name}": program.resolve() for program in options.programs} | {
         "/opt/robot/lib/librmw_shoal.so": Path(os.environ["RMW_LIB"]),
         "/opt/robot/ros": Path(os.environ["ROS_PREFIX"]),
@@ -222,14 +229,7 @@ def main() -> None:
                 check_bridge(machine, bridge.name)
             robot.units("stop", *NODES)
             live_through(robot, "/dev/shm", options.restarts)
-        except AssertionError:
+        except Exception:
             print(machine.attempt("journalctl --lines=40").stdout)
             raise
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except Unavailable as reason:
-        print(reason)
-        sys.exit(77)
+    t.note(f"{options.restarts} restarts of each service; the black box and {len(options.programs) - 1} bridges")

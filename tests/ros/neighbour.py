@@ -37,7 +37,7 @@ def is_in_shared_memory(array: Any) -> bool:
 
 
 def spin_until(node: Node, what: str, is_done: Callable[[], Any]) -> None:
-    end = time.monotonic() + 120
+    end = time.monotonic() + 120 * float(os.environ.get("SHOAL_TEST_SLOWDOWN") or 1)
     while not is_done():
         assert time.monotonic() < end, f"still waiting for {what}"
         rclpy.spin_once(node, timeout_sec=0.02)

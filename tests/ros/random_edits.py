@@ -26,7 +26,7 @@ class Topic:
         else:
             shoal.create_subscription(node, msg_type=LaserScan, topic=name, callback=self.keep, qos_profile=10,
                                       fields=fields)
-        assert ros.matched(self.publisher, timeout=60)
+        assert ros.matched(self.publisher)
 
     async def keep(self, message: Any, info: Any) -> None:
         assert info["source_timestamp"] > 0
@@ -37,7 +37,7 @@ class Topic:
             self.publisher.publish(message)
         else:
             shoal.publish(self.publisher, message, **arrays)
-        assert ros.spin_until(lambda: bool(self.got), 60)
+        assert ros.spin_until(lambda: bool(self.got))
         arrived = self.got.pop()
         for name in NAMES:
             value, is_view = getattr(arrived, name), name in (self.fields or ())

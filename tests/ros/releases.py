@@ -1,6 +1,6 @@
 """The cases of `cargo xtask mixed` in which it matters which node runs on which release.
 
-usage: releases.py --list | NAME. tests/c/two_plugins.c has to be preloaded, with the old release as plugin 0.
+tests/c/two_plugins.c has to be preloaded, with the old release as plugin 0.
 SHOAL_TEST_RELEASE names the commit of that release."""
 import ctypes
 import itertools
@@ -8,22 +8,24 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import time
 from pathlib import Path
 from typing import Any
 
 from std_msgs.msg import Int32, UInt8MultiArray
 from support import device, ros, shoal
-from support.actor import Me
-from support.case import SCALE, TABLE, Trial, case, run
+from support.case import Suite, Trial, case, scaled
 from support.device_nodes import Camera, Remote, Viewer
+from support.process import Me
+from support.timing import PATIENCE
 from test_msgs.srv import BasicTypes
+
+SUITE = Suite(mounts_shm=True)
 
 OLD, NEW = 0, 1
 RELEASES = {OLD: "old", NEW: "new"}
 SIZES = (16, 200, 5000, 300_000)
-KILLS = round(600 * SCALE)
+KILLS = scaled(600)
 
 # More crash points than a victim passes before its work repeats.
 CRASH_STEPS = 400
@@ -60,13 +62,13 @@ def survivor(me: Me, release: int) -> dict[str, Any]:
     of_victims = ros.Inbox(UInt8MultiArray, "/victims", ros.latched(10), value=ros.whole)
     publish = ros.numbers(f"/{own}/numbers", ros.latched(10_000))
     bulk = ros.publisher(UInt8MultiArray, "/survivors", ros.latched(3))
-    assert client.wait_for_service(30), "the other survivor is missing"
+    assert client.wait_for_service(PATIENCE), "the other survivor is missing"
     me.tell("ready")
     sent = 0
     while not me.heard():
         publish(sent)
         bulk.publish(ros.bulk(release, sent, SIZES[sent % len(SIZES)]))
-        answer = ros.call(client, BasicTypes.Request(int32_value=sent), timeout=30)
+        answer = ros.call(client, BasicTypes.Request(int32_value=sent))
         assert answer and answer.int32_value == sent + 1, f"call {sent} was answered with {answer}"
         sent += 1
         ros.spin(0.005)
@@ -75,7 +77,7 @@ def survivor(me: Me, release: int) -> dict[str, Any]:
     me.tell(sent)
     expected = me.hear()
     # Reading the graph cleans up after the last victims.
-    ros.until(lambda: len(node.get_node_names()) == len(owners()) == 2 and len(numbers.got) >= expected, timeout=30)
+    ros.until(lambda: len(node.get_node_names()) == len(owners()) == 2 and len(numbers.got) >= expected)
     me.tell({"numbers": numbers.got, "of_victims": of_victims.got, "nodes": sorted(node.get_node_names())})
     return me.hear()
 
@@ -93,7 +95,7 @@ def victim(me: Me, release: int, number: int, crash_step: int | None) -> None:
         for size in SIZES:
             publisher.publish(ros.bulk(number, next(sent), size))
         for client in clients:
-            answer = ros.call(client, BasicTypes.Request(int32_value=cycle), timeout=30)
+            answer = ros.call(client, BasicTypes.Request(int32_value=cycle))
             assert answer and answer.int32_value == cycle + 1, f"{client.srv_name} answered with {answer}"
         assert not any(isinstance(got, str) for got in inbox.got), inbox.got
         node.destroy_publisher(publisher)
@@ -107,13 +109,11 @@ def kill_victims(t: Trial, first: int) -> None:
     victims = [t.fork(victim, (first + i) % 2, first + i, step) for i, step in enumerate(steps)]
     for actor, step in zip(victims, steps):
         if not step:
-            actor.expect(60)
+            actor.expect()
             time.sleep(t.random.random() / 100)
             actor.signal(signal.SIGKILL)
-        t.equal(actor.exit_code(60), -signal.SIGKILL, f"the end of {actor.label}, at crash step {step}")
+        t.equal(actor.exit_code(), -signal.SIGKILL, f"the end of {actor.label}, at crash step {step}")
         actor.kill()
-        if not t.wrong:
-            t.actors.remove(actor)
 
 
 def latching(me: Me, release: int) -> None:
@@ -131,23 +131,23 @@ def a_new_node_joins_old_nodes_whose_registry_and_lock_file_were_removed(t: Tria
         inbox = ros.Inbox(Int32, "/kept", ros.latched(1))
         ros.spin_until(lambda: bool(inbox.got))
         return inbox.got
-    t.fork(latching, OLD).expect(30)
+    t.fork(latching, OLD).expect()
     for name in ("registry", "lock"):
         (file,) = Path(os.environ["SHOAL_DIR"]).glob(f"shoal-*/*/{name}")
         file.unlink()
-    t.equal(t.fork(newcomer).result(30), [7], "the history of the old node")
+    t.equal(t.fork(newcomer).result(), [7], "the history of the old node")
 
 
-@case(limit=600)
+@case(limit=600, cores=2)
 def a_storm_of_both_releases_affects_no_survivor(t: Trial) -> None:
     survivors = [t.fork(survivor, release) for release in RELEASES]
     for actor in survivors:
-        actor.expect(60)
+        actor.expect()
     for first in itertools.takewhile(lambda _: not t.wrong, range(0, KILLS, 2)):
         kill_victims(t, first)
-    sent = [actor.ask(timeout=60) for actor in survivors]
+    sent = [actor.ask() for actor in survivors]
     for actor, expected in zip(survivors, reversed(sent)):
-        report = actor.ask(expected, timeout=60)
+        report = actor.ask(expected)
         t.equal(report["numbers"], list(range(expected)), f"what {actor.label} got from the other survivor")
         t.equal(report["nodes"], ["new", "old"], f"the nodes that {actor.label} sees")
         t.equal([got for got in report["of_victims"] if isinstance(got, str)], [], "damaged messages")
@@ -204,17 +204,11 @@ def what_the_old_release_lacks_is_named_or_refused(t: Trial) -> None:
     t.equal(ages, {"/new": True, "/old": False}, "which nodes have an age")
     play = ["play", bag, "--lock-step", "--wait-for", "new"]
     line, variables = shoal.command(*play)
-    refused = subprocess.run(line, env=variables, capture_output=True, text=True, timeout=50)
+    refused = subprocess.run(line, env=variables, capture_output=True, text=True, timeout=PATIENCE)
     t.check(refused.returncode != 0 and "/old runs on an older rmw_shoal" in refused.stderr, refused.stderr)
     line, variables = shoal.command(*play, "--leave-out", "old")
-    t.equal(subprocess.run(line, env=variables, timeout=50).returncode, 0, "a run without the old node")
+    t.equal(subprocess.run(line, env=variables, timeout=PATIENCE).returncode, 0, "a run without the old node")
 
 
 if os.environ["SHOAL_TEST_RELEASE"] == "42232c2":
     case()(what_the_old_release_lacks_is_named_or_refused)
-
-if __name__ == "__main__":
-    if sys.argv[1:] == ["--list"]:
-        print("\n".join(f"{c.name} {c.limit * max(1.0, SCALE)}" for c in TABLE.values()))
-    else:
-        sys.exit(run(TABLE[sys.argv[1]]))

@@ -1,32 +1,66 @@
 #!/usr/bin/env python3
-"""The ROS 2 client cases. `run.py --list` prints the table, `run.py NAME` runs one case.
+"""Runs one test with real ROS 2 processes: run.py [SUITE] [CASE] [OPTIONS]
 
-A case is a function under cases/ with @case on it; its name says the behaviour it shows. It runs real processes of
-rclpy on whatever RMW the environment selects (`cargo xtask env`), and prints its figures in one last line.
-Exit status: 0 it holds, 1 it does not, 77 this machine cannot show it. SHOAL_TEST_SCALE (1.0) scales the rounds."""
+A case is a function with @case on it. The default suite is `cases`, and a suite with one case needs no CASE.
+`run.py SUITE --list` prints a line for each case: its name, its time limit, its cores, and its marks.
+The nodes run on the RMW that the environment selects (`cargo xtask env`).
+
+The last line has the verdict or the figures. Exit status: 0 it holds, 1 it does not, 77 this machine cannot show it."""
+import argparse
 import importlib
 import os
 import sys
+from pathlib import Path
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, HERE)
+from support import case
 
-from support import case  # noqa: E402
+#: The module of each suite. Its variable SUITE has the defaults and the options of its cases.
+SUITES = {
+    "cases": "cases",
+    "combinations": "combine",
+    "distributions": "distributions",
+    "hosts": "hosts",
+    "releases": "releases",
+    "sim": "simulation",
+    "soak": "soak",
+    "stops": "stops",
+    "systemd": "deploy",
+    "wheel": "wheel",
+}
 
 
-def main():
-    for name in sorted(os.listdir(os.path.join(HERE, "cases"))):
-        if name.endswith(".py"):
-            importlib.import_module("cases." + name[:-3])
-    if sys.argv[1:] == ["--list"]:
-        for c in case.TABLE.values():
-            print(c.name, c.limit * max(1.0, case.SCALE))
+def import_cases(folder: str, name: str) -> None:
+    """Imports the modules that may have this case, because importing all of them takes longer than most cases."""
+    for file in sorted(Path(__file__).with_name(folder).glob("*.py")):
+        text = file.read_text(encoding="utf-8")
+        if "\n@case(" in text and name in text:
+            importlib.import_module(f"{folder}.{file.stem}")
+
+
+def main(words: list[str]) -> int:
+    # Otherwise numpy starts a thread for each core in each process.
+    os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+    suite_name = words.pop(0) if words and words[0] in SUITES else "cases"
+    name = words.pop(0) if words and not words[0].startswith("-") else ""
+    module = importlib.import_module(SUITES[suite_name])
+    suite: case.Suite = module.SUITE
+    parser = argparse.ArgumentParser(prog=f"run.py {suite_name} [CASE]", description=module.__doc__)
+    parser.add_argument("--list", action="store_true", help="print the cases")
+    parser.add_argument("--seed", type=int, help="the seed of the random numbers")
+    suite.add_options(parser)
+    options = parser.parse_args(words)
+    if suite.folder:
+        import_cases(suite.folder, name)
+    if options.list:
+        for known in case.TABLE.values():
+            print(known.row(suite))
         return 0
-    if len(sys.argv) != 2 or sys.argv[1] not in case.TABLE:
-        print(__doc__)
-        return 2
-    return case.run(case.TABLE[sys.argv[1]])
+    if not name and len(case.TABLE) == 1:
+        [name] = case.TABLE
+    if name not in case.TABLE:
+        parser.error(f"there is no case '{name}': --list prints them. The suites are {', '.join(SUITES)}")
+    return case.run(suite, case.TABLE[name], options)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:]))

@@ -1,9 +1,4 @@
-#!/usr/bin/env python3
 """Runs eight nodes through simulated days on which many things go wrong: `cargo xtask soak`.
-
-usage: soak.py MINUTES SEED [DAYS]
-
-It runs for so many minutes, and for at least so many days.
 
 The nodes share a /dev/shm of 64 MB. At random they stop, crash, start again under the same name, freeze, fork, lock
 their memory, set their clock, create and destroy endpoints. Two of them are cameras, whose images for slow, stopped
@@ -11,17 +6,17 @@ and killed nodes would overfill the memory; no publish may fail. Sometimes their
 files; then all of them start again. After each day a new process, the visitor, has to find exactly the running nodes:
 in the graph, by their latched messages and by their services. At the end each node may hold no more descriptors,
 threads and mappings than a new process. When all nodes have ended, shared memory has to be empty."""
+import argparse
 import os
-import random
 import shutil
-import sys
 import time
 
-from support import actor, ros, system
-from support.janitor import temporary_folder
+from support import system
+from support.case import Suite, Trial, case
 from support.node_life import CAMERAS, NAMES, live, visit
+from support.process import Process
+from support.timing import PATIENCE, wait
 
-SIZE = "64m"
 # How many deeds make a day, and the weight of each when one is drawn.
 DEEDS_A_DAY = 25
 DEEDS = {
@@ -33,23 +28,23 @@ DEEDS = {
 class Robot:
     """The nodes' processes, and what was done to them."""
 
-    def __init__(self, seed: int, work: str) -> None:
-        self.random, self.work = random.Random(seed), work
-        self.living: dict[str, actor.Actor] = {}
+    def __init__(self, t: Trial) -> None:
+        self.trial, self.random = t, t.random
+        self.living: dict[str, Process] = {}
         self.deeds: list[tuple[str, str]] = []
         self.lives, self.days = 0, 0
         self.counts = dict.fromkeys([*DEEDS, "log out"], 0)
 
-    def start(self, name: str) -> actor.Actor:
+    def start(self, name: str) -> Process:
         self.lives += 1
-        node = actor.Actor(name, os.path.join(self.work, f"{name}-{self.lives}.err"), live, (name, self.lives), False)
+        node = self.trial.fork(live, name, self.lives, name=name)
         self.living[name] = node
         return node
 
     def start_missing(self) -> None:
         started = [self.start(name) for name in NAMES if name not in self.living]
         for node in started:
-            node.expect(60)
+            node.expect()
 
     def do(self, deed: tuple[str, str]) -> None:
         self.deeds.append(deed)
@@ -59,9 +54,9 @@ class Robot:
         if kind == "log out":
             self.log_out()
         elif node is None:
-            self.start(name).expect(60)
+            self.start(name).expect()
         elif kind == "stop":
-            code = node.leave(30)
+            code = node.leave()
             assert code == 0, f"{name} ended with {code}: {node.errors()}"
             self.living.pop(name).kill()
         elif kind == "crash":
@@ -89,7 +84,7 @@ class Robot:
 
     def ask(self, name: str, kind: str) -> None:
         value = self.random.choice((3600, -3600, -86400, 1)) if kind == "step" else self.random.randrange(1 << 30)
-        self.living[name].ask((kind, value), 60)
+        self.living[name].ask((kind, value))
 
     def log_out(self) -> None:
         """Removes the nodes' files, as systemd does when a user's last session ends. All nodes have to start again."""
@@ -97,7 +92,7 @@ class Robot:
             shutil.rmtree(os.path.join(os.environ["SHOAL_DIR"], folder), ignore_errors=True)
         # The nodes have to go on without their files, and to end in order.
         for name in list(self.living):
-            self.living[name].ask(("life", 0), 60)
+            self.living[name].ask(("life", 0))
             self.do((self.random.choice(("stop", "crash")), name))
 
     def day(self) -> None:
@@ -113,10 +108,10 @@ class Robot:
 
     def judge(self) -> None:
         """Starts a visitor, which compares what it finds with the nodes that run."""
-        known = {name: node.ask(("life", 0), 60) for name, node in self.living.items()}
-        visitor = actor.Actor("visitor", os.path.join(self.work, "visitor.err"), visit, (known,), False)
-        wrong = visitor.expect(120)
-        visitor.leave(30)
+        known = {name: node.ask(("life", 0)) for name, node in self.living.items()}
+        visitor = self.trial.fork(visit, known)
+        wrong = visitor.expect()
+        visitor.leave()
         visitor.kill()
         assert not wrong, wrong
 
@@ -124,34 +119,30 @@ class Robot:
         """Checks that nodes which have run for long hold no more than a new one. Returns what the new one holds."""
         self.start_missing()
         newcomer = self.start("newcomer")
-        newcomer.expect(60)
+        newcomer.expect()
         nodes = dict(self.living)
         for node in nodes.values():
-            node.ask(("settle", 0), 60)
+            node.ask(("settle", 0))
         new = holds(newcomer.pid)
         # A node unmaps a removed file when it looks for the next message. On a busy machine that can take a while.
         end = time.monotonic() + PATIENCE
         for name, node in nodes.items():
             while more := [what for what in new if holds(node.pid)[what] > new[what] + SLACK[what]]:
                 assert time.monotonic() < end, f"{name} has more {more}: {holds(node.pid)}, a new process {new}"
-                node.ask(("settle", 0), 60)
-        while (kept := hidden()) >= 1 << 20:
-            assert time.monotonic() < end, f"{kept} bytes belong to removed files: {removed(nodes)}"
-            time.sleep(0.05)
+                node.ask(("settle", 0))
+        wait(lambda: (kept := hidden()) >= 1 << 20 and f"{kept} bytes belong to removed files: {removed(nodes)}")
         return new
 
     def end(self) -> None:
         for name in list(self.living):
             node = self.living.pop(name)
-            code = node.leave(30)
+            code = node.leave()
             node.kill()
             assert code == 0, f"{name} ended with {code}: {node.errors()}"
         left = [os.path.join(top, name) for top, _, names in os.walk(os.environ["SHOAL_DIR"]) for name in names]
         assert not left, f"left in shared memory: {left}"
 
 
-# How many seconds the nodes have to release what they hold of others.
-PATIENCE = 20
 # How much more a node may hold than a new process: Python opens some files by itself.
 SLACK = {"descriptors": 4, "threads": 0, "mappings of the dead": 0}
 
@@ -166,7 +157,7 @@ def holds(pid: int) -> dict[str, int]:
     return {"descriptors": descriptors, "threads": system.threads(pid), "mappings of the dead": dead}
 
 
-def removed(nodes: dict[str, actor.Actor]) -> dict[str, list[str]]:
+def removed(nodes: dict[str, Process]) -> dict[str, list[str]]:
     """Lists the removed files that each node has mapped."""
     found = {}
     for name, node in nodes.items():
@@ -181,43 +172,26 @@ def hidden() -> int:
     return (space.f_blocks - space.f_bfree) * space.f_frsize - system.used(os.environ["SHOAL_DIR"])[1]
 
 
-def main() -> int:
-    if len(sys.argv) not in (3, 4):
-        print(__doc__)
-        return 2
-    minutes, seed = float(sys.argv[1]), int(sys.argv[2])
-    days = int(sys.argv[3]) if sys.argv[3:] else 0
-    if not system.own_shm(SIZE):
-        print("a /dev/shm of its own needs root")
-        return 77
-    os.environ["SHOAL_DIR"] = "/dev/shm"
-    system.become_subreaper()
-    with temporary_folder("shoal-soak-") as work:
-        return soak(minutes, seed, days, work)
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--minutes", type=float, default=0, help="run for at least so many minutes")
+    parser.add_argument("--days", type=int, default=0, help="run for at least so many days")
 
 
-def soak(minutes: float, seed: int, days: int, work: str) -> int:
-    os.environ["ROS_LOG_DIR"] = work
-    ros.warm()
-    robot, end = Robot(seed, work), time.monotonic() + minutes * 60
-    print(f"seed {seed}", flush=True)
+SUITE = Suite(limit=1200, cores=1.5, add_options=add_options)
+
+
+@case(shm="64m")
+def soak(t: Trial) -> None:
+    robot, end = Robot(t), time.monotonic() + t.options.minutes * 60
+    print(f"seed {t.seed}", flush=True)
     try:
-        while time.monotonic() < end or robot.days < days:
+        while time.monotonic() < end or robot.days < t.options.days:
             robot.day()
             print(f"day {robot.days}: {len(robot.living)} of {robot.lives} nodes live", flush=True)
         holding = robot.compare()
         robot.end()
-    except (AssertionError, actor.ActorError, actor.Silence) as wrong:
-        os.rename(work, logs := f"{work}-failed")
-        print(f"the last deeds: {robot.deeds[-DEEDS_A_DAY:]}\nlogs: {logs}\nseed {seed}, day {robot.days}: {wrong}")
-        return 1
-    finally:
-        for node in robot.living.values():
-            node.kill()
+    except Exception:
+        print(f"the last deeds, on day {robot.days}: {robot.deeds[-DEEDS_A_DAY:]}")
+        raise
     done = ", ".join(f"{count} × {kind}" for kind, count in robot.counts.items())
-    print(f"{robot.days} days, {robot.lives} nodes: {done}; each holds what a new one holds: {holding}")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    t.note(f"{robot.days} days, {robot.lives} nodes: {done}; each holds what a new one holds: {holding}")

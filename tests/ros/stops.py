@@ -1,27 +1,28 @@
-#!/usr/bin/env python3
 """SIGINT or SIGTERM at a random moment in the life of a program, again and again: `cargo xtask stops`.
-
-usage: stops.py RUNS SECONDS STOP CTRLC
 
 The programs take turns. Two of them publish numbers, and note what publishing has returned for: the native STOP
 (tests/c/shoal_stop.c) and one of rclpy, forked from this process, which has imported it. They end in order or by an exception
 of rclpy's, and another process has to get every number that was noted. The other two are in the middle of something, and
 have to end as if nothing had happened, with 0 and not a word: the native CTRLC (tests/c/shoal_ctrlc.c) and a service of rclpy
-that is answering. Each has to end within SECONDS, and nothing may be left in SHOAL_DIR."""
+that is answering. Nothing may be left in SHOAL_DIR."""
+import argparse
+import math
 import mmap
 import os
-import random
 import signal
 import struct
 import sys
 import tempfile
 import time
+import traceback
 
 import rclpy
 from rclpy.executors import ExternalShutdownException
 
-from support import actor, ros
+from support import ros
+from support.case import IS_LONG, Suite, case
 from support.ros import EmptySrv, String
+from support.timing import PATIENCE, wait
 
 # From the start of a process to some time after it has begun to publish.
 LATEST = 0.15
@@ -50,7 +51,7 @@ def listener(me):
             if asked is None:
                 return
             life, least = asked
-            ros.spin_until(lambda: last.get(life, 0) >= least, 10)
+            ros.spin_until(lambda: last.get(life, 0) >= least)
             node.get_node_names()  # Which looks for the dead, if nobody has just done so.
             me.tell(last.get(life, 0))
         ros.spin(0.005)
@@ -109,7 +110,7 @@ def files():
     return {os.path.join(top, name) for top, _, names in os.walk(os.environ["SHOAL_DIR"]) for name in names}
 
 
-def ended(pid, patience=20):
+def ended(pid, patience=PATIENCE):
     """How the process ended, and after how many seconds; None: it did not."""
     start = time.monotonic()
     while time.monotonic() < start + patience:
@@ -123,16 +124,16 @@ def ended(pid, patience=20):
 
 
 class Stops:
-    def __init__(self, runs, limit, stop, ctrlc):
-        self.runs, self.limit, self.native = runs, limit, {"native": stop, "busy": ctrlc}
-        self.wrong, self.times, self.published = [], {kind: [] for kind in ENDINGS}, 0
+    def __init__(self, t):
+        self.trial, self.native = t, {"native": t.options.stop, "busy": t.options.ctrlc}
+        self.times, self.published = {kind: [] for kind in ENDINGS}, 0
         self.errors = tempfile.TemporaryFile("a+b")
         place = tempfile.TemporaryFile()
         place.truncate(mmap.PAGESIZE)
         self.path, self.board = f"/proc/{os.getpid()}/fd/{place.fileno()}", mmap.mmap(place.fileno(), mmap.PAGESIZE)
         self.place = place
-        self.listener = actor.Actor("listener", os.devnull, listener, (), False)
-        assert self.listener.expect(30) == "listening"
+        self.listener = t.fork(listener)
+        assert self.listener.expect() == "listening"
         self.own = files()
 
     def start(self, kind, life):
@@ -150,7 +151,10 @@ class Stops:
         return pid
 
     def stop(self, kind, life, pid):
-        time.sleep(random.uniform(0, LATEST))
+        if kind == "rclpy" and not self.published:
+            # On a busy machine, every random moment could be before the first message.
+            wait(lambda: not struct.unpack_from("q", self.board, HANDED)[0] and "the program does not publish")
+        time.sleep(self.trial.random.uniform(0, LATEST))
         os.kill(pid, signal.SIGTERM if kind == "answering" else signal.SIGINT)
         code, seconds = ended(pid)
         noted = struct.unpack_from("q", self.board, HANDED)[0]
@@ -162,19 +166,17 @@ class Stops:
         for good, what in (
             (code in ENDINGS[kind], f"ended with {code}: {said[-500:]}"),
             (kind not in ("busy", "answering") or not said, f"said {said[-500:]}"),
-            (seconds <= self.limit, f"took {seconds:.3f} s"),
+            (seconds <= self.trial.options.within, f"took {seconds:.3f} s"),
             (noted <= got <= noted + 1, f"handed over {noted}, of which {got} arrived"),
             (not left, f"left {sorted(left)}"),
         ):
-            if not good:
-                self.wrong.append(f"run {life} ({kind}) {what}")
-                print("wrong:", self.wrong[-1], flush=True)
+            self.trial.check(good, f"run {life} ({kind}) {what}")
 
-    def after(self, life, noted, patience=10):
+    def after(self, life, noted, patience=PATIENCE):
         """What has arrived of a life, and what is left of it once the others have had time to look for the dead."""
         end = time.monotonic() + patience
         while True:
-            got = self.listener.ask((life, noted), 30)
+            got = self.listener.ask((life, noted))
             left = files() - self.own
             if not left or time.monotonic() > end:
                 return got, left
@@ -185,26 +187,33 @@ class Stops:
             times.sort()
             print(f"{kind}: {len(times)} runs ended within {times[len(times) // 2] * 1e3:.1f} ms (half of them), "
                   f"{times[-1] * 1e3:.1f} ms (all)")
-        print(f"{len(self.wrong)} of {self.runs} runs went wrong; {self.published} had published")
-        return 1 if self.wrong or not self.published else 0
+        self.trial.equal(files(), set(), "the files that are left")
+        self.trial.check(self.published, "no program has published")
+        self.trial.note(f"{self.trial.options.runs} runs; {self.published} had published")
 
 
-def main():
-    if len(sys.argv) != 5:
-        print(__doc__)
-        return 2
-    ros.warm()
-    stops = Stops(int(sys.argv[1]), float(sys.argv[2]), *sys.argv[3:])
-    for life in range(1, stops.runs + 1):
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--runs", type=int, default=40, help="how many programs to start")
+    parser.add_argument("--within", type=float, default=math.inf, help="how many seconds a program may take to end")
+    parser.add_argument("--stop", help="the program STOP")
+    parser.add_argument("--ctrlc", help="the program CTRLC")
+
+
+SUITE = Suite(limit=1800 if IS_LONG else 300, cores=0.7, add_options=add_options)
+
+
+@case("stops", timed=True)
+def programs_end_well_at_a_signal(t):
+    stops = Stops(t)
+    for life in range(1, t.options.runs + 1):
         kind = tuple(ENDINGS)[life % len(ENDINGS)]
         pid = stops.start(kind, life)
         if pid == 0:
             # This process is the program from here on, to the interpreter's ordinary end.
             os.dup2(stops.errors.fileno(), 2)
-            return program(life, stops.board) if kind == "rclpy" else answering(stops.board)
+            try:
+                sys.exit(program(life, stops.board) if kind == "rclpy" else answering(stops.board))
+            except Exception:
+                sys.exit(traceback.format_exc())
         stops.stop(kind, life, pid)
-    return stops.verdict()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    stops.verdict()

@@ -1,17 +1,13 @@
-#!/usr/bin/env python3
-"""Installs the wheel rmw-shoal as a user would, and uses it outside the checkout: a part of `cargo xtask test`.
+"""Installs the wheel rmw-shoal as a user would, and uses it outside the checkout.
 
-usage: wheel.py WHEEL PREFIX OTHER
-
-PREFIX is a Python environment with the ROS 2 that the wheel is for, and OTHER has another distribution. Both stay as
-they are: the wheel goes into copies."""
+The given Python environments stay as they are: the wheel goes into copies."""
+import argparse
 import os
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
-from support.janitor import temporary_folder
+from support.case import Suite, Trial, case
 
 WHICH = "import rclpy; print(rclpy.get_rmw_implementation_identifier())"
 
@@ -56,7 +52,7 @@ class Environment:
 
 def must(true: bool, otherwise: str) -> None:
     if not true:
-        sys.exit(otherwise)
+        raise AssertionError(otherwise)
 
 
 def start_dds_bridge(ros: Environment) -> None:
@@ -93,22 +89,27 @@ def use(ros: Environment) -> None:
     (ros.root / "moved").rename(ros.root / "lib/librmw_shoal.so")
 
 
-def main(wheel: Path, prefix: Path, other: Path) -> None:
-    with temporary_folder("shoal-wheel-") as name:
-        folder = Path(name)
-        for script in ("demo.py", "demo_nodes.py"):
-            shutil.copy(Path(__file__).with_name(script), folder)
-        ros = Environment(prefix, folder / "ros")
-        before = ros.files()
-        must(ros.install(wheel).returncode == 0, "pip should install the wheel")
-        use(ros)
-        ros.works("python", "-m", "pip", "uninstall", "--yes", "rmw-shoal")
-        changed = sorted(map(str, ros.files() ^ before))
-        must(not changed, f"pip uninstall should leave the files as they were, not change {', '.join(changed)}")
-        foreign = Environment(other, folder / "foreign").install(wheel)
-        must("ros-rmw==" in foreign.stdout and foreign.returncode != 0, "pip should refuse the wheel of another ROS 2")
-    print("installed, used and removed; refused by the other distribution")
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--wheel", type=Path)
+    parser.add_argument("--prefix", type=Path, help="a Python environment with the ROS 2 that the wheel is for")
+    parser.add_argument("--other", type=Path, help="a Python environment with another distribution")
 
 
-if __name__ == "__main__":
-    main(*map(Path, sys.argv[1:]))
+SUITE = Suite(add_options=add_options)
+
+
+@case("wheel")
+def the_wheel_is_installed_used_and_removed(t: Trial) -> None:
+    folder, wheel = Path(t.work), t.options.wheel
+    for script in ("demo.py", "demo_nodes.py"):
+        shutil.copy(Path(__file__).with_name(script), folder)
+    ros = Environment(t.options.prefix, folder / "ros")
+    before = ros.files()
+    must(ros.install(wheel).returncode == 0, "pip should install the wheel")
+    use(ros)
+    ros.works("python", "-m", "pip", "uninstall", "--yes", "rmw-shoal")
+    changed = sorted(map(str, ros.files() ^ before))
+    must(not changed, f"pip uninstall should leave the files as they were, not change {', '.join(changed)}")
+    foreign = Environment(t.options.other, folder / "foreign").install(wheel)
+    must("ros-rmw==" in foreign.stdout and foreign.returncode != 0, "pip should refuse the wheel of another ROS 2")
+    t.note("installed, used and removed; refused by the other distribution")

@@ -1,6 +1,7 @@
-//! Runs the ROS 2 client tests of tests/ros: rclpy processes on the plugin, each test with shared memory of its own and
-//! a time limit. `run.py --list` prints their names and limits.
+//! Runs the suites of tests/ros through their driver, run.py. `cargo xtask cases` runs the suite `cases`: rclpy
+//! processes on the plugin, each case with shared memory of its own.
 
+use crate::built::Built;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
@@ -24,19 +25,56 @@ pub struct Choice {
     /// Use the prefix's own RMW instead of the plugin, to see how another middleware does
     #[arg(long)]
     control: bool,
+    /// Use the full numbers of rounds. Cases with a target for a time run alone, and have to meet it
+    #[arg(long)]
+    long: bool,
 }
 
 /// `cargo xtask cases`.
 pub fn run_chosen(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(choice.distro)?;
+    let is_wanted = |case: &Case| is_chosen(&case.name, &choice.only);
     if choice.control {
         // Run one case at a time: with another middleware, nodes of parallel cases would discover each other on the
         // network.
-        return jobs::run_in_turn(chosen(&prefix, None, &choice.only)?)?.close();
+        return jobs::run_in_turn(matching(Suite::new("cases", &prefix, None).long(choice.long), is_wanted)?)?.close();
     }
-    let (lib, program) = (plugin::build(&prefix)?, plugin::build_cli()?);
-    let counts = jobs::run(chosen(&prefix, Some((&lib, &program)), &choice.only)?)?;
-    counts.close()
+    let mut suite = on_plugin(&prefix, &plugin::build(&prefix)?, &plugin::build_cli()?).long(choice.long);
+    suite.command.envs(plugin::bridge_of_tests().map(|bridge| ("SHOAL_BRIDGE", bridge)));
+    jobs::run(matching(suite, is_wanted)?)?.close()
+}
+
+/// The stage `cases`: those that need nothing but the plugin and `shoal`.
+pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    matching(on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long), |case| !case.is_interop)
+}
+
+/// The stage `interop`: the cases that need the Zenoh bridge or third-party bag libraries.
+pub fn interop_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    let mut suite = on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long);
+    suite.command.env("SHOAL_BRIDGE", built.zenoh_bridge()?);
+    matching(suite, |case| case.is_interop)
+}
+
+/// The cases whose name contains one of the comma-separated words of `only`.
+pub fn chosen(prefix: &Prefix, lib: &Path, shoal: &Path, only: &str) -> Result<Vec<Job<'static>>, Failure> {
+    matching(on_plugin(prefix, lib, shoal), |case| is_chosen(&case.name, only))
+}
+
+fn on_plugin(prefix: &Prefix, lib: &Path, shoal: &Path) -> Suite {
+    let mut suite = Suite::new("cases", prefix, Some(lib));
+    suite.command.env("SHOAL_PROGRAM", shoal);
+    suite
+}
+
+/// Installs the bag readers only if a wanted case needs them.
+fn matching(mut suite: Suite, is_wanted: impl Fn(&Case) -> bool) -> Result<Vec<Job<'static>>, Failure> {
+    let mut cases = suite.cases()?;
+    cases.retain(|case| is_wanted(case) && (suite.is_long || !case.is_long));
+    if cases.iter().any(|case| case.is_interop) {
+        suite.command.env("SHOAL_READERS", readers()?);
+    }
+    Ok(cases.iter().map(|case| suite.job(case, &case.name)).collect())
 }
 
 /// The pinned versions of third-party Python packages that read bags.
@@ -52,51 +90,21 @@ pub fn readers() -> Result<PathBuf, Failure> {
     Ok(home.join("bin/python"))
 }
 
-/// The tests whose name contains one of the comma-separated words of `only`, those with the longest time limit first.
-/// `built` has the paths of the plugin and of `shoal`. Some tests use `shoal` to inspect their nodes, record a bag or
-/// connect domains.
-pub fn chosen(prefix: &Prefix, built: Option<(&Path, &Path)>, only: &str) -> Result<Vec<Job<'static>>, Failure> {
-    let (lib, program) = built.unzip();
-    let (bridge, readers) = (plugin::bridge_of_tests(), readers()?);
-    let logs = paths::target().join("ros-cases").join(prefix.distro.name());
-    let mut table = table(python(prefix, lib, "run.py"))?;
-    table.retain(|case| is_chosen(&case.name, only));
-    table.sort_by_key(|case| std::cmp::Reverse(case.limit));
-    let job = |Case { name, limit }| {
-        let mut command = python(prefix, lib, "run.py");
-        command.arg(&name).envs(program.map(|program| ("SHOAL_PROGRAM", program)));
-        command.envs(bridge.as_ref().map(|program| ("SHOAL_BRIDGE", program))).env("SHOAL_READERS", &readers);
-        let log = logs.join(format!("{name}.log"));
-        Job::new(format!("rclpy cases, {}", prefix.distro), move || run_one(&name, command, limit, &log))
-    };
-    Ok(table.into_iter().map(job).collect())
-}
-
-/// Starts each distribution with the plugin that was built for the other one. The plugin has to refuse.
-pub fn mixed(one: &Prefix, other: &Prefix) -> [Job<'static>; 2] {
-    [(one, other), (other, one)].map(|(prefix, foreign)| {
-        let mut command = python(prefix, Some(&plugin::library(foreign)), "mixed.py");
-        command.arg(foreign.distro.name());
-        let name = format!("mixed_{}_with_the_plugin_for_{}", prefix.distro, foreign.distro);
-        let log = paths::target().join("ros-cases").join(format!("{name}.log"));
-        Job::new("mixed distributions", move || run_one(&name, command, Duration::from_secs(60), &log))
-    })
-}
-
-/// Runs rclpy nodes of two distributions in one domain, each on its own plugin, in both directions. `shoal` is the path
-/// of that program.
-pub fn pairs(one: &Prefix, other: &Prefix, shoal: &Path) -> Vec<Job<'static>> {
+/// Runs rclpy nodes of two distributions in one domain, each on its own plugin, in both directions. Also starts each
+/// distribution with the plugin of the other one, which has to refuse.
+pub fn pairs(one: &Prefix, other: &Prefix, shoal: &Path) -> Result<Vec<Job<'static>>, Failure> {
     let mut jobs = Vec::new();
     for (first, second) in [(one, other), (other, one)] {
-        for (promise, option) in [("share_a_domain", None), ("explain_a_changed_type", Some("--changed-type"))] {
-            let mut command = python(first, None, "distributions.py");
-            command.env("SHOAL_PROGRAM", shoal).args(option).args(neighbour(first)).arg("--").args(neighbour(second));
-            let name = format!("{}_and_{}_{promise}", first.distro, second.distro);
-            let log = paths::target().join("ros-cases").join(format!("{name}.log"));
-            jobs.push(Job::new("mixed distributions", move || run_one(&name, command, Duration::from_secs(240), &log)));
+        let mut pair = Suite::new("distributions", first, None);
+        pair.command.env("SHOAL_PROGRAM", shoal).args(neighbour(first)).arg("--").args(neighbour(second));
+        let mut foreign = Suite::new("distributions", first, Some(&plugin::library(second)));
+        foreign.command.arg(second.distro.name());
+        for case in pair.cases()? {
+            let suite = if case.name == "refuse_a_foreign_plugin" { &foreign } else { &pair };
+            jobs.push(suite.job(&case, &format!("{}_and_{}_{}", first.distro, second.distro, case.name)));
         }
     }
-    jobs
+    Ok(jobs)
 }
 
 /// The words of a command that runs `neighbour.py` in the environment of a prefix.
@@ -122,10 +130,108 @@ pub fn python(prefix: &Prefix, lib: Option<&Path>, script: impl AsRef<Path>) -> 
     c
 }
 
-/// A case and its time limit.
+/// A suite of run.py.
+pub struct Suite {
+    name: &'static str,
+    /// Takes the variables and the options that all its cases get.
+    pub command: Command,
+    logs: PathBuf,
+    is_long: bool,
+}
+
+impl Suite {
+    /// The suite at small sizes. Its nodes use the plugin `lib`, or else the prefix's own RMW.
+    pub fn new(name: &'static str, prefix: &Prefix, lib: Option<&Path>) -> Suite {
+        let logs = paths::target().join("ros-cases").join(prefix.distro.name());
+        Suite { name, command: python(prefix, lib, "run.py"), logs, is_long: false }
+    }
+
+    /// Chooses between the full sizes and the small ones.
+    pub fn long(self, is_long: bool) -> Suite {
+        Suite { is_long, ..self }
+    }
+
+    /// The command that runs one case.
+    pub fn command_for(&self, case: &str) -> Command {
+        let mut command = self.driver();
+        command.arg(case).args(self.command.get_args().skip(1));
+        command
+    }
+
+    /// Runs the case that has the name of the suite in the foreground, without a time limit.
+    pub fn run(&self) -> Result<(), Failure> {
+        run::run_as_is(&mut self.command_for(self.name))
+    }
+
+    /// All cases, those that wait most first, so that none of them runs by itself at the end.
+    pub fn cases(&self) -> Result<Vec<Case>, Failure> {
+        let mut cases = table(self.driver())?;
+        cases.sort_by(|one, other| one.cores.total_cmp(&other.cores));
+        Ok(cases)
+    }
+
+    /// The jobs of the cases whose name contains one of the comma-separated words of `only`.
+    pub fn jobs(&self, only: &str) -> Result<Vec<Job<'static>>, Failure> {
+        let chosen = self.cases()?.into_iter().filter(|case| is_chosen(&case.name, only));
+        Ok(chosen.map(|case| self.job(&case, &case.name)).collect())
+    }
+
+    /// `title` names the test and its log.
+    fn job(&self, case: &Case, title: &str) -> Job<'static> {
+        let (command, log) = (self.command_for(&case.name), self.logs.join(format!("{title}.log")));
+        let (title, limit) = (title.to_owned(), case.limit);
+        case.weigh(Job::new(self.name, move || run_one(&title, command, limit, &log)))
+    }
+
+    /// `run.py SUITE`, with the variables and without the options.
+    fn driver(&self) -> Command {
+        let mut driver = Command::new(self.command.get_program());
+        driver.args(self.command.get_args().take(1)).arg(self.name);
+        driver.env("SHOAL_TEST_LONG", if self.is_long { "1" } else { "" });
+        for (name, value) in self.command.get_envs() {
+            match value {
+                Some(value) => driver.env(name, value),
+                None => driver.env_remove(name),
+            };
+        }
+        driver
+    }
+}
+
+/// A line of `run.py --list`.
 pub struct Case {
     pub name: String,
     pub limit: Duration,
+    /// Infinite for a case that runs alone.
+    cores: f64,
+    /// Whether `cargo xtask test` runs it only with `--long`.
+    pub is_long: bool,
+    is_interop: bool,
+}
+
+impl Case {
+    /// Older releases print only the name and the limit.
+    fn parse(line: &str) -> Option<Case> {
+        let mut words = line.split(' ');
+        let name = words.next()?.to_owned();
+        let limit = Duration::try_from_secs_f64(words.next()?.parse().ok()?).ok()?;
+        let cores = match words.next() {
+            None => 1.0,
+            Some("alone") => f64::INFINITY,
+            Some(number) => number.parse().ok()?,
+        };
+        let marks: Vec<&str> = words.collect();
+        Some(Case { name, limit, cores, is_long: marks.contains(&"long"), is_interop: marks.contains(&"interop") })
+    }
+
+    /// Declares the cores of this case for its job.
+    pub fn weigh<'a>(&self, job: Job<'a>) -> Job<'a> {
+        if self.cores.is_finite() {
+            job.cores(self.cores)
+        } else {
+            job.alone()
+        }
+    }
 }
 
 /// The cases of the script that the command `list` runs.
@@ -134,15 +240,26 @@ pub fn table(mut list: Command) -> Result<Vec<Case>, Failure> {
     let listed = run::output(list.arg("--list").env_remove("PYTHONDONTWRITEBYTECODE")).ok_or_else(|| {
         Failure::Advice(format!("`{}` has failed: try it in a shell with `cargo xtask env`", run::shown(&list)))
     })?;
-    let case = |line: &str| {
-        let (name, limit) = line.split_once(' ')?;
-        Some(Case { name: name.to_owned(), limit: Duration::from_secs_f64(limit.parse().ok()?) })
-    };
-    let cases: Option<Vec<Case>> = listed.lines().map(case).collect();
+    let cases: Option<Vec<Case>> = listed.lines().map(Case::parse).collect();
     cases.ok_or_else(|| {
         Failure::Advice(format!(
-            "`{}` should print lines like `name seconds`, but printed: {listed}",
+            "`{}` should print lines like `name seconds cores`, but printed: {listed}",
             run::shown(&list)
         ))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lists_of_this_release_and_of_older_ones_are_read() {
+        let read =
+            |line| Case::parse(line).map(|case| (case.limit.as_secs(), case.cores, case.is_long, case.is_interop));
+        assert_eq!(read("old 60.0"), Some((60, 1.0, false, false)));
+        assert_eq!(read("waits 300 0.2 interop"), Some((300, 0.2, false, true)));
+        assert_eq!(read("measures 600 alone long"), Some((600, f64::INFINITY, true, false)));
+        assert_eq!(read("a warning"), None);
+    }
 }

@@ -2,18 +2,12 @@
 //! readers, QoS and trouble (tests/ros/combine.py).
 
 use crate::built::Built;
+use crate::cases::{self, Suite};
 use crate::jobs::Job;
-use crate::logged::run_one;
-use crate::prefix::Prefix;
-use crate::run::{self, at, Failure};
-use crate::{cases, hosts, paths};
+use crate::run::{at, Failure};
+use crate::{needs, paths};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::Duration;
-
-/// The time limit for all pairs of choices. Each wait within a combination has a shorter limit.
-const LIMIT: Duration = Duration::from_secs(1800);
 
 /// Which combinations to run, and on which build.
 #[derive(clap::Args)]
@@ -26,65 +20,33 @@ pub struct Choice {
     options: Vec<OsString>,
 }
 
-/// The build that is tested.
-struct Programs {
-    plugin: PathBuf,
-    shoal: PathBuf,
-    zenoh_bridge: PathBuf,
-    dds_bridge: PathBuf,
-}
-
-impl Programs {
-    fn in_folder(folder: &Path) -> Result<Programs, Failure> {
-        let find = |name: &str| at(folder.join(name), folder.join(name).canonicalize());
-        Ok(Programs {
-            plugin: find("librmw_shoal.so")?,
-            shoal: find("shoal")?,
-            zenoh_bridge: find("shoal-bridge")?,
-            dds_bridge: find("shoal-bridge-dds")?,
-        })
-    }
-
-    /// Returns `None` if the Zenoh bridge is not built.
-    fn of_work_tree(built: &Built) -> Result<Option<Programs>, Failure> {
-        let plugin = built.plugin()?.to_owned();
-        let shoal = built.shoal()?.to_owned();
-        let dds_bridge = built.dds_bridge()?.to_owned();
-        Ok(built.zenoh_bridge()?.map(|zenoh_bridge| Programs { plugin, shoal, zenoh_bridge, dds_bridge }))
-    }
-
-    fn generator(&self, prefix: &Prefix) -> Result<Command, Failure> {
-        hosts::install_programs()?;
-        let mut command = cases::python(prefix, Some(&self.plugin), "combine.py");
-        command.arg("--shoal").arg(&self.shoal);
-        command.arg("--bridge").arg(&self.zenoh_bridge);
-        command.arg("--dds-bridge").arg(&self.dds_bridge);
-        command.arg("--readers").arg(cases::readers()?);
-        command.arg("--logs").arg(paths::target().join("combinations"));
-        Ok(command)
-    }
-}
-
-const NO_BRIDGE: &str = "the program shoal-bridge was not built";
-
 /// Runs the generator in the foreground.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
-    let built = Built::set_up(false)?;
-    let programs = match &choice.programs {
-        Some(folder) => Programs::in_folder(folder)?,
-        None => Programs::of_work_tree(&built)?.ok_or_else(|| Failure::Advice(NO_BRIDGE.into()))?,
-    };
-    run::run_as_is(programs.generator(&built.prefix)?.args(&choice.options))
+    let mut suite = suite(&Built::set_up(false)?, choice.programs.as_deref())?;
+    suite.command.args(&choice.options);
+    suite.run()
 }
 
-/// Every pair of choices, as a stage of `cargo xtask test`.
+/// Every pair of choices. A long run adds random combinations.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let Some(programs) = Programs::of_work_tree(built)? else {
-        return Ok(vec![Job::skip("combinations", NO_BRIDGE)]);
+    let mut suite = suite(built, None)?.long(built.is_long);
+    // The cores that the suite declares are for so many combinations at a time.
+    suite.command.arg("--jobs=3");
+    suite.jobs("")
+}
+
+/// The suite for the programs in a folder, or else for those of this work tree.
+fn suite(built: &Built, folder: Option<&Path>) -> Result<Suite, Failure> {
+    needs::NETWORKS.install()?;
+    let [plugin, shoal, dds_bridge, zenoh_bridge] = match folder {
+        Some(folder) => {
+            let find = |name: &str| at(folder.join(name), folder.join(name).canonicalize());
+            [find("librmw_shoal.so")?, find("shoal")?, find("shoal-bridge-dds")?, find("shoal-bridge")?]
+        }
+        None => [built.plugin()?.into(), built.shoal()?.into(), built.dds_bridge()?.into(), built.zenoh_bridge()?],
     };
-    let mut generator = programs.generator(&built.prefix)?;
-    // The other stages run at the same time.
-    generator.arg("--jobs=3");
-    let log = paths::target().join("combinations.log");
-    Ok(vec![Job::new("combinations", move || run_one("combinations", generator, LIMIT, &log))])
+    let mut suite = Suite::new("combinations", &built.prefix, Some(&plugin));
+    suite.command.arg("--shoal").arg(shoal).arg("--bridge").arg(zenoh_bridge).arg("--dds-bridge").arg(dds_bridge);
+    suite.command.arg("--readers").arg(cases::readers()?).arg("--logs").arg(paths::target().join("combinations"));
+    Ok(suite)
 }

@@ -1,15 +1,14 @@
 //! `cargo xtask hosts`: scenes in which bridges connect several hosts (tests/ros/hosts.py).
 
 use crate::built::Built;
-use crate::cases;
+use crate::cases::{self, Case, Suite};
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
-use crate::{bench, machine, paths, plugin};
+use crate::{bench, needs, paths};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 /// Which scenes to run, and which RMW runs on the other host.
 #[derive(clap::Args, Default)]
@@ -33,113 +32,71 @@ pub struct Choice {
     /// The program ros2, whose output has to be the same on both hosts
     #[arg(long)]
     ros2: Option<PathBuf>,
-    /// The program shoal, if it is built already
-    #[arg(skip)]
-    shoal: Option<PathBuf>,
     /// Sizes of the scenes. `-- --help` lists them
     #[arg(last = true)]
     sizes: Vec<OsString>,
 }
 
-/// The time limits of a short and of a full scene. Each wait within a scene has a shorter limit.
-const SHORT_LIMIT: Duration = Duration::from_secs(600);
-const FULL_LIMIT: Duration = Duration::from_secs(7200);
-
 /// Builds what the scenes need, and runs them. Their logs are in target/hosts.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(None)?;
     if choice.sizes.iter().any(|word| word == "--help" || word == "--list") {
-        return run::run_as_is(cases::python(&prefix, None, "hosts.py").args(&choice.sizes));
+        return run::run_as_is(cases::python(&prefix, None, "run.py").arg("hosts").args(&choice.sizes));
     }
-    install_programs()?;
-    // Run one scene at a time, because some scenes measure latency and throughput.
-    let bridges = [plugin::build_bridge()?, plugin::build_dds_bridge(&prefix)?];
-    let is_chosen = |scene: &str| cases::is_chosen(scene, &choice.only);
-    jobs::run_in_turn(scenes(&prefix, &plugin::build(&prefix)?, &bridges, choice, is_chosen)?)?.close()
+    let built = Built::set_up(true)?;
+    let is_chosen = |scene: &Case| cases::is_chosen(&scene.name, &choice.only);
+    jobs::run(scenes(&built, &prefix, [built.plugin()?, built.dds_bridge()?], choice, is_chosen)?)?.close()
 }
-
-/// `cargo xtask test` leaves out the scenes with these words, because they measure something or need the whole machine.
-const NOT_IN_TESTS: &str = "churn,crowded,discovery,slow-link,speed,dds-nodes";
 
 /// The scenes with this word need Kilted or newer, so the stage `kilted` runs them.
 const WITH_KEYS: &str = "keys";
 
-/// A short run of the scenes, as a stage of `cargo xtask test`.
+/// The stage `hosts`. Only a long run has the scenes that measure something or take an hour.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    install_programs()?;
-    // The wheel that the tests build contains this release build, too, so it is compiled only once.
-    let (lib, dds_bridge) = (built.plugin()?, built.dds_bridge()?.to_owned());
-    let Some(bridge) = built.zenoh_bridge()? else {
-        return Ok(vec![Job::skip("hosts", "the program shoal-bridge was not built")]);
-    };
-    let choice = Choice { short: true, ..Choice::default() };
-    let is_chosen = |scene: &str| !cases::is_chosen(scene, NOT_IN_TESTS) && !scene.contains(WITH_KEYS);
-    scenes(&built.prefix, lib, &[bridge, dds_bridge], &choice, is_chosen)
+    let choice = Choice { short: !built.is_long, ..Choice::default() };
+    let is_chosen = |scene: &Case| (built.is_long || !scene.is_long) && !scene.name.contains(WITH_KEYS);
+    scenes(built, &built.prefix, [built.plugin()?, built.dds_bridge()?], &choice, is_chosen)
 }
 
 /// The scenes about topics with keys, on Kilted.
 pub fn jobs_with_keys(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    install_programs()?;
-    let Some(bridge) = built.zenoh_bridge()? else {
-        return Ok(vec![Job::skip("hosts", "the program shoal-bridge was not built")]);
-    };
-    let bridges = [bridge, built.kilted_dds_bridge()?.to_owned()];
-    let choice = Choice { short: true, shoal: Some(built.shoal()?.to_owned()), ..Choice::default() };
-    scenes(built.kilted()?, built.kilted_plugin()?, &bridges, &choice, |scene| scene.contains(WITH_KEYS))
+    let choice = Choice { short: !built.is_long, ..Choice::default() };
+    let programs = [built.kilted_plugin()?, built.kilted_dds_bridge()?];
+    scenes(built, built.kilted()?, programs, &choice, |scene| scene.name.contains(WITH_KEYS))
 }
 
-/// Installs the programs that create networks, and Cyclone DDS. For users other than root, each scene reports why it is
-/// skipped.
-pub fn install_programs() -> Result<(), Failure> {
-    if machine::can_install() {
-        machine::ensure("ip", &["iproute2"])?;
-        machine::ensure("nft", &["nftables"])?;
-        machine::ensure("sysctl", &["procps"])?;
-        machine::ensure("/usr/bin/idlc", &["cyclonedds-dev", "cyclonedds-tools"])?;
-    }
-    Ok(())
-}
-
-/// `bridges` are the programs for Zenoh and for DDS.
 fn scenes(
+    built: &Built,
     prefix: &Prefix,
-    lib: &Path,
-    bridges: &[PathBuf; 2],
+    [lib, dds_bridge]: [&Path; 2],
     choice: &Choice,
-    is_chosen: impl Fn(&str) -> bool,
+    is_chosen: impl Fn(&Case) -> bool,
 ) -> Result<Vec<Job<'static>>, Failure> {
-    let logs = paths::target().join("hosts");
-    at(&logs, std::fs::create_dir_all(&logs))?;
-    let script = || cases::python(prefix, Some(lib), "hosts.py");
-    let scenes = run::output(script().arg("--list"))
-        .ok_or_else(|| Failure::Advice("cannot list the scenes: `cargo xtask hosts -- --list` says why".into()))?;
-    let limit = if choice.short { SHORT_LIMIT } else { FULL_LIMIT };
+    needs::NETWORKS.install()?;
+    let mut suite = Suite::new("hosts", prefix, Some(lib)).long(!choice.short);
+    let dds_rmw = choice.dds_rmw.clone().unwrap_or_else(|| prefix.root.join("lib/librmw_fastrtps_cpp.so"));
+    suite.command.env("SHOAL_PROGRAM", built.shoal()?).arg("--bridge").arg(built.zenoh_bridge()?);
+    suite.command.arg("--dds-bridge").arg(dds_bridge).arg("--dds-rmw").arg(dds_rmw);
+    for (option, path) in [("--rmw", &choice.rmw), ("--router", &choice.router), ("--ros2", &choice.ros2)] {
+        if let Some(path) = path {
+            suite.command.arg(option).arg(at(path, path.canonicalize())?);
+        }
+    }
     let mut jobs = Vec::new();
-    for scene in scenes.lines().filter(|scene| is_chosen(scene)) {
-        let mut command = script();
-        command.args(["--scene", scene, "--bridge"]).arg(&bridges[0]).arg("--logs").arg(logs.join(scene));
-        let dds_rmw = choice.dds_rmw.clone().unwrap_or_else(|| prefix.root.join("lib/librmw_fastrtps_cpp.so"));
-        command.arg("--dds-bridge").arg(&bridges[1]).arg("--dds-rmw").arg(dds_rmw);
-        for (option, path) in [("--rmw", &choice.rmw), ("--router", &choice.router), ("--ros2", &choice.ros2)] {
-            if let Some(path) = path {
-                command.arg(option).arg(at(path, path.canonicalize())?);
-            }
+    for scene in suite.cases()?.into_iter().filter(is_chosen) {
+        let logs = paths::target().join("hosts").join(&scene.name);
+        let mut command = suite.command_for(&scene.name);
+        command.arg("--logs").arg(&logs).args(&choice.sizes);
+        if scene.name.ends_with("speed") {
+            command.arg("--compare").arg(built.in_release_folder(|| bench::build(prefix))?);
         }
-        if scene.contains(WITH_KEYS) {
-            command.env("SHOAL_PROGRAM", choice.shoal.clone().map_or_else(plugin::build_cli, Ok)?);
-        }
-        if scene.ends_with("speed") {
-            command.arg("--compare").arg(bench::build(prefix)?);
-        }
-        command.args(choice.short.then_some("--short")).args(&choice.sizes);
-        let (name, log, table) = (format!("hosts {scene}"), format!("{scene}.log"), format!("{scene}/table.txt"));
-        let (log, table) = (logs.join(log), logs.join(table));
-        jobs.push(Job::new("hosts", move || {
-            let counts = run_one(&name, command, limit, &log)?;
+        let (name, limit) = (format!("hosts {}", scene.name), scene.limit);
+        jobs.push(scene.weigh(Job::new("hosts", move || {
+            let counts = run_one(&name, command, limit, &logs.with_extension("log"))?;
             // Only the scenes that measure something write a table.
-            print!("{}", std::fs::read_to_string(table).unwrap_or_default());
+            print!("{}", std::fs::read_to_string(logs.join("table.txt")).unwrap_or_default());
             Ok(counts)
-        }));
+        })));
     }
     Ok(jobs)
 }

@@ -1,11 +1,11 @@
-//! `cargo xtask sim`: the cases of `shoal sim` (tests/ros/sim.py), and faults that it has to find in the plugin.
+//! `cargo xtask sim`: the cases of `shoal sim` (tests/ros/simulation), and faults that it has to find in the plugin.
 
 use crate::built::Built;
+use crate::cases::Suite;
 use crate::jobs::{self, Job};
-use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
-use crate::{cases, machine, paths, plugin, python, storm};
+use crate::{needs, paths, plugin, python, storm};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -16,20 +16,21 @@ pub struct Choice {
     #[arg(long, default_value = "")]
     only: String,
     /// How often the example runs
-    #[arg(long, default_value_t = 100)]
+    #[arg(long, default_value_t = LONG.runs)]
     runs: u32,
     /// How many busy loops run beside the example
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = LONG.busy_loops)]
     busy_loops: u32,
     /// With how many seeds each stress program runs
-    #[arg(long, default_value_t = 1000)]
+    #[arg(long, default_value_t = LONG.seeds)]
     seeds: u32,
     /// Instead, plant faults in a copy of the plugin, one at a time, and check that the seeds find each
     #[arg(long)]
     faults: bool,
 }
 
-const IN_TESTS: Choice = Choice { only: String::new(), runs: 3, busy_loops: 0, seeds: 30, faults: false };
+const LONG: Choice = Choice { only: String::new(), runs: 100, busy_loops: 2, seeds: 1000, faults: false };
+const SHORT: Choice = Choice { only: String::new(), runs: 3, busy_loops: 0, seeds: 30, faults: false };
 
 /// Faults that need an unlucky schedule: what each does, its file, the correct code, and the faulty code.
 const FAULTS: [[&str; 4]; 2] = [
@@ -60,10 +61,16 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     jobs::run_in_turn(chosen(&prefix, &plugin::build(&prefix)?, &shoal, &stress, choice)?)?.close()
 }
 
-/// The cases at small sizes.
+/// The stage `sim`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     built.test_programs()?;
-    chosen(&built.prefix, built.plugin()?, built.shoal()?, &paths::built("debug"), &IN_TESTS)
+    chosen(
+        &built.prefix,
+        built.plugin()?,
+        built.shoal()?,
+        &paths::built("debug"),
+        &if built.is_long { LONG } else { SHORT },
+    )
 }
 
 fn chosen(
@@ -73,26 +80,12 @@ fn chosen(
     stress: &Path,
     choice: &Choice,
 ) -> Result<Vec<Job<'static>>, Failure> {
-    machine::ensure_compilers()?;
-    if !machine::has("gdb") && machine::can_install() {
-        machine::install(&["gdb"])?;
-    }
-    let mujoco = mujoco()?;
-    let command = || {
-        let mut command = cases::python(prefix, Some(lib), "sim.py");
-        command.env("SHOAL_PROGRAM", shoal).env("SHOAL_MUJOCO", &mujoco).env("SHOAL_STRESS", stress);
-        let sizes = [("RUNS", choice.runs), ("BUSY_LOOPS", choice.busy_loops), ("SEEDS", choice.seeds)];
-        command.envs(sizes.map(|(name, size)| (format!("SHOAL_SIM_{name}"), size.to_string())));
-        command
-    };
-    let job = |cases::Case { name, limit }| {
-        let mut command = command();
-        command.arg(&name);
-        let log = paths::target().join("sim-cases").join(format!("{name}.log"));
-        Job::new("shoal sim", move || run_one(&name, command, limit, &log))
-    };
-    let table = cases::table(command())?;
-    Ok(table.into_iter().filter(|case| cases::is_chosen(&case.name, &choice.only)).map(job).collect())
+    needs::DEBUGGER.install()?;
+    let mut suite = Suite::new("sim", prefix, Some(lib));
+    suite.command.env("SHOAL_PROGRAM", shoal).env("SHOAL_MUJOCO", mujoco()?).env("SHOAL_STRESS", stress);
+    let sizes = [("RUNS", choice.runs), ("BUSY_LOOPS", choice.busy_loops), ("SEEDS", choice.seeds)];
+    suite.command.envs(sizes.map(|(name, size)| (format!("SHOAL_SIM_{name}"), size.to_string())));
+    suite.jobs(&choice.only)
 }
 
 /// Installs MuJoCo, and returns its folder for `PYTHONPATH`.

@@ -1,15 +1,14 @@
 //! `cargo xtask soak`: runs nodes that crash, restart, fork, lock memory and set their clocks (tests/ros/soak.py).
 
-use crate::cases;
+use crate::built::Built;
+use crate::cases::Suite;
 use crate::jobs::Job;
-use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, at, Failure};
 use crate::{paths, plugin};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// How long to run, and with which random numbers.
 #[derive(clap::Args)]
@@ -17,7 +16,7 @@ pub struct Choice {
     /// How many minutes to run. The current simulated day is always completed
     #[arg(long, default_value_t = 10.0)]
     minutes: f64,
-    /// The seed of the random numbers (default: the time; it is printed)
+    /// The seed of the random numbers (default: random; it is printed)
     #[arg(long)]
     seed: Option<u64>,
     /// The ROS 2 distribution (default: the installed one, or jazzy)
@@ -25,37 +24,31 @@ pub struct Choice {
     distro: Option<Distro>,
 }
 
-/// How many simulated days a run has in the tests. A limit in minutes would give fewer days while other tests load the
-/// machine.
-const DAYS_IN_TESTS: &str = "20";
-const LIMIT: Duration = Duration::from_secs(1200);
-
 /// Runs the soak test. Fails if a publish fails, if a new process does not find exactly the running nodes, if a node
 /// leaks descriptors, threads or mappings, or if shared memory is not empty after all nodes have ended.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(choice.distro)?;
-    let lib = plugin::build(&prefix)?;
-    run::run_as_is(&mut command(&prefix, &lib, choice.minutes, choice.seed)?)
+    let mut suite = suite(&prefix, &plugin::build(&prefix)?)?;
+    suite.command.arg(format!("--minutes={}", choice.minutes)).args(choice.seed.map(|seed| format!("--seed={seed}")));
+    suite.run()
 }
 
-/// A short run, as one test.
-pub fn job(prefix: &Prefix, lib: &Path) -> Result<Job<'static>, Failure> {
-    let mut command = command(prefix, lib, 0.0, None)?;
-    command.arg(DAYS_IN_TESTS);
-    Ok(Job::new("soak", move || run_one("soak", command, LIMIT, &paths::target().join("soak.log"))))
+/// The stage `soak`. A short run counts simulated days, because a busy machine has fewer of them in a minute.
+pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    let mut suite = suite(&built.prefix, built.plugin()?)?;
+    suite.command.arg(if built.is_long { "--minutes=10" } else { "--days=10" });
+    suite.jobs("")
 }
 
-fn command(prefix: &Prefix, lib: &Path, minutes: f64, seed: Option<u64>) -> Result<Command, Failure> {
-    let now = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs());
-    let mut command = cases::python(prefix, Some(lib), "soak.py");
-    command.args([minutes.to_string(), seed.unwrap_or_else(now).to_string()]);
+fn suite(prefix: &Prefix, lib: &Path) -> Result<Suite, Failure> {
+    let mut suite = Suite::new("soak", prefix, Some(lib));
     let mut preload: OsString = clock()?.into();
     if prefix.wheels {
         preload.push(":");
         preload.push(lib);
     }
-    command.env("LD_PRELOAD", preload);
-    Ok(command)
+    suite.command.env("LD_PRELOAD", preload);
+    Ok(suite)
 }
 
 /// Compiles the library with which a process moves its own clock.

@@ -1,62 +1,48 @@
 //! `cargo xtask stops`: sends SIGINT or SIGTERM at random moments to native programs and to programs with rclpy
 //! (tests/ros/stops.py).
 
-use crate::capi::{compile_one, Domain};
-use crate::cases;
-use crate::counts::Counts;
+use crate::built::Built;
+use crate::capi::compile_one;
+use crate::cases::Suite;
 use crate::jobs::Job;
-use crate::logged::run_one;
+use crate::plugin;
 use crate::prefix::{self, Distro, Prefix};
-use crate::run::{self, Failure};
-use crate::{paths, plugin};
+use crate::run::Failure;
 use std::path::Path;
-use std::process::Command;
-use std::time::Duration;
+
+const RUNS: u32 = 2_000;
+const WITHIN: f64 = 1.0;
 
 /// How many programs to stop, and how quickly each has to exit.
 #[derive(clap::Args)]
 pub struct Choice {
     /// How many programs to start. The kinds take turns
-    #[arg(long, default_value_t = 2_000)]
+    #[arg(long, default_value_t = RUNS)]
     runs: u32,
     /// How many seconds a program may take to end
-    #[arg(long, default_value_t = 1.0)]
+    #[arg(long, default_value_t = WITHIN)]
     within: f64,
     /// The ROS 2 distribution (default: the installed one, or jazzy)
     #[arg(long)]
     distro: Option<Distro>,
 }
 
-/// How many programs the tests start. The tests check only that each program exits, not how quickly.
-const RUNS_IN_TESTS: u32 = 40;
-const LIMIT: Duration = Duration::from_secs(120);
-
 /// Fails if a program did not end in time, left files, or lost messages that it had published.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(choice.distro)?;
-    let lib = plugin::build(&prefix)?;
-    let domain = Domain::new();
-    run::run_as_is(&mut command(&prefix, &lib, &domain, choice.runs, choice.within)?)?;
-    match domain.judge("stops") {
-        Counts { failed: 0, .. } => Ok(()),
-        _ => Err(Failure::Advice("files are left in shared memory".into())),
-    }
+    suite(&prefix, &plugin::build(&prefix)?, choice.runs, choice.within)?.run()
 }
 
-/// A short run, as one test.
-pub fn job(prefix: &Prefix, lib: &Path) -> Result<Job<'static>, Failure> {
-    let domain = Domain::new();
-    let command = command(prefix, lib, &domain, RUNS_IN_TESTS, 20.0)?;
-    Ok(Job::new("stops", move || {
-        let mut counts = run_one("stops", command, LIMIT, &paths::target().join("stops.log"))?;
-        counts += domain.judge("stops");
-        Ok(counts)
-    }))
+/// The stage `stops`. A short run checks only that each program exits, not how quickly.
+pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    let (runs, within) = if built.is_long { (RUNS, WITHIN) } else { (40, f64::INFINITY) };
+    suite(&built.prefix, built.plugin()?, runs, within)?.long(built.is_long).jobs("")
 }
 
-fn command(prefix: &Prefix, lib: &Path, domain: &Domain, runs: u32, within: f64) -> Result<Command, Failure> {
-    let (stop, ctrlc) = (compile_one(prefix, lib, "shoal_stop.c")?, compile_one(prefix, lib, "shoal_ctrlc.c")?);
-    let mut command = cases::python(prefix, Some(lib), "stops.py");
-    command.args([runs.to_string(), within.to_string()]).args([stop, ctrlc]).env("SHOAL_DIR", domain.path());
-    Ok(command)
+fn suite(prefix: &Prefix, lib: &Path, runs: u32, within: f64) -> Result<Suite, Failure> {
+    let mut suite = Suite::new("stops", prefix, Some(lib));
+    suite.command.arg(format!("--runs={runs}")).arg(format!("--within={within}"));
+    suite.command.arg("--stop").arg(compile_one(prefix, lib, "shoal_stop.c")?);
+    suite.command.arg("--ctrlc").arg(compile_one(prefix, lib, "shoal_ctrlc.c")?);
+    Ok(suite)
 }

@@ -6,9 +6,10 @@ from typing import Any
 from rclpy.duration import Duration
 from rclpy.qos import HistoryPolicy, QoSProfile
 from support import ros
-from support.actor import Me
 from support.case import Trial, case
+from support.process import Me
 from support.ros import EmptySrv, Int32
+from support.timing import PATIENCE
 
 from cases.waiting import PACKAGE, package, plugin_only
 
@@ -34,7 +35,7 @@ def accepts(call: Any, *arguments: Any, **more: Any) -> bool:
     return True
 
 
-@case(limit=60)
+@case()
 def each_function_raises_a_type_error_for_the_wrong_kind_of_entity(t: Trial) -> None:
     plugin_only()
 
@@ -59,7 +60,7 @@ def each_function_raises_a_type_error_for_the_wrong_kind_of_entity(t: Trial) -> 
     t.equal(t.fork(node).result(), (waitable, True), "what was accepted")
 
 
-@case(limit=60)
+@case()
 def a_wait_takes_services_clients_and_guard_conditions(t: Trial) -> None:
     plugin_only()
 
@@ -68,7 +69,7 @@ def a_wait_takes_services_clients_and_guard_conditions(t: Trial) -> None:
         found = entities(own)
         names = {id(found[name]): name for name in ("client", "subscription", "service", "guard")}
 
-        def ready(timeout: Any = Duration(seconds=30)) -> Any:
+        def ready(timeout: Any = Duration(seconds=PATIENCE)) -> Any:
             outcome, items = shoal.wait(own, (found[name] for name in names.values()), timeout)
             return outcome.name, [names[id(item)] for item in items]
         seen = [ready(Duration(nanoseconds=1000))]
@@ -90,7 +91,7 @@ def a_wait_takes_services_clients_and_guard_conditions(t: Trial) -> None:
                                     "this Subscription was destroyed: leave it out of the wait"], "the waits")
 
 
-@case(limit=60)
+@case()
 def words_of_the_configuration_and_durations_are_accepted(t: Trial) -> None:
     plugin_only()
 

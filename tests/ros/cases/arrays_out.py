@@ -6,15 +6,15 @@ import numpy
 from sensor_msgs.msg import Image, PointCloud2, PointField
 from std_msgs.msg import Float32MultiArray, Int32, UInt8MultiArray
 from support import ros
-from support.actor import Me
 from support.case import Trial, case
+from support.process import Me
 from test_msgs.msg import BoundedSequences, MultiNested, UnboundedSequences
 
 from cases.in_place import HEIGHT, WIDTH, Gallery, frame, is_in_shared_memory, is_picture, picture
 from cases.waiting import package, plugin_only
 
 
-@case(limit=60)
+@case()
 def arrays_of_every_kind_can_be_published(t: Trial) -> None:
     plugin_only()
 
@@ -39,7 +39,7 @@ def arrays_of_every_kind_can_be_published(t: Trial) -> None:
     t.equal(t.fork(node).result(), (True, WIDTH * HEIGHT * 3), "all arrived; the message itself has not changed")
 
 
-@case(limit=60)
+@case()
 def a_shorter_or_empty_array_has_nothing_of_the_frame_before_it(t: Trial) -> None:
     plugin_only()
 
@@ -60,7 +60,7 @@ def a_shorter_or_empty_array_has_nothing_of_the_frame_before_it(t: Trial) -> Non
     t.equal(t.fork(node).result(), (15, []), "how many images arrived, and which are wrong")
 
 
-@case(limit=60)
+@case()
 def a_received_image_can_be_published_again(t: Trial) -> None:
     plugin_only()
 
@@ -75,7 +75,7 @@ def a_received_image_can_be_published_again(t: Trial) -> None:
     t.equal(t.fork(node).result(), [True, True], "with shoal.publish(), and with publish()")
 
 
-@case(limit=60)
+@case()
 def arrays_in_messages_inside_a_message_have_paths(t: Trial) -> None:
     plugin_only()
 
@@ -92,7 +92,7 @@ def arrays_in_messages_inside_a_message_have_paths(t: Trial) -> None:
     t.equal(t.fork(node).result(), ([0, 10_000, 0], True, True, 0), "the arrays")
 
 
-@case(limit=60)
+@case()
 def what_does_not_fit_a_field_is_an_error_that_says_what_to_do(t: Trial) -> None:
     plugin_only()
     floats = numpy.zeros((4, 5), numpy.float64)
@@ -135,7 +135,7 @@ def image(encoding: str, height: int, width: int, step: int, data: bytes, big: b
     return Image(encoding=encoding, height=height, width=width, step=step, data=data, is_bigendian=int(big))
 
 
-@case(limit=30)
+@case()
 def images_become_numpy_arrays_by_their_encodings(t: Trial) -> None:
     to_numpy = package().image_to_numpy
     rgb = to_numpy(image("rgb8", 2, 2, 8, bytes(range(16))))
@@ -172,7 +172,7 @@ def field(name: str, offset: int, datatype: int = PointField.FLOAT32, count: int
     return PointField(name=name, offset=offset, datatype=datatype, count=count)
 
 
-@case(limit=30)
+@case()
 def points_become_a_numpy_array_with_the_fields_as_columns(t: Trial) -> None:
     to_numpy = package().points_to_numpy
     kind = numpy.dtype({"names": ["x", "ring", "rgb"], "formats": ["<f4", "<u2", ("u1", (3,))], "offsets": [0, 6, 9],
@@ -203,7 +203,7 @@ def points_become_a_numpy_array_with_the_fields_as_columns(t: Trial) -> None:
         t.check(words in error_of(to_numpy, message), f"{words}: {error_of(to_numpy, message)}")
 
 
-@case(limit=60)
+@case()
 def one_publisher_serves_many_threads(t: Trial) -> None:
     plugin_only()
 
@@ -223,4 +223,4 @@ def one_publisher_serves_many_threads(t: Trial) -> None:
             thread.join()
         found = [message.data for message in gallery.wait(40)]
         return sorted(int(data[0]) for data in found), all(len(set(data[::997].tolist())) == 1 for data in found)
-    t.equal(t.fork(node).result(30), (sorted([0, 1, 2, 3] * 10), True), "the messages")
+    t.equal(t.fork(node).result(), (sorted([0, 1, 2, 3] * 10), True), "the messages")

@@ -11,8 +11,8 @@ from typing import Any
 
 from std_msgs.msg import String
 from support import ros, shoal
-from support.actor import Me
 from support.case import Trial, case
+from support.process import Me
 
 from cases.captures import read
 from cases.waiting import plugin_only
@@ -20,7 +20,7 @@ from cases.waiting import plugin_only
 #: The rate in Hz and the size in bytes of each topic that is not latched.
 TOPICS = {"/imu": (500, 0), "/camera": (30, 50_000)}
 
-#: The most that a killed black box should lack, in seconds. A busy machine may miss it, so it is only reported.
+#: The most that a killed black box should lack, in seconds.
 TARGET = 0.05
 
 #: For how many messages of a topic the time of sending is kept.
@@ -58,7 +58,7 @@ def crash(t: Trial, box: Path, copy: Path) -> Crash:
     sent_at = {topic: memoryview(mmap.mmap(-1, 8 * MAX_MESSAGES)).cast("d") for topic in TOPICS}
     sensors = [t.fork(sensor, topic, sent_at[topic]) for topic in TOPICS]
     for one in sensors:
-        one.expect(60)
+        one.expect()
     # Files of a quarter of a second, so that many kills meet the beginning or the removal of one.
     recorder = shoal.Recorder("--black-box", "1", "-o", str(box), "--exclude-topics", "/rosout", "/parameter_events")
     recorder.hear("records /", 2 * len(TOPICS))
@@ -93,13 +93,13 @@ def files_of(bag: Path) -> dict[str, bytes]:
     return {file.name: file.read_bytes() for file in bag.iterdir() if file.suffix != ".new"}
 
 
-@case(limit=240)
+@case(timed=True, interop=True)
 def a_black_box_that_is_killed_with_its_robot_opens_without_a_repair(t: Trial) -> None:
     plugin_only()
     box = Path(t.work, "box")
     lacks: list[float] = []
     before = None
-    rounds = t.rounds(4, 600, 2)
+    rounds = t.rounds(4, 2)
     while numbers := list(itertools.islice(rounds, BATCH_SIZE)):
         crashes = []
         for number in numbers:
@@ -113,14 +113,12 @@ def a_black_box_that_is_killed_with_its_robot_opens_without_a_repair(t: Trial) -
             shutil.rmtree(one.bag)
     t.check(any(box.glob("0001_*_crash")), f"the first crash is gone: {os.listdir(box)}")
     lacks.sort()
-    missed = sum(one > TARGET for one in lacks)
     median = lacks[len(lacks) // 2]
-    t.note(f"{len(lacks)} kills; lacks {median * 1000:.0f} ms in the median, {lacks[-1] * 1000:.0f} ms at most")
-    if missed:
-        t.note(f"MISSED the target of {TARGET * 1000:.0f} ms {missed} times")
+    t.note(f"{len(lacks)} kills; lacks {median * 1000:.0f} ms in the median")
+    t.target(lacks[-1] <= TARGET, f"{lacks[-1] * 1000:.0f} ms at most, target {TARGET * 1000:.0f} ms")
 
 
-@case(limit=120)
+@case(interop=True)
 def a_black_box_is_saved_when_a_node_dies_and_not_when_one_shuts_down(t: Trial) -> None:
     def node(me: Me, name: str) -> None:
         ros.start(name)
@@ -136,10 +134,10 @@ def a_black_box_is_saved_when_a_node_dies_and_not_when_one_shuts_down(t: Trial) 
     recorder.hear("writes to")
     for name in ("orderly", "victim"):
         actor = t.fork(node, name)
-        actor.expect(60)
+        actor.expect()
         recorder.hear(f"records /{name}")
         if name == "orderly":
-            t.equal(actor.leave(60), 0, "the status of the node that shuts down")
+            t.equal(actor.leave(), 0, "the status of the node that shuts down")
         else:
             actor.kill()
     recorder.hear("because /victim died")

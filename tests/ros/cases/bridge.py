@@ -10,6 +10,7 @@ from rclpy.action import ActionClient, ActionServer
 from support import ros
 from support.case import Skip, case
 from support.ros import UInt8MultiArray
+from support.timing import PATIENCE
 from test_msgs.action import Fibonacci
 
 from cases.waiting import plugin_only
@@ -45,7 +46,7 @@ def robot(me: Any, domain: str) -> None:
 
     def climb(goal: Any) -> Any:
         # Who asks may not be known here as a reader of the feedback yet.
-        assert ros.until(lambda: node.count_subscribers("climb/_action/feedback") > 0, 60)
+        assert ros.until(lambda: node.count_subscribers("climb/_action/feedback") > 0)
         goal.publish_feedback(Fibonacci.Feedback(sequence=[0, 1]))
         goal.succeed()
         return Fibonacci.Result(sequence=[0, 1, 1, 2, 3])
@@ -61,40 +62,40 @@ def laptop(me: Any, domain: str) -> list[Any]:
     os.environ["ROS_DOMAIN_ID"] = domain
     node = ros.start("laptop")
     maps = ros.Inbox(UInt8MultiArray, "map", ros.latched(), value=lambda message: len(message.data))
-    found: list[Any] = [maps.collect(1, 60)]
+    found: list[Any] = [maps.collect(1)]
 
     def answer(future: Any) -> Any:
-        ros.spin_until(future.done, 60)
+        ros.spin_until(future.done)
         return future.result()
 
     feedback: list[Any] = []
     client = ActionClient(node, Fibonacci, "climb")
-    assert client.wait_for_server(60), "no action server"
+    assert client.wait_for_server(PATIENCE), "no action server"
     goal = answer(client.send_goal_async(Fibonacci.Goal(order=5), lambda said: feedback.append(said.feedback.sequence)))
     # A topic and a service have no order between them, and rclpy drops feedback that comes behind the result.
-    ros.spin_until(lambda: bool(feedback), 60)
+    ros.spin_until(lambda: bool(feedback))
     found += [list(answer(goal.get_result_async()).result.sequence), [list(sequence) for sequence in feedback]]
     # Humble has no such module, and has to import this file to list the cases.
     from rclpy.parameter_client import AsyncParameterClient
     parameters = AsyncParameterClient(node, "robot")
-    assert parameters.wait_for_services(60), "no parameter services"
+    assert parameters.wait_for_services(PATIENCE), "no parameter services"
     found += [answer(parameters.get_parameters(["speed"])).values[0].double_value, sorted(node.get_node_names())]
     return found
 
 
-@case(limit=240)
+@case(interop=True)
 def latched_data_actions_and_parameters_cross_a_bridge(t: Any) -> None:
     plugin_only()
     domains = ["101", "102"]
     bridges = connect(domains)
     try:
         server = t.fork(robot, domains[0])
-        server.expect(60)
-        got = t.fork(laptop, domains[1]).result(200)
+        server.expect()
+        got = t.fork(laptop, domains[1]).result()
         t.equal(got[:4], [[MAP], [0, 1, 1, 2, 3], [[0, 1]], 1.5], "the map, the result, feedback and the parameter")
         t.check({"robot", "laptop"} <= set(got[4]), f"nodes: {got[4]}")
         server.tell("end")
     finally:
         for bridge in bridges:
             bridge.terminate()
-            t.equal(bridge.wait(30), 0, "the status of a bridge")
+            t.equal(bridge.wait(PATIENCE), 0, "the status of a bridge")

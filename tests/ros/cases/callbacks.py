@@ -6,6 +6,7 @@ import rclpy
 from support import ros
 from support.case import Skip, case
 from support.ros import BasicTypes, Inbox, Int32
+from support.timing import PATIENCE
 
 
 def executor():
@@ -16,14 +17,14 @@ def executor():
     return EventsExecutor()
 
 
-def spin_until(spinner, ready, timeout=20):
+def spin_until(spinner, ready, timeout=PATIENCE):
     end = time.monotonic() + timeout
     while not ready() and time.monotonic() < end:
         spinner.spin_once(timeout_sec=0.1)
     return ready()
 
 
-@case(limit=60)
+@case()
 def an_events_executor_gets_every_message_request_and_response(t):
     count = 1000
 
@@ -61,7 +62,7 @@ def an_events_executor_gets_every_message_request_and_response(t):
             return response
         node.create_service(BasicTypes, "there", answer, qos_profile=ros.qos(count))
         client = node.create_client(BasicTypes, "here", qos_profile=ros.qos(count))
-        if not ros.matched(publish.publisher) or not client.wait_for_service(10):
+        if not ros.matched(publish.publisher) or not client.wait_for_service(PATIENCE):
             return "never matched"
         futures = []
 
@@ -73,31 +74,31 @@ def an_events_executor_gets_every_message_request_and_response(t):
         me.tell("half")
         me.hear()
         send(range(count // 2, count))
-        answered = ros.spin_until(lambda: all(f.done() for f in futures), 20)
+        answered = ros.spin_until(lambda: all(f.done() for f in futures))
         spinner = ros.keep_spinning()
         me.tell(answered and [f.result().int32_value for f in futures])
         me.hear()
         return spinner.errors
     a = t.fork(on_callbacks)
-    a.expect(20)
+    a.expect()
     b = t.fork(on_waits)
-    t.equal(b.expect(20), "half", "the side that waits")
+    t.equal(b.expect(), "half", "the side that waits")
     a.tell("go")
-    if a.expect(20) != "called back":
+    if a.expect() != "called back":
         raise Skip("this rclpy has no events executor")
     b.tell("go")
     want = list(range(count))
-    t.equal(b.expect(40), want, "answers to the side that waits")
-    got, asked, answers = a.result(40)
+    t.equal(b.expect(), want, "answers to the side that waits")
+    got, asked, answers = a.result()
     t.equal(got, want, "messages")
     t.equal(asked, want, "requests")
     t.equal(answers, want, "responses")
     b.tell("done")
-    t.equal(b.result(10), [], "errors of the side that waits")
+    t.equal(b.result(), [], "errors of the side that waits")
     t.note(f"{count} messages, requests and responses, half of the first two before the callbacks")
 
 
-@case(limit=60)
+@case()
 def an_idle_events_executor_costs_nothing_and_ends_with_its_context(t):
     def idle(me):
         node = ros.start("idle")
@@ -114,9 +115,9 @@ def an_idle_events_executor_costs_nothing_and_ends_with_its_context(t):
         rclpy.shutdown()
         return used
     a = t.fork(idle)
-    used = a.result(30)
+    used = a.result()
     if used is None:
         raise Skip("this rclpy has no events executor")
     t.check(used < 0.1, f"{used * 1e3:.0f} ms of CPU time in 3 idle seconds")
-    t.equal(a.exit_code(10), 0, "exit")
+    t.equal(a.exit_code(), 0, "exit")
     t.note(f"{used * 1e3:.1f} ms of CPU time in 3 s")

@@ -33,7 +33,7 @@ def read(reader: str, *bags: str) -> list[list[list[Any]]]:
     return [json.loads(line) for line in run("readers.py", reader, *bags).splitlines()]
 
 
-@case(limit=180)
+@case(interop=True)
 def other_programs_read_every_type_of_message_from_a_bag_as_it_was_sent(t: Any) -> None:
     def talker(me: Any) -> None:
         ros.start("talker")
@@ -48,7 +48,7 @@ def other_programs_read_every_type_of_message_from_a_bag_as_it_was_sent(t: Any) 
         me.tell(sent)
         me.hear()
 
-    sent = t.fork(talker).expect(40)
+    sent = t.fork(talker).expect()
     for compression in ("none", "lz4", "zstd"):
         bag = os.path.join(t.work, compression)
         recorder = shoal.Recorder("-e", "_msg_", "-o", bag, "--compression", compression)
@@ -62,7 +62,7 @@ def other_programs_read_every_type_of_message_from_a_bag_as_it_was_sent(t: Any) 
     t.note(f"{len(sent)} types")
 
 
-@case(limit=180)
+@case(interop=True)
 def a_recorder_that_is_killed_at_any_moment_leaves_what_it_has_flushed(t: Any) -> None:
     def talker(me: Any) -> None:
         ros.start("talker")
@@ -74,9 +74,9 @@ def a_recorder_that_is_killed_at_any_moment_leaves_what_it_has_flushed(t: Any) -
             # 1 kHz
             time.sleep(max(0.0, start + number / 1000 - time.monotonic()))
 
-    t.fork(talker).expect(40)
+    t.fork(talker).expect()
     flushed: dict[str, list[int]] = {}
-    for k in t.rounds(20, 100, 10):
+    for k in t.rounds(20, 10):
         bag = os.path.join(t.work, f"killed{k}")
         recorder = shoal.Recorder("/count", "-o", bag, "--flush-interval", "0.01")
         recorder.hear("records /count")
@@ -99,7 +99,7 @@ def a_recorder_that_is_killed_at_any_moment_leaves_what_it_has_flushed(t: Any) -
     t.note(f"{len(flushed)} recorders killed, {sum(map(len, flushed.values()))} messages flushed")
 
 
-@case(limit=120)
+@case(interop=True)
 def captures_of_other_programs_are_checked_followed_and_repaired(t: Any) -> None:
     run("writers.py", t.work)
     bags = sorted(glob.glob(os.path.join(t.work, "*", "*.mcap")))

@@ -11,8 +11,9 @@ from rclpy.parameter import Parameter
 from rosgraph_msgs.msg import Clock
 from std_msgs.msg import Int32
 from support import ros, shoal, system
-from support.actor import Me
 from support.case import Trial, case
+from support.process import Me
+from support.timing import PATIENCE
 
 from cases import lock_step
 from cases.captures import read
@@ -33,7 +34,7 @@ def stop(process: subprocess.Popen[str]) -> None:
     system.wait_for_state(process.pid, "T")
 
 
-@case(limit=120)
+@case(interop=True)
 def record_and_echo_get_the_messages_of_a_process_that_ends_before_they_subscribe(t: Trial) -> None:
     def talker(me: Me, number: int) -> None:
         ros.start("talker")
@@ -54,11 +55,11 @@ def record_and_echo_get_the_messages_of_a_process_that_ends_before_they_subscrib
     stop(echo)
     for number in range(4):
         actor = t.fork(talker, number)
-        actor.expect(60)
+        actor.expect()
         if number % 2:
             actor.kill()
         else:
-            t.equal(actor.leave(60), 0, "the status of the talker")
+            t.equal(actor.leave(), 0, "the status of the talker")
     recorder.process.send_signal(signal.SIGCONT)
     recorder.stop()
     t.equal(numbers_in(t, bag, "/once"), [0, 1, 2, 3], "what was recorded")
@@ -68,7 +69,7 @@ def record_and_echo_get_the_messages_of_a_process_that_ends_before_they_subscrib
     echo.communicate()
 
 
-@case(limit=120)
+@case()
 def echo_prints_or_counts_each_message(t: Trial) -> None:
     def talker(me: Me) -> None:
         ros.start("talker")
@@ -82,7 +83,7 @@ def echo_prints_or_counts_each_message(t: Trial) -> None:
     assert echo.stdout and echo.stderr
     assert "waiting for a publisher" in echo.stderr.readline()
     stop(echo)
-    t.fork(talker).result(60)
+    t.fork(talker).result()
     echo.send_signal(signal.SIGCONT)
     printed = [json.loads(echo.stdout.readline())["data"] for _ in range(100)]
     echo.terminate()
@@ -90,7 +91,7 @@ def echo_prints_or_counts_each_message(t: Trial) -> None:
     t.equal(echo.communicate()[1].split(":")[0], "200 messages skipped", "what echo reports")
 
 
-@case(limit=180)
+@case(interop=True)
 def a_publisher_that_lives_for_one_callback_is_recorded_in_the_step_in_which_it_lived(t: Trial) -> None:
     def relay(me: Me) -> None:
         node = ros.start("relay", parameter_overrides=[Parameter("use_sim_time", value=True)])
@@ -117,10 +118,10 @@ def a_publisher_that_lives_for_one_callback_is_recorded_in_the_step_in_which_it_
     t.equal(status, 0, said)
     print(recorder.communicate()[1])
     found = [(content["data"], time) for _, time, content in read("rosbags", bag)[0]]
-    t.equal(sorted(found), list(enumerate(actor.expect(60))), "the numbers and their log times")
+    t.equal(sorted(found), list(enumerate(actor.expect())), "the numbers and their log times")
 
 
-@case(limit=120)
+@case(interop=True)
 def the_episodes_of_a_simulation_are_read_one_after_the_other(t: Trial) -> None:
     def simulator(me: Me) -> None:
         ros.start("simulator")
@@ -138,7 +139,7 @@ def the_episodes_of_a_simulation_are_read_one_after_the_other(t: Trial) -> None:
 
     plugin_only()
     actor = t.fork(simulator)
-    actor.expect(60)
+    actor.expect()
     kinds = {"plain": [], "split": ["--max-duration", "1000"], "snapshot": ["--snapshot", "1000"]}
     recorders = {kind: shoal.Recorder("/pose", "--use-sim-time", "-o", os.path.join(t.work, kind), "--node-name", kind,
                                       *options) for kind, options in kinds.items()}
@@ -146,7 +147,7 @@ def the_episodes_of_a_simulation_are_read_one_after_the_other(t: Trial) -> None:
         recorder.hear("records /pose")
     # This recorder finds all three episodes in one round.
     stop(recorders["split"].process)
-    actor.ask(timeout=60)
+    actor.ask()
     recorders["split"].process.send_signal(signal.SIGCONT)
     for kind, recorder in recorders.items():
         recorder.hear("/clock went back", 2)
@@ -157,12 +158,12 @@ def the_episodes_of_a_simulation_are_read_one_after_the_other(t: Trial) -> None:
         t.equal(numbers_in(t, os.path.join(t.work, kind), "/pose"), list(range(30)), f"the {kind} recording")
 
 
-@case(limit=120)
+@case(interop=True)
 def a_wall_clock_that_is_set_back_does_not_change_the_order_of_a_bag(t: Trial) -> None:
     record_across_a_step_of_the_clock(t, -3600)
 
 
-@case(limit=120)
+@case(interop=True)
 def a_wall_clock_that_is_set_forward_does_not_empty_a_snapshot(t: Trial) -> None:
     record_across_a_step_of_the_clock(t, 3600, is_snapshot=True)
 
@@ -182,7 +183,7 @@ def record_across_a_step_of_the_clock(t: Trial, seconds: int, is_snapshot: bool 
     plain = {name: value for name, value in os.environ.items() if name != "LD_PRELOAD"}
     subprocess.run(["cc", "-shared", "-fPIC", "-o", library, *sources], env=plain, check=True)
     actor = t.fork(talker)
-    actor.expect(60)
+    actor.expect()
     bag = os.path.join(t.work, "bag")
     options = ["--snapshot=1000"] if is_snapshot else []
     line, variables = shoal.command("record", "/count", "-o", bag, "--commands", "--quiet", *options)
@@ -191,7 +192,7 @@ def record_across_a_step_of_the_clock(t: Trial, seconds: int, is_snapshot: bool 
     assert recorder.stdin and recorder.stdout and recorder.stderr
     for number in range(6):
         # The answer comes when the recorder has taken the earlier messages.
-        print("flush 60" if is_snapshot else "join", file=recorder.stdin, flush=True)
+        print(f"flush {PATIENCE}" if is_snapshot else "join", file=recorder.stdin, flush=True)
         recorder.stdout.readline()
         if number == 3:
             recorder.send_signal(signal.SIGWINCH)
@@ -199,6 +200,6 @@ def record_across_a_step_of_the_clock(t: Trial, seconds: int, is_snapshot: bool 
             if seconds < 0:
                 said += recorder.stderr.readline()
                 t.check("the wall clock went back" in said, f"the recorder reports: {said}")
-        actor.ask(number, 60)
+        actor.ask(number)
     recorder.communicate("snapshot\n" if is_snapshot else "")
     t.equal(numbers_in(t, bag, "/count"), list(range(6)), "what was recorded")

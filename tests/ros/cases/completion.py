@@ -3,6 +3,7 @@ from cases.waiting import package, plugin_only
 from support import ros
 from support.case import case
 from support.ros import Int32
+from support.timing import PATIENCE
 
 COUNT = 50
 
@@ -14,7 +15,7 @@ def taker(me):
     subscription = node.create_subscription(Int32, "numbers", lambda _: None, ros.qos(100))
     me.tell("here")
     me.hear()
-    shoal.wait(node, [subscription], timeout=30.0)
+    shoal.wait(node, [subscription], timeout=PATIENCE)
     me.tell("looked")
     me.hear()
     taken = 0
@@ -25,7 +26,7 @@ def taker(me):
     return taken, [shoal.tick(node, 3, 2) for _ in range(3)]
 
 
-@case(limit=60)
+@case()
 def completion_is_that_another_process_has_taken_everything(t):
     plugin_only()
 
@@ -42,25 +43,25 @@ def completion_is_that_another_process_has_taken_everything(t):
         me.hear()
         lags = [lag.messages for lag in shoal.lag(publish.publisher)]
         me.tell(lags)
-        outcome, late = shoal.flush(publish.publisher, timeout=30.0)
+        outcome, late = shoal.flush(publish.publisher, timeout=PATIENCE)
         return outcome.name, late, [lag.messages for lag in shoal.lag(publish.publisher)]
 
     reader = t.fork(taker)
     t.equal(reader.expect(), "here", "the taker")
     writer = t.fork(sender)
-    t.equal(writer.expect(30), ("TIMED_OUT", [(True, None)]), "a flush that nobody has looked at")
+    t.equal(writer.expect(), ("TIMED_OUT", [(True, None)]), "a flush that nobody has looked at")
     reader.tell("look")
-    t.equal(reader.expect(30), "looked", "the taker")
+    t.equal(reader.expect(), "looked", "the taker")
     writer.tell("ask")
-    t.equal(writer.expect(30), [COUNT], "messages behind")
+    t.equal(writer.expect(), [COUNT], "messages behind")
     reader.tell("take")
-    t.equal(reader.expect(30), "taken", "the taker")
-    t.equal(writer.result(40), ("READY", [], [0]), "the flush")
+    t.equal(reader.expect(), "taken", "the taker")
+    t.equal(writer.result(), ("READY", [], [0]), "the flush")
     reader.tell("leave")
-    t.equal(reader.result(30), (COUNT, [42, 44, 46]), "taken, and the counter")
+    t.equal(reader.result(), (COUNT, [42, 44, 46]), "taken, and the counter")
 
 
-@case(limit=60)
+@case()
 def completion_of_joining_is_a_bound_between_history_and_live(t):
     plugin_only()
 
@@ -77,7 +78,7 @@ def completion_of_joining_is_a_bound_between_history_and_live(t):
             shoal.join_bound(subscription, [7] * 16)
         except shoal.Error as e:
             return bound, "no publisher with this GID" in str(e) and ".rs:" not in str(e)
-    t.equal(t.fork(joiner).result(30), (5, True), "the bound, and a GID that nobody has")
+    t.equal(t.fork(joiner).result(), (5, True), "the bound, and a GID that nobody has")
 
 
 def slow(me):
@@ -88,7 +89,7 @@ def slow(me):
     shoal.set_bounds(kept[0], messages=10, when_behind=shoal.WhenBehind.SHED)
     me.tell("here")
     me.hear()
-    outcome, _ = shoal.wait(node, kept, timeout=30.0)
+    outcome, _ = shoal.wait(node, kept, timeout=PATIENCE)
     event = shoal.take_stream_event(kept[0])
     lags = [(lag.messages, lag.shed) for lag in shoal.source_lag(kept[0])]
     bound = shoal.rejoin(kept[0], event.publisher)
@@ -96,7 +97,7 @@ def slow(me):
     return outcome.name, event.outcome.name, lags, bound, shoal.join_bound(kept[0], event.publisher)
 
 
-@case(limit=60)
+@case()
 def completion_is_not_waited_for_by_a_reader_that_is_shed(t):
     plugin_only()
 
@@ -112,8 +113,8 @@ def completion_is_not_waited_for_by_a_reader_that_is_shed(t):
     reader = t.fork(slow)
     t.equal(reader.expect(), "here", "the slow reader")
     writer = t.fork(sender)
-    t.equal(writer.expect(30), "sent", "the sender")
+    t.equal(writer.expect(), "sent", "the sender")
     reader.tell("look")
-    t.equal(reader.result(30), ("SHED", "SHED", [(COUNT, True)], COUNT, COUNT), "the slow reader")
+    t.equal(reader.result(), ("SHED", "SHED", [(COUNT, True)], COUNT, COUNT), "the slow reader")
     writer.tell("leave")
-    writer.result(30)
+    writer.result()

@@ -10,9 +10,10 @@ from typing import Any
 import rclpy
 from rclpy.duration import Duration
 from support import ros, shoal, system
-from support.actor import ActorError, Me
 from support.case import Skip, Trial, case
+from support.process import Me, ProcessError
 from support.ros import Inbox, Int32
+from support.timing import PATIENCE
 
 from cases.waiting import plugin_only
 
@@ -33,8 +34,7 @@ def unshare(flags: int) -> None:
 
 def needs_namespaces(t: Trial, flags: int) -> None:
     plugin_only()
-    if not system.is_root() or t.shm != "/dev/shm":
-        raise Skip("this needs root, and a /dev/shm of its own")
+    t.need_namespaces()
     if t.fork(lambda _: libc.unshare(flags), name="trial").result() != 0:
         raise Skip(f"this kernel refuses the namespaces {flags:#x}")
 
@@ -93,19 +93,19 @@ def members(t: Trial, *settings: Setting, at_once: bool = False) -> list[Any]:
     """Starts a member for each setting, with the numbers from 0."""
     actors = [t.fork(member, number, setting) for number, setting in enumerate(settings)]
     for actor in actors:
-        actor.expect(30)
+        actor.expect()
     for actor in actors:
         actor.tell()
         if not at_once:
-            actor.expect(30)
+            actor.expect()
     for actor in actors if at_once else []:
-        actor.expect(30)
+        actor.expect()
     return actors
 
 
 def heard(actors: list[Any]) -> list[list[int]]:
     """What each member has received. Ends them."""
-    answers = [actor.ask(timeout=30) for actor in actors]
+    answers = [actor.ask() for actor in actors]
     for actor in actors:
         actor.kill()
     return answers
@@ -118,11 +118,11 @@ def shoal_as(setting: Setting, *arguments: str) -> str:
     with open(path, "rb") as program:
         line = [f"/proc/self/fd/{program.fileno()}", *arguments]
         done = subprocess.run(line, env=variables, pass_fds=[program.fileno()], preexec_fn=setting, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60)
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE)
     return " ".join(done.stdout.split())
 
 
-@case(limit=120)
+@case()
 def a_rootless_container_meets_its_own_user_and_blocks_nobody(t: Trial) -> None:
     needs_namespaces(t, CLONE_NEWUSER)
     # Root inside; the host; Podman's keep-id, which has two namespaces; another user's container; the real root; and a
@@ -137,7 +137,7 @@ def a_rootless_container_meets_its_own_user_and_blocks_nobody(t: Trial) -> None:
     t.equal(heard(members(t, user(0), user(USER), user(USER, 0))), [[0], [1, 2], [1, 2]], "after all were killed")
 
 
-@case(limit=120)
+@case()
 def rootless_containers_and_the_host_agree_on_a_directory_when_they_start_at_once(t: Trial) -> None:
     needs_namespaces(t, CLONE_NEWUSER)
     # What processes leave that are killed between creating their directories and agreeing on one.
@@ -148,7 +148,7 @@ def rootless_containers_and_the_host_agree_on_a_directory_when_they_start_at_onc
     t.equal(heard(actors), [list(range(6))] * 6, "who hears whom")
 
 
-@case(limit=120)
+@case()
 def a_rootless_container_names_a_group_by_its_number_inside(t: Trial) -> None:
     needs_namespaces(t, CLONE_NEWUSER)
     actors = members(t, user(USER, 0, group=0), user(USER, group=USER), user(0, group=USER), user(0, group=0))
@@ -157,7 +157,7 @@ def a_rootless_container_names_a_group_by_its_number_inside(t: Trial) -> None:
         try:
             members(t, user(USER, 0, group=unmapped))
             t.check(False, f"group {unmapped} is accepted, although it is not mapped")
-        except ActorError as error:
+        except ProcessError as error:
             t.check(f"SHOAL_GROUP={unmapped} names no group" in str(error), str(error))
 
 
@@ -182,16 +182,16 @@ def with_clock(me: Me, offset: int) -> None:
     me.hear()
 
 
-@case(limit=90)
+@case()
 def lifespans_and_time_stamps_hold_across_time_namespaces(t: Trial) -> None:
     needs_namespaces(t, CLONE_NEWTIME)
     begin = time.time_ns()
     actors = [t.fork(with_clock, offset) for offset in (0, 86400, 1 - int(time.monotonic()))]
     for actor in actors:
-        actor.expect(30)
+        actor.expect()
     end = time.time_ns()
     for actor in actors:
-        stamps = actor.ask(timeout=30)
+        stamps = actor.ask()
         t.check(len(stamps) == 3 and all(begin <= stamp <= end for stamp in stamps),
                 f"{actor.label} got messages of {stamps}, want three from {begin} to {end}")
 
@@ -205,7 +205,7 @@ def container(*, ipc: bool, shm: bool, **environment: str) -> Setting:
     return enter
 
 
-@case(limit=120)
+@case()
 def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> None:
     needs_namespaces(t, CLONE_NEWNET | CLONE_NEWIPC)
     unshare(CLONE_NEWNET)

@@ -9,8 +9,8 @@ from rclpy.serialization import deserialize_message, serialize_message
 from rosidl_parser import definition as idl
 from sensor_msgs.msg import CompressedImage, Image
 from support import ros, specimen
-from support.actor import Me
 from support.case import Trial, case
+from support.process import Me
 from test_msgs.action import Fibonacci
 from test_msgs.msg import Arrays, BasicTypes, MultiNested, UnboundedSequences, WStrings
 
@@ -30,7 +30,7 @@ def changed(kind: Any, **fields: Any) -> Any:
     return type(kind)(kind.__name__, (kind,), members)
 
 
-@case(limit=60)
+@case()
 def extreme_numbers_and_broken_texts_become_what_rclpy_makes_of_them(t: Trial) -> None:
     plugin_only()
 
@@ -53,7 +53,7 @@ def extreme_numbers_and_broken_texts_become_what_rclpy_makes_of_them(t: Trial) -
     t.equal(t.fork(node).result(), [True] * 4, "the numbers, and three texts")
 
 
-@case(limit=120)
+@case()
 def every_type_becomes_what_rclpy_makes_of_it_also_the_parts_of_an_action(t: Trial) -> None:
     plugin_only()
 
@@ -67,10 +67,10 @@ def every_type_becomes_what_rclpy_makes_of_it_also_the_parts_of_an_action(t: Tri
         sent = [(type(message), serialize_message(message)) for message in messages]
         return [kind.__name__ for kind, data in sent
                 if plain(deserialize_message(data, derived(kind))) != plain(deserialize_message(data, kind))]
-    t.equal(t.fork(node).result(100), [], "types that differ")
+    t.equal(t.fork(node).result(), [], "types that differ")
 
 
-@case(limit=60)
+@case()
 def characters_of_idl_become_texts(t: Trial) -> None:
     """No installed type has one. So the class calls two numbers characters."""
     plugin_only()
@@ -83,7 +83,7 @@ def characters_of_idl_become_texts(t: Trial) -> None:
     t.equal(t.fork(node).result(), ("ä", "π"), "the characters")
 
 
-@case(limit=60)
+@case()
 def an_array_of_fixed_length_can_be_written_as_in_rclpy(t: Trial) -> None:
     plugin_only()
 
@@ -97,7 +97,7 @@ def an_array_of_fixed_length_can_be_written_as_in_rclpy(t: Trial) -> None:
     t.equal(t.fork(node).result(), (True, True), "the type, and the numbers")
 
 
-@case(limit=120)
+@case()
 def taken_messages_leave_no_object_and_no_reference_behind(t: Trial) -> None:
     plugin_only()
 
@@ -117,10 +117,10 @@ def taken_messages_leave_no_object_and_no_reference_behind(t: Trial) -> None:
         before = after(20)
         return [abs(now - then) < 100 for now, then in zip(after(300), before)]
     messages = [Image(encoding="mono8", data=bytes(5000)), specimen.fill(MultiNested, t.random)]
-    t.equal(t.fork(node, messages).result(100), [True] * 3, "objects, and references to a class and to a dtype")
+    t.equal(t.fork(node, messages).result(), [True] * 3, "objects, and references to a class and to a dtype")
 
 
-@case(limit=60)
+@case()
 def a_type_that_cannot_be_taken_in_place_is_refused_with_the_reason(t: Trial) -> None:
     plugin_only()
 

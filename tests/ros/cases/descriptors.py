@@ -6,8 +6,8 @@ from typing import Any
 
 import rclpy
 from support import ros, system
-from support.actor import Me
 from support.case import Trial, case
+from support.process import Me
 from support.ros import Int32
 
 from cases.waiting import plugin_only
@@ -25,7 +25,7 @@ def use_up_descriptors(spare: int) -> list[int]:
     return taken[spare:]
 
 
-@case(limit=120)
+@case()
 def a_process_short_of_descriptors_is_told_so_at_every_step_of_its_start(t: Trial) -> None:
     plugin_only()
 
@@ -36,10 +36,10 @@ def a_process_short_of_descriptors_is_told_so_at_every_step_of_its_start(t: Tria
         except Exception as error:
             return "told" if "ulimit -n" in str(error) else str(error)
         return "started"
-    t.equal({t.fork(starter, spare).result(30) for spare in range(16)}, {"told", "started"}, "what happened")
+    t.equal({t.fork(starter, spare).result() for spare in range(16)}, {"told", "started"}, "what happened")
 
 
-@case(limit=120)
+@case()
 def a_process_short_of_descriptors_takes_no_living_publisher_for_dead(t: Trial) -> None:
     plugin_only()
 
@@ -61,11 +61,11 @@ def a_process_short_of_descriptors_takes_no_living_publisher_for_dead(t: Trial) 
             os.close(descriptor)
         ros.spin_until(lambda: bool(inbox.got))
         return inbox.got
-    t.fork(talker).expect(60)
-    t.equal([t.fork(joiner, spare).result(30) for spare in range(1, 4)], [[7]] * 3, "the history")
+    t.fork(talker).expect()
+    t.equal([t.fork(joiner, spare).result() for spare in range(1, 4)], [[7]] * 3, "the history")
 
 
-@case(limit=120)
+@case()
 def a_process_short_of_descriptors_leaves_the_files_of_the_dead_to_the_next_reaper(t: Trial) -> None:
     plugin_only()
 
@@ -81,13 +81,13 @@ def a_process_short_of_descriptors_leaves_the_files_of_the_dead_to_the_next_reap
         taken = use_up_descriptors(1)
         me.tell("short")
         me.hear()
-        assert ros.until(lambda: node.get_node_names() == ["survivor"], 20)
+        assert ros.until(lambda: node.get_node_names() == ["survivor"])
         for descriptor in taken:
             os.close(descriptor)
-        return bool(ros.until(lambda: node.get_node_names() and system.used(t.shm)[0] == files, 20))
+        return bool(ros.until(lambda: node.get_node_names() and system.used(t.shm)[0] == files))
     reaper = t.fork(survivor)
-    reaper.expect(30)
+    reaper.expect()
     killed = t.fork(victim)
-    killed.expect(30)
+    killed.expect()
     killed.kill()
-    t.check(reaper.ask(timeout=60), "the files of the killed process have stayed")
+    t.check(reaper.ask(), "the files of the killed process have stayed")

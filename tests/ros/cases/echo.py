@@ -8,13 +8,13 @@ from typing import Any
 import yaml
 from std_msgs.msg import String, UInt8MultiArray
 from support import ros, shoal, specimen
-from support.actor import Me
 from support.case import Trial, case
+from support.process import Me
 from test_msgs.action import Fibonacci
 from test_msgs.srv import BasicTypes
 
 
-@case(limit=180)
+@case()
 def echo_and_tail_agree_with_rclpy_for_every_type(t: Trial) -> None:
     def talker(me: Me) -> None:
         ros.start("talker")
@@ -33,7 +33,7 @@ def echo_and_tail_agree_with_rclpy_for_every_type(t: Trial) -> None:
         me.hear()
 
     actor = t.fork(talker)
-    sent = actor.expect(60)
+    sent = actor.expect()
     # Latched messages are read from shared memory, without help from their publisher.
     actor.stop()
     for topic, (first, _) in sent.items():
@@ -51,7 +51,7 @@ def echo_and_tail_agree_with_rclpy_for_every_type(t: Trial) -> None:
     t.note(f"{len(sent) - 2} message types, an action's feedback and a service event")
 
 
-@case(limit=60)
+@case()
 def echo_waits_for_a_publisher_shortens_arrays_and_explains_mistakes(t: Trial) -> None:
     def talker(me: Me) -> None:
         node = ros.start("talker")
@@ -66,7 +66,7 @@ def echo_waits_for_a_publisher_shortens_arrays_and_explains_mistakes(t: Trial) -
         me.hear()
 
     actor = t.fork(talker)
-    actor.expect(30)
+    actor.expect()
     t.equal(next(yaml.safe_load_all(shoal.run("echo", "long", "--once")))["data"], [0] * 128 + ["..."], "the array")
     t.equal(shoal.run("echo", "long", "--once", "--field", "data", "-l2"), "[0, 0, '...']\n---\n", "one line")
     t.equal(shoal.run("echo", "long", "--once", "--field", "data[999]"), "0\n---\n", "one element")

@@ -9,6 +9,7 @@ from support import ros
 from support.case import case
 from support.event_callbacks import PublisherEventCallbacks, SubscriptionEventCallbacks
 from support.ros import Int32, String
+from support.timing import slowed, wait
 
 COUNTED = ("total_count", "total_count_change")
 # rclpy shows no total of this one.
@@ -44,8 +45,9 @@ def subscriber(me, changes):
     threading.Thread(target=ros.spin_for_ever, daemon=True).start()
     me.tell("up")
     while (want := me.hear()) is not None:
-        arrived = ros.until(lambda: len(told) >= want, 10)
-        taken, told[:] = list(told), []
+        arrived = ros.until(lambda: len(told) >= want)
+        taken = list(told)
+        del told[:len(taken)]
         me.tell((arrived, taken))
 
 
@@ -65,11 +67,11 @@ def publisher(me, kind, changes):
         elif order == "assert":
             made.assert_liveliness()
         else:
-            ros.until(lambda: len(told) >= order, 10)
+            ros.until(lambda: len(told) >= order)
         me.tell(plain(told))
 
 
-@case(limit=60)
+@case()
 def both_sides_of_a_match_and_of_a_mismatch_are_told_in_both_orders(t):
     mismatches = [
         (QoSPolicyKind.RELIABILITY, dict(reliability=ros.ReliabilityPolicy.BEST_EFFORT), {}),
@@ -104,10 +106,10 @@ def both_sides_of_a_match_and_of_a_mismatch_are_told_in_both_orders(t):
     t.equal(p.ask(1), [("type", 1)], "another type, told to the publisher")
 
 
-@case(limit=60)
+@case(timed=True)
 def a_killed_publisher_is_noticed_by_who_sleeps(t):
     slowest = 0
-    for k in t.rounds(5, 30):
+    for k in t.rounds(5):
         r = t.fork(subscriber, {})
         r.expect()
         p = t.fork(publisher, Int32, {})
@@ -119,32 +121,40 @@ def a_killed_publisher_is_noticed_by_who_sleeps(t):
         t.equal(sorted(plain(told)), [("liveliness", 0, 1, -1, 1), ("matched", 1, 0, 0, -1)], f"round {k}")
         slowest = max([slowest] + [at - killed for _, at, *_ in told])
         r.kill()
-    t.check(slowest < 2, f"noticed only after {slowest:.2f} s")
-    t.note(f"noticed at most {slowest * 1e3:.0f} ms after the kill")
+    t.target(slowest < 2, f"noticed at most {slowest * 1e3:.0f} ms after the kill")
 
 
-@case(limit=60)
+@case(timed=True)
 def silence_is_told_as_missed_deadlines_and_lost_liveliness(t):
-    manual = dict(deadline=Duration(seconds=0.5), liveliness=LivelinessPolicy.MANUAL_BY_TOPIC, liveliness_lease_duration=Duration(seconds=1))
+    period = slowed(0.5)
+    manual = dict(deadline=Duration(seconds=period), liveliness=LivelinessPolicy.MANUAL_BY_TOPIC, liveliness_lease_duration=Duration(seconds=4 * period))
     r, p = t.fork(subscriber, manual), t.fork(publisher, Int32, manual)
     r.expect(), p.expect()
     t.equal(plain(r.ask(1)[1]), [("matched", 1, 1, 1, 1)], "a publisher that has not said anything")
-    time.sleep(1.2)
+    time.sleep(4.4 * period)
     t.equal(p.ask(0), [("matched", 1, 1, 1, 1)], "nothing is missed before the first sample")
-    p.ask("send")
-    start = time.monotonic()
-    seen = []
-    while time.monotonic() - start < 3.3:
-        time.sleep(0.1)
-        seen += plain(r.ask(0)[1])
     of = lambda told, name: [e[1:] for e in told if e[0] == name]  # noqa: E731
+    seen = []
+
+    def told_to_subscription() -> list:
+        seen.extend(plain(r.ask(0)[1]))
+        return seen
+
+    start = time.monotonic()
+    p.ask("send")
+    for side, told in (("subscription", told_to_subscription), ("publisher", lambda: p.ask(0))):
+        wait(lambda: max(of(told(), "deadline"), default=(0,))[0] < 5 and f"the {side} is not told of five deadlines")
+        missed = of(told(), "deadline")
+        total, periods = missed[-1][0], (time.monotonic() - start) / period
+        t.equal(sum(change for _, change in missed), total, f"the sum of the changes that the {side} is told")
+        t.check(total <= periods, f"the {side} is told of {total} deadlines after only {periods:.1f} periods")
+        t.target(total > periods - 1, f"the {side} is told of {total} deadlines after {periods:.1f} periods")
+    wait(lambda: len(of(told_to_subscription(), "liveliness")) < 2 and f"no lost liveliness in {seen}")
+    wait(lambda: not of(p.ask(0), "liveliness") and "the publisher is not told of its silence")
     t.equal(of(seen, "sample"), [(0,)], "samples")
     t.equal(of(seen, "liveliness"), [(1, 0, 1, 0), (0, 1, -1, 1)], "alive, then silent")
-    missed = of(seen, "deadline")
-    t.check(missed and missed[-1][0] == sum(change for _, change in missed), f"changes and totals: {missed}")
-    t.check(5 <= missed[-1][0] <= 7, f"{missed[-1][0]} deadlines of 0.5 s missed in 3.3 s")
-    told = p.ask(0)
-    t.equal(of(told, "liveliness"), [(1, 1)], "silence, told to the publisher once")
-    t.check(5 <= of(told, "deadline")[-1][0] <= 7, f"deadlines told to the publisher: {of(told, 'deadline')}")
+    t.equal(of(p.ask(0), "liveliness"), [(1, 1)], "silence, told to the publisher once")
+    seen.clear()
     p.ask("assert")
-    t.equal(of(plain(r.ask(1)[1]), "liveliness"), [(1, 0, 1, -1)], "it says that it is alive again")
+    wait(lambda: not of(told_to_subscription(), "liveliness") and "the assertion does not arrive")
+    t.equal(of(seen, "liveliness"), [(1, 0, 1, -1)], "it says that it is alive again")

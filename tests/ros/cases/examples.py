@@ -5,6 +5,7 @@ import subprocess
 import sys
 
 from support.case import Trial, case
+from support.timing import PATIENCE
 
 from cases.waiting import PACKAGE, plugin_only
 
@@ -32,31 +33,31 @@ def start(name: str) -> "subprocess.Popen[str]":
     return subprocess.Popen([sys.executable, program], env=environment, stdout=subprocess.PIPE, text=True)
 
 
-@case(limit=120)
+@case()
 def the_examples_print_what_they_promise(t: Trial) -> None:
     plugin_only()
     for name, lines in SAYS.items():
         with start(name) as example:
-            said, _ = example.communicate(timeout=30)
+            said, _ = example.communicate(timeout=PATIENCE)
             t.equal((said.splitlines(), example.returncode), (lines, 0), name)
 
 
-@case(limit=60)
+@case()
 def the_example_of_an_interruption_ends_when_a_signal_arrives(t: Trial) -> None:
     plugin_only()
     with start("interrupt") as example:
         assert example.stdout is not None
         t.equal(example.stdout.readline(), "waiting\n", "at first")
         example.send_signal(signal.SIGTERM)
-        said, _ = example.communicate(timeout=30)
+        said, _ = example.communicate(timeout=PATIENCE)
         t.equal((said, example.returncode), ("interrupted, goodbye\n", 0), "after the signal")
 
 
-@case(limit=60)
+@case()
 def the_example_of_a_detector_finds_what_the_example_of_a_camera_draws(t: Trial) -> None:
     plugin_only()
     with start("detector") as detector, start("camera") as camera:
-        said, _ = detector.communicate(timeout=40)
-        camera.communicate(timeout=10)
+        said, _ = detector.communicate(timeout=PATIENCE)
+        camera.communicate(timeout=PATIENCE)
     lines = [f"image {number + 1}: the spot is at {50 * number}, 100" for number in range(10)]
     t.equal((said.splitlines(), detector.returncode, camera.returncode), (lines, 0, 0), "the detector")

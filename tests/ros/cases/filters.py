@@ -12,7 +12,7 @@ def options(expression, *parameters):
     return ContentFilterOptions(filter_expression=expression, expression_parameters=list(parameters))
 
 
-@case(limit=60)
+@case()
 def a_filtered_subscription_gets_what_passes_and_its_filter_can_be_changed_and_removed(t):
     first = options("data >= %0 AND NOT data > %1", "40", "49")
 
@@ -34,33 +34,33 @@ def a_filtered_subscription_gets_what_passes_and_its_filter_can_be_changed_and_r
         subscription = inbox.subscription
         seen = [(subscription.is_cft_enabled, tuple(subscription.get_content_filter()))]
         me.tell("listening")
-        for filter in ("data IN (3, 77)", ""):
+        for count, filter in ((10, "data IN (3, 77)"), (2, "")):
             me.hear()
-            seen.append(inbox.collect(10, timeout=3))
+            seen.append(inbox.collect(count))
             inbox.got.clear()
             subscription.set_content_filter(filter, [])
             me.tell("changed")
         me.hear()
         seen.append(subscription.is_cft_enabled)
-        seen.append(inbox.collect(25, timeout=3))
+        seen.append(inbox.collect(25))
         return seen
     a, b = t.fork(listener), t.fork(talker)
     a.expect()
-    t.equal(b.expect(20), "matched", "the talker")
+    t.equal(b.expect(), "matched", "the talker")
     for step in range(3):
         b.tell(True)
-        b.expect(20)
+        b.expect()
         a.tell(True)
         if step < 2:
-            a.expect(20)
+            a.expect()
     known = (True, ("data >= %0 AND NOT data > %1", ["40", "49"]))
     want = [known, list(range(40, 50)), [3, 77], False, list(range(75, 100))]
-    t.equal(a.result(30), want, "the listener saw")
+    t.equal(a.result(), want, "the listener saw")
     b.tell(False)
     t.note("10, 2 and 25 of 100 samples")
 
 
-@case(limit=40)
+@case()
 def a_wrong_filter_is_an_error_that_names_its_place(t):
     options("")
 

@@ -7,13 +7,14 @@ import time
 import rclpy
 
 from support import ros, system
-from support.case import SCALE, case
+from support.case import case, scaled
 from support.ros import BasicTypes, EmptySrv, Inbox, Int32, SingleThreadedExecutor, String
+from support.timing import PATIENCE
 
 
-@case(limit=150)
+@case()
 def sixty_node_processes_see_each_other_and_exchange_samples(t):
-    count = max(10, round(60 * min(1.0, SCALE)))
+    count = 60
 
     def node(me, k):
         me.hear()
@@ -25,36 +26,36 @@ def sixty_node_processes_see_each_other_and_exchange_samples(t):
         publish(k)
         ros.keep_spinning()
         want = {f"/topic{i}" for i in range(count)}
-        listed = ros.until(lambda: want <= {name for name, _ in n.get_topic_names_and_types()}, 60, step=0.1)
-        full = ros.until(lambda: everyone.publisher.get_subscription_count() == count, 60, step=0.1)
+        listed = ros.until(lambda: want <= {name for name, _ in n.get_topic_names_and_types()}, step=0.1)
+        full = ros.until(lambda: everyone.publisher.get_subscription_count() == count, step=0.1)
         me.tell((listed, full))
         me.hear()
         everyone(k)
-        complete = ros.until(lambda: len(heard.got) >= count and before.got, 40, step=0.05)
+        complete = ros.until(lambda: len(heard.got) >= count and before.got, step=0.05)
         me.tell((complete, sorted(heard.got) == list(range(count)), before.got == [(k + 1) % count]))
         me.hear()
     start = time.monotonic()
     everyone = [t.fork(node, k, name="node") for k in range(count)]
     for n in everyone:
         n.tell()
-    seen = [n.expect(100) for n in everyone]
+    seen = [n.expect() for n in everyone]
     up = time.monotonic() - start
     t.equal(seen, [(True, True)] * count, "each node sees every topic, and every subscription of /all")
     size = system.used(t.shm)[1]
     mappings = max(system.mappings(n.pid) for n in everyone)
     for n in everyone:
         n.tell()
-    heard = [n.expect(60) for n in everyone]
+    heard = [n.expect() for n in everyone]
     t.equal(heard, [(True, True, True)] * count, "each node hears all others once, and its neighbour's latched sample")
     for n in everyone:
         n.tell()
-    t.equal([n.exit_code(20) for n in everyone], [0] * count, "ends")
+    t.equal([n.exit_code() for n in everyone], [0] * count, "ends")
     t.note(f"{count} nodes with parameter services up in {up:.1f} s, {size / count / 1024:.0f} KiB of shared memory each, at most {mappings} mappings")
 
 
-@case(limit=150)
+@case()
 def every_one_of_many_light_nodes_is_listed_before_and_after_kills(t):
-    count = max(20, round(130 * min(2.0, SCALE)))
+    count = min(260, scaled(130, at_least=130))
 
     def node(me, name):
         ros.start(name)
@@ -70,7 +71,7 @@ def every_one_of_many_light_nodes_is_listed_before_and_after_kills(t):
                 topics = sorted(x[4:] for x, _ in n.get_topic_names_and_types() if x.startswith("/of_m"))
                 return nodes, topics
             start = time.monotonic()
-            ok = ros.until(lambda: listing() == (want, want), 25, step=0.1)
+            ok = ros.until(lambda: listing() == (want, want), step=0.1)
             me.tell((ok, time.monotonic() - start, [len(x) for x in listing()]))
 
     def start(names):
@@ -78,22 +79,22 @@ def every_one_of_many_light_nodes_is_listed_before_and_after_kills(t):
     o = t.fork(observer)
     live = start(f"m{k}" for k in range(count))
     for a in live.values():
-        a.expect(60)
-    ok, first, sizes = o.ask(sorted(live), timeout=40)
+        a.expect()
+    ok, first, sizes = o.ask(sorted(live))
     t.check(ok, f"{count} live, listed (nodes, topics): {sizes}")
     for name in list(live)[::2]:
         live[name].signal(signal.SIGKILL)
         live.pop(name).kill()
     more = start(f"m{count + k}" for k in range(count // 2))
     for a in more.values():
-        a.expect(60)
+        a.expect()
     live.update(more)
-    ok, second, sizes = o.ask(sorted(live), timeout=40)
+    ok, second, sizes = o.ask(sorted(live))
     t.check(ok, f"after kills and new ones {len(live)} live, listed: {sizes}")
     t.note(f"{count} processes listed exactly {first:.2f} s after the last start; after {count - count // 2} kills and {count // 2} starts {second:.2f} s")
 
 
-@case(limit=90)
+@case(timed=True)
 def killed_nodes_vanish_from_old_and_new_observers(t):
     def node(me, name):
         n = ros.start(name)
@@ -106,28 +107,26 @@ def killed_nodes_vanish_from_old_and_new_observers(t):
         while (want := me.hear()) is not None:
             start = time.monotonic()
             look = lambda: (sorted(x for x in n.get_node_names() if x[0] == "g"), n.count_publishers("g"))  # noqa: E731
-            ok = ros.until(lambda: look() == (want, len(want)), 10)
+            ok = ros.until(lambda: look() == (want, len(want)))
             me.tell((ok, time.monotonic() - start, look()))
     old = t.fork(observer)
     names = [f"g{k}" for k in range(19)] + ["g18"]
     everyone = [t.fork(node, name) for name in names]
     for a in everyone:
-        a.expect(20)
-    ok, _, saw = old.ask(sorted(names), timeout=20)
+        a.expect()
+    ok, _, saw = old.ask(sorted(names))
     t.check(ok, f"before: {saw}")
     for a in everyone[:5]:
         t.equal(a.leave(), 0, "a clean end")
-    ok, clean, saw = old.ask(sorted(names[5:]), timeout=20)
+    ok, clean, saw = old.ask(sorted(names[5:]))
     t.check(ok, f"after five clean ends: {saw}")
     for a in everyone[5:15]:
         a.kill()
-    ok, killed, saw = old.ask(sorted(names[15:]), timeout=20)
+    ok, killed, saw = old.ask(sorted(names[15:]))
     t.check(ok, f"after ten kills: {saw}")
-    ok, _, saw = t.fork(observer, name="fresh").ask(sorted(names[15:]), timeout=20)
+    ok, _, saw = t.fork(observer, name="fresh").ask(sorted(names[15:]))
     t.check(ok, f"a fresh observer: {saw}")
-    if ros.is_shoal():
-        t.check(killed < 3, f"killed nodes were listed for {killed:.1f} s")
-    t.note(f"gone after {clean * 1e3:.0f} ms (clean end) and {killed * 1e3:.0f} ms (SIGKILL)")
+    t.target(killed < 3 or not ros.is_shoal(), f"gone after {clean * 1e3:.0f} ms (clean end) and {killed * 1e3:.0f} ms (SIGKILL)")
 
 
 class GraphWait:
@@ -142,12 +141,12 @@ class GraphWait:
         self.context = rclpy.get_default_context().handle
 
     def wait(self, seconds):
-        """Whether the guard condition was reported."""
+        """Whether the guard condition was reported. With None, only a wake-up ends the wait."""
         ws = ros.native.WaitSet(0, 1, 0, 0, 0, 0, self.context)
         ws.clear_entities()
         place = ctypes.c_size_t()
         assert self.rcl.rcl_wait_set_add_guard_condition(ws.pointer, self.guard, ctypes.byref(place)) == 0
-        ws.wait(int(seconds * 1e9))
+        ws.wait(-1 if seconds is None else int(seconds * 1e9))
         return bool(ws.is_ready("guard_condition", place.value))
 
     def drain(self):
@@ -155,7 +154,7 @@ class GraphWait:
             pass
 
 
-@case(limit=90)
+@case(timed=True)
 def a_graph_wait_wakes_for_every_change_and_for_a_kill(t):
     def watcher(me):
         node = ros.start("watcher")
@@ -166,7 +165,7 @@ def a_graph_wait_wakes_for_every_change_and_for_a_kill(t):
             graph.drain()
             me.tell("quiet")
             start = time.monotonic()
-            woke = graph.wait(8)
+            woke = graph.wait(None)
             me.tell((woke, time.monotonic() - start))
 
     def changer(me):
@@ -197,11 +196,10 @@ def a_graph_wait_wakes_for_every_change_and_for_a_kill(t):
     c.kill()
     woke, killed = w.expect()
     t.check(woke, "SIGKILL of the other process did not end the wait")
-    t.check(worst < 1, f"the slowest wake-up took {worst:.1f} s")
-    t.note(f"10 changes, slowest {worst * 1e3:.0f} ms; SIGKILL seen after {killed * 1e3:.0f} ms")
+    t.target(worst < 1, f"10 changes, slowest {worst * 1e3:.0f} ms; SIGKILL seen after {killed * 1e3:.0f} ms")
 
 
-@case(limit=60)
+@case()
 def endpoints_show_their_type_hash_gid_and_qos(t):
     from test_msgs.msg import Nested
 
@@ -222,7 +220,7 @@ def endpoints_show_their_type_hash_gid_and_qos(t):
                  i.qos_profile.reliability.name, i.qos_profile.durability.name, any(i.endpoint_gid)) for i in found]
     a = t.fork(talker)
     a.expect()
-    got = t.fork(look).result(20)
+    got = t.fork(look).result()
     want = [("std_msgs/msg/String", String, "RELIABLE", "TRANSIENT_LOCAL"), ("test_msgs/msg/Nested", Nested, "BEST_EFFORT", "VOLATILE"),
             ("test_msgs/msg/Nested", Nested, "BEST_EFFORT", "VOLATILE")]
     for one, (name, kind, reliability, durability) in zip(got, want):
@@ -239,7 +237,7 @@ def type_hash(kind):
     return bytes.fromhex(hashes[f"{package}/msg/{name}"].removeprefix("RIHS01_"))
 
 
-@case(limit=90)
+@case()
 def domains_are_isolated_and_unset_is_zero(t):
     domains = {"zero": "0", "one": "1", "other": "42", "unset": None}
     together = {"zero": ["unset", "zero"], "unset": ["unset", "zero"], "one": ["one"], "other": ["other"]}
@@ -264,10 +262,10 @@ def domains_are_isolated_and_unset_is_zero(t):
         me.tell("sent")
         me.hear()
         late = Inbox(String, "kept", ros.latched(5))
-        ros.until(lambda: len(late.got) >= len(together[key]))
-        time.sleep(0.5)
+        ros.until(lambda: min(len(late.got), len(set(inbox.got))) >= len(together[key]))
+        time.sleep(0.5)  # for messages of other domains, which must not come
         client = n.create_client(EmptySrv, "srv")
-        served = client.wait_for_service(4 if key == "one" else 0.5)
+        served = client.wait_for_service(PATIENCE if key == "one" else 0.5)
         seen = sorted(set(inbox.got)), sorted(late.got), n.get_node_names().count("same"), n.count_publishers("live"), served
         me.tell("looked")
         me.hear()
@@ -275,15 +273,15 @@ def domains_are_isolated_and_unset_is_zero(t):
     everyone = {key: t.fork(node, key) for key in domains}
     for step in ("up", "sent", "looked"):
         for a in everyone.values():
-            t.equal(a.expect(20), step, "a node")
+            t.equal(a.expect(), step, "a node")
         for a in everyone.values():
             a.tell()
     for key, a in everyone.items():
         want = together[key]
-        t.equal(a.result(20), (want, want, len(want), len(want), key == "one"), f"domain {key}: live, kept, nodes, publishers, service")
+        t.equal(a.result(), (want, want, len(want), len(want), key == "one"), f"domain {key}: live, kept, nodes, publishers, service")
 
 
-@case(limit=60)
+@case()
 def two_contexts_of_one_process_live_in_two_domains(t):
     def both(me):
         inboxes, publishers, executors, nodes = [], [], [], []
@@ -299,7 +297,7 @@ def two_contexts_of_one_process_live_in_two_domains(t):
         for k in range(10):
             for domain, publish in enumerate(publishers):
                 publish(100 * domain + k)
-        end = time.monotonic() + 10
+        end = time.monotonic() + PATIENCE
         while time.monotonic() < end and min(len(i.got) for i in inboxes) < 10:
             for e in executors:
                 e.spin_once(timeout_sec=0.05)
@@ -307,10 +305,10 @@ def two_contexts_of_one_process_live_in_two_domains(t):
         for n in nodes:
             n.destroy_node()
         return [i.got for i in inboxes], seen
-    t.equal(t.fork(both).result(30), ([list(range(10)), list(range(100, 110))], [1, 1]), "samples and publishers by domain")
+    t.equal(t.fork(both).result(), ([list(range(10)), list(range(100, 110))], [1, 1]), "samples and publishers by domain")
 
 
-@case(limit=60)
+@case()
 def two_types_on_one_topic_do_not_mix(t):
     def numbers(me):
         ros.start("numbers")
@@ -334,11 +332,11 @@ def two_types_on_one_topic_do_not_mix(t):
     a, b = t.fork(numbers), t.fork(words)
     a.expect(), b.expect()
     a.tell(), b.tell()
-    t.equal(a.expect(20), list(range(20)), "the numbers")
-    t.equal(b.result(20), ([str(i) for i in range(20)], ["std_msgs/msg/Int32", "std_msgs/msg/String"]), "the words, and both types")
+    t.equal(a.expect(), list(range(20)), "the numbers")
+    t.equal(b.result(), ([str(i) for i in range(20)], ["std_msgs/msg/Int32", "std_msgs/msg/String"]), "the words, and both types")
 
 
-@case(limit=60)
+@case()
 def counts_by_node_and_by_topic_are_exact(t):
     def node(me):
         n = ros.start("counted", namespace="/ns")
@@ -363,4 +361,4 @@ def counts_by_node_and_by_topic_are_exact(t):
     a.expect()
     number, srv = ["std_msgs/msg/Int32"], ["test_msgs/srv/BasicTypes"]
     want = [[("/ns/a", number)], [("/ns/b", number)], [("/ns/s", srv)], [("/ns/c", srv)]]
-    t.equal(t.fork(look).result(20), (want, 2, 1, 1, "NodeNameNonExistentError"), "by node, counts, names, an unknown node")
+    t.equal(t.fork(look).result(), (want, 2, 1, 1, "NodeNameNonExistentError"), "by node, counts, names, an unknown node")

@@ -8,8 +8,8 @@ from typing import Any
 
 from sensor_msgs.msg import Image
 from support import ros
-from support.actor import Me
 from support.case import Skip, Trial, case
+from support.process import Me
 
 from cases.waiting import plugin_only
 
@@ -53,17 +53,17 @@ def viewer(me: Me, switch: str, trim_threshold: int) -> None:
 
 def faults_for_an_image(t: Trial, source: Any, switch: str = "", trim_threshold: int = 0) -> float:
     reader = t.fork(viewer, switch, trim_threshold)
-    reader.expect(30)
+    reader.expect()
     counts = []
     for _ in range(9):
-        source.ask(timeout=30)
-        counts.append(reader.ask(timeout=30))
+        source.ask()
+        counts.append(reader.ask())
     reader.kill()
     # The first images grow the heap, and each buffer of the publisher is mapped once.
     return float(statistics.median(counts[4:]))
 
 
-@case(limit=90)
+@case()
 def a_warm_subscriber_faults_no_image_in_unless_its_user_has_set_the_heap(t: Trial) -> None:
     plugin_only()
     if platform.libc_ver()[0] != "glibc" or "GLIBC_TUNABLES" in os.environ:

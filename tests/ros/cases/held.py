@@ -11,8 +11,9 @@ from typing import Any
 import rclpy
 from sensor_msgs.msg import Image
 from support import ros
-from support.actor import Me
 from support.case import Trial, case
+from support.process import Me
+from support.timing import PATIENCE
 
 from cases.in_place import HEIGHT, WIDTH, Gallery, frame, is_in_shared_memory, is_picture, picture
 from cases.waiting import PACKAGE, package, plugin_only
@@ -44,7 +45,7 @@ def sent(t: Trial, detector: Any, count: int) -> Any:
     return publisher
 
 
-@case(limit=60)
+@case()
 def a_kept_image_survives_the_kill_of_its_publisher(t: Trial) -> None:
     plugin_only()
 
@@ -67,10 +68,10 @@ def a_kept_image_survives_the_kill_of_its_publisher(t: Trial) -> None:
     second.expect()
     keeper.tell(True)
     second.ask(5)
-    t.equal(keeper.result(30), [True, True], "the images of the killed camera")
+    t.equal(keeper.result(), [True, True], "the images of the killed camera")
 
 
-@case(limit=60)
+@case()
 def a_slice_survives_its_message_its_node_and_the_shutdown(t: Trial) -> None:
     plugin_only()
 
@@ -96,7 +97,7 @@ def a_slice_survives_its_message_its_node_and_the_shutdown(t: Trial) -> None:
     t.equal(keeper.result(), (True, True), "the row before and after the shutdown")
 
 
-@case(limit=60)
+@case()
 def a_forked_child_reads_and_drops_kept_images_and_its_parent_still_has_them(t: Trial) -> None:
     plugin_only()
 
@@ -125,7 +126,7 @@ def a_forked_child_reads_and_drops_kept_images_and_its_parent_still_has_them(t: 
     t.equal(keeper.result(), [True] * 3, "the parent's images")
 
 
-@case(limit=90)
+@case()
 def more_images_can_be_kept_than_a_process_can_hold_in_place(t: Trial) -> None:
     plugin_only()
 
@@ -154,14 +155,14 @@ def more_images_can_be_kept_than_a_process_can_hold_in_place(t: Trial) -> None:
         keeper.tell(True)
     keeper.expect()
     publisher.ask(1)
-    in_place, whole, again = keeper.result(30)
+    in_place, whole, again = keeper.result()
     t.check(20 <= in_place < MANY, f"{in_place} of {MANY} images are in place")
     t.check(whole, "an image has changed")
     t.check(again, "after all were dropped, the next one is not in place")
     t.note(f"{in_place} of {MANY} images in place")
 
 
-@case(limit=60)
+@case()
 def an_image_is_given_back_without_the_garbage_collector_when_its_callback_returns(t: Trial) -> None:
     plugin_only()
 
@@ -177,7 +178,7 @@ def an_image_is_given_back_without_the_garbage_collector_when_its_callback_retur
     t.equal(t.fork(detector).result(), [True] * MANY, "which images were in place")
 
 
-@case(limit=60)
+@case()
 def a_callback_that_raises_keeps_no_image(t: Trial) -> None:
     plugin_only()
 
@@ -242,17 +243,17 @@ print("end")
 """
 
 
-@case(limit=150)
+@case()
 def a_program_ends_well_with_images_that_it_keeps(t: Trial) -> None:
     plugin_only()
     environment = dict(os.environ, PYTHONPATH=os.pathsep.join([PACKAGE, os.environ.get("PYTHONPATH", "")]))
     for how in ("shutdown", "silently"):
         done = subprocess.run([sys.executable, "-X", "dev", "-W", "ignore", "-c", ENDING, how], env=environment,
-                              capture_output=True, text=True, timeout=60)
+                              capture_output=True, text=True, timeout=PATIENCE)
         t.equal((done.returncode, done.stdout, done.stderr), (0, "end\n", ""), how)
 
 
-@case(limit=60)
+@case()
 def a_destroyed_subscription_leaves_its_images_and_takes_no_more(t: Trial) -> None:
     plugin_only()
 
@@ -274,7 +275,7 @@ def a_destroyed_subscription_leaves_its_images_and_takes_no_more(t: Trial) -> No
     t.equal(keeper.result(), ([True, True], 2, True), "the images, their number, and whether the node goes on")
 
 
-@case(limit=90)
+@case()
 def a_signal_handler_that_raises_at_any_moment_of_a_take_does_no_harm(t: Trial) -> None:
     plugin_only()
 
@@ -316,5 +317,5 @@ def a_signal_handler_that_raises_at_any_moment_of_a_take_does_no_harm(t: Trial) 
         while handle.take_message(gallery.subscription.msg_type, False):
             pass
         return whole, before - places()
-    found = t.fork(detector, t.random.getrandbits(32)).result(60)
+    found = t.fork(detector, t.random.getrandbits(32)).result()
     t.equal(found, ({True}, 0), "the images, and places that were lost")

@@ -7,8 +7,8 @@ import subprocess
 from typing import Any
 
 from support import ros, shoal
-from support.actor import Me
 from support.case import Skip, Trial, case
+from support.process import Me
 
 from cases.waiting import plugin_only
 
@@ -45,22 +45,22 @@ def listener(me: Me) -> Any:
     ros.start("listener")
     inbox = ros.Inbox(ros.Int32, "numbers")
     me.tell("here")
-    return inbox.collect(3, timeout=60)
+    return inbox.collect(3)
 
 
-@case(limit=120)
+@case()
 def a_bag_without_type_hashes_plays_where_only_idl_files_are_installed(t: Trial) -> None:
     plugin_only()
     prefix = os.path.join(t.work, "prefix")
     shutil.copytree(os.path.join(os.environ["ROS_PREFIX"], "share/std_msgs"), os.path.join(prefix, "share/std_msgs"),
                     ignore=shutil.ignore_patterns("*.json"))
     reader = t.fork(listener)
-    reader.expect(30)
+    reader.expect()
     printed = play(write_bag(t), AMENT_PREFIX_PATH=prefix)
-    t.equal(reader.result(70), [0, 1, 2], f"the numbers, after {printed}")
+    t.equal(reader.result(), [0, 1, 2], f"the numbers, after {printed}")
 
 
-@case(limit=120)
+@case()
 def the_player_warns_of_a_type_that_has_changed_since_humble(t: Trial) -> None:
     plugin_only()
     if os.environ["ROS_DISTRO"] == "humble":

@@ -10,8 +10,9 @@ from rclpy.executors import MultiThreadedExecutor, SingleThreadedExecutor
 from sensor_msgs.msg import CompressedImage, Image, LaserScan, PointCloud2
 from std_msgs.msg import ByteMultiArray, Float32MultiArray, Int64MultiArray, String
 from support import ros, specimen
-from support.actor import Me
 from support.case import Skip, Trial, case
+from support.process import Me
+from support.timing import PATIENCE
 from test_msgs.msg import MultiNested, UnboundedSequences
 
 from cases.filters import options
@@ -71,7 +72,7 @@ def send(kind: Any, topic: str, *messages: Any, profile: Any = 10) -> None:
         publisher.publish(message)
 
 
-@case(limit=60)
+@case()
 def an_image_arrives_in_place_and_cannot_be_written(t: Trial) -> None:
     plugin_only()
 
@@ -114,7 +115,7 @@ def samples() -> list[Any]:
     ]
 
 
-@case(limit=180)
+@case()
 def every_message_is_the_same_as_an_ordinary_subscription_gets(t: Trial) -> None:
     plugin_only()
 
@@ -136,10 +137,10 @@ def every_message_is_the_same_as_an_ordinary_subscription_gets(t: Trial) -> None
             for subscription in list(own.subscriptions):
                 own.destroy_subscription(subscription)
         return different
-    t.equal(t.fork(node).result(150), [], "types that arrive in another way")
+    t.equal(t.fork(node).result(), [], "types that arrive in another way")
 
 
-@case(limit=60)
+@case()
 def a_relay_publishes_with_the_type_of_its_subscription_for_a_subclass(t: Trial) -> None:
     plugin_only()
 
@@ -174,7 +175,7 @@ def plain(value: Any) -> Any:
     return [plain(one) for one in value] if isinstance(value, list) else (type(value), value)
 
 
-@case(limit=90)
+@case()
 def every_executor_and_option_of_rclpy_takes_messages_in_place(t: Trial) -> None:
     plugin_only()
 
@@ -204,7 +205,7 @@ def every_executor_and_option_of_rclpy_takes_messages_in_place(t: Trial) -> None
                 node, Image, "image", callback, ros.latched(3), callback_group=MutuallyExclusiveCallbackGroup())
             executor = kind()
             executor.add_node(node)
-            end = time.monotonic() + 15
+            end = time.monotonic() + PATIENCE
             while len(got) < 3 and time.monotonic() < end:
                 executor.spin_once(timeout_sec=0.5)
             executor.remove_node(node)
@@ -213,12 +214,12 @@ def every_executor_and_option_of_rclpy_takes_messages_in_place(t: Trial) -> None
             found.append((kind.__name__, whole, all(is_in_shared_memory(message.data) for message in got)))
             node.destroy_subscription(subscription)
         return found
-    found = t.fork(detector).result(60)
+    found = t.fork(detector).result()
     t.equal(found, [(name, [True] * 3, True) for name, _, _ in found], "the images, and whether they are in place")
     t.check(len(found) >= 2, f"executors: {found}")
 
 
-@case(limit=60)
+@case()
 def a_content_filter_works_for_messages_in_place(t: Trial) -> None:
     plugin_only()
     filter = options("height > %0", str(HEIGHT - 1))
@@ -232,7 +233,7 @@ def a_content_filter_works_for_messages_in_place(t: Trial) -> None:
     t.equal(t.fork(detector).result(), [HEIGHT], "the heights")
 
 
-@case(limit=60)
+@case()
 def without_numpy_arrays_are_memoryviews(t: Trial) -> None:
     plugin_only()
     if not os.path.exists("/proc/self/maps"):

@@ -47,13 +47,13 @@ def read(me: Any, count: int) -> list[tuple[int, int]]:
     return found
 
 
-@case(limit=120)
+@case()
 def a_late_joiner_gets_what_killed_publishers_have_sent_from_disk(t: Any) -> None:
     plugin_only()
     folder = os.path.join(t.work, "journal")
     for first in (1, 4):
         publisher = t.fork(publish, folder, first)
-        t.equal(publisher.expect(30), "sent", "the publisher")
+        t.equal(publisher.expect(), "sent", "the publisher")
         if first == 1:
             publisher.kill()
-    t.equal(t.fork(read, 6).result(30), [(number, number) for number in range(1, 7)], "what a late joiner gets")
+    t.equal(t.fork(read, 6).result(), [(number, number) for number in range(1, 7)], "what a late joiner gets")

@@ -8,7 +8,7 @@ from support.ros import Inbox, Int32, String, UInt8MultiArray
 MB = 1 << 20
 
 
-@case(limit=60)
+@case()
 def late_joiner_reads_a_publisher_that_sleeps_is_stopped_or_waits_on_something_else(t):
     def talker(me, topic, asleep):
         ros.start("talker_" + topic)
@@ -40,7 +40,7 @@ def late_joiner_reads_a_publisher_that_sleeps_is_stopped_or_waits_on_something_e
     t.note(f"create and take within {worst:.2f} ms")
 
 
-@case(limit=60)
+@case()
 def replay_is_the_newest_of_what_was_published_in_order(t):
     table = sorted({(d, n) for d in (1, 2, 5, 10) for n in (0, 1, d - 1, d, d + 1, 3 * d + 2)})
 
@@ -58,11 +58,11 @@ def replay_is_the_newest_of_what_was_published_in_order(t):
     def listener(me):
         ros.start("listener")
         inboxes = {(d, n, r): Inbox(Int32, f"d{d}_n{n}", ros.latched(r)) for d, n in table for r in (1, 3, 20)}
-        ros.spin_until(lambda: all(len(i.got) >= min(k) for k, i in inboxes.items()), 20)
+        ros.spin_until(lambda: all(len(i.got) >= min(k) for k, i in inboxes.items()))
         ros.spin(0.3)
         return {k: i.got for k, i in inboxes.items()}
-    t.fork(talker).expect(20)
-    got = t.fork(listener).result(40)
+    t.fork(talker).expect()
+    got = t.fork(listener).result()
     wrong = {}
     for (d, n, r), values in got.items():
         want = list(range(max(0, n - min(d, r)), n))
@@ -72,7 +72,7 @@ def replay_is_the_newest_of_what_was_published_in_order(t):
     t.note(f"{len(got)} combinations of depth, number published and reader's depth")
 
 
-@case(limit=60)
+@case()
 def a_depth_of_a_thousand_is_replayed_whole(t):
     def talker(me):
         ros.start("talker")
@@ -87,14 +87,14 @@ def a_depth_of_a_thousand_is_replayed_whole(t):
         inbox = Inbox(Int32, "long", ros.latched(depth))
         start = time.perf_counter()
         return inbox.take_all(), (time.perf_counter() - start) * 1e3
-    t.fork(talker).expect(20)
+    t.fork(talker).expect()
     for depth in (1, 999, 1000, 1001, 5000):
-        got, ms = t.fork(listener, depth).result(20)
+        got, ms = t.fork(listener, depth).result()
         t.equal(got, list(range(2500 - min(depth, 1000), 2500)), f"reader's depth {depth}")
     t.note(f"1000 samples taken in {ms:.1f} ms")
 
 
-@case(limit=90)
+@case()
 def big_latched_samples_reach_every_late_joiner_whole(t):
     sizes = [1 * MB, int(3.9 * MB), int(4.1 * MB), 8 * MB, 70 * MB]
 
@@ -114,22 +114,22 @@ def big_latched_samples_reach_every_late_joiner_whole(t):
         inbox = Inbox(UInt8MultiArray, "big", ros.latched(5), value=ros.whole)
         me.tell(inbox.take_all())
         me.tell((time.perf_counter() - start) * 1e3)
-        return inbox.collect(1, timeout=20)
+        return inbox.collect(1)
     a = t.fork(talker)
-    a.expect(40)
+    a.expect()
     a.stop()
     joiners = [t.fork(listener) for _ in range(3)]
     for j in joiners:
-        t.equal(j.expect(40), [(7, i, size) for i, size in enumerate(sizes)], "a joiner took")
+        t.equal(j.expect(), [(7, i, size) for i, size in enumerate(sizes)], "a joiner took")
         ms = j.expect()
     a.resume()
     a.tell()
     for j in joiners:
-        t.equal(j.result(40), [(7, 5, 100)], "a joiner got afterwards")
+        t.equal(j.result(), [(7, 5, 100)], "a joiner got afterwards")
     t.note(f"3 joiners, 5 samples of 1 to 70 MB, the last one's 87 MB in {ms:.0f} ms")
 
 
-@case(limit=90)
+@case()
 def bodies_around_every_size_threshold_arrive_whole(t):
     sizes = sorted({max(0, (1 << k) + d) for k in range(4, 21) for d in (-65, -33, -17, -9, -8, -1, 0, 1, 8, 64)} | set(range(0, 700, 7)))
 
@@ -149,21 +149,21 @@ def bodies_around_every_size_threshold_arrive_whole(t):
         ros.start("listener_" + topic)
         inbox = Inbox(UInt8MultiArray, topic, profile, value=ros.whole)
         me.tell("listening")
-        return inbox.collect(len(sizes), timeout=30)
+        return inbox.collect(len(sizes))
     live = t.fork(listener, "live", ros.qos(len(sizes)))
     live.expect()
-    t.equal(t.fork(talker).expect(40), "sent", "the talker")
+    t.equal(t.fork(talker).expect(), "sent", "the talker")
     late = t.fork(listener, "late", ros.latched(len(sizes)))
     late.expect()
     want = [(i, max(s, payload.HEAD_SIZE)) for i, s in enumerate(sizes)]
     for actor, tag in ((live, 2), (late, 1)):
-        got = actor.result(40)
+        got = actor.result()
         bad = [g for g, (i, s) in zip(got, want) if g != (tag, i, s)]
         t.check(len(got) == len(want) and not bad, f"{actor.label}: {len(got)} of {len(want)}, wrong: {bad[:3]}")
     t.note(f"{len(sizes)} sizes up to {sizes[-1]}, live and latched")
 
 
-@case(limit=60)
+@case()
 def a_reader_that_leaves_and_joins_again_reads_the_history_again_once(t):
     def talker(me):
         ros.start("talker")
@@ -185,7 +185,7 @@ def a_reader_that_leaves_and_joins_again_reads_the_history_again_once(t):
             node.destroy_subscription(inbox.subscription)
     a, b = t.fork(talker), t.fork(listener)
     a.expect()
-    for k in t.rounds(20, 30, 5):
+    for k in t.rounds(20, 5):
         newest = 5 + k
         t.equal(b.ask("join"), list(range(newest - 3, newest + 1)), f"join {k}")
         a.ask(newest + 1)
@@ -193,7 +193,7 @@ def a_reader_that_leaves_and_joins_again_reads_the_history_again_once(t):
     t.note(f"{k + 1} joins")
 
 
-@case(limit=60)
+@case()
 def publishers_with_equal_sequence_numbers_are_told_apart(t):
     def talker(me, tag):
         ros.start(f"talker{tag}")
@@ -223,7 +223,7 @@ def publishers_with_equal_sequence_numbers_are_told_apart(t):
     t.note("4 publishers")
 
 
-@case(limit=60)
+@case()
 def history_of_one_process_reaches_its_own_late_subscription(t):
     def node(me):
         ros.start("node")
@@ -237,7 +237,7 @@ def history_of_one_process_reaches_its_own_late_subscription(t):
     t.equal(t.fork(node).result(), ([2, 3, 4], [5]), "own history and live sample")
 
 
-@case(limit=60)
+@case()
 def a_volatile_reader_or_writer_means_no_history(t):
     def talker(me):
         ros.start("talker")

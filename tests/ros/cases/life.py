@@ -1,4 +1,5 @@
 """Processes that die, freeze, fork, share a PID; idle cost."""
+import itertools
 import os
 import random
 import signal
@@ -7,12 +8,13 @@ import time
 import rclpy
 
 from support import ros, system
-from support.actor import ActorError, Silence
-from support.case import SCALE, Skip, case
+from support.process import ProcessError
+from support.case import IS_LONG, Skip, case, scaled
 from support.ros import EmptySrv, Inbox, Int32, String
+from support.timing import PATIENCE
 
 
-@case(limit=120)
+@case(timed=True)
 def a_process_killed_anywhere_never_blocks_the_next(t):
     def churn(me):
         node = ros.start(f"churn{os.getpid()}")
@@ -31,29 +33,27 @@ def a_process_killed_anywhere_never_blocks_the_next(t):
         node = ros.start(name)
         return name in node.get_node_names()
     worst = 0
-    for k in t.rounds(100, 60, 15):
+    for k in t.rounds(100, 15):
         victims = [t.fork(churn, name="churn") for _ in range(2)]
         for v in victims:
-            v.expect(20)
+            v.expect()
         time.sleep(t.random.uniform(0, 0.03))
         for v in victims:
             v.signal(signal.SIGKILL)
         start = time.monotonic()
         p = t.fork(probe, f"probe{k}")
-        t.check(p.result(15), f"round {k}: the new node does not see itself")
-        t.equal(p.exit_code(10), 0, f"round {k}: exit of the new node")
+        t.check(p.result(), f"round {k}: the new node does not see itself")
+        t.equal(p.exit_code(), 0, f"round {k}: exit of the new node")
         worst = max(worst, time.monotonic() - start)
         for v in victims:
             v.kill()
-    t.check(worst < 3, f"the slowest new process took {worst:.1f} s")
-    t.note(f"{k + 1} rounds, slowest {worst:.2f} s")
+    t.target(worst < 3, f"{k + 1} rounds, slowest {worst:.2f} s")
 
 
-@case(limit=90)
+@case()
 def equal_pids_in_two_pid_namespaces_talk_and_stay(t):
-    if not system.is_root():
-        raise Skip("PID namespaces need root")
-    count = 200
+    t.need_namespaces()
+    count = 150
 
     def talker(me):
         ros.start("talker")
@@ -63,8 +63,9 @@ def equal_pids_in_two_pid_namespaces_talk_and_stay(t):
         if not ros.matched(publish.publisher):
             return "never matched"
         for i in range(count):
+            if i % 10 == 0:
+                me.hear()
             publish(i)
-            time.sleep(0.02)
         me.tell("sent")
         me.hear()
         own(0)
@@ -74,7 +75,7 @@ def equal_pids_in_two_pid_namespaces_talk_and_stay(t):
         inbox = Inbox(Int32, "data", ros.qos(500))
         own = ros.numbers("ids")
         me.tell(os.getpid())
-        me.tell(inbox.collect(count, timeout=30))
+        me.tell(inbox.collect(count))
         me.hear()
         own(0)
 
@@ -87,21 +88,22 @@ def equal_pids_in_two_pid_namespaces_talk_and_stay(t):
         ros.until(lambda: len(infos()) == 2)
         return sorted(node.get_node_names()), len({bytes(i.endpoint_gid) for i in infos()})
     b = t.fork(listener, pid_namespace=True)
-    pids = [b.expect(20)]
+    pids = [b.expect()]
     a = t.fork(talker, pid_namespace=True)
-    pids.append(a.expect(20))
+    pids.append(a.expect())
     t.equal(pids, [1, 1], "the PIDs")
     for _ in range(15):
-        t.fork(visitor).exit_code(15)
-    t.equal(a.expect(30), "sent", "the talker")
-    t.equal(b.expect(40), list(range(count)), "the listener got")
-    names, ids = t.fork(look).result(20)
+        t.fork(visitor).exit_code()
+        a.tell("ten more")
+    t.equal(a.expect(), "sent", "the talker")
+    t.equal(b.expect(), list(range(count)), "the listener got")
+    names, ids = t.fork(look).result()
     t.check({"talker", "listener"} <= set(names), f"listed: {names}")
     t.equal(ids, 2, "different GIDs")
     t.note(f"{count} samples between two processes of PID 1, 15 visitors from outside")
 
 
-@case(limit=60)
+@case()
 def a_frozen_subscriber_holds_nobody_up(t):
     def frozen(me):
         ros.start("frozen")
@@ -126,22 +128,22 @@ def a_frozen_subscriber_holds_nobody_up(t):
         ros.start("listener")
         inbox = Inbox(String, "flow", ros.qos(2500), value=lambda m: int(m.data[:6]))
         me.tell("listening")
-        return inbox.collect(2000, timeout=30)
+        return inbox.collect(2000)
     f, b = t.fork(frozen), t.fork(listener)
     f.expect(), b.expect()
     a = t.fork(talker)
     a.expect()
     f.stop()
-    sleeps = a.ask(timeout=40)
-    t.equal(b.result(40), list(range(2000)), "the live listener got")
+    sleeps = a.ask()
+    t.equal(b.result(), list(range(2000)), "the live listener got")
     f.resume()
-    t.equal([int(x[:6]) for x in f.ask(timeout=20)], list(range(1995, 2000)), "the frozen one finds the newest of its depth")
+    t.equal([int(x[:6]) for x in f.ask()], list(range(1995, 2000)), "the frozen one finds the newest of its depth")
     # Whoever waits for a reader sleeps. A page that the kernel has to look for may be a sleep, too, now and then.
     t.check(sleeps <= 20, f"the talker slept {sleeps} times in 2000 publishes")
     t.note(f"2000 publishes beside a stopped reader, slept {sleeps} times")
 
 
-@case(limit=90)
+@case()
 def signals_end_a_node_that_waits(t):
     def body(kind):
         node = ros._node
@@ -171,22 +173,22 @@ def signals_end_a_node_that_waits(t):
         return keep is None
     slowest, again, early, ends = 0, {signal.SIGINT: 0, signal.SIGTERM: 0}, 0, 0
     kinds = ("nothing", "silent subscription", "call without a server", "latched publisher")
-    for k in t.rounds(6, 40, 2):
+    for k in t.rounds(6, 2):
         waiters = [(kind, s, t.fork(waiter, kind)) for kind in kinds for s in (signal.SIGINT, signal.SIGTERM)]
         for _, _, w in waiters:
-            w.expect(20)
+            w.expect()
         for _, _, w in waiters:
             system.until_asleep(w.pid)  # in its wait; a signal before it is the easier case
         for kind, s, w in waiters:
             start = time.monotonic()
             w.signal(s)
             try:
-                w.expect(10)
-            except Silence:
+                w.expect()
+            except TimeoutError:
                 again[s] += 1
                 w.signal(s)
-                w.expect(5)
-            except ActorError:
+                w.expect()
+            except ProcessError:
                 pass  # judged by its exit below
             ends += 1
             slowest = max(slowest, time.monotonic() - start)
@@ -204,7 +206,7 @@ def signals_end_a_node_that_waits(t):
     t.note(f"{ends} ends, slowest {slowest:.2f} s, {late} asked twice by SIGTERM, {early} with an error of rclpy's")
 
 
-@case(limit=90)
+@case()
 def a_clean_end_leaves_nothing_in_shared_memory(t):
     def node(me, k):
         ros.start(f"n{k}", start_parameter_services=True)
@@ -218,7 +220,7 @@ def a_clean_end_leaves_nothing_in_shared_memory(t):
         raise Skip("about the plugin's own folder")
     everyone = [t.fork(node, k) for k in range(6)]
     for n in everyone:
-        n.expect(20)
+        n.expect()
     files, size = system.used(t.shm)
     t.check(files > 0, "six nodes use no file in SHOAL_DIR: the case looks in the wrong place")
     for n in everyone[:3]:
@@ -230,7 +232,7 @@ def a_clean_end_leaves_nothing_in_shared_memory(t):
     t.note(f"6 nodes: {files} files, {size >> 10} KiB; afterwards none")
 
 
-@case(limit=90)
+@case()
 def crashes_do_not_fill_shared_memory(t):
     def victim(me, k):
         ros.start(f"victim{k}")
@@ -247,24 +249,25 @@ def crashes_do_not_fill_shared_memory(t):
     s = t.fork(stayer)
     s.expect()
     before = system.used(t.shm)
-    for k in t.rounds(60, 40, 10):
+    for k in t.rounds(60, 10):
         v = t.fork(victim, k, name="victim")
-        v.expect(20)
+        v.expect()
         v.kill()
     # A domain is looked over for the dead by who comes and who goes, but at most once in 100 ms, which the life of a
     # node may be shorter than.
-    for visitors in range(1, 11):
-        t.fork(stayer, name="clean").leave(15)
+    end = time.monotonic() + PATIENCE
+    for visitors in itertools.count(1):
+        t.fork(stayer, name="clean").leave()
         after = system.used(t.shm)
         clear = after[1] - before[1] < 3 << 20 and after[0] - before[0] <= 4
-        if clear:
+        if clear or not ros.is_shoal() or time.monotonic() > end:
             break
     if ros.is_shoal():
         t.check(clear, f"files {before[0]} -> {after[0]}, bytes {before[1] >> 10} -> {after[1] >> 10} KiB")
     t.note(f"{k + 1} crashes, {visitors} visitors: files {before[0]} -> {after[0]}, {before[1] >> 10} -> {after[1] >> 10} KiB")
 
 
-@case(limit=60)
+@case()
 def an_idle_node_makes_no_wake_ups(t):
     def idle(me, kind):
         node = ros.start("idle_" + kind.replace(" ", "_"), start_parameter_services=kind == "everything")
@@ -273,7 +276,7 @@ def an_idle_node_makes_no_wake_ups(t):
             keep.append(Inbox(Int32, "dead", ros.latched(3)))
         if kind in ("client whose server died", "everything"):
             c = node.create_client(EmptySrv, "dead_srv")
-            c.wait_for_service(5)
+            c.wait_for_service(PATIENCE)
             keep.append((c, c.call_async(EmptySrv.Request())))
         if kind in ("latched publisher", "everything"):
             keep.append(ros.numbers("lat", ros.latched()))
@@ -293,16 +296,18 @@ def an_idle_node_makes_no_wake_ups(t):
     kinds = ("node alone", "latched publisher", "subscription whose publisher died", "client whose server died", "everything")
     everyone = {kind: t.fork(idle, kind) for kind in kinds}
     for a in everyone.values():
-        a.expect(20)
+        a.expect()
     v.kill()
-    time.sleep(2)
-    seconds = 8
+    for a in everyone.values():
+        system.until_asleep(a.pid)
+    start = time.monotonic()
     before = {k: system.cost(a.pid) for k, a in everyone.items()}
-    time.sleep(seconds)
+    time.sleep(8 if IS_LONG else 4)
     figures = []
     for kind, a in everyone.items():
         t.check(a.alive(), f"{kind}: died")
         cpu, wakes = (x - y for x, y in zip(system.cost(a.pid), before[kind]))
+        seconds = round(time.monotonic() - start, 1)
         figures.append(f"{kind} {wakes}")
         if ros.is_shoal():
             t.check(wakes <= 6 * seconds, f"{kind}: {wakes} wake-ups in {seconds} s")
@@ -310,7 +315,7 @@ def an_idle_node_makes_no_wake_ups(t):
     t.note(f"wake-ups in {seconds} s: " + ", ".join(figures))
 
 
-@case(limit=90)
+@case()
 def forks_after_init_harm_neither_side(t):
     def parent(me):
         ros.start("parent")
@@ -362,7 +367,7 @@ def forks_after_init_harm_neither_side(t):
         return 0 if len(got) == len(set(got)) == 2 and ids is not None else 6
 
     def reap(pid):
-        end = time.monotonic() + 10
+        end = time.monotonic() + PATIENCE
         while time.monotonic() < end:
             done, status = os.waitpid(pid, os.WNOHANG)
             if done:
@@ -376,7 +381,7 @@ def forks_after_init_harm_neither_side(t):
         ros.start("watcher")
         live, children = Inbox(Int32, "live", ros.qos(500)), Inbox(Int32, "from_child", ros.qos(500))
         me.tell("watching")
-        return live.collect(9, timeout=40), len(children.collect(3, timeout=5))
+        return live.collect(9), len(children.collect(3))
 
     def late(me):
         node = ros.start("late")
@@ -384,22 +389,25 @@ def forks_after_init_harm_neither_side(t):
     w = t.fork(watcher)
     w.expect()
     p = t.fork(parent)
-    t.equal(p.expect(60), [0] * 9, "ends of the children (_exit, collected, with a context of its own)")
-    t.equal(w.result(40), (list(range(9)), 3), "live samples, and samples from children")
+    t.equal(p.expect(), [0] * 9, "ends of the children (_exit, collected, with a context of its own)")
+    t.equal(w.result(), (list(range(9)), 3), "live samples, and samples from children")
     t.equal(t.fork(late).result(), (["kept"], True), "the parent's latched sample and its name afterwards")
     t.note("9 forks")
 
 
-@case(limit=600)
+@case()
 def create_and_destroy_while_another_thread_spins(t):
+    depth, received = 1000, system.shared_numbers(1)
+
     def churner(me):
         node = ros.start("churner")
-        inbox = Inbox(Int32, "canary", ros.qos(65000))
+        inbox = Inbox(Int32, "canary", ros.qos(depth))
         spinner = ros.keep_spinning()
         me.tell("up")
-        n, end = 0, time.monotonic() + 8
+        n = 0
         rng = random.Random(3)
-        while time.monotonic() < end or n < 7000:
+        while n < scaled(7000) or not inbox.got:
+            received[0] = len(inbox.got)
             made = [ros.publisher(Int32, "tmp"), node.create_subscription(Int32, "tmp", lambda m: None, 10),
                     node.create_service(EmptySrv, "tmp_s", lambda q, r: r), node.create_client(EmptySrv, "tmp_s")]
             time.sleep(rng.uniform(0, 0.001))
@@ -410,18 +418,19 @@ def create_and_destroy_while_another_thread_spins(t):
             n += 1
         me.tell(n)
         want = me.hear()
-        ros.until(lambda: len(inbox.got) >= want, 120)
+        ros.until(lambda: len(inbox.got) >= want)
         # InvalidHandle is rclpy's own race between its wait and a destroyed entity, on any RMW; the spin goes on.
         return inbox.got, [e for e in spinner.errors if "InvalidHandle" not in e][:3]
 
     def talker(me):
         ros.start("talker")
-        publish = ros.numbers("canary", ros.qos(65000))
+        publish = ros.numbers("canary", ros.qos(depth))
         ros.matched(publish.publisher)
         k = 0
         while not me.heard():
-            publish(k)
-            k += 1
+            if k < received[0] + depth:
+                publish(k)
+                k += 1
             time.sleep(0.001)
         me.tell(k)
         me.hear()
@@ -429,17 +438,17 @@ def create_and_destroy_while_another_thread_spins(t):
     c = t.fork(churner)
     c.expect()
     a = t.fork(talker)
-    n = c.expect(400)
+    n = c.expect()
     sent = a.ask("enough")
-    got, errors = c.ask(sent, timeout=150)
+    got, errors = c.ask(sent)
     t.equal(errors, [], "errors of the executor")
     t.equal(got, list(range(sent)), "the canary got")
     t.note(f"{n} rounds of four entities beside {sent} samples")
 
 
-@case(limit=120)
+@case()
 def a_process_that_starts_ros_again_and_again_holds_no_more(t):
-    count = round(300 * SCALE)
+    count = scaled(300)
 
     def starter(me):
         warm = 20
@@ -454,9 +463,9 @@ def a_process_that_starts_ros_again_and_again_holds_no_more(t):
         me.tell("done")
         me.hear()
     s = t.fork(starter)
-    s.expect(60)
+    s.expect()
     before = system.descriptors(s.pid), system.threads(s.pid), system.mappings(s.pid), system.used(t.shm)
-    t.equal(s.ask(timeout=110 * max(1, SCALE)), "done", "the process")
+    t.equal(s.ask(), "done", "the process")
     after = system.descriptors(s.pid), system.threads(s.pid), system.mappings(s.pid), system.used(t.shm)
     if ros.is_shoal():
         t.check(after[0] <= before[0] + 2 and after[1:2] + after[3:] == before[1:2] + before[3:] and after[2] <= before[2] + 10,

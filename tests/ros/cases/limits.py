@@ -5,8 +5,9 @@ import time
 import rclpy
 
 from support import ros, system
-from support.case import case
+from support.case import IS_LONG, case
 from support.ros import BasicTypes, Empty, EmptySrv, Inbox, Int32, UInt8MultiArray
+from support.timing import PATIENCE
 
 MB = 1 << 20
 
@@ -52,23 +53,23 @@ def reader(me, topic):
         me.tell(list(inbox.got))
 
 
-@case(limit=90, shm="64m")
+@case(shm="64m")
 def a_full_shared_memory_gives_errors_and_recovers(t):
     r = t.fork(reader, "small")
     r.expect()
     big, small = t.fork(big_talker, "big"), t.fork(small_talker, "small")
-    big.expect(), small.expect(20)
-    said = big.ask((10, 16 * MB), timeout=40)
+    big.expect(), small.expect()
+    said = big.ask((10, 16 * MB))
     first = [s for s in said if s != "ok"]
     t.check(first, "ten times 16 MB fit into 64 MB")
     t.check(all(len(s) > 20 for s in first), f"errors that say nothing: {first[:2]}")
     t.equal(small.ask((0, 10)), ["ok"] * 10, "the small topic beside it")
     t.equal(r.ask(9)[-10:], list(range(10)), "the reader of the small topic")
     system.fill("/dev/shm/filler")
-    full = big.ask((3, 5 * MB), timeout=30) + small.ask((100, 10))
+    full = big.ask((3, 5 * MB)) + small.ask((100, 10))
     newcomer = t.fork(big_talker, "new")
     try:
-        newcomer.expect(20)
+        newcomer.expect()
         refused = "came up"
     except Exception as e:
         refused = str(e)
@@ -76,33 +77,33 @@ def a_full_shared_memory_gives_errors_and_recovers(t):
     for a in (big, small, r):
         t.check(a.alive(), f"{a.label} died ({a.exit_code(0)})")
     os.unlink("/dev/shm/filler")
-    t.equal(big.ask((1, MB), timeout=20), ["ok"], "a big publish after space was freed")
+    t.equal(big.ask((1, MB)), ["ok"], "a big publish after space was freed")
     t.equal(small.ask((200, 10)), ["ok"] * 10, "small publishes after space was freed")
     t.equal(r.ask(209)[-10:], list(range(200, 210)), "the reader afterwards")
     t.note(f"{said.count('ok')} of 10 fit; while full {full.count('ok')} of 13; newcomer: {refused[-120:]}; {first[0][:120] if first else ''}")
 
 
-@case(limit=60, shm="8m")
+@case(shm="8m")
 def a_tiny_shared_memory_gives_errors_too(t):
     big = t.fork(big_talker, "big")
     try:
-        big.expect(20)
+        big.expect()
     except Exception as e:
-        t.check(big.exit_code(5) == 1, f"start ended with {big.exit_code(0)}: {e}")
+        t.check(big.exit_code() == 1, f"start ended with {big.exit_code(0)}: {e}")
         t.note(f"start refused: {str(e)[-150:]}")
         return
-    said = big.ask((10, 4 * MB), timeout=30)
+    said = big.ask((10, 4 * MB))
     t.check("ok" not in said[2:], f"4 MB samples in 8 MB: {said}")
     r = t.fork(reader, "small")
     r.expect()
     s = t.fork(small_talker, "small")
-    s.expect(20)
+    s.expect()
     t.equal(s.ask((0, 10)), ["ok"] * 10, "the small topic beside it")
     t.equal(r.ask(9)[-10:], list(range(10)), "its reader")
     t.note(f"{said.count('ok')} of 10 samples of 4 MB fit")
 
 
-@case(limit=90)
+@case()
 def names_that_differ_in_the_last_character_do_not_mix(t):
     lengths = (60, 64, 99, 100, 101, 127, 128, 200, 246, 247)
     topics = ["/" + "x" * (n - 2) + c for n in lengths for c in "AB"]
@@ -120,7 +121,7 @@ def names_that_differ_in_the_last_character_do_not_mix(t):
         for k, name in enumerate(services):
             node.create_service(BasicTypes, name, answering(k))
         me.tell("listening")
-        ros.spin_until(lambda: all(i.got for i in inboxes) and me.heard(), 30)
+        ros.spin_until(lambda: all(i.got for i in inboxes) and me.heard())
         ros.spin(0.2)
         return [i.got for i in inboxes]
 
@@ -133,7 +134,7 @@ def names_that_differ_in_the_last_character_do_not_mix(t):
         answers = []
         for name in services:
             client = node.create_client(BasicTypes, name)
-            answered = ros.call(client, BasicTypes.Request()) if client.wait_for_service(5) else None
+            answered = ros.call(client, BasicTypes.Request()) if client.wait_for_service(PATIENCE) else None
             answers.append(answered.int32_value if answered else None)
         listed = {name for name, _ in node.get_topic_names_and_types()}
         return answers, [name for name in topics if name not in listed]
@@ -149,24 +150,25 @@ def names_that_differ_in_the_last_character_do_not_mix(t):
         long = ros.make_node("n" * 255, parameter_overrides=[ros.rclpy.parameter.Parameter("start_type_description_service", value=False)])
         return len(accepted), "n" * 255 in long.get_node_names()
     b = t.fork(listener)
-    b.expect(20)
-    answers, unlisted = t.fork(talker).result(50)
+    b.expect()
+    answers, unlisted = t.fork(talker).result()
     t.equal(answers, list(range(len(services))), "answers by service")
     t.equal(unlisted, [], "topics not listed in full")
-    t.equal(b.ask("enough", timeout=40), [[k] for k in range(len(topics))], "samples by topic")
-    t.equal(t.fork(refuser).result(20), (0, True), "names of 248 accepted; node name of 255 listed")
+    t.equal(b.ask("enough"), [[k] for k in range(len(topics))], "samples by topic")
+    t.equal(t.fork(refuser).result(), (0, True), "names of 248 accepted; node name of 255 listed")
     t.note(f"{len(topics)} topics up to 247 characters, {len(services)} services")
 
 
-@case(limit=90)
+@case()
 def large_messages_reach_every_reader_and_their_memory_is_given_back(t):
     sizes = [int(mb * 1e6) for mb in (0.4, 1, 3.9, 4.1, 10, 64, 65, 128)]
+    times = 3 if IS_LONG else 1
 
     def listener(me):
         ros.start("listener")
         inbox = Inbox(UInt8MultiArray, "large", ros.qos(10), value=ros.whole)
         me.tell("listening")
-        me.tell(inbox.collect(3 * len(sizes), timeout=60))
+        me.tell(inbox.collect(times * len(sizes)))
         inbox.got.clear()
         ros.spin_for_ever()
 
@@ -174,31 +176,31 @@ def large_messages_reach_every_reader_and_their_memory_is_given_back(t):
         ros.start("talker")
         p = ros.publisher(UInt8MultiArray, "large", ros.qos(10))
         ros.matched(p, 2)
-        for i in range(3 * len(sizes)):
-            p.publish(ros.bulk(1, i, sizes[i // 3]))
-            p.wait_for_all_acked(rclpy.duration.Duration(seconds=20))
+        for i in range(times * len(sizes)):
+            p.publish(ros.bulk(1, i, sizes[i // times]))
+            p.wait_for_all_acked(rclpy.duration.Duration(seconds=PATIENCE))
         while True:
             me.tell("sent")
             me.hear()
             p.publish(ros.bulk(1, 0, 100))
-    readers = [t.fork(listener, pid_namespace=system.is_root()) for _ in range(2)]
+    readers = [t.fork(listener, pid_namespace=t.shm == "/dev/shm") for _ in range(2)]
     for r in readers:
         r.expect()
     a = t.fork(talker)
-    a.expect(80)
+    a.expect()
     for r in readers:
-        t.equal(r.expect(60), [(1, i, sizes[i // 3]) for i in range(3 * len(sizes))], "a reader got")
+        t.equal(r.expect(), [(1, i, sizes[i // times]) for i in range(times * len(sizes))], "a reader got")
     # Memory goes with what is sent after the burst, at most once in a second.
-    for _ in range(100):
+    for _ in range(round(10 * PATIENCE)):
         a.ask()
         if (left := system.used(t.shm)[1]) < 10 << 20:
             break
         time.sleep(0.1)
     t.check(left < 10 << 20, f"{left >> 20} MB are still in use")
-    t.note(f"3 times {len(sizes)} sizes up to {sizes[-1] // 10**6} MB; afterwards {left >> 10} KiB in use")
+    t.note(f"{times} times {len(sizes)} sizes up to {sizes[-1] // 10**6} MB; afterwards {left >> 10} KiB in use")
 
 
-@case(limit=60)
+@case()
 def empty_messages_are_messages_too(t):
     def listener(me):
         node = ros.start("listener")
@@ -222,16 +224,16 @@ def empty_messages_are_messages_too(t):
             one.publish(Empty())
             two.publish(UInt8MultiArray())
         client = node.create_client(EmptySrv, "call")
-        client.wait_for_service(8)
+        client.wait_for_service(PATIENCE)
         answered = sum(ros.call(client, EmptySrv.Request()) is not None for _ in range(50))
         return answered, len(Inbox(Empty, "late", ros.latched(10), value=lambda m: 1).collect(10))
     b = t.fork(listener)
     b.expect()
-    t.equal(t.fork(talker).result(40), (50, 10), "empty calls answered, latched empties read")
-    t.equal(b.ask(timeout=20), (["empty"] * 50, [0] * 50), "the listener got")
+    t.equal(t.fork(talker).result(), (50, 10), "empty calls answered, latched empties read")
+    t.equal(b.ask(), (["empty"] * 50, [0] * 50), "the listener got")
 
 
-@case(limit=60)
+@case()
 def every_field_of_a_fixed_size_message_arrives(t):
     from geometry_msgs.msg import Pose
     fields = lambda m: (m.position.x, m.position.y, m.position.z, m.orientation.x, m.orientation.y, m.orientation.z, m.orientation.w)  # noqa: E731
@@ -258,4 +260,4 @@ def every_field_of_a_fixed_size_message_arrives(t):
     b = t.fork(listener)
     b.expect()
     t.fork(talker)
-    t.equal(b.result(30), [fields(pose(i)) for i in range(50)], "poses")
+    t.equal(b.result(), [fields(pose(i)) for i in range(50)], "poses")

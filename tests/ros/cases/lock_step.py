@@ -13,8 +13,9 @@ import rclpy
 from rclpy.executors import MultiThreadedExecutor, SingleThreadedExecutor
 from rclpy.parameter import Parameter
 from support import ros, shoal, system
-from support.case import SCALE, Skip, Trial, case
+from support.case import SCALE, Skip, Trial, case, scaled
 from support.ros import BasicTypes, Int32
+from support.timing import PATIENCE
 
 from cases import rclcpp
 from cases.callbacks import executor as events_executor
@@ -87,7 +88,8 @@ def summer(me: Any, name: str, inputs: list[str], traits: set[str]) -> None:
         client = helper.create_client(BasicTypes, "sum")
         other.add_node(helper)
         threading.Thread(target=other.spin, daemon=True).start()
-        own.on_number = lambda value: own.publish(client.call(BasicTypes.Request(int32_value=value), 60).int32_value)
+        own.on_number = lambda value: own.publish(
+            client.call(BasicTypes.Request(int32_value=value), PATIENCE).int32_value)
     while "polls" in traits:
         rclpy.spin_once(node, timeout_sec=0)
         time.sleep(0.001)
@@ -150,12 +152,12 @@ def record_run(t: Trial, played: str, result: str, nodes: dict[str, Callable[[],
     try:
         # Only for the figures, which should leave out the start of the nodes.
         for process in processes.values():
-            system.wait_for_state(process.pid, "S", 60)
+            system.wait_for_state(process.pid, "S")
         begun, cpu = time.monotonic(), cpu_seconds(list(processes.values()))
         player = finished("play", played, "--lock-step", "--clock", "10", "--quiet", "--wait-for", *starts)
         t.equal(player, (0, ""), "the player")
         spent = time.monotonic() - begun, cpu_seconds(list(processes.values())) - cpu
-        said = recorder.communicate(timeout=60)
+        said = recorder.communicate(timeout=PATIENCE)
         t.equal(recorder.returncode, 0, f"the recorder, which said {said}")
         return spent
     finally:
@@ -166,7 +168,7 @@ def record_run(t: Trial, played: str, result: str, nodes: dict[str, Callable[[],
 def same_runs(t: Trial, played: str, nodes: dict[str, Callable[[], Any]], runs: int, counts: dict[str, int]) -> None:
     """Checks that all runs record the same bag, with so many messages of these nodes."""
     first, times = os.path.join(t.work, "run0"), []
-    for number in t.rounds(runs, 3600, at_least=2):
+    for number in t.rounds(runs, at_least=2):
         result = os.path.join(t.work, f"run{number}")
         times.append(record_run(t, played, result, nodes))
         status, said = finished("diff", "--times", first, result)
@@ -177,7 +179,7 @@ def same_runs(t: Trial, played: str, nodes: dict[str, Callable[[], Any]], runs: 
     t.note(f"{len(times)} runs of {sum(recorded.values())} messages; fastest: {wall:.2f} s, nodes' CPU {cpu:.2f} s")
 
 
-@case(limit=300)
+@case(interop=True)
 def ten_processes_in_lock_step_give_the_same_bag_in_any_start_order(t: Trial) -> None:
     """With SHOAL_TEST_SCALE=50 it makes 100 runs of a bag of 60 s."""
     seconds = 60 if SCALE > 1 else 10
@@ -188,7 +190,7 @@ def ten_processes_in_lock_step_give_the_same_bag_in_any_start_order(t: Trial) ->
     same_runs(t, played, nodes, 2, {"join": 2 * numbers, "ticker": ticks, "end": 4 * numbers + 3 * ticks})
 
 
-@case(limit=120)
+@case(interop=True)
 def a_multi_threaded_executor_in_lock_step_loses_nothing(t: Trial) -> None:
     nodes: dict[str, Callable[[], Any]] = {
         "first": lambda: t.fork(summer, "first", ["in"], {"multi"}),
@@ -199,20 +201,20 @@ def a_multi_threaded_executor_in_lock_step_loses_nothing(t: Trial) -> None:
     t.equal(message_counts(result), {"first": 100, "second": 200}, "messages")
 
 
-@case(limit=120)
+@case(interop=True)
 def a_loop_around_spin_once_takes_part_in_lock_step(t: Trial) -> None:
     nodes: dict[str, Callable[[], Any]] = {"loop": lambda: t.fork(summer, "loop", ["in"], {"polls", "timer"})}
     same_runs(t, bag(t, 11, 5), nodes, 2, {"loop": 11 + 9})
 
 
-@case(limit=120)
+@case(interop=True)
 def the_recorder_in_lock_step_keeps_all_of_a_burst(t: Trial) -> None:
     result = os.path.join(t.work, "result")
     record_run(t, bag(t, 1, 1), result, {"burst": lambda: t.fork(summer, "burst", ["in"], {"bursts"})})
     t.equal(message_counts(result), {"burst": BURST}, "messages")
 
 
-@case(limit=900)
+@case(limit=900, interop=True)
 def the_executors_of_rclcpp_in_lock_step_give_the_same_bag(t: Trial) -> None:
     program = rclcpp.build(t, "lock_step", "std_msgs__rosidl_typesupport_cpp")
     robot = {"single": ["in"], "events": ["in", "single"], "polling": ["in"], "multi": ["in"],
@@ -226,9 +228,9 @@ def the_executors_of_rclcpp_in_lock_step_give_the_same_bag(t: Trial) -> None:
     same_runs(t, bag(t, 201, 20), nodes, 3, counts)
 
 
-@case(limit=120)
+@case(interop=True)
 def a_c_node_in_lock_step_takes_every_message_at_depth_one(t: Trial) -> None:
-    count = round(5000 * SCALE)
+    count = scaled(5000)
     played, relay = bag(t, count, 1000), rclcpp.start(build_relay(t), "relay", "/in", "/out")
     begun = time.monotonic()
     status, said = finished("play", played, "--lock-step", "--quiet", "--wait-for", "relay")
@@ -237,19 +239,19 @@ def a_c_node_in_lock_step_takes_every_message_at_depth_one(t: Trial) -> None:
     t.equal((status, said, relay.communicate()[0]), (0, "", f"{count}\n"), "the player, and what the node took")
 
 
-@case(limit=120)
+@case(interop=True)
 def a_lock_step_run_names_a_wall_timer_and_fails_with_a_node_that_raises(t: Trial) -> None:
     def restless(me: Any) -> None:
         node = ros.start("restless")
         publish = ros.numbers("noise")
         node.create_timer(0.01, lambda: publish(1))
         ros.Inbox(Int32, "in")
-        ros.spin_until(lambda: False, 100)
+        ros.spin_for_ever()
 
     def fragile(me: Any) -> None:
         node = ros.start("fragile")
         node.create_subscription(Int32, "noise", lambda _: None, 1)
-        ros.spin_until(me.heard, 100)
+        ros.spin_until(me.heard)
         raise ValueError("a bug")
 
     played, _, node = bag(t, 10, 10), t.fork(restless), t.fork(fragile)
@@ -262,25 +264,25 @@ def a_lock_step_run_names_a_wall_timer_and_fails_with_a_node_that_raises(t: Tria
     t.check(player.returncode == 1 and "/fragile has ended during the run" in said, f"{player.returncode}: {said}")
 
 
-@case(limit=120)
+@case(interop=True)
 def nodes_answer_calls_and_ctrl_c_while_a_lock_step_run_is_paused(t: Trial) -> None:
     def tool(me: Any) -> bool:
         client = ros.start("_tool").create_client(BasicTypes, "sum")
         future = client.call_async(BasicTypes.Request())
-        return bool(ros.spin_until(future.done, 60))
+        return bool(ros.spin_until(future.done))
 
     played, node = bag(t, 10, 10), t.fork(summer, "server", ["in"], {"server"})
     player = shoal.start("play", played, "--lock-step", "--start-paused", "--wait-for", "server")
     assert player.stderr
     t.equal(next(line for line in player.stderr if "lock-step" in line), "in lock-step with /server\n", "the start")
-    t.check(t.fork(tool).result(70), "the node has not answered during the pause")
+    t.check(t.fork(tool).result(), "the node has not answered during the pause")
     node.signal(signal.SIGINT)
-    t.check(node.exit_code(60) is not None, "the node has not ended at Ctrl-C")
+    t.check(node.exit_code() is not None, "the node has not ended at Ctrl-C")
     said = player.communicate()[1]
     t.check(player.returncode == 1 and "/server has ended during the run" in said, f"{player.returncode}: {said}")
 
 
-@case(limit=120)
+@case()
 def the_example_of_a_regression_test_in_lock_step_passes_and_finds_a_changed_gain(t: Trial) -> None:
     plugin_only()
     [program], _ = shoal.command()

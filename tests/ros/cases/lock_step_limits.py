@@ -47,16 +47,16 @@ def waiter_for_clock(me: Any) -> None:
     rclpy.spin(node)
 
 
-@case(limit=120)
+@case(interop=True)
 def a_node_that_waits_for_the_clock_before_it_spins_gets_every_message_at_its_time_in_lock_step(t: Trial) -> None:
     played, node = bag(t, 30, 7), t.fork(waiter_for_clock)
-    node.expect(60)
+    node.expect()
     status, said = finished("play", played, "--lock-step", "--clock", "10", "--quiet", "--wait-for", "filter")
     t.equal((status, said), (0, ""), "the player")
-    t.equal([node.expect(60) for _ in range(30)], [START + n * 10**9 // 7 for n in range(30)], "the node's times")
+    t.equal([node.expect() for _ in range(30)], [START + n * 10**9 // 7 for n in range(30)], "the node's times")
 
 
-@case(limit=120)
+@case(interop=True)
 def lock_step_names_what_a_node_waits_for_before_it_spins(t: Trial) -> None:
     def calibrated(me: Any) -> None:
         node = start_node("rectify")
@@ -72,7 +72,7 @@ def lock_step_names_what_a_node_waits_for_before_it_spins(t: Trial) -> None:
         t.check(status == 1 and f"waits for {topic} before it spins" in said, f"{status}: {said}")
 
 
-@case(limit=120)
+@case(interop=True)
 def nodes_run_freely_and_have_the_clock_during_the_first_pause_of_a_lock_step_run(t: Trial) -> None:
     def managed(me: Any) -> None:
         node = start_node("managed")
@@ -100,7 +100,7 @@ def nodes_run_freely_and_have_the_clock_during_the_first_pause_of_a_lock_step_ru
         client, now = ros.start("script").create_client(BasicTypes, "bring_up"), 0
         client.wait_for_service()
         while now == 0:
-            now = ros.call(client, BasicTypes.Request(), 60).int64_value
+            now = ros.call(client, BasicTypes.Request()).int64_value
         return now
 
     played, node, _ = bag(t, 5, 10), t.fork(managed), t.fork(manager)
@@ -108,12 +108,12 @@ def nodes_run_freely_and_have_the_clock_during_the_first_pause_of_a_lock_step_ru
     assert player.stderr
     next(line for line in player.stderr if "in lock-step" in line)
     caller = t.fork(script)
-    t.equal(caller.result(70), START, "the manager's time")
+    t.equal(caller.result(), START, "the manager's time")
     caller.kill()
     player.send_signal(signal.SIGUSR2)
     said = player.communicate()[1]
     t.equal(player.returncode, 0, f"the player, which said {said}")
-    t.equal(len({node.expect(60) for _ in range(5)}), 5, "different messages")
+    t.equal(len({node.expect() for _ in range(5)}), 5, "different messages")
 
 
 def habit(me: Any, name: str) -> None:
@@ -154,7 +154,7 @@ def habit(me: Any, name: str) -> None:
     rclpy.spin(node)
 
 
-@case(limit=180)
+@case(interop=True)
 def a_lock_step_run_names_each_node_whose_result_may_be_wrong_with_the_cause(t: Trial) -> None:
     causes = {
         "no_sim_time": "/no_sim_time does not subscribe to /clock",
@@ -167,7 +167,7 @@ def a_lock_step_run_names_each_node_whose_result_may_be_wrong_with_the_cause(t: 
     }
     played, names = bag(t, 10, 10), [*causes, "proper"]
     for node in [t.fork(habit, name) for name in names]:
-        node.expect(60)
+        node.expect()
     names.remove("absent")
     player = shoal.start("play", played, "--lock-step", "--clock", "--json", "--wait-for", *names)
     warnings = json.loads(player.communicate()[0])["warnings"]
@@ -180,7 +180,7 @@ def a_lock_step_run_names_each_node_whose_result_may_be_wrong_with_the_cause(t: 
     t.check("/proper uses simulated time, but /clock is not played" in said, said)
 
 
-@case(limit=120)
+@case(interop=True)
 def a_lock_step_run_names_a_callback_that_waits_for_the_wall_clock_before_the_run_ends(t: Trial) -> None:
     played, _ = bag(t, 10, 10), t.fork(habit, "lookup")
     player = shoal.start("play", played, "--lock-step", "--clock", "--loop", "--quiet", "--wait-for", "lookup")

@@ -8,8 +8,8 @@ from typing import Any
 
 from rclpy.serialization import serialize_message
 from support import ros
-from support.actor import Me
 from support.case import case
+from support.process import Me
 from support.ros import Inbox, UInt8MultiArray
 from support.shoal import check_opening, run
 
@@ -27,7 +27,7 @@ def start_camera(depth: int) -> Callable[[], None]:
     return lambda: publisher.publish(image)
 
 
-@case(limit=60, shm="64m")
+@case(shm="64m")
 def a_slow_detector_never_stops_a_camera_and_shoal_names_the_shortage(t: Any) -> None:
     def camera(me: Me) -> None:
         publish = start_camera(10)
@@ -38,11 +38,11 @@ def a_slow_detector_never_stops_a_camera_and_shoal_names_the_shortage(t: Any) ->
     def detector(me: Me) -> None:
         ros.start("detector")
         inbox = Inbox(UInt8MultiArray, "/image", 10, value=lambda _: time.sleep(0.3))
-        ros.spin_until(lambda: len(inbox.got) >= 6, 40)
+        ros.spin_until(lambda: len(inbox.got) >= 6)
         me.tell("behind")
         ros.spin_for_ever()
     sender = t.fork(camera)
-    t.fork(detector).expect(50)
+    t.fork(detector).expect()
     words = ["/detector loses messages of /image", "shared memory is short", "--shm-size"]
     t.note(check_opening(t, ["why", "/image"], words))
     top = json.loads(run("top", "--once", "--json"))
@@ -50,7 +50,7 @@ def a_slow_detector_never_stops_a_camera_and_shoal_names_the_shortage(t: Any) ->
     t.check(sender.alive(), "a publish has raised")
 
 
-@case(limit=60, shm="64m")
+@case(shm="64m")
 def a_synchronizer_that_holds_ten_zero_copy_images_never_stops_a_camera(t: Any) -> None:
     def camera(me: Me) -> None:
         publish = start_camera(1)
@@ -70,24 +70,24 @@ def a_synchronizer_that_holds_ten_zero_copy_images_never_stops_a_camera(t: Any) 
     sender, holder = t.fork(camera), t.fork(synchronizer)
     for _ in range(25):
         sender.tell(True)
-        t.equal(holder.expect(20), IMAGE, "the bytes of an image")
+        t.equal(holder.expect(), IMAGE, "the bytes of an image")
 
 
-@case(limit=60)
+@case()
 def a_camera_keeps_the_buffer_for_a_reader_that_is_late_every_few_seconds(t: Any) -> None:
     def camera(me: Me) -> list[int]:
         ros.start("camera")
         publisher, image = ros.publisher(UInt8MultiArray, "/image", 5), ros.bulk(1, 1, 2 << 20)
         serialized = serialize_message(image)
         inbox = Inbox(UInt8MultiArray, "/image", 5, value=lambda _: 1)
-        faults = []
+        faults, start = [], time.monotonic()
         for number in range(100):
             before = resource.getrusage(resource.RUSAGE_THREAD).ru_minflt
             publisher.publish(serialized)
             faults.append(resource.getrusage(resource.RUSAGE_THREAD).ru_minflt - before)
-            time.sleep(0.05)
+            time.sleep(max(0.0, start + 0.05 * (number + 1) - time.monotonic()))
             # The reader is one image late at the start, and again after more than four seconds.
             if number not in (0, 95):
-                ros.spin_until(lambda: len(inbox.got) > number, 20)
+                ros.spin_until(lambda: len(inbox.got) > number)
         return [number for number, count in enumerate(faults) if count > 100]
-    t.equal(t.fork(camera).result(50), [0, 1], "the publishes that faulted an image in")
+    t.equal(t.fork(camera).result(), [0, 1], "the publishes that faulted an image in")

@@ -5,8 +5,8 @@ from typing import Any
 
 from std_srvs.srv import Empty, Trigger
 from support import ros
-from support.actor import Me
 from support.case import Trial, case
+from support.process import Me
 from support.shoal import check_opening
 
 from cases.waiting import plugin_only
@@ -40,11 +40,11 @@ def server(me: Me, name: str) -> None:
 
 def started(t: Trial, role: Any, name: str) -> Any:
     actor = t.fork(role, name)
-    actor.expect(30)
+    actor.expect()
     return actor
 
 
-@case(limit=120)
+@case()
 def a_client_and_a_server_that_do_not_match_log_why_once(t: Trial) -> None:
     plugin_only()
     reasons = {"/hash": "different definitions of std_srvs/srv/Trigger", "/type": "and the server std_srvs/srv/Empty",

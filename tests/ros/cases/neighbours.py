@@ -6,7 +6,7 @@ from support.case import case
 from support.ros import Inbox, Int32
 
 
-@case(limit=90)
+@case()
 def changes_elsewhere_wake_no_idle_node(t):
     changes = 2000
 
@@ -36,19 +36,19 @@ def changes_elsewhere_wake_no_idle_node(t):
     sleepers = [t.fork(idle, k) for k in range(10)]
     c, w = t.fork(churner), t.fork(watcher)
     for a in (*sleepers, c, w):
-        a.expect(20)
+        a.expect()
     for a in sleepers:
         system.until_asleep(a.pid)
     before = [system.cost(a.pid)[1] for a in sleepers]
-    t.equal(c.ask(timeout=60), "done", "the churner")
+    t.equal(c.ask(), "done", "the churner")
     woken = [system.cost(a.pid)[1] - b for a, b in zip(sleepers, before)]
-    t.check(w.ask(timeout=20), "who asks for the graph does not see its final state")
+    t.check(w.ask(), "who asks for the graph does not see its final state")
     if ros.is_shoal():
         t.check(max(woken) <= changes // 20, f"wake-ups of the idle nodes: {woken}")
     t.note(f"{changes} changes; the idle nodes woke {min(woken)} to {max(woken)} times")
 
 
-@case(limit=60, shm="64m")
+@case(shm="64m")
 def a_process_with_little_memory_works_or_is_told_which_limit_to_raise(t):
     def talker(me, kind, room):
         if kind is not None:
@@ -67,10 +67,10 @@ def a_process_with_little_memory_works_or_is_told_which_limit_to_raise(t):
     def trial(kind=None, room=0):
         a = t.fork(talker, kind, room)
         try:
-            a.expect(20)
-            return t.fork(listener).result(20)
+            a.expect()
+            return t.fork(listener).result()
         except Exception as e:
-            return f"{e} (exit {a.exit_code(5)})"
+            return f"{e} (exit {a.exit_code()})"
         finally:
             a.kill()
     t.equal(trial(resource.RLIMIT_MEMLOCK, 0), [1], "without locked memory, the listener got")

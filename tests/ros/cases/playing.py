@@ -8,6 +8,7 @@ from rclpy.parameter import Parameter
 from support import ros, shoal
 from support.case import Skip, case
 from support.ros import Inbox, Int32, String
+from support.timing import PATIENCE
 
 from cases.captures import run
 from cases.waiting import package, plugin_only
@@ -36,7 +37,7 @@ def bag(t: Any, writer: str, compression: str) -> str:
     return path
 
 
-@case(limit=120)
+@case(interop=True)
 def bags_of_other_programs_are_played_in_the_order_of_time_up_to_their_end(t: Any) -> None:
     plugin_only()
 
@@ -48,19 +49,19 @@ def bags_of_other_programs_are_played_in_the_order_of_time_up_to_their_end(t: An
         me.tell("here")
         numbers: list[int] = []
         while (event := extensions.take_stream_event(inbox.subscription)) is None:
-            extensions.wait(node, [inbox.subscription], timeout=30.0)
+            extensions.wait(node, [inbox.subscription], timeout=PATIENCE)
             numbers += inbox.take_all()
         return numbers, event.outcome.name
 
     for writer, compression in (("mcap", "none"), ("mcap", "lz4"), ("rosbags", "none"), ("rosbags", "zstd")):
         path = bag(t, writer, compression)
         reader = t.fork(listener)
-        reader.expect(30)
+        reader.expect()
         said = shoal.run("play", path, "--rate", "10")
-        t.equal(reader.result(40), (list(range(100)), "END_OF_STREAM"), f"the bag of {writer}, {compression}: {said}")
+        t.equal(reader.result(), (list(range(100)), "END_OF_STREAM"), f"the bag of {writer}, {compression}: {said}")
 
 
-@case(limit=120)
+@case(interop=True)
 def captures_of_other_programs_are_played_with_and_without_chunks_index_and_compression(t: Any) -> None:
     def listener(me: Any, bags: list[str]) -> list[list[int]]:
         ros.start("listener")
@@ -75,11 +76,11 @@ def captures_of_other_programs_are_played_with_and_without_chunks_index_and_comp
     run("writers.py", t.work)
     bags = sorted(glob.glob(os.path.join(t.work, "*", "*.mcap")))
     t.equal(len(bags), 13, "captures")
-    for file, numbers in zip(bags, t.fork(listener, bags).result(100), strict=True):
+    for file, numbers in zip(bags, t.fork(listener, bags).result(), strict=True):
         t.equal(numbers, list(range(300)), file)
 
 
-@case(limit=60)
+@case(interop=True)
 def a_late_joiner_gets_the_latched_messages_of_a_bag(t: Any) -> None:
     def joiner(me: Any, topic: str) -> list[str]:
         ros.start("joiner")
@@ -90,25 +91,25 @@ def a_late_joiner_gets_the_latched_messages_of_a_bag(t: Any) -> None:
     player.hear("plays /numbers")
     # Whoever has got them both knows that they were sent.
     for _ in range(2):
-        t.equal(t.fork(joiner, "old_map").result(30), ["old", "new"], "what a joiner got")
+        t.equal(t.fork(joiner, "old_map").result(), ["old", "new"], "what a joiner got")
     player.stop()
 
 
-@case(limit=60)
+@case(interop=True)
 def the_clock_of_a_bag_drives_nodes_with_use_sim_time(t: Any) -> None:
     def sleeper(me: Any) -> list[int]:
         node = ros.start("sleeper", parameter_overrides=[Parameter("use_sim_time", value=True)])
         times: list[int] = []
         node.create_timer(0.1, lambda: times.append(node.get_clock().now().nanoseconds))
         me.tell("here")
-        ros.spin_until(lambda: len(times) >= 5, 40)
+        ros.spin_until(lambda: len(times) >= 5)
         return times
 
     node = t.fork(sleeper)
-    node.expect(30)
+    node.expect()
     # The bag lasts 20 seconds so.
     player = Player(bag(t, "mcap", "zstd"), "--clock", "--rate", "0.1")
-    times = node.result(45)
+    times = node.result()
     player.stop()
     t.check(len(times) >= 5 and times == sorted(times), f"the timer of the node came at {times}")
     t.check(all(1000 * SECOND <= time <= 1002 * SECOND for time in times), f"times outside of the bag: {times}")

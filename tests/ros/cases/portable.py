@@ -16,8 +16,8 @@ from rclpy.publisher import Publisher
 from rclpy.serialization import serialize_message
 from sensor_msgs.msg import Image, LaserScan
 from support import ros, specimen
-from support.actor import Me
-from support.case import Skip, Trial, case
+from support.case import Skip, Trial, case, scaled
+from support.process import Me
 from test_msgs.msg import MultiNested, UnboundedSequences
 
 from cases.in_place import Gallery, frame, is_in_shared_memory, is_picture, picture, plain, send
@@ -30,21 +30,22 @@ def random_edits(t: Trial, rmw: str, **environment: str) -> None:
     program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../random_edits.py")
     seed = t.random.randrange(1 << 32)
     variables = dict(os.environ, PYTHONPATH=os.pathsep.join([PACKAGE, os.environ.get("PYTHONPATH", "")]), **environment)
-    done = subprocess.run([sys.executable, program, str(seed), "150"], env=variables, capture_output=True, text=True)
+    done = subprocess.run([sys.executable, program, str(seed), str(scaled(150, 50))], env=variables,
+                          capture_output=True, text=True)
     t.check((done.returncode, done.stdout) == (0, rmw + "\n"), f"seed {seed}: {done.stdout}{done.stderr[-1000:]}")
 
 
-@case(limit=120)
+@case()
 def random_edits_of_a_zero_copy_message_arrive_as_those_of_an_ordinary_one(t: Trial) -> None:
     plugin_only()
     random_edits(t, "rmw_shoal")
 
 
-@case(limit=120)
+@case()
 def zero_copy_calls_give_the_same_results_on_fast_dds(t: Trial) -> None:
     # Fast DDS sends multicast, so this process leaves the network of the machine.
     if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
-        raise Skip("a network namespace needs root")
+        raise Skip("a network namespace needs root with CAP_SYS_ADMIN")
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as control:
         fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
     random_edits(t, "rmw_fastrtps_cpp", LD_PRELOAD="", RMW_IMPLEMENTATION="rmw_fastrtps_cpp")
@@ -58,7 +59,7 @@ def kinds(value: Any, path: str = "") -> set[tuple[str, type]]:
     return {kind for one in value for kind in kinds(one, path)} if isinstance(value, list) else {(path, type(value))}
 
 
-@case(limit=60)
+@case()
 def only_the_named_fields_become_views(t: Trial) -> None:
     plugin_only()
     named = "unbounded_sequence_of_unbounded_sequences.int64_values"
@@ -79,7 +80,7 @@ def only_the_named_fields_become_views(t: Trial) -> None:
     t.equal(t.fork(node).result(), (True, {("." + named, numpy.ndarray)}, True, [True, True]), "the messages")
 
 
-@case(limit=60)
+@case()
 def wrong_arguments_of_a_subscription_are_refused_with_the_reason(t: Trial) -> None:
     wrong: list[tuple[dict[str, Any], str]] = [
         ({"fields": ["range"]}, "ValueError: LaserScan has no sequence of numbers with the name 'range': it has "
@@ -108,7 +109,7 @@ def arrived(inbox: Any) -> list[Any]:
     return [(message.encoding, len(message.data)) for message in inbox.take_all()]
 
 
-@case(limit=60)
+@case()
 def a_lifecycle_publisher_sends_only_while_it_is_active(t: Trial) -> None:
     plugin_only()
 
@@ -143,7 +144,7 @@ class StampingZeroCopy(Stamping):
         package().publish(self, message)
 
 
-@case(limit=60)
+@case()
 def the_publish_method_of_a_subclass_runs_once_for_each_message(t: Trial) -> None:
     plugin_only()
 
@@ -163,7 +164,7 @@ def the_publish_method_of_a_subclass_runs_once_for_each_message(t: Trial) -> Non
     t.equal(t.fork(node).result(), [("a+", frame(1).size), ("c+", 3), ("d+", 1)] * 2 + [("e", 2)], "the images")
 
 
-@case(limit=60)
+@case()
 def a_synchronizer_of_message_filters_gets_zero_copy_images(t: Trial) -> None:
     plugin_only()
     if not importlib.util.find_spec("message_filters"):

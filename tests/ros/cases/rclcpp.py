@@ -9,6 +9,7 @@ from typing import Any
 
 from support import system
 from support.case import Skip, Trial, case
+from support.timing import PATIENCE
 
 from cases.waiting import plugin_only
 
@@ -96,7 +97,8 @@ def rclcpp_and_rclpy_share_topics_services_actions_parameters_and_images(t: Tria
     compiled = [build(t, "neighbour", "rclcpp_action", "rcl_action", *types)]
     script = ["env", f"LD_PRELOAD={os.environ.get('LD_PRELOAD', '')}", sys.executable, f"{ROOT}/tests/ros/neighbour.py"]
     for server, client in ((compiled, script), (script, compiled)):
-        done = run(sys.executable, f"{ROOT}/tests/ros/distributions.py", *server, "--", *client)
+        done = run(sys.executable, f"{ROOT}/tests/ros/run.py", "distributions", "share_a_domain",
+                   *server, "--", *client)
         t.check(done.returncode == 0, f"status {done.returncode}: {done.stdout}")
 
 
@@ -106,7 +108,7 @@ def interrupt(t: Trial, kind: str, process: Any) -> None:
     t.equal(next(lines, None), "busy", f"the first line of the {kind}")
     time.sleep(t.random.uniform(0, 0.01))
     process.send_signal(signal.SIGINT)
-    t.equal((process.wait(60), list(lines)), (0, []), f"the status and the last lines of the {kind}")
+    t.equal((process.wait(PATIENCE), list(lines)), (0, []), f"the status and the last lines of the {kind}")
 
 
 @case(limit=900)
@@ -115,7 +117,7 @@ def rclcpp_nodes_end_well_at_ctrl_c(t: Trial) -> None:
     for kind, other in (("publisher", "subscriber"), ("subscriber", "publisher"), ("server", "client"),
                         ("client", "server"), ("action_server", "action_client")):
         count, peer = 0, start(program, other, "--ros-args", "--log-level", "fatal")
-        for count, _ in enumerate(t.rounds(100, 60), 1):
+        for count, _ in enumerate(t.rounds(100, at_least=30), 1):
             interrupt(t, kind, start(program, kind, *SILENT_HANDLER))
         peer.kill()
         peer.wait()
@@ -134,7 +136,7 @@ def rclcpp_components_in_a_container_share_clouds_in_place_and_end_well_at_ctrl_
     with open(os.path.join(index, "clouds"), "w") as file:
         file.write(f"Lidar;{library}\nViewer;{library}\n")
     count = 0
-    for count, _ in enumerate(t.rounds(100, 60), 1):
+    for count, _ in enumerate(t.rounds(100, at_least=30), 1):
         # The container is not linked against the plugin.
         container = start("env", f"LD_PRELOAD={os.environ['RMW_LIB']}",
                           f"AMENT_PREFIX_PATH={t.work}:{os.environ['AMENT_PREFIX_PATH']}", containers[0],

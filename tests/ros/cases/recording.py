@@ -9,11 +9,12 @@ from rclpy.serialization import deserialize_message
 from support import ros
 from support.case import Skip, case
 from support.ros import Int32
+from support.timing import PATIENCE
 
 from cases.waiting import package, plugin_only
 
 
-@case(limit=90)
+@case()
 def a_program_in_python_records_flushes_and_follows_with_the_outcomes_of_the_wait_contract(t: Any) -> None:
     plugin_only()
     if not (program := os.environ.get("SHOAL_PROGRAM")):
@@ -28,21 +29,21 @@ def a_program_in_python_records_flushes_and_follows_with_the_outcomes_of_the_wai
         publish = ros.numbers("numbers", ros.qos(100))
 
         def numbers(follower: Any, count: int) -> list[int]:
-            taken = [follower.next(timeout=30.0) for _ in range(count)]
+            taken = [follower.next(timeout=PATIENCE) for _ in range(count)]
             assert all(why == outcome.READY and message.topic == "/numbers" for why, message in taken), taken
             return [deserialize_message(message.data, Int32).data for _, message in taken]
 
         for end in ("close", "kill"):
             bag = os.path.join(t.work, end)
             recorder = captures.Recorder(bag, ["/numbers"], ["--flush-interval", "1000"])
-            found.append(recorder.flush(timeout=30.0).name)
+            found.append(recorder.flush(timeout=PATIENCE).name)
             for number in range(10):
                 publish(number)
-            found.append(recorder.flush(timeout=30.0).name)
+            found.append(recorder.flush(timeout=PATIENCE).name)
             with captures.Follower(os.path.join(bag, f"{end}_0.mcap"), "numbers") as follower:
                 found += [numbers(follower, 10), follower.next(timeout=0.01)[0].name]
                 recorder.close() if end == "close" else recorder._process.kill()
-                found.append(follower.next(timeout=30.0)[0].name)
+                found.append(follower.next(timeout=PATIENCE)[0].name)
         try:
             captures.Follower(os.path.join(t.work, "gone")).next()
         except package().Error as e:
@@ -50,10 +51,10 @@ def a_program_in_python_records_flushes_and_follows_with_the_outcomes_of_the_wai
         return found
 
     each = ["READY", "READY", list(range(10)), "TIMED_OUT"]
-    t.equal(t.fork(robot).result(80), [*each, "END_OF_STREAM", *each, "BROKEN", True], "what the program got")
+    t.equal(t.fork(robot).result(), [*each, "END_OF_STREAM", *each, "BROKEN", True], "what the program got")
 
 
-@case(limit=90)
+@case()
 def a_program_in_python_records_a_snapshot_with_a_pause_and_goes_on_after_ctrl_c(t: Any) -> None:
     plugin_only()
     if not (program := os.environ.get("SHOAL_PROGRAM")):
@@ -72,17 +73,17 @@ def a_program_in_python_records_a_snapshot_with_a_pause_and_goes_on_after_ctrl_c
                 then()
             with captures.Follower(os.path.join(t.work, "ring", "ring_0.mcap")) as follower:
                 os.killpg(os.getpid(), signal.SIGINT)
-                ros.spin_until(interrupt.interrupted, 30)
+                ros.spin_until(interrupt.interrupted)
                 found = [follower.next()[0].name, recorder.flush().name]
                 interrupt.resume()
-                while (message := follower.next(timeout=30.0)[1]) is not None:
+                while (message := follower.next(timeout=PATIENCE)[1]) is not None:
                     found.append(deserialize_message(message.data, Int32).data)
                 return [*found, follower.next()[0].name, recorder.flush().name]
 
-    t.equal(t.fork(robot).result(80), ["INTERRUPTED", "INTERRUPTED", 0, 2, "END_OF_STREAM", "READY"], "what it got")
+    t.equal(t.fork(robot).result(), ["INTERRUPTED", "INTERRUPTED", 0, 2, "END_OF_STREAM", "READY"], "what it got")
 
 
-@case(limit=90)
+@case()
 def a_program_in_python_records_beside_threads_and_forked_workers_and_hears_of_problems(t: Any) -> None:
     plugin_only()
     if not (program := os.environ.get("SHOAL_PROGRAM")):
@@ -125,10 +126,10 @@ def a_program_in_python_records_beside_threads_and_forked_workers_and_hears_of_p
         recorder._process.kill()
         assert "ended early" in refusal(recorder.close)
 
-    t.fork(robot).result(80)
+    t.fork(robot).result()
 
 
-@case(limit=90)
+@case()
 def a_recorder_in_python_takes_all_topics_only_if_its_options_choose_none(t: Any) -> None:
     plugin_only()
     if not (program := os.environ.get("SHOAL_PROGRAM")):
@@ -151,10 +152,10 @@ def a_recorder_in_python_takes_all_topics_only_if_its_options_choose_none(t: Any
                     publish(number)
             topics = set()
             with captures.Follower(bag) as follower:
-                while (message := follower.next(timeout=30.0)[1]) is not None:
+                while (message := follower.next(timeout=PATIENCE)[1]) is not None:
                     topics.add(message.topic)
             found.append(sorted(topics & {"/camera", "/scan"}))
         return found
 
     expected = [["/camera"]] * len(only_camera) + [["/camera", "/scan"]] * len(both)
-    t.equal(t.fork(robot).result(80), expected, "the recorded topics")
+    t.equal(t.fork(robot).result(), expected, "the recorded topics")

@@ -4,8 +4,9 @@ import subprocess
 from pathlib import Path
 
 from support import ros, shoal
-from support.actor import Me
 from support.case import Trial, case
+from support.process import Me
+from support.timing import PATIENCE
 
 from cases.waiting import plugin_only
 
@@ -15,7 +16,7 @@ def warnings_of_a_node(t: Trial, variables: dict[str, str]) -> list[str]:
         os.environ.update(variables)
         ros.start("asking")
     process = t.fork(node)
-    process.result(30)
+    process.result()
     return [line for line in process.errors().splitlines() if "[rmw_shoal]" in line]
 
 
@@ -42,5 +43,5 @@ def a_command_that_joins_the_domain_warns_of_each_setting_that_it_ignores(t: Tri
     plugin_only()
     variables = {"ROS_SECURITY_ENABLE": "true", "ROS_AUTOMATIC_DISCOVERY_RANGE": "OFF", "ROS_STATIC_PEERS": "127.0.0.1"}
     command, environment = shoal.command("echo", "/nothing", "--timeout", "0.1", **variables)
-    errors = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=30).stderr
+    errors = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE).stderr
     t.equal([name for name in variables if name not in errors], [], "the settings without a warning")

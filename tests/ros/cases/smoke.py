@@ -2,9 +2,10 @@
 from support import ros
 from support.case import case
 from support.ros import BasicTypes, Inbox, Int32, String
+from support.timing import PATIENCE
 
 
-@case(limit=30)
+@case()
 def smoke_the_plugin_answers_to_its_name(t):
     def node(me):
         ros.start()
@@ -14,13 +15,13 @@ def smoke_the_plugin_answers_to_its_name(t):
     t.note(name)
 
 
-@case(limit=40)
+@case()
 def smoke_every_sample_of_a_talker_reaches_a_listener(t):
     def listener(me):
         ros.start("listener")
         inbox = Inbox(Int32, "numbers", ros.qos(1000))
         me.tell("listening")
-        return inbox.collect(1000, timeout=20)
+        return inbox.collect(1000)
 
     def talker(me):
         ros.start("talker")
@@ -34,12 +35,12 @@ def smoke_every_sample_of_a_talker_reaches_a_listener(t):
     a = t.fork(listener)
     a.expect()
     b = t.fork(talker)
-    t.equal(b.expect(20), "sent", "the talker")
-    t.equal(a.result(30), list(range(1000)), "the listener got")
+    t.equal(b.expect(), "sent", "the talker")
+    t.equal(a.result(), list(range(1000)), "the listener got")
     t.note("1000 of 1000 in order")
 
 
-@case(limit=40)
+@case()
 def smoke_a_late_joiner_reads_the_history_of_a_stopped_publisher(t):
     def talker(me):
         ros.start("talker")
@@ -60,7 +61,7 @@ def smoke_a_late_joiner_reads_the_history_of_a_stopped_publisher(t):
     t.note("3 samples")
 
 
-@case(limit=60)
+@case()
 def smoke_a_service_and_the_parameters_of_a_node_answer_another_process(t):
     def server(me):
         node = ros.start("server", start_parameter_services=True)
@@ -79,13 +80,13 @@ def smoke_a_service_and_the_parameters_of_a_node_answer_another_process(t):
         node = ros.start("client")
         double = node.create_client(BasicTypes, "double")
         speed = node.create_client(GetParameters, "server/get_parameters")
-        if not (double.wait_for_service(10) and speed.wait_for_service(10)):
+        if not (double.wait_for_service(PATIENCE) and speed.wait_for_service(PATIENCE)):
             return "never available"
         doubled = [ros.call(double, BasicTypes.Request(int32_value=i)).int32_value for i in range(20)]
         values = ros.call(speed, GetParameters.Request(names=["speed"])).values
         return doubled, [v.integer_value for v in values], [v.type for v in values]
     s = t.fork(server)
     s.expect()
-    t.equal(t.fork(client).result(40), ([2 * i for i in range(20)], [7], [2]), "answers")
+    t.equal(t.fork(client).result(), ([2 * i for i in range(20)], [7], [2]), "answers")
     t.equal(s.leave(), 0, "exit of the server")
     t.note("20 calls, 1 parameter")

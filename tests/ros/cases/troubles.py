@@ -13,8 +13,8 @@ from typing import Any
 
 from sensor_msgs.msg import Image, PointCloud2
 from support import ros, system
-from support.actor import Me
-from support.case import Skip, case
+from support.case import IS_LONG, case
+from support.process import Me
 from support.ros import EmptySrv, Inbox, Int32, String, UInt8MultiArray
 from support.shoal import check_opening, run
 
@@ -42,7 +42,7 @@ def listener(me: Me, topic: str = "/chatter", profile: Any = 10, first: int = 0)
     """It is up when it has taken the first so many messages."""
     ros.start("listener")
     inbox = Inbox(String, topic, profile)
-    assert ros.spin_until(lambda: len(inbox.got) >= first, 20), f"only {len(inbox.got)} messages came"
+    assert ros.spin_until(lambda: len(inbox.got) >= first), f"only {len(inbox.got)} messages came"
     me.tell("up")
     ros.spin_for_ever()
 
@@ -56,18 +56,18 @@ def start(t: Any, *roles: Any) -> list[Any]:
     """Starts the actors, each a role with its arguments, and waits until all are up."""
     actors = [t.fork(role[0], *role[1:]) if isinstance(role, tuple) else t.fork(role) for role in roles]
     for actor in actors:
-        actor.expect(20)
+        actor.expect()
     return actors
 
 
-@case(limit=60)
+@case()
 def shoal_says_that_all_is_well(t: Any) -> None:
     start(t, talker, served_listener)
     words = ["Yes: /listener gets what /talker publishes on /chatter", "messages per second"]
     t.note(check_opening(t, ["why", "chatter"], words))
 
 
-@case(limit=60)
+@case(timed=True)
 def shoal_names_a_slow_detector(t: Any) -> None:
     def camera(me: Me) -> None:
         ros.start("camera")
@@ -88,19 +88,19 @@ def shoal_names_a_slow_detector(t: Any) -> None:
             return int(image.layout.data_offset)
         ros.start("detector")
         numbers = Inbox(UInt8MultiArray, "/image", ros.qos(5, reliable=False), value=detect).got
-        assert ros.spin_until(lambda: numbers and numbers[-1] - numbers[0] >= len(numbers), 20), "it misses nothing"
+        assert ros.spin_until(lambda: numbers and numbers[-1] - numbers[0] >= len(numbers)), "it misses nothing"
         me.tell("up")
         ros.spin_for_ever()
     start(t, camera, detector)
     words = ["/detector cannot keep up with /image", "messages per second", "make its callback faster"]
     said = check_opening(t, ["why", "/image", "detector"], ["Partly: ", *words])
     takes = re.search(r"it takes ([\d.]+) of ([\d.]+) messages", said)
-    t.check(takes and 4 <= float(takes[1]) <= 8 and 11 <= float(takes[2]) <= 18, f"wrong rates: {said}")
+    assert takes and 0 < float(takes[1]) < float(takes[2]), f"wrong rates: {said}"
     check_opening(t, ["doctor"], ["wrong", *words])
-    t.note(said)
+    t.target(4 <= float(takes[1]) <= 8 and 11 <= float(takes[2]) <= 18, said)
 
 
-@case(limit=60)
+@case()
 def shoal_names_profiles_that_do_not_fit(t: Any) -> None:
     start(t, (talker, "/scan", "", ros.qos(5, reliable=False)), (listener, "/scan"))
     words = ["/listener does not get what /talker publishes on /scan", "/listener asks for RELIABLE",
@@ -109,7 +109,7 @@ def shoal_names_profiles_that_do_not_fit(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case(limit=60)
+@case()
 def shoal_names_another_domain(t: Any) -> None:
     here = os.environ["ROS_DOMAIN_ID"]
     start(t, (talker, "/chatter", "177"), listener)
@@ -119,10 +119,9 @@ def shoal_names_another_domain(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case(limit=60)
+@case()
 def shoal_names_another_user(t: Any) -> None:
-    if not system.is_root():
-        raise Skip("only root can run nodes of two users")
+    t.need_namespaces()
 
     def other(me: Me) -> None:
         # Python loads modules late, and the other user may not read them. So a first node starts as this user.
@@ -138,7 +137,7 @@ def shoal_names_another_user(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case(limit=60)
+@case()
 def shoal_names_a_misspelt_topic(t: Any) -> None:
     start(t, talker, (listener, "/chater"))
     words = ["/listener subscribes to /chater, but /talker publishes /chatter", "misspelt",
@@ -147,7 +146,7 @@ def shoal_names_a_misspelt_topic(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case(limit=60)
+@case()
 def shoal_names_a_killed_publisher(t: Any) -> None:
     up, _ = start(t, talker, served_listener)
     up.kill()
@@ -156,7 +155,7 @@ def shoal_names_a_killed_publisher(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case(limit=60, shm="16m")
+@case(shm="16m")
 def shoal_names_a_full_file_system(t: Any) -> None:
     start(t, talker, listener)
     ballast = os.path.join(t.shm, "ballast")
@@ -167,7 +166,7 @@ def shoal_names_a_full_file_system(t: Any) -> None:
     os.unlink(ballast)
 
 
-@case(limit=60)
+@case()
 def shoal_names_nodes_of_another_version(t: Any) -> None:
     up, = start(t, talker)
     domain = os.path.join(t.shm, f"shoal-{os.geteuid()}", os.environ["ROS_DOMAIN_ID"])
@@ -180,7 +179,7 @@ def shoal_names_nodes_of_another_version(t: Any) -> None:
     check_opening(t, ["why", "/chatter"], ["No: ", *words])
 
 
-@case(limit=60)
+@case()
 def shoal_names_a_stopped_reader(t: Any) -> None:
     _, down = start(t, talker, served_listener)
     down.stop()
@@ -189,19 +188,19 @@ def shoal_names_a_stopped_reader(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case(limit=60)
+@case()
 def shoal_names_a_flood_of_log_messages(t: Any) -> None:
     def chatterbox(me: Me) -> None:
         node = ros.start("chatterbox")
         me.tell("up")
-        publish_for_ever(lambda: node.get_logger().info("I am here"), 0.002)
+        publish_for_ever(lambda: [node.get_logger().info("I am here") for _ in range(20)], 0.03)
     start(t, chatterbox)
     words = ["/chatterbox writes", "log messages per second", "/rosout", "--log-level chatterbox:=error"]
     t.note(check_opening(t, ["doctor"], ["wrong", *words]))
     check_opening(t, ["why", "/rosout"], words)
 
 
-@case(limit=60)
+@case()
 def shoal_names_a_service_without_a_server(t: Any) -> None:
     def caller(me: Me) -> None:
         client = ros.start("caller").create_client(EmptySrv, "/calibrate")
@@ -215,7 +214,7 @@ def shoal_names_a_service_without_a_server(t: Any) -> None:
     t.check(words[0] in said, f"`shoal doctor` does not name it: {said}")
 
 
-@case(limit=90)
+@case()
 def shoal_names_a_clock_that_is_an_hour_off(t: Any) -> None:
     def lidar(me: Me) -> None:
         """Its sensor stamps the clouds itself."""
@@ -232,7 +231,7 @@ def shoal_names_a_clock_that_is_an_hour_off(t: Any) -> None:
     start(t, lidar)
     words = ["/lidar on /points have a time (header.stamp) that is 1 h behind the clock", "set the clock of the sensor"]
     t.note(check_opening(t, ["doctor"], words))
-    t.actors[0].kill()
+    t.processes[0].kill()
 
     here = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
     library = os.path.join(t.work, "libstep_clock.so")
@@ -252,7 +251,7 @@ def shoal_names_a_clock_that_is_an_hour_off(t: Any) -> None:
         node.wait()
 
 
-@case(limit=60)
+@case()
 def shoal_names_types_that_differ_and_a_private_context(t: Any) -> None:
     def number(me: Me) -> None:
         ros.start("counter")
@@ -281,7 +280,7 @@ def shoal_names_types_that_differ_and_a_private_context(t: Any) -> None:
                                           "unset ROS_AUTOMATIC_DISCOVERY_RANGE, and start /alone again"])
 
 
-@case(limit=90)
+@case()
 def shoal_says_which_images_are_copied_without_need(t: Any) -> None:
     def camera(me: Me) -> None:
         ros.start("camera")
@@ -295,7 +294,7 @@ def shoal_says_which_images_are_copied_without_need(t: Any) -> None:
         create = functools.partial(package().create_subscription, node) if in_place else node.create_subscription
         seen = threading.Event()
         subscription = create(Image, "/image", lambda _: seen.set(), ros.qos(5, reliable=False))
-        assert ros.spin_until(seen.is_set, 20), "no image came"
+        assert ros.spin_until(seen.is_set), "no image came"
         me.tell("up")
         ros.spin_for_ever()
         del subscription
@@ -310,7 +309,7 @@ def shoal_says_which_images_are_copied_without_need(t: Any) -> None:
     t.equal([said.count(sentence) for sentence in sentences], [1, 2, 1], f"who copies in '{said}'")
 
 
-@case(limit=90)
+@case()
 def shoal_says_why_a_zero_copy_subscription_copies(t: Any) -> None:
     def node(me: Me) -> None:
         ros.start("node")
@@ -326,12 +325,12 @@ def shoal_says_why_a_zero_copy_subscription_copies(t: Any) -> None:
     actor.expect()
     for size, count, words in [(0, 0, [None, None]), (100, 1, ["short", "short"]),
                                (5000, 56, ["not-asked", "zero-copy"]), (5000, 1, ["not-asked", "held"])]:
-        actor.ask((size, count), 60)
+        actor.ask((size, count))
         found = [end["copying"] for end in json.loads(run("why", "--json", "/image"))["endpoints"]]
         t.equal(found, words, f"the publisher and the subscription after {count} messages of {size} bytes")
 
 
-@case(limit=90)
+@case()
 def shoal_says_whether_a_publisher_sends_what_it_has_lent(t: Any) -> None:
     def node(me: Me) -> None:
         ros.start("node")
@@ -354,7 +353,7 @@ def shoal_says_whether_a_publisher_sends_what_it_has_lent(t: Any) -> None:
         actor.tell()
 
 
-@case(limit=90)
+@case(timed=True)
 def shoal_shows_the_age_rate_and_cpu_time_that_a_node_measures_itself(t: Any) -> None:
     def camera(me: Me) -> None:
         ros.start("camera")
@@ -375,15 +374,15 @@ def shoal_shows_the_age_rate_and_cpu_time_that_a_node_measures_itself(t: Any) ->
             return now, now - float(image.data), cpu
         ros.start("detector")
         takes = Inbox(String, "/image", 10, value=detect).got
-        assert ros.spin_until(lambda: len(takes) > 12, 40), "too few messages came"
+        assert ros.spin_until(lambda: len(takes) > 12), "too few messages came"
         me.tell("up")
-        assert ros.spin_until(me.heard, 60)
+        assert ros.spin_until(me.heard)
         me.tell(takes)
         ros.spin_for_ever()
     _, down = start(t, camera, detector)
-    top = json.loads(run("top", "--once", "--json", "--interval", "5"))
+    top = json.loads(run("top", "--once", "--json", "--interval", "5" if IS_LONG else "3"))
     end = time.monotonic()
-    takes = [take for take in down.ask("takes", 30) if end - top["seconds"] <= take[0] <= end]
+    takes = [take for take in down.ask("takes") if end - top["seconds"] <= take[0] <= end]
     image, = (topic for topic in top["topics"] if topic["name"] == "/image")
     cpu, = (context["cpu_percent"] for context in top["contexts"] if context["nodes"] == ["/detector"])
     for what, shown, own, tolerance in [
@@ -391,13 +390,13 @@ def shoal_shows_the_age_rate_and_cpu_time_that_a_node_measures_itself(t: Any) ->
         ("rate", image["per_second"], 14.5, 0.05),
         ("CPU", cpu, 100 * (takes[-1][2] - takes[0][2]) / (takes[-1][0] - takes[0][0]), 0.2),
     ]:
-        t.check(abs(shown / own - 1) <= tolerance, f"{what}: top shows {shown}, and the node measures {own}")
-        t.note(f"{what} {shown:.3f} (the node: {own:.3f})")
+        t.check(shown > 0, f"top shows no {what}")
+        t.target(abs(shown / own - 1) <= tolerance, f"{what} {shown:.3f} (the node: {own:.3f})")
     t.check(image["senders"][0]["jitter_ns"] > 0, "there is no jitter")
     check_opening(t, ["why", "/image"], ["old when it takes them", "set depth=1"])
 
 
-@case(limit=60)
+@case()
 def shoal_blames_another_middleware_only_in_the_same_domain(t: Any) -> None:
     # `shoal` recognizes a middleware by the name of a mapped file.
     library = os.path.join(t.work, "librmw_other.so")

@@ -14,13 +14,13 @@ from pathlib import Path
 
 from support import shoal
 from support.case import Trial, case
+from support.timing import PATIENCE
 
 from cases.waiting import PACKAGE, plugin_only
 
 ROOT = Path(__file__).resolve().parents[3]
 STEP = re.compile(r"^```(?P<kind>\w*)\n(?P<block>.*?)^```$|Ctrl-C", re.MULTILINE | re.DOTALL)
 MEASURED = re.compile(r"\d[\d.,:-]*( ?(ns|µs|ms|s|B|K|M)\b)?")
-PATIENCE = 30
 
 
 class Command:
@@ -105,7 +105,7 @@ def as_installed(home: Path) -> dict[str, str]:
     }
 
 
-@case(limit=120)
+@case()
 def the_commands_of_the_tutorial_print_what_it_shows(t: Trial) -> None:
     plugin_only()
     page, reader = (ROOT / "docs/start/tutorial.md").read_text(), Reader(Path(t.work))

@@ -5,9 +5,9 @@ from typing import Any
 from rclpy.serialization import serialize_message
 from sensor_msgs.msg import Image, Range
 from support import ros, shoal
-from support.actor import Me
 from support.case import Trial, case
 from support.event_callbacks import SubscriptionEventCallbacks
+from support.process import Me
 from test_msgs.msg import WStrings
 
 from cases.waiting import package, plugin_only
@@ -42,7 +42,7 @@ def listener(me: Me) -> None:
             node.create_subscription(kind, topic, got[topic].append, 100, event_callbacks=events)
     me.tell("listening")
     me.hear()
-    ros.spin_until(lambda: all(len(got[topic]) >= ROUNDS and lost.get(topic, 0) > ROUNDS for topic in got), 60)
+    ros.spin_until(lambda: all(len(got[topic]) >= ROUNDS and lost.get(topic, 0) > ROUNDS for topic in got))
     me.tell({topic: (len(got[topic]), lost.get(topic)) for topic in got})
     me.hear()
 
@@ -57,19 +57,19 @@ def talker(me: Me) -> None:
     me.hear()
 
 
-@case(limit=180)
+@case()
 def a_message_that_cannot_be_deserialized_is_dropped_counted_and_logged_once(t: Trial) -> None:
     plugin_only()
     node = t.fork(listener)
-    node.expect(60)
-    t.fork(talker).expect(60)
+    node.expect()
+    t.fork(talker).expect()
     topics = whole_and_broken()
-    t.equal(node.ask(timeout=90), dict.fromkeys(topics, (ROUNDS, ROUNDS + 1)), "received and lost messages")
+    t.equal(node.ask(), dict.fromkeys(topics, (ROUNDS, ROUNDS + 1)), "received and lost messages")
     for topic in topics:
         findings = json.loads(shoal.run("why", f"/{topic}", "--json"))["findings"]
         t.check(any(finding["cause"] == "lost" for finding in findings), f"`shoal why /{topic}` reports {findings}")
-    t.equal(node.leave(60), 0, "the end of the listener")
-    log = node.errors(100_000).splitlines()
+    t.equal(node.leave(), 0, "the end of the listener")
+    log = node.errors().splitlines()
     for topic in topics:
         lines = [line for line in log if f"/{topic} is dropped" in line]
         t.check(len(lines) == 1 and "field '" in lines[0], f"the log about /{topic}: {lines}")

@@ -10,6 +10,7 @@ from rclpy.executors import ExternalShutdownException
 from support import ros, system
 from support.case import Skip, case
 from support.ros import Int32
+from support.timing import PATIENCE
 
 PACKAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../python")
 
@@ -35,7 +36,7 @@ def interrupted(me, flooded):
         me.tell("armed")
         outcomes, taken = [], 0
         while not outcomes:
-            outcome, ready = shoal.wait(node, [subscription], timeout=30.0)
+            outcome, ready = shoal.wait(node, [subscription], timeout=PATIENCE)
             while outcome == shoal.Outcome.READY and subscription.handle.take_message(Int32, False) is not None:
                 taken += 1
                 if taken == 1:
@@ -60,7 +61,7 @@ def flood(me):
         number += 1
 
 
-@case(limit=60)
+@case()
 def waiting_ends_at_a_signal_that_an_interrupt_has_armed(t):
     plugin_only()
     waiter = t.fork(interrupted, False)
@@ -70,7 +71,7 @@ def waiting_ends_at_a_signal_that_an_interrupt_has_armed(t):
     t.equal(waiter.result(), want, "outcomes, flag, flag after resume, handler restored")
 
 
-@case(limit=60)
+@case()
 def waiting_ends_at_a_signal_while_samples_pour_in(t):
     plugin_only()
     waiter = t.fork(interrupted, True)
@@ -92,7 +93,7 @@ def initialised_meanwhile(me):
         return "as ever"
 
 
-@case(limit=60)
+@case()
 def waiting_ends_as_ever_where_rclpy_was_initialised_under_an_interrupt(t):
     plugin_only()
     waiter = t.fork(initialised_meanwhile)
@@ -113,7 +114,7 @@ def stream_reader(me, enough):
     said = [shoal.take_stream_event(subscription)]
     me.tell("reading")
     while True:
-        outcome, ready = shoal.wait(node, [subscription], timeout=1.0 if len(said) > enough else 30.0)
+        outcome, ready = shoal.wait(node, [subscription], timeout=1.0 if len(said) > enough else PATIENCE)
         if outcome == shoal.Outcome.READY:
             said.append(subscription.handle.take_message(Int32, False)[0].data)
         elif outcome == shoal.Outcome.TIMED_OUT:
@@ -157,51 +158,51 @@ def reads(t, then, enough=COUNT + 10):
     return reader, t.fork(stream_writer, then)
 
 
-@case(limit=60)
+@case()
 def waiting_for_a_finished_producer_ends_behind_its_last_sample(t):
     reader, writer = reads(t, "finish")
-    t.equal(writer.result(30), True, "publishing after the end fails")
+    t.equal(writer.result(), True, "publishing after the end fails")
     ends = [("END_OF_STREAM", True, COUNT), ("END_OF_STREAM", False, 0)]
-    t.equal(reader.result(40), [None, *range(1, COUNT + 1), *ends], "the reader said")
+    t.equal(reader.result(), [None, *range(1, COUNT + 1), *ends], "the reader said")
 
 
-@case(limit=60)
+@case()
 def waiting_meets_the_ends_of_days_between_the_samples(t):
     reader, writer = reads(t, "days")
-    t.equal(writer.result(30), True, "the writer")
+    t.equal(writer.result(), True, "the writer")
     days, last = [("END_OF_DAY", True, COUNT)] * 2, COUNT + 1
     ends = [*days, last, ("END_OF_STREAM", True, last), ("END_OF_STREAM", False, 0)]
-    t.equal(reader.result(40), [None, *range(1, COUNT + 1), *ends], "the reader said")
+    t.equal(reader.result(), [None, *range(1, COUNT + 1), *ends], "the reader said")
 
 
-@case(limit=60)
+@case()
 def waiting_for_a_killed_producer_ends_as_broken_behind_its_last_sample(t):
     reader, writer = reads(t, "silent")
-    t.equal(writer.expect(30), "sent", "the writer")
+    t.equal(writer.expect(), "sent", "the writer")
     writer.kill()
     ends = [("BROKEN", True, COUNT), ("BROKEN", False, 0)]
-    t.equal(reader.result(40), [None, *range(1, COUNT + 1), *ends], "the reader said")
+    t.equal(reader.result(), [None, *range(1, COUNT + 1), *ends], "the reader said")
 
 
-@case(limit=60)
+@case()
 def waiting_for_a_silent_producer_times_out(t):
     reader, writer = reads(t, "silent", COUNT)
-    t.equal(writer.expect(30), "sent", "the writer")
-    t.equal(reader.result(40), [None, *range(1, COUNT + 1), "TIMED_OUT"], "the reader said")
+    t.equal(writer.expect(), "sent", "the writer")
+    t.equal(reader.result(), [None, *range(1, COUNT + 1), "TIMED_OUT"], "the reader said")
 
 
 EXAMPLE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../examples/rclpy_stream.py")
 
 
-@case(limit=60)
+@case()
 def waiting_in_the_example_prints_every_number_and_then_the_end(t):
     plugin_only()
     environment = dict(os.environ, PYTHONPATH=os.pathsep.join([PACKAGE, os.environ.get("PYTHONPATH", "")]))
     start = [sys.executable, EXAMPLE]
     with subprocess.Popen([*start, "read"], env=environment, stdout=subprocess.PIPE, text=True) as reader:
         try:
-            subprocess.run([*start, "write"], env=environment, check=True, timeout=30)
-            said, _ = reader.communicate(timeout=30)
+            subprocess.run([*start, "write"], env=environment, check=True, timeout=PATIENCE)
+            said, _ = reader.communicate(timeout=PATIENCE)
         finally:
             reader.kill()
     want = [*map(str, range(10)), "END_OF_STREAM behind sample 10", "END_OF_STREAM of the topic"]
@@ -223,7 +224,7 @@ print(len({line.split()[4] for line in open("/proc/self/maps") if "librmw_shoal"
 """
 
 
-@case(limit=60)
+@case()
 def the_package_goes_on_with_the_library_that_runs_when_an_update_has_replaced_its_file(t):
     plugin_only()
     old = os.path.dirname(os.environ["RMW_LIB"])

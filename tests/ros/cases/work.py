@@ -5,6 +5,7 @@ from cases.waiting import package, plugin_only
 from support import ros
 from support.case import case
 from support.ros import Int32
+from support.timing import PATIENCE
 
 COUNT, WINDOW, WORKERS = 60, 8, 3
 
@@ -22,7 +23,7 @@ def worker(me, hold):
     me.tell("working")
     done, first = [], True
     while True:
-        outcome, _ = shoal.wait(node, [subscription], timeout=30.0)
+        outcome, _ = shoal.wait(node, [subscription], timeout=PATIENCE)
         if outcome != shoal.Outcome.READY:
             return outcome.name, done
         item = shoal.claim(subscription)
@@ -60,24 +61,24 @@ def producer(me):
     return number - 1
 
 
-@case(limit=120)
+@case()
 def work_is_shared_and_each_item_acknowledged_once_also_that_of_a_killed_process(t):
     plugin_only()
     victim = t.fork(worker, True)
     t.equal(victim.expect(), "working", "the victim")
     sender = t.fork(producer)
-    t.equal(victim.expect(30), 1, "what the victim holds")
+    t.equal(victim.expect(), 1, "what the victim holds")
     workers = [t.fork(worker, False) for _ in range(WORKERS)]
     for one in workers:
-        t.equal(one.expect(30), "working", "a worker")
+        t.equal(one.expect(), "working", "a worker")
     victim.kill()
-    t.equal(sender.result(60), COUNT, "items sent")
-    ends = [one.result(60) for one in workers]
+    t.equal(sender.result(), COUNT, "items sent")
+    ends = [one.result() for one in workers]
     t.equal({end for end, _ in ends}, {"END_OF_STREAM"}, "how it ended for each worker")
     t.equal(sorted(number for _, done in ends for number in done), list(range(1, COUNT + 1)), "acknowledged items")
 
 
-@case(limit=60)
+@case()
 def a_corrupt_work_item_raises_once_and_leaves_the_queue(t):
     plugin_only()
 
@@ -95,4 +96,4 @@ def a_corrupt_work_item_raises_once_and_leaves_the_queue(t):
             # The queue holds one item, so this fails if the corrupt one is still there.
             publisher.publish(Int32(data=7))
         return shoal.claim(subscription).message.data
-    t.equal(t.fork(both).result(50), 7, "the next item")
+    t.equal(t.fork(both).result(), 7, "the next item")

@@ -1,8 +1,7 @@
 """The unrelated topics, which no trouble of the tested topic may affect."""
 from . import model
 from .choices import LINK_TROUBLES
-from .model import Duty, Ledger, Promise
-from .processes import Fault
+from .model import Duty, Fault, Ledger, Promise
 from .world import World
 
 QOS = {"depth": "1000"}
@@ -52,7 +51,7 @@ class Bystander:
         first = len(self.ledger.promises) + 1
         numbers = list(range(first, first + 3))
         if self.talker.call("send", numbers, SIZE) != numbers:
-            raise Fault(f"the unrelated topic cannot publish: {self.talker.output().splitlines()[-1]}")
+            raise Fault(f"the unrelated topic cannot publish: {self.talker.errors().splitlines()[-1]}")
         self.ledger.promises.update({number: Promise(Duty.REQUIRED, 0) for number in numbers})
         self.world.wait(missing)
 
@@ -67,5 +66,5 @@ class Bystander:
             is_remote = host is not self.world.source_host
             is_promised = model.promises_many(combination) or (is_remote and model.keeps_remote_journal(combination))
             if not camera.call("send", [1], IMAGE_SIZE) and not is_promised:
-                self.world.faults.append(f"a camera on the {host.name} cannot publish: see {camera.log.name}")
+                self.world.faults.append(f"a camera on the {host.name} cannot publish: see {camera.label}")
             camera.kill()

@@ -4,8 +4,8 @@ import itertools
 from . import model, payload, troubles
 from .bystander import Bystander
 from .choices import BYTES
-from .model import Duty, Ledger, Phase, Promise
-from .processes import Fault, Node
+from .model import Duty, Fault, Ledger, Phase, Promise
+from .node import Node
 from .world import World
 
 NAME = "/work"
@@ -146,7 +146,7 @@ class CallRun:
             raised = [error for node in (self.client, *self.servers) for error in node.reported("raised")]
             if raised and not model.may_refuse(self.combination, Phase.TROUBLE):
                 raise Fault(f"spinning has raised: {raised[0]}")
-            is_told = raised or any(warns_of(process.output()) for process in self.world.processes)
+            is_told = raised or any(warns_of(process.errors()) for process in self.world.processes)
             owed = self.ledger.owed(arrivals, len(self.ledger.promises) if is_told else 0)
             return owed and f"at the client, {owed}"
 

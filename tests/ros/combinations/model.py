@@ -8,6 +8,10 @@ from . import payload
 from .choices import LINK_TROUBLES, Combination
 
 
+class Fault(Exception):
+    """The law is broken."""
+
+
 class Duty(enum.Enum):
     FORBIDDEN = "must not arrive"
     OPTIONAL = "may arrive"

@@ -4,9 +4,11 @@ import re
 import signal
 from typing import Any
 
+from support.process import Process
+
 from . import payload
 from .choices import BYTES, Combination
-from .processes import Fault, Process
+from .model import Fault
 from .world import World
 
 TOPIC = "/data"
@@ -57,20 +59,19 @@ class Echo(Reader):
     name = "output of echo"
 
     def __init__(self, world: World) -> None:
-        self.program = world.shoal(world.reader_host, "echo", TOPIC, "--json", f"--truncate-length={payload.SMALLEST}")
-        self.process = self.program
+        self.process = world.shoal(world.reader_host, "echo", TOPIC, "--json", f"--truncate-length={payload.SMALLEST}")
         self.printed: list[Arrival] = []
 
     def arrivals(self) -> list[Arrival]:
-        self.program.check_runs()
-        for line in self.program.lines.read():
+        self.process.check_runs()
+        for line in self.process.lines():
             message = json.loads(line)
             number = message["layout"]["data_offset"]
             self.printed.append((number, payload.has_intact_head(number, bytes(message["data"][:payload.SMALLEST]))))
         return self.printed
 
     def lost(self) -> int:
-        return sum(map(int, re.findall(r"(\d+) messages? (?:\w+ )?(?:skipped|lost)", self.process.output())))
+        return sum(map(int, re.findall(r"(\d+) messages? (?:\w+ )?(?:skipped|lost)", self.process.errors())))
 
     def join(self) -> bool:
         return False
@@ -93,8 +94,7 @@ class Recorder(Reader):
             options += [f"--max-size={3 * max(BYTES[combination.size], 4096)}"]
         if combination.trouble == "clock-reset":
             options += ["--use-sim-time"]
-        self.program = world.shoal(world.reader_host, "record", TOPIC, *options)
-        self.process = self.program
+        self.process = world.shoal(world.reader_host, "record", TOPIC, *options)
         self.is_closed = False
         self.join()
 
@@ -104,7 +104,7 @@ class Recorder(Reader):
 
     def arrivals(self) -> list[Arrival]:
         if not self.is_closed:
-            self.program.check_runs()
+            self.process.check_runs()
             if self.takes_snapshots:
                 self._command("snapshot")
         arrivals: list[Arrival] = []
@@ -125,21 +125,21 @@ class Recorder(Reader):
             return self._command("join").get("dropped", {}).get(TOPIC, 0)
         in_bag = re.findall(rf"dropped {TOPIC}['\"]?: ['\"]?(\d+)", (self.bag / "metadata.yaml").read_text())
         lost = sum(map(int, in_bag))
-        if lost and not re.search(rf"{lost} messages?.*{TOPIC}|{TOPIC}.* {lost} messages?", self.process.output()):
+        if lost and not re.search(rf"{lost} messages?.*{TOPIC}|{TOPIC}.* {lost} messages?", self.process.errors()):
             raise Fault(f"the bag counts {lost} lost messages, but the recorder's output does not")
         return lost
 
     def close(self) -> None:
         if self.takes_snapshots:
             self._command("snapshot")
-        self.program.child.send_signal(signal.SIGINT)
-        status, _ = self.program.finish()
-        if status != 0:
-            raise Fault(f"status {status}: {self.program.last_words()}")
+        self.process.signal(signal.SIGINT)
+        if self.process.exit_code() != 0:
+            raise Fault(self.process.last_words())
         self.is_closed = True
 
     def _command(self, command: str) -> Any:
-        answer = self.program.ask(command)
+        self.process.write_line(command)
+        answer = self.process.expect()
         if "error" in answer:
             raise Fault(f"the recorder answers '{command}' with: {answer['error']}")
         return answer

@@ -3,7 +3,9 @@ import contextlib
 import dataclasses
 from typing import Callable, Iterator
 
-from .processes import Node, Program
+from support.process import Process
+
+from .node import Node
 from .readers import TOPIC, qos_of
 from .world import World
 
@@ -68,13 +70,13 @@ class Source:
         burst = Burst(self.node.call("send", numbers, size))
         return lambda: burst
 
-    def _triggered_burst(self, player: Program) -> Burst:
+    def _triggered_burst(self, player: Process) -> Burst:
         complaint = complaint_of(player)
         if complaint and not self.node.reported("sent"):
             return Burst([], complaint)
         return Burst(self.node.next("sent"), complaint)
 
-    def _play(self, topic: str, numbers: list[int], size: int) -> Program:
+    def _play(self, topic: str, numbers: list[int], size: int) -> Process:
         combination = self.combination
         bag = self.world.folder / "played.mcap"
         self.world.stock_library("write", str(bag), topic, size, numbers)
@@ -94,6 +96,6 @@ class Source:
         return self.world.shoal(self.world.robot, "play", str(bag), *options)
 
 
-def complaint_of(player: Program) -> str:
-    status, _ = player.finish()
-    return f"status {status}: {player.last_words()}" if status != 0 else ""
+def complaint_of(player: Process) -> str:
+    player.output()
+    return player.last_words() if player.exit_code() != 0 else ""

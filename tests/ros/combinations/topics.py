@@ -7,8 +7,7 @@ import time
 from . import model, payload, readers, troubles
 from .bystander import Bystander
 from .choices import BYTES
-from .model import Duty, Ledger, Phase, Promise
-from .processes import Fault
+from .model import Duty, Fault, Ledger, Phase, Promise
 from .readers import TOPIC, Reader, Subscription
 from .sources import Burst, Source
 from .world import World
@@ -77,9 +76,9 @@ class TopicRun:
         combination = self.combination
         may_refuse = model.may_refuse(combination, phase)
         if burst.complaint and not may_refuse and not model.is_short_of_memory(combination, phase):
-            raise Fault(f"the player has failed with {burst.complaint}")
+            raise Fault(f"the player has failed: {burst.complaint}")
         if burst.published != numbers and not may_refuse:
-            raise Fault(f"the source could not publish: {self.source.node.output().splitlines()[-1:]}")
+            raise Fault(f"the source could not publish: {self.source.node.errors().splitlines()[-1:]}")
         for later, number in enumerate(reversed(burst.published)):
             duty = model.duty(combination, phase, number, later)
             if burst.complaint and combination.is_player and duty is not Duty.FORBIDDEN:
@@ -183,7 +182,7 @@ class TopicRun:
         """`shoal why` has to know of a loss that the reader has counted."""
         if self.combination.reader_is_on_dds or not self.reader.lost():
             return
-        _, output = self.world.shoal(self.world.reader_host, "why", TOPIC, "--json").finish()
+        output = self.world.shoal(self.world.reader_host, "why", TOPIC, "--json").output()
         causes = [finding.get("cause") for finding in json.loads(output)["findings"]]
         if "lost" not in causes:
             raise Fault(f"the reader has lost {self.reader.lost()} messages, but `shoal why` finds only {causes}")

@@ -10,9 +10,12 @@ from typing import Any, Callable
 
 from scenes.network import Host, Link
 from support import device
+from support.process import Process
+from support.timing import wait
 
 from .choices import Combination
-from .processes import Fault, Node, Process, Program, wait
+from .model import Fault
+from .node import Node
 
 #: The quota that the size `over-quota` exceeds.
 QUOTA = "message=200K"
@@ -36,9 +39,9 @@ class World:
         self.processes: list[Process] = []
         #: The faults that do not end the combination.
         self.faults: list[str] = []
-        self.bag_tool: Program | None = None
+        self.bag_tool: Process | None = None
         #: Each running bridge, with its host and its command line.
-        self.bridges: dict[Program, tuple[Host, list[str]]] = {}
+        self.bridges: dict[Process, tuple[Host, list[str]]] = {}
 
     def open(self) -> None:
         combination = self.combination
@@ -74,7 +77,7 @@ class World:
                 bridge.check_runs()
             return missing()
 
-        wait(missing_with_bridges, self.options.patience)
+        wait(missing_with_bridges, self.options.patience, pauses=(0.004, 0.5))
 
     def repeat(self, attempt: Callable[[], None], has_worked: Callable[[], Any], failure: str) -> None:
         """Makes attempts at growing intervals until one has worked."""
@@ -103,13 +106,13 @@ class World:
         self.processes.append(node)
         return node
 
-    def start(self, host: Host, name: str, line: list[str]) -> Program:
+    def start(self, host: Host, name: str, line: list[str]) -> Process:
         variables = os.environ | self._variables(host)
-        program = Program(host.inside(*line), variables, self._log(name), self.options.patience)
+        program = Process.start(host.inside(*line), variables, self._log(name), self.options.patience)
         self.processes.append(program)
         return program
 
-    def shoal(self, host: Host, command: str, *arguments: str) -> Program:
+    def shoal(self, host: Host, command: str, *arguments: str) -> Process:
         return self.start(host, command, [self.options.shoal, command, *arguments])
 
     def stock_library(self, function: str, *arguments: Any) -> Any:
@@ -117,7 +120,7 @@ class World:
         if not self.bag_tool:
             line = ["env", "-C", str(Path(__file__).parents[1]), KEEP_HEAP, self.options.readers]
             self.bag_tool = self.start(self.robot, "mcap", [*line, "-m", "combinations.bags"])
-        return self.bag_tool.ask(json.dumps([function, *arguments]))
+        return self.bag_tool.ask([function, *arguments])
 
     def kill_bridge(self) -> Callable[[], None]:
         """Kills the bridge that is next to the reader, and returns the function that starts it again."""
@@ -137,13 +140,13 @@ class World:
         return dropped
 
     def is_logged(self, name: str, words: str) -> bool:
-        return any(name in line and words in line for bridge in self.bridges for line in bridge.output().splitlines())
+        return any(name in line and words in line for bridge in self.bridges for line in bridge.errors().splitlines())
 
     def check_bridges(self) -> None:
         for bridge in self.bridges:
             bridge.check_runs()
-            if "starts again" in bridge.output():
-                raise Fault(f"the worker of {bridge.log.name} was replaced")
+            if "starts again" in bridge.errors():
+                raise Fault(f"the worker of {bridge.label} was replaced")
 
     def _log(self, name: str) -> Path:
         return self.folder / f"{len(self.processes):02}-{name}.log"

@@ -4,26 +4,20 @@ import os
 import signal
 import subprocess
 import tempfile
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+
+from support.case import Skip
+from support.timing import PATIENCE, wait
 
 HERE = Path(__file__).resolve().parent
 TOOLS = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
 # How long anything may take on a busy machine, in seconds.
-LIMIT = 120
-
-
-class Unavailable(Exception):
-    """This machine cannot run the container."""
+LIMIT = 2 * PATIENCE
 
 
 def until(what: str, is_true: Callable[[], object]) -> None:
-    end = time.monotonic() + LIMIT
-    while not is_true():
-        if time.monotonic() > end:
-            raise AssertionError(f"waited in vain until {what}")
-        time.sleep(0.02)
+    wait(lambda: not is_true() and f"waited in vain until {what}", LIMIT)
 
 
 class Machine:
@@ -51,12 +45,12 @@ def control_group() -> Iterator[Path]:
     mounts = [line.split() for line in Path("/proc/mounts").read_text().splitlines()]
     top = next((mount[1] for mount in mounts if mount[2] == "cgroup2"), None)
     if top is None:
-        raise Unavailable("no cgroup2 is mounted")
+        raise Skip("no cgroup2 is mounted")
     own = Path("/proc/self/cgroup").read_text().rpartition("0::")[2].strip()
     try:
         group = Path(tempfile.mkdtemp(prefix="shoal-test-", dir=top + own))
     except OSError as error:
-        raise Unavailable("no control group can be created") from error
+        raise Skip("no control group can be created") from error
     try:
         yield group
     finally:
@@ -70,9 +64,9 @@ def boot(files: dict[str, str], mounts: dict[str, Path]) -> Iterator[Machine]:
     """Boots robot.target. `files` has the text of each new file, and `mounts` what is mounted at each path."""
     namespaces = ["unshare", "--mount", "--pid", "--net", "--ipc", "--uts", "--cgroup", "--kill-child"]
     if os.geteuid() != 0 or subprocess.run([*namespaces, "true"], env=TOOLS, capture_output=True).returncode != 0:
-        raise Unavailable("needs root, and the right to create namespaces")
+        raise Skip("needs root, and the right to create namespaces")
     if not Path("/usr/lib/systemd/systemd").exists():
-        raise Unavailable("systemd is not installed")
+        raise Skip("systemd is not installed")
     os.umask(0o022)
     with tempfile.TemporaryDirectory() as folder, control_group() as group:
         (Path(folder) / "layers").mkdir()

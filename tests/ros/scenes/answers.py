@@ -2,6 +2,8 @@
 import difflib
 import re
 
+from support.case import case
+
 from .network import Host, Link
 from .stage import Stage
 
@@ -34,12 +36,13 @@ COMMANDS = [
 INCIDENTAL = re.compile(r"GID:|Goal accepted with ID|waiting for service|.*WARN.*zenoh")
 
 
+@case("answers")
 def same_as_on_one_host(stage: Stage) -> None:
     a, b = stage.host("a", foreign=bool(stage.options.rmw)), stage.host("b")
     link = stage.link(a, b)
     stage.join(link)
     for robot in [stage.node(host, "robot.serve", f"/on_{host.name}", MAP) for host in (a, b)]:
-        robot.answer()
+        robot.expect()
     stage.note(f"host a runs {stage.variables(a)['RMW_IMPLEMENTATION']}")
     for home, away in ((a, b), (b, a)):
         compare_visitors(stage, link, home, away)
@@ -52,7 +55,7 @@ def compare_visitors(stage: Stage, link: Link, home: Host, away: Host) -> None:
     before, answers = link.carried(), []
     for host in (away, home):
         visitor = stage.node(host, "visitor.visit", f"visitor_{host.name}", f"/on_{home.name}", REPLY)
-        answers.append(visitor.answer())
+        answers.append(visitor.expect())
         visitor.finish()
     far, near = answers
     for name, expected in EXPECTED.items():

@@ -2,6 +2,8 @@
 import os
 import time
 
+from support.case import case
+
 from .network import Host, Link
 from .stage import PORT, Stage, own_memory
 
@@ -25,11 +27,11 @@ def visit(stage: Stage, robot: Host, number: int) -> None:
     link.plug()
     bridge = stage.bridge(laptop, connect=link)
     guest = stage.node(laptop, "churn.visit", number)
-    guest.answer()
+    guest.expect()
     if number % 3 == 0:
         guest.finish()
         stage.bridges.remove(bridge)
-        bridge.process.terminate()
+        bridge.terminate()
         bridge.finish()
     elif number % 3 == 1:
         stage.kill_bridge(bridge)
@@ -39,9 +41,10 @@ def visit(stage: Stage, robot: Host, number: int) -> None:
     guest.kill()
     stage.hosts.pop().close()
     for program in (bridge, guest):
-        program.close_pipes()
+        program.close()
 
 
+@case("churn", long=True)
 def peers_come_and_go(stage: Stage) -> None:
     robot = stage.host("robot")
     stage.bridge(robot, flags=[f"--listen=0.0.0.0:{PORT}", f"--link-timeout={PERIOD / 2}", f"--patience={PERIOD / 2}"])

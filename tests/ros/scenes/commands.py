@@ -1,10 +1,13 @@
 """Goals cross `shoal bridge` while links and bridges fail."""
 import time
 
+from support.case import case
+
 from .orders import GOALS_PER_FAULT, Orders
 from .stage import Stage
 
 
+@case("goals")
 def goals(stage: Stage) -> None:
     robot, laptop = stage.host("robot"), stage.host("laptop")
     link = stage.link(robot, laptop)

@@ -4,12 +4,15 @@ import re
 import signal
 import subprocess
 import time
-from pathlib import Path
 from typing import Any, Callable, Sequence
+
+from support import system
+from support.case import case
+from support.process import Process
+from support.timing import PATIENCE
 
 from . import answers
 from .network import Host, Link
-from .program import Program
 from .stage import Stage
 
 #: No other test uses this ID. `shoal why` and `doctor` of a parallel test would report the DDS nodes of its domain.
@@ -53,12 +56,12 @@ def running_link(stage: Stage, one: Host, other: Host) -> Link:
     link = stage.link(one, other)
     for host in link.ends:
         line = host.inside("ip", "link", "show", link.device)
-        stage.wait(lambda: b"state UP" not in subprocess.check_output(line, timeout=60) and "the link is down")
+        stage.wait(lambda: b"state UP" not in subprocess.check_output(line, timeout=PATIENCE) and "the link is down")
     return link
 
 
 def start_bridge(stage: Stage, host: Host, flags: Sequence[str] = (),
-                 variables: dict[str, str] | None = None) -> Program:
+                 variables: dict[str, str] | None = None) -> Process:
     stage.bridges.append(stage.start(host, "dds-bridge", [stage.options.dds_bridge, *flags], variables))
     return stage.bridges[-1]
 
@@ -84,19 +87,20 @@ def connect(publisher: Agent, subscriber: Agent, topic: str, qos: dict[str, Any]
     publisher.until(lambda count: count > 0, "matched", topic)
 
 
+@case("dds-answers")
 def same_answers(stage: Stage) -> None:
     """A visitor gets the same answers from a robot across the bridge as on the robot's own RMW."""
     robot, laptop, link = robot_and_laptop(stage)
     start_bridge(stage, robot)
     for node in [stage.node(host, "robot.serve", f"/on_{host.name}", answers.MAP) for host in (robot, laptop)]:
-        node.answer()
+        node.expect()
     stage.note(f"the laptop runs {stage.variables(laptop)['RMW_IMPLEMENTATION']}")
     reply = stage.options.reply << 20
     for home, away in ((robot, laptop), (laptop, robot)):
         before, found = link.carried(), []
         for host in (away, home):
             visitor = stage.node(host, "visitor.visit", f"visitor_{host.name}", f"/on_{home.name}", reply)
-            found.append({name: without_history(name, answer) for name, answer in visitor.answer().items()})
+            found.append({name: without_history(name, answer) for name, answer in visitor.expect().items()})
             visitor.finish()
             stage.say(f"the visitor on {host.name} is done")
         remote, local = found
@@ -130,6 +134,7 @@ def compare_commands(stage: Stage, home: Host, away: Host) -> None:
     stage.note(f"{len(answers.COMMANDS)} commands of ros2")
 
 
+@case("dds-faults")
 def faults(stage: Stage) -> None:
     """Kills the bridge and cuts the link. Latched values change meanwhile, and commands of depth 1 are replaced."""
     robot, laptop, link = robot_and_laptop(stage)
@@ -169,7 +174,7 @@ def faults(stage: Stage) -> None:
             stage.say(f"kill {fault + 1}")
             worker = stage.status(robot)
             stage.kill_bridge(bridge)
-            stage.wait(lambda: [status for status in worker if is_running(status["worker_pid"])])
+            stage.wait(lambda: [status for status in worker if system.is_running(status["worker_pid"])])
             change_values(value)
             bridge = start_bridge(stage, robot)
         else:
@@ -195,13 +200,7 @@ def faults(stage: Stage) -> None:
                f"{len(waits) - kills} outages, recovered within {max(waits[kills:]):.1f} s")
 
 
-def is_running(pid: int) -> bool:
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0] != "Z"
-    except OSError:
-        return False
-
-
+@case("dds-qos")
 def qos_and_rules(stage: Stage) -> None:
     """Late joiners, short-lived publishers, liveliness, slow readers, rules, limits and a namespace."""
     robot, laptop, link = robot_and_laptop(stage)
@@ -226,7 +225,7 @@ def qos_and_rules(stage: Stage) -> None:
     stage.wait(lambda: "/read" not in crossed(stage, robot) and "the status does not count /read")
     stage.check("/unread" not in crossed(stage, robot), "a topic without a reader on DDS has crossed")
 
-    bridge.process.terminate()
+    bridge.terminate()
     stage.bridges.remove(bridge)
     bridge.finish()
     remote.expect(["/laptop"], "nodes")
@@ -288,14 +287,14 @@ def check_liveliness(one: Agent, other: Agent, link: Link) -> None:
     other.expect(1, "alive", automatic)
 
 
-def check_shared_liveliness(local: Agent, remote: Agent, bridge: Program) -> None:
+def check_shared_liveliness(local: Agent, remote: Agent, bridge: Process) -> None:
     """The bridge warns if one of two DDS publishers loses its liveliness."""
     connect(remote, local, "/shared", {"lease": 1, "manual": True})
     send(remote, local, "/shared", 1)
     remote.do("advertise", "/shared", {"lease": 1, "manual": True})
     remote.do("keep_asserting", "/shared", True)
     warning = '"/shared": one of several DDS publishers has lost its liveliness'
-    local.stage.wait(lambda: warning not in Path(bridge.log).read_text(errors="replace") and f"no line has {warning}")
+    local.stage.wait(lambda: warning not in bridge.errors() and f"no line has {warning}")
 
 
 def check_one_copy(one: Agent, other: Agent, link: Link) -> None:
@@ -321,11 +320,11 @@ def check_stopped_reader(local: Agent, remote: Agent, viewer: Agent) -> None:
     connect(local, viewer, "/log", {"keep_all": True})
     connect(local, remote, "/other", {})
     send(local, viewer, "/log", 0)
-    viewer.program.process.send_signal(signal.SIGSTOP)
+    viewer.program.signal(signal.SIGSTOP)
     # The history of a Fast DDS writer is full with 5,000 messages.
     local.do("publish", "/log", *range(1, 5500))
     send(local, remote, "/other", 1)
-    viewer.program.process.send_signal(signal.SIGCONT)
+    viewer.program.signal(signal.SIGCONT)
     viewer.until(lambda received: received == [list(range(5500))], "received", "/log")
     viewer.program.finish()
 
@@ -334,6 +333,7 @@ def crossed(stage: Stage, host: Host) -> list[str]:
     return [topic["name"] for status in stage.status(host) for topic in status["topics"]]
 
 
+@case("dds-bridges")
 def several_bridges(stage: Stage) -> None:
     """Two robots with a DDS bridge each, two bridges on one robot, and Zenoh bridges between the same two robots."""
     hosts = [stage.host("a"), stage.host("b")]
@@ -371,7 +371,7 @@ def several_bridges(stage: Stage) -> None:
 
     wait_for(hosts[0], "standby", [False, True])
     check_once(100)
-    first.process.terminate()
+    first.terminate()
     stage.bridges.remove(first)
     first.finish()
     wait_for(hosts[1], "humble_participants", [1])

@@ -1,6 +1,8 @@
 """Endpoints come and go while `shoal bridge --dds` serves others of the same name."""
 import time
 
+from support.case import case
+
 from .dds import LATCHED, Agent, connect, robot_and_laptop, send, start_bridge
 from .network import Link
 from .stage import Stage
@@ -11,6 +13,7 @@ MAP = 2_000_000
 MAX_AGE = 0.5
 
 
+@case("dds-changes")
 def endpoints_come_and_go(stage: Stage) -> None:
     robot, laptop, link = robot_and_laptop(stage)
     start_bridge(stage, robot, ["--topic", f"/command,max-age={MAX_AGE}"])

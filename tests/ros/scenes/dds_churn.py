@@ -5,6 +5,8 @@ import statistics
 import time
 from typing import NamedTuple
 
+from support.case import case
+
 from .dds import LATCHED, Agent, robot_and_laptop, start_bridge
 from .stage import Stage, own_memory
 
@@ -29,6 +31,7 @@ def usage(pid: int) -> Usage:
     return Usage(len(os.listdir(f"/proc/{pid}/task")), len(os.listdir(f"/proc/{pid}/fd")), own_memory(pid))
 
 
+@case("dds-churn", long=True)
 def peers_come_and_go(stage: Stage) -> None:
     robot, laptop, _ = robot_and_laptop(stage)
     start_bridge(stage, robot)

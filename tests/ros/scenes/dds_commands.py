@@ -2,6 +2,8 @@
 import itertools
 from pathlib import Path
 
+from support.case import case
+
 from .dds import LATCHED, Agent, connect, robot_and_laptop, running_link, send, start_bridge
 from .network import Host, Link
 from .stage import Stage
@@ -14,6 +16,7 @@ FIXED_GUID = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Pro
 <rtps><prefix>01.0f.01.02.03.04.05.06.07.08.09.0a</prefix></rtps></participant></profiles>"""
 
 
+@case("dds-commands")
 def commands(stage: Stage) -> None:
     robot, base_host, _ = robot_and_laptop(stage)
     local, base = Agent(stage, robot, "robot"), Agent(stage, base_host, "base")
@@ -48,12 +51,12 @@ def check_old_command(local: Agent, base: Agent) -> None:
         local.do("publish", "/arm", run)
         base.until(lambda got: run in got[0], "received", "/arm")
         if run < 3:
-            bridge.process.terminate()
+            bridge.terminate()
             stage.bridges.remove(bridge)
             bridge.finish()
     got = base.do("received", "/arm")
     stage.check(got == [[1, 2, 3]], f"the volatile subscription has received {got}")
-    log = Path(bridge.log).read_text(errors="replace")
+    log = bridge.errors()
     stage.check("the previous bridge has ended about" in log, "the bridge has not logged for how long none has run")
     viewer.program.finish()
 

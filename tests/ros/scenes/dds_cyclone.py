@@ -5,10 +5,11 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from support.case import Skip
+from support.case import Skip, case
+from support.process import Process
+from support.timing import PATIENCE
 
 from .dds import DOMAIN, LATCHED, Agent, robot_and_laptop, start_bridge
-from .program import Program
 from .stage import Stage
 
 SOURCE = Path(__file__).parents[2] / "c/cyclone"
@@ -16,6 +17,7 @@ IDLC = "/usr/bin/idlc"
 NUMBERS = list(range(1, 501))
 
 
+@case("dds-cyclone")
 def plain_peer(stage: Stage) -> None:
     """Topics, latched values and calls cross in both directions, also after a restart of the bridge."""
     program = build(stage.options.logs)
@@ -45,15 +47,15 @@ def build(folder: str) -> str:
     """Compiles the peer, and returns its path."""
     if not os.path.exists(IDLC):
         raise Skip("Cyclone DDS is missing: apt-get install cyclonedds-dev cyclonedds-tools")
-    subprocess.run([IDLC, SOURCE / "types.idl"], cwd=folder, check=True, timeout=120)
+    subprocess.run([IDLC, SOURCE / "types.idl"], cwd=folder, check=True, timeout=PATIENCE)
     # Debian's headers of Cyclone DDS include those of iceoryx.
     includes = [f"-isystem{path}" for path in glob.glob("/usr/include/iceoryx/v*")]
     line = ["gcc", "-Wall", "-Wextra", "-Werror", "-I.", *includes, str(SOURCE / "peer.c"), "types.c", "-lddsc"]
-    subprocess.run([*line, "-o", "peer"], cwd=folder, check=True, timeout=120)
+    subprocess.run([*line, "-o", "peer"], cwd=folder, check=True, timeout=PATIENCE)
     return os.path.join(folder, "peer")
 
 
-def expect(stage: Stage, peer: Program, request: Any, expected: int) -> None:
+def expect(stage: Stage, peer: Process, request: Any, expected: int) -> None:
     """Repeats the request until the peer's answer is right."""
     def missing() -> str:
         answer = peer.ask(request)

@@ -1,10 +1,13 @@
 """`shoal bridge --dds --forward` connects DDS with the network of a Zenoh bridge."""
 import itertools
 
+from support.case import case
+
 from .dds import LATCHED, Agent, connect, robot_and_laptop, send, start_bridge
 from .stage import Stage
 
 
+@case("dds-forward")
 def forward(stage: Stage) -> None:
     """With --forward, the robot connects the laptop on DDS with a console that it reaches over Zenoh."""
     robot, laptop, _ = robot_and_laptop(stage)

@@ -1,6 +1,7 @@
 """Goals cross `shoal bridge --dds` in both directions, while the link is cut and the bridge is killed."""
 import time
-from pathlib import Path
+
+from support.case import case
 
 from .dds import robot_and_laptop, start_bridge
 from .network import Host
@@ -24,6 +25,7 @@ def both_directions(stage: Stage, robot: Host, laptop: Host) -> list[Orders]:
     return both
 
 
+@case("dds-goals")
 def goals(stage: Stage) -> None:
     robot, laptop, link = robot_and_laptop(stage)
     bridge = start_bridge(stage, robot)
@@ -61,10 +63,11 @@ def goals(stage: Stage) -> None:
             stage.check(status == CANCELED, f"the held {orders.name} goal has the status {status}")
 
     outward.check()
-    logs = [Path(it.log).read_text(errors="replace") for it in stage.programs if "dds-bridge" in Path(it.log).name]
+    logs = [it.errors() for it in stage.processes if "dds-bridge" in it.label]
     inward.check(lost_results="".join(logs).count("was lost, and gets the status UNKNOWN"))
 
 
+@case("dds-one-way")
 def one_way_outage(stage: Stage) -> None:
     """The laptop stops hearing the robot, so the lease ends only there. Both clients still get an answer."""
     robot, laptop, link = robot_and_laptop(stage)
@@ -83,6 +86,6 @@ def one_way_outage(stage: Stage) -> None:
     stage.check(status == SUCCEEDED, f"the goal that has ended during the outage has the status {status}")
     answers = inward.client.ask("answers")
     stage.check(answers == {"accepted": False, "canceling": 0, "status": UNKNOWN}, f"lost requests have got {answers}")
-    log = Path(bridge.log).read_text(errors="replace")
+    log = bridge.errors()
     stage.check("during an interruption" in log, "the bridge has not logged the interruption")
     stage.note("a result is fetched again; a lost goal, cancel and request for a result are answered")

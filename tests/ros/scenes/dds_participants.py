@@ -1,6 +1,8 @@
 """`shoal bridge --dds` spreads many nodes over several participants, and replaces participants while it runs."""
 from pathlib import Path
 
+from support.case import case
+
 from .dds import LATCHED, Agent, connect, repeat_until_received, robot_and_laptop, running_link, send, start_bridge
 from .stage import Stage
 
@@ -16,6 +18,7 @@ INTERFACES = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Pro
 <userTransports><transport_id>listed</transport_id></userTransports></rtps></participant></profiles>"""
 
 
+@case("dds-participants")
 def several_and_replaced(stage: Stage) -> None:
     robot, base_host, _ = robot_and_laptop(stage)
     profile = Path(stage.options.logs, "interfaces.xml")
@@ -23,7 +26,7 @@ def several_and_replaced(stage: Stage) -> None:
     start_bridge(stage, robot, variables={"FASTRTPS_DEFAULT_PROFILES_FILE": str(profile)})
     first, base = Agent(stage, robot, "first"), Agent(stage, base_host, "base")
     connect(first, base, "/early", {})
-    stage.node(robot, "crowd.stand", "robot", "nowhere", list(range(CROWD))).answer()
+    stage.node(robot, "crowd.stand", "robot", "nowhere", list(range(CROWD))).expect()
     stage.wait(lambda: (found := own_participants(base)) != 3 and f"the bridge has {found} participants")
     workers = stage.workers()
 

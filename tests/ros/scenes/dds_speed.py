@@ -1,4 +1,4 @@
-"""Measures `shoal bridge --dds`. The scenes report their figures, and do not judge them."""
+"""Measures `shoal bridge --dds`."""
 import json
 import os
 import signal
@@ -8,9 +8,11 @@ from functools import partial
 from pathlib import Path
 from typing import Callable
 
+from support.case import ALONE, case
+from support.process import Process
+
 from .dds import Agent, crossed, robot_and_laptop, running_link, start_bridge
 from .network import Host
-from .program import Program
 from .speed import LEAST_RATE, MOST_LATENCY, ROWS, Row
 from .stage import Stage, own_memory
 
@@ -27,7 +29,7 @@ PEERS = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Profiles
 </initialPeersList></builtin></rtps></participant></profiles>"""
 
 
-def start_role(stage: Stage, host: Host, role: str, row: Row) -> Program:
+def start_role(stage: Stage, host: Host, role: str, row: Row) -> Process:
     """Starts a role of the benchmark's program `compare`."""
     job = {"rmw": stage.library(host), "domain": stage.domain, "size": row.size, "seconds": stage.options.seconds,
            "count": row.batch, "keep_all": row.batch > 0, "depth": 10, "peers": 1, "rate": RATE, "index": 0,
@@ -42,8 +44,8 @@ def measure(stage: Stage, hosts: tuple[Host, Host], row: Row, figure: str,
             prepare: Callable[[], None] = lambda: None) -> float:
     roles = ("window-sender", "window-receiver") if row.batch else ("ping", "pong")
     first, second = [start_role(stage, host, role, row) for host, role in zip(hosts, roles)]
-    first.answer()
-    second.answer()
+    first.expect()
+    second.expect()
     prepare()
     second.tell()
     found = first.ask()
@@ -53,6 +55,7 @@ def measure(stage: Stage, hosts: tuple[Host, Host], row: Row, figure: str,
     return float(found[figure])
 
 
+@case("dds-speed", cores=ALONE)
 def compared_with_dds(stage: Stage) -> None:
     """A node behind the bridge and a node on DDS, compared with two nodes on DDS. Both pairs use UDP."""
     robot, laptop, _ = robot_and_laptop(stage)
@@ -65,18 +68,19 @@ def compared_with_dds(stage: Stage) -> None:
                   for _ in range(stage.options.rounds)]
         own, other = map(statistics.median, zip(*rounds))
         met = own >= LEAST_RATE * other if row.batch else own <= MOST_LATENCY * other
-        stage.report(f"{row.name:32}{own:11.1f}{other:11.1f}{own / other:7.2f}  {'met' if met else 'MISSED'}")
+        stage.report_target(met, f"{row.name:32}{own:11.1f}{other:11.1f}{own / other:7.2f}")
     stage.note(f"medians of {stage.options.rounds} rounds of {stage.options.seconds} s")
 
 
+@case("dds-nodes", cores=ALONE)
 def many_nodes(stage: Stage) -> None:
     """How long the bridge needs to show many local nodes on DDS, and how much memory."""
     robot, laptop, link = robot_and_laptop(stage)
     count = stage.options.nodes
     crowd = stage.node(robot, "crowd.stand", "robot", "laptop", list(range(count)))
     observer = stage.node(laptop, "crowd.stand", "laptop", "robot", [0])
-    crowd.answer()
-    observer.answer()
+    crowd.expect()
+    observer.expect()
     start, before = time.monotonic(), link.carried()
     start_bridge(stage, robot)
     stage.wait(lambda: (seen := observer.ask("graph")) != {"nodes": count, "services": count} and f"DDS has {seen}")
@@ -90,8 +94,8 @@ def many_nodes(stage: Stage) -> None:
 def paced_latency(stage: Stage, host: Host, row: Row, prepare: Callable[[], None]) -> float:
     """The p99 one-way latency of messages at a fixed rate."""
     source, sink = [start_role(stage, host, role, row) for role in ("source", "sink")]
-    source.answer()
-    sink.answer()
+    source.expect()
+    sink.expect()
     sink.ask()
     prepare()
     source.ask()
@@ -109,15 +113,16 @@ def with_stopped_viewer(stage: Stage, hosts: tuple[Host, Host], topic: str,
     def watch_and_stop() -> None:
         viewer.do("watch", topic, {"depth": 10})
         stage.wait(lambda: not any(status["remote_nodes"] for status in stage.status(robot)) and "no viewer")
-        viewer.program.process.send_signal(signal.SIGSTOP)
+        viewer.program.signal(signal.SIGSTOP)
     figure = run(watch_and_stop)
     stage.wait(lambda: topic not in crossed(stage, robot) and "the bridge has sent nothing to the viewer")
-    viewer.program.process.send_signal(signal.SIGCONT)
+    viewer.program.signal(signal.SIGCONT)
     viewer.program.finish()
     stage.wait(lambda: any(status["remote_nodes"] for status in stage.status(robot)) and "the viewer stays")
     return figure
 
 
+@case("dds-viewer-speed", cores=ALONE)
 def stopped_viewer(stage: Stage) -> None:
     """The latency between two local nodes, without a DDS reader of their topic and with one that is stopped."""
     robot, laptop, _ = robot_and_laptop(stage)
@@ -128,6 +133,6 @@ def stopped_viewer(stage: Stage) -> None:
             rounds = [(run(lambda: None), with_stopped_viewer(stage, (robot, laptop), topic, run))
                       for _ in range(stage.options.rounds)]
             alone, watched = map(statistics.median, zip(*rounds))
-            stage.report(f"p99 of {row.size} B, {name}: {alone:.1f} µs alone, {watched:.1f} µs with a stopped viewer  "
-                         f"{'met' if watched < 1.1 * alone else 'MISSED'}")
+            figures = f"p99 of {row.size} B, {name}: {alone:.1f} µs alone, {watched:.1f} µs with a stopped viewer"
+            stage.report_target(watched < 1.1 * alone, figures)
     stage.note(f"medians of {stage.options.rounds} rounds of {stage.options.seconds} s")

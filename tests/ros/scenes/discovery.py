@@ -3,9 +3,10 @@ import time
 from typing import NamedTuple
 
 from support import system
+from support.case import ALONE, case
+from support.process import Process
 
 from .network import Host, Link
-from .program import Program
 from .stage import Stage, own_memory
 
 NODES_IN_A_PROCESS = 50
@@ -22,6 +23,7 @@ class Row(NamedTuple):
     foreign: bool = False
 
 
+@case("discovery", cores=ALONE)
 def grows_with_what_is_shared(stage: Stage) -> None:
     many = stage.options.nodes
     assert many >= 5 * FEW, f"--nodes has to be at least {5 * FEW}"
@@ -42,7 +44,7 @@ def measure(stage: Stage, row: Row) -> int:
     link = stage.link(a, b)
     crowds = {a: crowd(stage, a, b, row.nodes), b: crowd(stage, b, a, row.nodes)}
     for process in crowds[a] + crowds[b]:
-        process.answer()
+        process.expect()
     before = {host: host.shared_memory() for host in crowds}
     bridges = stage.join(link, row.flags)
     seconds = stage.wait(lambda: missing(crowds[a], row) or missing(crowds[b], row))
@@ -62,12 +64,12 @@ def measure(stage: Stage, row: Row) -> int:
     return carried
 
 
-def crowd(stage: Stage, host: Host, other: Host, nodes: int) -> list[Program]:
+def crowd(stage: Stage, host: Host, other: Host, nodes: int) -> list[Process]:
     return [stage.node(host, "crowd.stand", host.name, other.name, list(range(nodes))[first:first + NODES_IN_A_PROCESS])
             for first in range(0, nodes, NODES_IN_A_PROCESS)]
 
 
-def missing(processes: list[Program], row: Row) -> str:
+def missing(processes: list[Process], row: Row) -> str:
     """Says how the view of one host differs from exactly what is shared."""
     heard = sorted(number for process in processes for number in process.ask("heard"))
     if heard != list(range(FEW if row.flags else row.nodes)):

@@ -1,10 +1,13 @@
 """Links and bridges fail under load. Reliable and latched topics have to stay complete, once and in order."""
 import time
 
+from support.case import case
+
 from .load import Load
 from .stage import Stage
 
 
+@case("link-down")
 def link_down(stage: Stage) -> None:
     hosts = [stage.host("a"), stage.host("b")]
     link = stage.link(*hosts)
@@ -25,6 +28,7 @@ def link_down(stage: Stage) -> None:
     load.check_drops()
 
 
+@case("killed")
 def killed(stage: Stage) -> None:
     """Kills the bridge that listens, then the one that connects, then both."""
     a, b = stage.host("a"), stage.host("b")
@@ -47,6 +51,7 @@ def killed(stage: Stage) -> None:
     load.finish()
 
 
+@case("two-bridges")
 def two_bridges(stage: Stage) -> None:
     """One host has two bridges. Each of them is killed in turn, and the other has to carry everything."""
     a, b = stage.host("a"), stage.host("b")
@@ -68,6 +73,7 @@ def two_bridges(stage: Stage) -> None:
     load.finish()
 
 
+@case("ring")
 def ring(stage: Stage) -> None:
     """Three hosts. While one link is cut, its messages have to go through the third host."""
     hosts = [stage.host(name) for name in "abc"]

@@ -1,8 +1,10 @@
 """Large graphs and many robots lose their links again and again. Traffic has to be current soon, and memory flat."""
 import time
 
+from support.case import ALONE, case
+from support.process import Process
+
 from .network import Host, Link
-from .program import Program
 from .stage import Stage, own_memory
 
 NODES_IN_A_PROCESS = 50
@@ -16,6 +18,7 @@ CURRENT = 5
 GROWTH, SLACK = 1.2, 8e6
 
 
+@case("crowded", cores=ALONE)
 def crowded(stage: Stage) -> None:
     """Two hosts with many nodes."""
     a, b = stage.host("a"), stage.host("b")
@@ -25,6 +28,7 @@ def crowded(stage: Stage) -> None:
     outlast(stage, [link], start(stage, a, [b], nodes) + start(stage, b, [a], nodes), nodes)
 
 
+@case("robots", timed=True)
 def robots(stage: Stage) -> None:
     """Each robot has a link to one console, and reads only the console. All links fail together."""
     console = stage.host("console")
@@ -37,13 +41,13 @@ def robots(stage: Stage) -> None:
     outlast(stage, links, processes, len(links) * NODES_OF_A_ROBOT)
 
 
-def start(stage: Stage, host: Host, others: list[Host], nodes: int) -> list[Program]:
+def start(stage: Stage, host: Host, others: list[Host], nodes: int) -> list[Process]:
     names, numbers = [other.name for other in others], list(range(nodes))
     shares = [numbers[first:first + NODES_IN_A_PROCESS] for first in range(0, nodes, NODES_IN_A_PROCESS)]
     return [stage.node(host, "fleet.chatter", host.name, names, share, TOPICS_OF_A_NODE) for share in shares]
 
 
-def until_current(stage: Stage, processes: list[Program]) -> float:
+def until_current(stage: Stage, processes: list[Process]) -> float:
     since = time.monotonic()
 
     def late() -> str:
@@ -61,9 +65,9 @@ def until_graphs_are_whole(stage: Stage, nodes: int) -> None:
     stage.wait(missing)
 
 
-def outlast(stage: Stage, links: list[Link], processes: list[Program], remote_nodes: int) -> None:
+def outlast(stage: Stage, links: list[Link], processes: list[Process], remote_nodes: int) -> None:
     for process in processes:
-        process.answer()
+        process.expect()
     until_current(stage, processes)
     workers, waits, memories = stage.workers(), [], []
     for outage in range(stage.options.outages):
@@ -81,6 +85,6 @@ def outlast(stage: Stage, links: list[Link], processes: list[Program], remote_no
     for worker, sizes in zip(workers, zip(*memories)):
         early, late = max(sizes[:third + 1]), max(sizes[-third - 1:])
         stage.check(late <= GROWTH * early + SLACK, f"the bridge {worker} has grown from {early} to {late} bytes")
-    verdict = "met" if max(waits) <= CURRENT else "MISSED"
-    stage.note(f"{len(waits)} outages of {stage.options.down} s, current within {max(waits):.1f} s ({verdict}); "
+    stage.target(max(waits) <= CURRENT, f"current within {max(waits):.1f} s, target {CURRENT} s")
+    stage.note(f"{len(waits)} outages of {stage.options.down} s; "
                f"the largest bridge went from {max(memories[0]) / 1e6:.0f} to {max(memories[-1]) / 1e6:.0f} MB")

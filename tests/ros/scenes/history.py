@@ -1,9 +1,12 @@
 """A large latched history crosses a slow link, while live messages go there and back."""
+from support.case import IS_LONG, case
+
 from .stage import Stage
 
 MEGABITS = 8
 
 
+@case("slow-history")
 def does_not_hold_live_data(stage: Stage) -> None:
     """Counts the bytes that the link carries during one round trip. If a live message had to wait behind the history,
     these would be nearly all of it."""
@@ -12,9 +15,9 @@ def does_not_hold_live_data(stage: Stage) -> None:
     link.limit(MEGABITS)
     stage.join(link)
     size = stage.options.history * 1_000_000
-    for pieces in (100,) if stage.options.short else (100, 1):
-        stage.node(a, "history.keep", pieces, size // pieces).answer()
-        found = stage.node(b, "history.fetch", pieces, link.device).answer()
+    for pieces in (100, 1) if IS_LONG else (100,):
+        stage.node(a, "history.keep", pieces, size // pieces).expect()
+        found = stage.node(b, "history.fetch", pieces, link.device).expect()
         whole = [[0, number, size // pieces] for number in range(pieces)]
         stage.check(found["history"] == whole, f"a history of {pieces} messages came as {found['history']}")
         figures = (f"a live message waited for up to {found['bytes'] / 1e6:.2f} MB ({found['seconds']:.2f} s) "

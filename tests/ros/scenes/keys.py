@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from support.case import Skip
+from support.case import Skip, case
+from support.process import Process
 
 from . import dds
 from .network import Host
-from .program import Program
 from .stage import Stage
 
 Pairs = list[list[int]]
@@ -162,7 +162,7 @@ def why(stage: Stage, host: Host, topic: str, variables: dict[str, str]) -> str:
     return json.dumps(json.loads(done.stdout))
 
 
-def start_bare_bridge(stage: Stage, host: Host) -> Program:
+def start_bare_bridge(stage: Stage, host: Host) -> Process:
     """A DDS bridge without installed definitions, which can learn keys only from the nodes."""
     variables = {"AMENT_PREFIX_PATH": stage.options.logs}
     stage.bridges.append(stage.start(host, "dds-bridge", [stage.options.dds_bridge], variables))
@@ -181,7 +181,7 @@ def a_missing_definition_is_reported(stage: Stage, robot: Host, native: Agent) -
     stage.wait(lambda: "has a key on DDS" not in (said := why(stage, robot, topic, bare)) and f"`why` says {said}")
     recorder.kill()
     stage.bridges.remove(bridge)
-    bridge.process.terminate()
+    bridge.terminate()
     bridge.finish()
 
 
@@ -195,7 +195,7 @@ def bags_keep_keys(stage: Stage, talker: Agent, listener: Agent) -> None:
     talker.expect(1, "matched", topic)
     live = [[1, value] for value in range(60, 90)]
     talker.do("publish", topic, live)
-    recorder.process.send_signal(signal.SIGINT)
+    recorder.signal(signal.SIGINT)
     recorder.finish()
     stage.check(any(b"@key string key" in file.read_bytes() for file in bag.glob("*.mcap")), "the bag has no @key")
     for name, depth in (("all", 100), ("newest", 1)):
@@ -213,6 +213,7 @@ def require_keys() -> None:
         raise Skip("keys need Kilted or newer: `cargo xtask test kilted` runs this scene")
 
 
+@case("dds-keys")
 def as_on_fast_dds(stage: Stage) -> None:
     require_keys()
     robot, laptop, _ = dds.robot_and_laptop(stage)
@@ -239,6 +240,7 @@ def as_on_fast_dds(stage: Stage) -> None:
     stage.note("both directions of the DDS bridge")
 
 
+@case("keys")
 def across_zenoh(stage: Stage) -> None:
     require_keys()
     robot, console = stage.host("robot"), stage.host("console")

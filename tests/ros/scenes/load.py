@@ -43,7 +43,7 @@ class Load:
         self.nodes = {name: stage.node(host, "load.talk", name, sorted(self.hosts.keys() - {name}), *sizes)
                       for name, host in self.hosts.items()}
         for node in self.nodes.values():
-            node.answer()
+            node.expect()
         self.flows("begin")
         self.catch_up()
 
@@ -86,7 +86,7 @@ class Load:
         nodes = {name: self.stage.node(host, "load.join_late",
                                        {flow.topic(): flow.sent - 1 for flow in flows if flow.reader == name})
                  for name, host in self.hosts.items()}
-        received = {name: node.answer() for name, node in nodes.items()}
+        received = {name: node.expect() for name, node in nodes.items()}
         for flow in flows:
             late = flow._replace(runs=received[flow.reader][flow.topic()])
             history = [max(0, flow.sent - depths[flow.kind]), flow.sent - 1]

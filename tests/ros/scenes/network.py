@@ -12,6 +12,7 @@ from typing import Sequence
 
 from support import system
 from support.case import Skip
+from support.timing import PATIENCE
 
 CLONE_NEWNET = 0x40000000
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
@@ -51,14 +52,14 @@ class Host:
         return ["nsenter", f"--target={self.pid}", "--net", "--mount", *words]
 
     def configure(self, line: str) -> None:
-        subprocess.run(self.inside(*line.split()), check=True, timeout=60)
+        subprocess.run(self.inside(*line.split()), check=True, timeout=PATIENCE)
 
     def shared_memory(self) -> int:
         """The bytes in its /dev/shm."""
         return shutil.disk_usage(f"/proc/{self.pid}/root/dev/shm").used
 
     def close(self) -> None:
-        self.holder.communicate(timeout=60)
+        self.holder.communicate(timeout=PATIENCE)
 
 
 class Link:
@@ -83,7 +84,8 @@ class Link:
         descriptors = [os.open("/dev/net/tun", os.O_RDWR) for _ in self.ends]
         for host, descriptor in zip(self.ends, descriptors):
             fcntl.ioctl(descriptor, TUNSETIFF, struct.pack("16sH22x", self.device.encode(), IFF_TUN | IFF_NO_PI))
-            subprocess.run(["ip", "link", "set", "dev", self.device, "netns", str(host.pid)], check=True, timeout=60)
+            subprocess.run(["ip", "link", "set", "dev", self.device, "netns", str(host.pid)], check=True,
+                           timeout=PATIENCE)
         self._bring_up()
         return descriptors
 

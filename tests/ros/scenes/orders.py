@@ -1,8 +1,8 @@
 """An action client and its server, and what has to hold for their goals."""
 import re
-from pathlib import Path
 
-from .program import Program
+from support.process import Process
+
 from .stage import Stage
 
 GOALS_PER_FAULT = 10
@@ -17,7 +17,7 @@ REJECTED = -1
 class Orders:
     """Every second goal runs until it is canceled. The client repeats only a rejected cancel."""
 
-    def __init__(self, stage: Stage, name: str, client: Program, server: Program) -> None:
+    def __init__(self, stage: Stage, name: str, client: Process, server: Process) -> None:
         self.stage, self.name, self.client, self.server = stage, name, client, server
         self.latest = range(0)
         self.arrivals = 0
@@ -38,9 +38,9 @@ class Orders:
         left = sorted(set(self.latest) - set(self.results()))
         return f"the {self.name} goals {left} have no result" if left else ""
 
-    def missing_after_restart(self, bridge: Program) -> str:
+    def missing_after_restart(self, bridge: Process) -> str:
         """The client's bridge may be killed between taking a request and recording it. The next one counts those."""
-        log = Path(bridge.log).read_text(errors="replace")
+        log = bridge.errors()
         lost = sum(map(int, re.findall(r"(\d+) requests to .* client no longer has them", log)))
         is_explained = len(set(self.latest) - set(self.results())) <= lost and self.has_seen_a_new_server()
         return "" if is_explained else self.missing()

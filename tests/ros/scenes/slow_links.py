@@ -2,6 +2,8 @@
 import time
 from typing import Any, Callable
 
+from support.case import ALONE, case
+
 from .dds import robot_and_laptop, running_link, start_bridge
 from .network import Link
 from .stage import Stage
@@ -18,6 +20,7 @@ CABLE_TARGET = 2
 StartBridges = Callable[[Link, Link], None]
 
 
+@case("slow-link", cores=ALONE)
 def across_zenoh(stage: Stage) -> None:
     def start(radio: Link, cable: Link) -> None:
         robot = radio.ends[0]
@@ -28,6 +31,7 @@ def across_zenoh(stage: Stage) -> None:
     beside_a_camera(stage, start)
 
 
+@case("dds-slow-link", cores=ALONE)
 def across_dds(stage: Stage) -> None:
     def start(radio: Link, _: Link) -> None:
         start_bridge(stage, radio.ends[0])
@@ -60,7 +64,7 @@ def control(stage: Stage, megabits: int) -> float:
     stage.node(robot, "radio.send", "camera", RATE, 0, True)
     wait_for_images(stage, radio)
     stage.node(robot, "radio.send", "driver", RATE, 1, False)
-    ages = base.answer()["ages"]
+    ages = base.expect()["ages"]
     stage.close()
     return p99(ages)
 
@@ -75,7 +79,7 @@ def bridged(stage: Stage, megabits: int, start_bridges: StartBridges) -> tuple[A
     stage.node(robot, "radio.send", "robot", RATE, 2, True)
     wait_for_images(stage, radio)
     begun, before = time.monotonic(), radio.carried()
-    found = base.answer(), viewer.answer()
+    found = base.expect(), viewer.expect()
     carried = 8e-6 * (radio.carried() - before) / (time.monotonic() - begun)
     stage.note(f"{found[1]['images']} images, {carried:.1f} Mbit/s in both directions together")
     stage.stop_bridges()
@@ -95,5 +99,5 @@ def beside_a_camera(stage: Stage, start_bridges: StartBridges) -> None:
             late = [(number, round(age * 1e3)) for number, age in zip(found["numbers"], found["ages"]) if age > target]
             stage.say(f"the first late commands, with their ages in ms: {late[:30]}")
             age = p99(found["ages"])
-            verdict = "" if age <= target else " MISSED"
-            stage.note(f"{megabits} Mbit/s, {name}: p99 age {age * 1e3:.1f} ms, target {target * 1e3:.1f} ms{verdict}")
+            figures = f"{megabits} Mbit/s, {name}: p99 age {age * 1e3:.1f} ms, target {target * 1e3:.1f} ms"
+            stage.report_target(age <= target, figures)

@@ -1,10 +1,12 @@
 """Round trips and rates between two hosts: through two bridges, and on the other RMW through its two routers.
 
-The nodes are roles of the benchmark's program `compare`. The scene reports its figures and does not judge them."""
+The nodes are roles of the benchmark's program `compare`. Without another RMW there is no target."""
 import itertools
 import json
 import statistics
 from typing import NamedTuple
+
+from support.case import ALONE, case
 
 from .network import Host, Link
 from .stage import Stage
@@ -36,6 +38,7 @@ LINKS = [("no limit", 0, 0.0, ROWS), ("100 Mbit/s, 10 ms", 100, 0.010, ROWS),
          ("100 Mbit/s, 50 ms", 100, 0.050, SHALLOW_ROWS)]
 
 
+@case("speed", cores=ALONE)
 def beside_the_other_rmw(stage: Stage) -> None:
     stage.report(f"{'link':19}{'':32}{'bridges':>10}" + (f"{'other RMW':>11}{'ratio':>7}" if stage.options.rmw else ""))
     for name, megabits, round_trip, rows in LINKS:
@@ -50,8 +53,9 @@ def beside_the_other_rmw(stage: Stage) -> None:
             line = f"{name:19}{row.name:32}{own:10.1f}"
             for other in others:
                 met = own >= LEAST_RATE * other if row.batch else own <= MOST_LATENCY * other
-                line += f"{other:11.1f}{own / other:7.2f}  {'met' if met else 'MISSED'}"
-            stage.report(line)
+                stage.report_target(met, f"{line}{other:11.1f}{own / other:7.2f}")
+            if not others:
+                stage.report(line)
         stage.stop_bridges()
         stage.close()
     stage.note(f"medians of {stage.options.rounds} rounds of {stage.options.seconds} s")
@@ -75,8 +79,8 @@ def measure(stage: Stage, hosts: tuple[Host, Host], row: Row) -> float:
     roles = ("window-sender", "window-receiver") if row.batch else ("ping", "pong")
     first, second = [stage.start(host, role, [stage.options.compare, "role", role, json.dumps(job)])
                      for host, role in zip(hosts, roles)]
-    first.answer()
-    second.answer()
+    first.expect()
+    second.expect()
     second.tell()
     found = first.ask()
     first.finish()

@@ -3,7 +3,6 @@ import argparse
 import contextlib
 import json
 import os
-import random
 import shutil
 import subprocess
 import sys
@@ -11,36 +10,43 @@ import time
 from pathlib import Path
 from typing import Any, Callable, Sequence
 
+from support.case import Trial
+from support.process import Process
+from support.timing import PATIENCE, wait
+
 from . import network
 from .network import Host, Link
-from .program import Program
 
 #: Where a bridge or a router listens. Nodes of rmw_zenoh_cpp look for their router there.
 PORT = 7447
 
 
-class Stage:
-    def __init__(self, options: argparse.Namespace) -> None:
-        self.options, self.random, self.start_time = options, random.Random(options.seed), time.monotonic()
-        self.wrong: list[str] = []
-        self.notes: list[str] = []
+class Stage(Trial):
+    def __init__(self, work: str, options: argparse.Namespace) -> None:
+        super().__init__(work, options)
+        self.start_time = time.monotonic()
         self.hosts: list[Host] = []
-        self.programs: list[Program] = []
-        self.bridges: list[Program] = []
+        self.bridges: list[Process] = []
         self.links = 0
         self.domain = 0
         # Only nodes get an RMW preloaded, and only those of a prefix that is made from wheels.
         self.preloads = bool(os.environ.pop("LD_PRELOAD", None))
 
-    def open(self) -> None:
+    def perform(self, body: Callable[[Any], None]) -> None:
+        print(f"seed {self.seed}; the output of each process is in {self.options.logs}")
         shutil.rmtree(self.options.logs, ignore_errors=True)
         os.makedirs(self.options.logs)
         network.isolate()
+        try:
+            body(self)
+            self.stop_bridges()
+        except Exception:
+            self.log_statuses()
+            raise
 
     def close(self) -> None:
         """Ends all programs and hosts. The scene may make new ones afterwards."""
-        for program in self.programs:
-            program.kill()
+        super().close()
         while self.hosts:
             self.hosts.pop().close()
         self.bridges.clear()
@@ -59,21 +65,24 @@ class Stage:
         with open(os.path.join(self.options.logs, "table.txt"), "a", encoding="utf-8") as table:
             print(line, file=table)
 
-    def check(self, holds: bool, otherwise: str) -> None:
+    def check(self, holds: Any, otherwise: str) -> Any:
         if not holds:
             self.say(f"wrong: {otherwise}")
-            self.wrong.append(otherwise)
+        return super().check(holds, otherwise)
+
+    def report_target(self, is_met: bool, line: str) -> None:
+        """Reports a measurement. A missed target fails the scene."""
+        self.report(f"{line}  {'met' if is_met else 'MISSED'}")
+        self.check(is_met, f"a target is missed: {' '.join(line.split())}")
 
     def wait(self, missing: Callable[[], Any]) -> float:
         """Waits until the function names nothing that is missing, and returns the seconds that this took."""
-        start = time.monotonic()
-        while what := missing():
+        def missing_with_bridges() -> Any:
             for bridge in self.bridges:
-                assert bridge.process.poll() is None, bridge.last_words()
-            if time.monotonic() - start > self.options.patience:
-                raise TimeoutError(f"after {self.options.patience} s: {what}")
-            time.sleep(0.1)
-        return time.monotonic() - start
+                bridge.check_runs()
+            return missing()
+
+        return wait(missing_with_bridges, self.options.patience, pauses=(0.1, 0.1))
 
     def host(self, name: str, foreign: bool = False) -> Host:
         self.hosts.append(Host(name, foreign))
@@ -111,17 +120,17 @@ class Stage:
         return variables
 
     def start(self, host: Host, name: str, line: list[str], more: dict[str, str] | None = None,
-              descriptors: Sequence[int] = ()) -> Program:
-        log = os.path.join(self.options.logs, f"{len(self.programs):03}-{host.name}-{name}")
+              descriptors: Sequence[int] = ()) -> Process:
+        log = Path(self.options.logs, f"{len(self.processes):03}-{host.name}-{name}")
         variables = self.variables(host) | (more or {})
-        self.programs.append(Program(host.inside(*line), variables, log, self.options.patience, descriptors))
-        return self.programs[-1]
+        self.processes.append(Process.start(host.inside(*line), variables, log, self.options.patience, descriptors))
+        return self.processes[-1]
 
-    def start_on_rmw(self, host: Host, name: str, line: list[str], more: dict[str, str] | None = None) -> Program:
+    def start_on_rmw(self, host: Host, name: str, line: list[str], more: dict[str, str] | None = None) -> Process:
         preload = ["env", f"LD_PRELOAD={self.library(host)}"] if self.preloads else []
         return self.start(host, name, preload + line, more)
 
-    def node(self, host: Host, role: str, *arguments: Any, more: dict[str, str] | None = None) -> Program:
+    def node(self, host: Host, role: str, *arguments: Any, more: dict[str, str] | None = None) -> Process:
         """Calls a function of scenes/nodes, such as `load.talk`, in a new process."""
         line = [sys.executable, "-m", "scenes.nodes", role, json.dumps(arguments)]
         return self.start_on_rmw(host, role, line, more)
@@ -131,7 +140,7 @@ class Stage:
         return f"{link.address(host)}:{PORT}"
 
     def bridge(self, host: Host, listen: Link | None = None, connect: Link | None = None,
-               flags: Sequence[str] = ()) -> Program:
+               flags: Sequence[str] = ()) -> Process:
         """Starts a bridge, or on a foreign host the router, which listens on all links of its host."""
         peers = [self.address(connect, end) for end in connect.ends if end is not host] if connect else []
         if host.foreign:
@@ -141,31 +150,31 @@ class Stage:
         self.bridges.append(self.start(host, "bridge", line))
         return self.bridges[-1]
 
-    def _router(self, host: Host, peers: list[str]) -> Program:
+    def _router(self, host: Host, peers: list[str]) -> Process:
         setting = "connect/endpoints=" + json.dumps([f"tcp/{peer}" for peer in peers])
         # The test does not read its output, so that goes to its log.
         line = ["sh", "-c", 'exec "$0" >&2', self.options.router]
         router = self.start(host, "router", line, {"ZENOH_CONFIG_OVERRIDE": setting})
         sockets = host.inside("ss", "--no-header", "--listening", "--tcp", f"sport = {PORT}")
-        self.wait(lambda: not subprocess.check_output(sockets, timeout=60) and f"{router.log} does not listen")
+        self.wait(lambda: not subprocess.check_output(sockets, timeout=PATIENCE) and f"{router.log} does not listen")
         return router
 
-    def join(self, link: Link, flags: Sequence[str] = ()) -> list[Program]:
+    def join(self, link: Link, flags: Sequence[str] = ()) -> list[Process]:
         """Starts a bridge or router at each end. The second one connects to the first."""
         one, other = link.ends
         return [self.bridge(one, listen=link, flags=flags), self.bridge(other, connect=link, flags=flags)]
 
-    def kill_bridge(self, bridge: Program) -> None:
-        assert bridge.process.poll() is None, bridge.last_words()
+    def kill_bridge(self, bridge: Process) -> None:
+        bridge.check_runs()
         self.bridges.remove(bridge)
         bridge.kill()
 
     def stop_bridges(self) -> None:
         """Each bridge has to run until now, and to end well at SIGTERM."""
         for bridge in self.bridges:
-            assert bridge.process.poll() is None, bridge.last_words()
-            assert "starts again" not in Path(bridge.log).read_text(errors="replace"), f"{bridge.log} was replaced"
-            bridge.process.terminate()
+            bridge.check_runs()
+            assert "starts again" not in bridge.errors(), f"{bridge.log} was replaced"
+            bridge.terminate()
         while self.bridges:
             self.bridges.pop().finish()
 

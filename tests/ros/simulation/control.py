@@ -3,15 +3,15 @@ import os
 import shutil
 import signal
 import subprocess
-import time
-from pathlib import Path
 
+from support import system
 from support.case import Skip, Trial, case
+from support.timing import wait
 
 from .runs import compiled, environment, finish, leftovers, passes, sim, start
 
 
-@case(limit=300)
+@case()
 def the_status_is_that_of_the_command_unless_the_run_has_gone_wrong(t: Trial) -> None:
     for words, status, text in [
         (["sh", "-c", "sleep 1000 & exit 7"], 7, "status 7 after 0.0"),
@@ -49,23 +49,16 @@ except KeyboardInterrupt:
 """
 
 
-@case(limit=300)
+@case()
 def a_launched_node_is_interrupted_only_once_at_the_end(t: Trial) -> None:
     t.equal(passes(t, "--duration=5s", "python3", "-c", LAUNCHER).output, "closed\n", "the output")
-
-
-def is_alive(pid: int) -> bool:
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0] != "Z"
-    except OSError:
-        return False
 
 
 #: Prints the PIDs of the supervisor, of the shell and of a daemon, and runs for ever.
 ENDLESS = "trap 'exit 9' INT; setsid sleep infinity & echo $PPID $$ $!; while :; do sleep 1; done"
 
 
-@case(limit=300)
+@case()
 def all_processes_end_with_the_supervisor_or_its_parent(t: Trial) -> None:
     for victim, number, status in [("parent", signal.SIGKILL, -9), ("supervisor", signal.SIGKILL, 125),
                                    ("parent", signal.SIGINT, 9), ("parent", signal.SIGTERM, 9)]:
@@ -75,12 +68,11 @@ def all_processes_end_with_the_supervisor_or_its_parent(t: Trial) -> None:
         os.kill(process.pid if victim == "parent" else pids[0], number)
         run = finish(process)
         t.check(run.status == status, f"{number} to the {victim}: {run}")
-        while any(map(is_alive, pids)):
-            time.sleep(0.01)
+        wait(lambda: [f"process {pid} still runs" for pid in pids if system.is_running(pid)])
         t.equal(leftovers(t), [], f"left after {number} to the {victim}")
 
 
-@case(limit=300)
+@case()
 def an_ordinary_user_gets_the_same_schedule(t: Trial) -> None:
     if os.geteuid() != 0:
         t.note("all cases run as an ordinary user")
@@ -109,7 +101,7 @@ int main(void) {
 """
 
 
-@case(limit=300)
+@case()
 def gdb_attaches_at_a_virtual_time_and_leaves_the_schedule_as_it_is(t: Trial) -> None:
     if not shutil.which("gdb"):
         raise Skip("gdb is not installed")

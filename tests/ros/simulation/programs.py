@@ -8,13 +8,13 @@ from support.case import Trial, case
 from .runs import HERE, Run, compiled, environment, finish, leftovers, passes, sim, start
 
 
-@case(limit=300)
+@case()
 def waits_of_all_kinds_take_virtual_time_and_repeat(t: Trial) -> None:
     run = passes(t, "--check", "python3", HERE / "calls.py")
     t.check(run.seconds > 4000, f"{run}")
 
 
-@case(limit=300)
+@case()
 def the_seed_decides_every_random_number(t: Trial) -> None:
     first, again, other = (passes(t, f"--seed={seed}", "python3", HERE / "calls.py", "print") for seed in (5, 5, 6))
     t.equal((again.output, again.schedule), (first.output, first.schedule), "the same seed")
@@ -31,7 +31,7 @@ sleep 20; kill $victim; wait $victim; echo status $?; wait
 """
 
 
-@case(limit=300)
+@case()
 def a_script_with_jobs_and_signals_repeats_under_every_strategy(t: Trial) -> None:
     run = passes(t, "bash", "-c", JOBS)
     t.equal(run.output, "job 1\njob 2\njob 3\ntrapped\nstatus 143\n", "the output")
@@ -85,21 +85,21 @@ int main(void) {
 """
 
 
-@case(limit=300)
+@case()
 def robust_and_priority_inheriting_mutexes_work_under_every_strategy(t: Trial) -> None:
     program = compiled(t, LOCKS, "-pthread")
     passes(t, "--check", program)
     passes(t, "--seeds=20", program)
 
 
-@case(limit=300)
+@case()
 def a_library_is_still_found_through_the_runpath_of_its_caller(t: Trial) -> None:
     compiled(t, "int plugin;", "-shared", name="libplugin.so")
     source = '#include <dlfcn.h>\nint main(void) { return !dlopen("libplugin.so", RTLD_NOW); }'
     passes(t, compiled(t, source, "-ldl", f"-Wl,--enable-new-dtags,-rpath,{t.work}"))
 
 
-@case(limit=300)
+@case()
 def a_program_with_a_missing_library_is_not_called_static(t: Trial) -> None:
     library = compiled(t, "int value;", "-shared", name="libmissing.so")
     program = compiled(t, "extern int value; int main(void) { return value; }", f"-L{t.work}", "-lmissing")
@@ -108,7 +108,7 @@ def a_program_with_a_missing_library_is_not_called_static(t: Trial) -> None:
     t.check(run.status == 127 and "libmissing.so" in run.messages and "REPEATABLE" not in run.messages, f"{run}")
 
 
-@case(limit=300)
+@case()
 def each_run_has_a_new_folder_for_the_logs_of_ros_below_the_usual_one(t: Trial) -> None:
     script = 'test ! -e "$ROS_LOG_DIR" && mkdir -p "$ROS_LOG_DIR" && echo "$ROS_LOG_DIR"'
     for variable, usual in [("HOME", ".ros/log"), ("ROS_HOME", "log"), ("ROS_LOG_DIR", "")]:
@@ -130,7 +130,7 @@ int main(void) { pthread_t thread; pthread_create(&thread, 0, set, 0); while (!i
 """
 
 
-@case(limit=300)
+@case()
 def what_cannot_be_controlled_is_named_and_the_run_goes_on(t: Trial) -> None:
     static = compiled(t, "#include <unistd.h>\nint main(void) { return usleep(1000); }", "-static", name="static")
     is_named(t, sim(t, "sh", "-c", f"{static} && sleep 100"), "static is a static program")
@@ -144,7 +144,7 @@ def what_cannot_be_controlled_is_named_and_the_run_goes_on(t: Trial) -> None:
         is_named(t, finish(client), f"bash talks to port {port} of this computer")
 
 
-@case(limit=300)
+@case()
 def check_names_the_first_difference(t: Trial) -> None:
     def checked(script: str) -> Run:
         Path(t.work, "runs").write_text("")

@@ -14,6 +14,7 @@ from support.case import Trial, case
 from .runs import HERE, ROOT, Run, environment, passes, role, sim
 
 RUNS = int(os.environ.get("SHOAL_SIM_RUNS", 3))
+BUSY_LOOPS = int(os.environ.get("SHOAL_SIM_BUSY_LOOPS", 0))
 
 
 def script(*roles: str, then: str = "") -> list[str]:
@@ -42,9 +43,9 @@ def run_example(t: Trial, bag: str) -> tuple[str, Run]:
     return hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest(), run
 
 
-@case(limit=300 + 30 * RUNS)
+@case(limit=300 + 30 * RUNS, cores=1 + BUSY_LOOPS)
 def the_example_gives_the_same_bag_in_each_run(t: Trial) -> None:
-    with busy_loops(int(os.environ.get("SHOAL_SIM_BUSY_LOOPS", 0))):
+    with busy_loops(BUSY_LOOPS):
         results = [run_example(t, f"{number:04}") for number in range(RUNS)]
     t.equal(len({(bag, run.schedule, run.output) for bag, run in results}), 1, "different results")
     t.check("the pole stands" in results[0][1].output, f"{results[0][1]}")
@@ -67,7 +68,7 @@ def a_plain_play_reaches_nodes_that_wait_poll_and_sleep(t: Trial) -> None:
     t.check(lines["polled"] in (199, 200) and 205 <= lines["round"] <= 207, f"a loop of 10 Hz in 20.5 s: {lines}")
 
 
-@case(limit=300)
+@case()
 def a_cost_overloads_a_subscriber_and_a_kill_ends_it(t: Trial) -> None:
     def scans(*options: str) -> int:
         return passes(t, *options, *script("counts_scans", "fast_scanner")).output.count("scan")
@@ -76,7 +77,7 @@ def a_cost_overloads_a_subscriber_and_a_kill_ends_it(t: Trial) -> None:
     t.check((count := scans("--kill=counts_scans@2s")) in range(98, 102), f"{count} scans before the kill")
 
 
-@case(limit=300)
+@case()
 def the_schedule_does_not_depend_on_names_that_contain_a_pid(t: Trial) -> None:
     runs = [passes(t, "python3", HERE / "nodes.py", "names_its_topics", f"launch_ros_{pid}") for pid in (1234, 5678)]
     t.equal(runs[0].schedule, runs[1].schedule, "the schedule with another PID")

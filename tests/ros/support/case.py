@@ -1,130 +1,238 @@
-"""What a case is, and the verdict on it."""
+"""What a suite and a case are, and the verdict on a case."""
+import argparse
+import gc
+import math
 import os
 import random
+import shutil
 import sys
 import time
 import traceback
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
 
-from . import actor, system
+from . import system
 from .janitor import temporary_folder
+from .process import Process
+from .timing import PATIENCE
 
-SCALE = float(os.environ.get("SHOAL_TEST_SCALE") or 1)
-TABLE = {}
+#: Whether the cases have their full sizes, as with `cargo xtask test --long`.
+IS_LONG = bool(os.environ.get("SHOAL_TEST_LONG"))
+
+#: The factor for the numbers of rounds.
+SCALE = float(os.environ.get("SHOAL_TEST_SCALE") or (1 if IS_LONG else 0.1))
+
+#: The cores of a case that measures times. It runs beside no other test, and only in a long run.
+ALONE = math.inf
+
+#: The function of a case. It gets the trial of its suite.
+Body = Callable[[Any], None]
 
 
 class Skip(Exception):
     """This machine cannot show it."""
 
 
-class Case:
-    def __init__(self, body, limit, shm):
-        self.body, self.name, self.limit, self.shm = body, body.__name__, limit, shm
+class Trial:
+    """One run of a case: its processes, its checks, its notes."""
+
+    def __init__(self, work: str, options: argparse.Namespace) -> None:
+        self.work = work
+        self.options = options
+        self.shm = os.environ["SHOAL_DIR"]
+        self.seed = options.seed
+        if self.seed is None:
+            self.seed = int(os.environ.get("SHOAL_TEST_SEED") or random.getrandbits(32))
+        self.random = random.Random(self.seed)
+        self.wrong: list[str] = []
+        self.notes: list[str] = []
+        self.processes: list[Process] = []
+
+    def perform(self, body: Body) -> None:
+        body(self)
+
+    def fork(self, role: Callable[..., Any], *arguments: Any, name: str = "", pid_namespace: bool = False) -> Process:
+        """A process that runs role(me, *arguments)."""
+        if not self.processes:
+            from . import ros
+            ros.warm()
+            os.environ.setdefault("RCUTILS_LOGGING_BUFFERED_STREAM", "1")
+            system.become_subreaper()
+        # Some cases fork thousands of processes, and each would inherit the pipes of all earlier ones.
+        for process in self.processes:
+            if process.was_killed:
+                process.close()
+        log = self._log(name or role.__name__)
+        process = Process.fork(lambda me: role(me, *arguments), log, PATIENCE * max(1.0, SCALE), pid_namespace)
+        self.processes.append(process)
+        return process
+
+    def spawn(self, name: str, line: Sequence[str]) -> Process:
+        """A process that runs a program."""
+        self.processes.append(Process.start(line, os.environ, self._log(name)))
+        return self.processes[-1]
+
+    def check(self, holds: Any, otherwise: str) -> Any:
+        if not holds:
+            self.wrong.append(otherwise)
+        return holds
+
+    def equal(self, got: Any, want: Any, what: str) -> Any:
+        return self.check(got == want, f"{what}: {brief(got)}, want {brief(want)}")
+
+    def target(self, is_met: Any, figure: str) -> None:
+        """Judges a time or a rate of a `timed` case in a long run. Other runs share the machine, and only note it."""
+        self.note(figure)
+        if IS_LONG:
+            self.check(is_met, f"a target is missed: {figure}")
+
+    def note(self, text: str) -> None:
+        """Adds to the last line of a case that holds."""
+        self.notes.append(text)
+
+    def rounds(self, count: int, at_least: int = 1) -> Iterator[int]:
+        """The numbers of the rounds, until the first fault. A long run has `count` rounds."""
+        for number in range(scaled(count, at_least)):
+            if self.wrong:
+                return
+            yield number
+
+    def need_namespaces(self) -> None:
+        if self.shm != "/dev/shm":
+            raise Skip("this needs root with CAP_SYS_ADMIN")
+
+    def need_shared_memory(self, megabytes: int) -> None:
+        """Skips a case with large messages where /dev/shm is small. Other tests may need as much at the same time."""
+        if shutil.disk_usage(self.shm).total < 2 * megabytes << 20:
+            raise Skip(f"it needs a /dev/shm of {2 * megabytes} MB: in Docker, use --shm-size")
+
+    def close(self) -> None:
+        for process in self.processes:
+            process.close()
+
+    def _log(self, name: str) -> Path:
+        return Path(self.work, f"{len(self.processes)}-{name}")
 
 
-def case(limit=60, shm=None):
-    """Puts a function into the table. limit: seconds before the watchdog ends it; shm: size of a /dev/shm of its own."""
-    def put(body):
-        assert body.__name__ not in TABLE, body.__name__
-        TABLE[body.__name__] = Case(body, limit, shm)
+class Suite(NamedTuple):
+    """What the cases of a suite have in common."""
+    #: The defaults for `case`.
+    limit: float = 300
+    cores: float = 1
+    #: The package with the cases, unless they are in the module of the suite.
+    folder: str = ""
+    add_options: Callable[[argparse.ArgumentParser], object] = lambda parser: None
+    #: What a case gets as its argument.
+    trial: type[Trial] = Trial
+    #: Whether each case gets a whole /dev/shm if this user may mount one. Otherwise it gets a folder there.
+    mounts_shm: bool = False
+
+
+class Case(NamedTuple):
+    name: str
+    body: Body
+    limit: float | None
+    cores: float | None
+    shm: str | None
+    marks: list[str]
+
+    def row(self, suite: Suite) -> str:
+        """The line of `--list`. xtask enforces the limit, and multiplies it by the slowdown."""
+        limit = (self.limit or suite.limit) * max(1.0, SCALE)
+        cores = self.cores or suite.cores
+        return " ".join([self.name, f"{limit:.0f}", "alone" if cores == ALONE else f"{cores:g}", *self.marks])
+
+
+TABLE: dict[str, Case] = {}
+
+
+def case(name: str = "", *, limit: float | None = None, cores: float | None = None, shm: str | None = None,
+         long: bool = False, timed: bool = False, interop: bool = False) -> Callable[[Body], Body]:
+    """Puts a function into the table, by default under its own name.
+
+    limit: the seconds after which the case counts as hung.
+    cores: its CPU time divided by its wall time on an idle machine, or ALONE.
+    shm: the size of a /dev/shm of its own, without which it is skipped.
+    long: only a long run has it.
+    timed: it calls `Trial.target`, so in a long run it runs alone.
+    interop: it needs the Zenoh bridge, or the bag libraries from PyPI."""
+    if timed and IS_LONG:
+        cores = ALONE
+
+    def put(body: Body) -> Body:
+        marks = {"long": long or cores == ALONE, "interop": interop}
+        new = Case(name or body.__name__, body, limit, cores, shm, [mark for mark in marks if marks[mark]])
+        assert new.name not in TABLE, f"two cases have the name {new.name}"
+        TABLE[new.name] = new
         return body
     return put
 
 
-class Trial:
-    """One run of a case: its processes, its checks, its notes."""
-
-    def __init__(self, work):
-        self.work, self.wrong, self.notes, self.actors = work, [], [], []
-        self.random = random.Random(os.environ.get("SHOAL_TEST_SEED") or None)
-        self.shm = os.environ["SHOAL_DIR"]
-
-    def fork(self, role, *args, name=None, pid_namespace=False):
-        """A process that runs role(me, *args); see support/actor.py."""
-        label = f"{len(self.actors)}-{name or role.__name__}"
-        a = actor.Actor(label, os.path.join(self.work, label + ".err"), role, args, pid_namespace)
-        self.actors.append(a)
-        return a
-
-    def check(self, ok, otherwise):
-        if not ok:
-            self.wrong.append(otherwise)
-        return ok
-
-    def equal(self, got, want, what):
-        return self.check(got == want, f"{what}: {brief(got)}, want {brief(want)}")
-
-    def note(self, text):
-        self.notes.append(text)
-
-    def rounds(self, count, seconds, at_least=1):
-        """Round numbers: count of them, scaled, or fewer when they take longer than so many seconds; stops at the first fault."""
-        start, last = time.monotonic(), max(at_least, round(count * SCALE))
-        for i in range(last):
-            if self.wrong or (i >= at_least and time.monotonic() - start > seconds * max(1.0, SCALE)):
-                return
-            yield i
-
-    def end(self):
-        for a in self.actors:
-            a.kill()
+def scaled(count: int, at_least: int = 1) -> int:
+    """The number of repetitions in this run, if a long run has `count`."""
+    return max(at_least, round(count * SCALE))
 
 
-def brief(x, most=200):
-    text = repr(x)
-    return text if len(text) <= most else f"{text[:most]}… ({len(x) if hasattr(x, '__len__') else '?'} of them)"
+def brief(value: Any, most: int = 200) -> str:
+    text = repr(value)
+    return text if len(text) <= most else f"{text[:most]}… ({len(value) if hasattr(value, '__len__') else '?'} of them)"
 
 
-def run(c):
-    """Runs one case in this process and says the verdict in the last line."""
+def run(suite: Suite, chosen: Case, options: argparse.Namespace) -> int:
+    """Runs one case in this process, prints the verdict, and returns the exit status."""
+    # The garbage collector of a forked process would otherwise copy the pages of all modules.
+    gc.freeze()
     with temporary_folder("shoal-case-") as work:
         started = time.monotonic()
         try:
-            surround(c, work, f"/dev/shm/{os.path.basename(work)}")
-            from . import ros
-            ros.warm()
-            trial = Trial(work)
-            try:
-                c.body(trial)
-            except Skip:
-                raise
-            except Exception as e:
-                trial.wrong.append(f"{type(e).__name__}: {e}")
-                traceback.print_exc()
-            finally:
-                trial.end()
-        except Skip as e:
-            print(e)
+            surround(suite, chosen, work)
+            trial = suite.trial(work, options)
+            attempt(trial, chosen)
+        except Skip as reason:
+            print(reason)
             return 77
         return verdict(trial, time.monotonic() - started)
 
 
-def surround(c, work, folder):
-    """A shared-memory folder, a domain and a log folder of the case's own. As root the whole of /dev/shm is the
-    case's own, so that nothing that any middleware leaves there outlives it."""
+def surround(suite: Suite, chosen: Case, work: str) -> None:
+    """Gives the case its own shared memory, domain and log folder. With a whole /dev/shm, nothing that any middleware
+    leaves there outlives the case."""
     os.environ.update(ROS_DOMAIN_ID=str(1 + os.getpid() % 100), ROS_LOG_DIR=os.path.join(work, "log"))
-    os.environ.setdefault("RCUTILS_LOGGING_BUFFERED_STREAM", "1")
     system.die_with_parent()
-    system.become_subreaper()
-    if system.own_shm(c.shm or "4g"):
+    if (suite.mounts_shm or chosen.shm) and system.own_shm(chosen.shm or "4g"):
         os.environ["SHOAL_DIR"] = "/dev/shm"
-    elif c.shm:
-        raise Skip("a /dev/shm of its own size needs root")
+    elif chosen.shm:
+        raise Skip("a /dev/shm of its own size needs root with CAP_SYS_ADMIN")
     else:
-        os.mkdir(folder, 0o700)
-        os.environ["SHOAL_DIR"] = folder
+        os.environ["SHOAL_DIR"] = f"/dev/shm/{os.path.basename(work)}"
+        os.mkdir(os.environ["SHOAL_DIR"], 0o700)
 
 
-def verdict(trial, seconds):
+def attempt(trial: Trial, chosen: Case) -> None:
+    """A process that the case has forked may leave through here with SystemExit, and must not close the trial."""
+    try:
+        trial.perform(chosen.body)
+    except Skip:
+        trial.close()
+        raise
+    except Exception as error:
+        traceback.print_exc()
+        trial.wrong.append(f"{type(error).__name__}: {error}")
+    trial.close()
+
+
+def verdict(trial: Trial, seconds: float) -> int:
+    sys.stderr.flush()
+    if not trial.wrong:
+        print("; ".join(trial.notes) or f"{seconds:.1f} s")
+        return 0
+    for process in trial.processes:
+        if errors := process.errors():
+            print(f"-- {process.label}:\n{errors[-2000:]}")
+    print(f"seed {trial.seed}")
     for text in trial.wrong:
         print("wrong:", text)
-    if trial.wrong:
-        for a in trial.actors:
-            tail = a.errors()
-            if tail:
-                print(f"-- {a.label}:\n{tail}")
-        more = f" (+{len(trial.wrong) - 1} more)" if len(trial.wrong) > 1 else ""
-        print(trial.wrong[0].replace("\n", " ")[:400] + more)
-    else:
-        print("; ".join(trial.notes) or f"{seconds:.1f} s")
-    sys.stdout.flush()
-    return 1 if trial.wrong else 0
+    more = f" (+{len(trial.wrong) - 1} more)" if len(trial.wrong) > 1 else ""
+    print(trial.wrong[0].replace("\n", " ")[:400] + more)
+    return 1

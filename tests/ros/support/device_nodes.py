@@ -6,10 +6,10 @@ from rclpy.serialization import deserialize_message, serialize_message
 from test_msgs.msg import MultiNested, UnboundedSequences
 
 from . import ros
-from .actor import Me
 from .case import Trial
 from .content_filter import set_filter
 from .device import Device
+from .process import Me
 
 TOPIC = "/frames"
 

@@ -18,7 +18,8 @@ def temporary_folder(prefix: str) -> Iterator[str]:
     No Python code runs after SIGKILL, so a shell does that. It has a session of its own, so Ctrl-C does not end it."""
     name = prefix + secrets.token_hex(4)
     folder = os.path.join(tempfile.gettempdir(), name)
-    group = f"-{os.getpid()}" if os.getpgrp() == os.getpid() else ""
+    owner = os.getpid()
+    group = f"-{owner}" if os.getpgrp() == owner else ""
     janitor = subprocess.Popen(["/bin/sh", "-c", SCRIPT, "janitor", group, folder, f"/dev/shm/{name}"],
                                env={"PATH": os.defpath}, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
                                stderr=subprocess.DEVNULL, start_new_session=True)
@@ -26,4 +27,5 @@ def temporary_folder(prefix: str) -> Iterator[str]:
         os.mkdir(folder, 0o700)
         yield folder
     finally:
-        janitor.communicate(b"\n")
+        if os.getpid() == owner:
+            janitor.communicate(b"\n")

@@ -8,8 +8,10 @@ from typing import Any
 import rclpy
 from rclpy.impl.implementation_singleton import rclpy_implementation as native
 
-from . import actor, payload, ros, system
+from . import payload, ros, system
+from .process import Me
 from .ros import EmptySrv, Int32, String, UInt8MultiArray
+from .timing import PATIENCE
 
 NAMES = ("camera", "lidar", "map", "planner", "arm", "base", "battery", "watchdog")
 # The nodes that publish images. Every node has a deep queue for these, which would overfill the 64 MB.
@@ -124,7 +126,7 @@ def own_context() -> int:
     return 0
 
 
-def live(me: actor.Me, name: str, number: int) -> None:
+def live(me: Me, name: str, number: int) -> None:
     system.die_with_parent()
     chance, life = random.Random(number), Life(name, number)
     me.tell("up")
@@ -138,12 +140,12 @@ def live(me: actor.Me, name: str, number: int) -> None:
         ros.spin_in_turns(0.02)
 
 
-def visit(me: actor.Me, known: dict[str, int]) -> str:
+def visit(me: Me, known: dict[str, int]) -> str:
     """Looks for the running nodes as a late joiner. Returns what is wrong, or an empty string."""
     node = ros.start("visitor")
     want = sorted(f"{name} {number}" for name, number in known.items())
     inbox = ros.Inbox(String, "/who", ros.latched(100))
-    got = sorted(inbox.collect(len(want), 20))
+    got = sorted(inbox.collect(len(want)))
     if got != want:
         return f"latched messages: {got}, want {want}"
     names = sorted(set(node.get_node_names()) - {"visitor"})
@@ -151,8 +153,8 @@ def visit(me: actor.Me, known: dict[str, int]) -> str:
         return f"in the graph: {names}, want {sorted(known)}"
     for name in known:
         client = node.create_client(EmptySrv, f"/{name}/answer")
-        if not client.wait_for_service(20):
+        if not client.wait_for_service(PATIENCE):
             return f"the service of {name} is not available"
-        if ros.call(client, EmptySrv.Request(), 20) is None:
+        if ros.call(client, EmptySrv.Request()) is None:
             return f"{name} does not answer"
     return ""

@@ -14,6 +14,7 @@ from std_srvs.srv import Empty as EmptySrv
 from test_msgs.srv import BasicTypes
 
 from . import payload
+from .timing import PATIENCE
 
 _node = None
 _executor = None
@@ -117,7 +118,7 @@ class Inbox:
             taken.append(one)
         return taken
 
-    def collect(self, count, timeout=8, settle=0.2):
+    def collect(self, count, timeout=PATIENCE, settle=0.2):
         """Spins until `count` samples are in, then a little longer for surplus ones; what came."""
         spin_until(lambda: len(self.got) >= count, timeout)
         spin(settle)
@@ -139,7 +140,7 @@ def spin_in_turns(seconds: float) -> None:
         _executor.spin_once(timeout_sec=seconds / 4)
 
 
-def spin_until(ready, timeout=8):
+def spin_until(ready, timeout=PATIENCE):
     end = time.monotonic() + timeout
     while not ready():
         left = end - time.monotonic()
@@ -149,7 +150,7 @@ def spin_until(ready, timeout=8):
     return True
 
 
-def until(ready, timeout=8, step=0.005):
+def until(ready, timeout=PATIENCE, step=0.005):
     """Looks again and again without a wait of the middleware."""
     end = time.monotonic() + timeout
     while not ready():
@@ -159,7 +160,7 @@ def until(ready, timeout=8, step=0.005):
     return True
 
 
-def matched(p, count=1, timeout=8):
+def matched(p, count=1, timeout=PATIENCE):
     return until(lambda: p.get_subscription_count() >= count, timeout)
 
 
@@ -181,7 +182,7 @@ class _Spinner:
     def stop(self):
         self.ending = True
         _executor.wake()
-        self.thread.join(5)
+        self.thread.join(PATIENCE)
 
 
 def keep_spinning():
@@ -198,7 +199,7 @@ def spin_for_ever():
         _executor.spin_once()
 
 
-def call(client, request, timeout=8):
+def call(client, request, timeout=PATIENCE):
     """One service call: the response, or None when none came in time."""
     future = client.call_async(request)
     return future.result() if spin_until(future.done, timeout) else None

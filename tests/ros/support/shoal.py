@@ -4,6 +4,7 @@ import subprocess
 from typing import Any
 
 from .case import Skip
+from .timing import PATIENCE
 
 
 def command(*arguments: str, **environment: str) -> tuple[list[str], dict[str, str]]:
@@ -22,7 +23,7 @@ def command(*arguments: str, **environment: str) -> tuple[list[str], dict[str, s
 def run(*arguments: str, **environment: str) -> str:
     """Everything that `shoal` prints. Fails if it cannot answer."""
     line, variables = command(*arguments, **environment)
-    done = subprocess.run(line, env=variables, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(line, env=variables, capture_output=True, text=True, timeout=PATIENCE)
     # For the log of the case.
     print(f"$ shoal {' '.join(arguments)}\n{done.stdout}{done.stderr}", flush=True)
     assert done.returncode < 2, f"shoal {' '.join(arguments)}: {done.stderr}"

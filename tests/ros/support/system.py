@@ -1,10 +1,13 @@
 """Linux: namespaces, /proc accounting, /dev/shm."""
 import ctypes
+import mmap
 import os
 import platform
 import resource
 import signal
-import time
+from pathlib import Path
+
+from .timing import wait
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _CLONE_NEWNS, _CLONE_NEWPID = 0x00020000, 0x20000000
@@ -21,6 +24,11 @@ def become_subreaper():
 
 def die_with_parent():
     _libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
+
+
+def shared_numbers(count: int) -> memoryview:
+    """Integers that this process shares with those that it forks."""
+    return memoryview(mmap.mmap(-1, 8 * count)).cast("q")
 
 
 def is_root():
@@ -64,27 +72,27 @@ def enter_pid_namespace():
     _mount("/proc", "proc")
 
 
-def only_child(pid, timeout=10):
+def only_child(pid):
     """The PID (as seen here) of a process's one child."""
-    end = time.monotonic() + timeout
-    while time.monotonic() < end:
-        with open(f"/proc/{pid}/task/{pid}/children") as f:
-            children = f.read().split()
-        if children:
-            return int(children[0])
-        time.sleep(0.001)
-    raise TimeoutError(f"process {pid} has no child")
+    children = Path(f"/proc/{pid}/task/{pid}/children")
+    wait(lambda: not children.read_text() and f"process {pid} has no child")
+    return int(children.read_text().split()[0])
 
 
-def wait_for_state(pid, state, timeout=10):
-    """Until the process is in that state of /proc/PID/stat ('T' stopped)."""
-    end = time.monotonic() + timeout
-    while time.monotonic() < end:
-        with open(f"/proc/{pid}/stat") as f:
-            if f.read().rsplit(")", 1)[1].split()[0] == state:
-                return
-        time.sleep(0.001)
-    raise TimeoutError(f"process {pid} did not reach state {state}")
+def state_of(pid: int) -> str:
+    """The letter in /proc/PID/stat: 'T' stopped, 'S' asleep. 'Z' also for a process that is gone."""
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0]
+    except OSError:
+        return "Z"
+
+
+def is_running(pid: int) -> bool:
+    return state_of(pid) != "Z"
+
+
+def wait_for_state(pid, state):
+    wait(lambda: state_of(pid) != state and f"process {pid} is not in state {state}")
 
 
 def cost(pid):
@@ -107,17 +115,11 @@ def sleeps():
     return resource.getrusage(resource.RUSAGE_THREAD).ru_nvcsw
 
 
-def until_asleep(pid, timeout=10):
+def until_asleep(pid):
     """Until the main thread of the process sleeps on a futex, as a wait does that finds nothing."""
-    end = time.monotonic() + timeout
-    while time.monotonic() < end:
-        with open(f"/proc/{pid}/stat") as f:
-            asleep = f.read().rsplit(")", 1)[1].split()[0] == "S"
-        with open(f"/proc/{pid}/syscall") as f:
-            if asleep and f.read().split()[0] in _FUTEX_WAITS:
-                return
-        time.sleep(0.001)
-    raise TimeoutError(f"process {pid} does not wait")
+    def is_waiting() -> bool:
+        return state_of(pid) == "S" and Path(f"/proc/{pid}/syscall").read_text().split()[0] in _FUTEX_WAITS
+    wait(lambda: not is_waiting() and f"process {pid} does not wait")
 
 
 def descriptors(pid):

@@ -3,8 +3,7 @@
 use super::bridge;
 use super::kind::Package;
 use crate::bundled::children;
-use crate::capi::Domain;
-use crate::cases;
+use crate::cases::Suite;
 use crate::jobs::Job;
 use crate::logged::run_one;
 use crate::prefix::Prefix;
@@ -42,9 +41,8 @@ pub(super) fn build(package: Package, prefix: &Prefix, ready: Option<PathBuf>, o
 pub fn job<'a>(prefix: &'a Prefix, other: &'a Prefix) -> Job<'a> {
     Job::new("packages", || {
         let wheel = build(Package::Plugin, prefix, Some(bridge::stand_in("wheel")?), &paths::packages())?;
-        let domain = Domain::new();
-        let mut command = cases::python(prefix, None, "wheel.py");
-        command.arg(wheel).args([&prefix.root, &other.root]).env("SHOAL_DIR", domain.path());
+        let mut command = Suite::new("wheel", prefix, None).command_for("wheel");
+        command.arg("--wheel").arg(wheel).arg("--prefix").arg(&prefix.root).arg("--other").arg(&other.root);
         run_one("wheel", command, LIMIT, &paths::target().join("wheel.log"))
     })
 }

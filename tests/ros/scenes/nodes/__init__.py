@@ -1,11 +1,11 @@
-"""The rclpy nodes of the scenes, and their side of the talk with the scene (see scenes/program.py)."""
+"""The rclpy nodes of the scenes, and their side of the talk with the scene (see support/process.py)."""
 import json
 import os
 import sys
 from typing import Any, Callable
 
 from support import ros
-from support.actor import readable
+from support.process import readable
 
 
 def tell(value: Any) -> None:

@@ -58,7 +58,7 @@ class Agent:
         publisher = ros.publisher(Int32, topic, profile())
         assert ros.matched(publisher, timeout=float(os.environ["PATIENCE"])), f"{topic} has no subscription"
         publisher.publish(Int32(data=number))
-        publisher.wait_for_all_acked(Duration(seconds=30))
+        publisher.wait_for_all_acked(Duration(seconds=float(os.environ["PATIENCE"])))
         self.node.destroy_publisher(publisher)
 
     def flash(self, topic: str, *numbers: int) -> None:
