@@ -8,9 +8,10 @@
 #[path = "src/distribution/release.rs"]
 mod release;
 mod ros_install;
+mod ros_layout;
 
 use release::Release;
-use ros_install::{compiler_headers, find_prefixes, include_dirs, rmw_include, select_libclang, shown};
+use ros_install::{compiler_headers, find_prefixes, include_dirs, select_libclang, shown};
 use std::collections::HashSet;
 use std::env;
 use std::fmt::Write as _;
@@ -122,7 +123,7 @@ fn var(name: &str) -> Result<String, String> {
 fn name_distribution(prefixes: &[PathBuf]) -> Result<(), String> {
     println!("cargo::rerun-if-env-changed=ROS_DISTRO");
     let sourced = env::var("ROS_DISTRO").ok();
-    let prefix = prefixes.iter().find(|prefix| rmw_include(prefix).is_some());
+    let prefix = prefixes.iter().find(|prefix| ros_layout::has_rmw(prefix));
     let release = prefix.and_then(|prefix| Release::installed(prefix));
     let name = release.map_or(sourced.as_deref(), |release| release.name_or(sourced.as_deref())).unwrap_or("unknown");
     if let Some(release) = release.filter(|release| release.has_ended()) {
@@ -218,8 +219,8 @@ fn compile_bridge(headers: &[PathBuf], has_backends: bool) -> Result<(), String>
     if has_backends {
         build.file("src/devices/backends.cc");
     }
-    for dir in headers {
-        build.flag(format!("-isystem{}", dir.display()));
+    for flag in ros_layout::include_flags(headers) {
+        build.flag(flag);
     }
     build.try_compile("shoal_bridge").map_err(|e| format!("the C++ part of the plugin: {e}"))
 }
@@ -228,7 +229,13 @@ fn compile_bridge(headers: &[PathBuf], has_backends: bool) -> Result<(), String>
 /// paths in its target folder to the LD_LIBRARY_PATH of tests, so `cargo test` finds the libraries.
 fn link(prefixes: &[PathBuf], out: &Path) -> Result<(), String> {
     let mut rmw = None;
-    for (number, libraries) in prefixes.iter().filter_map(|prefix| prefix.join("lib").canonicalize().ok()).enumerate() {
+    let cpu = var("CARGO_CFG_TARGET_ARCH").unwrap_or_else(|_| env::consts::ARCH.into());
+    let used = prefixes.iter().filter(|prefix| !ros_layout::used_packages(prefix).is_empty());
+    let folders = used.flat_map(|prefix| ros_layout::library_dirs(prefix, &cpu));
+    let mut folders: Vec<PathBuf> = folders.filter_map(|folder| folder.canonicalize().ok()).collect();
+    // lib64 is often a link to lib.
+    folders.dedup();
+    for (number, libraries) in folders.into_iter().enumerate() {
         let local = out.join(format!("ros-lib-{number}"));
         if local.is_symlink() {
             std::fs::remove_file(&local).map_err(|e| format!("{}: {e}", local.display()))?;

@@ -1,5 +1,6 @@
 //! Finds the installed ROS 2 and libclang, for the build scripts of the plugin and of the DDS bridge.
 
+use crate::ros_layout::{self, has_rmw};
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -37,16 +38,6 @@ pub fn shown(paths: &[PathBuf]) -> String {
     env::join_paths(paths).unwrap_or_default().to_string_lossy().into_owned()
 }
 
-fn has_rmw(prefix: &Path) -> bool {
-    rmw_include(prefix).is_some()
-}
-
-/// The folder of the rmw headers. ROS installs headers as include/<pkg>/<pkg>/x.h; merged or old layouts have
-/// include/<pkg>/x.h.
-pub fn rmw_include(prefix: &Path) -> Option<PathBuf> {
-    ["include/rmw", "include"].map(|d| prefix.join(d)).into_iter().find(|d| d.join("rmw/rmw.h").is_file())
-}
-
 /// Makes bindgen load the libclang that `cargo xtask ros` has installed, unless the user names another one.
 pub fn select_libclang(workspace: &Path) {
     let laid = workspace.join("target/ros/libclang");
@@ -55,22 +46,17 @@ pub fn select_libclang(workspace: &Path) {
     }
 }
 
-/// The folders with headers: `include` of each prefix, and in there one for each package.
+/// The search path for headers. Cargo runs the build script again when one of these prefixes gets or changes a package.
 pub fn include_dirs(prefixes: &[PathBuf]) -> Vec<PathBuf> {
-    let mut dirs = Vec::new();
-    for include in prefixes.iter().map(|prefix| prefix.join("include")) {
-        // A prefix may hold no headers.
-        let Ok(entries) = include.read_dir() else { continue };
-        println!("cargo::rerun-if-changed={}", include.display());
-        let packages = entries.flatten().map(|e| e.path()).filter(|p| p.is_dir());
-        dirs.extend(std::iter::once(include).chain(packages));
+    for prefix in prefixes.iter().filter(|prefix| !ros_layout::used_packages(prefix).is_empty()) {
+        println!("cargo::rerun-if-changed={}", prefix.join("include").display());
     }
-    dirs
+    ros_layout::include_dirs(prefixes)
 }
 
+/// The folder of the C compiler's own headers. `CC` may have several words, as in `ccache gcc`.
 pub fn compiler_headers() -> Option<String> {
-    let cc = env::var("CC").unwrap_or_else(|_| "gcc".into());
-    let output = Command::new(cc).arg("-print-file-name=include").output().ok()?;
+    let output = Command::new("sh").args(["-c", "${CC:-cc} -print-file-name=include"]).output().ok()?;
     let dir = String::from_utf8(output.stdout).ok()?.trim().to_owned();
     Path::new(&dir).is_absolute().then_some(dir)
 }

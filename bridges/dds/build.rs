@@ -4,6 +4,10 @@
 
 #[path = "../../ffi/ros_install.rs"]
 mod ros_install;
+// The plugin uses the rest of this file.
+#[allow(dead_code)]
+#[path = "../../ffi/ros_layout.rs"]
+mod ros_layout;
 
 use std::path::{Path, PathBuf};
 
@@ -91,8 +95,8 @@ fn compile_cpp(includes: &[PathBuf]) -> Result<(), String> {
         let name = format!("_ZN8eprosima{scope}{REPLACED_FUNCTION}");
         println!("cargo::rustc-link-arg=-Wl,--undefined={name},--export-dynamic-symbol={name}");
     }
-    for dir in includes {
-        build.flag(format!("-isystem{}", dir.display()));
+    for flag in ros_layout::include_flags(includes) {
+        build.flag(flag);
     }
     build.try_compile("shoal_fast_dds").map_err(|reason| format!("the C++ files in src/fast_dds: {reason}"))
 }
