@@ -13,7 +13,7 @@ const VERSION: &str = concat!(env!("CARGO_PKG_RUST_VERSION"), ".0");
 /// xtask is among them, because it builds the Debian package.
 const PACKAGES: [&str; 4] = ["rmw_shoal", "shoal-cli", "shoal-bridge-dds", "xtask"];
 
-/// Installs that Rust if it is missing, and runs `cargo check` with it.
+/// Installs that Rust if it is missing, and runs `cargo check` with it. A warning is an error.
 pub fn check(prefix: &Prefix) -> Result<Counts, Failure> {
     let home = paths::target().join("oldest-rust");
     let Some(toolchain) = from_rustup().map_or_else(|| from_conda_forge(&home), |found| Ok(Some(found)))? else {
@@ -26,6 +26,7 @@ pub fn check(prefix: &Prefix) -> Result<Counts, Failure> {
     }
     let mut cargo = run::cargo_at(toolchain.join("bin/cargo"));
     cargo.env("RUSTC", rustc).env_remove("CARGO").env_remove("RUSTC_BOOTSTRAP").envs(run::UNOPTIMIZED);
+    cargo.env("RUSTFLAGS", "-D warnings");
     cargo.args(["check", "--locked", "--target-dir"]).arg(home.join("target"));
     cargo.args(PACKAGES.map(|name| format!("--package={name}")));
     plugin::with_prefix(&mut cargo, prefix)?;
