@@ -2,7 +2,7 @@
 """Runs `rclpy_talker.py` and `rclpy_listener.py` in two processes, until the listener has heard three messages."""
 import subprocess
 import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 
@@ -29,4 +29,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    with suppress(KeyboardInterrupt):
+        main()

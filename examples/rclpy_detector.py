@@ -7,7 +7,6 @@ import contextlib
 import numpy
 import rclpy
 import shoal
-from rclpy.executors import ExternalShutdownException
 from sensor_msgs.msg import Image
 
 COUNT = 10
@@ -25,13 +24,18 @@ def main() -> None:
         print(f"image {len(found)}: the spot is at {x}, {y}", flush=True)
 
     subscription = shoal.create_subscription(node, Image, "image", detect, COUNT, fields=["data"])
-    while len(found) < COUNT:
-        rclpy.spin_once(node)
+    try:
+        while len(found) < COUNT:
+            rclpy.spin_once(node)
+    except Exception:
+        # After a signal has shut rclpy down, any of its calls may raise an error.
+        if rclpy.ok():
+            raise
     node.destroy_subscription(subscription)
     node.destroy_node()
-    rclpy.shutdown()
+    rclpy.try_shutdown()
 
 
 if __name__ == "__main__":
-    with contextlib.suppress(KeyboardInterrupt, ExternalShutdownException):
+    with contextlib.suppress(KeyboardInterrupt):
         main()

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Prints the strings on /chatter, until Ctrl-C. It uses only rclpy, so it runs on any RMW."""
+import contextlib
+
 import rclpy
-from rclpy.executors import ExternalShutdownException
 from std_msgs.msg import String
 
 
@@ -12,9 +13,14 @@ def main() -> None:
     print(f"listening on {rclpy.get_rmw_implementation_identifier()}", flush=True)
     try:
         rclpy.spin(node)
-    except (KeyboardInterrupt, ExternalShutdownException):
+    except Exception:
+        # After a signal has shut rclpy down, any of its calls may raise an error.
+        if rclpy.ok():
+            raise
+    finally:
         rclpy.try_shutdown()
 
 
 if __name__ == "__main__":
-    main()
+    with contextlib.suppress(KeyboardInterrupt):
+        main()

@@ -3,6 +3,7 @@
 
 The writer sends ten numbers and finishes its stream. The reader prints the numbers, and then why the stream ended:
 END_OF_STREAM, or BROKEN when the writer was killed before it finished. The folder `python` must be in PYTHONPATH."""
+import contextlib
 import sys
 import time
 
@@ -45,10 +46,16 @@ def main():
         sys.exit(__doc__)
     rclpy.init()
     node = rclpy.create_node(f"stream_{sys.argv[1]}er")
-    read(node) if sys.argv[1] == "read" else write(node)
+    try:
+        read(node) if sys.argv[1] == "read" else write(node)
+    except Exception:
+        # After a signal has shut rclpy down, any of its calls may raise an error.
+        if rclpy.ok():
+            raise
     node.destroy_node()
-    rclpy.shutdown()
+    rclpy.try_shutdown()
 
 
 if __name__ == "__main__":
-    main()
+    with contextlib.suppress(KeyboardInterrupt):
+        main()

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """An ordinary rclpy node: it filters the distances on /range, and publishes its estimate on /smooth at 5 Hz."""
+import contextlib
+
 import rclpy
-from rclpy.executors import ExternalShutdownException
 from rclpy.node import Node
 from std_msgs.msg import Int32
 
@@ -22,9 +23,16 @@ class Smoother(Node):
         self.publisher.publish(Int32(data=round(self.estimate)))
 
 
-if __name__ == "__main__":
+def main() -> None:
     rclpy.init()
     try:
         rclpy.spin(Smoother())
-    except (KeyboardInterrupt, ExternalShutdownException):
-        pass
+    except Exception:
+        # After a signal has shut rclpy down, any of its calls may raise an error.
+        if rclpy.ok():
+            raise
+
+
+if __name__ == "__main__":
+    with contextlib.suppress(KeyboardInterrupt):
+        main()

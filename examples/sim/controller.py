@@ -3,7 +3,7 @@ import contextlib
 
 import rclpy
 from rclpy.callback_groups import ReentrantCallbackGroup
-from rclpy.executors import ExternalShutdownException, MultiThreadedExecutor
+from rclpy.executors import MultiThreadedExecutor
 from rclpy.node import Node
 from sensor_msgs.msg import JointState
 from std_msgs.msg import Float64
@@ -27,7 +27,16 @@ class Controller(Node):
         self.forces.publish(Float64(data=40 * angle + 10 * turning + 2 * (cart - self.goal) + 3 * speed))
 
 
-if __name__ == "__main__":
+def main() -> None:
     rclpy.init()
-    with contextlib.suppress(KeyboardInterrupt, ExternalShutdownException):
+    try:
         rclpy.spin(Controller(), MultiThreadedExecutor(3))
+    except Exception:
+        # After a signal has shut rclpy down, any of its calls may raise an error.
+        if rclpy.ok():
+            raise
+
+
+if __name__ == "__main__":
+    with contextlib.suppress(KeyboardInterrupt):
+        main()

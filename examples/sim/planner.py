@@ -3,13 +3,22 @@ import contextlib
 import random
 
 import rclpy
-from rclpy.executors import ExternalShutdownException
 from std_msgs.msg import Float64
 
-if __name__ == "__main__":
+
+def main() -> None:
     rclpy.init()
     node = rclpy.create_node("planner")
     goals = node.create_publisher(Float64, "goal", 1)
     node.create_timer(0.5, lambda: goals.publish(Float64(data=random.uniform(-0.5, 0.5))))
-    with contextlib.suppress(KeyboardInterrupt, ExternalShutdownException):
+    try:
         rclpy.spin(node)
+    except Exception:
+        # After a signal has shut rclpy down, any of its calls may raise an error.
+        if rclpy.ok():
+            raise
+
+
+if __name__ == "__main__":
+    with contextlib.suppress(KeyboardInterrupt):
+        main()

@@ -46,11 +46,17 @@ def main(seconds: float) -> int:
         states.publish(state)
 
     node.create_subscription(Float64, "force", push, 1)
-    while not node.count_publishers("force"):
-        time.sleep(0.05)
-    node.create_timer(model.opt.timestep, step)
-    while rclpy.ok() and data.time < seconds and abs(data.qpos[1]) < 1:
-        rclpy.spin_once(node)
+    try:
+        while not node.count_publishers("force"):
+            time.sleep(0.05)
+        node.create_timer(model.opt.timestep, step)
+        while rclpy.ok() and data.time < seconds and abs(data.qpos[1]) < 1:
+            rclpy.spin_once(node)
+    except Exception:
+        # After a signal has shut rclpy down, any of its calls may raise an error.
+        if rclpy.ok():
+            raise
+        sys.exit("interrupted")
     has_fallen = abs(data.qpos[1]) >= 1
     print(f"after {data.time:.2f} s the cart is at {data.qpos[0]:+.9f} m, and the pole",
           "has fallen" if has_fallen else "stands")
@@ -58,4 +64,7 @@ def main(seconds: float) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(float(sys.argv[1])))
+    try:
+        sys.exit(main(float(sys.argv[1])))
+    except KeyboardInterrupt:
+        sys.exit("interrupted")

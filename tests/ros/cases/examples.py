@@ -61,3 +61,29 @@ def the_example_of_a_detector_finds_what_the_example_of_a_camera_draws(t: Trial)
         camera.communicate(timeout=PATIENCE)
     lines = [f"image {number + 1}: the spot is at {50 * number}, 100" for number in range(10)]
     t.equal((said.splitlines(), detector.returncode, camera.returncode), (lines, 0, 0), "the detector")
+
+
+# Runs an example, which gets a signal just before rclpy creates a wait set.
+SIGNALLED = """import os, runpy, sys, time, rclpy
+from rclpy.impl.implementation_singleton import rclpy_implementation as native
+class Signalled(native.WaitSet):
+    def __init__(self, *sizes):
+        os.kill(os.getpid(), int(sys.argv[2]))
+        while rclpy.ok():
+            time.sleep(0.01)
+        super().__init__(*sizes)
+native.WaitSet = Signalled
+runpy.run_path(sys.argv[1], run_name="__main__")
+"""
+
+
+@case()
+def the_examples_that_spin_end_quietly_on_a_signal_between_two_waits(t: Trial) -> None:
+    plugin_only()
+    environment = dict(os.environ, PYTHONPATH=os.pathsep.join([PACKAGE, os.environ.get("PYTHONPATH", "")]))
+    for name in ("rclpy_talker", "rclpy_listener", "rclpy_detector", "lock_step/smoother", "sim/controller",
+                 "sim/planner"):
+        for number in (signal.SIGTERM, signal.SIGINT):
+            command = [sys.executable, "-c", SIGNALLED, f"{EXAMPLES}/{name}.py", str(number.value)]
+            ended = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE)
+            t.equal((ended.stderr, ended.returncode), ("", 0), f"{name} after {number.name}")
