@@ -40,6 +40,7 @@ HEADERS = ("ros-rmw", "ros-rosidl-typesupport-introspection-cpp", "ros-rosidl-ty
 # The extra `ros`. rclpy is linked to Fast DDS, and cannot be imported without it.
 RUNTIME = ("rclpy", "rmw-fastrtps-cpp", "std-msgs", "std-srvs", "geometry-msgs", "sensor-msgs")
 LIBCLANG = "libclang==18.1.1"
+USE_COLCON = "build rmw_shoal with colcon, as docs/start/installing.md describes"
 
 
 class Ros(NamedTuple):
@@ -128,6 +129,9 @@ def fetched(wheel: str, name: str) -> Path | None:
 
 def find_ros() -> Ros:
     """Finds the ROS 2 of this Python, or that of ROS_PREFIX. Otherwise the wheel is for ROS_DISTRO, or for Jazzy."""
+    own = Path(sys.prefix)
+    if (own / "lib/librmw.so").exists() and not any(own.glob("lib/python3*/site-packages/ros_rmw-*.dist-info")):
+        sys.exit(f"rmw-shoal: the ROS 2 in {own} is not from PyPI, and pip would replace parts of it: {USE_COLCON}")
     for prefix in (Path(sys.prefix), Path(os.environ.get("ROS_PREFIX", "/nowhere"))):
         if (prefix / "include/rmw").is_dir() and (prefix / "lib/librmw.so").exists():
             text = (prefix / "share/rmw/package.xml").read_text()
@@ -138,7 +142,8 @@ def find_ros() -> Ros:
             sys.exit(f"rmw-shoal: the ROS 2 in {prefix} is none of {', '.join(pins())}: install one of these there")
     distro = os.environ.get("ROS_DISTRO", "jazzy")
     if distro not in pins():
-        sys.exit(f"rmw-shoal: PyPI has no ROS 2 {distro}: set ROS_DISTRO to one of {', '.join(pins())}")
+        sys.exit(f"rmw-shoal: PyPI has no ROS 2 {distro}: set ROS_DISTRO to one of {', '.join(pins())}, or "
+                 f"{USE_COLCON}")
     return Ros(distro, None)
 
 

@@ -82,6 +82,11 @@ def use(ros: Environment) -> None:
     must(ros.works("python", "-c", WHICH) == "rmw_fastrtps_cpp", "without RMW_IMPLEMENTATION, Fast DDS should run")
     chosen = f"import os; os.environ['RMW_IMPLEMENTATION'] = 'rmw_shoal'; import shoal; {WHICH}"
     must(ros.works("python", "-c", chosen) == "rmw_shoal", "a program should be able to choose the plugin itself")
+    late = "import os, rclpy; os.environ['RMW_IMPLEMENTATION'] = '{}'; rclpy.init(domain_id=-1)"
+    # The domain is invalid, so that Fast DDS never starts.
+    for before, after in (("", "rmw_shoal"), ("rmw_shoal", "rmw_fastrtps_cpp")):
+        refused = ros.run("python", "-c", late.format(after), RMW_IMPLEMENTATION=before).stdout
+        must("before `import rclpy`" in refused, f"choosing {after} after the import should be an error")
     (ros.root / "lib/librmw_shoal.so").rename(ros.root / "moved")
     refused = ros.run("python", "-c", WHICH, RMW_IMPLEMENTATION="rmw_shoal").stdout
     must("Install rmw-shoal again" in refused, "without the plugin, importing rclpy should say what to do")
