@@ -4,22 +4,33 @@ include(packaging/cargo.cmake)
 check_requirements(cmake)
 project(rmw_shoal)
 
+# Neither colcon nor CMake optimizes by default. cargo always does here.
+if(NOT CMAKE_BUILD_TYPE)
+  set(CMAKE_BUILD_TYPE Release)
+endif()
+
 find_package(ament_cmake REQUIRED)
 find_package(ament_cmake_python REQUIRED)
 find_package(rcutils REQUIRED)
 find_package(rmw REQUIRED)
 find_package(rosidl_runtime_c REQUIRED)
 
-# The ROS to build against: the prefix of rmw, and sourced ones with other headers of ROS. A workspace may have a prefix
-# for each package.
-get_filename_component(prefixes "${rmw_DIR}/../../.." ABSOLUTE)
-string(REPLACE ":" ";" sourced "$ENV{AMENT_PREFIX_PATH}")
-foreach(prefix IN LISTS sourced)
-  file(GLOB headers "${prefix}/include/rcutils" "${prefix}/include/rosidl_*")
+# The ROS to build against: the sourced prefixes with headers that the build reads, overlays first. A workspace may have a
+# prefix for each package.
+string(REPLACE ":" ";" sourced "${CMAKE_PREFIX_PATH}:$ENV{CMAKE_PREFIX_PATH}:$ENV{AMENT_PREFIX_PATH}")
+set(prefixes "")
+foreach(prefix ${sourced})
+  get_filename_component(prefix "${prefix}" ABSOLUTE)
+  file(GLOB headers "${prefix}/include/rmw" "${prefix}/include/rc*utils" "${prefix}/include/rosidl_*")
   if(headers)
     list(APPEND prefixes "${prefix}")
   endif()
 endforeach()
+# A toolchain file or rmw_DIR may name a ROS that is not sourced.
+get_filename_component(rmw_prefix "${rmw_DIR}/../../.." ABSOLUTE)
+if(NOT rmw_prefix IN_LIST prefixes)
+  list(PREPEND prefixes "${rmw_prefix}")
+endif()
 # The DDS bridge needs Fast CDR, which is no ament package and may have a prefix of its own.
 find_path(FASTCDR_INCLUDE fastcdr/Cdr.h PATHS ${sourced} PATH_SUFFIXES include include/fastcdr fastcdr NO_CMAKE_SYSTEM_PATH)
 if(FASTCDR_INCLUDE)

@@ -2,6 +2,15 @@
 #
 # package.xml cannot name these packages: they depend on rmw_implementation, which depends on every RMW.
 
+# Finding these packages also finds the selected RMW, and rmw_shoal is not installed yet. The choice does not affect the
+# plugins. ROS 2 copies it from the environment into the cache.
+if("$ENV{RMW_IMPLEMENTATION}" STREQUAL PROJECT_NAME)
+  unset(ENV{RMW_IMPLEMENTATION})
+endif()
+if(RMW_IMPLEMENTATION STREQUAL PROJECT_NAME)
+  unset(RMW_IMPLEMENTATION CACHE)
+endif()
+
 # Plugins get a node before the version `changing`, and node interfaces from `changed` on (Lyrical). The versions
 # between them were only in Rolling.
 macro(add_transport package changing changed)

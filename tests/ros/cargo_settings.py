@@ -36,7 +36,7 @@ def lay_out(work: Path) -> None:
     shutil.copytree(SOURCE / "packaging", work / "packaging")
     shutil.copy(SOURCE / "LICENSE", work)
     (work / "CMakeLists.txt").write_text(PROJECT)
-    versions = re.findall(r"^(?:rust-)?version = .*\n", (SOURCE / "Cargo.toml").read_text(), re.M)
+    versions = re.findall(r"^(?:rust-)?version = .*\n", (SOURCE / "Cargo.toml").read_text(), re.M)[:2]
     (work / "Cargo.toml").write_text('[workspace]\nresolver = "2"\nmembers = ["bridges/zenoh"]\n[workspace.package]\n'
                                      + "".join(versions))
     (work / ".cargo").mkdir()

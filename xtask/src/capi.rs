@@ -59,7 +59,7 @@ pub fn chosen<'a>(prefix: &'a Prefix, lib: &Path, only: &'a str) -> Result<Vec<J
 
 /// Runs the groups of a program. Prints a line for each group, and one for the coverage.
 fn run_groups(prefix: &Prefix, lib: &Path, program: &Program, support: &str, only: &str) -> Result<Counts, Failure> {
-    let (mut counts, mut coverage) = (Counts::default(), Coverage::of(coverage::exports(&prefix.include_dirs()?)));
+    let (mut counts, mut coverage) = (Counts::default(), Coverage::of(coverage::exports(&prefix.include_dirs())));
     for group in program.groups(prefix, lib)?.iter().filter(|group| cases::is_chosen(group, only)) {
         let name = format!("{}.{group} ({support})", program.language);
         let log = program.folder.join(format!("{}-{group}-{support}.log", program.language));

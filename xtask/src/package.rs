@@ -6,8 +6,7 @@ mod cross;
 mod deb;
 mod installed;
 mod kind;
-#[cfg(test)]
-mod requirements;
+mod robot;
 mod source;
 mod tools;
 pub mod wheel;
@@ -17,10 +16,11 @@ use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{at, Failure};
-use crate::{cases, machine, paths};
+use crate::{cases, machine, paths, requirements};
 use deb::Architecture;
 use kind::Package;
-use std::path::Path;
+use robot::Robot;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// What to build.
@@ -39,6 +39,9 @@ pub struct Choice {
     /// Build only the Zenoh bridge, as a package of its own
     #[arg(long, conflicts_with = "test")]
     bridge: bool,
+    /// Build only the Debian package, into this folder and without compression
+    #[arg(long, hide = true)]
+    for_test: Option<PathBuf>,
     /// Make only a source archive of the last commit. It contains all crates, and builds without a network
     #[arg(long, conflicts_with_all = ["distro", "arch", "test", "bridge"])]
     source: bool,
@@ -49,11 +52,10 @@ pub struct Choice {
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     if choice.test {
         let prefix = prefix::find_or_make(choice.distro)?;
-        install_programs()?;
         let counts = jobs::run(jobs(&prefix)?)?;
         return counts.close();
     }
-    let out = paths::packages();
+    let out = choice.for_test.clone().unwrap_or_else(paths::packages);
     at(&out, std::fs::create_dir_all(&out))?;
     if choice.source {
         println!("{}", source::build(&out)?.display());
@@ -61,8 +63,8 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     }
     let prefix = find_ros(choice.distro)?;
     let package = if choice.bridge { Package::Bridge } else { Package::Plugin };
-    println!("{}", deb::build(package, &prefix, choice.arch, None, &out)?.display());
-    if prefix.wheels {
+    println!("{}", deb::build(package, &prefix, choice.arch, choice.for_test.is_some(), &out)?.display());
+    if prefix.wheels && choice.for_test.is_none() {
         println!("{}", wheel::build(package, &prefix, None, &out)?.display());
     }
     Ok(())
@@ -89,33 +91,41 @@ fn refuse_unsourced(folder: &Path, asked: Option<Distro>) -> Result<(), Failure>
     }
 }
 
-/// Installs the programs that the tests need to build packages.
-pub fn install_programs() -> Result<(), Failure> {
-    tools::Tools::find_or_fetch()?;
-    if machine::can_install() {
-        deb::install_programs()?;
-    }
-    Ok(())
-}
-
 /// Jobs that install the packages as users do, and run the demo on each installation.
 pub fn jobs(prefix: &Prefix) -> Result<Vec<Job<'_>>, Failure> {
     at(paths::packages(), std::fs::create_dir_all(paths::packages()))?;
-    let tests = [colcon::test, deb::test, cargo_settings, pinned_tools];
-    Ok(tests.map(|test| Job::new("packages", move || test(prefix))).into())
+    let fetched = tools::find_or_fetch(prefix)?;
+    if fetched.is_none() {
+        requirements::ensure("colcon")?;
+    }
+    if machine::can_install() {
+        deb::install_programs()?;
+    }
+    let robot = Robot::set_up(prefix)?;
+    // The second test reuses what the first has compiled.
+    let mut jobs = vec![Job::new("packages", move || {
+        let mut counts = colcon::test(&robot)?;
+        counts += deb::test(&robot)?;
+        Ok(counts)
+    })];
+    let cmake = fetched.as_ref().map_or_else(|| "cmake".into(), |tools| tools.join("bin/cmake"));
+    jobs.push(Job::new("packages", move || cargo_settings(prefix, &cmake)));
+    if let Some(tools) = fetched {
+        jobs.push(Job::new("packages", move || pinned_tools(&tools)));
+    }
+    Ok(jobs)
 }
 
 /// Checks that pip and CMake pack the current build, wherever cargo's settings put it.
-fn cargo_settings(prefix: &Prefix) -> Result<Counts, Failure> {
-    let cmake = tools::Tools::find_or_fetch()?.command("cmake", prefix, &prefix.root)?;
+fn cargo_settings(prefix: &Prefix, cmake: &Path) -> Result<Counts, Failure> {
     let mut command = cases::python(prefix, None, "cargo_settings.py");
-    command.arg(cmake.get_program());
+    command.arg(cmake);
     run_one("cargo settings", command, Duration::from_secs(600), &paths::packages().join("cargo-settings.log"))
 }
 
 /// Checks that the build tools can be installed on the Ubuntu of each distribution.
-fn pinned_tools(prefix: &Prefix) -> Result<Counts, Failure> {
-    let mut python = tools::Tools::find_or_fetch()?.command("python", prefix, &prefix.root)?;
+fn pinned_tools(tools: &Path) -> Result<Counts, Failure> {
+    let mut python = crate::python::of(tools);
     python.arg(paths::workspace().join("tests/packages/pins.py"));
     run_one("pinned tools", python, Duration::from_secs(60), &paths::packages().join("pinned-tools.log"))
 }

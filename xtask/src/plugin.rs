@@ -13,7 +13,7 @@ pub fn library(prefix: &Prefix) -> PathBuf {
 
 /// Sets the variables that a cargo command needs to build against a prefix.
 pub fn with_prefix(c: &mut Command, prefix: &Prefix) -> Result<(), Failure> {
-    c.env("ROS_PREFIX", &prefix.root)
+    c.env("ROS_PREFIX", std::env::join_paths(prefix.all()).unwrap_or_default())
         .env("ROS_DISTRO", prefix.distro.name())
         .env("LD_LIBRARY_PATH", prefix.library_path());
     if let Some(dir) = libclang::find_or_fetch()? {

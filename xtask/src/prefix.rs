@@ -1,8 +1,12 @@
 //! The ROS 2 that the plugin is built against and runs with: an installed one, or one made from wheels.
 
+#[path = "../../ffi/ros_layout.rs"]
+pub mod layout;
+
 use crate::bundled::{bundled, children, file_name};
-use crate::run::{at, Failure};
+use crate::run::Failure;
 use crate::{machine, paths, wheels};
+use std::env::consts::ARCH;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -12,6 +16,7 @@ pub use crate::distro::Distro;
 #[derive(Clone, Debug)]
 pub struct Prefix {
     pub distro: Distro,
+    /// The prefix of the package `rmw`. [`Prefix::all`] has those of the other packages, too.
     pub root: PathBuf,
     /// Whether the prefix is made from wheels. The wheels are linked to one particular RMW, so the plugin has to be
     /// preloaded with LD_PRELOAD. An installed ROS 2 loads the plugin by name.
@@ -28,20 +33,31 @@ impl Prefix {
         }
     }
 
+    /// The prefixes with packages that the build or the tests use, overlays first. A ROS 2 that was built from source
+    /// may have a prefix for each package.
+    pub fn all(&self) -> Vec<PathBuf> {
+        let sourced = sourced();
+        if self.wheels || !sourced.contains(&self.root) {
+            return vec![self.root.clone()];
+        }
+        sourced.into_iter().filter(|prefix| !layout::used_packages(prefix).is_empty()).collect()
+    }
+
     /// The folders with the prefix's shared libraries.
     pub fn library_dirs(&self) -> Vec<PathBuf> {
+        if !self.wheels {
+            let dirs = self.all().into_iter().flat_map(|prefix| layout::library_dirs(&prefix, ARCH));
+            return dirs.filter(|dir| dir.is_dir()).collect();
+        }
         let lib = self.root.join("lib");
         let is_linked = |dir: &PathBuf| children(dir, |_| true).iter().all(|path| lib.join(file_name(path)).exists());
         let more: Vec<_> = bundled(&self.root).into_iter().filter(|dir| !is_linked(dir)).collect();
         std::iter::once(lib).chain(more).collect()
     }
 
-    /// The folders with the prefix's headers. ROS 2 has one folder for each package.
-    pub fn include_dirs(&self) -> Result<Vec<PathBuf>, Failure> {
-        let include = self.root.join("include");
-        let packages = at(&include, std::fs::read_dir(&include))?;
-        let packages = packages.flatten().map(|entry| entry.path()).filter(|path| path.is_dir());
-        Ok(std::iter::once(include.clone()).chain(packages).collect())
+    /// The search path for headers.
+    pub fn include_dirs(&self) -> Vec<PathBuf> {
+        layout::include_dirs(&self.all())
     }
 
     /// The value for LD_LIBRARY_PATH: the prefix's own folders, followed by the current value.
@@ -52,6 +68,24 @@ impl Prefix {
         dirs.extend(more);
         std::env::join_paths(dirs).unwrap_or(inherited)
     }
+}
+
+/// The folders in a variable such as PATH.
+pub fn listed(variable: &str) -> Vec<PathBuf> {
+    let value = std::env::var_os(variable).unwrap_or_default();
+    std::env::split_paths(&value).filter(|dir| !dir.as_os_str().is_empty()).collect()
+}
+
+/// The prefixes that this shell has sourced, in the order in which colcon passes them to CMake. Only CMAKE_PREFIX_PATH
+/// has those of plain CMake packages, such as Fast CDR.
+pub fn sourced() -> Vec<PathBuf> {
+    let mut prefixes = listed("CMAKE_PREFIX_PATH");
+    for prefix in listed("AMENT_PREFIX_PATH") {
+        if !prefixes.contains(&prefix) {
+            prefixes.push(prefix);
+        }
+    }
+    prefixes
 }
 
 /// Whether `cargo run` has added this folder to LD_LIBRARY_PATH. A ROS 2 program does not need such folders.
@@ -75,14 +109,64 @@ pub fn find_or_make(distro: Option<Distro>) -> Result<Prefix, Failure> {
 /// The ROS 2 in AMENT_PREFIX_PATH and ROS_DISTRO, if it is the requested distribution. Prefixes that we have made do
 /// not count: `cargo xtask env` sets these variables, too.
 pub fn installed(asked: Option<Distro>) -> Result<Option<Prefix>, Failure> {
-    let path = std::env::var_os("AMENT_PREFIX_PATH").unwrap_or_default();
-    let named = std::env::var("ROS_DISTRO").unwrap_or_default();
-    let is_ros = |dir: &PathBuf| dir.join("include/rmw").is_dir() && dir.join("lib/librmw.so").exists();
     let ours = paths::ros_home();
-    let Some(root) = std::env::split_paths(&path).find(|dir| is_ros(dir) && !dir.starts_with(&ours)) else {
+    let Some(root) = listed("AMENT_PREFIX_PATH").into_iter().find(|dir| is_ros(dir) && !dir.starts_with(&ours)) else {
         return Ok(None);
     };
-    let distro = Distro::parse(&named)?;
-    let wheels = root.join("bin/python").exists();
+    let distro = Distro::parse(&std::env::var("ROS_DISTRO").unwrap_or_default())?;
+    let wheels = is_made_of_wheels(&root);
     Ok(asked.is_none_or(|a| a == distro).then_some(Prefix { distro, root, wheels }))
+}
+
+fn is_ros(prefix: &Path) -> bool {
+    layout::has_rmw(prefix) && layout::library_dirs(prefix, ARCH).iter().any(|dir| dir.join("librmw.so").exists())
+}
+
+/// A Python alone proves nothing: a prefix of conda has one, too.
+fn is_made_of_wheels(prefix: &Path) -> bool {
+    prefix.join("bin/python").exists() && !bundled(prefix).is_empty()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_test_support::TempDir;
+
+    fn folder_with(files: &[&str]) -> TempDir {
+        let folder = TempDir::on_disk();
+        for file in files.iter().map(|file| folder.join(file)) {
+            std::fs::create_dir_all(file.parent().expect("a parent")).expect("a folder");
+            std::fs::write(file, "").expect("a file");
+        }
+        folder
+    }
+
+    #[test]
+    fn only_the_used_packages_are_searched_for_headers() {
+        let folder = folder_with(&[
+            "a/include/rmw/rmw/rmw.h",
+            "a/include/dds/features.h",
+            "a/include/nav2_core/nav2_core/goal.hpp",
+            "b/include/string.h",
+            "c/include/fastcdr/config.h",
+        ]);
+        let dirs = layout::include_dirs(&["a", "b", "c"].map(|prefix| folder.join(prefix)));
+        assert_eq!(dirs, [folder.join("a/include/rmw"), folder.join("c/include")]);
+        assert_eq!(layout::include_flags(&["/usr/include".into()]).count(), 0);
+    }
+
+    #[test]
+    fn a_ros_is_found_with_its_libraries_in_any_usual_folder() {
+        for lib in ["lib", "lib64", &format!("lib/{ARCH}-linux-gnu")] {
+            let folder = folder_with(&["include/rmw/rmw.h", &format!("{lib}/librmw.so")]);
+            assert!(is_ros(&folder.join("")), "{lib}");
+        }
+    }
+
+    #[test]
+    fn a_prefix_of_conda_is_not_made_of_wheels() {
+        let conda = folder_with(&["bin/python", "lib/python3.12/site-packages/rclpy/node.py"]);
+        let wheels = folder_with(&["bin/python", "lib/python3.12/site-packages/ros_rcl.libs/libyaml.so"]);
+        assert!(!is_made_of_wheels(&conda.join("")) && is_made_of_wheels(&wheels.join("")));
+    }
 }

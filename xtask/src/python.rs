@@ -89,6 +89,33 @@ fn virtualenv(python: &Python, dir: &Path) -> Result<(), Failure> {
     made
 }
 
+/// The Python of a virtual environment, without the plugin and without the start-up hook of the ROS 2 wheels.
+pub fn of(venv: &Path) -> Command {
+    let mut python = Command::new(venv.join("bin/python"));
+    python.env_remove("LD_PRELOAD").env_remove("PYTHONDONTWRITEBYTECODE").env("_ROS_WHEELS_BOOTSTRAP_COMPLETE", "1");
+    // pip would take the packages of a sourced ROS 2 for installed ones.
+    python.env_remove("PYTHONPATH");
+    python
+}
+
+/// The command that installs packages without their dependencies, and without byte code.
+pub fn pip_install(venv: &Path) -> Command {
+    let mut pip = of(venv);
+    pip.args(["-m", "pip", "--quiet", "--disable-pip-version-check", "install", "--no-deps", "--no-compile"]);
+    // empy has no wheel.
+    pip.args(["--only-binary=:all:", "--no-binary=empy"]);
+    pip
+}
+
+/// Compiles the installed modules, because the tests write no byte code. It leaves out the packages' own tests, which
+/// would take most of the time.
+pub fn cache_modules(venv: &Path) -> Result<(), Failure> {
+    const CODE: &str = "import compileall, re, sysconfig
+unused = re.compile('site-packages/.*/(tests?|f2py|distutils)/')
+compileall.compile_dir(sysconfig.get_path('purelib'), quiet=2, rx=unused)";
+    run::run(of(venv).args(["-c", CODE]))
+}
+
 /// Makes a virtual environment in `home` with the packages of `pins`, which also lists all their dependencies. The
 /// packages are downloaded from PyPI only the first time, and when the pins change.
 pub fn ensure_tools(home: &Path, pins: &str) -> Result<(), Failure> {
@@ -101,9 +128,7 @@ pub fn ensure_tools(home: &Path, pins: &str) -> Result<(), Failure> {
     make_venv(&find()?, home)?;
     let list = home.join("pins.txt");
     at(&list, std::fs::write(&list, pins))?;
-    let mut pip = Command::new(home.join("bin/python"));
-    pip.env_remove("LD_PRELOAD").args(["-m", "pip", "--quiet", "--disable-pip-version-check", "install", "--no-deps"]);
-    // empy has no wheel.
-    run::run(pip.args(["--only-binary=:all:", "--no-binary=empy", "-r"]).arg(&list))?;
+    run::run(pip_install(home).arg("-r").arg(&list))?;
+    cache_modules(home)?;
     at(&stamp, std::fs::write(&stamp, pins))
 }

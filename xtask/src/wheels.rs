@@ -2,9 +2,8 @@
 
 use crate::distro::Distro;
 use crate::run::{self, at, Failure};
-use crate::{bundled, paths, python};
+use crate::{bundled, paths, python, requirements};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 /// All packages with their versions, including dependencies. Fails for a distribution that has no wheels.
 fn pins(distro: Distro) -> Result<&'static str, Failure> {
@@ -37,6 +36,7 @@ pub fn find_or_make(distro: Distro) -> Result<PathBuf, Failure> {
     if is_whole(&root, pins) {
         return Ok(root);
     }
+    requirements::ensure("pypi")?;
     let python = python::find()?;
     eprintln!(
         "xtask: making a ROS 2 {distro} prefix with {} (3.{}) in {}",
@@ -61,16 +61,11 @@ fn hide_from_colcon() -> Result<(), Failure> {
     at(&target, std::fs::write(target.join("COLCON_IGNORE"), ""))
 }
 
-/// Installs exactly the pinned packages, then lets pip check that no dependency is missing. empy has no wheel.
+/// Installs exactly the pinned packages, then lets pip check that no dependency is missing.
 fn install(pins: &str, root: &Path) -> Result<(), Failure> {
     let list = root.join("pins.txt");
     at(&list, std::fs::write(&list, pins))?;
-    let pip = |args: &[&str]| {
-        let mut pip = Command::new(root.join("bin/python"));
-        pip.env_remove("LD_PRELOAD").env("_ROS_WHEELS_BOOTSTRAP_COMPLETE", "1");
-        pip.args(["-m", "pip", "--quiet", "--disable-pip-version-check"]).args(args);
-        pip
-    };
-    run::run(pip(&["install", "--no-deps", "--only-binary=:all:", "--no-binary=empy", "-r"]).arg(&list))?;
-    run::run(&mut pip(&["check"]))
+    run::run(python::pip_install(root).arg("-r").arg(&list))?;
+    run::run(python::of(root).args(["-m", "pip", "--quiet", "--disable-pip-version-check", "check"]))?;
+    python::cache_modules(root)
 }

@@ -1,4 +1,4 @@
-//! The first step of `cargo xtask`: runs xtask with a cargo that is new enough, or reports how to install one.
+//! The first step of `cargo xtask`: runs xtask with a cargo that is new enough, or reports all that is missing.
 //!
 //! This crate has no dependencies, so that an old cargo can build it.
 #![forbid(unsafe_code)]
@@ -7,16 +7,27 @@ use std::env;
 use std::io::{Error, Result};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::Command;
+use std::process::{exit, Command};
 
-const CHECK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../packaging/check");
+const CHECK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/packaging/check");
+
+/// The tasks that a new user starts with. Their requirements are checked before anything compiles.
+const FIRST_TASKS: [&str; 5] = ["build", "demo", "env", "ros", "test"];
 
 fn main() -> Result<()> {
+    let task = env::args().nth(1).unwrap_or_default();
     let found = Command::new(CHECK).args(["--print-cargo", "cargo"]).env_remove("LD_PRELOAD").output()?;
     if !found.status.success() {
         // The same message also lists what else the task would miss.
-        let way = if env::args_os().nth(1).is_some_and(|task| task == "package") { "deb" } else { "pip" };
+        let way = if task == "package" { "deb" } else { "xtask" };
         return Err(Command::new(CHECK).arg(way).env_remove("LD_PRELOAD").exec());
+    }
+    let wants_help = env::args_os().any(|argument| argument == "--help" || argument == "-h");
+    if FIRST_TASKS.contains(&task.as_str()) && !wants_help {
+        let checked = Command::new(CHECK).args(["--install", "xtask"]).env_remove("LD_PRELOAD").status()?;
+        if !checked.success() {
+            exit(1);
+        }
     }
     let cargo = String::from_utf8(found.stdout).map_err(Error::other)?;
     let cargo = Path::new(cargo.trim_end());

@@ -4,7 +4,7 @@
 use super::coverage;
 use crate::bundled::children;
 use crate::paths;
-use crate::prefix::Prefix;
+use crate::prefix::{layout, Prefix};
 use crate::run::{self, at, Failure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -38,7 +38,7 @@ pub fn both(prefix: &Prefix, lib: &Path) -> Result<[Program; 2], Failure> {
     let folder = paths::target().join("capi").join(prefix.distro.name());
     at(&folder, std::fs::create_dir_all(&folder))?;
     let counted = folder.join("counted.h");
-    let header = coverage::header(&coverage::exports(&prefix.include_dirs()?));
+    let header = coverage::header(&coverage::exports(&prefix.include_dirs()));
     if std::fs::read_to_string(&counted).ok().as_ref() != Some(&header) {
         at(&counted, std::fs::write(&counted, header))?;
     }
@@ -97,7 +97,7 @@ impl Sources {
 fn finish(mut c: Command, prefix: &Prefix, lib: &Path, program: &Program, kinds: &[&str]) -> Result<(), Failure> {
     c.args(["-g", "-O1", "-Wall", "-Wextra", "-Werror", "-o"]).arg(&program.path);
     c.arg(format!("-I{}", paths::c_programs().display())).arg(format!("-I{}", program.folder.display()));
-    c.args(prefix.include_dirs()?.iter().map(|dir| format!("-isystem{}", dir.display())));
+    c.args(layout::include_flags(&prefix.include_dirs()));
     c.arg(format!("-L{}", lib.parent().unwrap_or(Path::new(".")).display()));
     c.args(prefix.library_dirs().iter().map(|dir| format!("-L{}", dir.display())));
     c.args(["-lrmw_shoal", "-lrmw", "-lrcutils", "-lrosidl_runtime_c", "-lpthread", "-Wl,--allow-shlib-undefined"]);

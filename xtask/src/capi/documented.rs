@@ -14,7 +14,7 @@ pub type Documented = BTreeMap<String, Vec<&'static str>>;
 /// Reads the headers of a prefix.
 pub fn read(prefix: &Prefix) -> Result<Documented, Failure> {
     let mut documented = Documented::new();
-    for dir in prefix.include_dirs()?.iter().map(|dir| dir.join("rmw")).filter(|dir| dir.join("rmw.h").exists()) {
+    for dir in prefix.include_dirs().iter().map(|dir| dir.join("rmw")).filter(|dir| dir.join("rmw.h").exists()) {
         for header in
             at(&dir, std::fs::read_dir(&dir))?.flatten().map(|entry| entry.path()).filter(|path| path.is_file())
         {

@@ -1,6 +1,6 @@
 //! Tests the package in a colcon workspace, together with a user package that depends on it.
 
-use super::tools::Tools;
+use super::robot::Robot;
 use super::{bridge, installed};
 use crate::capi::Domain;
 use crate::counts::Counts;
@@ -18,17 +18,20 @@ const BUILD: Duration = Duration::from_secs(600);
 const USE: Duration = Duration::from_secs(120);
 
 /// Builds the workspace, then runs the user package's programs and the demo on the installed files.
-pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
-    let tools = Tools::find_or_fetch()?;
+pub fn test(robot: &Robot) -> Result<Counts, Failure> {
+    let prefix = robot.prefix;
     let workspace = Workspace::new()?;
     let log = |name: &str| paths::packages().join(format!("{name}.log"));
-    let mut colcon = tools.command("colcon", prefix, &prefix.root)?;
-    let listed = run::output(colcon.current_dir(&workspace.0).args(["list", "--names-only"]));
+    let mut colcon = robot.shell()?;
+    let listed = run::output(colcon.current_dir(&workspace.0).args(["colcon", "list", "--names-only"]));
     let mut counts =
         verdict("colcon_lists_one_package_for_the_checkout", listed.as_deref() == Some("rmw_shoal\nuses_shoal"));
-    let mut colcon = tools.command("colcon", prefix, &prefix.root)?;
-    colcon.current_dir(&workspace.0).args(["build", "--event-handlers", "console_direct+"]).env(bridge::SWITCH, "OFF");
+    let mut colcon = robot.shell()?;
+    colcon.current_dir(&workspace.0).args(["colcon", "build", "--event-handlers", "console_direct+"]);
+    colcon.env("CMAKE_EXPORT_COMPILE_COMMANDS", "ON").env(bridge::SWITCH, "OFF");
     counts += run_one("colcon_builds_the_package_and_its_user", colcon, BUILD, &log("colcon-build"))?;
+    let flags = std::fs::read_to_string(workspace.0.join("build/rmw_shoal/compile_commands.json"));
+    counts += verdict("the_c_code_of_the_package_is_optimized", flags.is_ok_and(|flags| flags.contains(" -O")));
     let place = workspace.0.join("install/rmw_shoal");
     let programs = ["by_target", "by_variables"].map(|name| format!("install/uses_shoal/lib/uses_shoal/{name}"));
     let job = installed::job(prefix, ". install/setup.sh", &place.display().to_string(), false);

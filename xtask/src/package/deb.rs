@@ -2,8 +2,8 @@
 //! each, and `packaging/debian/package.cmake` has their Debian metadata.
 
 use super::kind::Package;
-use super::tools::Tools;
-use super::{bridge, cross, installed};
+use super::robot::Robot;
+use super::{bridge, cross, installed, tools};
 use crate::capi::Domain;
 use crate::counts::Counts;
 use crate::logged::run_one;
@@ -57,28 +57,29 @@ pub fn install_programs() -> Result<(), Failure> {
     machine::ensure("file", &["file"])
 }
 
-/// Builds the package into the folder `out`, and returns its path. `ready` is a prebuilt bridge to include, whatever
-/// `SHOAL_WITH_BRIDGE` is set to.
+/// Builds the package into the folder `out`, and returns its path.
 pub(super) fn build(
     package: Package,
     prefix: &Prefix,
     arch: Architecture,
-    ready: Option<PathBuf>,
+    is_uncompressed: bool,
     out: &Path,
 ) -> Result<PathBuf, Failure> {
     let is_cross = arch.is_cross_on(Architecture::HOST)?;
+    let fetched = tools::find_or_fetch(prefix)?;
     install_programs()?;
-    let tools = Tools::find_or_fetch()?;
     let distro = prefix.distro;
     let root = format!("/opt/ros/{distro}");
     let name = format!("ros-{distro}-{}", package.name().replace('_', "-"));
     let folder = paths::packages().join(format!("{name}-{}", arch.name()));
     let prefix = if is_cross { cross::prefix(prefix, &folder.with_extension("ros"))? } else { prefix.clone() };
     let command = |program| {
-        let mut command = tools.command(program, &prefix, Path::new(&root))?;
-        command.env("DEB_HOST_ARCH", arch.name()).envs(ready.as_ref().map(|ready| (bridge::SWITCH, ready)));
+        let mut command = tools::command(fetched.as_deref(), program, &prefix)?;
+        command.env("DEB_HOST_ARCH", arch.name());
         Ok::<Command, Failure>(command)
     };
+    // The cache would keep the packages of the ROS 2 that was sourced last time.
+    let _ = std::fs::remove_file(folder.join("CMakeCache.txt"));
     let mut configure = command("cmake")?;
     if is_cross {
         configure.args(cross::CMAKE);
@@ -87,28 +88,34 @@ pub(super) fn build(
     configure.arg(format!("-DCMAKE_INSTALL_PREFIX={root}")).arg(format!("-DPYTHON_INSTALL_DIR={}", python_dir(distro)));
     run::run(&mut configure)?;
     run::run(command("cmake")?.arg("--build").arg(&folder))?;
-    // Only tests have a prebuilt bridge here, and xz would take a good part of their time.
-    let compression = ready.is_some().then_some(["-D", "CPACK_DEBIAN_COMPRESSION_TYPE=none"]);
+    let compression = is_uncompressed.then_some(["-D", "CPACK_DEBIAN_COMPRESSION_TYPE=none"]);
     run::run(command("cpack")?.current_dir(&folder).args(compression.iter().flatten()).arg("-B").arg(out))?;
     Ok(out.join(format!("{name}_{}_{}.deb", env!("CARGO_PKG_VERSION"), arch.name())))
 }
 
-/// How long apt and the demo may take.
-const LIMIT: Duration = Duration::from_secs(180);
+/// How long a build, or apt and the demo, may take.
+const LIMIT: Duration = Duration::from_secs(600);
 
-/// Installs the package with apt into a clean root, and runs the demo there.
-pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
+/// Builds the packages as users do, installs them with apt into a clean root, and runs the demo there.
+pub fn test(robot: &Robot) -> Result<Counts, Failure> {
     const NAME: &str = "a_debian_package_runs_the_demo";
     if !machine::can_install() {
         return Ok(Counts::skip(NAME, "only root can install packages"));
     }
+    let prefix = robot.prefix;
     let folder = paths::packages().join("test");
     let _ = std::fs::remove_dir_all(&folder);
     at(&folder, std::fs::create_dir_all(&folder))?;
     // Both packages have the bridge, and apt has to accept that.
     let bridge = bridge::stand_in("deb")?;
-    for package in [Package::Plugin, Package::Bridge] {
-        build(package, prefix, Architecture::HOST, Some(bridge.clone()), &folder)?;
+    let mut counts = Counts::default();
+    for flag in [None, Some("--bridge")] {
+        let mut xtask = robot.shell()?;
+        // The file of this program may have been replaced by a later build.
+        xtask.arg(format!("/proc/{}/exe", std::process::id())).arg("package").args(flag);
+        xtask.arg("--for-test").arg(&folder).env(bridge::SWITCH, &bridge);
+        let log = paths::packages().join(format!("deb-build{}.log", flag.unwrap_or_default()));
+        counts += run_one("a_debian_package_is_built_without_pypi", xtask, LIMIT, &log)?;
     }
     if prefix.wheels {
         stand_in(prefix, &folder)?;
@@ -124,13 +131,15 @@ pub fn test(prefix: &Prefix) -> Result<Counts, Failure> {
         .arg(&folder)
         .arg(installed::job(prefix, &setup, &root, true))
         .env_remove("LD_PRELOAD");
-    let counts = run_one(NAME, shell, LIMIT, &paths::packages().join("deb-demo.log"));
-    // Remove the test's root file system, which takes half a gigabyte.
+    if prefix.wheels {
+        shell.arg(&prefix.root).arg(&root);
+    }
+    counts += run_one(NAME, shell, LIMIT, &paths::packages().join("deb-demo.log"))?;
     let _ = std::fs::remove_dir_all(&folder);
-    counts
+    Ok(counts)
 }
 
-/// Wraps the ROS 2 from PyPI in a Debian package that provides the dependencies of the plugin's package.
+/// Makes an empty Debian package that provides the dependencies of the plugin's package.
 fn stand_in(prefix: &Prefix, folder: &Path) -> Result<(), Failure> {
     let (distro, tree) = (prefix.distro, folder.join("ros"));
     let needed = ["rcutils", "rmw", "rosidl-runtime-c"].map(|name| format!("ros-{distro}-{name}")).join(", ");
@@ -139,12 +148,8 @@ fn stand_in(prefix: &Prefix, folder: &Path) -> Result<(), Failure> {
         "Package: ros-{distro}-from-wheels\nVersion: 1\nArchitecture: {arch}\nMaintainer: nobody <nobody@example.com>\n\
          Provides: {needed}\nDescription: stands in for ROS 2 in a test\n"
     );
-    let place = tree.join("opt/ros");
-    for dir in [&place, &tree.join("DEBIAN")] {
-        at(dir, std::fs::create_dir_all(dir))?;
-    }
+    at(folder, std::fs::create_dir_all(tree.join("DEBIAN")))?;
     at(folder, std::fs::write(tree.join("DEBIAN/control"), control))?;
-    run::run(Command::new("cp").arg("-a").arg(&prefix.root).arg(place.join(distro.name())))?;
     run::run(Command::new("dpkg-deb").args(["--root-owner-group", "-Znone", "--build"]).arg(&tree).arg(folder))
 }
 

@@ -1,0 +1,112 @@
+//! Asks `packaging/check` what the machine lacks.
+
+use crate::paths;
+use crate::run::{self, Failure};
+use std::process::Command;
+
+fn script() -> Command {
+    let mut script = Command::new(paths::workspace().join("packaging/check"));
+    script.env_remove("LD_PRELOAD");
+    script
+}
+
+/// Whether the machine has all that one of the script's ways needs.
+pub fn are_met(way: &str) -> bool {
+    run::output(script().arg(way)).is_some()
+}
+
+/// As root, installs what is missing. Otherwise the script prints the command that does so.
+pub fn ensure(way: &str) -> Result<(), Failure> {
+    run::run(script().args(["--install", way]))
+}
+
+/// A machine that lacks something is a PATH with few programs.
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_test_support::TempDir;
+    use std::os::unix::fs::symlink;
+    use std::path::Path;
+    use std::process::Output;
+
+    /// Runs the script where PATH has only its own tools and `programs`, and the given variables are set.
+    fn check(way: &str, programs: &[&str], variables: &[(&str, &str)]) -> Output {
+        let folder = TempDir::on_disk();
+        for tool in ["dirname", "grep", "id", "sed", "sort", "tr"] {
+            let found = ["/usr/bin", "/bin"].iter().map(|bin| Path::new(bin).join(tool)).find(|path| path.exists());
+            symlink(found.expect(tool), folder.join(tool)).expect("a link");
+        }
+        for program in programs {
+            symlink("/bin/true", folder.join(program)).expect("a link");
+        }
+        symlink(paths::workspace().join("tests/packages/uname"), folder.join("uname")).expect("a link");
+        let mut script = script();
+        script.env_clear().env("PATH", folder.join("")).envs(variables.iter().copied());
+        script.args(["--print-cargo", way]).output().expect("the script")
+    }
+
+    #[test]
+    fn all_that_is_missing_is_reported_with_one_command() {
+        let checked = check("colcon", &["make"], &[("LIBCLANG_PATH", "/nowhere"), ("ROS_DISTRO", "iron")]);
+        let message = String::from_utf8_lossy(&checked.stderr);
+        assert_eq!(checked.status.code(), Some(1), "{message}");
+        let commands: Vec<_> = message.lines().filter(|line| line.contains("apt install")).collect();
+        let [command] = commands[..] else { panic!("not one command: {message}") };
+        for package in [" g++", " cmake", " libclang-dev", "colcon"] {
+            assert!(command.contains(package), "{package}: {message}");
+        }
+        assert!(!command.contains(" make") && message.contains("this shell has iron"), "{message}");
+    }
+
+    #[test]
+    fn a_cargo_that_is_new_enough_is_taken_and_another_program_is_not() {
+        let checked = check("wheel", &["cc", "c++", "cargo"], &[("CARGO", env!("CARGO"))]);
+        assert_eq!(String::from_utf8_lossy(&checked.stdout).trim_end(), env!("CARGO"), "{checked:?}");
+        let checked = check("wheel", &["cc", "c++", "cargo"], &[]);
+        // The machine may have a cargo in /usr/lib.
+        assert!(!checked.status.success() || checked.stdout.starts_with(b"/usr/lib/rust-"), "{checked:?}");
+    }
+
+    #[test]
+    fn the_manual_has_the_rust_versions_of_the_manifests() {
+        let oldest = |manifest: &'static str| manifest.split("rust-version = \"").nth(1)?.split('"').next();
+        let plugin = oldest(include_str!("../../Cargo.toml")).expect("a version");
+        let bridge = oldest(include_str!("../../bridges/zenoh/Cargo.toml")).expect("a version");
+        let stated = format!("Rust {plugin} or newer ({bridge} for");
+        assert!(
+            include_str!("../../docs/start/installing.md").contains(&stated),
+            "installing.md does not have '{stated}'"
+        );
+    }
+
+    #[test]
+    fn the_default_cargo_of_ubuntu_can_read_the_lock_file() {
+        assert!(include_str!("../../Cargo.lock").contains("\nversion = 3\n"), "xtask/launch needs version 3");
+    }
+
+    #[test]
+    fn the_demo_names_the_compiler_and_python_in_one_command() {
+        let checked = check("xtask", &["cc"], &[("CARGO", env!("CARGO"))]);
+        assert!(String::from_utf8_lossy(&checked.stderr).contains("apt install g++ python3-venv\n"), "{checked:?}");
+    }
+
+    #[test]
+    fn on_arm64_only_the_ways_with_a_sourced_ros_are_accepted() {
+        let ros = TempDir::on_disk();
+        for package in ["share/rmw", "share/ament_cmake"] {
+            std::fs::create_dir_all(ros.join(package)).expect("a folder");
+        }
+        let ros = ros.join("").display().to_string();
+        let programs = ["cc", "c++", "cargo", "cmake", "colcon", "dpkg-shlibdeps", "file", "make"];
+        let bare = [("CPU", "aarch64"), ("CARGO", env!("CARGO")), ("LIBCLANG_PATH", "/bin/true")];
+        for way in ["xtask", "pip", "wheel", "pypi"] {
+            let checked = check(way, &programs, &bare);
+            let message = String::from_utf8_lossy(&checked.stderr);
+            assert!(!checked.status.success() && message.contains("ROS 2 for aarch64"), "{way}: {message}");
+        }
+        for way in ["xtask", "deb", "colcon", "bridge"] {
+            let checked = check(way, &programs, &[&bare[..], &[("AMENT_PREFIX_PATH", &ros)]].concat());
+            assert!(checked.status.success(), "{way}: {checked:?}");
+        }
+    }
+}
