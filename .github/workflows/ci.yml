@@ -3,6 +3,9 @@ name: CI
 on:
   push:
   pull_request:
+  schedule:
+    - cron: "17 2 * * 0"
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -21,14 +24,28 @@ jobs:
           # The stage `mixed` builds older commits.
           fetch-depth: 0
           persist-credentials: false
-      # The tests of containers, hosts and Debian packages need root.
-      - run: |
-          sudo git config --system --add safe.directory "$PWD"
-          sudo --preserve-env=CI env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" "CARGO_HOME=$HOME/.cargo" .ci/run
+      - uses: ./.github/actions/as-root
+        with:
+          run: .ci/run
       # The stage `site` has built the manual.
       - uses: actions/upload-pages-artifact@v3
         with:
-          path: target/site/html
+          path: ${{ runner.temp }}/site
+
+  long:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      # The stage `asan` needs it.
+      - run: rustup toolchain install nightly --profile minimal
+      - uses: ./.github/actions/as-root
+        with:
+          run: cargo xtask test --long --strict
 
   publish-site:
     if: github.event_name == 'push' && github.ref == format('refs/heads/{0}', github.event.repository.default_branch)
@@ -45,15 +62,16 @@ jobs:
       - id: deploy
         uses: actions/deploy-pages@v4
 
-  # PyPI has neither Humble nor Lyrical, and no wheel has rclcpp, message_filters or the transport packages. So each
-  # distribution is also tested and packaged in ROS's own image.
+  # PyPI has neither Humble nor Lyrical nor arm64, and no wheel has rclcpp, message_filters or the transport packages. So
+  # each distribution is also tested and packaged in ROS's own image, on both CPUs.
   distribution:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    runs-on: ${{ matrix.arch == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
         distro: [humble, jazzy, kilted, lyrical]
+        arch: [amd64, arm64]
     container:
       image: ros:${{ matrix.distro }}-ros-base
       options: --shm-size=4g
@@ -69,38 +87,56 @@ jobs:
           source "/opt/ros/$ROS_DISTRO/setup.bash"
           apt-get -q update
           apt-get -q install -y --no-install-recommends \
-            "ros-$ROS_DISTRO-"{image-transport,point-cloud-transport,message-filters,test-msgs}
+            "ros-$ROS_DISTRO-"{image-transport,point-cloud-transport,message-filters,rmw-cyclonedds-cpp,test-msgs}
           packaging/check --install deb
           packaging/check --install colcon
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cargo/registry
+            target/release
+          key: ${{ matrix.distro }}-${{ matrix.arch }}-${{ hashFiles('Cargo.lock', 'Cargo.toml') }}
+          restore-keys: ${{ matrix.distro }}-${{ matrix.arch }}-
       - name: Build with colcon, and test
         run: |
           # shellcheck source=/dev/null
           source "/opt/ros/$ROS_DISTRO/setup.bash"
-          CARGO_TARGET_DIR="$PWD/target" colcon build --packages-up-to rmw_shoal
+          RMW_IMPLEMENTATION=rmw_shoal CARGO_TARGET_DIR="$PWD/target" colcon build --packages-up-to rmw_shoal
           # The cases load the transport plugins from the installed workspace.
           # shellcheck source=/dev/null
           source install/setup.bash
           cargo xtask test rclcpp demo --strict
           cargo xtask cases --only smoke,an_image_arrives,completion_,credit_,work_is_shared,echo_waits
-      - name: Build the Debian packages, and run the example on them
+      # The job `checks` runs these on amd64.
+      - name: Run the default tests
+        if: matrix.arch == 'arm64' && matrix.distro == 'jazzy'
+        run: |
+          # shellcheck source=/dev/null
+          source "/opt/ros/$ROS_DISTRO/setup.bash"
+          cargo xtask test
+      - name: Build the Debian packages
+        env:
+          PIP_NO_INDEX: "1"
         run: |
           # shellcheck source=/dev/null
           source "/opt/ros/$ROS_DISTRO/setup.bash"
           cargo xtask package
           cargo xtask package --bridge
-          apt-get -q install -y ./target/packages/*.deb
-          shoal bridge --version
-          RMW_IMPLEMENTATION=rmw_shoal timeout 60 python3 examples/hello.py
       - uses: actions/upload-artifact@v4
         with:
-          name: debian-${{ matrix.distro }}
+          name: debian-${{ matrix.distro }}-${{ matrix.arch }}
           path: target/packages/*.deb
           if-no-files-found: error
 
-  # Nodes of every pair of distributions in one domain, each in its own container.
+  # Installs the packages in images without Rust, and runs the example. Then nodes of every pair of distributions share a
+  # domain, each in its own container.
   pairs:
     needs: distribution
-    runs-on: ubuntu-24.04
+    runs-on: ${{ matrix.arch == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
+    strategy:
+      fail-fast: false
+      matrix:
+        arch: [amd64, arm64]
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
@@ -108,13 +144,13 @@ jobs:
           persist-credentials: false
       - uses: actions/download-artifact@v4
         with:
-          pattern: debian-*
+          pattern: debian-*-${{ matrix.arch }}
           path: packages
       - run: |
           distros=(humble jazzy kilted lyrical)
           for distro in "${distros[@]}"; do
-            docker build --tag "shoal:$distro" --file - "packages/debian-$distro" <<END
-          FROM ros:$distro-ros-base
+            docker build --tag "shoal:$distro" --file - "packages/debian-$distro-${{ matrix.arch }}" <<END
+          FROM ros:$distro-ros-core
           COPY . /packages
           RUN apt-get -q update && apt-get -q install -y /packages/*.deb ros-$distro-test-msgs
           ENV RMW_IMPLEMENTATION=rmw_shoal PYTHONUNBUFFERED=1
@@ -123,19 +159,25 @@ jobs:
           container=(docker run --rm --ipc=host --env SHOAL_DIR --volume "$PWD:/shoal:ro")
           node=(python3 /shoal/tests/ros/neighbour.py)
           for server in "${distros[@]}"; do
+            "${container[@]}" "shoal:$server" shoal bridge --version
+            "${container[@]}" "shoal:$server" timeout 60 python3 /shoal/examples/hello.py
             for client in "${distros[@]}"; do
               echo "a $client client of a $server server"
-              sudo timeout 300 python3 tests/ros/distributions.py \
+              sudo timeout 300 python3 tests/ros/run.py distributions share_a_domain \
                 "${container[@]}" "shoal:$server" "${node[@]}" -- "${container[@]}" "shoal:$client" "${node[@]}"
             done
           done
 
+  # There are no wheels for arm64, because PyPI has no ROS 2 for it.
   wheels-and-source:
     if: github.ref_type == 'tag'
-    needs: [checks, pairs]
-    runs-on: ubuntu-24.04
+    # A wheel needs the C library that it was built with, or a newer one.
+    runs-on: ubuntu-22.04
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
       - run: |
           cargo xtask package --source
           python3 -m venv .venv
@@ -143,6 +185,8 @@ jobs:
             ROS_DISTRO=$distro SHOAL_WITH_BRIDGE=OFF .venv/bin/pip wheel --no-deps --wheel-dir target/packages .
           done
           .venv/bin/pip wheel --no-deps --wheel-dir target/packages ./packaging/bridge
+          .venv/bin/pip install "$(echo target/packages/rmw_shoal-*+jazzy-*.whl)[ros]"
+          RMW_IMPLEMENTATION=rmw_shoal timeout 60 .venv/bin/python examples/hello.py
       - uses: actions/upload-artifact@v4
         with:
           name: wheels-and-source
@@ -150,3 +194,22 @@ jobs:
             target/packages/*.whl
             target/packages/*.tar.gz
           if-no-files-found: error
+
+  release:
+    if: github.event_name == 'push' && github.ref_type == 'tag'
+    needs: [checks, pairs, wheels-and-source]
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: "{debian-*,wheels-and-source}"
+          merge-multiple: true
+      - run: |
+          sha256sum -- *.deb *.whl *.tar.gz >SHA256SUMS
+          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes
+          gh release upload "$GITHUB_REF_NAME" --clobber ./*
