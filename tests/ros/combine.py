@@ -58,7 +58,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         parser.add_argument(f"--{program}", help=argparse.SUPPRESS)
 
 
-SUITE = Suite(limit=7200 if IS_LONG else 1800, cores=1.5, add_options=add_options)
+SUITE = Suite(limit=7200 if IS_LONG else 1800, add_options=add_options)
 
 
 def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
@@ -75,8 +75,8 @@ def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
         for source in ("dds", "zenoh"):
             tasks.append((f"lost-history-{source}", choices.draw(1, choices.parse(f"source={source},{LOST_HISTORY}"))))
         if IS_LONG:
-            drawn = {f"seed-{seed}": choices.draw(seed, {}) for seed in range(1, 1001)}
-            tasks += [task for task in drawn.items() if task[1] not in waiting]
+            more = {f"seed-{seed}": choices.draw(seed, {}) for seed in range(1, 1001)}
+            tasks += [task for task in more.items() if task[1] not in waiting]
         return tasks, f"they cover every pair of choices but {len(left)} that wait"
     tasks = []
     first = 1 if options.seed is None else options.seed

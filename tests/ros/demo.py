@@ -11,7 +11,7 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 
-LIMIT = 30  # seconds that any single step may take
+LIMIT = round(60 * float(os.environ.get("SHOAL_TEST_SLOWDOWN") or 1))  # seconds that any single step may take
 
 awaited = "anything"
 

@@ -86,8 +86,7 @@ def listener():
     say(f"pulled {ears.told()}")
     say(f"within {took:.1f} ms")
     ears.words.clear()
-    end = time.monotonic() + 20
-    while len(ears.words) < 5 and time.monotonic() < end:
+    while len(ears.words) < 5:
         rclpy.spin_once(node, timeout_sec=0.5)
     rclpy.spin_once(node, timeout_sec=0.3)  # a sixth one would be a repeat
     say("live " + ", ".join(w.data for w in ears.words))

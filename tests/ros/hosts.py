@@ -39,4 +39,4 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         parser.add_argument(name, type=int, default=default, metavar="N", help=f"{meaning} ({full}; short: {short})")
 
 
-SUITE = Suite(limit=7200 if IS_LONG else 600, cores=0.3, folder="scenes", add_options=add_options, trial=Stage)
+SUITE = Suite(limit=7200 if IS_LONG else 600, cores=0.25, folder="scenes", add_options=add_options, trial=Stage)

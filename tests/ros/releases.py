@@ -27,6 +27,9 @@ RELEASES = {OLD: "old", NEW: "new"}
 SIZES = (16, 200, 5000, 300_000)
 KILLS = scaled(600)
 
+# The releases that need a copy of each buffer on a device.
+WITHOUT_DEVICES = ("42232c2", "8db5e678")
+
 # More crash points than a victim passes before its work repeats.
 CRASH_STEPS = 400
 
@@ -165,8 +168,9 @@ def an_old_node_gets_the_bytes_of_buffers_on_a_device(t: Trial) -> None:
     camera = Remote(t, Camera, "camera", release=NEW)
     new = Remote(t, Viewer, "new", release=NEW)
     old = Remote(t, Viewer, "old", release=OLD)
-    t.equal((camera("send", 1), new("take"), old("take")), (1, ([1], 1), ([1], 0)), "copies, and both viewers")
-    t.equal((camera("send", 2), new("take"), old("take_serialized")), (1, ([2], 1), 2), "the same, serialized")
+    imports = int(os.environ["SHOAL_TEST_RELEASE"] not in WITHOUT_DEVICES)
+    t.equal((camera("send", 1), new("take"), old("take")), (1, ([1], 1), ([1], imports)), "copies, and both viewers")
+    t.equal((camera("send", 2), new("take"), old("take_serialized")), (1 - imports, ([2], 1), 2), "a serialized take")
 
 
 def listener(me: Me, release: int) -> None:

@@ -177,7 +177,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--days", type=int, default=0, help="run for at least so many days")
 
 
-SUITE = Suite(limit=1200, cores=1.5, add_options=add_options)
+SUITE = Suite(limit=1200, add_options=add_options)
 
 
 @case(shm="64m")

@@ -170,7 +170,7 @@ class Stops:
             (noted <= got <= noted + 1, f"handed over {noted}, of which {got} arrived"),
             (not left, f"left {sorted(left)}"),
         ):
-            self.trial.check(good, f"run {life} ({kind}) {what}")
+            assert good, f"run {life} ({kind}) {what}"
 
     def after(self, life, noted, patience=PATIENCE):
         """What has arrived of a life, and what is left of it once the others have had time to look for the dead."""
@@ -204,6 +204,8 @@ SUITE = Suite(limit=1800 if IS_LONG else 300, cores=0.7, add_options=add_options
 
 @case("stops", timed=True)
 def programs_end_well_at_a_signal(t):
+    # Only rcl reads this variable, so the native programs are in domain 0.
+    os.environ["ROS_DOMAIN_ID"] = "0"
     stops = Stops(t)
     for life in range(1, t.options.runs + 1):
         kind = tuple(ENDINGS)[life % len(ENDINGS)]

@@ -1,4 +1,4 @@
 """rclpy nodes on one computer. The name of each case states the behaviour that it shows."""
 from support.case import Suite
 
-SUITE = Suite(folder="cases", mounts_shm=True)
+SUITE = Suite(cores=0.65, folder="cases", mounts_shm=True)

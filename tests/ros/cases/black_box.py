@@ -93,7 +93,7 @@ def files_of(bag: Path) -> dict[str, bytes]:
     return {file.name: file.read_bytes() for file in bag.iterdir() if file.suffix != ".new"}
 
 
-@case(timed=True, interop=True)
+@case(timed=True, interop=True, cores=0.2)
 def a_black_box_that_is_killed_with_its_robot_opens_without_a_repair(t: Trial) -> None:
     plugin_only()
     box = Path(t.work, "box")

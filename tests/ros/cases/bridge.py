@@ -85,6 +85,7 @@ def laptop(me: Any, domain: str) -> list[Any]:
 
 @case(interop=True)
 def latched_data_actions_and_parameters_cross_a_bridge(t: Any) -> None:
+    t.need_shared_memory(40)
     plugin_only()
     domains = ["101", "102"]
     bridges = connect(domains)

@@ -98,7 +98,7 @@ def an_events_executor_gets_every_message_request_and_response(t):
     t.note(f"{count} messages, requests and responses, half of the first two before the callbacks")
 
 
-@case()
+@case(cores=0.2)
 def an_idle_events_executor_costs_nothing_and_ends_with_its_context(t):
     def idle(me):
         node = ros.start("idle")

@@ -205,7 +205,7 @@ def container(*, ipc: bool, shm: bool, **environment: str) -> Setting:
     return enter
 
 
-@case()
+@case(cores=0.2)
 def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> None:
     needs_namespaces(t, CLONE_NEWNET | CLONE_NEWIPC)
     unshare(CLONE_NEWNET)

@@ -145,7 +145,7 @@ def a_late_joiner_gets_the_bytes_of_latched_buffers_on_a_device(t: Trial) -> Non
     t.equal(camera("count", "blocks"), 0, "kept frames of a destroyed publisher")
 
 
-@case()
+@case(cores=0.2)
 def buffers_on_the_device_of_a_stopped_or_killed_publisher_are_counted_losses(t: Trial) -> None:
     camera, viewer = start(t)
     second = Remote(t, Camera, "second")

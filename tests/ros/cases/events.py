@@ -124,7 +124,7 @@ def a_killed_publisher_is_noticed_by_who_sleeps(t):
     t.target(slowest < 2, f"noticed at most {slowest * 1e3:.0f} ms after the kill")
 
 
-@case(timed=True)
+@case(timed=True, cores=0.2)
 def silence_is_told_as_missed_deadlines_and_lost_liveliness(t):
     period = slowed(0.5)
     manual = dict(deadline=Duration(seconds=period), liveliness=LivelinessPolicy.MANUAL_BY_TOPIC, liveliness_lease_duration=Duration(seconds=4 * period))

@@ -1,8 +1,10 @@
 """The examples in Python that need no second process: each prints what its description says."""
+import contextlib
 import os
 import signal
 import subprocess
 import sys
+from collections.abc import Iterator
 
 from support.case import Trial, case
 from support.timing import PATIENCE
@@ -27,10 +29,15 @@ SAYS = {
 }
 
 
-def start(name: str) -> "subprocess.Popen[str]":
+@contextlib.contextmanager
+def start(name: str) -> Iterator["subprocess.Popen[str]"]:
     environment = dict(os.environ, PYTHONPATH=os.pathsep.join([PACKAGE, os.environ.get("PYTHONPATH", "")]))
     program = os.path.join(EXAMPLES, f"rclpy_{name}.py")
-    return subprocess.Popen([sys.executable, program], env=environment, stdout=subprocess.PIPE, text=True)
+    with subprocess.Popen([sys.executable, program], env=environment, stdout=subprocess.PIPE, text=True) as example:
+        try:
+            yield example
+        finally:
+            example.kill()
 
 
 @case()
@@ -56,6 +63,7 @@ def the_example_of_an_interruption_ends_when_a_signal_arrives(t: Trial) -> None:
 @case()
 def the_example_of_a_detector_finds_what_the_example_of_a_camera_draws(t: Trial) -> None:
     plugin_only()
+    t.need_shared_memory(70)
     with start("detector") as detector, start("camera") as camera:
         said, _ = detector.communicate(timeout=PATIENCE)
         camera.communicate(timeout=PATIENCE)

@@ -12,7 +12,7 @@ from support.ros import BasicTypes, EmptySrv, Inbox, Int32, SingleThreadedExecut
 from support.timing import PATIENCE
 
 
-@case()
+@case(cores=1.5)
 def sixty_node_processes_see_each_other_and_exchange_samples(t):
     count = 60
 
@@ -53,7 +53,7 @@ def sixty_node_processes_see_each_other_and_exchange_samples(t):
     t.note(f"{count} nodes with parameter services up in {up:.1f} s, {size / count / 1024:.0f} KiB of shared memory each, at most {mappings} mappings")
 
 
-@case()
+@case(cores=1.5)
 def every_one_of_many_light_nodes_is_listed_before_and_after_kills(t):
     count = min(260, scaled(130, at_least=130))
 
@@ -154,7 +154,7 @@ class GraphWait:
             pass
 
 
-@case(timed=True)
+@case(timed=True, cores=0.2)
 def a_graph_wait_wakes_for_every_change_and_for_a_kill(t):
     def watcher(me):
         node = ros.start("watcher")

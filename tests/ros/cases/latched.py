@@ -8,7 +8,7 @@ from support.ros import Inbox, Int32, String, UInt8MultiArray
 MB = 1 << 20
 
 
-@case()
+@case(cores=0.2)
 def late_joiner_reads_a_publisher_that_sleeps_is_stopped_or_waits_on_something_else(t):
     def talker(me, topic, asleep):
         ros.start("talker_" + topic)
@@ -96,6 +96,7 @@ def a_depth_of_a_thousand_is_replayed_whole(t):
 
 @case()
 def big_latched_samples_reach_every_late_joiner_whole(t):
+    t.need_shared_memory(90)
     sizes = [1 * MB, int(3.9 * MB), int(4.1 * MB), 8 * MB, 70 * MB]
 
     def talker(me):
@@ -131,6 +132,7 @@ def big_latched_samples_reach_every_late_joiner_whole(t):
 
 @case()
 def bodies_around_every_size_threshold_arrive_whole(t):
+    t.need_shared_memory(30)
     sizes = sorted({max(0, (1 << k) + d) for k in range(4, 21) for d in (-65, -33, -17, -9, -8, -1, 0, 1, 8, 64)} | set(range(0, 700, 7)))
 
     def talker(me):

@@ -105,6 +105,8 @@ def equal_pids_in_two_pid_namespaces_talk_and_stay(t):
 
 @case()
 def a_frozen_subscriber_holds_nobody_up(t):
+    t.need_shared_memory(20)
+
     def frozen(me):
         ros.start("frozen")
         inbox = Inbox(String, "flow", ros.qos(5))
@@ -267,7 +269,7 @@ def crashes_do_not_fill_shared_memory(t):
     t.note(f"{k + 1} crashes, {visitors} visitors: files {before[0]} -> {after[0]}, {before[1] >> 10} -> {after[1] >> 10} KiB")
 
 
-@case()
+@case(cores=0.2)
 def an_idle_node_makes_no_wake_ups(t):
     def idle(me, kind):
         node = ros.start("idle_" + kind.replace(" ", "_"), start_parameter_services=kind == "everything")

@@ -161,6 +161,7 @@ def names_that_differ_in_the_last_character_do_not_mix(t):
 
 @case()
 def large_messages_reach_every_reader_and_their_memory_is_given_back(t):
+    t.need_shared_memory(140)
     sizes = [int(mb * 1e6) for mb in (0.4, 1, 3.9, 4.1, 10, 64, 65, 128)]
     times = 3 if IS_LONG else 1
 

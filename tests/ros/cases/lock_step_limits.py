@@ -47,7 +47,7 @@ def waiter_for_clock(me: Any) -> None:
     rclpy.spin(node)
 
 
-@case(interop=True)
+@case(interop=True, cores=0.2)
 def a_node_that_waits_for_the_clock_before_it_spins_gets_every_message_at_its_time_in_lock_step(t: Trial) -> None:
     played, node = bag(t, 30, 7), t.fork(waiter_for_clock)
     node.expect()

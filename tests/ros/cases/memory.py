@@ -27,7 +27,7 @@ def start_camera(depth: int) -> Callable[[], None]:
     return lambda: publisher.publish(image)
 
 
-@case(shm="64m")
+@case(shm="64m", cores=0.2)
 def a_slow_detector_never_stops_a_camera_and_shoal_names_the_shortage(t: Any) -> None:
     def camera(me: Me) -> None:
         publish = start_camera(10)
@@ -73,7 +73,7 @@ def a_synchronizer_that_holds_ten_zero_copy_images_never_stops_a_camera(t: Any) 
         t.equal(holder.expect(), IMAGE, "the bytes of an image")
 
 
-@case()
+@case(cores=0.2)
 def a_camera_keeps_the_buffer_for_a_reader_that_is_late_every_few_seconds(t: Any) -> None:
     def camera(me: Me) -> list[int]:
         ros.start("camera")

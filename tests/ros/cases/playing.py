@@ -61,7 +61,7 @@ def bags_of_other_programs_are_played_in_the_order_of_time_up_to_their_end(t: An
         t.equal(reader.result(), (list(range(100)), "END_OF_STREAM"), f"the bag of {writer}, {compression}: {said}")
 
 
-@case(interop=True)
+@case(interop=True, cores=0.2)
 def captures_of_other_programs_are_played_with_and_without_chunks_index_and_compression(t: Any) -> None:
     def listener(me: Any, bags: list[str]) -> list[list[int]]:
         ros.start("listener")
@@ -95,7 +95,7 @@ def a_late_joiner_gets_the_latched_messages_of_a_bag(t: Any) -> None:
     player.stop()
 
 
-@case(interop=True)
+@case(interop=True, cores=0.2)
 def the_clock_of_a_bag_drives_nodes_with_use_sim_time(t: Any) -> None:
     def sleeper(me: Any) -> list[int]:
         node = ros.start("sleeper", parameter_overrides=[Parameter("use_sim_time", value=True)])

@@ -28,7 +28,7 @@ class Gate:
                     raise TimeoutError(f"party {other} did not come to {number}")
 
 
-@case()
+@case(cores=1.5)
 def joining_while_publishing_gives_each_sample_exactly_once(t):
     gate = Gate(2)
     rounds = scaled(1000, at_least=200)

@@ -20,7 +20,7 @@ def echo_server(me, depth=100):
     return spinner.errors
 
 
-@case()
+@case(cores=0.2)
 def the_first_request_after_wait_for_service_is_answered(t):
     def client(me, name):
         node = ros.start("client")
@@ -134,6 +134,7 @@ def many_requests_in_flight_are_answered_once_and_in_order(t):
 
 @case()
 def a_big_request_and_its_answer_arrive_whole(t):
+    t.need_shared_memory(50)
     sizes = (0, 1, 1000, 65_536, 1_000_000, 20_000_000)
 
     def client(me):
@@ -147,6 +148,7 @@ def a_big_request_and_its_answer_arrive_whole(t):
 
 @case()
 def five_requests_of_seventy_megabytes_at_once_are_answered_and_their_memory_is_given_back(t):
+    t.need_shared_memory(410)
     size, count = 70_000_000, 5
 
     def client(me):

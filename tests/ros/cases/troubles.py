@@ -60,14 +60,14 @@ def start(t: Any, *roles: Any) -> list[Any]:
     return actors
 
 
-@case()
+@case(cores=0.2)
 def shoal_says_that_all_is_well(t: Any) -> None:
     start(t, talker, served_listener)
     words = ["Yes: /listener gets what /talker publishes on /chatter", "messages per second"]
     t.note(check_opening(t, ["why", "chatter"], words))
 
 
-@case(timed=True)
+@case(timed=True, cores=0.2)
 def shoal_names_a_slow_detector(t: Any) -> None:
     def camera(me: Me) -> None:
         ros.start("camera")
@@ -100,7 +100,7 @@ def shoal_names_a_slow_detector(t: Any) -> None:
     t.target(4 <= float(takes[1]) <= 8 and 11 <= float(takes[2]) <= 18, said)
 
 
-@case()
+@case(cores=0.2)
 def shoal_names_profiles_that_do_not_fit(t: Any) -> None:
     start(t, (talker, "/scan", "", ros.qos(5, reliable=False)), (listener, "/scan"))
     words = ["/listener does not get what /talker publishes on /scan", "/listener asks for RELIABLE",
@@ -109,7 +109,7 @@ def shoal_names_profiles_that_do_not_fit(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case()
+@case(cores=0.2)
 def shoal_names_another_domain(t: Any) -> None:
     here = os.environ["ROS_DOMAIN_ID"]
     start(t, (talker, "/chatter", "177"), listener)
@@ -119,7 +119,7 @@ def shoal_names_another_domain(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case()
+@case(cores=0.2)
 def shoal_names_another_user(t: Any) -> None:
     t.need_namespaces()
 
@@ -137,7 +137,7 @@ def shoal_names_another_user(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case()
+@case(cores=0.2)
 def shoal_names_a_misspelt_topic(t: Any) -> None:
     start(t, talker, (listener, "/chater"))
     words = ["/listener subscribes to /chater, but /talker publishes /chatter", "misspelt",
@@ -146,7 +146,7 @@ def shoal_names_a_misspelt_topic(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case()
+@case(cores=0.2)
 def shoal_names_a_killed_publisher(t: Any) -> None:
     up, _ = start(t, talker, served_listener)
     up.kill()
@@ -155,7 +155,7 @@ def shoal_names_a_killed_publisher(t: Any) -> None:
     check_opening(t, ["doctor"], ["wrong", *words])
 
 
-@case(shm="16m")
+@case(shm="16m", cores=0.2)
 def shoal_names_a_full_file_system(t: Any) -> None:
     start(t, talker, listener)
     ballast = os.path.join(t.shm, "ballast")
@@ -179,7 +179,7 @@ def shoal_names_nodes_of_another_version(t: Any) -> None:
     check_opening(t, ["why", "/chatter"], ["No: ", *words])
 
 
-@case()
+@case(cores=0.2)
 def shoal_names_a_stopped_reader(t: Any) -> None:
     _, down = start(t, talker, served_listener)
     down.stop()
@@ -200,7 +200,7 @@ def shoal_names_a_flood_of_log_messages(t: Any) -> None:
     check_opening(t, ["why", "/rosout"], words)
 
 
-@case()
+@case(cores=0.2)
 def shoal_names_a_service_without_a_server(t: Any) -> None:
     def caller(me: Me) -> None:
         client = ros.start("caller").create_client(EmptySrv, "/calibrate")
@@ -214,7 +214,7 @@ def shoal_names_a_service_without_a_server(t: Any) -> None:
     t.check(words[0] in said, f"`shoal doctor` does not name it: {said}")
 
 
-@case()
+@case(cores=0.2)
 def shoal_names_a_clock_that_is_an_hour_off(t: Any) -> None:
     def lidar(me: Me) -> None:
         """Its sensor stamps the clouds itself."""
@@ -251,7 +251,7 @@ def shoal_names_a_clock_that_is_an_hour_off(t: Any) -> None:
         node.wait()
 
 
-@case()
+@case(cores=0.2)
 def shoal_names_types_that_differ_and_a_private_context(t: Any) -> None:
     def number(me: Me) -> None:
         ros.start("counter")
@@ -280,8 +280,10 @@ def shoal_names_types_that_differ_and_a_private_context(t: Any) -> None:
                                           "unset ROS_AUTOMATIC_DISCOVERY_RANGE, and start /alone again"])
 
 
-@case()
+@case(cores=0.2)
 def shoal_says_which_images_are_copied_without_need(t: Any) -> None:
+    t.need_shared_memory(30)
+
     def camera(me: Me) -> None:
         ros.start("camera")
         publisher = ros.publisher(Image, "/image", ros.qos(5, reliable=False))
@@ -309,7 +311,7 @@ def shoal_says_which_images_are_copied_without_need(t: Any) -> None:
     t.equal([said.count(sentence) for sentence in sentences], [1, 2, 1], f"who copies in '{said}'")
 
 
-@case()
+@case(cores=0.2)
 def shoal_says_why_a_zero_copy_subscription_copies(t: Any) -> None:
     def node(me: Me) -> None:
         ros.start("node")
@@ -330,7 +332,7 @@ def shoal_says_why_a_zero_copy_subscription_copies(t: Any) -> None:
         t.equal(found, words, f"the publisher and the subscription after {count} messages of {size} bytes")
 
 
-@case()
+@case(cores=0.2)
 def shoal_says_whether_a_publisher_sends_what_it_has_lent(t: Any) -> None:
     def node(me: Me) -> None:
         ros.start("node")
@@ -353,7 +355,7 @@ def shoal_says_whether_a_publisher_sends_what_it_has_lent(t: Any) -> None:
         actor.tell()
 
 
-@case(timed=True)
+@case(timed=True, cores=0.2)
 def shoal_shows_the_age_rate_and_cpu_time_that_a_node_measures_itself(t: Any) -> None:
     def camera(me: Me) -> None:
         ros.start("camera")

@@ -105,7 +105,7 @@ def as_installed(home: Path) -> dict[str, str]:
     }
 
 
-@case()
+@case(cores=0.2)
 def the_commands_of_the_tutorial_print_what_it_shows(t: Trial) -> None:
     plugin_only()
     page, reader = (ROOT / "docs/start/tutorial.md").read_text(), Reader(Path(t.work))

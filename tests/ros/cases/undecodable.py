@@ -57,7 +57,7 @@ def talker(me: Me) -> None:
     me.hear()
 
 
-@case()
+@case(cores=0.2)
 def a_message_that_cannot_be_deserialized_is_dropped_counted_and_logged_once(t: Trial) -> None:
     plugin_only()
     node = t.fork(listener)

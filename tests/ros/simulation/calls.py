@@ -19,8 +19,6 @@ import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from support.timing import PATIENCE
-
 LIBC = ctypes.CDLL(None)
 
 
@@ -36,7 +34,7 @@ def timeouts() -> None:
     with takes(3600):
         time.sleep(3600)
     with takes(100):
-        assert not threading.Event().wait(PATIENCE)
+        assert not threading.Event().wait(100)
     with takes(100):
         assert select.select([os.pipe()[0]], [], [], 100) == ([], [], [])
     with takes(100):

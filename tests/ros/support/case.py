@@ -104,8 +104,8 @@ class Trial:
 
     def need_shared_memory(self, megabytes: int) -> None:
         """Skips a case with large messages where /dev/shm is small. Other tests may need as much at the same time."""
-        if shutil.disk_usage(self.shm).total < 2 * megabytes << 20:
-            raise Skip(f"it needs a /dev/shm of {2 * megabytes} MB: in Docker, use --shm-size")
+        if shutil.disk_usage(self.shm).total < 4 * megabytes << 20:
+            raise Skip(f"it needs a /dev/shm of {4 * megabytes} MB: in Docker, use --shm-size")
 
     def close(self) -> None:
         for process in self.processes:

@@ -2,7 +2,6 @@
 import ctypes
 import mmap
 import os
-import platform
 import resource
 import signal
 from pathlib import Path
@@ -13,7 +12,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 _CLONE_NEWNS, _CLONE_NEWPID = 0x00020000, 0x20000000
 _MS_REC, _MS_PRIVATE = 16384, 1 << 18
 # futex and futex_waitv, as /proc/PID/syscall numbers them.
-_FUTEX_WAITS = {"x86_64": ("202", "449"), "aarch64": ("98", "449")}[platform.machine()]
+_FUTEX_WAITS = {"x86_64": ("202", "449"), "aarch64": ("98", "449")}
 _PR_SET_PDEATHSIG, _PR_SET_CHILD_SUBREAPER = 1, 36
 
 
@@ -118,7 +117,7 @@ def sleeps():
 def until_asleep(pid):
     """Until the main thread of the process sleeps on a futex, as a wait does that finds nothing."""
     def is_waiting() -> bool:
-        return state_of(pid) == "S" and Path(f"/proc/{pid}/syscall").read_text().split()[0] in _FUTEX_WAITS
+        return state_of(pid) == "S" and Path(f"/proc/{pid}/syscall").read_text().split()[0] in _FUTEX_WAITS[os.uname().machine]
     wait(lambda: not is_waiting() and f"process {pid} does not wait")
 
 
