@@ -2,7 +2,7 @@
 
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::Failure;
-use crate::rust_tests::{self, TestProgram};
+use crate::rust_tests::{self, Crates, TestProgram};
 use crate::{interrupt, libclang, paths, plugin, scale};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock};
@@ -10,13 +10,15 @@ use std::sync::{Mutex, OnceLock};
 /// The ROS 2 of a run of `cargo xtask test`, and the programs that are built for it.
 pub struct Built {
     pub prefix: Prefix,
-    /// Whether the run does without the Rust tests and their programs.
-    ros_only: bool,
+    /// Whether the run uses full sizes and optimized programs.
+    pub is_long: bool,
     /// Held during each build that uses target/release, because the build for Kilted copies that folder.
     release_folder: Mutex<()>,
     /// Held during every other build. So two builds run at a time, which bounds their memory.
     other_build: Mutex<()>,
     test_programs: Once<Vec<TestProgram>>,
+    zenoh_tests: Once<Vec<TestProgram>>,
+    zenoh_bridge: Once<PathBuf>,
     plugin: Once<PathBuf>,
     shoal: Once<PathBuf>,
     dds_bridge: Once<PathBuf>,
@@ -27,15 +29,17 @@ pub struct Built {
 
 impl Built {
     /// Installs what every build needs.
-    pub fn set_up(ros_only: bool) -> Result<Built, Failure> {
+    pub fn set_up(is_long: bool) -> Result<Built, Failure> {
         let prefix = prefix::find_or_make(None)?;
         libclang::find_or_fetch()?;
         Ok(Built {
             prefix,
-            ros_only,
+            is_long,
             release_folder: Mutex::new(()),
             other_build: Mutex::new(()),
             test_programs: Once::new(),
+            zenoh_tests: Once::new(),
+            zenoh_bridge: Once::new(),
             plugin: Once::new(),
             shoal: Once::new(),
             dds_bridge: Once::new(),
@@ -60,23 +64,29 @@ impl Built {
         self.release(&self.dds_bridge, || plugin::build_dds_bridge(&self.prefix))
     }
 
-    /// The programs with Rust tests. Their build also puts `storm`, `containers` and `shoal-bridge` into target/debug.
+    /// The programs with Rust tests. Their build also puts `storm`, `containers` and `scale` into target/debug.
     pub fn test_programs(&self) -> Result<&[TestProgram], Failure> {
-        Ok(self.test_programs.get(|| self.in_turn(|| rust_tests::build(&self.prefix)))?)
+        Ok(self.test_programs.get(|| self.in_turn(|| rust_tests::build(&self.prefix, Crates::WithoutZenoh)))?)
     }
 
-    /// The program `shoal-bridge` (debug). With `--ros-only`, it is there only if an earlier run has built it.
-    pub fn zenoh_bridge(&self) -> Result<Option<PathBuf>, Failure> {
-        if !self.ros_only {
-            self.test_programs()?;
+    /// The programs with the Rust tests of the Zenoh bridge. Their build also puts `shoal-bridge` into target/debug.
+    pub fn zenoh_tests(&self) -> Result<&[TestProgram], Failure> {
+        Ok(self.zenoh_tests.get(|| self.in_turn(|| rust_tests::build(&self.prefix, Crates::Zenoh)))?)
+    }
+
+    /// The program `shoal-bridge`: the release build in a long run, and otherwise that of its tests.
+    pub fn zenoh_bridge(&self) -> Result<PathBuf, Failure> {
+        if self.is_long {
+            return self.release(&self.zenoh_bridge, plugin::build_bridge).map(Path::to_owned);
         }
-        Ok(plugin::bridge_of_tests())
+        self.zenoh_tests()?;
+        Ok(paths::built("debug/shoal-bridge"))
     }
 
     /// The folder with the programs of the bench crate.
     pub fn bench(&self) -> Result<PathBuf, Failure> {
-        if self.ros_only {
-            return self.release(&Once::new(), || scale::build(&self.prefix)).map(Path::to_owned);
+        if self.is_long {
+            return self.in_release_folder(|| scale::build(&self.prefix));
         }
         self.test_programs()?;
         Ok(paths::built("debug"))
@@ -109,12 +119,17 @@ impl Built {
         interrupt::in_turn(&self.other_build, build)
     }
 
+    /// Runs a build that uses target/release, when no other such build runs.
+    pub fn in_release_folder<T>(&self, build: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
+        interrupt::in_turn(&self.release_folder, build)
+    }
+
     fn release<'a>(
         &self,
         program: &'a Once<PathBuf>,
         build: impl FnOnce() -> Result<PathBuf, Failure>,
     ) -> Result<&'a Path, Failure> {
-        Ok(program.get(|| interrupt::in_turn(&self.release_folder, build))?)
+        Ok(program.get(|| self.in_release_folder(build))?)
     }
 }
 

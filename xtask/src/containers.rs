@@ -33,27 +33,35 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     counts.close()
 }
 
-/// A short run with each engine, as a stage of `cargo xtask test`.
+/// A run with each engine, as a stage of `cargo xtask test`.
 pub fn jobs(all: &crate::built::Built) -> Result<Vec<Job<'_>>, Failure> {
     if docker::is_there() {
         // If this fails, the job tries again and counts the failure.
         let _ = docker::prepare_base(&all.prefix);
     }
-    let bridge = with_networks(all.zenoh_bridge()?);
-    let programs = [paths::built("debug/containers"), all.shoal()?.to_owned()];
+    let bridge = with_networks(Some(all.zenoh_bridge()?));
+    let program = if all.is_long {
+        all.in_release_folder(|| build_program(&all.prefix))?
+    } else {
+        all.test_programs()?;
+        paths::built("debug/containers")
+    };
+    let programs = [program, all.shoal()?.to_owned()];
     let built = Built { prefix: all.prefix.clone(), plugin: all.plugin()?.to_owned(), bridge, programs };
-    let choice = Choice { seconds: 8, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: false };
+    let seconds = if all.is_long { 30 } else { 8 };
+    let choice = Choice { seconds, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: false };
     let mut jobs = Vec::new();
     if built.bridge.is_none() {
         jobs.push(Job::skip("containers on a second host", "the program ip is missing"));
     }
-    // The engines take turns. Beside the nodes in namespaces, those in Docker get so little CPU time that their queues
-    // exceed their shares of 64 MB.
-    jobs.push(Job::new("containers", move || {
-        let mut counts = in_namespaces(&built, &choice)?;
-        counts += in_docker(&built, &choice)?;
-        Ok(counts)
-    }));
+    jobs.push(
+        Job::new("containers", move || {
+            let mut counts = in_namespaces(&built, &choice)?;
+            counts += in_docker(&built, &choice)?;
+            Ok(counts)
+        })
+        .alone(),
+    );
     Ok(jobs)
 }
 
@@ -67,11 +75,17 @@ fn build(bridge: Option<PathBuf>) -> Result<Built, Failure> {
     let bridge = with_networks(bridge);
     let prefix = prefix::find_or_make(None)?;
     let plugin = plugin::build(&prefix)?;
+    let programs = [build_program(&prefix)?, plugin::build_cli()?];
+    Ok(Built { prefix, plugin, bridge, programs })
+}
+
+/// Builds the program `containers` (release), and returns its path.
+fn build_program(prefix: &prefix::Prefix) -> Result<PathBuf, Failure> {
     let mut cargo = run::cargo();
     cargo.args(["build", "--release", "--package", "shoal-containers"]);
-    plugin::with_prefix(&mut cargo, &prefix)?;
+    plugin::with_prefix(&mut cargo, prefix)?;
     run::run(&mut cargo)?;
-    Ok(Built { prefix, plugin, bridge, programs: [paths::built("release/containers"), plugin::build_cli()?] })
+    Ok(paths::built("release/containers"))
 }
 
 fn in_namespaces(built: &Built, choice: &Choice) -> Result<Counts, Failure> {

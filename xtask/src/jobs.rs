@@ -1,43 +1,55 @@
 //! Runs tests at the same time, and prints how long each stage took.
 //!
-//! Most tests wait for other processes most of the time. So the next job starts whenever a core is idle.
+//! Each job declares the cores that it needs, and starts only when they are free.
 
 use crate::counts::Counts;
 use crate::interrupt;
 use crate::run::Failure;
 use std::num::NonZeroUsize;
+use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::thread::{self, ScopedJoinHandle};
 use std::time::{Duration, Instant};
-
-/// At least this many jobs run per core, however busy the machine is.
-const MIN_JOBS_PER_CORE: usize = 2;
-
-/// At most this many jobs run per core, because jobs that sleep now may all wake up together.
-const MAX_JOBS_PER_CORE: usize = 5;
 
 /// The environment variable that limits the number of jobs.
 const JOBS: &str = "SHOAL_TEST_JOBS";
 
-/// The pause after starting a job, so that its CPU load is visible before the next job may start.
-const TICK: Duration = Duration::from_millis(40);
+/// How often the runner checks for new jobs and free cores.
+const TICK: Duration = Duration::from_millis(10);
 
 /// One or more tests that share nothing with other jobs.
 pub struct Job<'a> {
     stage: String,
+    cores: f64,
+    is_alone: bool,
     work: Box<dyn FnOnce() -> Result<Counts, Failure> + Send + 'a>,
 }
 
 impl<'a> Job<'a> {
-    /// Creates a job. `stage` names its row in the table of times. If `work` returns an error, that counts as a failed
-    /// test.
+    /// Creates a job that needs one core. `stage` names its row in the table of times. If `work` returns an error, that
+    /// counts as a failed test.
     pub fn new(stage: impl Into<String>, work: impl FnOnce() -> Result<Counts, Failure> + Send + 'a) -> Job<'a> {
-        Job { stage: stage.into(), work: Box::new(work) }
+        Job { stage: stage.into(), cores: 1.0, is_alone: false, work: Box::new(work) }
+    }
+
+    /// Declares how many cores the job keeps busy: a fraction if it waits most of the time.
+    pub fn cores(self, cores: f64) -> Job<'a> {
+        Job { cores, ..self }
+    }
+
+    /// Declares that the job fills the machine, however large that is.
+    pub fn all_cores(self) -> Job<'a> {
+        self.cores(f64::INFINITY)
+    }
+
+    /// Declares that the job needs an idle machine: no other job, and no build.
+    pub fn alone(self) -> Job<'a> {
+        Job { is_alone: true, ..self.all_cores() }
     }
 
     /// A job for a test that cannot run here.
     pub fn skip(name: &str, why: &str) -> Job<'a> {
         let (name, why) = (name.to_owned(), why.to_owned());
-        Job::new(name.clone(), move || Ok(Counts::skip(&name, &why)))
+        Job::new(name.clone(), move || Ok(Counts::skip(&name, &why))).cores(0.0)
     }
 
     /// The same job, in another row of the table of times.
@@ -66,48 +78,99 @@ struct Done {
     counts: Counts,
 }
 
-/// Runs the jobs in order, several at a time. After Ctrl-C it ends the jobs, and then this process.
+/// The number of cores that this process may use.
+pub fn cores() -> usize {
+    thread::available_parallelism().map_or(1, usize::from)
+}
+
+/// What the running jobs may take together.
+#[derive(Copy, Clone)]
+pub struct Capacity {
+    cores: f64,
+    jobs: usize,
+}
+
+impl Capacity {
+    /// The cores of this machine, and as many jobs as `SHOAL_TEST_JOBS` allows.
+    pub fn of_machine() -> Result<Capacity, Failure> {
+        let jobs = match std::env::var(JOBS) {
+            Ok(text) => text.parse().map(NonZeroUsize::get).map_err(|_| {
+                Failure::Advice(format!("{JOBS} is '{text}': set it to how many tests may run at a time, or unset it"))
+            })?,
+            Err(_) => usize::MAX,
+        };
+        Ok(Capacity { cores: cores() as f64, jobs })
+    }
+
+    /// How many tests a job with all cores may run at a time, if each test needs half a core.
+    pub fn half_cores(self) -> usize {
+        self.jobs.min(2 * self.cores as usize)
+    }
+
+    /// Whether `job` may start beside jobs that hold these cores. A job that is larger than the machine runs by itself.
+    fn admits(self, job: &Job<'_>, held: &[f64], is_building: bool) -> bool {
+        if job.is_alone && is_building {
+            return false;
+        }
+        held.is_empty() || (held.len() < self.jobs && held.iter().sum::<f64>() + job.cores <= self.cores)
+    }
+}
+
+/// Runs the jobs, as many at a time as the machine has cores for. After Ctrl-C it ends the jobs, and then this process.
 pub fn run(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
-    let cores = thread::available_parallelism().map_or(1, usize::from);
-    let most = match std::env::var(JOBS) {
-        Ok(text) => text.parse().map(NonZeroUsize::get).map_err(|_| {
-            Failure::Advice(format!("{JOBS} is '{text}': set it to how many tests may run at a time, or unset it"))
-        })?,
-        Err(_) => MAX_JOBS_PER_CORE * cores,
-    };
-    run_while(jobs, |running| running < most && (running < MIN_JOBS_PER_CORE * cores || has_idle_core(cores)))
+    run_all(jobs, Capacity::of_machine()?)
 }
 
 /// As [`run`], one job after the other.
 pub fn run_in_turn(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
-    run_while(jobs, |running| running == 0)
+    run_all(jobs, Capacity { cores: f64::INFINITY, jobs: 1 })
 }
 
 /// As [`run`], all jobs at the same time.
 pub fn run_at_once(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
-    run_while(jobs, |_| true)
+    run_all(jobs, Capacity { cores: f64::INFINITY, jobs: usize::MAX })
 }
 
-/// Runs the jobs. `has_room` gets the number of running jobs, and returns whether another job may start.
-fn run_while(jobs: Vec<Job<'_>>, has_room: impl Fn(usize) -> bool) -> Result<Counts, Failure> {
+fn run_all(jobs: Vec<Job<'_>>, capacity: Capacity) -> Result<Counts, Failure> {
+    let (sender, receiver) = mpsc::channel();
+    let _ = sender.send(jobs);
+    drop(sender);
+    run_as_built(&receiver, capacity)
+}
+
+/// Starts the first waiting job that fits, again and again.
+fn schedule(built: &Receiver<Vec<Job<'_>>>, capacity: Capacity) -> Vec<Done> {
     let zero = Instant::now();
-    let done = interrupt::after(|| {
-        Ok(thread::scope(|scope| {
-            let mut started: Vec<ScopedJoinHandle<'_, Done>> = Vec::new();
-            for job in jobs {
-                while !interrupt::has_come() && !has_room(started.iter().filter(|job| !job.is_finished()).count()) {
-                    thread::sleep(TICK);
+    thread::scope(|scope| {
+        let mut started: Vec<(ScopedJoinHandle<'_, Done>, f64)> = Vec::new();
+        let mut waiting = Vec::new();
+        let mut is_building = true;
+        while !interrupt::has_come() && (is_building || !waiting.is_empty()) {
+            match built.try_recv() {
+                Ok(jobs) => {
+                    waiting.extend(jobs);
+                    continue;
                 }
-                if interrupt::has_come() {
-                    break;
-                }
-                started.push(scope.spawn(move || job.run(zero)));
-                thread::sleep(TICK);
+                Err(error) => is_building = error == TryRecvError::Empty,
             }
-            let ended = started.into_iter().map(|job| job.join());
-            ended.map(|done| done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect::<Vec<_>>()
-        }))
-    })?;
+            let held: Vec<f64> =
+                started.iter().filter(|(job, _)| !job.is_finished()).map(|(_, cores)| *cores).collect();
+            let Some(next) = waiting.iter().position(|job| capacity.admits(job, &held, is_building)) else {
+                thread::sleep(TICK);
+                continue;
+            };
+            let job = waiting.remove(next);
+            let cores = job.cores;
+            started.push((scope.spawn(move || job.run(zero)), cores));
+        }
+        let ended = started.into_iter().map(|(job, _)| job.join());
+        ended.map(|done| done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+    })
+}
+
+/// As [`run`], for jobs that arrive while others run. The builds are complete when all senders are dropped.
+pub fn run_as_built(built: &Receiver<Vec<Job<'_>>>, capacity: Capacity) -> Result<Counts, Failure> {
+    let done = interrupt::after(|| Ok(schedule(built, capacity)))?;
     for line in times(&done) {
         println!("{line}");
     }
@@ -118,15 +181,11 @@ fn run_while(jobs: Vec<Job<'_>>, has_room: impl Fn(usize) -> bool) -> Result<Cou
     Ok(counts)
 }
 
-/// Whether fewer threads are runnable than there are cores. The kernel's count includes the calling thread.
-fn has_idle_core(cores: usize) -> bool {
-    let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    let runnable = load.split([' ', '/']).nth(3).and_then(|count| count.parse::<usize>().ok());
-    runnable.is_some_and(|runnable| runnable <= cores)
-}
-
 /// The lines of a table: when each stage began and ended, and how long its jobs took together.
 fn times(done: &[Done]) -> Vec<String> {
+    if done.is_empty() {
+        return Vec::new();
+    }
     let mut stages: Vec<&str> = Vec::new();
     for job in done {
         if !stages.contains(&job.stage.as_str()) {
@@ -163,7 +222,7 @@ mod tests {
             })
         };
         let jobs = vec![meets(Ok(Counts::pass("one"))), meets(Err(Failure::Advice("no such program".into())))];
-        let counts = run_while(jobs, |running| running < 2);
+        let counts = run_all(jobs, Capacity { cores: 2.0, jobs: 9 });
         let reasons = vec!["a stage: no such program".into()];
         assert_eq!(counts.expect("no signal"), Counts { passed: 1, failed: 1, skipped: Vec::new(), reasons });
     }
@@ -182,6 +241,20 @@ mod tests {
         };
         assert_eq!(run_in_turn((0..3).map(job).collect()).expect("no signal").passed, 3);
         assert_eq!(most.into_inner(), 1);
+    }
+
+    #[test]
+    fn the_declared_cores_never_exceed_the_machine() {
+        let machine = Capacity { cores: 2.0, jobs: 3 };
+        let job = || Job::new("a stage", || Ok(Counts::default()));
+        assert!(machine.admits(&job(), &[0.5, 0.5], true));
+        assert!(!machine.admits(&job(), &[1.0, 0.25], true));
+        assert!(!machine.admits(&job().cores(0.25), &[0.25; 3], true), "the limit on jobs");
+        assert!(machine.admits(&job().cores(8.0), &[], true), "it would never run");
+        assert!(machine.admits(&job().alone(), &[], false));
+        assert!(!machine.admits(&job().alone(), &[], true), "beside a build");
+        assert!(!machine.admits(&job().alone(), &[0.25], false));
+        assert!(!machine.admits(&job().cores(0.25), &[job().alone().cores], false));
     }
 
     #[test]

@@ -4,7 +4,9 @@ use crate::counts::Counts;
 use crate::interrupt;
 use crate::run::{self, at, Failure};
 use nix::sys::signal::{killpg, Signal};
+use nix::sys::wait::{waitid, Id, WaitPidFlag, WaitStatus};
 use nix::unistd::Pid;
+use shoal_test_support::slowed;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -15,10 +17,20 @@ pub struct Ended {
     /// The program's exit status; `None` if a signal ended the program or it timed out.
     pub code: Option<i32>,
     pub seconds: f64,
+    /// The CPU time of the program and of the children that it has waited for.
+    pub cpu_seconds: Option<f64>,
     pub output: String,
 }
 
 impl Ended {
+    /// The wall time and the CPU time. Their ratio is the number of cores that the job should declare.
+    pub fn times(&self) -> String {
+        match self.cpu_seconds {
+            Some(cpu) => format!("{:5.1} s {cpu:5.1} s CPU", self.seconds),
+            None => format!("{:5.1} s", self.seconds),
+        }
+    }
+
     /// Prints and counts a failure. The last lines of the output are repeated at the end of the run, because a CI
     /// server keeps no log.
     pub fn failure(&self, reason: String) -> Counts {
@@ -32,7 +44,7 @@ impl Ended {
     }
 }
 
-/// Runs a program until it exits or its time limit expires.
+/// Runs a program until it exits or its time limit expires. `SHOAL_TEST_SLOWDOWN` lengthens the limit.
 pub fn run(mut command: Command, limit: Duration, log: &Path) -> Result<Ended, Failure> {
     log.parent().map_or(Ok(()), |folder| at(folder, std::fs::create_dir_all(folder)))?;
     let out = at(log, std::fs::File::create(log))?;
@@ -41,21 +53,22 @@ pub fn run(mut command: Command, limit: Duration, log: &Path) -> Result<Ended, F
     command.process_group(0).stdin(Stdio::null()).stdout(out).stderr(err);
     let start = Instant::now();
     let child = command.spawn().map_err(|source| Failure::Start { what: run::shown(&command), source })?;
-    let code = watch(child, limit);
+    let (code, cpu_seconds) = watch(child, slowed(limit));
     if interrupt::has_come() {
         return Err(Failure::Interrupted);
     }
     let output = String::from_utf8_lossy(&at(log, std::fs::read(log))?).into_owned();
-    Ok(Ended { code, seconds: start.elapsed().as_secs_f64(), output })
+    Ok(Ended { code, seconds: start.elapsed().as_secs_f64(), cpu_seconds, output })
 }
 
 /// Runs a program that is one test, and prints a line for it. The last line of its output is its own summary. It exits
 /// with 77 if it cannot run here. If only a part of it cannot, it prints a line with `skipped: ` and the reason.
 pub fn run_one(name: &str, command: Command, limit: Duration, log: &Path) -> Result<Counts, Failure> {
     let ended = run(command, limit, log)?;
-    let Ended { code, seconds, output } = &ended;
+    let Ended { code, output, .. } = &ended;
+    let limit = slowed(limit);
     let last = output.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output");
-    let (timed, log) = (format!("{seconds:5.1} s  {name}"), log.display());
+    let (timed, log) = (format!("{}  {name}", ended.times()), log.display());
     Ok(match code {
         Some(0) => {
             let mut counts = Counts::pass(&format!("{timed}: {last}"));
@@ -70,21 +83,26 @@ pub fn run_one(name: &str, command: Command, limit: Duration, log: &Path) -> Res
     })
 }
 
-/// Waits for the child, then kills what is left of its group. Returns None if a signal ended it or the time was up.
-fn watch(mut child: Child, limit: Duration) -> Option<i32> {
-    let group = Pid::from_raw(child.id() as i32);
+/// Waits for the child, then kills what is left of its group. Returns its exit status, unless a signal ended it or the
+/// time was up, and its CPU time.
+fn watch(mut child: Child, limit: Duration) -> (Option<i32>, Option<f64>) {
+    let pid = Pid::from_raw(child.id() as i32);
     let end = Instant::now() + limit;
-    let code = loop {
-        match child.try_wait() {
-            Ok(Some(status)) => break status.code(),
-            Ok(None) if Instant::now() < end && !interrupt::has_come() => std::thread::sleep(Duration::from_millis(20)),
-            _ => break None,
-        }
-    };
-    // This fails with ESRCH if the group is empty already.
-    let _ = killpg(group, Signal::SIGKILL);
-    let _ = child.wait();
-    code
+    // The child stays a zombie, so /proc still has its CPU time.
+    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    while waitid(Id::Pid(pid), peek) == Ok(WaitStatus::StillAlive) && Instant::now() < end && !interrupt::has_come() {
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    let cpu_seconds = cpu_seconds(pid);
+    let _ = killpg(pid, Signal::SIGKILL);
+    (child.wait().ok().and_then(|status| status.code()), cpu_seconds)
+}
+
+/// The sum of utime, stime, cutime and cstime, which proc_pid_stat(5) has in hundredths of a second.
+fn cpu_seconds(pid: Pid) -> Option<f64> {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(4);
+    times.map(|ticks| Some(ticks.parse::<f64>().ok()? / 100.0)).sum()
 }
 
 #[cfg(test)]
@@ -106,8 +124,8 @@ mod tests {
 
     #[test]
     fn the_watchdog_tells_an_exit_from_a_hang() {
-        assert_eq!(watch(sh("exit 77"), Duration::from_secs(20)), Some(77));
-        assert_eq!(watch(sh("kill -9 $$"), Duration::from_secs(20)), None);
-        assert_eq!(watch(sh("exec tail -f /dev/null"), Duration::from_millis(50)), None);
+        assert_eq!(watch(sh("exit 77"), Duration::from_secs(20)).0, Some(77));
+        assert_eq!(watch(sh("kill -9 $$"), Duration::from_secs(20)).0, None);
+        assert_eq!(watch(sh("exec tail -f /dev/null"), Duration::from_millis(50)).0, None);
     }
 }

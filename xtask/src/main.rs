@@ -28,6 +28,8 @@ mod logged;
 mod loom;
 mod machine;
 mod mixed;
+mod needs;
+mod nextest;
 mod oldest_rust;
 mod package;
 mod paths;
@@ -37,6 +39,7 @@ mod probes;
 mod programs;
 mod python;
 mod realtime;
+mod requirements;
 mod run;
 mod rust_tests;
 mod scale;
@@ -79,7 +82,7 @@ enum Task {
     Package(package::Choice),
     /// Show with rclpy processes what a late listener gets from a talker that is stopped or killed
     Demo { distro: Option<Distro> },
-    /// Run all tests, or some stages: Rust, C and C++ programs, ROS 2 clients. With --quick it takes a few minutes
+    /// Run the Rust tests, the C and C++ programs and the rclpy cases. --all and --long run more
     Test(test::Choice),
     /// Run only the ROS 2 client tests (tests/ros)
     Cases(cases::Choice),
@@ -154,7 +157,7 @@ enum Task {
     Hosts(hosts::Choice),
     /// Check that every message arrives or is counted, in generated combinations of features and trouble. Needs root
     Combinations(combinations::Choice),
-    /// Run the rclpy cases and a storm with nodes of this work tree and of each compatible release in one domain
+    /// Run rclpy cases and a storm with nodes of this work tree and of each compatible release in one domain
     Mixed(mixed::Choice),
     /// Run hardened services under a real systemd, restart them, and log a user out. Needs root
     Systemd(systemd::Choice),
@@ -182,6 +185,7 @@ fn main() -> std::process::ExitCode {
 }
 
 fn dispatch(task: Task) -> Result<(), Failure> {
+    shoal_test_support::slowdown().map_err(Failure::Advice)?;
     match task {
         Task::Ros { distro } => set_up(distro),
         Task::Env { distro } => env::print(distro),
@@ -191,7 +195,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Test(choice) => test::run(&choice),
         Task::Cases(choice) => cases::run_chosen(&choice),
         Task::Capi(choice) => capi::run_chosen(&choice),
-        Task::Asan => capi::sanitize::addresses(),
+        Task::Asan => run::run_as_is(&mut capi::sanitize::addresses(&prefix::find_or_make(None)?, &[])?),
         Task::Sanitize(choice) => capi::sanitize::run(&choice),
         Task::Scale { options } => scale::run(&options),
         Task::Bench(choice) => bench::run(&choice),
@@ -253,7 +257,8 @@ mod tests {
         storm --kills 1 --seed 1,stream --kills 1,stops --runs 1 --within 1 --distro jazzy,waits --seconds 1,work 1,\
         containers --seconds 1 --runs 1 --nodes 1 --seed 1 --base a --image a,loom,\
         fuzz --minutes 1 --target a --seed 1 --seeded,probes --only a --distro jazzy --scale 1 --dir a,\
-        test --quick --ros-only,mixed --only a,lint,hosts --short --only a,soak --minutes 1,package --test";
+        test --quick --ros-only,mixed --only a,lint,hosts --short --only a,soak --minutes 1,package --test,\
+        test --all --strict,test rclcpp demo --strict,combinations --count 1,systemd --restarts 1,sim --faults,arm64";
 
     #[test]
     fn released_command_lines_still_work() {

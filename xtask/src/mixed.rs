@@ -5,6 +5,7 @@
 
 mod release;
 
+use crate::built::Built;
 use crate::counts::Counts;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
@@ -62,10 +63,11 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 }
 
 /// Builds all releases, and returns a short run, as a stage of `cargo xtask test`.
-pub fn jobs(prefix: &Prefix) -> Result<Vec<Job<'static>>, Failure> {
-    match obstacle(prefix) {
+pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    let length = if built.is_long { Length::Full } else { Length::Short };
+    match obstacle(&built.prefix) {
         Some(why) => Ok(vec![Job::skip("mixed", &why)]),
-        None => chosen(prefix, "", Length::Short),
+        None => built.in_turn(|| chosen(&built.prefix, "", length)),
     }
 }
 
@@ -83,20 +85,20 @@ fn chosen(prefix: &Prefix, only: &str, length: Length) -> Result<Vec<Job<'static
     let mut jobs = Vec::new();
     for old in &old {
         let mix = Mix::new(prefix, old, &new, length)?;
-        for case in mix.cases(&new, "releases.py", only)? {
-            jobs.push(mix.job(&new, "releases.py", &case, [old, &new]));
+        for case in mix.cases(&new, Some("releases"), only)? {
+            jobs.push(mix.job(&new, Some("releases"), &case, [old, &new]));
         }
-        let corrected = if old.name == CORRECTED.0 { mix.cases(&new, "run.py", CORRECTED.1)? } else { Vec::new() };
-        for (index, case) in mix.cases(old, "run.py", only)?.iter().enumerate() {
+        let corrected = if old.name == CORRECTED.0 { mix.cases(&new, None, CORRECTED.1)? } else { Vec::new() };
+        for (index, case) in mix.cases(old, None, only)?.iter().enumerate() {
             let (of, case) = match corrected.iter().find(|corrected| corrected.name == case.name) {
                 Some(corrected) => (&new, corrected),
                 None => (old, case),
             };
             if length == Length::Full || index % 2 == 0 {
-                jobs.push(mix.job(of, "run.py", case, [old, &new]));
+                jobs.push(mix.job(of, None, case, [old, &new]));
             }
             if length == Length::Full || index % 2 == 1 {
-                jobs.push(mix.job(of, "run.py", case, [&new, old]));
+                jobs.push(mix.job(of, None, case, [&new, old]));
             }
         }
     }
@@ -124,9 +126,9 @@ impl<'a> Mix<'a> {
         Ok(Mix { prefix, old, length, folder, switch, readers: cases::readers()?, usage: Arc::new(usage) })
     }
 
-    /// The cases of a script of the release `of`, those with the longest time limit first.
-    fn cases(&self, of: &Release, script: &str, only: &str) -> Result<Vec<cases::Case>, Failure> {
-        let mut table = cases::table(self.python(of, script, [self.old, self.old]))?;
+    /// The cases of a suite of the release `of`, those with the longest time limit first.
+    fn cases(&self, of: &Release, suite: Option<&str>, only: &str) -> Result<Vec<cases::Case>, Failure> {
+        let mut table = cases::table(self.python(of, suite, [self.old, self.old]))?;
         table.retain(|case| cases::is_chosen(&case.name, only));
         table.retain(|case| self.length == Length::Full || !cases::is_chosen(&case.name, NOT_IN_SHORT_RUNS));
         table.sort_by_key(|case| std::cmp::Reverse(case.limit));
@@ -134,7 +136,7 @@ impl<'a> Mix<'a> {
     }
 
     /// The job for a case of the release `of`, which also provides the program `shoal`.
-    fn job(&self, of: &Release, script: &str, case: &cases::Case, plugins: [&Release; 2]) -> Job<'static> {
+    fn job(&self, of: &Release, suite: Option<&str>, case: &cases::Case, plugins: [&Release; 2]) -> Job<'static> {
         let name = format!("{}, {} then {}", case.name, plugins[0].name, plugins[1].name);
         if let Some((.., why)) =
             LEFT_OUT.iter().find(|(release, start, _)| *release == of.name && name.starts_with(start))
@@ -142,7 +144,7 @@ impl<'a> Mix<'a> {
             return Job::skip(&name, why).in_stage("mixed");
         }
         let log = self.folder.join("logs").join(format!("{}-{}.log", case.name, plugins[0].name));
-        let mut command = self.python(of, script, plugins);
+        let mut command = self.python(of, suite, plugins);
         command.arg(&case.name);
         let (limit, usage) = (case.limit, Arc::clone(&self.usage));
         Job::new("mixed", move || {
@@ -154,16 +156,17 @@ impl<'a> Mix<'a> {
         })
     }
 
-    fn python(&self, of: &Release, script: &str, plugins: [&Release; 2]) -> Command {
-        let script = of.source.join("tests/ros").join(script);
+    fn python(&self, of: &Release, suite: Option<&str>, plugins: [&Release; 2]) -> Command {
+        let script = of.source.join("tests/ros/run.py");
         let mut python = cases::python(self.prefix, Some(&of.programs.join("librmw_shoal.so")), script);
-        python.env("LD_PRELOAD", &self.switch).env("SHOAL_PROGRAM", of.programs.join("shoal"));
+        python.args(suite).env("LD_PRELOAD", &self.switch).env("SHOAL_PROGRAM", of.programs.join("shoal"));
         python.env("SHOAL_TEST_PLUGIN_0", plugins[0].plugin()).env("SHOAL_TEST_PLUGIN_1", plugins[1].plugin());
         python.env("SHOAL_TEST_PLUGINS_USED", &self.usage.file).env("SHOAL_TEST_RELEASE", self.old.name);
         python.env("SHOAL_READERS", &self.readers).env_remove("SHOAL_BRIDGE");
-        if self.length == Length::Short {
-            python.env("SHOAL_TEST_SCALE", "0.25");
-        }
+        match self.length {
+            Length::Short => python.env("SHOAL_TEST_SCALE", "0.25"),
+            Length::Full => python.env("SHOAL_TEST_LONG", "1"),
+        };
         python
     }
 }

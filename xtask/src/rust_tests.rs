@@ -1,11 +1,11 @@
-//! The Rust tests of the workspace. `cargo test` would run their programs one after the other, so each is a job here.
+//! The Rust tests of the workspace: under cargo-nextest if it is installed, and otherwise program by program.
 
 use crate::counts::Counts;
-use crate::jobs::Job;
+use crate::jobs::{Capacity, Job};
 use crate::logged::{self, Ended};
 use crate::prefix::Prefix;
 use crate::run::{self, Failure};
-use crate::{counting, paths, plugin, storm};
+use crate::{counting, nextest, paths, plugin, storm};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -17,8 +17,39 @@ const PROGRAMS: [&str; 3] = ["--bin=containers", "--bin=scale", "--bin=load_node
 /// The time limit of a whole test program. Each test has a shorter limit.
 const LIMIT: Duration = Duration::from_secs(1200);
 
-/// How many tests of one program run at a time. Most of them wait for other threads and processes.
-const THREADS: &str = "--test-threads=6";
+/// The packages of the Zenoh bridge.
+const ZENOH: [&str; 2] = ["shoal-bridge", "shoal-bridge-feed"];
+
+/// The two parts of the workspace, which are built and tested separately.
+#[derive(Copy, Clone, PartialEq)]
+pub enum Crates {
+    WithoutZenoh,
+    Zenoh,
+}
+
+impl Crates {
+    /// The name of the stage, and of its profile for nextest.
+    fn name(self) -> &'static str {
+        match self {
+            Crates::WithoutZenoh => "rust",
+            Crates::Zenoh => "zenoh",
+        }
+    }
+
+    /// A command of cargo for these crates.
+    fn cargo(self, words: &[&str], prefix: &Prefix) -> Result<Command, Failure> {
+        let mut cargo = run::cargo();
+        cargo.args(words).stdin(Stdio::null());
+        if self == Crates::Zenoh {
+            cargo.args(ZENOH.map(|name| format!("--package={name}")));
+        } else {
+            cargo.args(["--workspace", "--features", storm::FEATURES]);
+            cargo.args(ZENOH.map(|name| format!("--exclude={name}")));
+        }
+        plugin::with_prefix(&mut cargo, prefix)?;
+        Ok(cargo)
+    }
+}
 
 /// A program with tests.
 #[derive(Debug, PartialEq)]
@@ -29,10 +60,12 @@ pub struct TestProgram {
     pub package: PathBuf,
 }
 
-/// Builds all tests and the [`PROGRAMS`].
-pub fn build(prefix: &Prefix) -> Result<Vec<TestProgram>, Failure> {
-    let mut cargo = cargo("build", prefix)?;
-    cargo.arg("--tests").args(PROGRAMS);
+/// Builds the tests of these crates, and their [`PROGRAMS`].
+pub fn build(prefix: &Prefix, crates: Crates) -> Result<Vec<TestProgram>, Failure> {
+    let mut cargo = crates.cargo(&["build", "--tests"], prefix)?;
+    if crates == Crates::WithoutZenoh {
+        cargo.args(PROGRAMS);
+    }
     built_by(cargo)
 }
 
@@ -48,26 +81,27 @@ pub fn built_by(mut cargo: Command) -> Result<Vec<TestProgram>, Failure> {
     Ok(programs)
 }
 
-/// A job for each program, and one for the examples in the documentation.
-pub fn jobs(prefix: &Prefix, programs: &[TestProgram]) -> Result<Vec<Job<'static>>, Failure> {
-    let mut commands = Vec::new();
-    for TestProgram { name, path, package } in programs {
-        let mut command = Command::new(path);
-        command.current_dir(package).env_remove("LD_PRELOAD").args([THREADS, "--show-output"]);
-        plugin::with_prefix(&mut command, prefix)?;
-        commands.push((name.clone(), command));
+/// The jobs for the `programs` of these crates, and for the examples in their documentation.
+pub fn jobs(prefix: &Prefix, crates: Crates, programs: &[TestProgram]) -> Result<Vec<Job<'static>>, Failure> {
+    let stage = crates.name();
+    let threads = format!("--test-threads={}", Capacity::of_machine()?.half_cores());
+    let mut jobs = Vec::new();
+    if nextest::is_installed() {
+        let command = crates.cargo(&["nextest", "run", "--tests", &threads], prefix)?;
+        jobs.push(Job::new(stage, move || nextest::run(stage, command)).all_cores());
+    } else {
+        for TestProgram { name, path, package } in programs {
+            let mut command = Command::new(path);
+            command.current_dir(package).env_remove("LD_PRELOAD").args([&threads, "--show-output"]);
+            plugin::with_prefix(&mut command, prefix)?;
+            let name = name.clone();
+            jobs.push(Job::new(stage, move || run(&name, command)).all_cores());
+        }
     }
-    let mut examples = cargo("test", prefix)?;
-    examples.args(["--doc", "--no-fail-fast", "--", "--show-output"]);
-    commands.push(("documentation".into(), examples));
-    Ok(commands.into_iter().map(|(name, command)| Job::new("Rust tests", move || run(&name, command))).collect())
-}
-
-fn cargo(verb: &str, prefix: &Prefix) -> Result<Command, Failure> {
-    let mut cargo = run::cargo();
-    cargo.args([verb, "--workspace", "--features", storm::FEATURES]).stdin(Stdio::null());
-    plugin::with_prefix(&mut cargo, prefix)?;
-    Ok(cargo)
+    let mut examples = crates.cargo(&["test", "--doc", "--no-fail-fast"], prefix)?;
+    examples.args(["--", "--show-output"]);
+    jobs.push(Job::new(stage, move || run(&format!("{stage}-documentation"), examples)));
+    Ok(jobs)
 }
 
 fn run(name: &str, command: Command) -> Result<Counts, Failure> {
@@ -77,12 +111,12 @@ fn run(name: &str, command: Command) -> Result<Counts, Failure> {
 
 /// Prints a line for a program, and counts its tests. If it fails without a failed test, that counts as one failure.
 pub fn report(name: &str, ended: &Ended, log: &Path) -> Counts {
-    let Ended { code, seconds, output } = ended;
+    let Ended { code, output, .. } = ended;
     let (mut counts, skipped) = counting::count(output);
     for (test, why) in skipped {
         counts += Counts::skip(&format!("{name} {test}"), &why);
     }
-    let (timed, log) = (format!("{seconds:5.1} s  {name}"), log.display());
+    let (timed, log) = (format!("{}  {name}", ended.times()), log.display());
     match (code, counts.failed) {
         (Some(0), 0) if counting::is_complete(output) => println!("ok   {timed}: {} tests", counts.passed),
         (_, 0) => counts += ended.failure(format!("{timed}: the program has died (log: {log})")),

@@ -1,5 +1,6 @@
 //! `cargo xtask scale`: runs the program `scale` of the bench crate on the plugin.
 
+use crate::built::Built;
 use crate::capi::Domain;
 use crate::jobs::Job;
 use crate::logged::run_one;
@@ -11,9 +12,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-/// The options of each workload in the tests.
+/// The options of each workload in the tests, and in a long run.
 const FEW: &str = "--nodes 8 --client native,rclpy --events 3 --rate 2 --seconds 2 --idle 0 --strict";
-const LIMIT: Duration = Duration::from_secs(600);
+const MANY: &str = "--strict";
+const LIMIT: Duration = Duration::from_secs(1800);
 
 /// Builds the programs and the plugin, and measures the plugin first. The option `--rmw PATH` adds another RMW.
 pub fn run(options: &[OsString]) -> Result<(), Failure> {
@@ -23,18 +25,22 @@ pub fn run(options: &[OsString]) -> Result<(), Failure> {
     run::run_as_is(scale.env("SHOAL_DIR", domain.path()).args(options))
 }
 
-/// Every workload with a few nodes of each kind. A workload fails if a node misses something. `programs` is the folder
-/// of the bench crate's programs.
-pub fn jobs(prefix: &Prefix, lib: &Path, programs: &Path) -> [Job<'static>; 6] {
-    ["ring", "star", "latched", "churn", "storm", "mixed"].map(|workload| {
+/// A job for each workload. A workload fails if a node misses something.
+pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    let programs = built.bench()?;
+    let sizes = if built.is_long { MANY } else { FEW };
+    let mut jobs = Vec::new();
+    for workload in ["ring", "star", "latched", "churn", "storm", "mixed"] {
         let out = paths::target().join("scale").join(workload);
-        let mut scale = command(prefix, lib, programs, &out);
-        Job::new("scale", move || {
+        let mut scale = command(&built.prefix, built.plugin()?, &programs, &out);
+        let job = Job::new("scale", move || {
             let domain = Domain::new();
-            scale.env("SHOAL_DIR", domain.path()).args(FEW.split(' ')).args(["--workload", workload]);
+            scale.env("SHOAL_DIR", domain.path()).args(sizes.split(' ')).args(["--workload", workload]);
             run_one(&format!("scale {workload}"), scale, LIMIT, &out.with_extension("log"))
-        })
-    })
+        });
+        jobs.push(if built.is_long { job.alone() } else { job });
+    }
+    Ok(jobs)
 }
 
 fn command(prefix: &Prefix, lib: &Path, programs: &Path, out: &Path) -> Command {

@@ -5,7 +5,12 @@
 use crate::built::Built;
 use crate::counts::Counts;
 use crate::jobs::Job;
+use crate::needs::{
+    Need, CHECKED_CRATES, DEBUGGER, DOCKER, KILTED, LINTERS, LOOM, MDBOOK, MUJOCO, NETWORKS, OLDEST_RUST, PACKAGING,
+    READERS, RELEASES, RUST_TESTS, SANITIZER, SYSTEMD, VALGRIND, ZENOH,
+};
 use crate::run::Failure;
+use crate::rust_tests::Crates;
 use crate::{
     capi, cases, checks, combinations, containers, demo, hosts, instructions, lint, loom, mixed, oldest_rust, package,
     rust_tests, scale, sim, site, soak, stops, storm, systemd,
@@ -14,20 +19,23 @@ use crate::{
 /// A part of the checks that can be run by its name.
 pub struct Stage {
     pub name: &'static str,
-    /// The smallest set that has the stage.
     pub set: Set,
+    /// What the stage installs and builds, beyond the plugin.
+    pub needs: &'static [Need],
     pub work: Work,
 }
 
-/// Each set has the stages of the sets before it.
-#[derive(Copy, Clone, PartialEq, PartialOrd, Debug)]
+/// Which flags of `cargo xtask test` run a stage.
+#[derive(Copy, Clone, PartialEq, Debug)]
 pub enum Set {
-    /// `cargo xtask test --quick`.
-    Quick,
-    /// `cargo xtask test`.
+    /// Runs without a flag. It needs no root, Docker, git history or Zenoh.
+    Default,
+    /// `--all`, and at full size `--long`.
     Tests,
-    /// `cargo xtask test --all`, and `.ci/run`.
-    All,
+    /// `--all`.
+    Checks,
+    /// `--long`.
+    Long,
     /// Runs only if it is named, because it needs more than ROS 2 from PyPI.
     Named,
 }
@@ -36,66 +44,64 @@ pub enum Set {
 pub enum Work {
     /// A check of the source code, which is complete when the function returns.
     Check(fn(&Built) -> Result<Counts, Failure>),
-    /// Installs and builds what the stage needs, and returns its tests. They start when all stages are built.
+    /// Installs and builds what the stage needs, and returns its tests.
     Tests(fn(&Built) -> Result<Vec<Job<'_>>, Failure>),
 }
 
-const fn check(name: &'static str, check: fn(&Built) -> Result<Counts, Failure>) -> Stage {
-    Stage { name, set: Set::All, work: Work::Check(check) }
+const fn check(name: &'static str, needs: &'static [Need], check: fn(&Built) -> Result<Counts, Failure>) -> Stage {
+    Stage { name, set: Set::Checks, needs, work: Work::Check(check) }
 }
 
-const fn tests(name: &'static str, set: Set, jobs: fn(&Built) -> Result<Vec<Job<'_>>, Failure>) -> Stage {
-    Stage { name, set, work: Work::Tests(jobs) }
+const fn tests(
+    name: &'static str,
+    set: Set,
+    needs: &'static [Need],
+    jobs: fn(&Built) -> Result<Vec<Job<'_>>, Failure>,
+) -> Stage {
+    Stage { name, set, needs, work: Work::Tests(jobs) }
 }
 
-/// Tests start in this order. The longest ones come first, so that none of them runs alone at the end.
+/// All stages.
 pub const STAGES: &[Stage] = &[
-    check("format", |_| checks::format()),
-    check("lint", |_| lint::run().map(|()| Counts::pass("lint"))),
-    check("clippy", |built| checks::logged("clippy", checks::clippy(&built.prefix)?)),
-    check("doc", |built| checks::documentation(&built.prefix)),
-    check("oldest-rust", |built| oldest_rust::check(&built.prefix)),
-    check("loom", |_| loom::run().map(|()| Counts::pass("loom"))),
-    tests("combinations", Set::Tests, combinations::jobs),
-    tests("soak", Set::Tests, |built| Ok(vec![soak::job(&built.prefix, built.plugin()?)?])),
-    tests("hosts", Set::Tests, hosts::jobs),
-    tests("systemd", Set::Tests, systemd::jobs),
-    tests("sim", Set::Tests, sim::jobs),
-    tests("storm", Set::Tests, |built| built.test_programs().map(|_| vec![storm::job()])),
-    tests("stops", Set::Tests, |built| Ok(vec![stops::job(&built.prefix, built.plugin()?)?])),
-    tests("packages", Set::Tests, packages),
-    tests("scale", Set::Tests, |built| Ok(scale::jobs(&built.prefix, built.plugin()?, &built.bench()?).into())),
-    tests("rust", Set::Quick, |built| rust_tests::jobs(&built.prefix, built.test_programs()?)),
-    tests("mixed", Set::Tests, |built| built.in_turn(|| mixed::jobs(&built.prefix))),
-    tests("cases", Set::Quick, all_cases),
-    tests("valgrind", Set::All, |built| capi::sanitize::jobs(&built.prefix, built.plugin()?, "")),
-    tests("instructions", Set::All, instructions::jobs),
-    tests("site", Set::All, site::jobs),
-    tests("kilted", Set::Tests, kilted),
-    tests("capi", Set::Quick, |built| capi::chosen(&built.prefix, built.plugin()?, "")),
-    tests("demo", Set::Quick, |built| Ok(vec![demo::job(&built.prefix, built.plugin()?)])),
-    // Its 100 nodes come last: beside the storm, they stall for longer than their queues last in 64 MB.
-    tests("containers", Set::Tests, containers::jobs),
-    tests("rclcpp", Set::Named, rclcpp),
+    tests("rust", Set::Default, &[RUST_TESTS], |built| {
+        rust_tests::jobs(&built.prefix, Crates::WithoutZenoh, built.test_programs()?)
+    }),
+    tests("cases", Set::Default, &[], cases::jobs),
+    tests("capi", Set::Default, &[], |built| capi::chosen(&built.prefix, built.plugin()?, "")),
+    tests("demo", Set::Default, &[], |built| Ok(vec![demo::job(&built.prefix, built.plugin()?)])),
+    tests("zenoh", Set::Tests, &[ZENOH], |built| rust_tests::jobs(&built.prefix, Crates::Zenoh, built.zenoh_tests()?)),
+    tests("interop", Set::Tests, &[ZENOH, READERS], cases::interop_jobs),
+    tests("combinations", Set::Tests, &[ZENOH, NETWORKS, READERS], combinations::jobs),
+    tests("soak", Set::Tests, &[], soak::jobs),
+    tests("hosts", Set::Tests, &[ZENOH, NETWORKS], hosts::jobs),
+    tests("systemd", Set::Tests, &[ZENOH, SYSTEMD], systemd::jobs),
+    tests("sim", Set::Tests, &[RUST_TESTS, DEBUGGER, MUJOCO], sim::jobs),
+    tests("storm", Set::Tests, &[RUST_TESTS], storm::jobs),
+    tests("stops", Set::Tests, &[], stops::jobs),
+    tests("packages", Set::Tests, &[PACKAGING, KILTED], packages),
+    tests("scale", Set::Tests, &[RUST_TESTS], scale::jobs),
+    tests("mixed", Set::Tests, &[RELEASES], mixed::jobs),
+    tests("kilted", Set::Tests, &[KILTED, ZENOH, NETWORKS], kilted),
+    tests("containers", Set::Tests, &[RUST_TESTS, ZENOH, DOCKER], containers::jobs),
+    tests("valgrind", Set::Checks, &[VALGRIND], |built| capi::sanitize::jobs(&built.prefix, built.plugin()?, "")),
+    tests("instructions", Set::Checks, &[VALGRIND], instructions::jobs),
+    tests("site", Set::Checks, &[MDBOOK], site::jobs),
+    check("format", &[], |_| checks::format()),
+    check("lint", &[LINTERS], |_| lint::run().map(|()| Counts::pass("lint"))),
+    check("clippy", &[CHECKED_CRATES], |built| checks::logged("clippy", checks::clippy(&built.prefix)?)),
+    check("doc", &[CHECKED_CRATES], |built| checks::documentation(&built.prefix)),
+    check("oldest-rust", &[OLDEST_RUST], |built| oldest_rust::check(&built.prefix)),
+    check("loom", &[LOOM], |_| loom::run().map(|()| Counts::pass("loom"))),
+    tests("asan", Set::Long, &[SANITIZER], capi::sanitize::address_jobs),
+    tests("rclcpp", Set::Named, &[READERS], rclcpp),
 ];
-
-/// The stages that `--ros-only` leaves out, because they run programs of the Rust tests.
-pub const NEED_RUST_TESTS: [&str; 4] = ["rust", "containers", "sim", "storm"];
-
-fn all_cases(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let programs = (built.plugin()?, built.shoal()?);
-    // A case uses the Zenoh bridge if it has been built.
-    built.zenoh_bridge()?;
-    cases::chosen(&built.prefix, Some(programs), "")
-}
 
 /// The cases that need packages which no wheel has.
 fn rclcpp(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    cases::chosen(&built.prefix, Some((built.plugin()?, built.shoal()?)), "rclcpp,message_filters")
+    cases::chosen(&built.prefix, built.plugin()?, built.shoal()?, "rclcpp,message_filters")
 }
 
 fn packages(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    package::install_programs()?;
     // The packages contain these programs, so the jobs have nothing left to compile.
     built.plugin()?;
     built.shoal()?;
@@ -117,11 +123,11 @@ fn kilted(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     let mut jobs = capi::chosen(kilted, plugin, "")?;
     jobs.extend(cases::chosen(
         kilted,
-        Some((plugin, built.shoal()?)),
+        plugin,
+        built.shoal()?,
         "smoke,a_filtered_subscription,a_wrong_filter,a_content_filter",
     )?);
-    jobs.extend(cases::mixed(&built.prefix, kilted));
-    jobs.extend(cases::pairs(&built.prefix, kilted, built.shoal()?));
+    jobs.extend(cases::pairs(&built.prefix, kilted, built.shoal()?)?);
     jobs.extend(hosts::jobs_with_keys(built)?);
     Ok(jobs)
 }

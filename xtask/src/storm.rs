@@ -1,5 +1,6 @@
 //! `cargo xtask storm`, which needs the feature `crash-steps`.
 
+use crate::built::Built;
 use crate::jobs::Job;
 use crate::logged::run_one;
 use crate::paths;
@@ -12,13 +13,14 @@ pub const FEATURES: &str = "shoal-shm/crash-steps,shoal-rmw/crash-steps,shoal-te
 
 /// How many processes the tests kill: enough for each crash point, and done in less than a minute.
 const KILLS_IN_TESTS: u64 = 600;
-const LIMIT: Duration = Duration::from_secs(900);
+const ALL_KILLS: u64 = 10_000;
+const LIMIT: Duration = Duration::from_secs(3600);
 
 /// The options of a storm.
 #[derive(clap::Args)]
 pub struct Choice {
     /// How many processes to kill
-    #[arg(long, default_value_t = 10_000)]
+    #[arg(long, default_value_t = ALL_KILLS)]
     kills: u64,
     /// The seed of the random numbers (default: the time; it is printed)
     #[arg(long)]
@@ -41,9 +43,12 @@ fn with_options<'a>(storm: &'a mut Command, choice: &Choice) -> &'a mut Command 
     storm
 }
 
-/// A short storm, with the program that the tests of the workspace have built.
-pub fn job() -> Job<'static> {
+/// The stage `storm`, with the program that the tests of the workspace have built.
+pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    built.test_programs()?;
+    let kills = if built.is_long { ALL_KILLS } else { KILLS_IN_TESTS };
     let mut storm = Command::new(paths::built("debug/storm"));
-    with_options(&mut storm, &Choice { kills: KILLS_IN_TESTS, seed: None });
-    Job::new("storm", move || run_one("storm", storm, LIMIT, &paths::target().join("storm.log")))
+    with_options(&mut storm, &Choice { kills, seed: None });
+    let log = paths::target().join("storm.log");
+    Ok(vec![Job::new("storm", move || run_one("storm", storm, LIMIT, &log)).all_cores()])
 }

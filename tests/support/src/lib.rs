@@ -3,7 +3,7 @@
 //! | for | use |
 //! |---|---|
 //! | a temporary folder | [`TempDir`]; [`domain_root`] for the `SHOAL_DIR` of the whole process |
-//! | a time limit | [`watchdog`], [`until`] |
+//! | a time limit | [`watchdog`], [`until`]; [`patience`] for the timeout of a wait that has to succeed |
 //! | another program | [`Process`] to talk with it, [`run`] or [`supervised`] to run it to its end |
 //! | a function of the test program in another process | [`role`] |
 //! | a test that changes its whole process | [`isolated`] |
@@ -24,4 +24,4 @@ pub use folder::{domain_root, mount, own_mounts, TempDir};
 pub use janitor::supervised;
 pub use process::{run, through, Process};
 pub use role::{isolated, isolated_with, listen, parameter, role, say};
-pub use time_limit::{until, watchdog};
+pub use time_limit::{patience, slowdown, slowed, until, watchdog};

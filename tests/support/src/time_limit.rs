@@ -6,15 +6,27 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 /// How long a test waits for one condition or one line of a child, even on a busy machine.
-pub(crate) fn patience() -> Duration {
-    limit(60)
+pub fn patience() -> Duration {
+    slowed(Duration::from_secs(60))
 }
 
-/// A time limit. On an emulated machine, `SHOAL_TEST_SLOWDOWN` names a factor for all limits.
-fn limit(seconds: u64) -> Duration {
-    static FACTOR: OnceLock<u32> = OnceLock::new();
-    let parse = |text: String| text.parse().unwrap_or_else(|_| panic!("SHOAL_TEST_SLOWDOWN is '{text}', not a number"));
-    Duration::from_secs(seconds) * *FACTOR.get_or_init(|| std::env::var("SHOAL_TEST_SLOWDOWN").map_or(1, parse))
+/// A time limit for this machine. On a slow or emulated one, `SHOAL_TEST_SLOWDOWN` names a factor for all limits.
+///
+/// # Panics
+/// The variable is not a number from 1 to 1,000.
+pub fn slowed(limit: Duration) -> Duration {
+    static FACTOR: OnceLock<f64> = OnceLock::new();
+    limit.mul_f64(*FACTOR.get_or_init(|| slowdown().unwrap_or_else(|error| panic!("{error}"))))
+}
+
+/// The factor in `SHOAL_TEST_SLOWDOWN`, or what is wrong with it.
+pub fn slowdown() -> Result<f64, String> {
+    let text = std::env::var("SHOAL_TEST_SLOWDOWN").unwrap_or_default();
+    if text.is_empty() {
+        return Ok(1.0);
+    }
+    let factor = text.parse().ok().filter(|factor| (1.0..=1000.0).contains(factor));
+    factor.ok_or_else(|| format!("SHOAL_TEST_SLOWDOWN is '{text}': set it to a factor from 1 to 1000, or unset it"))
 }
 
 /// Aborts the process unless the calling thread ends, or calls this again, within `seconds`. Each test has a thread of
@@ -23,7 +35,7 @@ pub fn watchdog(seconds: u64) {
     thread_local! {
         static DEADLINE: OnceCell<Arc<Mutex<Instant>>> = const { OnceCell::new() };
     }
-    let end = Instant::now() + limit(seconds);
+    let end = Instant::now() + slowed(Duration::from_secs(seconds));
     DEADLINE.with(|deadline| *deadline.get_or_init(|| watch(end)).lock().expect("no holder panics") = end);
 }
 

@@ -112,7 +112,7 @@ mod tests {
         let selection = listed.select(&USER, "", "").expect("one test");
         assert!(selection.arguments().ends_with(&["--exact", ""]));
         let output = "test result: ok. 0 passed; 0 failed; 0 ignored; 0 measured; 1 filtered out".into();
-        let counts = selection.report(Ended { code: Some(0), seconds: 0.1, output });
+        let counts = selection.report(Ended { code: Some(0), seconds: 0.1, cpu_seconds: None, output });
         assert_eq!((counts.passed, counts.failed, counts.skipped.len()), (0, 0, 1));
     }
 
@@ -123,7 +123,7 @@ mod tests {
         let selection = listed.select(&USER, "futex::", "").expect("two tests");
         let counted = |result: &str| {
             let output = format!("test result: ok. {result} filtered out; finished in 0.10s");
-            let counts = selection.report(Ended { code: Some(0), seconds: 0.1, output });
+            let counts = selection.report(Ended { code: Some(0), seconds: 0.1, cpu_seconds: None, output });
             (counts.passed, counts.failed)
         };
         assert_eq!(counted("2 passed; 0 failed; 0 ignored; 0 measured; 1"), (2, 0));

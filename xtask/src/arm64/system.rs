@@ -156,7 +156,7 @@ fn part_of(console: &str, name: &str) -> Ended {
     let mut words = rest.split_whitespace();
     let code = words.next().and_then(|status| status.parse().ok());
     let [start, end] = [(); 2].map(|()| words.next().and_then(|time| time.parse::<f64>().ok()).unwrap_or_default());
-    Ended { code, seconds: end - start, output: output.into() }
+    Ended { code, seconds: end - start, cpu_seconds: None, output: output.into() }
 }
 
 #[cfg(test)]
@@ -167,7 +167,7 @@ mod tests {
     fn a_program_that_has_not_ended_or_not_begun_has_no_status() {
         let console = "== begin a\nfirst\n\n== end 101 2.00 3.50\n== begin b\nsecond\nKernel panic";
         let part = |name| {
-            let Ended { code, seconds, output } = part_of(console, name);
+            let Ended { code, seconds, output, .. } = part_of(console, name);
             (code, seconds, output)
         };
         assert_eq!(part("a"), (Some(101), 1.5, "first\n".into()));

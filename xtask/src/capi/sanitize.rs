@@ -2,6 +2,7 @@
 //! decisions based on uninitialized values, and lost memory, both in the plugin and in the programs.
 
 use super::{compile, Choice, Domain, Program};
+use crate::built::Built;
 use crate::cases;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
@@ -57,13 +58,28 @@ pub fn jobs(prefix: &Prefix, lib: &Path, only: &str) -> Result<Vec<Job<'static>>
     Ok(jobs)
 }
 
-/// `cargo xtask asan`. Unlike valgrind, the address sanitizer also watches the stack and the statics of the plugin.
-pub fn addresses() -> Result<(), Failure> {
+/// The command of `cargo xtask asan`, with more options for cargo. Unlike valgrind, the address sanitizer also watches
+/// the stack and the statics of the plugin.
+pub fn addresses(prefix: &Prefix, options: &[&str]) -> Result<Command, Failure> {
     let (mut cargo, host) = run::nightly_cargo("-Zsanitizer=address")?;
-    cargo.args(["test", "--package", "rmw_shoal", "--test", "plugin", "--target", &host]);
-    cargo.arg("--target-dir").arg(paths::target().join("asan")).env("CARGO_PROFILE_DEV_OPT_LEVEL", "0");
-    plugin::with_prefix(&mut cargo, &prefix::find_or_make(None)?)?;
-    run::run_as_is(cargo.args(["--", "in_place::", "--skip", "shoal::"]))
+    cargo.args(["test", "--package", "rmw_shoal", "--test", "plugin", "--target", &host]).args(options);
+    cargo.arg("--target-dir").arg(paths::target().join("asan"));
+    cargo.env("CARGO_PROFILE_DEV_DEBUG", "line-tables-only");
+    plugin::with_prefix(&mut cargo, prefix)?;
+    cargo.args(["--", "in_place::", "--skip", "shoal::"]);
+    Ok(cargo)
+}
+
+/// The stage `asan`.
+pub fn address_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    let mut build = match addresses(&built.prefix, &["--no-run"]) {
+        Ok(build) => build,
+        Err(why) => return Ok(vec![Job::skip("asan", &why.to_string())]),
+    };
+    built.in_turn(|| run::run(&mut build))?;
+    let tests = addresses(&built.prefix, &[])?;
+    let log = paths::target().join("asan.log");
+    Ok(vec![Job::new("asan", move || run_one("asan", tests, LIMIT, &log)).all_cores()])
 }
 
 /// Checks that valgrind reports a program that loses memory. Otherwise the runs would prove nothing.

@@ -1,0 +1,81 @@
+//! Runs Rust tests under cargo-nextest, which gives each test a process, a time and a share of the cores.
+//! `.config/nextest.toml` has the settings.
+
+use crate::counts::Counts;
+use crate::run::{self, Failure};
+use crate::{logged, paths};
+use roxmltree::{Document, Node};
+use std::process::Command;
+use std::time::Duration;
+
+/// The time limit of all tests together. Each test has a shorter limit.
+const LIMIT: Duration = Duration::from_secs(3600);
+
+/// How many lines of a failed test's output are repeated at the end of the run.
+const LINES: usize = 12;
+
+/// Whether cargo has the command `nextest`.
+pub fn is_installed() -> bool {
+    run::output(run::cargo().args(["nextest", "--version"])).is_some()
+}
+
+/// Runs a `cargo nextest run` with the profile of this name, and counts the tests in its report.
+pub fn run(profile: &str, mut command: Command) -> Result<Counts, Failure> {
+    // Nextest writes below the workspace's own target folder, whatever CARGO_TARGET_DIR names.
+    let report = paths::workspace().join("target/nextest").join(profile).join("junit.xml");
+    let _ = std::fs::remove_file(&report);
+    let log = paths::target().join("rust-tests").join(format!("{profile}.log"));
+    println!("running the Rust tests under nextest (log: {})", log.display());
+    command.args(["--profile", profile, "--retries=0"]);
+    let ended = logged::run(command, LIMIT, &log)?;
+    let mut counts = std::fs::read_to_string(&report).ok().and_then(|text| count(&text)).unwrap_or_default();
+    if counts.failed == 0 && (ended.code != Some(0) || counts.passed == 0) {
+        counts += ended.failure(format!("nextest has not completed (log: {})", log.display()));
+    }
+    if counts.failed == 0 {
+        println!("ok   {}  {profile}: {} tests", ended.times(), counts.passed);
+    }
+    Ok(counts)
+}
+
+/// Counts the tests of a JUnit report. A test that has printed `skipped: ` and a reason counts as skipped.
+fn count(report: &str) -> Option<Counts> {
+    let mut counts = Counts::default();
+    for test in Document::parse(report).ok()?.descendants().filter(|node| node.has_tag_name("testcase")) {
+        let name = format!("{} {}", test.attribute("classname")?, test.attribute("name")?);
+        let mut printed = text_of(test, "system-out").unwrap_or_default().lines();
+        if let Some(failure) = text_of(test, "failure").or(text_of(test, "error")) {
+            let errors = text_of(test, "system-err").unwrap_or(failure);
+            let lines: Vec<&str> = errors.trim().lines().take(LINES).collect();
+            counts += Counts::failure(format!("{name}\n    {}", lines.join("\n    ")));
+        } else if let Some(why) = printed.find_map(|line| line.strip_prefix("skipped: ")) {
+            counts += Counts::skip(&name, why);
+        } else if text_of(test, "skipped").is_none() {
+            counts.passed += 1;
+        }
+    }
+    Some(counts)
+}
+
+fn text_of<'a>(test: Node<'a, '_>, tag: &str) -> Option<&'a str> {
+    test.children().find(|child| child.has_tag_name(tag)).map(|child| child.text().unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_has_passed_failed_and_skipped_tests() {
+        let report = "<testsuites><testsuite>
+            <testcase name='a' classname='c'><system-out>running 1 test</system-out></testcase>
+            <testcase name='b' classname='c'><system-out>running 1 test\nskipped: no root</system-out></testcase>
+            <testcase name='d' classname='c'><failure type='test abort'/><system-out>skipped: a part</system-out>
+                <system-err>watchdog: d hangs</system-err></testcase>
+            <testcase name='role' classname='c'><skipped/></testcase>
+            </testsuite></testsuites>";
+        let reasons = vec!["c d\n    watchdog: d hangs".into()];
+        assert_eq!(count(report), Some(Counts { passed: 1, failed: 1, reasons, ..Counts::skip("c b", "no root") }));
+        assert_eq!(count(&report[..200]), None);
+    }
+}
