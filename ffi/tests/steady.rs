@@ -6,15 +6,16 @@
 
 mod common;
 mod real_time;
+mod system_calls;
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
-use std::ops::Range;
 use std::ptr::{null, null_mut};
-use std::sync::atomic::{AtomicPtr, AtomicU8, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicPtr, Ordering};
 
 use common::{default_profile, symbol, take_error, Text, World};
 use rmw_shoal::sys;
+use system_calls::Calls;
 
 /// Counts the allocations of each thread.
 struct Counting;
@@ -39,60 +40,6 @@ unsafe impl GlobalAlloc for Counting {
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
-
-/// The kernel's syscall user dispatch (Linux 5.11): while this byte says BLOCK, a system call of the thread that asked for
-/// it is not made, but becomes a SIGSYS.
-static SELECTOR: AtomicU8 = AtomicU8::new(ALLOW);
-const ALLOW: u8 = 0;
-const BLOCK: u8 = 1;
-const PR_SET_SYSCALL_USER_DISPATCH: libc::c_int = 59;
-const PR_SYS_DISPATCH_OFF: libc::c_ulong = 0;
-const PR_SYS_DISPATCH_ON: libc::c_ulong = 1;
-
-static TRAPPED: AtomicUsize = AtomicUsize::new(0);
-static FIRST: AtomicUsize = AtomicUsize::new(0);
-
-/// Counts the trapped system call, and switches the trap off: returning from this handler is a system call, too.
-extern "C" fn on_trap(_: libc::c_int, info: *mut libc::siginfo_t, _: *mut libc::c_void) {
-    SELECTOR.store(ALLOW, Ordering::Relaxed);
-    if TRAPPED.fetch_add(1, Ordering::Relaxed) == 0 {
-        // SAFETY: the kernel's siginfo of SIGSYS: the number follows the 16 bytes of the header and the address.
-        FIRST.store(unsafe { *info.cast::<u8>().add(24).cast::<i32>() } as usize, Ordering::Relaxed);
-    }
-}
-
-fn dispatch(mode: libc::c_ulong, excepted: Range<usize>) {
-    let selector = match mode {
-        PR_SYS_DISPATCH_ON => SELECTOR.as_ptr(),
-        _ => null_mut(),
-    };
-    // SAFETY: the selector lives for good.
-    let code = unsafe { libc::prctl(PR_SET_SYSCALL_USER_DISPATCH, mode, excepted.start, excepted.len(), selector) };
-    assert_eq!(code, 0, "syscall user dispatch (Linux 5.11): {}", std::io::Error::last_os_error());
-}
-
-/// Runs `f`, in which at most one system call is trapped: the first. Answers its number.
-fn first_system_call(f: impl FnOnce()) -> Option<usize> {
-    first_system_call_outside(0..0, f)
-}
-
-/// As [`first_system_call`], but the code at these addresses may make system calls.
-fn first_system_call_outside(excepted: Range<usize>, f: impl FnOnce()) -> Option<usize> {
-    // SAFETY: a handler that only touches atomics.
-    unsafe {
-        let mut action: libc::sigaction = std::mem::zeroed();
-        action.sa_sigaction = on_trap as *const () as libc::sighandler_t;
-        action.sa_flags = libc::SA_SIGINFO;
-        assert_eq!(libc::sigaction(libc::SIGSYS, &action, null_mut()), 0);
-    }
-    TRAPPED.store(0, Ordering::Relaxed);
-    dispatch(PR_SYS_DISPATCH_ON, excepted);
-    SELECTOR.store(BLOCK, Ordering::Relaxed);
-    f();
-    SELECTOR.store(ALLOW, Ordering::Relaxed);
-    dispatch(PR_SYS_DISPATCH_OFF, 0..0);
-    (TRAPPED.load(Ordering::Relaxed) > 0).then(|| FIRST.load(Ordering::Relaxed))
-}
 
 /// Page faults of this thread so far.
 fn faults() -> i64 {
@@ -180,40 +127,24 @@ const WARM_UP: usize = 100;
 /// The lengths of messages: one that fits into a slot, one for a chunk, and one for a chunk of many pages.
 const LENGTHS: [usize; 3] = [40, 3_000, 100_000];
 
-/// The tests share the selector.
-static ONE_AT_A_TIME: std::sync::Mutex<()> = std::sync::Mutex::new(());
-
 #[test]
 fn publishing_to_a_running_receiver_makes_no_system_call() {
-    let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(|e| e.into_inner());
     for length in LENGTHS {
         let world = World::new();
         let mut topic = Topic::new(&world, length);
         topic.both(WARM_UP);
-        assert_eq!(first_system_call(|| topic.both(100)), None, "of {length} bytes, in turns");
+        assert_eq!(Calls::All.first_in(|| topic.both(100)), None, "of {length} bytes, in turns");
         // Now the ring holds its whole depth.
         for _ in 0..WARM_UP {
             topic.publish();
         }
-        let call = first_system_call(|| {
+        let call = Calls::All.first_in(|| {
             for _ in 0..100 {
                 topic.publish();
             }
         });
         assert_eq!(call, None, "of {length} bytes, unread");
     }
-}
-
-#[test]
-fn the_count_of_system_calls_works() {
-    let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(|e| e.into_inner());
-    // SAFETY: a call without arguments.
-    let call = || unsafe { libc::syscall(libc::SYS_getppid) };
-    let found = first_system_call(|| {
-        call();
-    });
-    assert_eq!(found, Some(libc::SYS_getppid as usize));
-    assert_eq!(first_system_call(|| ()), None);
 }
 
 #[test]

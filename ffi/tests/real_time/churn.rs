@@ -12,7 +12,8 @@ use shoal_test_fixtures::{bytes_type, client, context, depth, domain, node, publ
 use shoal_test_fixtures::{files, parent_domain, send, start_child};
 use shoal_test_support::{listen, say, until};
 
-use super::{first_call_but_futex, Policy};
+use super::Policy;
+use crate::system_calls::Calls;
 use crate::{allocations, WARM_UP};
 
 const HOUR: i64 = 3_600_000_000_000;
@@ -74,7 +75,7 @@ impl Loop {
     #[track_caller]
     fn costs_nothing(&self, when: &str) {
         let mut allocated = 0;
-        let call = first_call_but_futex(|| allocated = allocations(|| self.cycle()));
+        let call = Calls::AllButFutex.first_in(|| allocated = allocations(|| self.cycle()));
         assert_eq!((allocated, call), (0, None), "allocations and the first system call {when}");
     }
 

@@ -10,15 +10,8 @@ use rmw_shoal::sys;
 use shoal_rmw::ForkSafe;
 
 use crate::common::{Text, World};
-use crate::{first_system_call_outside, Topic, ALLOCATIONS, ONE_AT_A_TIME, WARM_UP};
-
-/// Runs `f`, and returns the number of its first system call that is no futex call. The plugin makes those through the
-/// C library's function `syscall`, which is shorter than 64 bytes. It makes all others through functions of their own.
-fn first_call_but_futex(f: impl FnOnce()) -> Option<usize> {
-    let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(|e| e.into_inner());
-    let syscall = libc::syscall as *const () as usize;
-    first_system_call_outside(syscall..syscall + 64, f)
-}
+use crate::system_calls::Calls;
+use crate::{Topic, ALLOCATIONS, WARM_UP};
 
 /// The first version of the kernel's `sched_attr`.
 #[repr(C)]
@@ -136,7 +129,7 @@ fn a_real_time_wait_does_not_wait_for_the_thread_that_has_triggered_it() {
         let mut found = (None, true);
         Policy::fifo().during(|| {
             found.1 = round();
-            found.0 = first_call_but_futex(|| {
+            found.0 = Calls::AllButFutex.first_in(|| {
                 for _ in 1..ROUNDS {
                     found.1 &= round();
                 }
@@ -150,9 +143,10 @@ fn a_real_time_wait_does_not_wait_for_the_thread_that_has_triggered_it() {
 fn empty_waits_make_no_system_call(policy: Policy) {
     let world = World::new();
     let mut guards = Guards::new(&world, 1);
+    Calls::AllButFutex.prepare();
     policy.during(|| {
         assert!(!guards.wait(0));
-        let call = first_call_but_futex(|| {
+        let call = Calls::AllButFutex.first_in(|| {
             for _ in 0..20 {
                 assert!(!guards.wait(0));
             }
@@ -184,12 +178,12 @@ fn only_an_ordinary_thread_yields_and_only_while_nobody_takes_the_ready_message(
         }
     };
     rounds(1);
-    assert_eq!(first_call_but_futex(|| rounds(1)), None);
+    assert_eq!(Calls::AllButFutex.first_in(|| rounds(1)), None);
     // A thread asks for its policy before it yields.
-    assert_eq!(first_call_but_futex(|| rounds(0)), Some(libc::SYS_sched_getscheduler as usize));
+    assert_eq!(Calls::AllButFutex.first_in(|| rounds(0)), Some(libc::SYS_sched_getscheduler));
     Policy::fifo().during(|| {
         rounds(0);
-        assert_eq!(first_call_but_futex(|| rounds(0)), None);
+        assert_eq!(Calls::AllButFutex.first_in(|| rounds(0)), None);
     });
 }
 
