@@ -70,7 +70,7 @@ public:
     CHECK(rmw_publish(publisher_.get(), &message, nullptr) == RMW_RET_OK);
     void * entry = subscription_->data;
     rmw_subscriptions_t subscriptions{1, &entry};
-    const rmw_time_t patience{60, 0};
+    const rmw_time_t patience{patience_seconds(), 0};
     CHECK(rmw_wait(&subscriptions, nullptr, nullptr, nullptr, nullptr, wait_set_, &patience) == RMW_RET_OK);
     rmw_message_info_t info;
     bool was_taken = false;

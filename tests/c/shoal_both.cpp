@@ -61,7 +61,7 @@ void read(world_t & world, const char * topic, long enough)
   long count = 0;
   for (bool goes_on = true; goes_on; ) {
     const bool has_enough = enough != 0 && count >= enough;
-    const shoal_outcome_t outcome = reader.wait(std::chrono::seconds(has_enough ? 1 : 60));
+    const shoal_outcome_t outcome = reader.wait(std::chrono::seconds(has_enough ? 1 : patience_seconds()));
     if (outcome == SHOAL_READY) {
       CHECK(take_and_say(reader.subscription()));
       ++count;
@@ -87,7 +87,7 @@ void write(world_t & world, const char * topic, long count, const std::string & 
   }
   SAY("sent");
   if (then == "progress") {
-    const shoal_outcome_t outcome = shoal::flush(publisher, std::chrono::seconds(30));
+    const shoal_outcome_t outcome = shoal::flush(publisher, std::chrono::seconds(patience_seconds()));
     SAY("flush %s %zu", outcome_name(outcome), shoal::lag(publisher).size());
     rmw_gid_t gid;
     CHECK(rmw_get_gid_for_publisher(publisher, &gid) == RMW_RET_OK);
@@ -131,7 +131,7 @@ void interrupt(world_t & world, const char * topic)
     SAY("armed");
     shoal_outcome_t outcome;
     bool first = true;
-    while ((outcome = reader.wait(std::chrono::seconds(60))) == SHOAL_READY) {
+    while ((outcome = reader.wait(std::chrono::seconds(patience_seconds()))) == SHOAL_READY) {
       char text[64];
       if (take_text(reader.subscription(), text, sizeof text) && first) {
         SAY("taking");
@@ -143,7 +143,7 @@ void interrupt(world_t & world, const char * topic)
     other.resume();
     CHECK(!interrupt.interrupted());
     interrupt.interrupt();
-    CHECK(reader.wait(std::chrono::seconds(60)) == SHOAL_INTERRUPTED);
+    CHECK(reader.wait(std::chrono::seconds(patience_seconds())) == SHOAL_INTERRUPTED);
     interrupt.resume();
   }
   CHECK(std::signal(SIGINT, SIG_DFL) == SIG_DFL);

@@ -43,7 +43,7 @@ int main(int argc, char ** argv)
   set_bounds(subscription);
   CHECK(shoal_subscription_set_on_stream_event_callback(subscription, count_events, &told) == RMW_RET_OK);
   SAY("reading");
-  CHECK(wait_for(subscription, wait_set, 60) == SHOAL_SHED);
+  CHECK(wait_for(subscription, wait_set, patience_seconds()) == SHOAL_SHED);
   shoal_stream_event_t event;
   bool taken = false;
   CHECK(shoal_subscription_take_stream_event(subscription, &event, &taken) == RMW_RET_OK && taken);

@@ -98,7 +98,7 @@ static void take(const rmw_subscription_t * subscription, rmw_wait_set_t * wait_
   if (number % 2 == 1) {
     CHECK(shoal_message_accept_in_place(message) == RMW_RET_OK);
   }
-  CHECK(wait_for(subscription, wait_set, 60) == SHOAL_READY);
+  CHECK(wait_for(subscription, wait_set, patience_seconds()) == SHOAL_READY);
   if (number % 2 == 1) {
     CHECK(rmw_take_with_info(subscription, message, &taken, &info, NULL) == RMW_RET_OK && taken);
   } else {

@@ -53,7 +53,7 @@ void hold(world_t & world, const char * topic, size_t count, bool outlives)
   size_t in_place = 0;
   for (size_t number = 0; number < count; ++number) {
     const auto message = announced();
-    CHECK(wait_for(subscription, wait_set, 60) == SHOAL_READY);
+    CHECK(wait_for(subscription, wait_set, patience_seconds()) == SHOAL_READY);
     bool taken = false;
     CHECK(rmw_take(subscription, message.get(), &taken, nullptr) == RMW_RET_OK && taken);
     size_t found = 0;

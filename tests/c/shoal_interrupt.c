@@ -46,7 +46,7 @@ int main(int argc, char ** argv)
   SAY("armed");
   shoal_outcome_t outcome;
   long taken = 0;
-  while ((outcome = wait_for(subscription, wait_set, 60)) == SHOAL_READY) {
+  while ((outcome = wait_for(subscription, wait_set, patience_seconds())) == SHOAL_READY) {
     char text[64];
     taken += take_text(subscription, text, sizeof text);
     if (taken == 1) {
@@ -55,11 +55,11 @@ int main(int argc, char ** argv)
   }
   SAY("%s", outcome_name(outcome));
   CHECK(shoal_interrupt_guard_interrupted(other));
-  CHECK(wait_for(subscription, wait_set, 60) == SHOAL_INTERRUPTED);
+  CHECK(wait_for(subscription, wait_set, patience_seconds()) == SHOAL_INTERRUPTED);
   CHECK(shoal_interrupt_guard_resume(other) == RMW_RET_OK && !shoal_interrupt_guard_interrupted(guard));
   CHECK(wait_for(subscription, wait_set, 0) != SHOAL_INTERRUPTED);
   CHECK(shoal_interrupt_guard_interrupt(other) == RMW_RET_OK);
-  CHECK(wait_for(subscription, wait_set, 60) == SHOAL_INTERRUPTED);
+  CHECK(wait_for(subscription, wait_set, patience_seconds()) == SHOAL_INTERRUPTED);
   CHECK(shoal_interrupt_guard_resume(guard) == RMW_RET_OK);
   CHECK(shoal_interrupt_guard_destroy(other) == RMW_RET_OK);
   CHECK(shoal_interrupt_guard_destroy(guard) == RMW_RET_OK);

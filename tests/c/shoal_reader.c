@@ -33,7 +33,7 @@ int main(int argc, char ** argv)
   SAY("reading");
   for (bool goes_on = true; goes_on; ) {
     const bool has_enough = enough != 0 && taken_count >= enough;
-    const shoal_outcome_t outcome = wait_for(subscription, wait_set, has_enough ? 1 : 60);
+    const shoal_outcome_t outcome = wait_for(subscription, wait_set, has_enough ? 1 : patience_seconds());
     if (outcome == SHOAL_READY) {
       CHECK(take_and_say(subscription));
       ++taken_count;

@@ -29,7 +29,7 @@ static void wait_for_credit(const shoal_stream_t * stream, rmw_wait_set_t * wait
   CHECK(credit != NULL);
   void * entries[] = {credit->data};
   rmw_guard_conditions_t guards = {1, entries};
-  const rmw_time_t patience = {60, 0};
+  const rmw_time_t patience = {patience_seconds(), 0};
   shoal_outcome_t outcome = SHOAL_BROKEN;
   CHECK(shoal_wait(NULL, &guards, NULL, NULL, NULL, wait_set, &patience, &outcome) == RMW_RET_OK);
   CHECK(outcome == SHOAL_READY && entries[0] == credit->data);
@@ -144,7 +144,7 @@ static void consume(world_t * world, const char * topic, long enough)
   size_t at = 0;
   long chunks = 0;
   shoal_outcome_t outcome;
-  while ((outcome = wait_for(subscription, wait_set, 60)) == SHOAL_READY) {
+  while ((outcome = wait_for(subscription, wait_set, patience_seconds())) == SHOAL_READY) {
     at = take_chunk(subscription, at);
     CHECK(shoal_subscription_consumed(subscription, 1) == RMW_RET_OK);
     if (++chunks == enough) {

@@ -16,7 +16,7 @@ namespace
 
 constexpr size_t WINDOW = 4;
 constexpr size_t CHUNK = 5000;
-constexpr std::chrono::seconds PATIENCE{60};
+const std::chrono::seconds PATIENCE{patience_seconds()};
 
 uint8_t byte_at(size_t at) {return static_cast<uint8_t>(at * 7 + at / 256);}
 

@@ -17,6 +17,8 @@
 #include <shoal.h>
 #include <std_msgs/msg/string.h>
 
+#include "patience.h"
+
 #define CHECK(condition) \
   do { \
     if (!(condition)) { \

@@ -88,7 +88,7 @@ static void work(world_t * world, const char * topic)
   rmw_wait_set_t * wait_set = rmw_create_wait_set(&world->context, 1);
   CHECK(wait_set != NULL);
   shoal_outcome_t outcome;
-  for (long turn = 0; (outcome = wait_for(subscription, wait_set, 60)) == SHOAL_READY; ++turn) {
+  for (long turn = 0; (outcome = wait_for(subscription, wait_set, patience_seconds())) == SHOAL_READY; ++turn) {
     shoal_work_item_t item;
     const long number = claim(subscription, &item, turn % 2 == 1);
     bool current = false;
@@ -110,7 +110,7 @@ static void hold(world_t * world, const char * topic)
   rmw_subscription_t * subscription = worker_on(world, topic);
   rmw_wait_set_t * wait_set = rmw_create_wait_set(&world->context, 1);
   shoal_work_item_t item;
-  CHECK(wait_for(subscription, wait_set, 60) == SHOAL_READY);
+  CHECK(wait_for(subscription, wait_set, patience_seconds()) == SHOAL_READY);
   SAY("holds %ld", claim(subscription, &item, false));
   pause();
 }

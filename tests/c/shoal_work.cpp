@@ -69,7 +69,8 @@ void work(world_t & world, const char * topic, bool hold)
   shoal::share_work(subscription);
   SAY("working");
   shoal_outcome_t outcome;
-  for (long turn = 0; (outcome = shoal::wait(wait_set, subscription, std::chrono::seconds(60))) == SHOAL_READY; ++turn) {
+  const std::chrono::seconds patience(patience_seconds());
+  for (long turn = 0; (outcome = shoal::wait(wait_set, subscription, patience)) == SHOAL_READY; ++turn) {
     Message message;
     std::optional<shoal::WorkItem> item = shoal::claim(subscription, message.get());
     if (!item) {

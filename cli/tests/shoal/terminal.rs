@@ -5,7 +5,7 @@ use nix::fcntl::OFlag;
 use nix::pty::{grantpt, posix_openpt, ptsname_r, unlockpt};
 use nix::sys::signal::Signal;
 use nix::sys::termios::{tcgetattr, Termios};
-use shoal_test_support::{supervised, until, Process, TempDir};
+use shoal_test_support::{patience, supervised, until, Process, TempDir};
 use std::fs::{File, OpenOptions};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::fd::{AsFd, OwnedFd};
@@ -77,7 +77,7 @@ impl Terminal {
     }
 
     fn wait_for_many(&self, text: &str, times: usize) {
-        let end = Instant::now() + Duration::from_secs(60);
+        let end = Instant::now() + patience();
         while self.shown().matches(text).count() < times {
             assert!(Instant::now() < end, "no {text:?} in {:?}", self.shown());
             std::thread::sleep(Duration::from_millis(10));
@@ -100,7 +100,7 @@ impl Terminal {
 
     /// Waits for the end of the program, which has to have restored the settings.
     fn wait(&mut self) -> ExitStatus {
-        let end = Instant::now() + Duration::from_secs(60);
+        let end = Instant::now() + patience();
         let status = loop {
             match self.shoal.try_wait() {
                 Some(status) => break status,

@@ -3,10 +3,11 @@
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use crate::common::{default_profile, set_bool_type, take_error, Text, World};
 use rmw_shoal::sys;
+use shoal_test_support::patience;
 
 /// Adds up the counts of its calls in the `AtomicUsize` that is its user data.
 unsafe extern "C" fn add(user_data: *const c_void, number_of_events: usize) {
@@ -15,7 +16,7 @@ unsafe extern "C" fn add(user_data: *const c_void, number_of_events: usize) {
 }
 
 fn reaches(sum: &AtomicUsize, wanted: usize) {
-    let end = Instant::now() + Duration::from_secs(20);
+    let end = Instant::now() + patience();
     while sum.load(Ordering::Acquire) < wanted {
         assert!(Instant::now() < end, "only {} of {wanted} were counted", sum.load(Ordering::Acquire));
         std::thread::yield_now();

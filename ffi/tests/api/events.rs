@@ -3,12 +3,12 @@
 use std::ffi::c_void;
 use std::ptr::{null_mut, NonNull};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use crate::common::{default_profile, string_type, take_error, Text, World};
+use crate::common::{default_profile, soon, string_type, take_error, Text, World};
 use rmw_shoal::sys;
+use shoal_test_support::patience;
 
-const SOON: sys::rmw_time_t = sys::rmw_time_t { sec: 20, nsec: 0 };
 const NOW: sys::rmw_time_t = sys::rmw_time_t { sec: 0, nsec: 0 };
 
 const OF_PUBLISHERS: [sys::rmw_event_type_t; 5] = [
@@ -160,7 +160,7 @@ fn a_match_is_reported_by_a_wait_until_it_is_taken() {
         pair.subscription_event(sys::RMW_EVENT_LIVELINESS_CHANGED),
         pair.publisher_event(sys::RMW_EVENT_LIVELINESS_LOST),
     ];
-    assert_eq!(pair.wait(&mut events, SOON), [true, true, false, true, false]);
+    assert_eq!(pair.wait(&mut events, soon()), [true, true, false, true, false]);
     assert_eq!(pair.wait(&mut events, NOW), [true, true, false, true, false], "reporting takes nothing");
     for (event, change) in [(&events[0], 1), (&events[1], 1), (&events[0], 0)] {
         let matched: sys::rmw_matched_status_t = take(event);
@@ -185,7 +185,7 @@ fn a_mismatch_names_its_policy_on_both_sides() {
         pair.publisher_event(sys::RMW_EVENT_OFFERED_QOS_INCOMPATIBLE),
         pair.subscription_event(sys::RMW_EVENT_REQUESTED_QOS_INCOMPATIBLE),
     ];
-    assert_eq!(pair.wait(&mut events, SOON), [true, true]);
+    assert_eq!(pair.wait(&mut events, soon()), [true, true]);
     for event in &events {
         let status: sys::rmw_qos_incompatible_event_status_t = take(event);
         assert_eq!((status.total_count, status.total_count_change), (1, 1));
@@ -221,7 +221,7 @@ fn silence_of_a_manual_publisher_is_told_to_both_sides() {
     // SAFETY: a handle and a message that live across the call.
     let code = unsafe { sys::rmw_publish(pair.publisher, message.as_ptr(), null_mut()) };
     assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
-    while pair.wait(&mut events, SOON) != [true; 3] {}
+    while pair.wait(&mut events, soon()) != [true; 3] {}
     assert_eq!(counts(&events[0]), (1, 1));
     for event in &events[1..] {
         let (total, change) = counts(event);
@@ -248,7 +248,7 @@ fn callbacks_count_events_though_nobody_waits() {
     let mut event = pair.publisher_event(sys::RMW_EVENT_PUBLICATION_MATCHED);
     let sum = AtomicUsize::new(0);
     let reaches = |wanted| {
-        let end = Instant::now() + Duration::from_secs(20);
+        let end = Instant::now() + patience();
         while sum.load(Ordering::Acquire) < wanted {
             assert!(Instant::now() < end, "{} of {wanted} events", sum.load(Ordering::Acquire));
             std::thread::yield_now();

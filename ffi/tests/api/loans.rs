@@ -4,10 +4,11 @@ use std::ffi::{c_char, c_void, CStr, CString};
 use std::mem::zeroed;
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::common::{default_profile, string_type, symbol, take_error, World};
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
+use shoal_test_support::slowed;
 
 type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
 type Members = sys::rosidl_typesupport_introspection_c__MessageMembers;
@@ -292,11 +293,19 @@ fn entities_are_destroyed_with_what_they_have_lent() {
     }
 }
 
-/// The fastest of many rounds of lending, sending, reading and giving back.
+/// The CPU time that the calling thread has used.
+fn cpu_time() -> Duration {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: a plain structure that lives through the call.
+    assert_eq!(unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &mut time) }, 0);
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
+/// The CPU time of the fastest of many rounds of lending, sending, reading and giving back.
 fn fastest_round(world: &World, size: usize) -> Duration {
     let pair = Pair::new(world, made(size), c"/t");
     let round = || {
-        let start = Instant::now();
+        let start = cpu_time();
         let lent = pair.borrow();
         // SAFETY: a message of `size` bytes.
         unsafe { lent.add(size - 1).write(9) };
@@ -305,7 +314,7 @@ fn fastest_round(world: &World, size: usize) -> Duration {
         // SAFETY: as above.
         assert_eq!(unsafe { read.add(size - 1).read() }, 9);
         assert_eq!(pair.done(read), sys::RMW_RET_OK);
-        start.elapsed()
+        cpu_time() - start
     };
     (0..300).map(|_| round()).min().expect("rounds")
 }
@@ -316,5 +325,5 @@ fn a_loan_costs_the_same_whatever_its_size() {
     let times: Vec<_> = [64, 64 << 10, 8 << 20].map(|size| (size, fastest_round(&world, size))).into();
     println!("{times:?}");
     // To copy or to clear 8 MiB takes ten times as long as this, at 8 GB/s.
-    assert!(times.iter().all(|(_, time)| *time < Duration::from_micros(100)), "{times:?}");
+    assert!(times.iter().all(|(_, time)| *time < slowed(Duration::from_micros(100))), "{times:?}");
 }

@@ -28,6 +28,11 @@ pub fn watchdog() {
     shoal_test_support::watchdog(60);
 }
 
+/// The timeout of a wait that has to succeed.
+pub fn soon() -> sys::rmw_time_t {
+    sys::rmw_time_t { sec: shoal_test_support::patience().as_secs(), nsec: 0 }
+}
+
 /// The functions of the rmw headers that the plugin exports, sorted. A header after a name in the list says that only
 /// the distributions with that header have the function.
 pub fn of_rmw() -> Vec<&'static str> {

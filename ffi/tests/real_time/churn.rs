@@ -2,7 +2,6 @@
 
 use std::any::Any;
 use std::sync::Arc;
-use std::time::Duration;
 
 use shoal_rmw::{
     wait, Client, EventKind, GuardCondition, Node, Publisher, Qos, Service, Stream, Subscription, TypeInfo, Waitable,
@@ -10,7 +9,7 @@ use shoal_rmw::{
 use shoal_test_fixtures::queues::keep_all;
 use shoal_test_fixtures::{bytes_type, client, context, depth, domain, node, publisher, service, subscription, Bytes};
 use shoal_test_fixtures::{files, parent_domain, send, start_child};
-use shoal_test_support::{listen, say, until};
+use shoal_test_support::{listen, patience, say, until};
 
 use super::Policy;
 use crate::system_calls::Calls;
@@ -69,7 +68,7 @@ impl Loop {
             Waitable::Event(self.subscription.event(EventKind::IncompatibleType)),
             Waitable::Event(self.subscription.event(EventKind::DeadlineMissed)),
         ];
-        wait(self.own.context(), &items, &mut [false; 10], Some(Duration::from_secs(20))).expect("it lives");
+        wait(self.own.context(), &items, &mut [false; 10], Some(patience())).expect("it lives");
     }
 
     #[track_caller]

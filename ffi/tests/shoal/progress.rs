@@ -2,6 +2,7 @@
 
 use super::programs::{Program, Stage};
 use crate::common::watchdog;
+use shoal_test_support::patience;
 
 const COUNT: &str = "100";
 
@@ -17,7 +18,7 @@ fn a_flush_waits_until_another_process_has_taken_everything() {
     let stage = Stage::new();
     let reader = stage.start("shoal_reader.c", &["/t", "0"]);
     reader.expect("reading");
-    let writer = stage.start("shoal_progress.c", &["/t", COUNT, "30000"]);
+    let writer = stage.start("shoal_progress.c", &["/t", COUNT, &patience().as_millis().to_string()]);
     writer.expect("flush READY 0");
     expect_the_rest(writer);
 }
@@ -71,7 +72,8 @@ fn no_tick_of_several_processes_is_lost() {
     for reader in &readers {
         reader.expect("reading");
     }
-    let writers = topics.map(|topic| stage.start("shoal_progress.c", &[topic, "1", "30000"]));
+    let writers =
+        topics.map(|topic| stage.start("shoal_progress.c", &[topic, "1", &patience().as_millis().to_string()]));
     let counted = |writer: Program| -> u64 {
         writer.expect("flush READY 0");
         writer.expect("bound 1");

@@ -5,15 +5,13 @@ use std::time::Duration;
 
 use shoal_rmw::{wait_in, Context, Interrupt, InterruptMode, Outcome, Subscription, Waitable};
 use shoal_test_fixtures::*;
-use shoal_test_support::parameter;
+use shoal_test_support::{parameter, patience};
 
 /// A role prints this before its first line. All lines before it come from the test harness.
 pub const BEGIN: &str = "the role begins";
 
 /// The environment variable that tells a process of this executable its role.
 pub const ROLE: &str = "SHOAL_TEST_ROLE";
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Plays the role that the environment names.
 #[test]
@@ -60,7 +58,7 @@ fn read(context: &Arc<Context>, topic: &str, enough: u64) {
     let mut count = 0;
     loop {
         let has_enough = enough != 0 && count >= enough;
-        let outcome = wait_for(context, &subscription, if has_enough { Duration::from_secs(1) } else { PATIENCE });
+        let outcome = wait_for(context, &subscription, if has_enough { Duration::from_secs(1) } else { patience() });
         match outcome {
             Outcome::Ready => {
                 let (body, _) = take(&subscription).expect("a sample");
@@ -98,7 +96,7 @@ fn write(context: &Arc<Context>, topic: &str, count: u64, then: &str) {
     publish();
     println!("sent");
     match then {
-        "silent" => std::thread::sleep(PATIENCE),
+        "silent" => std::thread::sleep(patience()),
         "days" => {
             publisher.stream().end_of_day().expect("the stream goes on");
             context.end_of_day().expect("the stream goes on");
@@ -116,7 +114,7 @@ fn interrupt(context: &Arc<Context>, topic: &str) {
     println!("armed");
     let mut taking = false;
     let outcome = loop {
-        match wait_for(context, &subscription, PATIENCE) {
+        match wait_for(context, &subscription, patience()) {
             Outcome::Ready if take(&subscription).is_some() && !taking => {
                 taking = true;
                 println!("taking");
@@ -127,7 +125,7 @@ fn interrupt(context: &Arc<Context>, topic: &str) {
     };
     println!("{}", name(outcome));
     assert!(interrupt.interrupted());
-    assert_eq!(wait_for(context, &subscription, PATIENCE), Outcome::Interrupted, "until it is resumed");
+    assert_eq!(wait_for(context, &subscription, patience()), Outcome::Interrupted, "until it is resumed");
     interrupt.resume();
     assert_ne!(wait_for(context, &subscription, Duration::ZERO), Outcome::Interrupted);
 }

@@ -123,14 +123,14 @@ fn a_stopped_process_blocks_nobody_and_stays_in_the_graph() {
     let mut peer = start_peer(&root, "live");
     peer.hear().expect("ready");
     peer.signal(libc::SIGSTOP);
-    let start = Instant::now();
+    assert!(peer.stops());
+    // The peer never continues. A join that waits for it fails as busy, and any other wait meets the watchdog.
     let other = root.join();
     enter(&other, Kind::Node, "n", 0);
     r.sweep_now();
     assert_eq!(r.snapshot().len(), 7);
     other.leave();
     drop(other);
-    assert!(start.elapsed() < Duration::from_secs(3), "{:?}", start.elapsed());
     peer.kill();
     r.sweep_now();
     assert_eq!(r.usage().slots, 0);
@@ -149,7 +149,8 @@ fn a_forked_child_neither_acts_for_its_parent_nor_keeps_it_alive() {
     r.sweep_now();
     let is_there = Path::new("/proc").join(&grandchild).exists();
     assert_eq!((r.snapshot(), is_there), (vec![], true));
-    assert!(std::process::Command::new("kill").args(["-KILL", &grandchild]).status().expect("kill").success());
+    // SAFETY: takes no pointer.
+    assert_eq!(unsafe { libc::kill(grandchild.parse().expect("a pid"), libc::SIGKILL) }, 0);
 }
 
 #[test]

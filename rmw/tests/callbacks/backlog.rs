@@ -3,13 +3,10 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use crate::common::*;
 use shoal_rmw::{Callback, Subscription};
-
-/// How long something may take before the test calls it lost.
-const LOST: Duration = Duration::from_secs(30);
+use shoal_test_support::patience;
 
 fn adding_to(sum: &Arc<AtomicUsize>) -> Option<Callback> {
     let sum = sum.clone();
@@ -92,7 +89,7 @@ fn clearing_a_callback_waits_for_its_call_with_the_backlog() {
                 })),
             );
         });
-        has_entered.recv_timeout(LOST).expect("the call with the backlog");
+        has_entered.recv_timeout(patience()).expect("the call with the backlog");
         set(&subscription, None);
         assert_eq!(finished.load(Ordering::Acquire), 1, "cleared while the call ran");
         setter.join().expect("the setter");
@@ -121,6 +118,6 @@ fn a_message_that_comes_during_the_call_with_the_backlog_is_reported_after_it() 
         })),
     );
     for nth in ["the backlog", "what came during its call"] {
-        assert_eq!(reports.recv_timeout(LOST), Ok((1, 1)), "{nth}");
+        assert_eq!(reports.recv_timeout(patience()), Ok((1, 1)), "{nth}");
     }
 }

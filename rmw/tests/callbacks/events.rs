@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::common::events::*;
 use crate::common::*;
 use shoal_rmw::{Event, EventKind, Liveliness, Qos};
+use shoal_test_support::patience;
 
 /// Sets a callback for the event. It sends its counts into a channel.
 fn calls(event: Event<'_>) -> Receiver<usize> {
@@ -28,16 +29,16 @@ fn callbacks_get_the_backlog_and_then_each_event_once() {
     let (one, _two) = (subscription(&far, "/t", Qos::default()), subscription(&far, "/t", Qos::default()));
     let event = writer.event(EventKind::Matched);
     let told = calls(event);
-    assert_eq!(told.recv_timeout(LOST), Ok(2), "two were there");
+    assert_eq!(told.recv_timeout(patience()), Ok(2), "two were there");
     let _three = subscription(&far, "/t", Qos::default());
-    assert_eq!(told.recv_timeout(LOST), Ok(1));
+    assert_eq!(told.recv_timeout(patience()), Ok(1));
     drop(one);
-    assert_eq!(told.recv_timeout(LOST), Ok(1), "one that goes is an event, too");
+    assert_eq!(told.recv_timeout(patience()), Ok(1), "one that goes is an event, too");
     event.on_new(None).unwrap();
     let _four = subscription(&far, "/t", Qos::default());
     assert_eq!(event.take().unwrap(), matched((4, 4), (3, 3)), "a call takes nothing");
     let _five = subscription(&far, "/t", Qos::default());
-    assert_eq!(calls(event).recv_timeout(LOST), Ok(1), "what was taken meanwhile is not reported");
+    assert_eq!(calls(event).recv_timeout(patience()), Ok(1), "what was taken meanwhile is not reported");
     drop(writer);
 }
 
@@ -53,7 +54,7 @@ fn callbacks_are_called_for_missed_deadlines_and_leases() {
     assert!(told.iter().all(|(w, r)| w.try_recv().is_err() && r.try_recv().is_err()), "nothing happened yet");
     send(&writer, *b"x");
     for (of_writer, of_reader) in told {
-        assert!(of_writer.recv_timeout(LOST).is_ok_and(|count| count > 0));
-        assert!(of_reader.recv_timeout(LOST).is_ok_and(|count| count > 0));
+        assert!(of_writer.recv_timeout(patience()).is_ok_and(|count| count > 0));
+        assert!(of_reader.recv_timeout(patience()).is_ok_and(|count| count > 0));
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::common::callbacks::*;
 use crate::common::*;
 use shoal_rmw::{wait, Context, ErrorKind, Subscription, Waitable};
+use shoal_test_support::patience;
 
 #[test]
 fn the_backlog_and_each_new_message_are_reported_once_although_nobody_waits() {
@@ -110,12 +111,12 @@ fn samples_count_although_they_are_taken_and_their_publisher_leaves_before_the_c
         Some(Arc::new(move |count| {
             let _ = begun.send(());
             // Holds up the first call. Once the other end is dropped, no call is held up.
-            let _ = released.lock().unwrap().recv_timeout(LOST);
+            let _ = released.lock().unwrap().recv_timeout(patience());
             total.count.fetch_add(count, Ordering::Release);
         })),
     );
     send(&publisher(&writer, "/t", depth(10)), *b"x");
-    begins.recv_timeout(LOST).expect("a call");
+    begins.recv_timeout(patience()).expect("a call");
     for _ in 0..100 {
         send(&publisher(&writer, "/t", depth(10)), *b"x");
         assert!(!take_all(&subscription).is_empty());
@@ -265,7 +266,7 @@ fn a_callback_may_take_samples_replace_itself_and_drop_its_subscription() {
         })),
     );
     send(&publisher, *b"1");
-    ended.recv_timeout(LOST).expect("the callback clears and replaces itself");
+    ended.recv_timeout(patience()).expect("the callback clears and replaces itself");
     send(&publisher, *b"2");
     second.reaches(1);
     let (done, ended) = channel();
@@ -278,7 +279,7 @@ fn a_callback_may_take_samples_replace_itself_and_drop_its_subscription() {
     );
     drop(subscription);
     send(&publisher, *b"3");
-    ended.recv_timeout(LOST).expect("the callback drops its subscription");
+    ended.recv_timeout(patience()).expect("the callback drops its subscription");
     until("its leaving the graph", || publisher.matched_subscriptions().expect("a count") == 0);
 }
 
@@ -330,14 +331,14 @@ fn a_shutdown_does_not_wait_for_a_running_callback_and_no_call_follows_it() {
             counted.fetch_add(1, Ordering::Release);
             begun.send(()).expect("the test waits");
             // An interpreter's lock does the same: the thread that shuts down holds it.
-            if released.lock().unwrap().recv_timeout(LOST).is_err() {
+            if released.lock().unwrap().recv_timeout(patience()).is_err() {
                 eprintln!("the shutdown waits for the callback");
                 std::process::abort();
             }
         })),
     );
     send(&publisher, *b"1");
-    begins.recv_timeout(LOST).expect("a call");
+    begins.recv_timeout(patience()).expect("a call");
     send(&publisher, *b"2");
     a.shutdown().expect("the context leaves");
     release.send(()).expect("the callback waits");

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use crate::common::callbacks::*;
 use crate::common::{self, *};
 use shoal_rmw::{Callback, Context, EventKind, Subscription};
+use shoal_test_support::patience;
 
 /// Counts its calls, which have to come from the thread that creates it.
 fn counter() -> (Arc<Sum>, Option<Callback>) {
@@ -119,13 +120,13 @@ fn a_sender_does_not_wait_for_a_callback_that_another_thread_runs() {
     std::thread::scope(|scope| {
         let held = lock.lock().unwrap();
         scope.spawn(|| send(&one.1, *b"x"));
-        begins.recv_timeout(LOST).expect("a call");
+        begins.recv_timeout(patience()).expect("a call");
         send(&one.1, *b"x");
         send(&other.1, *b"x");
         assert_eq!(sum.get(), 0, "calls come one at a time");
         drop(held);
         sum.reaches(1);
-        begins.recv_timeout(LOST).expect("the call for the second message");
+        begins.recv_timeout(patience()).expect("the call for the second message");
     });
 }
 

@@ -1,13 +1,12 @@
 //! Processes that die while they ring, or while they go to sleep.
 
-use std::time::Duration;
-
 use shoal_rmw::{wait, Outcome, Waitable};
 
 use super::publishing::sleep_on;
 use super::scene::Scene;
 use super::victim::Stage;
 use crate::common::{context, depth, node, publisher, send, subscription, take_all};
+use shoal_test_support::patience;
 
 /// A victim that dies while it goes to sleep.
 pub fn wait_for_samples(stage: &Stage) {
@@ -16,7 +15,7 @@ pub fn wait_for_samples(stage: &Stage) {
     stage.say("ready");
     stage.hear();
     stage.arm();
-    let _ = wait(&context, &[Waitable::Subscription(&reader)], &mut [false], Some(Duration::from_secs(60)));
+    let _ = wait(&context, &[Waitable::Subscription(&reader)], &mut [false], Some(patience()));
 }
 
 #[test]

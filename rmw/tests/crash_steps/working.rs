@@ -8,10 +8,10 @@ use shoal_rmw::{wait_in, History, InterruptMode, Outcome, Publisher, Qos, Subscr
 use super::scene::Scene;
 use super::victim::Stage;
 use crate::common::{context, node, publisher, send, subscription};
+use shoal_test_support::patience;
 
 /// Longer than any test.
 const LEASE: Duration = Duration::from_secs(3600);
-const LOST: Duration = Duration::from_secs(60);
 
 fn keep_all() -> Qos {
     Qos { history: History::KeepAll, ..Qos::default() }
@@ -69,7 +69,7 @@ pub fn acknowledge(stage: &Stage) {
 
 fn wait_for(scene: &Scene, worker: &Subscription) -> Outcome {
     let items = [Waitable::Subscription(worker)];
-    wait_in(InterruptMode::UntilResumed, &scene.context, &items, &mut [false], Some(LOST)).expect("waiting works")
+    wait_in(InterruptMode::UntilResumed, &scene.context, &items, &mut [false], Some(patience())).expect("waiting works")
 }
 
 #[test]

@@ -10,6 +10,7 @@ use shoal_rmw::{
     graph, wait, Context, Encapsulation, Error, GuardCondition, History, LagBounds, Outcome, Outgoing, Qos, Result,
     Stream, SubscriptionBounds, Waitable, CDR_LITTLE_ENDIAN,
 };
+use shoal_test_support::patience;
 
 /// A message that reports when it is serialized, and waits there until the test says go.
 struct Slow {
@@ -83,7 +84,7 @@ fn a_shutdown_does_not_wait_for_a_publication_under_way_and_completes_when_an_en
         scope.spawn(|| publisher.publish(&Slow { reached, go: Mutex::new(going) }).is_ok());
         is_reached.recv().expect("the publication is under way");
         scope.spawn(|| has_shut_down.send(context.shutdown()).expect("the test listens"));
-        let answer = shut_down.recv_timeout(Duration::from_secs(20)).expect("the shutdown does not wait");
+        let answer = shut_down.recv_timeout(patience()).expect("the shutdown does not wait");
         answer.expect("a shutdown works");
         assert!(matches!(publisher.stream().end_of_day(), Err(Error::ShutDown)));
         assert!(graph::node_names(&peer).expect("the graph").is_empty(), "the graph does not show it any more");

@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::common::loans::{borrower, lender, send_loan, take_loan, LARGE};
 use crate::common::{self, *};
 use shoal_rmw::{graph, wait, Client, Error, History, Qos, Service, Subscription, Waitable};
+use shoal_test_support::patience;
 
 /// Opens the files of the domain whose names contain `part`, for writing.
 fn open(domain: usize, part: &str) -> Vec<File> {
@@ -123,7 +124,7 @@ fn a_wait_fails_and_does_not_sleep_for_ever_when_the_registry_is_cut_short() {
             let waited = wait(&context, &[Waitable::Subscription(&subscription)], &mut [false], None);
             let _ = done.send(waited.map_err(|error| error.to_string()));
         });
-        let waited = ended.recv_timeout(Duration::from_secs(20)).expect("the wait ends");
+        let waited = ended.recv_timeout(patience()).expect("the wait ends");
         assert!(waited.expect_err("others are not heard any more").contains("registry"));
     }
 }
@@ -141,7 +142,7 @@ fn a_shutdown_ends_although_the_callback_thread_sleeps_in_a_registry_that_is_cut
     subscription.on_new_message(Some(std::sync::Arc::new(callback))).expect("a callback can be set");
     let publisher = publisher(&common::node(&other, "o"), "/t", depth(4));
     send(&publisher, [1]);
-    until_it_sleeps(calls.recv_timeout(Duration::from_secs(20)).expect("a call"));
+    until_it_sleeps(calls.recv_timeout(patience()).expect("a call"));
     open(domain, "registry")[0].set_len(0).expect("cut");
     let (done, ended) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
@@ -150,7 +151,7 @@ fn a_shutdown_ends_although_the_callback_thread_sleeps_in_a_registry_that_is_cut
         drop(context);
         let _ = done.send(());
     });
-    ended.recv_timeout(Duration::from_secs(20)).expect("the shutdown ends");
+    ended.recv_timeout(patience()).expect("the shutdown ends");
 }
 
 #[test]
@@ -208,7 +209,7 @@ fn a_worker_is_told_once_of_each_queue_whose_table_is_cut_short() {
         let _ = told.send(count);
     };
     worker.on_new_message(Some(std::sync::Arc::new(callback))).expect("a callback can be set");
-    let next = || calls.recv_timeout(Duration::from_secs(20)).expect("a call");
+    let next = || calls.recv_timeout(patience()).expect("a call");
     let claim = || worker.work_queue().claim(&mut |_| Ok(())).map(|claimed| claimed.map(|(_, item)| item));
     let [first, second, _] = &queues;
     send(first, [1]);

@@ -8,7 +8,7 @@ use shoal_rmw::{
     wait, Context, EventKind, GuardCondition, LockStep, Node, Outcome, Publisher, Qos, Reliability, StepError,
     StepOptions, Subscription, Waitable,
 };
-use shoal_test_support::{parameter, say, Process};
+use shoal_test_support::{parameter, say, slowed, Process};
 
 use crate::common::services::{echo, response};
 use crate::common::{
@@ -203,7 +203,7 @@ impl Relay {
             });
             self.spin(None, |message| {
                 client.send(&Bytes(message.to_vec())).expect("sending works");
-                let answer = queue.recv_timeout(Duration::from_secs(100)).expect("the server answers");
+                let answer = queue.recv_timeout(slowed(Duration::from_secs(100))).expect("the server answers");
                 std::thread::sleep(WORK);
                 self.pass_on(&answer);
             });

@@ -6,15 +6,21 @@ use shoal_rmw::{wait, Context, LockStep, Outcome, StepError, StepOptions, StepSt
 
 use super::nodes::{start, texts, Player};
 use crate::common::{context, depth, domain, node, send, subscription, take};
+use shoal_test_support::slowed;
 
-fn with_timeout(milliseconds: u64) -> StepOptions {
-    StepOptions { timeout: Some(Duration::from_millis(milliseconds)), ..StepOptions::default() }
+const STEP_TIMEOUT: Duration = Duration::from_millis(1500);
+
+fn with_timeout(timeout: Duration) -> StepOptions {
+    StepOptions { timeout: Some(timeout), ..StepOptions::default() }
 }
 
 /// Runs steps until one fails. The timeout is short, so on a busy machine a run may fail before its first step.
 fn first_failure(player: &Player, nodes: &[&str], is_expected: impl Fn(&StepError) -> bool) -> String {
     drop(player.begin(nodes, StepOptions::default()).expect("the nodes spin"));
-    let mut run = std::iter::repeat_with(|| player.begin(nodes, with_timeout(1500))).flatten().next().expect("a run");
+    let mut run = std::iter::repeat_with(|| player.begin(nodes, with_timeout(slowed(STEP_TIMEOUT))))
+        .flatten()
+        .next()
+        .expect("a run");
     let error = std::iter::repeat_with(|| player.step(&mut run, "x")).find_map(Result::err).expect("a failure");
     assert!(is_expected(&error), "{error}");
     error.to_string()
@@ -135,7 +141,8 @@ fn a_node_that_hangs_is_named_and_can_be_left_out() {
     let _nodes = [start(domain, "a", "hang"), start(domain, "b", "relay")];
     let player = Player::new(domain);
     let said = first_failure(&player, &["a", "b"], |error| matches!(error, StepError::Hung(..)));
-    assert!(said.starts_with("/a has not finished a step within 1.5s"), "{said}");
+    let timeout = slowed(STEP_TIMEOUT);
+    assert!(said.starts_with(&format!("/a has not finished a step within {timeout:?}")), "{said}");
     player.reaches("free", &["b"]);
     let options = StepOptions { leave_out: vec!["a*".into(), "typo".into()], ..StepOptions::default() };
     let mut run = player.begin(&["b"], options).expect("the run begins");
@@ -199,7 +206,8 @@ fn a_subscription_that_is_not_spun_any_more_is_named_and_does_not_hold_up_the_ru
 fn a_run_without_nodes_a_missing_node_a_second_player_and_a_stop_are_reported() {
     let domain = domain();
     let player = Player::new(domain);
-    let missing = player.begin(&["nobody"], with_timeout(50)).err().expect("nobody is there").to_string();
+    let missing =
+        player.begin(&["nobody"], with_timeout(Duration::from_millis(50))).err().expect("nobody is there").to_string();
     assert!(missing.starts_with("nobody did not start to spin within 50ms"), "{missing}");
     let mut run = player.begin(&[], StepOptions::default()).expect("the run begins");
     assert!(matches!(LockStep::new(&context(domain), StepOptions::default()), Err(StepError::OtherPlayer)));

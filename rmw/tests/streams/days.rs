@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use crate::common::*;
 use shoal_rmw::{wait_in, Context, Error, InterruptMode, Outcome, Publisher, StreamEvent, Subscription, Waitable};
-
-const LOST: Duration = Duration::from_secs(20);
+use shoal_test_support::patience;
 
 fn waited(context: &Arc<Context>, subscription: &Subscription, mode: InterruptMode, timeout: Duration) -> Outcome {
     let items = [Waitable::Subscription(subscription)];
@@ -69,8 +68,9 @@ fn a_sleeping_reader_is_woken_by_the_end_of_a_day_in_1_000_races() {
                 publisher.stream().end_of_day().expect("it ends");
                 send(&publisher, [2]);
             });
-            let until =
-                |outcome| assert_eq!(waited(&b, &subscription, InterruptMode::UntilResumed, LOST), outcome, "{round}");
+            let until = |outcome| {
+                assert_eq!(waited(&b, &subscription, InterruptMode::UntilResumed, patience()), outcome, "{round}")
+            };
             until(Outcome::Ready);
             assert_eq!(take(&subscription).expect("the sample before").0, [1]);
             until(Outcome::EndOfDay);
@@ -164,7 +164,7 @@ fn an_ordinary_wait_is_ready_once_for_each_end_of_a_day() {
     let subscription = subscription(&node(&b, "s"), "/t", depth(10));
     assert_eq!(next(&subscription), None);
     publisher.stream().end_of_day().expect("it ends");
-    assert_eq!(waited(&b, &subscription, InterruptMode::Once, LOST), Outcome::Ready);
+    assert_eq!(waited(&b, &subscription, InterruptMode::Once, patience()), Outcome::Ready);
     assert_eq!(waited(&b, &subscription, InterruptMode::Once, Duration::ZERO), Outcome::TimedOut, "nobody spins");
     send(&publisher, [1]);
     assert_eq!(take_all(&subscription), [[1]], "whoever only takes goes on");

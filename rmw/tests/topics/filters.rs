@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::undecodable::lost;
+use crate::common::periods::{with_growing_period, within};
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
     wait, Callback, Context, ErrorKind, History, Incoming, Node, Outcome, Publisher, Qos, Reliability, Subscription,
     SubscriptionOptions, Waitable,
 };
+use shoal_test_support::{patience, until};
 
 /// A filter that accepts bodies whose first byte is a multiple of a number. It counts how often it is asked.
 #[derive(Debug)]
@@ -86,7 +88,7 @@ fn a_waiting_reader_sleeps_until_a_sample_passes() {
         }
         publisher
     });
-    assert!(is_ready(&b, &reader, Duration::from_secs(30)));
+    assert!(is_ready(&b, &reader, patience()));
     assert_eq!(take_all(&reader), [[10]]);
     drop(sender.join());
     assert!(!reader.has_data());
@@ -111,13 +113,11 @@ fn a_flood_of_samples_that_do_not_pass_neither_ends_a_wait_nor_makes_it_late() {
             })
         })
         .collect();
-    let start = Instant::now();
+    // The flood lasts until the wait returns, so a wait that the flood prolongs meets the watchdog.
     let ready = is_ready(&b, &reader, Duration::from_millis(300));
-    let lasted = start.elapsed();
     running.store(false, Ordering::Relaxed);
     assert!(!ready);
-    assert!(lasted < Duration::from_secs(10), "{lasted:?}");
-    assert!(is_ready(&b, &reader, Duration::from_secs(30)), "what passes after the flood is found");
+    assert!(is_ready(&b, &reader, patience()), "what passes after the flood is found");
     let publishers: Vec<_> = senders.into_iter().map(|sender| sender.join().expect("no panic")).collect();
     assert_eq!(take_all(&reader), [[2], [2]]);
     drop(publishers);
@@ -157,7 +157,7 @@ fn a_wait_does_not_sleep_through_samples_that_come_while_it_filters() {
         send(&publisher, [0]);
         assert!(!reader.has_data(), "one look sees what was there when it began");
         assert!(length == 1 || !reader.has_data());
-        assert!(is_ready(&b, &reader, Duration::from_secs(30)), "{length}");
+        assert!(is_ready(&b, &reader, patience()), "{length}");
         assert_eq!(take_all(&reader), [[length]]);
     }
 }
@@ -338,7 +338,7 @@ fn a_lossless_reader_gets_every_sample_that_passes_from_several_writers() {
     let mut got = [Vec::new(), Vec::new()];
     let wanted: Vec<u32> = (0..SENT).filter(|number| number % 251 % 7 == 0).collect();
     while got.iter().any(|got| got.len() < wanted.len()) {
-        assert!(is_ready(&b, &reader, Duration::from_secs(30)), "{} and {} came", got[0].len(), got[1].len());
+        assert!(is_ready(&b, &reader, patience()), "{} and {} came", got[0].len(), got[1].len());
         let (body, _) = take(&reader).expect("what was reported ready can be taken");
         got[usize::from(body[1])].push(u32::from_le_bytes([body[2], body[3], body[4], 0]));
     }
@@ -350,21 +350,28 @@ fn a_lossless_reader_gets_every_sample_that_passes_from_several_writers() {
 
 #[test]
 fn samples_past_their_lifespan_are_neither_ready_nor_taken() {
-    let domain = domain();
-    let (a, b) = (context(domain), context(domain));
-    let short = Qos { lifespan: 50_000_000, ..depth(5) };
-    let publisher = publisher(&node(&a, "p"), "/t", short);
-    let reader = filtered(&node(&b, "r"), depth(5), &Multiples::of(2));
-    send(&publisher, [2]);
-    assert!(reader.has_data(), "it has passed and waits");
-    let start = Instant::now();
-    while reader.has_data() {
-        assert!(start.elapsed() < Duration::from_secs(30));
-    }
-    assert!(start.elapsed() > Duration::from_millis(20), "not at once");
-    assert!(take(&reader).is_none());
-    send(&publisher, [4]);
-    assert_eq!(take_all(&reader), [[4]]);
+    with_growing_period(Duration::from_millis(50), |lifespan| {
+        let domain = domain();
+        let (a, b) = (context(domain), context(domain));
+        let short = Qos { lifespan: lifespan.as_nanos() as i64, ..depth(5) };
+        let publisher = publisher(&node(&a, "p"), "/t", short);
+        let reader = filtered(&node(&b, "r"), depth(5), &Multiples::of(2));
+        let start = Instant::now();
+        let has_data = within(lifespan, || {
+            send(&publisher, [2]);
+            reader.has_data()
+        })?;
+        assert!(has_data, "it has passed and waits");
+        until("the end of the lifespan", || !reader.has_data());
+        assert!(start.elapsed() >= lifespan, "not early");
+        assert!(take(&reader).is_none());
+        let taken = within(lifespan, || {
+            send(&publisher, [4]);
+            take_all(&reader)
+        })?;
+        assert_eq!(taken, [[4]]);
+        Some(())
+    });
 }
 
 #[test]
@@ -385,11 +392,7 @@ fn callbacks_count_only_samples_that_pass() {
     for number in 1..35 {
         send(&publisher, [number]);
     }
-    let start = Instant::now();
-    while count.load(Ordering::Relaxed) < 3 {
-        assert!(start.elapsed() < Duration::from_secs(30), "{} reported", count.load(Ordering::Relaxed));
-        std::thread::yield_now();
-    }
+    until("three reported samples", || count.load(Ordering::Relaxed) >= 3);
     assert_eq!(take_all(&reader), [[10], [20], [30]]);
     reader.on_new_message(None).expect("a callback can be removed");
     assert_eq!(count.load(Ordering::Relaxed), 3);

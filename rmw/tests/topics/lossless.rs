@@ -3,8 +3,10 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::common::periods::{with_growing_period, within};
 use crate::common::*;
 use shoal_rmw::{wait, Durability, ErrorKind, History, Qos, Reliability, Waitable};
+use shoal_test_support::patience;
 
 fn keep_all() -> Qos {
     Qos { history: History::KeepAll, ..Qos::default() }
@@ -35,7 +37,7 @@ fn a_fast_writer_waits_for_its_reader_and_nothing_is_lost() {
         }
         let mut next = [0u32; 2];
         while next != [COUNT; 2] {
-            let _ = wait(&b, &[Waitable::Subscription(&reader)], &mut [false], Some(Duration::from_secs(20)));
+            let _ = wait(&b, &[Waitable::Subscription(&reader)], &mut [false], Some(patience()));
             let (body, _) = take(&reader).unwrap_or_else(|| panic!("lost after {next:?}"));
             let word = |at: usize| u32::from_le_bytes(body[at..at + 4].try_into().expect("4 bytes"));
             let index = word(0) as usize;
@@ -114,18 +116,27 @@ fn a_blocked_writer_goes_on_when_its_reader_takes() {
 
 #[test]
 fn samples_older_than_their_lifespan_are_not_delivered() {
-    let domain = domain();
-    let (a, b) = (context(domain), context(domain));
-    let lifespan = 300_000_000;
-    let offered = Qos { durability: Durability::TransientLocal, lifespan, ..Qos::default() };
-    let publisher = publisher(&node(&a, "p"), "/t", offered);
-    let reader = subscription(&node(&b, "r"), "/t", Qos::default());
-    send(&publisher, [1]);
-    assert!(reader.has_data());
-    std::thread::sleep(Duration::from_nanos(lifespan as u64 + 1_000_000));
-    assert!(!reader.has_data());
-    let late = subscription(&node(&b, "late"), "/t", latched(10));
-    assert_eq!(take_all(&late), Vec::<Vec<u8>>::new());
-    send(&publisher, [2]);
-    assert_eq!((take_all(&reader), take_all(&late)), (vec![vec![2]], vec![vec![2]]));
+    with_growing_period(Duration::from_millis(300), |period| {
+        let domain = domain();
+        let (a, b) = (context(domain), context(domain));
+        let lifespan = period.as_nanos() as i64;
+        let offered = Qos { durability: Durability::TransientLocal, lifespan, ..Qos::default() };
+        let publisher = publisher(&node(&a, "p"), "/t", offered);
+        let reader = subscription(&node(&b, "r"), "/t", Qos::default());
+        let has_data = within(period, || {
+            send(&publisher, [1]);
+            reader.has_data()
+        })?;
+        assert!(has_data);
+        std::thread::sleep(period + Duration::from_millis(1));
+        assert!(!reader.has_data());
+        let late = subscription(&node(&b, "late"), "/t", latched(10));
+        assert_eq!(take_all(&late), Vec::<Vec<u8>>::new());
+        let taken = within(period, || {
+            send(&publisher, [2]);
+            (take_all(&reader), take_all(&late))
+        })?;
+        assert_eq!(taken, (vec![vec![2]], vec![vec![2]]));
+        Some(())
+    });
 }

@@ -3,8 +3,10 @@
 use std::time::{Duration, Instant};
 
 use crate::common::events::*;
+use crate::common::periods::{with_growing_period, within};
 use crate::common::*;
 use shoal_rmw::{EventKind, Liveliness, LivelinessStatus, Outcome, Qos, Status};
+use shoal_test_support::patience;
 
 #[test]
 fn requested_deadlines_are_missed_only_after_a_sample() {
@@ -21,7 +23,7 @@ fn requested_deadlines_are_missed_only_after_a_sample() {
     let start = Instant::now();
     let mut seen = 0;
     while seen < 5 {
-        assert_eq!(wait_for(&a, event, LOST), Outcome::Ready);
+        assert_eq!(wait_for(&a, event, patience()), Outcome::Ready);
         let Status::Counted(now) = event.take().unwrap() else { panic!("a count") };
         assert!(now.change >= 1 && now.total == seen + now.change, "{now:?} after {seen}");
         seen = now.total;
@@ -44,15 +46,14 @@ fn samples_in_time_miss_no_deadline_however_late_the_event_is_taken() {
     loop {
         let (reader, writer) = (subscription(&node, "/t", deadline), publisher(&node, "/t", deadline));
         let (requested, offered) = (reader.event(EventKind::DeadlineMissed), writer.event(EventKind::DeadlineMissed));
-        let mut longest = Duration::ZERO;
+        let (mut longest, mut start) = (Duration::ZERO, Instant::now());
         for _ in 0..8 {
-            let start = Instant::now();
             send(&writer, *b"x");
             std::thread::sleep(Duration::from_millis(100));
-            longest = longest.max(start.elapsed());
+            longest = longest.max(std::mem::replace(&mut start, Instant::now()).elapsed());
         }
         let counts = [offered.take().unwrap(), requested.take().unwrap()];
-        if longest < DEADLINE / 2 {
+        if longest.max(start.elapsed()) < DEADLINE / 2 {
             assert_eq!(counts, [Status::Counted(totals(0, 0)); 2]);
             return;
         }
@@ -103,28 +104,35 @@ fn automatic_publishers_are_alive_from_their_creation_to_their_end() {
 
 #[test]
 fn manual_publishers_are_alive_for_a_lease_after_each_assertion() {
-    let domain = domain();
-    let (a, b) = (context(domain), context(domain));
-    let (near, far) = (node(&a, "near"), node(&b, "far"));
-    let manual = Qos { liveliness: Liveliness::ManualByTopic, lease: 500 * MS, ..Qos::default() };
-    let reader = subscription(&near, "/t", manual);
-    let writer = publisher(&far, "/t", manual);
-    let (changed, lost) = (reader.event(EventKind::Liveliness), writer.event(EventKind::Liveliness));
-    assert_eq!(wait_for(&a, changed, Duration::from_millis(150)), Outcome::TimedOut, "it has not said anything");
-    woken_by(&a, changed, || writer.assert_liveliness().unwrap());
-    assert_eq!(wait_for(&b, lost, LOST), Outcome::Ready, "the end of the lease wakes the publisher");
-    assert_eq!(lost.take().unwrap(), Status::Counted(totals(1, 1)));
-    assert_eq!(changed.take().unwrap(), liveliness((0, 0), (1, 1)), "alive and not any more since the last take");
-    // A sample asserts liveliness too.
-    woken_by(&a, changed, || send(&writer, *b"x"));
-    assert_eq!(changed.take().unwrap(), liveliness((1, 1), (0, -1)));
-    assert_eq!(wait_for(&a, changed, LOST), Outcome::Ready, "the end of the lease wakes the subscription");
-    assert_eq!(changed.take().unwrap(), liveliness((0, -1), (1, 1)));
-    assert_eq!(wait_for(&b, lost, LOST), Outcome::Ready);
-    assert_eq!(lost.take().unwrap(), Status::Counted(totals(2, 1)));
-    assert_eq!(wait_for(&b, lost, Duration::from_millis(700)), Outcome::TimedOut, "staying silent is no new loss");
-    woken_by(&a, changed, || drop(writer));
-    assert_eq!(changed.take().unwrap(), liveliness((0, 0), (0, -1)), "deleted");
+    with_growing_period(Duration::from_millis(500), |lease| {
+        let domain = domain();
+        let (a, b) = (context(domain), context(domain));
+        let (near, far) = (node(&a, "near"), node(&b, "far"));
+        let manual = Qos { liveliness: Liveliness::ManualByTopic, lease: lease.as_nanos() as i64, ..Qos::default() };
+        let reader = subscription(&near, "/t", manual);
+        let writer = publisher(&far, "/t", manual);
+        let (changed, lost) = (reader.event(EventKind::Liveliness), writer.event(EventKind::Liveliness));
+        assert_eq!(wait_for(&a, changed, Duration::from_millis(150)), Outcome::TimedOut, "it has not said anything");
+        woken_by(&a, changed, || writer.assert_liveliness().unwrap());
+        assert_eq!(wait_for(&b, lost, patience()), Outcome::Ready, "the end of the lease wakes the publisher");
+        assert_eq!(lost.take().unwrap(), Status::Counted(totals(1, 1)));
+        assert_eq!(changed.take().unwrap(), liveliness((0, 0), (1, 1)), "alive and not any more since the last take");
+        // A sample asserts liveliness too.
+        assert!(!is_ready(&a, changed));
+        let woken = within(lease, || {
+            let (outcome, _) = when_asleep(|| wait_for(&a, changed, lease), || send(&writer, *b"x"));
+            (outcome, changed.take().unwrap())
+        })?;
+        assert_eq!(woken, (Outcome::Ready, liveliness((1, 1), (0, -1))));
+        assert_eq!(wait_for(&a, changed, patience()), Outcome::Ready, "the end of the lease wakes the subscription");
+        assert_eq!(changed.take().unwrap(), liveliness((0, -1), (1, 1)));
+        assert_eq!(wait_for(&b, lost, patience()), Outcome::Ready);
+        assert_eq!(lost.take().unwrap(), Status::Counted(totals(2, 1)));
+        assert_eq!(wait_for(&b, lost, lease * 7 / 5), Outcome::TimedOut, "staying silent is no new loss");
+        woken_by(&a, changed, || drop(writer));
+        assert_eq!(changed.take().unwrap(), liveliness((0, 0), (0, -1)), "deleted");
+        Some(())
+    });
 }
 
 #[test]

@@ -7,9 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::{self, *};
 use shoal_rmw::{sleep_at_once, wait, Context, EventKind, GuardCondition, Outcome, Waitable};
-
-/// How long a waiter may sleep before the test calls the wake-up lost.
-const LOST: Duration = Duration::from_secs(20);
+use shoal_test_support::patience;
 
 fn wait_for(context: &Arc<Context>, item: Waitable<'_>, timeout: Option<Duration>) -> Outcome {
     wait(context, &[item], &mut [false], timeout).expect("waiting works")
@@ -86,7 +84,7 @@ fn items_of_another_context_end_a_wait_too() {
     let (own, foreign) = (GuardCondition::new(&a), GuardCondition::new(&b));
     let mut ready = [false, false];
     let items = [Waitable::Guard(&own), Waitable::Guard(&foreign)];
-    let (outcome, ()) = when_asleep(|| wait(&a, &items, &mut ready, Some(LOST)), || foreign.trigger());
+    let (outcome, ()) = when_asleep(|| wait(&a, &items, &mut ready, Some(patience())), || foreign.trigger());
     assert_eq!((outcome.expect("waiting works"), ready), (Outcome::Ready, [false, true]));
 }
 
@@ -117,10 +115,10 @@ fn graph_changes_end_a_wait_on_the_graph() {
                 }
             }
         });
-        let _ = wait_for(&a, graph, Some(LOST));
+        let _ = wait_for(&a, graph, Some(patience()));
         for step in 1..=10 {
             stage.store(step, Ordering::Release);
-            assert_eq!(wait_for(&a, graph, Some(LOST)), Outcome::Ready, "step {step}");
+            assert_eq!(wait_for(&a, graph, Some(patience())), Outcome::Ready, "step {step}");
             while wait_for(&a, graph, Some(Duration::from_millis(20))) == Outcome::Ready {}
         }
     });
@@ -165,7 +163,7 @@ fn no_trigger_is_lost_in_100_000_races_against_parking() {
         100_000,
         || guard.trigger(),
         || {
-            assert_eq!(wait_for(&context, Waitable::Guard(&guard), Some(LOST)), Outcome::Ready);
+            assert_eq!(wait_for(&context, Waitable::Guard(&guard), Some(patience())), Outcome::Ready);
         },
     );
 }
@@ -185,7 +183,7 @@ fn no_sample_is_lost_in_100_000_races_against_parking() {
             send(&publisher, [1]);
         },
         || {
-            assert_eq!(wait(&b, &items, &mut ready, Some(LOST)).expect("waiting works"), Outcome::Ready);
+            assert_eq!(wait(&b, &items, &mut ready, Some(patience())).expect("waiting works"), Outcome::Ready);
             assert_eq!(ready.iter().filter(|ready| **ready).count(), 1);
             assert!(take(&reader).is_some());
         },
@@ -213,7 +211,7 @@ fn no_graph_change_is_lost_in_100_000_races_against_parking() {
                 Some(_) => None,
             };
         },
-        || assert_eq!(wait_for(&a, graph, Some(LOST)), Outcome::Ready),
+        || assert_eq!(wait_for(&a, graph, Some(patience())), Outcome::Ready),
     );
 }
 
@@ -241,7 +239,7 @@ fn no_request_or_response_is_lost_in_races_against_parking() {
         });
         for round in 0..100_000u32 {
             client.send(&Bytes(round.to_le_bytes().to_vec())).expect("sending works");
-            assert_eq!(wait_for(&b, Waitable::Client(&client), Some(LOST)), Outcome::Ready, "round {round}");
+            assert_eq!(wait_for(&b, Waitable::Client(&client), Some(patience())), Outcome::Ready, "round {round}");
             let mut answer = Vec::new();
             let taken = client.take(&mut |incoming| {
                 answer = bytes(incoming);
@@ -284,10 +282,10 @@ fn a_reader_that_joins_while_a_publisher_sends_gets_each_sample_once() {
             }
             let reader = subscription(&sub_node, &topic, latched(10));
             let mut got = Vec::new();
-            let end = Instant::now() + LOST;
+            let end = Instant::now() + patience();
             while got.len() < 10 {
                 assert!(Instant::now() < end, "round {round}: only {got:?} arrived");
-                let _ = wait_for(&b, Waitable::Subscription(&reader), Some(LOST));
+                let _ = wait_for(&b, Waitable::Subscription(&reader), Some(patience()));
                 got.extend(take_all(&reader).into_iter().flatten());
             }
             let publisher = sender.join().expect("the sender works");
@@ -313,10 +311,10 @@ fn an_event_ends_a_wait_once_its_callback_has_returned() {
     };
     event.on_new(Some(Arc::new(callback))).expect("a callback can be set");
     let _publisher = publisher(&node, "/t", depth(1));
-    enters.recv_timeout(LOST).expect("the callback is called");
+    enters.recv_timeout(patience()).expect("the callback is called");
     assert_eq!(wait_for(&context, Waitable::Event(event), Some(Duration::ZERO)), Outcome::TimedOut);
     let open = std::thread::spawn(move || gate.wait());
-    assert_eq!(wait_for(&context, Waitable::Event(event), Some(LOST)), Outcome::Ready);
+    assert_eq!(wait_for(&context, Waitable::Event(event), Some(patience())), Outcome::Ready);
     open.join().expect("the callback went on");
     // The end of the publisher is another change, and nobody would open the gate for that call.
     event.on_new(None).expect("it can be cleared");

@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::common::queues::*;
 use crate::common::*;
 use shoal_rmw::{wait, Error, Outcome, Publisher, Subscription, Waitable};
+use shoal_test_support::patience;
 
 /// The counts that the worker's callback is called with.
 fn calls(worker: &Subscription) -> Receiver<usize> {
@@ -28,10 +29,10 @@ fn a_callback_is_called_again_for_the_item_of_a_killed_worker() {
     let calls = calls(&worker);
     worker.work_queue().share().expect("it is reliable and KEEP_ALL");
     send(&queue, [1]);
-    assert_eq!(calls.recv_timeout(LOST), Ok(1));
+    assert_eq!(calls.recv_timeout(patience()), Ok(1));
     assert_eq!(victim.claims(), "1");
     victim.dies();
-    assert_eq!(calls.recv_timeout(LOST), Ok(1), "it is given on");
+    assert_eq!(calls.recv_timeout(patience()), Ok(1), "it is given on");
     assert_eq!(claim(&worker).expect("the dead one's").0, [1]);
 }
 
@@ -43,10 +44,10 @@ fn a_callback_is_called_again_each_time_that_a_lease_runs_out() {
     let (mut slow, worker) = (Other::start(domain), worker(&b));
     let calls = calls(&worker);
     send(&queue, [1]);
-    assert_eq!(calls.recv_timeout(LOST), Ok(1));
+    assert_eq!(calls.recv_timeout(patience()), Ok(1));
     for _ in 0..3 {
         assert_eq!(slow.claims(), "1");
-        assert_eq!(calls.recv_timeout(LOST), Ok(1), "it is given on");
+        assert_eq!(calls.recv_timeout(patience()), Ok(1), "it is given on");
     }
     slow.dies();
 }
@@ -62,12 +63,12 @@ fn a_callback_counts_only_items_that_can_be_claimed() {
     }
     let (_, item) = claim(&first).expect("an item");
     let calls = calls(&second);
-    assert_eq!(calls.recv_timeout(LOST), Ok(2), "one is claimed");
+    assert_eq!(calls.recv_timeout(patience()), Ok(2), "one is claimed");
     assert!(first.work_queue().give_back(&item).expect("the context lives"));
-    assert_eq!(calls.recv_timeout(LOST), Ok(1), "it is given on");
+    assert_eq!(calls.recv_timeout(patience()), Ok(1), "it is given on");
     assert!(claim(&second).is_some());
     send(&queue, [4]);
-    assert_eq!(calls.recv_timeout(LOST), Ok(1), "what it knows is not told again");
+    assert_eq!(calls.recv_timeout(patience()), Ok(1), "what it knows is not told again");
 }
 
 #[test]
@@ -78,13 +79,13 @@ fn a_callback_is_not_called_again_for_an_item_that_its_own_worker_cannot_read() 
     let worker = worker(&b);
     let calls = calls(&worker);
     send(&queue, [1]);
-    assert_eq!(calls.recv_timeout(LOST), Ok(1));
+    assert_eq!(calls.recv_timeout(patience()), Ok(1));
     for _ in 0..3 {
         let failed = worker.work_queue().claim(&mut |_| Err(Error::Other("no memory".into())));
         assert!(failed.is_err_and(|error| error.to_string() == "no memory"));
     }
     send(&queue, [2]);
-    assert_eq!(calls.recv_timeout(LOST), Ok(1), "the second one alone");
+    assert_eq!(calls.recv_timeout(patience()), Ok(1), "the second one alone");
     assert_eq!(claim(&worker).expect("it was given back").0, [1]);
     assert!(claim(&worker).is_some());
     assert_eq!(calls.try_recv().ok(), None);
@@ -98,7 +99,7 @@ fn caller(worker: &Subscription, queue: &Publisher) -> i32 {
     };
     worker.on_new_message(Some(Arc::new(callback))).expect("a callback can be set");
     send(queue, [1]);
-    calls.recv_timeout(LOST).expect("a call")
+    calls.recv_timeout(patience()).expect("a call")
 }
 
 #[test]
@@ -115,7 +116,7 @@ fn a_waiting_worker_sleeps_while_there_is_no_work() {
         let (b, worker) = (&b, &worker);
         scope.spawn(move || {
             told.send(this_thread()).expect("somebody wants to know");
-            wait(b, &[Waitable::Subscription(worker)], &mut [false], Some(LOST)).expect("waiting works")
+            wait(b, &[Waitable::Subscription(worker)], &mut [false], Some(patience())).expect("waiting works")
         });
         let waiter = threads.recv().expect("it says so");
         let idle = stays_asleep(waiter) && stays_asleep(caller);

@@ -1,6 +1,6 @@
 use super::{Access, CreateError, DirError, DomainDir, OpenError, Segment, View};
 use crate::sync::Ordering;
-use shoal_test_support::{watchdog, TempDir};
+use shoal_test_support::{isolated, watchdog, TempDir};
 use std::fs::Permissions;
 use std::os::unix::fs::{symlink, MetadataExt, PermissionsExt};
 use std::path::Path;
@@ -20,20 +20,22 @@ fn open(root: &Path) -> Result<DomainDir, DirError> {
 
 #[test]
 fn the_domain_is_closed_to_others_whatever_the_umask() {
-    let scratch = TempDir::in_shared_memory();
-    // SAFETY: umask cannot fail. Other tests running beside this one set all their modes themselves.
-    let before = unsafe { libc::umask(0o277) };
-    let dir = open(scratch.path());
-    let segment = Segment::create(dir.as_ref().unwrap(), "a", 4096);
-    let shared = Segment::create_growing(dir.as_ref().unwrap(), "b", 4096);
-    // SAFETY: as above.
-    unsafe { libc::umask(before) };
-    let dir = dir.unwrap();
-    segment.and(shared).unwrap();
-    assert_eq!(dir.path(), scratch.path().join(format!("shoal-{}", uid())).join("7"));
-    assert_eq!((mode(dir.path()), mode(dir.path().parent().unwrap())), (0o700, 0o700));
-    assert_eq!((mode(&dir.path_of("a")), mode(&dir.path_of("b"))), (0o400, 0o600));
-    assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 1, "no temporary directory is left");
+    isolated(|| {
+        let scratch = TempDir::in_shared_memory();
+        // SAFETY: umask cannot fail.
+        let before = unsafe { libc::umask(0o277) };
+        let dir = open(scratch.path());
+        let segment = Segment::create(dir.as_ref().unwrap(), "a", 4096);
+        let shared = Segment::create_growing(dir.as_ref().unwrap(), "b", 4096);
+        // SAFETY: as above.
+        unsafe { libc::umask(before) };
+        let dir = dir.unwrap();
+        segment.and(shared).unwrap();
+        assert_eq!(dir.path(), scratch.path().join(format!("shoal-{}", uid())).join("7"));
+        assert_eq!((mode(dir.path()), mode(dir.path().parent().unwrap())), (0o700, 0o700));
+        assert_eq!((mode(&dir.path_of("a")), mode(&dir.path_of("b"))), (0o400, 0o600));
+        assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 1, "no temporary directory is left");
+    });
 }
 
 #[test]

@@ -14,6 +14,8 @@
 #include <string>
 #include <vector>
 
+#include "../patience.h"
+
 #define CHECK(condition) \
   ((condition) ? void() : throw std::logic_error("line " + std::to_string(__LINE__) + ": " #condition))
 
@@ -21,7 +23,7 @@ using Cloud = sensor_msgs::msg::PointCloud2;
 using Reading = std::function<void(Cloud::ConstSharedPtr)>;
 
 constexpr size_t kBytes = 20000;
-constexpr std::chrono::seconds kWatchdog(60);
+const std::chrono::seconds kWatchdog(patience_seconds());
 
 inline Cloud cloud(size_t number)
 {

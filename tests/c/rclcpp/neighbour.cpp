@@ -10,6 +10,8 @@
 #include <std_srvs/srv/set_bool.hpp>
 #include <test_msgs/action/fibonacci.hpp>
 
+#include "../patience.h"
+
 namespace
 {
 
@@ -52,7 +54,7 @@ struct Neighbour
 
   void spin_until(const std::string & what, const std::function<bool()> & is_done)
   {
-    const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(120);
+    const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(2 * patience_seconds());
     while (!is_done()) {
       require(std::chrono::steady_clock::now() < end, "still waiting for " + what);
       executor.spin_once(std::chrono::milliseconds(20));

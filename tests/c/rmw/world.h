@@ -2,6 +2,7 @@
 #ifndef WORLD_H_
 #define WORLD_H_
 
+#include "../patience.h"
 #include "check.h"
 #include "types.h"
 
@@ -43,7 +44,7 @@ bool wait_guard(world_t * world, const rmw_guard_condition_t * guard, int millis
 bool wait_event(world_t * world, rmw_event_t * event, int milliseconds);
 
 // A timeout in ms that is long enough for everything, even on a busy machine.
-#define LONG 30000
+#define LONG ((int)patience_seconds() * 1000)
 // A timeout of 0: only look.
 #define NOW 0
 

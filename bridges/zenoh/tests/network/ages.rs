@@ -8,7 +8,7 @@ use crate::running::{endpoint, until};
 use shoal_bridge::format::frame::bridge_token;
 use shoal_bridge_core::time::wall;
 use shoal_rmw::{graph, Kind, Publisher, Qos};
-use std::time::Duration;
+use shoal_test_support::patience;
 use zenoh::query::ConsolidationMode;
 use zenoh::Wait;
 
@@ -77,7 +77,7 @@ fn latched_messages_expire_for_late_joiners_on_rmw_zenoh() {
     let (peer, robot) = peer_and_robot("/limited,max-age=2");
     let history = |name| {
         let query = peer.session.get(format!("{}/@adv/**?_anyke", peer.key(name)));
-        let replies = query.consolidation(ConsolidationMode::None).timeout(Duration::from_secs(60)).wait();
+        let replies = query.consolidation(ConsolidationMode::None).timeout(patience()).wait();
         replies.expect("it is sent").iter().filter(|reply| reply.result().is_ok()).count()
     };
     for (name, qos) in [("/limited", latched(1)), ("/mortal", Qos { lifespan: 2 * SECOND, ..latched(1) })] {

@@ -6,6 +6,7 @@ use shoal_bridge::format::frame::Site;
 use shoal_bridge::format::names::data_key;
 use shoal_bridge::format::token::{self, EndpointToken, NodeToken, Token};
 use shoal_rmw::{Durability, Gid, Kind, Qos, Reliability, TypeHash};
+use shoal_test_support::patience;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -201,7 +202,7 @@ impl Caller {
             .attachment(attachment.to_bytes())
             .target(zenoh::query::QueryTarget::AllComplete)
             .consolidation(zenoh::query::ConsolidationMode::None)
-            .timeout(Duration::from_secs(60))
+            .timeout(patience())
             .wait()
             .expect("it is sent");
         let bodies = replies.iter().map(|reply| {

@@ -1,11 +1,11 @@
 //! The wait contract between two computers: each outcome means what it means in memory.
 
-use crate::common::queues::{acknowledge, claim, keep_all, queue, worker, Other, LONG, LOST};
+use crate::common::queues::{acknowledge, claim, keep_all, queue, worker, Other, LONG};
 use crate::common::*;
 use crate::pair::{pair, until_event, until_matched, until_taken};
 use crate::running::until;
 use shoal_rmw::{Offered, Outcome, Publisher, Qos, Reliability, Stream};
-use shoal_test_support::say;
+use shoal_test_support::{patience, say};
 use std::time::Duration;
 
 #[test]
@@ -98,7 +98,7 @@ fn a_flush_waits_for_the_far_reader_and_says_how_far_it_is() {
     assert!(take(&slow).is_some() && take(&slow).is_some());
     until_behind(&publisher, 3);
     until_taken(&slow, 3);
-    assert_eq!(publisher.stream().flush(Some(LOST)).expect("the context lives").0, Outcome::Ready);
+    assert_eq!(publisher.stream().flush(Some(patience())).expect("the context lives").0, Outcome::Ready);
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn a_flush_waits_for_history_too() {
         until_behind(&publisher, 1);
         take(&subscription)
     });
-    assert_eq!(publisher.stream().flush(Some(LOST)).expect("the context lives").0, Outcome::Ready);
+    assert_eq!(publisher.stream().flush(Some(patience())).expect("the context lives").0, Outcome::Ready);
 }
 
 #[test]

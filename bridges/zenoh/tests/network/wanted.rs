@@ -1,12 +1,12 @@
 //! Only what is wanted crosses: by readers, filters, rules and limits.
 
-use crate::common::queues::LOST;
 use crate::common::*;
 use crate::pair::{pair, until_matched, until_taken, Computer};
 use crate::program::Process;
 use crate::running::until;
 use shoal_rmw::filter::{Element, Member, Portable, SampleFilter};
 use shoal_rmw::{graph, Incoming, Kind, Outcome, Subscription, SubscriptionOptions};
+use shoal_test_support::patience;
 use std::sync::Arc;
 
 const LONG: usize = 1 << 20;
@@ -104,7 +104,7 @@ fn rules_hold_both_ways_and_say_what_they_refuse() {
     let (allowed, subscription) = pair.topic("/open/t", depth(10));
     let stranger = publisher(&node(pair.robot.node.context(), "stranger"), "/open/t", depth(10));
     send(&stranger, [1]);
-    assert_eq!(stranger.stream().flush(Some(LOST)).expect("the context lives").0, Outcome::Ready);
+    assert_eq!(stranger.stream().flush(Some(patience())).expect("the context lives").0, Outcome::Ready);
     send(&allowed, [2]);
     assert_eq!(until_taken(&subscription, 1), [[2]]);
 

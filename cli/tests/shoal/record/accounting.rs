@@ -175,7 +175,7 @@ fn a_snapshot_begins_with_the_latched_values_of_its_start_also_after_a_reset() {
             if second == change_at {
                 publish(&mode, second..second + 1);
             }
-            recorder.ask("flush 60");
+            recorder.flush();
         }
         recorder.ask("snapshot");
     };

@@ -41,7 +41,7 @@ fn a_loop_of_restarts_keeps_the_first_crash_and_the_last_ones() {
     for number in 0..6 {
         let mut recorder = robot.record_on_command(&["--black-box", "1000"]);
         publish(&publisher, number..number + 1);
-        recorder.ask("flush 60");
+        recorder.flush();
         kill(recorder);
         assert_eq!(numbers_in(&robot.bag().join("current"), "/t"), [number]);
     }
@@ -84,7 +84,7 @@ fn a_black_box_stays_within_its_size_and_keeps_the_latched_and_the_newest_messag
     let mut recorder = robot.record_on_command(&["--black-box", "1000", "--black-box-size", &LIMIT.to_string()]);
     for number in 0..100 {
         camera.publish(&Number(number, 200_000)).expect("publishing works");
-        recorder.ask("flush 60");
+        recorder.flush();
     }
     kill(recorder);
     let current = robot.bag().join("current");

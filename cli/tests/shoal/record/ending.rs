@@ -58,7 +58,7 @@ fn a_recorder_whose_domain_was_removed_warns_goes_on_and_marks_its_bag() {
         shoal
     });
     publish(&publisher, 0..1);
-    recorder.ask("flush 60");
+    recorder.flush();
     let user = format!("shoal-{}", nix::unistd::geteuid());
     std::fs::remove_dir_all(domain_root().join(user).join(robot.domain.to_string())).expect("the domain");
     publish(&publisher, 1..2);

@@ -36,7 +36,7 @@ fn each_message_of_a_filtered_split_bag_is_read_once() {
     for part in 0..3 {
         publish(&map, part..part + 1);
         publish(&odom, 3 * part..3 * part + 3);
-        recorder.ask("flush 60");
+        recorder.flush();
         recorder.ask("split");
     }
     recorder.finish();

@@ -4,13 +4,11 @@ use super::bag::numbers;
 use super::robot::{files, publish, Number, Robot};
 use shoal_capture::{Control, End, Event, RecordOptions, Recorder, Selection};
 use shoal_rmw::{Outcome, Qos};
-use shoal_test_support::through;
+use shoal_test_support::{patience, through};
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
 use std::thread::JoinHandle;
 use std::time::Duration;
-
-const WATCHDOG: Duration = Duration::from_secs(60);
 
 /// Records all topics in a thread of this process.
 fn record(robot: &Robot) -> (Control, JoinHandle<End>) {
@@ -23,16 +21,16 @@ fn record(robot: &Robot) -> (Control, JoinHandle<End>) {
 fn a_flush_covers_earlier_files_and_does_not_forget_that_the_disk_has_refused() {
     let robot = Robot::new();
     let (control, recording) = record(&robot);
-    assert_eq!(control.flush(WATCHDOG).expect("the disk has room"), Outcome::Ready);
+    assert_eq!(control.flush(patience()).expect("the disk has room"), Outcome::Ready);
     // The kernel refuses to flush this device.
     let first = files(&robot.bag()).remove(0);
     std::fs::remove_file(&first).expect("it is there");
     std::os::unix::fs::symlink("/dev/null", &first).expect("a link");
     control.split();
-    let error = control.flush(WATCHDOG).expect_err("the first file is not on the disk").to_string();
+    let error = control.flush(patience()).expect_err("the first file is not on the disk").to_string();
     assert!(error.contains("bag_0.mcap"), "{error}");
     std::fs::remove_file(&first).expect("it is there");
-    assert_eq!(control.flush(WATCHDOG).expect_err("what was lost stays lost").to_string(), error);
+    assert_eq!(control.flush(patience()).expect_err("what was lost stays lost").to_string(), error);
     control.stop();
     assert!(matches!(recording.join().expect("it ends"), End::Failed(_)));
 }
@@ -64,7 +62,7 @@ fn after_a_flush_the_recorder_has_joined_every_publisher_that_was_there() {
     let topics: Vec<_> = (0..5).map(|number| format!("/t{number}")).collect();
     for topic in &topics {
         let publisher = robot.publisher(topic, Qos::default());
-        assert_eq!(control.flush(WATCHDOG).expect("the disk has room"), Outcome::Ready);
+        assert_eq!(control.flush(patience()).expect("the disk has room"), Outcome::Ready);
         publish(&publisher, 0..1);
         publishers.push(publisher);
     }
@@ -86,7 +84,7 @@ fn a_file_that_can_take_no_more_fails_the_flush_and_keeps_what_it_has() {
     let mut commands = recorder.stdin.take().expect("piped");
     let mut answers = BufReader::new(recorder.stdout.take().expect("piped")).lines().map_while(Result::ok);
     let mut flush = || {
-        writeln!(commands, "flush 60").expect("the recorder runs");
+        writeln!(commands, "flush {}", patience().as_secs()).expect("the recorder runs");
         answers.next().expect("an answer")
     };
     assert_eq!(flush(), r#"{"outcome":"ready"}"#);

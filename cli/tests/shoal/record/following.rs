@@ -5,9 +5,8 @@ use super::robot::{files, publish, Robot};
 use nix::sys::signal::Signal;
 use shoal_capture::{Event, Follower, Next, RecordOptions, Recorder, Selection};
 use shoal_rmw::{Outcome, Qos};
+use shoal_test_support::patience;
 use std::time::Duration;
-
-const WATCHDOG: Duration = Duration::from_secs(60);
 
 /// The numbers of all messages up to an outcome.
 fn follow(follower: &mut Follower, budget: Duration) -> (Vec<u64>, Outcome) {
@@ -30,7 +29,7 @@ fn a_follower_gets_each_message_in_order_and_the_end_after_the_last() {
     recording.hear("records /t");
     let mut follower = Follower::open(&files(&robot.bag())[0]).expect("it opens");
     std::thread::scope(|scope| {
-        let followed = scope.spawn(|| follow(&mut follower, WATCHDOG));
+        let followed = scope.spawn(|| follow(&mut follower, patience()));
         for number in 0..200 {
             publish(&publisher, number * 10..number * 10 + 10);
             // Load, not order: the follower and the recorder work at the same time.
@@ -51,12 +50,12 @@ fn a_killed_recorder_leaves_what_was_flushed_and_no_clean_end() {
         let file = files(&robot.bag()).remove(0);
         let mut follower = Follower::open(&file).expect("it opens");
         publish(&publisher, 0..100);
-        let first = follower.next(Some(WATCHDOG)).expect("it is flushed");
+        let first = follower.next(Some(patience())).expect("it is flushed");
         assert!(matches!(first, Next::Message(_)), "{first:?}");
         publish(&publisher, 100..100 + round * 500);
         recording.signal(Signal::SIGKILL);
         assert_eq!(recording.wait(), None);
-        let (numbers, outcome) = follow(&mut follower, WATCHDOG);
+        let (numbers, outcome) = follow(&mut follower, patience());
         assert_eq!(outcome, Outcome::Broken);
         assert_eq!(numbers, (1..=numbers.len() as u64).collect::<Vec<_>>());
         let description = std::fs::read_to_string(robot.bag().join("metadata.yaml")).expect("it is there");
@@ -83,7 +82,7 @@ fn no_message_is_in_a_file_before_the_description_has_its_topic() {
     publish(&publisher, 0..1);
     assert_ne!(recording.wait(), Some(0));
     let mut follower = Follower::open(&files(&robot.bag())[0]).expect("it opens");
-    assert_eq!(follow(&mut follower, WATCHDOG).0, [0; 0]);
+    assert_eq!(follow(&mut follower, patience()).0, [0; 0]);
 }
 
 #[test]
@@ -113,15 +112,15 @@ fn a_flush_says_that_the_disk_has_everything_or_that_the_recording_has_ended() {
     std::thread::scope(|scope| {
         let (tell, hear) = std::sync::mpsc::channel();
         let recording = scope.spawn(move || recorder.run(&mut |event| drop(tell.send(event))));
-        while !matches!(hear.recv_timeout(WATCHDOG).expect("it joins"), Event::Joined { .. }) {}
+        while !matches!(hear.recv_timeout(patience()).expect("it joins"), Event::Joined { .. }) {}
         for count in [5, 10] {
             publish(&publisher, count - 5..count);
-            assert_eq!(control.flush(WATCHDOG).expect("the disk has room"), Outcome::Ready);
+            assert_eq!(control.flush(patience()).expect("the disk has room"), Outcome::Ready);
             let mut follower = Follower::open(&files(&robot.bag())[0]).expect("it opens");
             assert_eq!(follow(&mut follower, Duration::ZERO), ((0..count).collect(), Outcome::TimedOut));
         }
         control.stop();
         assert_eq!(recording.join().expect("it ends").messages, 10);
     });
-    assert!(control.flush(WATCHDOG).expect_err("the recorder has ended").to_string().contains("has ended"));
+    assert!(control.flush(patience()).expect_err("the recorder has ended").to_string().contains("has ended"));
 }

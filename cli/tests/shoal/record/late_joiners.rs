@@ -41,7 +41,7 @@ fn record(arguments: &[&str], command: &str) -> Robot {
         publish(&time, 100 + numbers.start..101 + numbers.start);
         publish(&publisher, numbers);
         publishers.push(publisher);
-        recorder.ask("flush 60");
+        recorder.flush();
     }
     publish(&time, 200..201);
     recorder.ask(command);

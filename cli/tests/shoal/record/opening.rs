@@ -162,7 +162,7 @@ fn tail_follows_a_bag_from_file_to_file_and_prints_latched_messages_once() {
     let mut tail = Process::start(robot.shoal(&["tail", "bag"]).stdout(Stdio::piped()));
     for number in 0..3 {
         publish(&scan, number..number + 1);
-        recorder.ask("flush 60");
+        recorder.flush();
         tail.line_with("/scan");
         recorder.ask("split");
     }
@@ -179,7 +179,7 @@ fn tail_fails_if_the_next_file_was_deleted_before_its_turn() {
     let mut recorder = robot.record_on_command(&["-a", "--max-bag-files", "1"]);
     let mut tail = Process::start(robot.shoal(&["tail", "bag"]).stdout(Stdio::piped()));
     publish(&scan, 0..1);
-    recorder.ask("flush 60");
+    recorder.flush();
     tail.line_with("/scan");
     tail.signal(Signal::SIGSTOP as i32);
     assert!(tail.stops());

@@ -113,7 +113,7 @@ fn only_the_newest_files_are_kept_and_the_description_counts_these() {
     for number in 0..4 {
         recorder.ask("split");
         publish(&scan, number..number + 1);
-        recorder.ask("flush 60");
+        recorder.flush();
     }
     recorder.finish();
     let left = written::everything_in(&robot.bag());

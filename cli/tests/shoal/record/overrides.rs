@@ -117,7 +117,7 @@ fn the_timeout_of_tail_counts_only_the_chosen_topics() {
     let mut tail = Process::start(tail.stderr(Stdio::null()));
     until("tail has timed out", || {
         publish(&busy, 0..1);
-        recorder.ask("flush 60");
+        recorder.flush();
         tail.try_wait().is_some()
     });
     assert_eq!(tail.wait().code(), Some(1));

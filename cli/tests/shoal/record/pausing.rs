@@ -4,6 +4,7 @@ use super::bag::{messages, numbers};
 use super::robot::{files, latched, publish, Robot};
 use nix::sys::signal::Signal;
 use shoal_rmw::Qos;
+use shoal_test_fixtures::periods::{with_growing_period, within};
 use shoal_test_support::until;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -35,33 +36,42 @@ fn a_pause_leaves_out_all_but_latched_messages() {
 
 #[test]
 fn a_snapshot_has_the_newest_messages_and_the_latched_ones_before_them() {
-    let robot = Robot::new();
-    let (map, scan) = (robot.publisher("/map", latched(1)), robot.publisher("/scan", Qos::default()));
-    publish(&map, 7..8);
-    let mut recording = robot.record(&["-a", "--snapshot", "0.2", "--flush-interval", "0.05"]);
-    for _ in 0..2 {
-        recording.hear("records /");
-    }
-    let mut snapshot = |number: usize| {
-        recording.signal(Signal::SIGUSR1);
-        recording.hear(&format!("bag_{number}.mcap"));
-        files(&robot.bag()).remove(number)
-    };
-    for (round, number) in [0, 1000].into_iter().enumerate() {
-        publish(&scan, number..number + 10);
-        // This snapshot shows when the recorder received the messages that the next one has to leave out.
-        let newest = messages(&snapshot(2 * round)).pop().expect("a message");
-        assert_eq!(newest.number, number + 9);
-        let too_old = UNIX_EPOCH + Duration::from_nanos(newest.received) + Duration::from_millis(200);
-        until("the end of the snapshot's span", || SystemTime::now() > too_old);
-        publish(&scan, number + 10..number + 20);
-        snapshot(2 * round + 1);
-    }
-    recording.stop();
-    let files = files(&robot.bag());
-    assert_eq!(files.len(), 4, "{files:?}");
-    for (file, first) in [(&files[1], 10), (&files[3], 1010)] {
-        assert_eq!(numbers(file, "/scan"), (first..first + 10).collect::<Vec<_>>());
-        assert_eq!(numbers(file, "/map"), [7]);
-    }
+    with_growing_period(Duration::from_millis(200), |span| {
+        let robot = Robot::new();
+        let (map, scan) = (robot.publisher("/map", latched(1)), robot.publisher("/scan", Qos::default()));
+        publish(&map, 7..8);
+        let mut recording =
+            robot.record(&["-a", "--snapshot", &span.as_secs_f64().to_string(), "--flush-interval", "0.05"]);
+        for _ in 0..2 {
+            recording.hear("records /");
+        }
+        let mut snapshot = |number: usize| {
+            recording.signal(Signal::SIGUSR1);
+            recording.hear(&format!("bag_{number}.mcap"));
+            files(&robot.bag()).remove(number)
+        };
+        for (round, number) in [0, 1000].into_iter().enumerate() {
+            // This snapshot shows when the recorder received the messages that the next one has to leave out.
+            let file = within(span, || {
+                publish(&scan, number..number + 10);
+                snapshot(2 * round)
+            })?;
+            let newest = messages(&file).pop().expect("a message");
+            assert_eq!(newest.number, number + 9);
+            let too_old = UNIX_EPOCH + Duration::from_nanos(newest.received) + span;
+            until("the end of the snapshot's span", || SystemTime::now() > too_old);
+            within(span, || {
+                publish(&scan, number + 10..number + 20);
+                snapshot(2 * round + 1)
+            })?;
+        }
+        recording.stop();
+        let files = files(&robot.bag());
+        assert_eq!(files.len(), 4, "{files:?}");
+        for (file, first) in [(&files[1], 10), (&files[3], 1010)] {
+            assert_eq!(numbers(file, "/scan"), (first..first + 10).collect::<Vec<_>>());
+            assert_eq!(numbers(file, "/map"), [7]);
+        }
+        Some(())
+    });
 }

@@ -241,7 +241,7 @@ fn a_start_offset_keeps_the_latched_message_of_each_publisher() {
         let publisher = robot.publisher("/markers", latched(1));
         publish(&publisher, number..number + 1);
         publishers.push(publisher);
-        recorder.ask("flush 60");
+        recorder.flush();
     }
     publish(&time, 110..112);
     recorder.finish();
@@ -257,7 +257,7 @@ fn a_start_offset_leaves_out_latched_messages_that_had_expired() {
     for second in [100, 200, 300] {
         publish(&time, second..second + 1);
         publish(&publisher, second..second + 1);
-        recorder.ask("flush 60");
+        recorder.flush();
     }
     recorder.finish();
     assert_eq!(robot.played("/goal", &["bag", "--start-offset", "150", "--rate", "1000"]), [200, 300]);

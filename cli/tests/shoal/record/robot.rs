@@ -7,15 +7,12 @@ use shoal_rmw::{
     wait, Context, ContextOptions, Discovery, Durability, Encapsulation, Node, Outcome, Outgoing, Publisher, Qos,
     Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable, CDR_LITTLE_ENDIAN,
 };
-use shoal_test_support::{domain_root, supervised, Process, TempDir};
+use shoal_test_support::{domain_root, patience, supervised, Process, TempDir};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-
-/// No wait in these tests takes longer, unless something hangs.
-const WATCHDOG: Duration = Duration::from_secs(60);
 
 /// A domain of its own with one node, and a folder for bags.
 pub struct Robot {
@@ -156,7 +153,7 @@ impl Listener {
     pub fn hear_up_to(&self, last: u64) -> Vec<u64> {
         let (mut numbers, start) = (Vec::new(), Instant::now());
         while numbers.last() != Some(&last) {
-            assert!(start.elapsed() < WATCHDOG, "no {last} behind {numbers:?}");
+            assert!(start.elapsed() < patience(), "no {last} behind {numbers:?}");
             match self.take() {
                 Some(number) => numbers.push(number),
                 None => std::thread::sleep(Duration::from_millis(1)),
@@ -173,10 +170,10 @@ impl Listener {
             if let Some(event) = self.subscription.streams().take_event().expect("it can be asked") {
                 return (numbers, event.outcome);
             }
-            assert!(start.elapsed() < WATCHDOG, "{} has no end behind {} numbers", self.topic, numbers.len());
+            assert!(start.elapsed() < patience(), "{} has no end behind {} numbers", self.topic, numbers.len());
             // Only a wait looks for killed processes.
             let items = [Waitable::Subscription(&self.subscription)];
-            wait(self.subscription.context(), &items, &mut [false], Some(WATCHDOG)).expect("it can wait");
+            wait(self.subscription.context(), &items, &mut [false], Some(patience())).expect("it can wait");
         }
     }
 }
@@ -234,6 +231,11 @@ impl Commanded {
     pub fn ask(&mut self, command: &str) {
         self.0.tell(command);
         assert_eq!(self.0.line().as_deref(), Some(r#"{"outcome":"ready"}"#), "{command}");
+    }
+
+    /// Has it write all messages so far to the disk.
+    pub fn flush(&mut self) {
+        self.ask(&format!("flush {}", patience().as_secs()));
     }
 
     /// Has it close the bag. It has to succeed.

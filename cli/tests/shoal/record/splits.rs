@@ -51,7 +51,7 @@ fn latched_messages_beyond_the_size_limit_do_not_begin_file_after_file() {
     map.publish(&Number(0, 2 << 20)).expect("publishing works");
     let mut recorder = robot.record_on_command(&["-a", "--max-size", "1M"]);
     for number in 0..5 {
-        recorder.ask("flush 60");
+        recorder.flush();
         publish(&scan, number..number + 1);
     }
     recorder.finish();
@@ -83,7 +83,7 @@ fn in_simulated_time_the_duration_of_a_file_is_simulated_too() {
         for publisher in [&time, &scan] {
             publish(publisher, second..second + 1);
         }
-        recorder.ask("flush 60");
+        recorder.flush();
     }
     recorder.finish();
     let scans: Vec<_> = files(&robot.bag()).iter().map(|file| numbers(file, "/scan")).collect();

@@ -2,7 +2,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::{thread_id, Mutex};
-use shoal_test_support::watchdog;
+use shoal_test_support::{patience, watchdog};
 
 /// Returns once the kernel has queued a thread at the mutex.
 fn until_contended<T>(mutex: &Mutex<T>) {
@@ -71,7 +71,7 @@ fn a_timed_lock_fails_while_the_mutex_is_held_and_succeeds_when_it_is_released()
     let held = (busy.lock(), released.lock());
     std::thread::scope(|scope| {
         let waiter = scope.spawn(|| {
-            [(&busy, Duration::from_micros(100)), (&released, Duration::from_secs(30))]
+            [(&busy, Duration::from_micros(100)), (&released, patience())]
                 .map(|(mutex, timeout)| mutex.try_lock_for(timeout).is_some())
         });
         until_contended(&released);
