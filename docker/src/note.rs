@@ -33,8 +33,6 @@ pub enum Event {
         topic: String,
         number: u64,
         during: Span,
-        /// How much of `/dev/shm` was free just before, in percent.
-        free: u64,
     },
     /// The middleware refused a sample, so nobody may receive it.
     Refused {
@@ -46,9 +44,8 @@ pub enum Event {
         topic: String,
         from: u64,
         number: u64,
-        at: u64,
     },
-    /// The "message lost" event of a subscription has reached this count.
+    /// The "message lost" event of a subscription, or the counter of a service or client, has reached this count.
     Lost {
         topic: String,
         total: u64,

@@ -3,13 +3,12 @@
 use crate::containers::{self, Container, BRIDGED};
 use crate::engine::Engine;
 use crate::judge::crossing::{sent_by, Crossing};
-use crate::judge::shortages::Shortages;
+use crate::judge::droppable::Droppable;
 use crate::problem::Result;
+use shoal_test_support::{patience, slowed};
 use std::time::{Duration, Instant};
 
-/// How long to wait for something that must cross, while nothing changes.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// How long to wait for it in all.
+/// How long to wait for something that must cross, while it makes progress.
 const LIMIT: Duration = Duration::from_secs(300);
 /// How often to read the records meanwhile.
 const TICK: Duration = Duration::from_millis(500);
@@ -48,7 +47,7 @@ fn wait(engine: &dyn Engine, missing: impl Fn(&Crossing) -> Option<String>) -> R
                 missing_before = what;
                 changed = Instant::now();
             }
-            if changed.elapsed() > PATIENCE || begin.elapsed() > LIMIT {
+            if changed.elapsed() > patience() || begin.elapsed() > slowed(LIMIT) {
                 faults.push(format!("after {} s, {} {missing_before}", begin.elapsed().as_secs(), container.name));
                 break;
             }
@@ -59,10 +58,10 @@ fn wait(engine: &dyn Engine, missing: impl Fn(&Crossing) -> Option<String>) -> R
 }
 
 /// Checks the records of the containers with a bridge, prints how much has crossed, and returns the faults.
-pub fn judge(written: &[(&Container, String)], shortages: &Shortages) -> Vec<String> {
+pub fn judge(written: &[(&Container, String)], droppable: &Droppable) -> Vec<String> {
     let mut faults = Vec::new();
     for (Container { name, .. }, records) in written {
-        let crossing = Crossing::allowing(records, shortages);
+        let crossing = Crossing::allowing(records, droppable);
         println!("{name} read {} samples of the other host", crossing.samples);
         faults.extend(crossing.faults.iter().map(|fault| format!("{name} {fault}")));
     }

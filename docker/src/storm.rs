@@ -2,12 +2,13 @@
 
 use crate::containers::{self, Container, Role, BRIDGED, CONTAINERS, DOMAIN};
 use crate::engine::{apart, own_network, Docker, Engine, Namespaces, Verb};
-use crate::judge::shortages::Shortages;
+use crate::judge::droppable::Droppable;
 use crate::judge::{judge, ContainerEnd, Verdict};
 use crate::note::{now, Event, Record, Span};
 use crate::problem::{at, Problem, Result};
 use crate::second_host;
-use shoal_test_support::Rng;
+use shoal_test_support::{patience, Rng};
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -33,8 +34,6 @@ pub struct Options {
     second_host: bool,
 }
 
-/// How long to wait for something that must happen.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// How often to read the records of the witness.
 const TICK: Duration = Duration::from_millis(100);
 /// How long all nodes exchange messages undisturbed after the last start. Also how long one container is paused while
@@ -107,9 +106,7 @@ impl Storm<'_> {
         self.fill_memory()?;
         std::thread::sleep(CALM);
         self.compare_graphs()?;
-        if self.options.second_host {
-            self.faults.extend(second_host::wait_for_samples(&*self.engine)?);
-        }
+        self.wait_for_readers()?;
         self.act(Verb::Stop, &talkers)?;
         self.wait_for("when all had left", |nodes| nodes.len() == 1)?;
         self.compare_graphs()?;
@@ -146,7 +143,7 @@ impl Storm<'_> {
             }
             std::thread::sleep(Duration::from_millis(self.random.u64(..600)));
         }
-        self.resume(end + PATIENCE)
+        self.resume(end + patience())
     }
 
     /// Pauses, kills or restarts a container that is not paused, or kills all of those that may be killed.
@@ -192,8 +189,9 @@ impl Storm<'_> {
     /// Starts a container that fills `/dev/shm` while the others work, and then kills it.
     fn fill_memory(&mut self) -> Result<()> {
         self.scarce = Span { begin: now(), end: u64::MAX };
+        self.wait_for_readers()?;
         self.act(Verb::Start, &["glutton"])?;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + patience();
         while !matches!(self.last_note("glutton")?, Some(Event::Refused { .. })) {
             if Instant::now() > end {
                 self.faults.push("/dev/shm was not full after a minute".into());
@@ -208,6 +206,25 @@ impl Storm<'_> {
         self.act(Verb::Kill, &["glutton"])?;
         self.wait_for_all("when the memory was free again")?;
         self.scarce.end = now();
+        Ok(())
+    }
+
+    /// Waits until all nodes have read what has been sent so far. A later shortage of memory cannot excuse its loss.
+    fn wait_for_readers(&mut self) -> Result<()> {
+        let since = now();
+        let end = Instant::now() + patience();
+        for container in containers::talkers() {
+            while nodes_that_have_read(&self.engine.written(container.name)?, since) < self.options.nodes {
+                if Instant::now() > end {
+                    self.faults.push(format!("some nodes of {} have stopped reading", container.name));
+                    break;
+                }
+                std::thread::sleep(TICK);
+            }
+        }
+        if self.options.second_host {
+            self.faults.extend(second_host::wait_for_samples(&*self.engine)?);
+        }
         Ok(())
     }
 
@@ -260,7 +277,7 @@ impl Storm<'_> {
     }
 
     fn wait_for(&mut self, when: &str, is_right: impl Fn(&[String]) -> bool) -> Result<()> {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + patience();
         loop {
             let nodes = self.graph()?;
             if is_right(&nodes) {
@@ -283,11 +300,11 @@ impl Storm<'_> {
             at(path.display(), std::fs::write(&path, &text))?;
             written.push((container, text));
         }
-        let shortages = Shortages::of(written.iter().flat_map(|(_, text)| text.lines()));
+        let droppable = Droppable::sent_during(self.scarce, written.iter().flat_map(|(_, text)| text.lines()));
         let (local, bridged) = written.split_at(CONTAINERS.len());
-        let mut verdict = judge(local, &self.endings, self.scarce, &shortages);
+        let mut verdict = judge(local, &self.endings, self.scarce, &droppable);
         verdict.faults.append(&mut self.faults);
-        verdict.faults.extend(second_host::judge(bridged, &shortages));
+        verdict.faults.extend(second_host::judge(bridged, &droppable));
         Ok(verdict)
     }
 
@@ -298,6 +315,19 @@ impl Storm<'_> {
             CONTAINERS.len() + self.bridged().len()
         )
     }
+}
+
+/// How many nodes have read all that was sent before `since`. A node reads everything between two of its publications.
+fn nodes_that_have_read(records: &str, since: u64) -> usize {
+    let mut publications: HashMap<u64, usize> = HashMap::new();
+    for line in records.lines().filter(|line| line.contains("Sent")) {
+        if let Ok(Record { life, what: Event::Sent { topic, during, .. } }) = serde_json::from_str(line) {
+            if topic.starts_with("/flow") && during.begin > since {
+                *publications.entry(life).or_default() += 1;
+            }
+        }
+    }
+    publications.values().filter(|count| **count >= 2).count()
 }
 
 /// Prints the result. Returns an error if there are faults.

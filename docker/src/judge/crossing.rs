@@ -1,11 +1,10 @@
 //! Checks what has crossed between the two hosts.
 //!
 //! Here a sample needs time to arrive, and a reader may miss the first samples of a new publisher. From then on it has
-//! to receive each one, once and in order, for as long as the publisher lives. A sample that was on its way while
+//! to receive each one, once and in order, for as long as the publisher lives. A sample that was sent while
 //! memory was short may be missing, if the reader has counted it as lost.
 
-use super::pair::Arrival;
-use super::shortages::{Flow, Shortages};
+use super::droppable::{Droppable, Flow};
 use crate::note::{Event, Record};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,11 +42,11 @@ impl Crossing {
     /// Parses the output of the node's container. The output may also contain warnings of the bridge, for example that
     /// memory is full.
     pub fn of(records: &str) -> Crossing {
-        Crossing::allowing(records, &Shortages::default())
+        Crossing::allowing(records, &Droppable::default())
     }
 
-    /// Like [`of`](Self::of), but samples may be missing because of `shortages`.
-    pub fn allowing(records: &str, shortages: &Shortages) -> Crossing {
+    /// Like [`of`](Self::of), but the `droppable` samples may be missing.
+    pub fn allowing(records: &str, droppable: &Droppable) -> Crossing {
         let mut crossing = Crossing::default();
         let mut lost = BTreeMap::new();
         for line in records.lines().filter(|line| !line.starts_with("shoal bridge: ")) {
@@ -55,9 +54,7 @@ impl Crossing {
                 Ok(Event::Joined { topic, .. }) => {
                     crossing.topics.insert(topic);
                 }
-                Ok(Event::Got { topic, from, number, at }) => {
-                    crossing.got((topic, from), Arrival { number, at }, shortages)
-                }
+                Ok(Event::Got { topic, from, number }) => crossing.got((topic, from), number, droppable),
                 Ok(Event::Lost { topic, total }) => {
                     lost.insert(topic, total);
                 }
@@ -68,19 +65,20 @@ impl Crossing {
                 Ok(_) => {}
             }
         }
-        for (topic, dropped) in &crossing.dropped {
+        for topic in &crossing.topics {
+            let dropped = crossing.dropped.get(topic).unwrap_or(&0);
             let lost = lost.get(topic).unwrap_or(&0);
-            if lost < dropped {
+            if lost != dropped {
                 crossing.faults.push(format!("on {topic} has missed {dropped}, but counted {lost} as lost"));
             }
         }
         crossing
     }
 
-    fn got(&mut self, flow: Flow, Arrival { number, at }: Arrival, shortages: &Shortages) {
+    fn got(&mut self, flow: Flow, number: u64, droppable: &Droppable) {
         self.samples += 1;
         let Some(before) = self.last.insert(flow.clone(), number) else { return };
-        if before < number && (before + 1..number).all(|missing| shortages.may_drop(&flow, missing, at)) {
+        if before < number && (before + 1..number).all(|missing| droppable.has(&flow, missing)) {
             *self.dropped.entry(flow.0).or_default() += number - before - 1;
         } else {
             self.faults.push(format!("got {number} after {before} on {} from {:016x}", flow.0, flow.1));
@@ -109,7 +107,7 @@ mod tests {
 
     fn records(numbers: &[u64]) -> String {
         let joined = Event::Joined { topic: "/a".into(), history: 0, during: Span { begin: 0, end: 0 } };
-        let got = numbers.iter().map(|&number| Event::Got { topic: "/a".into(), from: 7, number, at: 0 });
+        let got = numbers.iter().map(|&number| Event::Got { topic: "/a".into(), from: 7, number });
         let line = |what| serde_json::to_string(&Record { life: 1, what }).expect("plain data") + "\n";
         [joined].into_iter().chain(got).map(line).collect()
     }

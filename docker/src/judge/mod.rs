@@ -6,19 +6,19 @@
 //! requests and responses. If the calls of two processes overlapped, or a process was killed between a call and its
 //! record, both results are correct.
 //!
-//! A sample that was unread while memory was short may be missing, if the subscription has counted it as lost. The
-//! same holds for a request, if its service has logged the loss.
+//! Only a sample that was sent while the test made memory short may be missing. Each reader has to count exactly the
+//! samples that it has missed.
 
 pub mod crossing;
+pub mod droppable;
 mod pair;
-pub mod shortages;
 #[cfg(test)]
 mod tests;
 
 use crate::containers::Container;
 use crate::note::{without_cut_record, Event, Record, Span};
-use pair::{Arrival, ReceiverLog, SenderLog};
-use shortages::Shortages;
+use droppable::Droppable;
+use pair::{ReceiverLog, SenderLog};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// When and how the processes of a container ended.
@@ -44,8 +44,8 @@ struct ProcessLog {
     gone: Option<u64>,
     joined: HashMap<String, (Span, usize)>,
     sent: HashMap<String, Vec<Span>>,
-    got: HashMap<String, HashMap<u64, Vec<Arrival>>>,
-    /// The count of the "message lost" event of each topic.
+    got: HashMap<String, HashMap<u64, Vec<u64>>>,
+    /// How many samples the reader of each topic has counted as lost.
     lost: HashMap<String, u64>,
 }
 
@@ -62,8 +62,6 @@ pub struct Verdict {
     pub refused: usize,
     /// How many samples the readers have missed and counted.
     pub dropped: u64,
-    /// The services that have logged a loss of requests, each with its container. They have no lost event.
-    warned: BTreeSet<(&'static str, String)>,
 }
 
 /// Checks the records of all containers. `endings` lists how each container ended, and `scarce` is when `/dev/shm` may
@@ -72,7 +70,7 @@ pub fn judge(
     written: &[(&'static Container, String)],
     endings: &[ContainerEnd],
     scarce: Span,
-    shortages: &Shortages,
+    droppable: &Droppable,
 ) -> Verdict {
     let mut verdict = Verdict::default();
     let mut lives = HashMap::new();
@@ -80,15 +78,10 @@ pub fn judge(
     for (container, text) in written {
         for line in text.lines() {
             let line = if container.killable { without_cut_record(line) } else { line };
-            if let Some(service) = service_with_losses(line) {
-                verdict.warned.insert((container.name, service.to_owned()));
-                continue;
-            }
             match serde_json::from_str(line) {
                 Ok(Record { what: Event::Graph { at, nodes }, .. }) => views.push((at, nodes)),
                 Ok(note) => verdict.enter(&mut lives, container, note, scarce),
-                // The records of the service show whether the client was allowed to.
-                Err(_) if line.contains("drops its oldest requests") => {}
+                Err(_) if WARNINGS.iter().any(|warning| line.contains(warning)) => {}
                 Err(e) => verdict.fault(format!("{} wrote {line:?}: {e}", container.name)),
             }
         }
@@ -96,15 +89,13 @@ pub fn judge(
     for (id, life) in &mut lives {
         verdict.end(*id, life, endings, &views);
     }
-    verdict.compare(&lives, shortages);
+    verdict.compare(&lives, droppable);
     verdict
 }
 
-/// The name of the service, if the line is its warning of lost requests.
-fn service_with_losses(line: &str) -> Option<&str> {
-    let (_, rest) = line.split_once("the server of ")?;
-    Some(rest.split_once(" has lost requests")?.0)
-}
+/// What services and clients log at their first loss. A warning excuses nothing: the records and the counters decide.
+const WARNINGS: [&str; 4] =
+    ["drops its oldest requests", "drops its oldest responses", "has lost requests", "has lost responses"];
 
 impl Verdict {
     pub fn fault(&mut self, what: String) {
@@ -127,8 +118,8 @@ impl Verdict {
                 life.joined.insert(topic, (during, history));
             }
             Event::Sent { topic, during, .. } => life.sent.entry(topic).or_default().push(during),
-            Event::Got { topic, from, number, at } => {
-                life.got.entry(topic).or_default().entry(from).or_default().push(Arrival { number, at });
+            Event::Got { topic, from, number } => {
+                life.got.entry(topic).or_default().entry(from).or_default().push(number);
             }
             Event::Lost { topic, total } => {
                 life.lost.insert(topic, total);
@@ -165,7 +156,7 @@ impl Verdict {
     }
 
     /// Compares what each reader received with what the writers of its topic sent.
-    fn compare(&mut self, lives: &HashMap<u64, ProcessLog>, shortages: &Shortages) {
+    fn compare(&mut self, lives: &HashMap<u64, ProcessLog>, droppable: &Droppable) {
         let mut writers: HashMap<(usize, &str), Vec<u64>> = HashMap::new();
         for (id, life) in lives {
             for (topic, sent) in &life.sent {
@@ -176,7 +167,7 @@ impl Verdict {
         for life in lives.values() {
             for topic in life.joined.keys() {
                 let known = writers.get(&(life.domain, topic.as_str())).map_or(&[][..], Vec::as_slice);
-                self.compare_reader(lives, life, topic, known, shortages);
+                self.compare_reader(lives, life, topic, known, droppable);
             }
         }
         let unread = KINDS.iter().filter(|(_, kind)| self.kinds.get(kind).is_none_or(|(_, got)| *got == 0));
@@ -190,7 +181,7 @@ impl Verdict {
         life: &ProcessLog,
         topic: &str,
         writers: &[u64],
-        shortages: &Shortages,
+        droppable: &Droppable,
     ) {
         let (joined, history) = life.joined[topic];
         // A kill of the container also ends a node's input, so the node may die in its last take.
@@ -205,7 +196,7 @@ impl Verdict {
             let outcome = match writer {
                 Some(writer) => {
                     let flow = (topic.to_owned(), *id);
-                    reader.judge(&writer.on(topic), arrivals, |number, at| shortages.may_drop(&flow, number, at))
+                    reader.judge(&writer.on(topic), arrivals, |number| droppable.has(&flow, number))
                 }
                 None => Err(format!("{arrivals:?} arrived from a process that is not in the domain")),
             };
@@ -221,7 +212,7 @@ impl Verdict {
             }
         }
         let lost = life.lost.get(topic).copied().unwrap_or(0);
-        if lost < dropped && !self.warned.contains(&(life.container, topic.to_owned())) {
+        if lost != dropped {
             self.fault(format!("{} on {topic} has missed {dropped}, but counted {lost} as lost", life.name()));
         }
         self.dropped += dropped;

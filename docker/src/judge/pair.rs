@@ -40,13 +40,6 @@ struct Expected {
     some: bool,
 }
 
-/// A sample that a reader has received.
-#[derive(Clone, Copy, Debug)]
-pub struct Arrival {
-    pub number: u64,
-    pub at: u64,
-}
-
 impl SenderLog {
     /// How many samples were certainly sent before a moment.
     fn before(&self, moment: u64) -> u64 {
@@ -77,13 +70,8 @@ impl ReceiverLog {
     }
 
     /// Returns how many samples were dropped, or else what is wrong. `may_drop` tells whether the sample of a number may
-    /// have been dropped before a time.
-    pub fn judge(
-        &self,
-        writer: &SenderLog,
-        got: &[Arrival],
-        may_drop: impl Fn(u64, u64) -> bool,
-    ) -> Result<u64, String> {
+    /// have been dropped.
+    pub fn judge(&self, writer: &SenderLog, got: &[u64], may_drop: impl Fn(u64) -> bool) -> Result<u64, String> {
         let due = self.due(writer);
         if got.is_empty() && !due.some {
             return Ok(0);
@@ -91,22 +79,22 @@ impl ReceiverLog {
         if writer.gone.is_some_and(|gone| gone < self.joined.begin) {
             return Err(format!("{got:?} arrived from a process that had ended before"));
         }
-        if let Some(pair) = got.windows(2).find(|pair| pair[1].number <= pair[0].number) {
-            return Err(format!("{} arrived after {}", pair[1].number, pair[0].number));
+        if let Some(pair) = got.windows(2).find(|pair| pair[1] <= pair[0]) {
+            return Err(format!("{} arrived after {}", pair[1], pair[0]));
         }
         let possible = *due.first.start()..=*due.last.end();
-        if let Some(wrong) = got.iter().find(|arrival| !possible.contains(&arrival.number)) {
-            return Err(format!("{} arrived, but {due:?}", wrong.number));
+        if let Some(wrong) = got.iter().find(|number| !possible.contains(number)) {
+            return Err(format!("{wrong} arrived, but {due:?}"));
         }
-        let end = Arrival { number: due.last.start() + 1, at: self.left.unwrap_or(u64::MAX) };
+        let end = due.last.start() + 1;
         let mut expected = *due.first.end();
         let mut dropped = 0;
-        for arrival in got.iter().chain([&end]) {
-            if let Some(number) = (expected..arrival.number).find(|number| !may_drop(*number, arrival.at)) {
+        for &arrival in got.iter().chain([&end]) {
+            if let Some(number) = (expected..arrival).find(|number| !may_drop(*number)) {
                 return Err(format!("{number} is missing, although memory was not short; {due:?}"));
             }
-            dropped += arrival.number.saturating_sub(expected);
-            expected = arrival.number + 1;
+            dropped += arrival.saturating_sub(expected);
+            expected = arrival + 1;
         }
         Ok(dropped)
     }

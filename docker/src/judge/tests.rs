@@ -1,8 +1,8 @@
 //! Checks that the judge finds each kind of fault, and reports none if there is none.
 
 use super::crossing::Crossing;
-use super::pair::{Arrival, ReceiverLog, SenderLog};
-use super::shortages::Shortages;
+use super::droppable::Droppable;
+use super::pair::{ReceiverLog, SenderLog};
 use crate::containers::CONTAINERS;
 use crate::note::{without_cut_record, Event, Record, Span};
 
@@ -20,8 +20,7 @@ fn reader() -> ReceiverLog {
 impl ReceiverLog {
     /// Whether these samples are right if memory was never short.
     fn accepts(&self, writer: &SenderLog, numbers: &[u64]) -> bool {
-        let got: Vec<_> = numbers.iter().map(|&number| Arrival { number, at: 1000 }).collect();
-        self.judge(writer, &got, |_, _| false) == Ok(0)
+        self.judge(writer, numbers, |_| false) == Ok(0)
     }
 }
 
@@ -84,15 +83,14 @@ fn questions_whose_asker_is_gone_may_stay_unread() {
     assert!(!reader().accepts(&asker(1100), &[1]));
 }
 
-/// The records of a node that sends six samples, and finds memory short at the fifth. It receives `numbers`, each `lag`
-/// ns after it was sent, and counts `lost`.
-fn records_of_a_shortage(numbers: &[u64], lag: u64, lost: u64) -> String {
-    let topic = || "/flow".to_owned();
+/// The records of a node that sends six samples, receives `numbers`, and counts `lost`.
+fn records(topic: &str, numbers: &[u64], lost: u64) -> String {
+    let topic = || topic.to_owned();
     let mut events = vec![Event::Joined { topic: topic(), history: 0, during: reader().joined }];
     for (number, during) in (1..).zip(writer(6).sent) {
-        events.push(Event::Sent { topic: topic(), number, during, free: if number == 5 { 40 } else { 80 } });
+        events.push(Event::Sent { topic: topic(), number, during });
     }
-    events.extend(numbers.iter().map(|&number| Event::Got { topic: topic(), from: 7, number, at: 100 * number + lag }));
+    events.extend(numbers.iter().map(|&number| Event::Got { topic: topic(), from: 7, number }));
     events.extend([Event::Lost { topic: topic(), total: lost }, Event::Leaving { at: 1000 }, Event::Left { at: 1001 }]);
     events
         .into_iter()
@@ -101,38 +99,29 @@ fn records_of_a_shortage(numbers: &[u64], lag: u64, lost: u64) -> String {
 }
 
 #[test]
-fn a_sample_may_be_missing_only_if_it_was_unread_in_a_shortage_and_is_counted() {
-    // The last two columns tell whether that is right on one host, and across the bridges.
-    for (numbers, lag, lost, local, crossing) in [
-        (&[1, 2, 5, 6][..], 20, 2, true, true),
-        (&[1, 2, 5, 6], 20, 1, false, false),
-        (&[1, 3, 4, 5, 6], 20, 1, false, false),
-        (&[1, 3, 4, 5, 6], 300, 1, true, true),
-        (&[1, 2, 4, 4, 5, 6], 300, 9, false, false),
-        (&[1, 2, 4, 3, 5, 6], 300, 9, false, false),
-        (&[5, 6], 20, 4, true, true),
-        (&[5, 6], 20, 3, false, true),
-        (&[1, 2, 3, 4, 5], 20, 1, false, true),
+fn only_what_was_sent_in_the_shortage_may_be_missing_and_the_count_is_exact() {
+    let third_and_fourth = Span { begin: 250, end: 450 };
+    for (numbers, lost, is_right) in [
+        (&[1, 2, 5, 6][..], 2, true),
+        (&[1, 2, 5, 6], 0, false),
+        (&[1, 2, 5, 6], 1, false),
+        (&[1, 2, 5, 6], 3, false),
+        (&[1, 2, 3, 4, 5, 6], 0, true),
+        (&[1, 2, 3, 4, 5, 6], 1, false),
+        (&[1, 3, 4, 5, 6], 1, false),
+        (&[1, 2, 3, 4, 6], 1, false),
+        (&[1, 2, 4, 4, 5, 6], 1, false),
+        (&[1, 2, 4, 3, 5, 6], 1, false),
     ] {
-        let records = records_of_a_shortage(numbers, lag, lost);
-        let shortages = Shortages::of(records.lines());
-        let case = format!("{numbers:?} with a lag of {lag} and {lost} lost");
-        assert_eq!(Crossing::allowing(&records, &shortages).faults.is_empty(), crossing, "{case}");
-        let faults = super::judge(&[(&CONTAINERS[0], records)], &[], Span { begin: 0, end: 0 }, &shortages).faults;
-        assert_eq!(!faults.iter().any(|fault| fault.contains("on /flow")), local, "{case}: {faults:?}");
-    }
-}
-
-#[test]
-fn a_request_may_be_missing_only_after_a_shortage_and_a_warning_of_its_service() {
-    for (numbers, warner, is_right) in
-        [(&[1, 2, 5, 6][..], "/load", true), (&[1, 2, 5, 6], "/other", false), (&[1, 3, 4, 5, 6], "/load", false)]
-    {
-        let mut records = records_of_a_shortage(numbers, 20, 0).replace("/flow", "/load");
-        records += "{\"life\":7,\"what\":{\"Born\":{\"domain\":0,\"node\":0,\"at\":0}}}\n";
-        records += &format!("[WARN] the server of {warner} has lost requests");
-        let shortages = Shortages::of(records.lines());
-        let faults = super::judge(&[(&CONTAINERS[0], records)], &[], Span { begin: 0, end: 0 }, &shortages).faults;
-        assert_eq!(!faults.iter().any(|fault| fault.contains("on /load")), is_right, "{faults:?}");
+        for topic in ["/flow", "/load", "answers"] {
+            let mut records = records(topic, numbers, lost);
+            let droppable = Droppable::sent_during(third_and_fourth, records.lines());
+            let case = format!("{numbers:?} and {lost} lost on {topic}");
+            assert_eq!(Crossing::allowing(&records, &droppable).faults.is_empty(), is_right, "{case}");
+            records += "[WARN] the server of /load has lost requests";
+            let faults = super::judge(&[(&CONTAINERS[0], records)], &[], third_and_fourth, &droppable).faults;
+            let has_fault = faults.iter().any(|fault| fault.contains(&format!("on {topic}")));
+            assert_eq!(!has_fault, is_right, "{case}: {faults:?}");
+        }
     }
 }

@@ -3,7 +3,6 @@
 use crate::note::{now, Event, RecordWriter, Span};
 use crate::problem::Result;
 use crate::text::{mark, text};
-use nix::sys::statvfs::statvfs;
 use shoal_bench::rmw_api::{self, Message, Subscription};
 use shoal_tests::payload::Mark;
 
@@ -28,11 +27,10 @@ impl TextSender {
     ) -> bool {
         let number = self.sent + 1;
         self.message.set_text(text(Mark { life: notes.life, number }, size).as_bytes());
-        let free = free_percent();
         let (during, result) = Span::of(|| send(&self.message));
         let topic = self.topic.clone();
         match &result {
-            Ok(()) => notes.write(Event::Sent { topic, number, during, free }),
+            Ok(()) => notes.write(Event::Sent { topic, number, during }),
             Err(why) => notes.write(Event::Refused { topic, at: now(), why: why.to_string() }),
         }
         // Flush the record at once: if this process is killed, the judge still needs the record.
@@ -40,10 +38,6 @@ impl TextSender {
         self.sent += u64::from(result.is_ok());
         result.is_ok()
     }
-}
-
-fn free_percent() -> u64 {
-    statvfs("/dev/shm").map_or(100, |space| 100 * space.blocks_available() / space.blocks())
 }
 
 /// Reads numbered texts.
@@ -83,7 +77,7 @@ impl<'a> TextReceiver<'a> {
 pub fn got(topic: &str, message: &mut Message, notes: &mut RecordWriter) -> Option<u64> {
     let (topic, found) = (topic.to_owned(), mark(message.text()));
     notes.write(match found {
-        Some(Mark { life, number }) => Event::Got { topic, from: life, number, at: now() },
+        Some(Mark { life, number }) => Event::Got { topic, from: life, number },
         None => Event::Torn { topic, text: String::from_utf8_lossy(message.text()).chars().take(80).collect() },
     });
     found.map(|mark| mark.life)

@@ -2,6 +2,7 @@
 
 mod bridge_peer;
 mod channel;
+mod counters;
 mod input;
 mod memory_filler;
 mod talker;
@@ -58,7 +59,7 @@ fn live(container: &Container, options: &Options) -> Result<()> {
                 &session,
                 &input,
                 &mut notes,
-                talker::Place { node: options.node, stride: options.nodes, size },
+                talker::Place { domain: container.domain, node: options.node, stride: options.nodes, size },
             )?;
         }
         Role::Witness => {

@@ -1,6 +1,7 @@
 //! A node with the entities of an rclcpp node. It publishes, subscribes, calls a service and answers calls.
 
 use super::channel::{got, TextReceiver, TextSender};
+use super::counters::lost_requests_and_responses;
 use super::input::Input;
 use crate::note::{now, Event, RecordWriter, Span};
 use crate::problem::{Problem, Result};
@@ -12,6 +13,7 @@ use std::time::{Duration, Instant};
 /// The place of a node in the ring of its domain.
 #[derive(Copy, Clone)]
 pub struct Place {
+    pub domain: usize,
     pub node: usize,
     /// The number of nodes in a container.
     pub stride: usize,
@@ -55,6 +57,9 @@ pub fn run(session: &Session, input: &Input, notes: &mut RecordWriter, place: Pl
     }
     notes.write(Event::Leaving { at: now() });
     talker.take_all(notes)?;
+    let (requests, responses) = lost_requests_and_responses(place.domain, notes.life).expect("this node's counters");
+    notes.write(Event::Lost { topic: service_name(place.node, ASKED), total: requests });
+    notes.write(Event::Lost { topic: answers_to(notes.life), total: responses });
     notes.write(Event::Left { at: now() });
     Ok(())
 }
