@@ -15,31 +15,55 @@ use crate::{cases, paths};
 use release::{home, Release};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
 
 /// The released commits whose nodes can share a domain with those of this work tree.
-const RELEASES: [&str; 2] = ["42232c2", "8db5e678"];
+const RELEASES: [&str; 3] = ["42232c2", "8db5e678", "adb1b2a6"];
 
-/// The cases of old releases that do not run: the release, the start of the case's name, and the reason.
-const LEFT_OUT: &[(&str, &str, &str)] = &[(
-    "42232c2",
-    "completion_of_joining_is_a_bound_between_history_and_live",
-    "it expects the old wording of an error",
-)];
-
-/// A release, and its case that runs in the version of this work tree. The old version's queue and time limits are too
-/// small for unoptimized plugins, also for that of its own release.
-const CORRECTED: (&str, &str) = ("8db5e678", "create_and_destroy_while_another_thread_spins");
-
-/// A short run leaves out the cases with these words. They take long and are about files or conversions, where the two
-/// plugins do not meet, or they need a speed that an unoptimized plugin on a busy machine misses.
-const NOT_IN_SHORT_RUNS: &str = "other_programs,every_type,every_message_is_the_same,random_edits,tutorial,\
-    ten_processes,a_flood_of_log_messages,the_age_rate_and_cpu_time,many_joiners,create_and_destroy_while";
+/// The cases in which releases meet: one or two for each protocol between processes, by a part of their names. A release
+/// runs those that it has.
+const MEETINGS: &[&str] = &[
+    // Topics and history
+    "bodies_around_every_size_threshold",
+    "joining_while_publishing",
+    "big_latched_samples",
+    "late_joiner_reads_a_publisher_that_sleeps",
+    "publishing_once_and_exiting",
+    "arrivals_racing_with_waits",
+    // Services
+    "twenty_clients_at_once",
+    "a_big_request_and_its_answer",
+    "a_server_that_is_killed",
+    // The graph and events
+    "endpoints_show_their_type_hash",
+    "killed_nodes_vanish",
+    "both_sides_of_a_match",
+    "an_events_executor_gets_every",
+    // Memory and death
+    "large_messages_reach_every_reader",
+    "a_full_shared_memory_gives_errors",
+    "a_slow_detector_never_stops",
+    "crashes_do_not_fill",
+    "a_clean_end_leaves_nothing",
+    "a_kept_image_survives",
+    // Extensions
+    "completion_is_that_another_process",
+    "credit_takes_every_byte",
+    "waiting_for_a_finished_producer",
+    "waiting_for_a_killed_producer",
+    "work_is_shared",
+    "what_killed_publishers_have_sent_from_disk",
+    "readers_that_need_bytes",
+    // The old `shoal` beside new nodes
+    "shoal_names_a_stopped_reader",
+    "a_late_joiner_gets_the_latched_messages_of_a_bag",
+    "a_loop_around_spin_once",
+];
 
 /// Which cases to run.
 #[derive(clap::Args)]
 pub struct Choice {
-    /// Run only cases whose name contains one of these words, separated by commas (default: all)
+    /// Run the cases whose name contains one of these words, separated by commas (default: those in which releases
+    /// meet)
     #[arg(long, default_value = "")]
     only: String,
 }
@@ -49,7 +73,7 @@ pub struct Choice {
 enum Length {
     /// Each case runs once, with a quarter of its rounds. Every other case starts with the old plugin.
     Short,
-    /// Each case runs twice, so that each of its processes runs once on each plugin.
+    /// Each case runs twice, so that each of its processes runs once on each plugin. The plugins are optimized.
     Full,
 }
 
@@ -62,7 +86,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     jobs::run(chosen(&prefix, &choice.only, Length::Full)?)?.close()
 }
 
-/// Builds all releases, and returns a short run, as a stage of `cargo xtask test`.
+/// Builds all releases, and returns their cases, as a stage of `cargo xtask test`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     let length = if built.is_long { Length::Full } else { Length::Short };
     match obstacle(&built.prefix) {
@@ -81,24 +105,20 @@ fn obstacle(prefix: &Prefix) -> Option<String> {
 }
 
 fn chosen(prefix: &Prefix, only: &str, length: Length) -> Result<Vec<Job<'static>>, Failure> {
-    let (new, old) = release::build_all(&RELEASES, prefix)?;
+    let (new, old) = release::build_all(&RELEASES, prefix, if length == Length::Full { "release" } else { "dev" })?;
+    let old_cases = if only.is_empty() { MEETINGS.join(",") } else { only.to_owned() };
     let mut jobs = Vec::new();
     for old in &old {
-        let mix = Mix::new(prefix, old, &new, length)?;
+        let mix = Mix::new(prefix, old, length)?;
         for case in mix.cases(&new, Some("releases"), only)? {
             jobs.push(mix.job(&new, Some("releases"), &case, [old, &new]));
         }
-        let corrected = if old.name == CORRECTED.0 { mix.cases(&new, None, CORRECTED.1)? } else { Vec::new() };
-        for (index, case) in mix.cases(old, None, only)?.iter().enumerate() {
-            let (of, case) = match corrected.iter().find(|corrected| corrected.name == case.name) {
-                Some(corrected) => (&new, corrected),
-                None => (old, case),
-            };
+        for (index, case) in mix.cases(old, None, &old_cases)?.iter().enumerate() {
             if length == Length::Full || index % 2 == 0 {
-                jobs.push(mix.job(of, None, case, [old, &new]));
+                jobs.push(mix.job(old, None, case, [old, &new]));
             }
             if length == Length::Full || index % 2 == 1 {
-                jobs.push(mix.job(of, None, case, [&new, old]));
+                jobs.push(mix.job(old, None, case, [&new, old]));
             }
         }
     }
@@ -113,24 +133,19 @@ struct Mix<'a> {
     folder: PathBuf,
     switch: PathBuf,
     readers: PathBuf,
-    /// Each job holds a reference, so that the last job to end can judge the usage.
-    usage: Arc<Usage>,
 }
 
 impl<'a> Mix<'a> {
-    fn new(prefix: &'a Prefix, old: &'a Release, new: &Release, length: Length) -> Result<Mix<'a>, Failure> {
+    fn new(prefix: &'a Prefix, old: &'a Release, length: Length) -> Result<Mix<'a>, Failure> {
         let folder = home().join(old.name);
-        let usage = Usage { file: folder.join("used.txt"), old: old.clone(), new: new.clone() };
-        at(&usage.file, std::fs::write(&usage.file, ""))?;
         let switch = build_switch(old, &folder)?;
-        Ok(Mix { prefix, old, length, folder, switch, readers: cases::readers()?, usage: Arc::new(usage) })
+        Ok(Mix { prefix, old, length, folder, switch, readers: cases::readers()? })
     }
 
     /// The cases of a suite of the release `of`, those with the longest time limit first.
     fn cases(&self, of: &Release, suite: Option<&str>, only: &str) -> Result<Vec<cases::Case>, Failure> {
         let mut table = cases::table(self.python(of, suite, [self.old, self.old]))?;
         table.retain(|case| cases::is_chosen(&case.name, only));
-        table.retain(|case| self.length == Length::Full || !cases::is_chosen(&case.name, NOT_IN_SHORT_RUNS));
         table.sort_by_key(|case| std::cmp::Reverse(case.limit));
         Ok(table)
     }
@@ -138,22 +153,24 @@ impl<'a> Mix<'a> {
     /// The job for a case of the release `of`, which also provides the program `shoal`.
     fn job(&self, of: &Release, suite: Option<&str>, case: &cases::Case, plugins: [&Release; 2]) -> Job<'static> {
         let name = format!("{}, {} then {}", case.name, plugins[0].name, plugins[1].name);
-        if let Some((.., why)) =
-            LEFT_OUT.iter().find(|(release, start, _)| *release == of.name && name.starts_with(start))
-        {
-            return Job::skip(&name, why).in_stage("mixed");
-        }
         let log = self.folder.join("logs").join(format!("{}-{}.log", case.name, plugins[0].name));
         let mut command = self.python(of, suite, plugins);
-        command.arg(&case.name);
-        let (limit, usage) = (case.limit, Arc::clone(&self.usage));
-        Job::new("mixed", move || {
+        // Each context appends the path of its plugin to this file.
+        let used = log.with_extension("plugins");
+        let _ = std::fs::remove_file(&used);
+        command.arg(&case.name).env("SHOAL_TEST_PLUGINS_USED", &used);
+        let must_meet = MEETINGS.iter().any(|word| case.name.contains(word));
+        let plugins = plugins.map(Release::plugin);
+        let limit = case.limit;
+        case.weigh(Job::new("mixed", move || {
             let mut counts = run_one(&name, command, limit, &log)?;
-            if let Some(usage) = Arc::into_inner(usage) {
-                counts += usage.judge()?;
+            let used = std::fs::read_to_string(&used).unwrap_or_default();
+            let have_met = plugins.iter().all(|plugin| used.lines().any(|line| Path::new(line) == plugin));
+            if must_meet && counts.passed > 0 && !have_met {
+                counts += Counts::failure(format!("{name}: all nodes ran on one release"));
             }
             Ok(counts)
-        })
+        }))
     }
 
     fn python(&self, of: &Release, suite: Option<&str>, plugins: [&Release; 2]) -> Command {
@@ -161,7 +178,7 @@ impl<'a> Mix<'a> {
         let mut python = cases::python(self.prefix, Some(&of.programs.join("librmw_shoal.so")), script);
         python.args(suite).env("LD_PRELOAD", &self.switch).env("SHOAL_PROGRAM", of.programs.join("shoal"));
         python.env("SHOAL_TEST_PLUGIN_0", plugins[0].plugin()).env("SHOAL_TEST_PLUGIN_1", plugins[1].plugin());
-        python.env("SHOAL_TEST_PLUGINS_USED", &self.usage.file).env("SHOAL_TEST_RELEASE", self.old.name);
+        python.env("SHOAL_TEST_RELEASE", self.old.name);
         python.env("SHOAL_READERS", &self.readers).env_remove("SHOAL_BRIDGE");
         match self.length {
             Length::Short => python.env("SHOAL_TEST_SCALE", "0.25"),
@@ -184,23 +201,4 @@ fn build_switch(old: &Release, folder: &Path) -> Result<PathBuf, Failure> {
     gcc.env_remove("LD_PRELOAD").args(["-shared", "-fPIC", "-Wall", "-Werror", "-I"]).arg(folder);
     run::run(gcc.arg(paths::workspace().join("tests/c/two_plugins.c")).arg("-o").arg(&switch))?;
     Ok(switch)
-}
-
-/// Which plugins the cases have used.
-struct Usage {
-    /// Has a line for each context: the path of its plugin.
-    file: PathBuf,
-    old: Release,
-    new: Release,
-}
-
-impl Usage {
-    /// Fails unless contexts ran on each plugin.
-    fn judge(&self) -> Result<Counts, Failure> {
-        let used = at(&self.file, std::fs::read_to_string(&self.file))?;
-        let contexts = |release: &Release| used.lines().filter(|line| Path::new(line) == release.plugin()).count();
-        let (old, new) = (contexts(&self.old), contexts(&self.new));
-        let text = format!("{old} contexts ran on {}, and {new} on this work tree", self.old.name);
-        Ok(if old.min(new) > 0 { Counts::pass(&text) } else { Counts::failure(text) })
-    }
 }

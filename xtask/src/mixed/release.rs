@@ -1,4 +1,4 @@
-//! Builds old releases from the git history, and this work tree, without optimization.
+//! Builds old releases from the git history, and this work tree.
 //!
 //! All builds share one target folder, so that their dependencies are compiled once. Cargo cannot tell two versions of
 //! our own crates apart in that folder, so the build of an old release removes these crates before and after itself.
@@ -9,9 +9,8 @@ use crate::{paths, plugin};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The crates of the plugin and of `shoal` in the old releases. They have no `shoal-message`: a later release needs
-/// that crate here too.
-const CRATES: [&str; 6] = ["shoal-shm", "shoal-registry", "shoal-rmw", "shoal-capture", "shoal-cli", "rmw_shoal"];
+/// The packages that are built. `shoal-rmw` is named for its crash points.
+const PACKAGES: [&str; 3] = ["shoal-rmw", "shoal-cli", "rmw_shoal"];
 
 /// A release that is built.
 #[derive(Clone)]
@@ -21,6 +20,8 @@ pub struct Release {
     pub source: PathBuf,
     /// The folder with `librmw_shoal.so` and `shoal`.
     pub programs: PathBuf,
+    /// Cargo's profile: `release`, or `dev` without any optimization.
+    profile: &'static str,
 }
 
 /// The folder of the builds and logs.
@@ -34,29 +35,38 @@ pub fn is_in_history(commit: &str) -> bool {
 }
 
 /// Builds this work tree, and those of the `commits` that no earlier run has built.
-pub fn build_all(commits: &[&'static str], prefix: &Prefix) -> Result<(Release, Vec<Release>), Failure> {
+pub fn build_all(
+    commits: &[&'static str],
+    prefix: &Prefix,
+    profile: &'static str,
+) -> Result<(Release, Vec<Release>), Failure> {
     let mut old = Vec::new();
     for commit in commits {
-        let release = Release::at(commit, home().join(commit).join("source"), prefix);
+        let release = Release::at(commit, home().join(commit).join("source"), prefix, profile);
         // Written last. So after an interruption, the next run removes the old crates before it builds the work tree.
         let stamp = release.programs.join("complete");
         if !stamp.exists() {
             release.check_out()?;
             release.clean()?;
-            release.build("shoal-rmw/crash-steps", prefix)?;
+            release.build(prefix)?;
             release.clean()?;
             at(&stamp, std::fs::write(&stamp, ""))?;
         }
         old.push(release);
     }
-    let new = Release::at("new", paths::workspace().to_owned(), prefix);
-    new.build("shoal-rmw/crash-steps", prefix)?;
+    let new = Release::at("new", paths::workspace().to_owned(), prefix, profile);
+    new.build(prefix)?;
     Ok((new, old))
 }
 
 impl Release {
-    fn at(name: &'static str, source: PathBuf, prefix: &Prefix) -> Release {
-        Release { name, source, programs: home().join(name).join(prefix.distro.name()).join("programs") }
+    fn at(name: &'static str, source: PathBuf, prefix: &Prefix, profile: &'static str) -> Release {
+        Release {
+            name,
+            source,
+            programs: home().join(name).join(prefix.distro.name()).join(profile).join("programs"),
+            profile,
+        }
     }
 
     /// The plugin, under a name that the Python package `shoal` does not take for the loaded plugin. It is outside of
@@ -74,15 +84,20 @@ impl Release {
     }
 
     fn clean(&self) -> Result<(), Failure> {
-        run::run(self.cargo("clean").args(CRATES.map(|name| format!("--package={name}"))))
+        let lock = self.source.join("Cargo.lock");
+        let lock = at(&lock, std::fs::read_to_string(&lock))?;
+        let names = lock.lines().filter_map(|line| line.strip_prefix("name = ")).map(|name| name.trim_matches('"'));
+        let own = names.filter(|name| name.contains("shoal"));
+        run::run(self.cargo("clean").args(own.map(|name| format!("--package={name}"))))
     }
 
-    fn build(&self, features: &str, prefix: &Prefix) -> Result<(), Failure> {
+    fn build(&self, prefix: &Prefix) -> Result<(), Failure> {
         let mut cargo = self.cargo("build");
-        cargo.args(["--features", features]).args(CRATES.map(|name| format!("--package={name}")));
+        cargo.args(["--features", "shoal-rmw/crash-steps"]).args(PACKAGES.map(|name| format!("--package={name}")));
         plugin::with_prefix(&mut cargo, prefix)?;
         run::run(&mut cargo)?;
-        let built = paths::output(&home().join("target")).join("debug");
+        let built =
+            paths::output(&home().join("target")).join(if self.profile == "dev" { "debug" } else { self.profile });
         at(&self.programs, std::fs::create_dir_all(&self.programs))?;
         copy(&built.join("shoal"), &self.programs.join("shoal"))?;
         copy(&built.join("librmw_shoal.so"), &self.programs.join("librmw_shoal.so"))?;
@@ -92,7 +107,8 @@ impl Release {
     fn cargo(&self, verb: &str) -> Command {
         let mut cargo = run::cargo();
         cargo.current_dir(&self.source).envs(run::UNOPTIMIZED);
-        cargo.args([verb, "--locked", "--target-dir"]).arg(home().join("target"));
+        cargo.env("CARGO_INCREMENTAL", "0").env("CARGO_PROFILE_RELEASE_DEBUG", "0");
+        cargo.args([verb, "--locked", "--profile", self.profile, "--target-dir"]).arg(home().join("target"));
         cargo
     }
 }
