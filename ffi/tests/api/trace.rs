@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::ptr::null_mut;
 use std::sync::OnceLock;
 
-use crate::common::native::{compiler, Language};
+use crate::common::native::{compiler, link, Language};
 use crate::common::{default_profile, set_bool_type, symbol, take_error, Text, World};
 use rmw_shoal::sys;
-use shoal_test_support::{isolated_with, run};
+use shoal_test_support::isolated_with;
 
 /// Where the stand-in is, for the process of a test.
 const STAND_IN: &str = "SHOAL_TEST_TRACETOOLS";
@@ -59,8 +59,8 @@ fn library() -> &'static Path {
 fn compile() -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("libtracetools.so");
     let mut command = compiler(Language::C);
-    command.args(["-shared", "-fPIC", "-Wl,-soname,libtracetools.so", "-o"]).arg(&path);
-    run(command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/c/tracetools.c")));
+    command.args(["-shared", "-fPIC", "-Wl,-soname,libtracetools.so"]);
+    link(command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/c/tracetools.c")), &path);
     path
 }
 

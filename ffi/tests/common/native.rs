@@ -1,5 +1,7 @@
 //! C and C++ programs that are compiled against the installed headers and the built plugin.
 
+use std::fs::File;
+use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
@@ -24,8 +26,11 @@ pub fn compiler(language: Language) -> Command {
         Language::C => ("CC", "gcc", "-std=c11"),
         Language::Cpp => ("CXX", "g++", "-std=c++17"),
     };
-    let mut command = Command::new(std::env::var(variable).unwrap_or_else(|_| default.into()));
-    command.arg(standard).args(STRICT).arg(concat!("-I", env!("CARGO_MANIFEST_DIR"), "/include"));
+    // The variable may have several words, as in `ccache gcc`.
+    let line = std::env::var(variable).unwrap_or_default();
+    let mut words = line.split_whitespace();
+    let mut command = Command::new(words.next().unwrap_or(default));
+    command.args(words).arg(standard).args(STRICT).arg(concat!("-I", env!("CARGO_MANIFEST_DIR"), "/include"));
     command.args(std::env::split_paths(INCLUDES).map(|dir| format!("-isystem{}", dir.display())));
     command
 }
@@ -63,21 +68,44 @@ fn modified(file: impl AsRef<Path>) -> Option<SystemTime> {
     std::fs::metadata(file).ok()?.modified().ok()
 }
 
-/// Compiles one program of a source in tests/c. It is linked in each run, because the plugin may have changed.
+/// Waits until no other test, in any process, builds `program`. Dropping the file lets the next one in.
+fn lock(program: &Path) -> File {
+    let file = File::create(program.with_extension("lock")).expect("the folder can be written");
+    // SAFETY: the descriptor is open.
+    while unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_EX) } != 0 {
+        assert_eq!(std::io::Error::last_os_error().kind(), std::io::ErrorKind::Interrupted);
+    }
+    file
+}
+
+/// Runs a linker. A rename replaces `output`, because other tests may be using the previous file.
+pub fn link(command: &mut Command, output: &Path) {
+    let new = output.with_extension(std::process::id().to_string());
+    run(command.arg("-o").arg(&new));
+    std::fs::rename(new, output).expect("the folder can be written");
+}
+
+/// Compiles and links one program of a source in tests/c, unless it is up to date.
 pub fn compile(language: Language, source: &str, program: &Path) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").join("tests/c");
+    let _lock = lock(program);
     let object = program.with_extension("o");
     // These programs have containers whose memory is not their own. They must not free it, or leak their own.
     let sanitizer = source.contains("in_place").then_some("-fsanitize=address");
     compile_if_changed(compiler(language).args(sanitizer).arg("-D_GNU_SOURCE").arg(folder.join(source)), &object);
+    // Cargo links this test again whenever the plugin or this function changes.
+    let test = std::env::current_exe().expect("the path of this test");
+    if modified(program) > modified(&object).max(modified(test)) {
+        return;
+    }
     let mut command = compiler(language);
-    command.args(sanitizer).arg(object).arg("-o").arg(program);
+    command.args(sanitizer).arg(object);
     command.arg(format!("-L{}", plugin_folder().display())).arg(format!("-L{LIBRARIES}"));
     command.args(["-lrmw_shoal", "-lrmw", "-lrcutils", "-lrosidl_runtime_c", "-pthread"]);
     command.args(["-lstd_msgs__rosidl_generator_c", "-lstd_msgs__rosidl_typesupport_c"]);
     command.args(["-lstd_msgs__rosidl_typesupport_cpp", "-lsensor_msgs__rosidl_typesupport_cpp"]);
     command.arg("-Wl,--allow-shlib-undefined");
-    run(&mut command);
+    link(&mut command, program);
 }
 
 /// The program with what it needs to find its libraries.

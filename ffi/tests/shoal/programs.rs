@@ -1,12 +1,9 @@
 //! Compiles the programs of tests/c once, starts them or their versions in Rust, and reads what they print.
 
-use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Arc, OnceLock};
 
-use parking_lot::Mutex;
 use shoal_test_support::{Process, TempDir};
 
 use super::rust;
@@ -112,11 +109,9 @@ fn walk(dir: &Path, found: &mut Vec<String>) {
 
 /// Compiles each source once. A test waits only for the sources that it needs.
 fn compiled(source: &str) -> PathBuf {
-    static DONE: Mutex<BTreeMap<String, Arc<OnceLock<()>>>> = Mutex::new(BTreeMap::new());
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{}.program", source.replace('/', "_")));
     let language = if source.ends_with(".cpp") { Language::Cpp } else { Language::C };
-    let done = DONE.lock().entry(source.into()).or_default().clone();
-    done.get_or_init(|| compile(language, source, &program));
+    compile(language, source, &program);
     program
 }
 
