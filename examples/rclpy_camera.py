@@ -12,7 +12,8 @@ import shoal
 from rclpy.signals import SignalHandlerOptions
 from sensor_msgs.msg import Image
 
-WIDTH, HEIGHT, COUNT = 1920, 1080, 10
+# All ten images may wait in the queue at once. At this size they fit a container's default /dev/shm of 64 MB.
+WIDTH, HEIGHT, COUNT = 640, 480, 10
 
 
 def main() -> None:

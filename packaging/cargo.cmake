@@ -38,8 +38,9 @@ macro(prepare_cargo)
     string(REPLACE "-" "_" linker "${linker}")
     list(APPEND environment "CARGO_BUILD_TARGET=${triple}" "${linker}=${CMAKE_C_COMPILER}")
   endif()
+  # No --locked: colcon-ros-cargo configures patches for the whole workspace, which cargo has to note in Cargo.lock.
   # make does not pass its job server on to this command, and cargo would warn about that.
-  set(cargo_build ${CMAKE_COMMAND} -E env --unset=MAKEFLAGS ${environment} ${cargo} build --release --locked)
+  set(cargo_build ${CMAKE_COMMAND} -E env --unset=MAKEFLAGS ${environment} ${cargo} build --release)
   set(out "${CMAKE_CURRENT_BINARY_DIR}/out")
 endmacro()
 

@@ -109,7 +109,7 @@ jobs:
           cargo xtask cases --only smoke,an_image_arrives,completion_,credit_,work_is_shared,echo_waits
       # The job `checks` runs these on amd64.
       - name: Run the default tests
-        if: matrix.arch == 'arm64' && matrix.distro == 'jazzy'
+        if: matrix.arch == 'arm64' && (matrix.distro == 'jazzy' || matrix.distro == 'humble')
         run: |
           # shellcheck source=/dev/null
           source "/opt/ros/$ROS_DISTRO/setup.bash"

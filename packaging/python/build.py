@@ -190,7 +190,7 @@ def wants_bridge() -> bool:
 def build(cargo: Path, arguments: list[str], variables: dict[str, str]) -> dict[str, Path]:
     """Runs cargo, and returns the files that it reports by their names. Cargo's settings decide where they are."""
     environment = dict(os.environ, PATH=f"{cargo.parent}:{os.environ['PATH']}", CARGO=str(cargo), **variables)
-    command = [str(cargo), "build", "--release", "--locked", "--color=never", *arguments,
+    command = [str(cargo), "build", "--release", "--color=never", *arguments,
                "--message-format=json-render-diagnostics"]
     with tempfile.TemporaryFile("w+") as messages:
         with subprocess.Popen(command, cwd=ROOT, env=environment, stdout=messages, stderr=subprocess.PIPE,

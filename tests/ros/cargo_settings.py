@@ -40,6 +40,9 @@ def lay_out(work: Path) -> None:
     (work / "Cargo.toml").write_text('[workspace]\nresolver = "2"\nmembers = ["bridges/zenoh"]\n[workspace.package]\n'
                                      + "".join(versions))
     (work / ".cargo").mkdir()
+    (work / "rclrs/src").mkdir(parents=True)
+    (work / "rclrs/src/lib.rs").touch()
+    (work / "rclrs/Cargo.toml").write_text('[package]\nname = "rclrs"\nedition = "2021"\n')
     crate = work / "bridges/zenoh"
     (crate / "src").mkdir(parents=True)
     (crate / "src/main.rs").touch()
@@ -73,6 +76,8 @@ def main() -> None:
         ({"CARGO_BUILD_TARGET": host}, ""),
         ({}, f'[build]\ntarget = "{host}"\ntarget-dir = "configured"\n'),
         ({"CARGO_TARGET_DIR": "relative folder"}, ""),
+        # As colcon-ros-cargo writes it for the Rust packages of a workspace.
+        ({}, '[patch.crates-io.rclrs]\npath = "rclrs"\n'),
     ]
     with tempfile.TemporaryDirectory() as folder:
         work = Path(folder)

@@ -18,6 +18,7 @@ from support import case
 SUITES = {
     "cases": "cases",
     "combinations": "combine",
+    "demo": "demo",
     "distributions": "distributions",
     "hosts": "hosts",
     "releases": "releases",

@@ -70,7 +70,7 @@ def start_dds_bridge(ros: Environment) -> None:
 
 def use(ros: Environment) -> None:
     """Does what users do, and what they do wrong."""
-    ros.works("python", "demo.py", RMW_IMPLEMENTATION="rmw_shoal")
+    ros.works("python", "run.py", "demo", RMW_IMPLEMENTATION="rmw_shoal")
     ros.works("shoal", "ls")
     must(ros.works("shoal", "bridge", "--version") == "the bridge runs", "the wheel should have the bridge")
     must("--humble" in ros.works("shoal", "bridge", "--dds", "--help"), "the wheel should have the DDS bridge")
@@ -106,7 +106,8 @@ SUITE = Suite(add_options=add_options)
 @case("wheel")
 def the_wheel_is_installed_used_and_removed(t: Trial) -> None:
     folder, wheel = Path(t.work), t.options.wheel
-    for script in ("demo.py", "demo_nodes.py"):
+    shutil.copytree(Path(__file__).with_name("support"), folder / "support")
+    for script in ("run.py", "demo.py", "demo_nodes.py"):
         shutil.copy(Path(__file__).with_name(script), folder)
     ros = Environment(t.options.prefix, folder / "ros")
     before = ros.files()

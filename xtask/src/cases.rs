@@ -44,8 +44,16 @@ pub fn run_chosen(choice: &Choice) -> Result<(), Failure> {
     jobs::run(matching(suite, is_wanted)?)?.close()
 }
 
+/// The cases that use nothing that Humble lacks.
+const ON_HUMBLE: &str = "smoke,an_image_arrives,completion_,credit_,work_is_shared,echo_waits";
+
 /// The stage `cases`: those that need nothing but the plugin and `shoal`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    if built.prefix.distro == Distro::Humble {
+        let mut jobs = chosen(&built.prefix, built.plugin()?, built.shoal()?, ON_HUMBLE)?;
+        jobs.push(Job::skip("all other cases", "they are written for Jazzy and newer"));
+        return Ok(jobs);
+    }
     matching(on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long), |case| !case.is_interop)
 }
 

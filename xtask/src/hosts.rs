@@ -45,7 +45,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     }
     let built = Built::set_up(true)?;
     let is_chosen = |scene: &Case| cases::is_chosen(&scene.name, &choice.only);
-    jobs::run(scenes(&built, &prefix, [built.plugin()?, built.dds_bridge()?], choice, is_chosen)?)?.close()
+    jobs::run_in_turn(scenes(&built, &prefix, [built.plugin()?, built.dds_bridge()?], choice, is_chosen)?)?.close()
 }
 
 /// The scenes with this word need Kilted or newer, so the stage `kilted` runs them.

@@ -12,6 +12,9 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+/// The time between SIGTERM and SIGKILL.
+const GRACE: Duration = Duration::from_secs(2);
+
 /// How a program has ended.
 pub struct Ended {
     /// The program's exit status; `None` if a signal ended the program or it timed out.
@@ -88,14 +91,30 @@ pub fn run_one(name: &str, command: Command, limit: Duration, log: &Path) -> Res
 fn watch(mut child: Child, limit: Duration) -> (Option<i32>, Option<f64>) {
     let pid = Pid::from_raw(child.id() as i32);
     let end = Instant::now() + limit;
-    // The child stays a zombie, so /proc still has its CPU time.
-    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
-    while waitid(Id::Pid(pid), peek) == Ok(WaitStatus::StillAlive) && Instant::now() < end && !interrupt::has_come() {
-        std::thread::sleep(Duration::from_millis(20));
+    if !wait_while(pid, || Instant::now() < end && !interrupt::has_come()) {
+        // Nextest gives each test a process group of its own, and needs this chance to end them.
+        let _ = killpg(pid, Signal::SIGTERM);
+        let end = Instant::now() + GRACE;
+        wait_while(pid, || Instant::now() < end);
+        let _ = killpg(pid, Signal::SIGKILL);
+        let _ = child.wait();
+        return (None, None);
     }
     let cpu_seconds = cpu_seconds(pid);
     let _ = killpg(pid, Signal::SIGKILL);
     (child.wait().ok().and_then(|status| status.code()), cpu_seconds)
+}
+
+/// Returns whether the child has ended. It stays a zombie, so /proc still has its CPU time.
+fn wait_while(pid: Pid, may_wait: impl Fn() -> bool) -> bool {
+    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    while waitid(Id::Pid(pid), peek) == Ok(WaitStatus::StillAlive) {
+        if !may_wait() {
+            return false;
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    true
 }
 
 /// The sum of utime, stime, cutime and cstime, which proc_pid_stat(5) has in hundredths of a second.

@@ -43,7 +43,8 @@ fn count(report: &str) -> Option<Counts> {
     let mut counts = Counts::default();
     for test in Document::parse(report).ok()?.descendants().filter(|node| node.has_tag_name("testcase")) {
         let name = format!("{} {}", test.attribute("classname")?, test.attribute("name")?);
-        let mut printed = text_of(test, "system-out").unwrap_or_default().lines();
+        let mut printed =
+            ["system-out", "system-err"].into_iter().filter_map(|tag| text_of(test, tag)).flat_map(str::lines);
         if let Some(failure) = text_of(test, "failure").or(text_of(test, "error")) {
             let errors = text_of(test, "system-err").unwrap_or(failure);
             let lines: Vec<&str> = errors.trim().lines().take(LINES).collect();

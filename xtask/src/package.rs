@@ -159,7 +159,7 @@ mod tests {
     fn the_copyright_file_names_each_crate_that_asks_for_it() {
         const MAY_GO_WITHOUT: [&str; 2] = ["Apache-2.0", "Unlicense"];
         let mut tree = crate::run::cargo();
-        tree.args(["tree", "--offline", "--edges=normal,no-proc-macro", "--prefix=none", "--format={p}|{l}"]);
+        tree.args(["tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none", "--format={p}|{l}"]);
         let tree = crate::run::output(tree.args([
             "-p",
             "rmw_shoal",

@@ -40,14 +40,17 @@ pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
 
 /// Like [`build`], in a separate target folder. If two distributions shared one folder, cargo would recompile the
 /// plugin at every switch. The folder starts as a copy of target/release, so that only the plugin's own crate is
-/// compiled again. Nothing may build in target/release meanwhile.
+/// compiled again.
 pub fn build_apart(prefix: &Prefix) -> Result<PathBuf, Failure> {
     let target = paths::target().join(prefix.distro.name());
     if !target.join("release").exists() {
         let partial = target.join("partial");
         let _ = std::fs::remove_dir_all(&partial);
         at(&target, std::fs::create_dir_all(&target))?;
-        run::run(Command::new("cp").arg("-a").arg(paths::target().join("release")).arg(&partial))?;
+        // Cargo's own lock keeps other builds out of the folder meanwhile.
+        let mut locked = Command::new("flock");
+        locked.arg(paths::target().join("release/.cargo-lock"));
+        run::run(locked.args(["cp", "-a"]).arg(paths::target().join("release")).arg(&partial))?;
         at(&partial, std::fs::rename(&partial, target.join("release")))?;
     }
     build_in(prefix, &target)

@@ -5,7 +5,7 @@ use crate::jobs::{Capacity, Job};
 use crate::logged::{self, Ended};
 use crate::prefix::Prefix;
 use crate::run::{self, Failure};
-use crate::{counting, nextest, paths, plugin, storm};
+use crate::{counting, nextest, paths, plugin};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -16,6 +16,9 @@ const PROGRAMS: [&str; 3] = ["--bin=containers", "--bin=scale", "--bin=load_node
 
 /// The time limit of a whole test program. Each test has a shorter limit.
 const LIMIT: Duration = Duration::from_secs(1200);
+
+/// The features for a `cargo test` of the workspace with crash points. It also builds the storm.
+pub const FEATURES: &str = "shoal-shm/crash-steps,shoal-rmw/crash-steps,shoal-tests/crash-steps";
 
 /// The packages of the Zenoh bridge.
 const ZENOH: [&str; 2] = ["shoal-bridge", "shoal-bridge-feed"];
@@ -43,7 +46,7 @@ impl Crates {
         if self == Crates::Zenoh {
             cargo.args(ZENOH.map(|name| format!("--package={name}")));
         } else {
-            cargo.args(["--workspace", "--features", storm::FEATURES]);
+            cargo.args(["--workspace", "--features", FEATURES]);
             cargo.args(ZENOH.map(|name| format!("--exclude={name}")));
         }
         plugin::with_prefix(&mut cargo, prefix)?;

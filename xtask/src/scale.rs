@@ -27,7 +27,12 @@ pub fn run(options: &[OsString]) -> Result<(), Failure> {
 
 /// A job for each workload. A workload fails if a node misses something.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let programs = built.bench()?;
+    let programs = if built.is_long {
+        built.in_release_folder(|| build(&built.prefix))?
+    } else {
+        built.test_programs()?;
+        paths::built("debug")
+    };
     let sizes = if built.is_long { MANY } else { FEW };
     let mut jobs = Vec::new();
     for workload in ["ring", "star", "latched", "churn", "storm", "mixed"] {
@@ -51,6 +56,6 @@ fn command(prefix: &Prefix, lib: &Path, programs: &Path, out: &Path) -> Command 
 }
 
 /// Builds `scale` and its nodes, and returns their folder.
-pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
+fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
     bench::build_programs(prefix, &["load_node", "scale"])
 }

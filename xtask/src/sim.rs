@@ -5,7 +5,7 @@ use crate::cases::Suite;
 use crate::jobs::{self, Job};
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
-use crate::{needs, paths, plugin, python, storm};
+use crate::{needs, paths, plugin, python, rust_tests};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -104,7 +104,7 @@ fn build_stress(workspace: &Path, target: &Path) -> Result<PathBuf, Failure> {
         "--bin=relay",
         "--bin=work",
         "--features",
-        storm::FEATURES,
+        rust_tests::FEATURES,
     ]);
     run::run_as_is(cargo.arg("--target-dir").arg(target))?;
     Ok(paths::output(target).join("debug"))

@@ -9,6 +9,7 @@ use crate::needs::{
     Need, CHECKED_CRATES, DEBUGGER, DOCKER, KILTED, LINTERS, LOOM, MDBOOK, MUJOCO, NETWORKS, OLDEST_RUST, PACKAGING,
     READERS, RELEASES, RUST_TESTS, SANITIZER, SYSTEMD, VALGRIND, ZENOH,
 };
+use crate::prefix::Distro;
 use crate::run::Failure;
 use crate::rust_tests::Crates;
 use crate::{
@@ -63,12 +64,10 @@ const fn tests(
 
 /// All stages.
 pub const STAGES: &[Stage] = &[
-    tests("rust", Set::Default, &[RUST_TESTS], |built| {
-        rust_tests::jobs(&built.prefix, Crates::WithoutZenoh, built.test_programs()?)
-    }),
+    tests("rust", Set::Default, &[RUST_TESTS], rust),
     tests("cases", Set::Default, &[], cases::jobs),
-    tests("capi", Set::Default, &[], |built| capi::chosen(&built.prefix, built.plugin()?, "")),
-    tests("demo", Set::Default, &[], |built| Ok(vec![demo::job(&built.prefix, built.plugin()?)])),
+    tests("capi", Set::Default, &[], c_programs),
+    tests("demo", Set::Default, &[], demo::jobs),
     tests("zenoh", Set::Tests, &[ZENOH], |built| rust_tests::jobs(&built.prefix, Crates::Zenoh, built.zenoh_tests()?)),
     tests("interop", Set::Tests, &[ZENOH, READERS], cases::interop_jobs),
     tests("combinations", Set::Tests, &[ZENOH, NETWORKS, READERS], combinations::jobs),
@@ -80,7 +79,7 @@ pub const STAGES: &[Stage] = &[
     tests("stops", Set::Tests, &[], stops::jobs),
     tests("packages", Set::Tests, &[PACKAGING, KILTED], packages),
     tests("scale", Set::Tests, &[RUST_TESTS], scale::jobs),
-    tests("mixed", Set::Tests, &[RELEASES], mixed::jobs),
+    tests("mixed", Set::Tests, &[RELEASES, READERS], mixed::jobs),
     tests("kilted", Set::Tests, &[KILTED, ZENOH, NETWORKS], kilted),
     tests("containers", Set::Tests, &[RUST_TESTS, ZENOH, DOCKER], containers::jobs),
     tests("valgrind", Set::Checks, &[VALGRIND], |built| capi::sanitize::jobs(&built.prefix, built.plugin()?, "")),
@@ -95,6 +94,20 @@ pub const STAGES: &[Stage] = &[
     tests("asan", Set::Long, &[SANITIZER], capi::sanitize::address_jobs),
     tests("rclcpp", Set::Named, &[READERS], rclcpp),
 ];
+
+fn rust(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    if built.prefix.distro == Distro::Humble {
+        return Ok(vec![Job::skip("rust", "some use what Humble lacks: run `cargo test` in a shell without ROS 2")]);
+    }
+    rust_tests::jobs(&built.prefix, Crates::WithoutZenoh, built.test_programs()?)
+}
+
+fn c_programs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    if built.prefix.distro == Distro::Humble {
+        return Ok(vec![Job::skip("capi", "the programs call functions that Humble lacks")]);
+    }
+    capi::chosen(&built.prefix, built.plugin()?, "")
+}
 
 /// The cases that need packages which no wheel has.
 fn rclcpp(built: &Built) -> Result<Vec<Job<'_>>, Failure> {

@@ -8,9 +8,6 @@ use crate::run::{self, Failure};
 use std::process::Command;
 use std::time::Duration;
 
-/// The features for a `cargo test` of the workspace with crash points. It also builds the storm.
-pub const FEATURES: &str = "shoal-shm/crash-steps,shoal-rmw/crash-steps,shoal-tests/crash-steps";
-
 /// How many processes the tests kill: enough for each crash point, and done in less than a minute.
 const KILLS_IN_TESTS: u64 = 600;
 const ALL_KILLS: u64 = 10_000;

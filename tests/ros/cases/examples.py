@@ -63,7 +63,6 @@ def the_example_of_an_interruption_ends_when_a_signal_arrives(t: Trial) -> None:
 @case()
 def the_example_of_a_detector_finds_what_the_example_of_a_camera_draws(t: Trial) -> None:
     plugin_only()
-    t.need_shared_memory(70)
     with start("detector") as detector, start("camera") as camera:
         said, _ = detector.communicate(timeout=PATIENCE)
         camera.communicate(timeout=PATIENCE)

@@ -125,7 +125,7 @@ def build_relay(t: Trial) -> str:
     libraries = ["rmw_shoal", "rmw", "rcutils", "std_msgs__rosidl_typesupport_c"]
     built = rclcpp.run("gcc", "-O1", "-Wall", "-Wextra", "-Werror", source, "-o", program,
                        f"-I{rclcpp.ROOT}/ffi/include", "-Wl,--allow-shlib-undefined",
-                       *(f"-isystem{folder}" for folder in rclcpp.folders("include/*/")),
+                       *system.include_flags(),
                        *(f"-L{folder}" for folder in rclcpp.library_folders()), *(f"-l{one}" for one in libraries))
     assert built.returncode == 0, built.stdout
     return program

@@ -54,7 +54,7 @@ def compiler() -> list[str]:
     # From Lyrical on, ROS 2 is written in C++20.
     standard = "-std=c++20" if folders("include/rosidl_buffer") else "-std=c++17"
     return ["g++", standard, "-Wall", "-Wextra", "-Werror", "-Wno-deprecated-declarations", f"-I{ROOT}/ffi/include",
-            *(f"-isystem{folder}" for folder in folders("include/*/"))]
+            *system.include_flags()]
 
 
 def build(t: Trial, name: str, *libraries: str, flags: tuple[str, ...] = ()) -> str:

@@ -392,7 +392,7 @@ def shoal_shows_the_age_rate_and_cpu_time_that_a_node_measures_itself(t: Any) ->
         ("rate", image["per_second"], 14.5, 0.05),
         ("CPU", cpu, 100 * (takes[-1][2] - takes[0][2]) / (takes[-1][0] - takes[0][0]), 0.2),
     ]:
-        t.check(shown > 0, f"top shows no {what}")
+        t.check(0.5 < shown / own < 2, f"top shows the {what} {shown:.3f}, and the node measures {own:.3f}")
         t.target(abs(shown / own - 1) <= tolerance, f"{what} {shown:.3f} (the node: {own:.3f})")
     t.check(image["senders"][0]["jitter_ns"] > 0, "there is no jitter")
     check_opening(t, ["why", "/image"], ["old when it takes them", "set depth=1"])

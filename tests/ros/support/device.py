@@ -9,6 +9,8 @@ import subprocess
 from pathlib import Path
 from typing import Iterator
 
+from . import system
+
 SOURCE = Path(__file__).resolve().parents[2] / "c/test_device.c"
 LIBRARY = "test_device.so"
 
@@ -16,7 +18,7 @@ LIBRARY = "test_device.so"
 def build(folder: str) -> None:
     """Compiles the device into a folder, which will also hold its blocks."""
     prefixes = [Path(prefix) for prefix in os.environ["AMENT_PREFIX_PATH"].split(os.pathsep)]
-    paths = [f"-isystem{package}" for prefix in prefixes for package in prefix.glob("include/*/")]
+    paths = system.include_flags()
     paths += [f"-L{prefix}/lib" for prefix in prefixes]
     line = ["gcc", "-Wall", "-Werror", "-shared", "-fPIC", *paths, str(SOURCE), "-o", f"{folder}/{LIBRARY}",
             "-lbuiltin_interfaces__rosidl_typesupport_c", "-lrosidl_runtime_c"]

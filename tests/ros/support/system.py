@@ -157,3 +157,15 @@ def fill(path):
                         break
             except OSError:
                 pass
+
+
+def include_flags():
+    """The compiler flags for the headers of ROS 2. Other folders, such as Cyclone's include/dds, would hide glibc's."""
+    prefixes = os.pathsep.join(os.environ.get(name, "") for name in ("RCLCPP_PREFIX", "AMENT_PREFIX_PATH"))
+    folders = []
+    for prefix in filter(None, prefixes.split(os.pathsep)):
+        include = Path(prefix, "include")
+        folders += [package for package in include.glob("*") if (package / package.name).is_dir()]
+        if prefix != "/usr":
+            folders.append(include)
+    return [f"-isystem{folder}" for folder in folders]

@@ -16,15 +16,19 @@ const FIRST_TASKS: [&str; 5] = ["build", "demo", "env", "ros", "test"];
 
 fn main() -> Result<()> {
     let task = env::args().nth(1).unwrap_or_default();
+    let way = match task.as_str() {
+        "package" => "deb",
+        "test" => "test",
+        _ => "xtask",
+    };
     let found = Command::new(CHECK).args(["--print-cargo", "cargo"]).env_remove("LD_PRELOAD").output()?;
     if !found.status.success() {
         // The same message also lists what else the task would miss.
-        let way = if task == "package" { "deb" } else { "xtask" };
         return Err(Command::new(CHECK).arg(way).env_remove("LD_PRELOAD").exec());
     }
     let wants_help = env::args_os().any(|argument| argument == "--help" || argument == "-h");
     if FIRST_TASKS.contains(&task.as_str()) && !wants_help {
-        let checked = Command::new(CHECK).args(["--install", "xtask"]).env_remove("LD_PRELOAD").status()?;
+        let checked = Command::new(CHECK).args(["--install", way]).env_remove("LD_PRELOAD").status()?;
         if !checked.success() {
             exit(1);
         }

@@ -2,18 +2,22 @@
 
 use crate::paths;
 use crate::prefix::Prefix;
-use crate::run::{at, Failure};
+use crate::run::{self, Failure};
 use std::path::Path;
+use std::process::Command;
 
 /// The files that [`job`] needs, relative to the root of the workspace.
-const FILES: [&str; 3] = ["tests/packages/installed.py", "tests/ros/demo.py", "tests/ros/demo_nodes.py"];
+const FILES: [&str; 5] = [
+    "tests/packages/installed.py",
+    "tests/ros/run.py",
+    "tests/ros/support",
+    "tests/ros/demo.py",
+    "tests/ros/demo_nodes.py",
+];
 
 /// Copies what [`job`] needs into `folder`, outside of the checkout.
 pub fn copy_into(folder: &Path) -> Result<(), Failure> {
-    for file in FILES.map(|file| paths::workspace().join(file)) {
-        at(&file, std::fs::copy(&file, folder.join(file.file_name().unwrap_or_default())))?;
-    }
-    Ok(())
+    run::run(Command::new("cp").arg("-R").args(FILES.map(|file| paths::workspace().join(file))).arg(folder))
 }
 
 /// A shell script that sources `setup`, checks the installation in `place`, and runs the demo.
@@ -24,6 +28,6 @@ pub fn job(prefix: &Prefix, setup: &str, place: &str, has_bridge: bool) -> Strin
     let wheels = if prefix.wheels { wheels } else { "" };
     format!(
         "{setup}; export RMW_IMPLEMENTATION=rmw_shoal; {wheels}\
-         python3 installed.py {place} {has_bridge} && python3 demo.py"
+         python3 installed.py {place} {has_bridge} && python3 run.py demo"
     )
 }
