@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, IoSlice};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -199,8 +199,8 @@ impl Current {
     ) -> io::Result<Current> {
         let lock = LockFile::open(&folder.dir, &place.name)?;
         // Before the file was locked, another starting publisher may have mistaken it for the leftover of a dead
-        // writer.
-        if !lock.try_exclusive(0)? || file.metadata()?.nlink() == 0 {
+        // writer, and removed it. The link count would not show that on FUSE.
+        if !lock.try_exclusive(0)? || !folder.dir.names_file(&place.name, &file) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
         let made = Moment::now();
