@@ -88,6 +88,9 @@ pub fn built_by(mut cargo: Command) -> Result<Vec<TestProgram>, Failure> {
 pub fn jobs(prefix: &Prefix, crates: Crates, programs: &[TestProgram]) -> Result<Vec<Job<'static>>, Failure> {
     let stage = crates.name();
     let threads = format!("--test-threads={}", Capacity::of_machine()?.half_cores());
+    if !shoal_test_support::has_ample_shared_memory() {
+        println!("/dev/shm has less than 1 GiB, so the Rust tests map files in {}", std::env::temp_dir().display());
+    }
     let mut jobs = Vec::new();
     if nextest::is_installed() {
         let command = crates.cargo(&["nextest", "run", "--tests", &threads], prefix)?;

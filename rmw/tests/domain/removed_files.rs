@@ -52,6 +52,9 @@ fn who_leaves_as_the_last_one_says_nothing() {
 
 #[test]
 fn a_node_whose_files_were_removed_logs_once_what_happened_and_what_to_do() {
+    if !shoal_test_support::has_ample_shared_memory() {
+        return println!("skipped: /dev/shm has less than 1 GiB");
+    }
     isolated(|| {
         logged::listen();
         who_leaves_as_the_last_one_says_nothing();

@@ -15,8 +15,11 @@ use crate::role::IN_ROLE;
 pub struct TempDir(tempfile::TempDir);
 
 impl TempDir {
-    /// A folder below `/dev/shm`.
+    /// A folder below `/dev/shm`. If that is [too small](has_ample_shared_memory), the tests map files on disk.
     pub fn in_shared_memory() -> TempDir {
+        if !has_ample_shared_memory() {
+            return TempDir::on_disk();
+        }
         TempDir::below(&janitor().in_memory, "t")
     }
 
@@ -53,6 +56,15 @@ impl AsRef<Path> for TempDir {
     fn as_ref(&self) -> &Path {
         self.path()
     }
+}
+
+/// Whether `/dev/shm` is large enough for several tests at a time. A container has 64 MB by default.
+pub fn has_ample_shared_memory() -> bool {
+    // SAFETY: only integers, for which zeros are valid.
+    let mut space: libc::statvfs = unsafe { std::mem::zeroed() };
+    // SAFETY: a C string and a struct that live through the call.
+    let result = unsafe { libc::statvfs(c"/dev/shm".as_ptr(), &mut space) };
+    result == 0 && space.f_blocks * space.f_frsize >= 1 << 30
 }
 
 /// The folder for the domains of this process. The first call creates it and sets `SHOAL_DIR`, which child processes

@@ -20,7 +20,7 @@ mod tests;
 mod time_limit;
 
 pub use fastrand::Rng;
-pub use folder::{domain_root, mount, own_mounts, TempDir};
+pub use folder::{domain_root, has_ample_shared_memory, mount, own_mounts, TempDir};
 pub use janitor::supervised;
 pub use process::{run, through, Process};
 pub use role::{isolated, isolated_with, listen, parameter, role, say};

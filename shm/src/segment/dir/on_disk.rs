@@ -75,6 +75,9 @@ mod tests {
 
     #[test]
     fn modes_count_only_on_a_file_system_that_has_them() {
+        if !shoal_test_support::has_ample_shared_memory() {
+            return println!("skipped: /dev/shm has less than 1 GiB");
+        }
         let root = TempDir::in_shared_memory();
         assert!(DomainDir::without_owners(&root, Access::Owner, "1", false).is_err(), "it is not there yet");
         let made = DomainDir::without_owners(&root, Access::Owner, "1", true).expect("a directory");
