@@ -1,7 +1,7 @@
 //! The Rust tests of the workspace: under cargo-nextest if it is installed, and otherwise program by program.
 
 use crate::counts::Counts;
-use crate::jobs::{Capacity, Job};
+use crate::jobs::{cores, Capacity, Job};
 use crate::logged::{self, Ended};
 use crate::prefix::Prefix;
 use crate::run::{self, Failure};
@@ -49,7 +49,7 @@ impl Crates {
             cargo.args(["--workspace", "--features", FEATURES]);
             cargo.args(ZENOH.map(|name| format!("--exclude={name}")));
         }
-        plugin::with_prefix(&mut cargo, prefix)?;
+        with_ros(&mut cargo, prefix)?;
         Ok(cargo)
     }
 }
@@ -99,15 +99,24 @@ pub fn jobs(prefix: &Prefix, crates: Crates, programs: &[TestProgram]) -> Result
         for TestProgram { name, path, package } in programs {
             let mut command = Command::new(path);
             command.current_dir(package).env_remove("LD_PRELOAD").args([&threads, "--show-output"]);
-            plugin::with_prefix(&mut command, prefix)?;
+            with_ros(&mut command, prefix)?;
             let name = name.clone();
-            jobs.push(Job::new(stage, move || run(&name, command)).all_cores());
+            // A program waits for its slowest test, and so keeps about half of the cores busy.
+            jobs.push(Job::new(stage, move || run(&name, command)).cores(cores() as f64 / 2.0));
         }
     }
     let mut examples = crates.cargo(&["test", "--doc", "--no-fail-fast"], prefix)?;
     examples.args(["--", "--show-output"]);
     jobs.push(Job::new(stage, move || run(&format!("{stage}-documentation"), examples)));
     Ok(jobs)
+}
+
+/// Some tests compare with the installed message definitions, which they find as in a shell with a sourced ROS 2.
+fn with_ros(command: &mut Command, prefix: &Prefix) -> Result<(), Failure> {
+    if prefix.wheels {
+        command.env("AMENT_PREFIX_PATH", &prefix.root);
+    }
+    plugin::with_prefix(command, prefix)
 }
 
 fn run(name: &str, command: Command) -> Result<Counts, Failure> {

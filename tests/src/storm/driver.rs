@@ -12,7 +12,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use nix::sys::signal::Signal;
 use nix::sys::wait::{waitpid, WaitPidFlag, WaitStatus};
 use nix::unistd::Pid;
-use shoal_test_support::Rng;
+use shoal_test_support::{slowed, Rng};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -125,7 +125,7 @@ impl Driver {
                 last = sum;
                 moved = Instant::now();
             }
-            if moved.elapsed() > PATIENCE || self.board.left.load(Ordering::Acquire) != 0 {
+            if moved.elapsed() > slowed(PATIENCE) || self.board.left.load(Ordering::Acquire) != 0 {
                 self.board.fault(
                     Fault::Hang,
                     format_args!("the survivors make no progress; rounds: {:?}", now().collect::<Vec<_>>()),
@@ -158,7 +158,7 @@ impl Driver {
                 last = rounds;
                 moved = Instant::now();
             }
-            if moved.elapsed() > PATIENCE * 2 || self.board.left.load(Ordering::Acquire) != 0 {
+            if moved.elapsed() > slowed(PATIENCE) * 2 || self.board.left.load(Ordering::Acquire) != 0 {
                 self.board.fault(Fault::Hang, "the talker makes no progress");
                 break;
             }
@@ -289,7 +289,7 @@ impl Driver {
                 victim.plan.stopped = victim.plan.stopped.filter(|_| !continued);
                 victim.plan.after = (now - victim.born) + Duration::from_millis(20);
             }
-            State::Killed(since) if now - since > PATIENCE => {
+            State::Killed(since) if now - since > slowed(PATIENCE) => {
                 self.board.fault(Fault::Hang, format_args!("a killed process does not die: {:?}", victim.plan));
                 self.running[index] = None;
             }
@@ -307,7 +307,7 @@ impl Driver {
         // These two kinds check their messages themselves.
         let is_heard = !matches!(name, "client" | "lonely");
         if is_heard && got < sent {
-            if since.elapsed() < PATIENCE {
+            if since.elapsed() < slowed(PATIENCE) {
                 return;
             }
             let last = self.points.get(slot.last.load(Ordering::Relaxed) as usize);
@@ -339,7 +339,7 @@ impl Driver {
         let found = loop {
             self.rounds(20);
             let found = self.audit();
-            if good(&found) || start.elapsed() > PATIENCE {
+            if good(&found) || start.elapsed() > slowed(PATIENCE) {
                 break found;
             }
         };
@@ -353,7 +353,7 @@ impl Driver {
         for (pid, (name, ..)) in std::mem::take(&mut self.survivors).into_iter().zip(SURVIVORS) {
             loop {
                 match waitpid(pid, Some(WaitPidFlag::WNOHANG)) {
-                    Ok(WaitStatus::StillAlive) if start.elapsed() < PATIENCE * 2 => {
+                    Ok(WaitStatus::StillAlive) if start.elapsed() < slowed(PATIENCE) * 2 => {
                         std::thread::sleep(Duration::from_millis(1));
                     }
                     Ok(WaitStatus::StillAlive) => {

@@ -9,6 +9,7 @@ use shoal_rmw::{
     graph, Client, Context, ErrorKind, EventKind, Gid, Node, Outcome, Publisher, Qos, Subscription,
     SubscriptionOptions, Waitable,
 };
+use shoal_test_support::slowed;
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
@@ -67,7 +68,7 @@ fn talker(t: Talker, me: usize) {
             }
         }
         while t.take(&ack).is_none_or(|mark| mark.number < total) {
-            if !t.wait(&context, &[Waitable::Subscription(&ack)], PATIENCE) {
+            if !t.wait(&context, &[Waitable::Subscription(&ack)], slowed(PATIENCE)) {
                 t.board.fault(Fault::Hang, format_args!("the listener has not received all {total} samples"));
                 return;
             }
@@ -188,7 +189,7 @@ fn caller(t: Talker, me: usize) {
                 Some((mark, _)) => {
                     t.board.fault(Fault::Doubled, format_args!("an answer to {mark:?}, not {question:?}"))
                 }
-                None if t.wait(&context, &items, PATIENCE) => {}
+                None if t.wait(&context, &items, slowed(PATIENCE)) => {}
                 None => return t.board.fault(Fault::Hang, format_args!("the server did not answer {question:?}")),
             }
         }
@@ -240,7 +241,7 @@ fn queue_producer(t: Talker, me: usize) {
     while t.ok("take an event", worker.streams().take_event()).is_none() {
         t.wait(&context, &[Waitable::Subscription(&worker)], Duration::from_millis(200));
         t.work(&worker);
-        if begun.elapsed() > PATIENCE {
+        if begun.elapsed() > slowed(PATIENCE) {
             return t.board.fault(Fault::Hang, format_args!("the end does not arrive after {number} items"));
         }
     }
@@ -255,7 +256,9 @@ fn enqueue(t: &Talker, publisher: &Publisher, worker: &Subscription, me: usize, 
     let begun = Instant::now();
     loop {
         match publisher.publish(&item) {
-            Err(error) if error.kind() == ErrorKind::Timeout && begun.elapsed() < PATIENCE => while t.work(worker) {},
+            Err(error) if error.kind() == ErrorKind::Timeout && begun.elapsed() < slowed(PATIENCE) => {
+                while t.work(worker) {}
+            }
             Err(error) if error.kind() == ErrorKind::Timeout => {
                 t.board.fault(Fault::Hang, format_args!("there is no room for item {number}: {error}"));
                 return false;

@@ -9,7 +9,7 @@ use super::survivors::{stream_subscription, victims_service, ECHO, LARGE};
 use super::talk::{keep_all, Talker};
 use crate::payload::{fixed_type, mix, Mark, Message};
 use shoal_rmw::{EventKind, GuardCondition, Liveliness, Publisher, Qos, Waitable};
-use shoal_test_support::Rng;
+use shoal_test_support::{slowed, Rng};
 use std::cell::RefCell;
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
@@ -192,7 +192,7 @@ impl VictimProcess {
                             format_args!("a client received the response to {mark:?} instead of {question:?}"),
                         );
                     }
-                    None if self.talk.wait(&context, &[Waitable::Client(&client)], super::talk::PATIENCE) => {}
+                    None if self.talk.wait(&context, &[Waitable::Client(&client)], slowed(super::talk::PATIENCE)) => {}
                     None => return self.board.fault(Fault::Hang, format_args!("no answer to {question:?}")),
                 }
             }

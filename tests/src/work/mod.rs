@@ -11,6 +11,7 @@ use board::CONSUMERS;
 use nix::sys::signal::Signal;
 use nix::sys::wait::{waitpid, WaitPidFlag, WaitStatus};
 use nix::unistd::Pid;
+use shoal_test_support::slowed;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
@@ -109,7 +110,7 @@ impl Run {
                 before = now;
                 moved = Instant::now();
             }
-            if moved.elapsed() > PATIENCE {
+            if moved.elapsed() > slowed(PATIENCE) {
                 return false;
             }
             std::thread::sleep(Duration::from_micros(200));
@@ -141,7 +142,7 @@ impl Run {
         for pid in self.consumers.into_iter().chain([self.producer]) {
             let status = loop {
                 match waitpid(pid, Some(WaitPidFlag::WNOHANG)) {
-                    Ok(WaitStatus::StillAlive) if begin.elapsed() < PATIENCE => {
+                    Ok(WaitStatus::StillAlive) if begin.elapsed() < slowed(PATIENCE) => {
                         std::thread::sleep(Duration::from_millis(1));
                     }
                     Ok(WaitStatus::StillAlive) => {

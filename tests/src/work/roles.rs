@@ -6,6 +6,7 @@ use crate::payload::{bytes_type, mix};
 use shoal_rmw::{
     wait_in, ErrorKind, InterruptMode, Outcome, Publisher, Result, Subscription, SubscriptionOptions, Waitable,
 };
+use shoal_test_support::slowed;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
@@ -59,8 +60,13 @@ fn work(board: &Board, index: usize, items: u64) -> Result<bool> {
     worker.work_queue().share()?;
     board.joined[index].store(1, Relaxed);
     loop {
-        let waited =
-            wait_in(InterruptMode::UntilResumed, &context, &[Waitable::Subscription(&worker)], &mut [false], PATIENCE)?;
+        let waited = wait_in(
+            InterruptMode::UntilResumed,
+            &context,
+            &[Waitable::Subscription(&worker)],
+            &mut [false],
+            PATIENCE.map(slowed),
+        )?;
         match waited {
             Outcome::Ready => {}
             Outcome::EndOfStream => {

@@ -50,6 +50,9 @@ fn a_recording_whose_open_file_was_removed_fails() {
 
 #[test]
 fn a_recorder_whose_domain_was_removed_warns_goes_on_and_marks_its_bag() {
+    if !shoal_test_support::has_ample_shared_memory() {
+        return println!("skipped: /dev/shm has less than 1 GiB");
+    }
     let robot = Robot::new();
     let publisher = robot.publisher("/t", Qos::default());
     let mut recorder = Commanded::start({

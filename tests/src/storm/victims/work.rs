@@ -7,6 +7,7 @@ use super::super::talk::{keep_all, PATIENCE};
 use super::VictimProcess;
 use crate::payload::{Mark, Message, MIN_MESSAGE_BYTES};
 use shoal_rmw::{Offered, Stream, Waitable};
+use shoal_test_support::slowed;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -47,7 +48,7 @@ impl VictimProcess {
         for number in 1..=100 {
             let chunk = Message::new(Mark { life: self.number, number }, 24 + self.random() as usize % 8000).0;
             while self.talk.ok("offer", stream.offer(&chunk)) != Offered::Sent {
-                if !self.talk.wait(&context, &[Waitable::Guard(stream.credit())], PATIENCE) {
+                if !self.talk.wait(&context, &[Waitable::Guard(stream.credit())], slowed(PATIENCE)) {
                     return self.board.fault(Fault::Hang, format_args!("there is no credit for chunk {number}"));
                 }
             }
