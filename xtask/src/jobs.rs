@@ -102,9 +102,9 @@ impl Capacity {
         Ok(Capacity { cores: cores() as f64, jobs })
     }
 
-    /// How many tests a job with all cores may run at a time, if each test needs half a core.
-    pub fn half_cores(self) -> usize {
-        self.jobs.min(2 * self.cores as usize)
+    /// How many tests may run at a time, if this many of them keep one core busy.
+    pub fn test_threads(self, per_core: usize) -> usize {
+        self.jobs.min(per_core * self.cores as usize)
     }
 
     /// Whether `job` may start beside jobs that hold these cores. A job that is larger than the machine runs by itself.

@@ -87,18 +87,19 @@ pub fn built_by(mut cargo: Command) -> Result<Vec<TestProgram>, Failure> {
 /// The jobs for the `programs` of these crates, and for the examples in their documentation.
 pub fn jobs(prefix: &Prefix, crates: Crates, programs: &[TestProgram]) -> Result<Vec<Job<'static>>, Failure> {
     let stage = crates.name();
-    let threads = format!("--test-threads={}", Capacity::of_machine()?.half_cores());
+    let capacity = Capacity::of_machine()?;
+    let threads = |per_core| format!("--test-threads={}", capacity.test_threads(per_core));
     if !shoal_test_support::has_ample_shared_memory() {
         println!("/dev/shm has less than 1 GiB, so the Rust tests map files in {}", std::env::temp_dir().display());
     }
     let mut jobs = Vec::new();
     if nextest::is_installed() {
-        let command = crates.cargo(&["nextest", "run", "--tests", &threads], prefix)?;
+        let command = crates.cargo(&["nextest", "run", "--tests", &threads(3)], prefix)?;
         jobs.push(Job::new(stage, move || nextest::run(stage, command)).all_cores());
     } else {
         for TestProgram { name, path, package } in programs {
             let mut command = Command::new(path);
-            command.current_dir(package).env_remove("LD_PRELOAD").args([&threads, "--show-output"]);
+            command.current_dir(package).env_remove("LD_PRELOAD").args([&threads(2), "--show-output"]);
             with_ros(&mut command, prefix)?;
             let name = name.clone();
             // A program waits for its slowest test, and so keeps about half of the cores busy.
