@@ -54,8 +54,8 @@ mod tests {
     #[test]
     fn a_skip_that_is_not_listed_fails_a_strict_run_only() {
         for (strict, failed, skipped) in [(true, 1, 1), (false, 0, 2)] {
-            let test = "rclcpp_nodes_end_well_at_ctrl_c";
-            let skips = ["cases", "rclcpp"].map(|stage| skip(stage, test, "this ROS 2 has no rclcpp"));
+            let test = "the_executors_of_rclcpp_in_lock_step_give_the_same_bag";
+            let skips = ["interop", "rclcpp"].map(|stage| skip(stage, test, "this ROS 2 has no rclcpp"));
             let mut counts = Counts { passed: 1, skipped: skips.into(), ..Counts::default() };
             enforce(&mut counts, strict);
             assert_eq!((counts.failed, counts.skipped.len()), (failed, skipped));

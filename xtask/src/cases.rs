@@ -44,17 +44,22 @@ pub fn run_chosen(choice: &Choice) -> Result<(), Failure> {
     jobs::run(matching(suite, is_wanted)?)?.close()
 }
 
+/// The cases of the stage `rclcpp`. They need packages that no wheel has, and compile for minutes.
+pub const WITH_RCLCPP: &str = "rclcpp,message_filters";
+
 /// The cases that use nothing that Humble lacks.
 const ON_HUMBLE: &str = "smoke,an_image_arrives,completion_,credit_,work_is_shared,echo_waits";
 
 /// The stage `cases`: those that need nothing but the plugin and `shoal`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     if built.prefix.distro == Distro::Humble {
-        let mut jobs = chosen(&built.prefix, built.plugin()?, built.shoal()?, ON_HUMBLE)?;
+        let mut jobs = chosen(built, &built.prefix, built.plugin()?, ON_HUMBLE)?;
         jobs.push(Job::skip("all other cases", "they are written for Jazzy and newer"));
         return Ok(jobs);
     }
-    matching(on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long), |case| !case.is_interop)
+    matching(on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long), |case| {
+        !case.is_interop && !is_chosen(&case.name, WITH_RCLCPP)
+    })
 }
 
 /// The stage `interop`: the cases that need the Zenoh bridge or third-party bag libraries.
@@ -65,8 +70,8 @@ pub fn interop_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
 }
 
 /// The cases whose name contains one of the comma-separated words of `only`.
-pub fn chosen(prefix: &Prefix, lib: &Path, shoal: &Path, only: &str) -> Result<Vec<Job<'static>>, Failure> {
-    matching(on_plugin(prefix, lib, shoal), |case| is_chosen(&case.name, only))
+pub fn chosen(built: &Built, prefix: &Prefix, lib: &Path, only: &str) -> Result<Vec<Job<'static>>, Failure> {
+    matching(on_plugin(prefix, lib, built.shoal()?).long(built.is_long), |case| is_chosen(&case.name, only))
 }
 
 fn on_plugin(prefix: &Prefix, lib: &Path, shoal: &Path) -> Suite {

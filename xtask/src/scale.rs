@@ -14,7 +14,7 @@ use std::time::Duration;
 
 /// The options of each workload in the tests, and in a long run.
 const FEW: &str = "--nodes 8 --client native,rclpy --events 3 --rate 2 --seconds 2 --idle 0 --strict";
-const MANY: &str = "--strict";
+const MANY: &str = "--events 3 --strict";
 const LIMIT: Duration = Duration::from_secs(1800);
 
 /// Builds the programs and the plugin, and measures the plugin first. The option `--rmw PATH` adds another RMW.

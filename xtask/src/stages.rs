@@ -111,7 +111,7 @@ fn c_programs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
 
 /// The cases that need packages which no wheel has.
 fn rclcpp(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    cases::chosen(&built.prefix, built.plugin()?, built.shoal()?, "rclcpp,message_filters")
+    cases::chosen(built, &built.prefix, built.plugin()?, cases::WITH_RCLCPP)
 }
 
 fn packages(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
@@ -134,12 +134,7 @@ fn kilted(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     }
     let (kilted, plugin) = (built.kilted()?, built.kilted_plugin()?);
     let mut jobs = capi::chosen(kilted, plugin, "")?;
-    jobs.extend(cases::chosen(
-        kilted,
-        plugin,
-        built.shoal()?,
-        "smoke,a_filtered_subscription,a_wrong_filter,a_content_filter",
-    )?);
+    jobs.extend(cases::chosen(built, kilted, plugin, "smoke,a_filtered_subscription,a_wrong_filter,a_content_filter")?);
     jobs.extend(cases::pairs(&built.prefix, kilted, built.shoal()?)?);
     jobs.extend(hosts::jobs_with_keys(built)?);
     Ok(jobs)

@@ -30,7 +30,7 @@ pub struct Choice {
     /// Run the stages of --all except the default ones
     #[arg(long, conflicts_with = "all")]
     others: bool,
-    /// Run all tests at full size on optimized programs, and fail if a measurement misses its target. Takes hours
+    /// Run all tests at full size with release builds of the bridges, and fail if a scene misses its target. Takes hours
     #[arg(long)]
     long: bool,
     /// Fail if a test is skipped that .ci/allowed-skips.txt does not list, as .ci/run does

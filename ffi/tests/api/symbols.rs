@@ -30,11 +30,11 @@ fn the_list_is_that_of_the_installed_implementation() {
         eprintln!("skipped: ROS_PREFIX names no ROS to compare with");
         return;
     };
-    let peer = Path::new(&prefix).join("lib/librmw_fastrtps_cpp.so");
-    if !peer.exists() {
-        eprintln!("skipped: {} does not exist", peer.display());
+    let mut peers = std::env::split_paths(&prefix).map(|prefix| prefix.join("lib/librmw_fastrtps_cpp.so"));
+    let Some(peer) = peers.find(|peer| peer.exists()) else {
+        eprintln!("skipped: this ROS 2 has no rmw_fastrtps_cpp");
         return;
-    }
+    };
     let theirs: Vec<_> = defined(&peer).into_iter().filter(|name| name.starts_with("rmw_")).collect();
     assert_eq!(common::of_rmw(), theirs);
 }

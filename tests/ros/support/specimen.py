@@ -11,13 +11,18 @@ from rosidl_parser import definition as idl
 # do with a `byte`.
 SIZES = {"int8": 8, "uint8": 7, "int16": 16, "uint16": 16, "int32": 32, "uint32": 32, "int64": 64, "uint64": 64}
 
+# A robot's ROS 2 has more types than the 256 that one process can take zero-copy, and some cannot be imported.
+PACKAGES = ["action_msgs", "builtin_interfaces", "geometry_msgs", "lifecycle_msgs", "rcl_interfaces", "rmw_dds_common",
+            "rosgraph_msgs", "sensor_msgs", "service_msgs", "std_msgs", "test_msgs", "type_description_interfaces",
+            "unique_identifier_msgs"]
+
 
 def types() -> dict[str, Any]:
-    """Every message type that is installed, by its name."""
+    """Every message type of the PACKAGES, by its name."""
     found = {}
     for prefix in os.environ["AMENT_PREFIX_PATH"].split(":"):
         share = os.path.join(prefix, "share")
-        for package in sorted(os.listdir(share)):
+        for package in PACKAGES:
             folder = os.path.join(share, package, "msg")
             names = sorted(os.listdir(folder)) if os.path.isdir(folder) else []
             for name in (name[:-4] for name in names if name.endswith(".msg")):
