@@ -228,6 +228,10 @@ fn publishing_does_not_allocate_once_warm() {
 
 #[test]
 fn loaned_messages_do_not_allocate_once_warm() {
+    // A fourth loan needs a quarter of the file system free, which the disk that stands in for /dev/shm may not have.
+    if !shoal_test_support::has_ample_shared_memory() {
+        return println!("skipped: /dev/shm has less than 1 GiB");
+    }
     let world = World::new();
     let get = symbol(
         "libstd_msgs__rosidl_typesupport_introspection_c.so",
