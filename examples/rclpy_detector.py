@@ -33,7 +33,9 @@ def main() -> None:
             raise
     node.destroy_subscription(subscription)
     node.destroy_node()
-    rclpy.try_shutdown()
+    # After a signal, a thread of rclpy may shut it down at the same time.
+    with contextlib.suppress(RuntimeError):
+        rclpy.try_shutdown()
 
 
 if __name__ == "__main__":

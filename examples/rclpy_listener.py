@@ -18,7 +18,9 @@ def main() -> None:
         if rclpy.ok():
             raise
     finally:
-        rclpy.try_shutdown()
+        # After a signal, a thread of rclpy may shut it down at the same time.
+        with contextlib.suppress(RuntimeError):
+            rclpy.try_shutdown()
 
 
 if __name__ == "__main__":

@@ -53,7 +53,9 @@ def main():
         if rclpy.ok():
             raise
     node.destroy_node()
-    rclpy.try_shutdown()
+    # After a signal, a thread of rclpy may shut it down at the same time.
+    with contextlib.suppress(RuntimeError):
+        rclpy.try_shutdown()
 
 
 if __name__ == "__main__":
