@@ -3,7 +3,7 @@
 use std::ffi::c_void;
 use std::ptr::{null_mut, NonNull};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::common::{default_profile, soon, string_type, take_error, Text, World};
 use rmw_shoal::sys;
@@ -203,7 +203,6 @@ fn silence_of_a_manual_publisher_is_told_to_both_sides() {
     let profile = sys::rmw_qos_profile_t {
         deadline: time(50),
         liveliness: sys::RMW_QOS_POLICY_LIVELINESS_MANUAL_BY_TOPIC,
-        // Two deadlines and a half, so that it does not matter which clock was read first.
         liveliness_lease_duration: time(125),
         ..default_profile()
     };
@@ -221,11 +220,13 @@ fn silence_of_a_manual_publisher_is_told_to_both_sides() {
     // SAFETY: a handle and a message that live across the call.
     let code = unsafe { sys::rmw_publish(pair.publisher, message.as_ptr(), null_mut()) };
     assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
-    while pair.wait(&mut events, soon()) != [true; 3] {}
+    // The lease starts before the message is written, and the deadline afterwards.
+    let two_deadlines_later = Instant::now() + Duration::from_millis(100);
+    while pair.wait(&mut events, soon()) != [true; 3] || Instant::now() < two_deadlines_later {}
     assert_eq!(counts(&events[0]), (1, 1));
     for event in &events[1..] {
         let (total, change) = counts(event);
-        assert!(total >= 2 && change == total, "{change} of {total}: two deadlines fit into one lease");
+        assert!(total >= 2 && change == total, "{change} of {total}: two deadlines have passed");
     }
     let after: sys::rmw_liveliness_changed_status_t = take(&changed);
     assert_eq!((after.not_alive_count, after.not_alive_count_change), (1, 1));
