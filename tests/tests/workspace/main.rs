@@ -6,4 +6,5 @@ mod crash_table;
 mod documents;
 mod edges;
 mod functions;
+mod ignored;
 mod programs;

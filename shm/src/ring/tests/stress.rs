@@ -1,12 +1,11 @@
 //! A writer that overwrites samples while a reader on another thread reads them.
 
 use super::super::testing::OWNER;
-use super::super::{read, InlineBuf, SlotMeta};
+use super::super::{read, InlineBuf};
 use super::*;
 use crate::hazard::HazardTable;
 use crate::sync::Ordering;
 use shoal_test_support::watchdog;
-use std::time::{Duration, Instant};
 
 const ROOM: usize = 1 << 16;
 const SAMPLES: u64 = 60_000;
@@ -63,33 +62,4 @@ fn a_lapped_reader_gets_whole_samples_or_none() {
             assert_eq!(bench.pool.in_use(), 0);
         });
     }
-}
-
-/// `cargo test -p shoal-shm --release speed_of -- --ignored --nocapture`
-#[test]
-#[ignore = "a measurement, not a test"]
-fn speed_of_publish_and_take_of_64_bytes() {
-    let mut bench: Bench = Bench::on_heap(ROOM, 128, 10);
-    let cell = bench.cell.clone();
-    let hazards = HazardTable::new(&cell.table);
-    let (mut buf, message, batch) = (InlineBuf::new(), body(1, 64), 100_000u32);
-    let mut once = || {
-        let room = bench.writer.reserve(&mut bench.pool, 64).unwrap();
-        let held = &mut |id| cell.held(id, Ordering::Acquire);
-        let meta = SlotMeta::default();
-        let seq = bench.writer.commit(&mut bench.pool, room, meta, &message, &cell.head, &cell.desc, held).unwrap();
-        let hazard = hazards.acquire().unwrap();
-        let len = read(&bench.peer, &cell.desc, OWNER, seq, &hazard, &mut buf, |_, at| at.len()).unwrap();
-        assert_eq!(std::hint::black_box(len), 64);
-    };
-    let mut time = || {
-        let start = Instant::now();
-        for _ in 0..batch {
-            once();
-        }
-        start.elapsed() / batch
-    };
-    let mut times: Vec<Duration> = (0..51).map(|_| time()).collect();
-    times.sort();
-    println!("publish + take of 64 bytes: {:?} (fastest of 51 batches: {:?})", times[25], times[0]);
 }
