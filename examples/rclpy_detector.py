@@ -10,6 +10,8 @@ import shoal
 from sensor_msgs.msg import Image
 
 COUNT = 10
+# Where the spot is in the camera's last image.
+LAST_SPOT = (450, 100)
 
 
 def main() -> None:
@@ -25,8 +27,10 @@ def main() -> None:
 
     subscription = shoal.create_subscription(node, Image, "image", detect, COUNT, fields=["data"])
     try:
-        while len(found) < COUNT:
+        while LAST_SPOT not in found:
             rclpy.spin_once(node)
+        if len(found) < COUNT:
+            print(f"{COUNT - len(found)} images are missing: `shoal why /image` finds the reason", flush=True)
     except Exception:
         # After a signal has shut rclpy down, any of its calls may raise an error.
         if rclpy.ok():
