@@ -222,8 +222,8 @@ fn policy_kind(policy: PolicyKind) -> sys::rmw_qos_policy_kind_t {
         PolicyKind::Reliability => sys::RMW_QOS_POLICY_RELIABILITY,
         PolicyKind::Durability => sys::RMW_QOS_POLICY_DURABILITY,
         PolicyKind::Deadline => sys::RMW_QOS_POLICY_DEADLINE,
-        PolicyKind::Liveliness => sys::RMW_QOS_POLICY_LIVELINESS,
-        PolicyKind::LivelinessLeaseDuration => sys::RMW_QOS_POLICY_LIVELINESS_LEASE_DURATION,
+        // DDS has one policy for both, and rclcpp has no name for a policy of the lease.
+        PolicyKind::Liveliness | PolicyKind::LivelinessLeaseDuration => sys::RMW_QOS_POLICY_LIVELINESS,
     }
 }
 

@@ -72,7 +72,9 @@ fn create(
         Ok(publisher)
     });
     let gid = to_gid(made.as_ref().map_or(Gid::default(), |publisher| publisher.gid()));
-    let (publisher, profile, topic) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(topic)?);
+    // A journal in the configuration file changes the durability.
+    let profile = qos::to_profile(made.as_ref().map_or(&qos, |publisher| publisher.qos()));
+    let (publisher, topic) = (node.node.add_new_sibling(made)?, names::to_c(topic)?);
     let type_support = type_support_at;
     let made = PublisherData {
         publisher,

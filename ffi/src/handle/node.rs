@@ -1,6 +1,7 @@
 //! `rmw_node_t`.
 
-use std::ffi::CString;
+use std::ffi::{CStr, CString};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 use shoal_rmw::Node;
@@ -10,6 +11,10 @@ use super::entity::{Entities, Entity};
 use super::guard_condition::{OwnedGuard, Owner};
 use crate::sys;
 
+/// The default name of the node of `ros2 bag record`, and the type of a service that it offers under any name.
+const RECORDER_NAME: &CStr = c"rosbag2_recorder";
+const RECORDER_SERVICE: &str = "rosbag2_interfaces/srv/SplitBagfile";
+
 /// The Rust value that the `data` field of a `rmw_node_t` points to.
 pub struct NodeData {
     /// The node, which its context owns.
@@ -17,6 +22,7 @@ pub struct NodeData {
     name: CString,
     namespace: CString,
     graph_guard: OwnedGuard,
+    is_recorder: AtomicBool,
 }
 
 handle!(sys::rmw_node_t => NodeData, data, "node");
@@ -32,7 +38,8 @@ impl NodeData {
     ) -> *mut sys::rmw_node_t {
         let graph_guard = OwnedGuard::new(node.graph_guard(), entities, Owner::Node, context);
         let node = entities.add(node);
-        let data = NodeData { node, name, namespace, graph_guard };
+        let is_recorder = AtomicBool::new(name.as_c_str() == RECORDER_NAME);
+        let data = NodeData { node, name, namespace, graph_guard, is_recorder };
         expose::<sys::rmw_node_t>(data, |private, data| sys::rmw_node_t {
             implementation_identifier: IDENTIFIER.as_ptr(),
             data: private,
@@ -40,6 +47,16 @@ impl NodeData {
             namespace_: data.namespace.as_ptr(),
             context,
         })
+    }
+
+    /// Notes that the node offers a service of this type.
+    pub fn note_service(&self, type_name: &str) {
+        self.is_recorder.fetch_or(type_name == RECORDER_SERVICE, Ordering::Relaxed);
+    }
+
+    /// Whether this is a recorder of rosbag2.
+    pub fn is_recorder(&self) -> bool {
+        self.is_recorder.load(Ordering::Relaxed)
     }
 
     /// The handle of the graph guard condition, which is valid as long as the node.

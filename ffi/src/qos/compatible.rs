@@ -44,6 +44,8 @@ impl Verdict {
 enum Level {
     Weak,
     Strong,
+    /// The policy adapts to the other side.
+    BestAvailable,
     /// The policy is unknown or a system default; the text says which.
     Open(&'static str),
 }
@@ -91,7 +93,7 @@ pub fn check_compatible(offered: &sys::rmw_qos_profile_t, requested: &sys::rmw_q
 }
 
 fn compare_levels(verdict: &mut Verdict, words: &Phrases, offered: Level, requested: Level) {
-    use Level::{Open, Strong, Weak};
+    use Level::{BestAvailable, Open, Strong, Weak};
     match (offered, requested) {
         (Weak, Strong) => verdict.error(words.too_weak),
         (Open(offer), Open(request)) => {
@@ -100,7 +102,7 @@ fn compare_levels(verdict: &mut Verdict, words: &Phrases, offered: Level, reques
         }
         (Open(offer), Strong) => verdict.warning(&format!("{} {offer}", words.strong_request)),
         (Weak, Open(request)) => verdict.warning(&format!("{} {request}", words.weak_offer)),
-        (Strong, _) | (_, Weak) => {}
+        (Strong | BestAvailable, _) | (_, Weak | BestAvailable) => {}
     }
 }
 
@@ -121,7 +123,7 @@ fn reliability(profile: &sys::rmw_qos_profile_t) -> Level {
         sys::RMW_QOS_POLICY_RELIABILITY_BEST_EFFORT => Level::Weak,
         sys::RMW_QOS_POLICY_RELIABILITY_RELIABLE => Level::Strong,
         sys::RMW_QOS_POLICY_RELIABILITY_SYSTEM_DEFAULT => Level::Open("system_default"),
-        sys::RMW_QOS_POLICY_RELIABILITY_BEST_AVAILABLE => Level::Open("best_available"),
+        sys::RMW_QOS_POLICY_RELIABILITY_BEST_AVAILABLE => Level::BestAvailable,
         _ => Level::Open("unknown"),
     }
 }
@@ -131,7 +133,7 @@ fn durability(profile: &sys::rmw_qos_profile_t) -> Level {
         sys::RMW_QOS_POLICY_DURABILITY_VOLATILE => Level::Weak,
         sys::RMW_QOS_POLICY_DURABILITY_TRANSIENT_LOCAL => Level::Strong,
         sys::RMW_QOS_POLICY_DURABILITY_SYSTEM_DEFAULT => Level::Open("system_default"),
-        sys::RMW_QOS_POLICY_DURABILITY_BEST_AVAILABLE => Level::Open("best_available"),
+        sys::RMW_QOS_POLICY_DURABILITY_BEST_AVAILABLE => Level::BestAvailable,
         _ => Level::Open("unknown"),
     }
 }
@@ -141,7 +143,7 @@ fn liveliness(profile: &sys::rmw_qos_profile_t) -> Level {
         sys::RMW_QOS_POLICY_LIVELINESS_AUTOMATIC => Level::Weak,
         sys::RMW_QOS_POLICY_LIVELINESS_MANUAL_BY_TOPIC => Level::Strong,
         sys::RMW_QOS_POLICY_LIVELINESS_SYSTEM_DEFAULT => Level::Open("system_default"),
-        sys::RMW_QOS_POLICY_LIVELINESS_BEST_AVAILABLE => Level::Open("best_available"),
+        sys::RMW_QOS_POLICY_LIVELINESS_BEST_AVAILABLE => Level::BestAvailable,
         policy if policy == MANUAL_BY_NODE => Level::Strong,
         _ => Level::Open("unknown"),
     }
@@ -206,9 +208,10 @@ mod tests {
         let without = Qos { lease: Qos::default().lease, ..base };
         let reason = "ERROR: Subscription has a liveliness lease duration, but publisher does not;";
         assert_eq!(words(without, base).reasons(), reason);
-        let open =
-            sys::rmw_qos_profile_t { durability: sys::RMW_QOS_POLICY_DURABILITY_BEST_AVAILABLE, ..to_profile(&base) };
-        let reason = "WARNING: Volatile publisher, but subscription is best_available;";
-        assert_eq!(check_compatible(&to_profile(&base), &open).reasons(), reason);
+        let with = |durability| sys::rmw_qos_profile_t { durability, ..to_profile(&base) };
+        let reasons = |durability| check_compatible(&to_profile(&base), &with(durability)).reasons();
+        let reason = "WARNING: Volatile publisher, but subscription is system_default;";
+        assert_eq!(reasons(sys::RMW_QOS_POLICY_DURABILITY_SYSTEM_DEFAULT), reason);
+        assert_eq!(reasons(sys::RMW_QOS_POLICY_DURABILITY_BEST_AVAILABLE), "");
     }
 }

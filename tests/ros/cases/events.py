@@ -78,6 +78,8 @@ def both_sides_of_a_match_and_of_a_mismatch_are_told_in_both_orders(t):
         (QoSPolicyKind.DURABILITY, {}, dict(durability=ros.DurabilityPolicy.TRANSIENT_LOCAL)),
         (QoSPolicyKind.DEADLINE, dict(deadline=Duration(seconds=20)), dict(deadline=Duration(seconds=10))),
         (QoSPolicyKind.LIVELINESS, {}, dict(liveliness=LivelinessPolicy.MANUAL_BY_TOPIC)),
+        (QoSPolicyKind.LIVELINESS, dict(liveliness_lease_duration=Duration(seconds=20)),
+         dict(liveliness_lease_duration=Duration(seconds=10))),
     ]
     for policy, offered, requested in mismatches:
         for reader_first in (True, False):

@@ -227,6 +227,15 @@ def endpoints_show_their_type_hash_gid_and_qos(t):
         t.equal(one, ("talker", name, 1, type_hash(kind), reliability, durability, True), name)
 
 
+@case()
+def only_the_recorder_of_rosbag2_is_told_a_depth_of_zero(t):
+    def depth_seen(me, name):
+        n = ros.start(name)
+        ros.publisher(String, name, ros.qos(7))
+        return [i.qos_profile.depth for i in n.get_publishers_info_by_topic(f"/{name}")]
+    t.equal([t.fork(depth_seen, name).result() for name in ("viewer", "rosbag2_recorder")], [[7], [0]], "the depths")
+
+
 def type_hash(kind):
     """The hash in the installed description of the type (RIHS01_<hex>)."""
     import json

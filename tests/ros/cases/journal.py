@@ -1,4 +1,5 @@
 """Journaled topics from Python: messages that survive their publisher."""
+import ctypes
 import os
 from typing import Any
 
@@ -57,3 +58,22 @@ def a_late_joiner_gets_what_killed_publishers_have_sent_from_disk(t: Any) -> Non
         if first == 1:
             publisher.kill()
     t.equal(t.fork(read, 6).result(), [(number, number) for number in range(1, 7)], "what a late joiner gets")
+
+
+@case()
+def a_publisher_reports_the_durability_that_a_configured_journal_gives_it(t: Any) -> None:
+    plugin_only()
+    config = os.path.join(t.work, "shoal.toml")
+    with open(config, "w") as file:
+        file.write(f'[topics."/{TOPIC}"]\njournal = "{t.work}/journal"\n')
+
+    def durabilities(me: Any) -> list[int]:
+        os.environ["SHOAL_CONFIG"] = config
+        node = ros.start("publisher")
+        actual_qos = ctypes.CDLL("librcl.so").rcl_publisher_get_actual_qos
+        actual_qos.restype = ctypes.POINTER(ctypes.c_int)
+        publishers = [node.create_publisher(Int32, topic, 10) for topic in (TOPIC, "plain")]
+        # The durability follows the history, the depth and the reliability, at byte 20.
+        return [actual_qos(ctypes.c_void_p(publisher.handle.pointer))[5] for publisher in publishers]
+    expected = [QoSDurabilityPolicy.TRANSIENT_LOCAL, QoSDurabilityPolicy.VOLATILE]
+    t.equal(t.fork(durabilities).result(), expected, "with and without a journal")

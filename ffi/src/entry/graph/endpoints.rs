@@ -45,7 +45,15 @@ fn query(
     if held.size != 0 || !held.info_array.is_null() {
         return Err(not_empty(out.shared().name(), held.size));
     }
-    out.write(array(&graph::endpoints(node.node.get()?.context(), kind, topic)?, memory)?)
+    let mut endpoints = graph::endpoints(node.node.get()?.context(), kind, topic)?;
+    if node.is_recorder() {
+        // rosbag2 subscribes with the depth that it finds here, and would lose what exceeds it in a burst. Fast DDS
+        // reports 0, for which rosbag2 keeps all messages.
+        for endpoint in &mut endpoints {
+            endpoint.qos.depth = 0;
+        }
+    }
+    out.write(array(&endpoints, memory)?)
 }
 
 /// Makes an array of the endpoints, which the caller frees.
