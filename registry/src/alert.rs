@@ -48,7 +48,6 @@ impl Registry {
             self.note(Removal::Segment(self.id));
         }
         drop(left);
-        self.removals.keys.log();
         while let Some(removal) = self.removals.next_to_log() {
             log::warn!("{}: {}", self.dir.path().display(), removal.warning(self.id));
         }

@@ -23,11 +23,13 @@ pub enum Capability {
     Keys = 5,
     /// The context's entry has the version of its release.
     Version = 6,
+    /// The context's readers count the samples of ended data writers that others have dropped.
+    Dropped = 7,
 }
 
 impl Capability {
     /// The capabilities of this release, each with what a context without it cannot do.
-    pub const RELEASED: [(Capability, &'static str); 7] = [
+    pub const RELEASED: [(Capability, &'static str); 8] = [
         (Capability::LockStep, "take part in lock-step replay"),
         (Capability::MemoryShortage, "give memory back when /dev/shm is short"),
         (Capability::Ages, "report the age of messages"),
@@ -35,6 +37,7 @@ impl Capability {
         (Capability::Losses, "report lost messages"),
         (Capability::Keys, "keep messages by their keys"),
         (Capability::Version, "report its version"),
+        (Capability::Dropped, "let go of ended processes whose messages it has not read"),
     ];
 
     const fn bit(self) -> u32 {

@@ -66,11 +66,19 @@ pub(crate) const FIRST_SAMPLES: u64 = 1 << 27;
 /// A publisher sets this bit before its first sample if it has a [key table](crate::Registry::key_table).
 pub(crate) const KEYED: u64 = 1 << 28;
 
+/// A subscription sets this bit while it has a content filter, and acknowledges the samples that it has filtered.
+/// Publishers then keep the others beyond its depth.
+pub(crate) const FILTER: u64 = 1 << 29;
+
+/// A publisher sets this bit once it has [limited its history](crate::Registry::limit_history).
+pub(crate) const LIMITED: u64 = 1 << 30;
+
 /// The QoS word of a hot cell. From the low bit up: `{reliability:2, durability:2, history:2, liveliness:3,
 /// has_deadline:1, has_lifespan:1, has_lease:1, interest:4, finished:1, asks:1, bounded:1, waits:1, days:1, arrays:2,
-/// journaled:1, remote:1, copy:1, backlog:1, first_samples:1, keyed:1, spare:3, depth:32}`.
+/// journaled:1, remote:1, copy:1, backlog:1, first_samples:1, keyed:1, filter:1, limited:1, spare:1,
+/// depth:32}`.
 ///
-/// The fields from `interest` to `first_samples` are not part of the QoS profile. The owner sets `remote` when it
+/// The fields from `interest` to `limited` are not part of the QoS profile. The owner sets `remote` when it
 /// registers the endpoint, and the other fields later.
 #[derive(Copy, Clone, Eq, PartialEq, Hash, Debug)]
 pub struct HotQos(pub(crate) u64);
@@ -183,6 +191,11 @@ impl HotQos {
     /// Whether the publisher has a [key table](crate::Registry::key_table).
     pub fn is_keyed(self) -> bool {
         self.0 & KEYED != 0
+    }
+
+    /// Whether publishers keep the samples that this subscription has not filtered yet, whatever its depth.
+    pub fn has_filter(self) -> bool {
+        self.0 & FILTER != 0
     }
 
     /// Whether the publisher's messages are in a journal on disk, too.

@@ -18,6 +18,7 @@
 //! - `version`: the release that a context runs on
 //! - `intake`: how many samples a subscription took and missed
 //! - [`qos`]: QoS profiles, and the rules by which they match
+//! - `retention`: which samples are promised, and which are wanted
 //! - `ident`: kinds, slot ids, and what an entity registers
 //! - `clock`: one monotonic clock for all time namespaces
 //! - `error`: why joining or claiming failed
@@ -53,6 +54,7 @@
 //! - `slots`: claiming, publishing, closing and withdrawing this context's slots
 //! - `ending`: how a publisher's stream ended
 //! - `linger`: whether a deleted data writer must keep its samples
+//! - `ended`: the budget of all data writers that do
 //! - `lock_step`: the turn cells and the player's lock of a lock-step run
 //! - `member`: naming the consumers of work queues
 //! - `alert`: noticing that files were removed
@@ -71,7 +73,7 @@ mod clock;
 mod counters;
 mod deserted;
 mod distribution;
-mod dropped_keys;
+mod ended;
 mod ending;
 mod error;
 mod evictors;
@@ -100,6 +102,7 @@ mod reap;
 mod registry;
 mod removals;
 mod requests;
+mod retention;
 mod search;
 mod shortage;
 mod slots;
@@ -125,7 +128,7 @@ pub use ident::{gid, Kind, Registration, SlotId};
 pub use identity::{Gid, TypeHash};
 pub use intake::Intake;
 pub use interest::Interest;
-pub use layout::{Gone, HotCell, Record, SlotState};
+pub use layout::{Dropped, Gone, HotCell, Notice, Record, SlotState};
 pub use lock_step::{PlayerLock, RunView};
 pub use newcomers::NEWCOMERS;
 pub use observe::{has_survivors, layout_version, ContextLife, ContextView, ObserveError, Observer};
@@ -134,6 +137,7 @@ pub use qos::{
     qos_compatible, Durability, History, Liveliness, PolicyKind, Qos, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH,
 };
 pub use registry::Registry;
+pub use retention::{retention, Carries, ReaderFacts, Retention, WriterFacts};
 pub use shortage::Unread;
 pub use snapshot::{Detail, Usage};
 pub use version::Version;

@@ -4,11 +4,12 @@
 use crate::clock::use_host_clock;
 use crate::error::JoinError;
 use crate::ident::SlotId;
-use crate::layout::{ContextState, MAX_CONTEXTS, MAX_NAME};
+use crate::layout::{ContextState, CONTEXT_BATCH, MAX_CONTEXTS, MAX_NAME};
 use crate::presence::{self, Arrival, JoinOptions};
 use crate::registry::Registry;
 use shoal_shm::crash_point;
 use shoal_shm::lock::fork_generation;
+use shoal_shm::segment::CreateError;
 use std::sync::Arc;
 
 impl Registry {
@@ -23,17 +24,25 @@ impl Registry {
         use_host_clock();
         let fork = fork_generation();
         let mut registry = Registry::without_entry(presence::enter(o)?, fork);
-        if !registry.take_entry(&o.enclave)? {
+        let mut entered = registry.take_entry(&o.enclave);
+        if is_full(&entered) {
             // The table may be full of dead contexts that no process has noticed yet: reap them, then try again.
             registry.sweep_now();
-            if !registry.take_entry(&o.enclave)? {
-                let path = registry.dir.path().to_owned();
-                return Err(JoinError::ContextsFull { path, limit: MAX_CONTEXTS });
-            }
+            entered = registry.take_entry(&o.enclave);
+        }
+        while is_full(&entered) && registry.drop_half_of_ended() {
+            entered = registry.take_entry(&o.enclave);
+        }
+        if !entered? {
+            return Err(JoinError::ContextsFull { path: registry.dir.path().to_owned(), limit: MAX_CONTEXTS });
         }
         // Each joining context reaps dead contexts, so that they do not accumulate in a domain where no process queries
-        // the graph.
-        registry.sweep();
+        // the graph. The next entry may need a new block of the registry, which never shrinks.
+        if (usize::from(registry.index) + 1) % CONTEXT_BATCH == 0 {
+            registry.sweep_now();
+        } else {
+            registry.sweep();
+        }
         if registry.arrival == Arrival::Beside {
             registry.report_survivors();
         } else {
@@ -99,8 +108,6 @@ impl Registry {
         crash_point!("registry.leave.slots");
         self.unwatch(usize::from(self.index));
         presence::leave(&self.dir, &self.lock, &self.beacon);
-        drop(left);
-        self.removals.keys.log();
         unneeded
     }
 
@@ -127,6 +134,11 @@ impl Registry {
         self.finish_all(&slots);
         kept
     }
+}
+
+/// Whether a context has got no entry, because the table or the file system is full.
+fn is_full(entered: &Result<bool, JoinError>) -> bool {
+    matches!(entered, Ok(false) | Err(JoinError::Create(CreateError::NoSpace { .. })))
 }
 
 impl Drop for Registry {

@@ -1,17 +1,16 @@
 //! Whether a data writer that was deleted, or whose process died, must keep its samples for readers that are behind.
 
-use crate::dropped_keys::KEYED_KEPT;
+use crate::capability::Capability;
 use crate::find::Found;
 use crate::hash::TopicHash;
-use crate::hot_qos::HotQos;
 use crate::ident::{Kind, SlotId};
-use crate::interest::Interest;
-use crate::layout::{HotCell, SlotState, Word};
-use crate::qos::{qos_compatible, Durability, History, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH};
+use crate::layout::{Dropped, HotCell, Notice, SlotState, Word};
+use crate::qos::qos_compatible;
 use crate::registry::Registry;
+use crate::retention::{retention, Carries, ReaderFacts, WriterFacts};
 use crate::search::Search;
-use shoal_shm::sync::{fence, Ordering};
-use shoal_shm::unread;
+use shoal_shm::sync::{fence, AtomicU64, Ordering};
+use shoal_shm::{ring, unread};
 
 impl Registry {
     /// Whether nobody needs the samples of this data writer any more: every matched reader has read them or is gone.
@@ -38,61 +37,109 @@ impl Registry {
     /// Like [`is_drained`](Self::is_drained), for a slot whose directory word (state, kind and topic hash) the caller
     /// has just read.
     pub(crate) fn is_unwanted(&self, search: &Search, index: u32, word: Word) -> bool {
-        let Some(reader) = word.kind().and_then(Kind::lingers_for) else { return true };
         let Some(hot) = self.map.hot(index) else { return true };
-        // The readers of a bridge's proxy publisher also have to read how many messages it has lost.
-        let record = self.map.record(index).filter(|_| hot.qos().is_remote());
-        let has_losses = record.is_some_and(|it| it.lost_on_the_way() > 0 || it.lost_history() > 0);
-        let (samples, ended) = (hot.has_samples() || has_losses, self.has_ended(word, hot));
-        if !samples && !ended {
-            return true;
-        }
-        let is_publisher = reader == Kind::Subscription;
-        if samples && is_publisher && self.is_newcomer(search, index) && self.may_wait_for_recorder(index) {
+        if self.awaits_recorder(search, index, word, hot) {
             return false;
         }
-        let offered = hot.qos();
-        let bit = unread::class_of(index);
-        let me = SlotId { index, incarnation: word.incarnation() };
-        // The largest history depth among the readers that are behind. 0 if no reader is behind.
-        let mut deepest = 0;
-        self.for_each_reader(search, reader, word.topic(), hot, &mut |f| {
-            if reader == Kind::Subscription && !may_match(offered, f.hot.qos()) {
-                return;
-            }
-            let told = ended && wants_endings(f.hot);
-            let least = if told { ENDINGS_KEPT } else { 1 };
-            let unread = !unread::is_drained(f.hot.pending(), f.hot.draining(), bit);
-            if unread && (samples || told) && self.do_match((me, hot), f) {
-                deepest = deepest.max(kept_for(reader, f.hot.qos())).max(least);
+        let carries = if word.kind() == Some(Kind::Publisher) { Carries::Messages } else { Carries::Calls };
+        let writer = WriterFacts { carries, history: 0, backlog: 0, is_lossless: false, has_ended: true };
+        let mut wanted = 0;
+        self.for_each_behind(search, index, word, &mut |reader| {
+            let reader = ReaderFacts::of(reader.hot.qos(), u64::MAX);
+            let endings = if reader.reads_streams && self.has_ended(word, hot) { ENDINGS_KEPT } else { 0 };
+            wanted = wanted.max(retention(&writer, &reader).wanted).max(endings);
+        });
+        // A newer publisher replaces nothing if it has other keys.
+        wanted == 0 || (!hot.qos().is_keyed() && self.successors(search, index, word, hot) as u64 >= wanted)
+    }
+
+    /// Whether a recorder may still have to subscribe to this data writer.
+    fn awaits_recorder(&self, search: &Search, index: u32, word: Word, hot: &HotCell) -> bool {
+        word.kind() == Some(Kind::Publisher) && self.has_news(index, hot) && self.is_newcomer(search, index)
+    }
+
+    /// Whether a data writer has samples, or is a bridge's proxy whose readers have to read how many it has lost.
+    fn has_news(&self, index: u32, hot: &HotCell) -> bool {
+        let record = self.map.record(index).filter(|_| hot.qos().is_remote());
+        hot.has_samples() || record.is_some_and(|it| it.lost_on_the_way() > 0 || it.lost_history() > 0)
+    }
+
+    /// Calls `f` for each matched reader that may not have read this data writer to its end.
+    fn for_each_behind(&self, search: &Search, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
+        let (Some(kind), Some(hot)) = (word.kind().and_then(Kind::lingers_for), self.map.hot(index)) else { return };
+        let (has_news, has_ended) = (self.has_news(index, hot), self.has_ended(word, hot));
+        if !has_news && !has_ended {
+            return;
+        }
+        let writer = SlotId { index, incarnation: word.incarnation() };
+        self.for_each_reader(search, kind, word.topic(), hot, &mut |reader| {
+            let is_behind = !unread::is_drained(reader.hot.pending(), reader.hot.draining(), unread::class_of(index));
+            let is_later = || self.dropped_for(reader).is_some_and(|words| words.ignores(self.closing_order(index)));
+            if is_behind
+                && (has_news || wants_endings(reader.hot))
+                && !is_later()
+                && self.do_match((writer, hot), reader)
+            {
+                f(reader);
             }
         });
-        if deepest == 0 {
-            return true;
-        }
-        let least = if offered.is_keyed() { KEYED_KEPT } else { 0 };
-        let is_surplus = self.successors(search, index, word, hot) >= deepest.max(least) as usize;
-        if is_surplus && samples && offered.is_keyed() {
-            self.note_dropped_keys(me);
-        }
-        is_surplus
     }
 
-    #[cold]
-    fn note_dropped_keys(&self, publisher: SlotId) {
-        if let Some(detail) = self.detail(publisher) {
-            self.removals.keys.note(detail.name);
-            // The next `heed_alert` logs it.
-            self.removals.seen.store(u64::MAX, Ordering::Relaxed);
+    /// Where a reader finds the data writers that were dropped. `None` for a reader of an older release.
+    fn dropped_for(&self, reader: &Found<'_>) -> Option<Dropped<'_>> {
+        let capabilities = self.capabilities_of(reader.hot.owner().0, reader.hot.ctx_id());
+        self.map.dropped(reader.slot.index).filter(|_| capabilities.has(Capability::Dropped))
+    }
+
+    /// Whether all readers that are behind a closed data writer would count its samples as lost.
+    pub(crate) fn may_drop(&self, search: &Search, index: u32) -> bool {
+        let Some(word) = self.word(index) else { return false };
+        let mut may_drop = true;
+        self.for_each_behind(search, index, word, &mut |reader| may_drop &= self.dropped_for(reader).is_some());
+        may_drop
+    }
+
+    /// Tells the readers that are behind a closed data writer what they lose. The caller then frees the slot. The
+    /// readers have the data writer's mark, so they check it without a wake-up.
+    pub(crate) fn report_dropped(&self, search: &Search, index: u32) {
+        let (Some(word), Some(hot)) = (self.word(index), self.map.hot(index)) else { return };
+        let writer = SlotId { index, incarnation: word.incarnation() };
+        // Only a client knows how many responses it expects.
+        let head = if word.kind() == Some(Kind::Service) { 1 } else { ring::newest(hot.head()) };
+        let mut report = |reader: &Found<'_>| {
+            if let Some(words) = self.dropped_for(reader) {
+                words.report(writer, self.creation_time(index), head);
+            }
+        };
+        self.for_each_behind(search, index, word, &mut report);
+        if self.awaits_recorder(search, index, word, hot) {
+            self.for_each_recorder(&mut report);
         }
     }
 
-    /// Records when a data writer of this context sent its newest sample, in ns of CLOCK_MONOTONIC. Peers read this only
-    /// after they have seen the slot CLOSED, so it needs no ordering of its own.
+    /// The words in which a reader of this context finds the data writers that were dropped.
+    pub fn dropped(&self, own: SlotId) -> Option<Dropped<'_>> {
+        self.map.dropped(own.index)
+    }
+
+    /// How many samples a reader of this context has lost with dropped data writers since the last call. `unread`
+    /// returns that number for a data writer that the reader may know.
+    pub fn take_dropped(&self, own: SlotId, mut unread: impl FnMut(Notice) -> u64) -> u64 {
+        // ORDERING(registry.ended): the reader has loaded the state of the slot that is gone; pairs with `report`.
+        let is_gone = |notice: Notice| {
+            let (index, word) = (notice.index(), self.word(notice.index()));
+            !word.is_some_and(|word| {
+                word.is_readable() && notice.is_of(SlotId { index, incarnation: word.incarnation() })
+            })
+        };
+        self.dropped(own).map_or(0, |words| words.take(|notice| is_gone(notice).then(|| unread(notice))))
+    }
+
+    /// Records when a data writer of this context sent its newest sample, in ns of CLOCK_MONOTONIC.
     #[inline]
     pub fn note_sent(&self, s: SlotId, sent_at: u64) {
         if let Some(time) = self.map.last_sent(s.index) {
-            time.store(sent_at, Ordering::Relaxed);
+            store_sent(time, sent_at);
         }
     }
 
@@ -155,26 +202,16 @@ impl Registry {
 }
 
 /// How many ended publishers of a topic are kept for a reader that watches for ends of streams but does not take them.
-const ENDINGS_KEPT: u32 = 64;
+const ENDINGS_KEPT: u64 = 64;
 
 /// Whether a reader wants to know how the streams of its publishers end.
 fn wants_endings(reader: &HotCell) -> bool {
-    reader.qos().interest().meets(Interest::ENDINGS)
+    ReaderFacts::of(reader.qos(), 0).reads_streams
 }
 
-/// How many unread samples a reader keeps.
-fn kept_for(reader: Kind, requested: HotQos) -> u32 {
-    match (reader, requested.history()) {
-        (Kind::Client, _) => SERVICE_DEPTH,
-        (_, History::KeepAll) => KEEP_ALL_DEPTH,
-        (_, History::KeepLast) => requested.depth(),
-    }
-}
-
-/// Whether two QoS profiles may be compatible, judging only by the policies that are packed into `HotQos`.
-fn may_match(offered: HotQos, requested: HotQos) -> bool {
-    let reliable = offered.reliability() == Reliability::Reliable || requested.reliability() != Reliability::Reliable;
-    let latched =
-        offered.durability() == Durability::TransientLocal || requested.durability() != Durability::TransientLocal;
-    reliable && latched
+/// Stores when a data writer sent its newest sample.
+#[inline]
+pub(crate) fn store_sent(word: &AtomicU64, sent_at: u64) {
+    // ORDERING(registry.ended): before the Release that makes the slot CLOSED; pairs with `load_sent`.
+    word.store(sent_at, Ordering::Relaxed);
 }

@@ -7,29 +7,24 @@
 //!
 //! If the publisher dies before its mark, it has no sample. If the recorder dies, its slot no longer counts.
 
+use crate::find::Found;
 use crate::hash::TopicHash;
 use crate::ident::{Kind, SlotId};
-use crate::layout::{HotCell, SlotState, MAX_CONTEXTS, MAX_SLOTS};
+use crate::layout::SlotState;
 use crate::registry::Registry;
 use crate::snapshot::Detail;
-use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Ordering;
 use shoal_shm::unread;
-use std::time::Duration;
 
 /// The name of the slot at which new publishers announce themselves to a recorder. It is no valid ROS name.
 pub const NEWCOMERS: &str = "*recorders/new";
-
-/// How long an ended publisher waits for a recorder in a registry that is more than half full. A stopped recorder must
-/// not use up the registry.
-const PATIENCE_WHEN_CROWDED: Duration = Duration::from_secs(5);
 
 impl Registry {
     /// Announces a new publisher of this context to the recorders of these contexts.
     pub fn announce_to_recorders(&self, publisher: SlotId, recorders: &[u64]) {
         self.for_each_recorder(&mut |recorder| {
-            if recorders.contains(&recorder.ctx_id()) {
-                unread::mark_after_commit(recorder.pending(), unread::class_of(publisher.index));
+            if recorders.contains(&recorder.hot.ctx_id()) {
+                unread::mark_after_commit(recorder.hot.pending(), unread::class_of(publisher.index));
             }
         });
     }
@@ -39,7 +34,7 @@ impl Registry {
         let mut classes = 0;
         self.for_each_recorder(&mut |recorder| {
             for bit in (0..64).map(unread::class_of) {
-                if !unread::is_drained(recorder.pending(), recorder.draining(), bit) {
+                if !unread::is_drained(recorder.hot.pending(), recorder.hot.draining(), bit) {
                     classes |= bit;
                 }
             }
@@ -47,23 +42,16 @@ impl Registry {
         classes
     }
 
-    fn for_each_recorder(&self, f: &mut dyn FnMut(&HotCell)) {
+    pub(crate) fn for_each_recorder(&self, f: &mut dyn FnMut(&Found<'_>)) {
         let name = TopicHash::of(NEWCOMERS);
         if self.map.readers_gen(name).load(Ordering::Relaxed) == 0 {
             return;
         }
         self.for_each_matching(&[Kind::Subscription], name, 0, &mut |found| {
             if self.has_owner(&found) {
-                f(found.hot);
+                f(&found);
             }
         });
-    }
-
-    /// Whether the ended publisher in this slot may go on waiting for a recorder.
-    pub(crate) fn may_wait_for_recorder(&self, index: u32) -> bool {
-        let has_room = self.map.slots() <= MAX_SLOTS / 2 && self.map.header().contexts_high() <= MAX_CONTEXTS / 2;
-        let age = Deadline::now().nanos().saturating_sub(self.creation_time(index));
-        has_room || Duration::from_nanos(age) < PATIENCE_WHEN_CROWDED
     }
 
     /// When the entity in a slot was created, in ns of CLOCK_MONOTONIC.

@@ -15,18 +15,22 @@
 //!    mark as a leaver (a context that has announced that it leaves).
 //! 4. If no slot is left, empty and unlink the segment files, and free the entry, with the next incarnation. Otherwise
 //!    the reaper may [evict](Unread::Evict) the samples of the slots that stay.
+//!
+//! A context that stays is marked as *reaped*. Later sweeps check all reaped contexts in one search, without a lock, and
+//! repeat the steps only for those with a slot that is no longer wanted, or that exceeds the budget (see `ended`).
 
 use crate::bitmap;
 use crate::hot_qos::FLAG_REMOTE;
-use crate::ident::Kind;
+use crate::ident::{Kind, SlotId};
 use crate::layout::{ContextEntry, ContextState, SlotState, Word};
 use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::registry::Registry;
 use crate::search::Search;
-use crate::shortage::Unread;
+use crate::shortage::{Unread, SMALL_FILES};
 use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Ordering;
+use std::collections::HashSet;
 
 /// The least time between two *sweeps* (checks for dead contexts) of a domain by any of its processes, in milliseconds.
 const SWEEP_INTERVAL: u64 = 100;
@@ -67,13 +71,28 @@ impl Registry {
         if self.is_forked() {
             return;
         }
-        self.find_and_reap(unread);
+        self.find_and_reap(unread, usize::MAX);
         // Check only after releasing our locks: the logger may wait for a thread that is leaving the domain.
         self.check_files();
     }
 
-    /// Finds and reaps dead contexts.
-    fn find_and_reap(&self, unread: Unread) {
+    /// Drops the older half of the ended processes, to make room for a new one. Returns whether that freed any.
+    pub fn drop_half_of_ended(&self) -> bool {
+        let before = self.reaped().len();
+        if before > 0 && !self.is_forked() {
+            self.find_and_reap(Unread::Keep, before / 2);
+        }
+        self.reaped().len() < before
+    }
+
+    /// The reaped contexts, each with the bytes of its files.
+    fn reaped(&self) -> Vec<(usize, u64)> {
+        let taken = bitmap::members(self.map.header().taken()).map(usize::from);
+        taken.filter_map(|index| Some((index, self.map.context(index)?.reaped_bytes()?))).collect()
+    }
+
+    /// Finds and reaps dead contexts, of which at most `max_kept` stay.
+    fn find_and_reap(&self, unread: Unread, max_kept: usize) {
         // Hold the lock throughout, so that this context does not leave in the middle.
         let left = self.left.read();
         if *left {
@@ -82,13 +101,42 @@ impl Registry {
         let _one = self.reaping.lock();
         let mut probe = LivenessProbe::new(&self.dir, &self.lock);
         // Ask the kernel first, so that nothing of a live context is touched.
-        let is_suspect = |i: &usize| *i != usize::from(self.index) && !probe.is_alive(*i);
+        let is_reaped = |i: usize| self.map.context(i).is_some_and(|entry| entry.reaped_bytes().is_some());
+        let is_suspect = |i: &usize| *i != usize::from(self.index) && !is_reaped(*i) && !probe.is_alive(*i);
         let suspects: Vec<usize> =
             bitmap::members(self.map.header().taken()).map(usize::from).filter(is_suspect).collect();
         // Mark all dead contexts before reaping the first one (step 1).
         let dead: Vec<usize> = suspects.into_iter().filter(|&i| self.mark_if_dead(i)).collect();
         for i in dead {
-            self.reap(i, unread);
+            self.reap(i, Unread::Keep, &[]);
+        }
+        self.review_reaped(unread, max_kept);
+    }
+
+    /// Reaps again those reaped contexts of which something can go.
+    fn review_reaped(&self, unread: Unread, max_kept: usize) {
+        let reaped = self.reaped();
+        if reaped.is_empty() {
+            return;
+        }
+        let ended = self.ended();
+        let search = self.search_for(ended.len());
+        let is_wanted =
+            |slot: SlotId| self.word(slot.index).is_some_and(|it| !self.is_unwanted(&search, slot.index, it));
+        let (wanted, unwanted): (Vec<_>, Vec<_>) = ended.into_iter().partition(|writer| is_wanted(writer.slot));
+        let mut staying: HashSet<usize> = wanted.iter().map(|writer| writer.context.into()).collect();
+        let mut budget = self.budget_of_ended();
+        budget.contexts = budget.contexts.min(max_kept);
+        let mut excess = budget.excess(wanted);
+        excess.retain(|writer| self.may_drop(&search, writer.slot.index));
+        for writer in unwanted.iter().chain(&excess) {
+            staying.remove(&writer.context.into());
+        }
+        let excess: Vec<SlotId> = excess.iter().map(|writer| writer.slot).collect();
+        for (index, bytes) in reaped {
+            if !staying.contains(&index) || (unread == Unread::Evict && bytes > SMALL_FILES) {
+                self.reap(index, unread, &excess);
+            }
         }
     }
 
@@ -115,31 +163,35 @@ impl Registry {
         }
     }
 
-    /// Reaps one context that is marked DEAD (steps 2 to 4).
-    fn reap(&self, index: usize, unread: Unread) {
+    /// Reaps one context that is marked DEAD (steps 2 to 4). Its slots among `excess` are dropped.
+    fn reap(&self, index: usize, unread: Unread, excess: &[SlotId]) {
         let Ok(Some(_held)) = LivenessLock::try_take(&self.dir, &self.lock, index) else { return };
         let Some(entry) = self.map.context(index) else { return };
         let word = entry.word();
         if word.state() != Some(ContextState::Dead) {
             return;
         }
+        entry.set_reaped_bytes(None);
         self.unwatch(index);
         entry.clear_hazards();
         crash_point!("registry.reap.cleared");
-        let kept = self.reap_slots(index, &entry);
+        let kept = self.reap_slots(index, &entry, excess);
         self.clear_leaver(index);
         if kept.is_empty() {
             if self.unlink_files_of(index as u16, entry.id()) {
                 crash_point!("registry.reap.unlinked");
                 self.free_entry(&entry, index, word.incarnation());
             }
-        } else if unread == Unread::Evict {
+            return;
+        }
+        if unread == Unread::Evict {
             self.evict_samples_of(index as u16, entry.id(), &kept);
         }
+        entry.set_reaped_bytes(Some(self.bytes_of_context(entry.id())));
     }
 
     /// Frees or closes the slots of a dead context (step 3). Returns the indices of the slots that stay closed.
-    fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>) -> Vec<u32> {
+    fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>, excess: &[SlotId]) -> Vec<u32> {
         let id = entry.id();
         let was_killed = !self.leavers().any(|leaver| usize::from(leaver) == ctx);
         let mut slots = Vec::new();
@@ -157,7 +209,8 @@ impl Registry {
         }
         let search = self.search_for(slots.len());
         for (index, word) in &mut slots {
-            *word = self.reap_slot(&search, *index, *word, was_killed);
+            let is_excess = excess.contains(&SlotId { index: *index, incarnation: word.incarnation() });
+            *word = self.reap_slot(&search, *index, *word, was_killed, is_excess);
         }
         let stays = |word: Word| word.state() == Some(SlotState::Closed);
         let kept = slots.iter().filter(|(_, word)| stays(*word)).map(|(index, _)| *index).collect();
@@ -169,7 +222,7 @@ impl Registry {
     }
 
     /// Makes one slot of a dead context CLOSED if it stays, and otherwise DYING. Returns its new word.
-    fn reap_slot(&self, search: &Search, index: u32, word: Word, was_killed: bool) -> Word {
+    fn reap_slot(&self, search: &Search, index: u32, word: Word, was_killed: bool, is_excess: bool) -> Word {
         match word.state() {
             Some(SlotState::Dying) => return word,
             Some(SlotState::Closed) => {}
@@ -180,7 +233,11 @@ impl Registry {
                 self.mark_for(search, index, word);
             }
         }
-        if self.is_unwanted(search, index, word) {
+        let is_unwanted = self.is_unwanted(search, index, word);
+        if is_excess && !is_unwanted {
+            self.report_dropped(search, index);
+        }
+        if is_unwanted || is_excess {
             let dying = word.with_state(SlotState::Dying);
             self.set_word(index, dying);
             return dying;

@@ -1,6 +1,5 @@
 //! What a context has found out about removed files of its domain, and what it logs about them.
 
-use crate::dropped_keys::DroppedKeys;
 use parking_lot::Mutex;
 use shoal_shm::segment::REMOVED;
 use shoal_shm::sync::AtomicU64;
@@ -62,7 +61,6 @@ impl Removal {
 pub(crate) struct Removals {
     /// The value of the header's alert word at the last check.
     pub(crate) seen: AtomicU64,
-    pub(crate) keys: DroppedKeys,
     /// Each finding, and whether it was logged.
     found: Mutex<BTreeMap<Removal, bool>>,
 }

@@ -5,7 +5,7 @@
 //! topic.
 
 use crate::ask::ask;
-use crate::hot_qos::{ArrayUse, ARRAYS, ASKS, BOUNDED, INTEREST, JOURNALED, KEYED, WAITS};
+use crate::hot_qos::{ArrayUse, ARRAYS, ASKS, BOUNDED, FILTER, INTEREST, JOURNALED, KEYED, WAITS};
 use crate::ident::SlotId;
 use crate::interest::Interest;
 use crate::layout::HotCell;
@@ -73,6 +73,26 @@ impl Registry {
         hot.set_depth(samples);
         // ORDERING(registry.generation): Release; as in `announce`. The graph is the same, so nobody is woken.
         self.map.readers_gen(word.topic()).fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Makes the topic's publishers keep the samples that a subscription of this context has not acknowledged, beyond
+    /// its depth, or ends that.
+    pub fn set_has_filter(&self, s: SlotId, has_filter: bool) {
+        if let Some(shown) = self.hot(s.index).map(HotCell::qos).filter(|shown| shown.has_filter() != has_filter) {
+            self.set_flag(s, FILTER, has_filter);
+            self.set_kept_depth(s, shown.depth());
+        }
+    }
+
+    /// Sets or clears a bit in the QoS word of a slot of this context.
+    pub(crate) fn set_flag(&self, s: SlotId, bit: u64, is_set: bool) {
+        self.with_own(s, |hot| {
+            if is_set {
+                hot.flags().fetch_or(bit, Ordering::Relaxed);
+            } else {
+                hot.flags().fetch_and(!bit, Ordering::Relaxed);
+            }
+        });
     }
 
     /// Like [`set_kept_depth`](Self::set_kept_depth), and the data writers keep at most that many, also for a

@@ -10,7 +10,7 @@ use crate::ident::{Kind, Side, SlotId};
 use crate::layout::{HotCell, SlotState, Word};
 use crate::qos::Qos;
 use crate::registry::Registry;
-use shoal_shm::sync::{fence, Ordering};
+use shoal_shm::sync::{fence, AtomicU64, Ordering};
 use shoal_shm::unread;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -51,6 +51,12 @@ pub(crate) struct Index {
 
 fn key(topic: TopicHash, kind: Kind) -> Key {
     (topic.0, kind as u8)
+}
+
+/// Loads when a data writer sent its newest sample. The caller has found the data writer CLOSED.
+pub(crate) fn load_sent(word: &AtomicU64) -> u64 {
+    // ORDERING(registry.ended): after the Acquire load of the slot's state; pairs with `store_sent`.
+    word.load(Ordering::Relaxed)
 }
 
 impl Registry {
@@ -155,7 +161,7 @@ impl Registry {
             return Rank { group: hot.match_key(), last_sent: 0, closed_at };
         }
         // An older release leaves the time of the slot's previous owner, which is before the slot was filled again.
-        let last_sent = self.map.last_sent(slot.index).map(|time| time.load(Ordering::Relaxed));
+        let last_sent = self.map.last_sent(slot.index).map(load_sent);
         let last_sent = last_sent.filter(|time| *time >= self.creation_time(slot.index));
         let offered = self.profile(slot, hot).map(|qos| Qos { depth: 0, ..qos });
         let mut group = DefaultHasher::new();
@@ -164,7 +170,7 @@ impl Registry {
     }
 
     /// The `closed_at` stamp of a CLOSED slot. A slot that has no stamp yet counts as the newest.
-    fn closing_order(&self, slot: u32) -> u64 {
+    pub(crate) fn closing_order(&self, slot: u32) -> u64 {
         match self.map.closed_at(slot).map_or(0, |stamp| stamp.load(Ordering::Relaxed)) {
             0 => u64::MAX,
             stamp => stamp,

@@ -3,15 +3,14 @@
 //! The signals are only hints, and need no memory ordering. A context that sees one late keeps some memory for
 //! one more message.
 
-use crate::hot_qos::{BACKLOG, COPY, FIRST_SAMPLES};
+use crate::hot_qos::{BACKLOG, COPY, FIRST_SAMPLES, LIMITED};
 use crate::ident::{Kind, SlotId};
 use crate::qos::{History, Reliability};
 use crate::registry::Registry;
 use shoal_shm::sync::Ordering;
-use std::os::unix::fs::MetadataExt;
 
 /// A dead context whose files have at most this many bytes keeps its samples, which are its last few short messages.
-const SMALL_FILES: u64 = 64 << 10;
+pub(crate) const SMALL_FILES: u64 = 64 << 10;
 
 /// What happens to the unread samples of a publisher that has closed or died.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
@@ -38,27 +37,29 @@ impl Registry {
     /// Asks the readers of a publisher of this context to copy its samples instead of holding them, or ends that
     /// request.
     pub fn ask_for_copies(&self, s: SlotId, asked: bool) {
-        self.with_own(s, |hot| {
-            if asked {
-                hot.flags().fetch_or(COPY, Ordering::Relaxed);
-            } else {
-                hot.flags().fetch_and(!COPY, Ordering::Relaxed);
-            }
-        });
+        self.set_flag(s, COPY, asked);
     }
 
     /// Tells evictors whether a publisher of this context keeps samples for other computers, and whether it keeps its
     /// first samples for a recorder. Call this before the samples are offered.
     pub fn show_kept(&self, s: SlotId, has_backlog: bool, has_first_samples: bool) {
-        self.with_own(s, |hot| {
-            for (bit, is_set) in [(BACKLOG, has_backlog), (FIRST_SAMPLES, has_first_samples)] {
-                if is_set {
-                    hot.flags().fetch_or(bit, Ordering::Relaxed);
-                } else {
-                    hot.flags().fetch_and(!bit, Ordering::Relaxed);
-                }
-            }
-        });
+        self.set_flag(s, BACKLOG, has_backlog);
+        self.set_flag(s, FIRST_SAMPLES, has_first_samples);
+    }
+
+    /// Tells evictors that a publisher of this context keeps only so many samples for late joiners. An evictor that
+    /// reads an earlier limit keeps a sample longer, or takes one that late joiners then count as lost.
+    pub fn limit_history(&self, s: SlotId, samples: u32) {
+        if let Some(word) = self.map.history(s.index) {
+            self.with_own(s, |_| word.store(samples.into(), Ordering::Relaxed));
+            self.set_flag(s, LIMITED, true);
+        }
+    }
+
+    /// What a publisher has passed to [`limit_history`](Self::limit_history), if anything.
+    pub fn history_limit(&self, s: SlotId) -> Option<u32> {
+        let is_limited = self.map.hot(s.index)?.qos().0 & LIMITED != 0;
+        self.map.history(s.index).filter(|_| is_limited).map(|word| word.load(Ordering::Relaxed) as u32)
     }
 
     /// Whether this is a client, or a publisher whose QoS lets samples be lost: one that is not both reliable and
@@ -76,7 +77,7 @@ impl Registry {
     /// in between, the next eviction repeats these steps.
     pub(crate) fn evict_samples_of(&self, ctx: u16, id: u64, closed: &[u32]) {
         // The publishers of a context share its files, so evicting only some of them would free nothing.
-        if !closed.iter().all(|&index| self.may_lose_samples(index)) || !self.has_large_files(id) {
+        if !closed.iter().all(|&index| self.may_lose_samples(index)) || self.bytes_of_context(id) <= SMALL_FILES {
             return;
         }
         for &index in closed {
@@ -99,11 +100,8 @@ impl Registry {
         }
     }
 
-    /// Whether the files of a context take much memory.
-    fn has_large_files(&self, id: u64) -> bool {
-        let prefix = format!("{id:016x}.");
-        let names = self.dir.names().unwrap_or_default().into_iter().filter(|name| name.starts_with(&prefix));
-        let files = names.filter_map(|name| self.dir.open_to_read(&name).ok()?.metadata().ok());
-        files.map(|file| file.blocks() * 512).sum::<u64>() > SMALL_FILES
+    /// How many bytes the files of a context take.
+    pub(crate) fn bytes_of_context(&self, id: u64) -> u64 {
+        self.dir.bytes_of_files(&format!("{id:016x}."))
     }
 }

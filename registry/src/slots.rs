@@ -184,7 +184,8 @@ impl Registry {
         for (word, value) in self.map.detail(index).unwrap_or(&[]).iter().zip(detail.0) {
             word.store(value, Ordering::Relaxed);
         }
-        for word in self.map.day_words(index).into_iter().flatten() {
+        let dropped = self.map.dropped(index).map_or(&[][..], |dropped| dropped.0);
+        for word in self.map.day_words(index).into_iter().flatten().chain(dropped) {
             word.store(0, Ordering::Relaxed);
         }
         if let Some(record) = self.map.record(index) {

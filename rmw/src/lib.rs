@@ -56,6 +56,7 @@ pub use entities::service::Service;
 pub use entities::subscription::{ReservedGid, Subscription, SubscriptionOptions};
 pub use journal::stored::{JournalFile, JournalMessage, JournalTopic};
 pub use reading::data_reader::bounds::SourceLag;
+pub use reading::data_reader::fate::Fates;
 pub use reading::data_reader::relay::{Peeked, PublisherProgress, Replaced};
 pub use reading::data_reader::streams::StreamEvent;
 pub use reading::data_reader::tapped::Origin;
@@ -67,7 +68,7 @@ pub use reading::send_times::SendTimes;
 pub use shoal_message::{cdr, filter, Encapsulation, Incoming, Key, KeyFields, CDR_LITTLE_ENDIAN};
 pub use shoal_registry::{
     qos_compatible, ArrayUse, Detail, Durability, Ending, Gid, History, Kind, Liveliness, PolicyKind, Qos, Reliability,
-    SlotState, TypeHash,
+    SlotState, TypeHash, KEEP_ALL_DEPTH,
 };
 pub use shoal_shm::background;
 pub use shoal_shm::futex::Deadline;

@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+from rclpy.event_handler import SubscriptionEventCallbacks
 from std_msgs.msg import Int32, UInt8MultiArray
 from support import device, ros, shoal
 from support.case import Suite, Trial, case, scaled
@@ -171,6 +172,37 @@ def an_old_node_gets_the_bytes_of_buffers_on_a_device(t: Trial) -> None:
     imports = int(os.environ["SHOAL_TEST_RELEASE"] not in WITHOUT_DEVICES)
     t.equal((camera("send", 1), new("take"), old("take")), (1, ([1], 1), ([1], imports)), "copies, and both viewers")
     t.equal((camera("send", 2), new("take"), old("take_serialized")), (1 - imports, ([2], 1), 2), "a serialized take")
+
+
+@case(cores=1, shm="64m")
+def ended_processes_beyond_the_budget_stay_for_an_old_subscription_and_count_for_a_new_one(t: Trial) -> None:
+    # The budget of this file system is 102 processes.
+    count = 150
+
+    def idle(me: Me, release: int, topic: str) -> tuple[int, int]:
+        start(release, RELEASES[release])
+        lost: list[int] = []
+        events = SubscriptionEventCallbacks(message_lost=lambda info: lost.append(info.total_count))
+        inbox = ros.Inbox(Int32, topic, ros.qos(1000), event_callbacks=events)
+        me.tell("ready")
+        me.hear()
+        ros.spin_until(lambda: len(inbox.got) + max(lost, default=0) >= count)
+        return len(inbox.got), max(lost, default=0)
+
+    def command(me: Me, number: int) -> None:
+        start(number % 2, "command")
+        for topic in RELEASES.values():
+            ros.numbers(topic)(number)
+
+    old, new = (t.fork(idle, release, topic) for release, topic in RELEASES.items())
+    t.equal([old.expect(), new.expect()], ["ready", "ready"], "the subscriptions")
+    for number in range(count):
+        t.fork(command, number).result()
+    old.tell("take")
+    t.equal(old.result(), (count, 0), "what the old subscription has got and lost")
+    new.tell("take")
+    got, lost = new.result()
+    t.check(got + lost == count and lost > 0, f"the new subscription has got {got} and lost {lost}")
 
 
 def listener(me: Me, release: int) -> None:

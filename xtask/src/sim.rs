@@ -43,8 +43,8 @@ const FAULTS: [[&str; 4]; 2] = [
     [
         "a reaper frees the unread samples of a killed publisher",
         "registry/src/reap.rs",
-        "if self.is_unwanted(search, index, word) {",
-        "if was_killed || self.is_unwanted(search, index, word) {",
+        "if is_unwanted || is_excess {",
+        "if was_killed || is_unwanted || is_excess {",
     ],
 ];
 

@@ -11,6 +11,7 @@
 //!        80..112   enclave, NUL-padded
 //!       112, 113   ctx_id again; the name of the ROS 2 distribution
 //!       114        the version of rmw_shoal
+//!       115        of a reaped context that stays for its readers: low half of ctx_id:32 | KiB of its files:32
 //! ```
 //! Only the process that has locked the context's life byte (a byte of a lock file, see `liveness`) changes the entry:
 //! the context itself, or the process that *reaps* it (cleans up after its death).
@@ -37,6 +38,7 @@ const ENCLAVE_WORDS: usize = if EXHAUSTIVE { 3 } else { 32 };
 const DISTRIBUTION_OWNER: usize = ENCLAVE + ENCLAVE_WORDS;
 const DISTRIBUTION: usize = DISTRIBUTION_OWNER + 1;
 const VERSION: usize = DISTRIBUTION + 1;
+const REAPED: usize = VERSION + 1;
 
 /// The state of a context entry.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
@@ -144,6 +146,20 @@ impl<'a> ContextEntry<'a> {
         } else {
             Version::FIRST
         }
+    }
+
+    /// The bytes in the files of a dead context of which only closed data writers are left. `None` for any other
+    /// context, and while a reaper is at work. The answer only chooses which contexts a reaper locks and checks.
+    pub(crate) fn reaped_bytes(&self) -> Option<u64> {
+        let word = self.0[REAPED].load(Ordering::Relaxed);
+        let is_valid = self.word().state() == Some(ContextState::Dead) && word >> 32 == u64::from(self.id() as u32);
+        (is_valid && word != 0).then_some(u64::from(word as u32) << 10)
+    }
+
+    /// Sets [`reaped_bytes`](Self::reaped_bytes).
+    pub(crate) fn set_reaped_bytes(&self, bytes: Option<u64>) {
+        let word = bytes.map_or(0, |bytes| self.id() << 32 | (bytes >> 10).min(u32::MAX.into()));
+        self.0[REAPED].store(word, Ordering::Relaxed);
     }
 
     /// Fills everything but the state. The caller has set CLAIMED.

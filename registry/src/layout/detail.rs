@@ -11,7 +11,11 @@
 //!        78       flags of the caller that registered the entity
 //!        79       closed at: graph generation when a data writer closed, 0 until then; not part of a copy
 //!        80..88   ends of a publisher's days (`shoal_shm::ending`); not part of a copy
-//!        88..95   the record (`layout::record`); not part of a copy
+//!        88..96   the record (`layout::record`); not part of a copy, like all later words
+//!        96       of a publisher: the descriptor of its key table
+//!        97       of a data writer: when it sent its newest sample
+//!        98       of a publisher with a limited history: how many samples it keeps for late joiners
+//!        98..128  of a reader: the data writers that were dropped (`layout::dropped`)
 //! ```
 
 use super::text::{read_text, write_text};
@@ -29,6 +33,8 @@ pub(crate) const CLOSED_AT: usize = 79;
 pub(crate) const KEY_TABLE: usize = 96;
 /// When a data writer sent its newest sample.
 pub(crate) const LAST_SENT: usize = 97;
+/// How many samples a publisher keeps for late joiners, if it has limited them.
+pub(crate) const HISTORY: usize = 98;
 /// The words that say where a publisher's days (sessions within its stream) ended.
 pub(crate) const DAYS: std::ops::Range<usize> = 80..80 + shoal_shm::ending::WORDS;
 /// Longest name, type name or namespace in bytes.

@@ -3,7 +3,8 @@
 //! sample) and a *detail slot* (names and QoS).
 
 use super::context::ContextEntry;
-use super::detail::{CLOSED_AT, DAYS, KEY_TABLE, LAST_SENT};
+use super::detail::{CLOSED_AT, DAYS, HISTORY, KEY_TABLE, LAST_SENT};
+use super::dropped::{Dropped, DROPPED};
 use super::header::Header;
 use super::hot::HotCell;
 use super::record::Record;
@@ -263,6 +264,16 @@ impl Map {
     #[inline]
     pub(crate) fn last_sent(&self, index: u32) -> Option<&AtomicU64> {
         self.detail(index)?.get(LAST_SENT)
+    }
+
+    /// How many samples a publisher with a limited history keeps for late joiners.
+    pub(crate) fn history(&self, index: u32) -> Option<&AtomicU64> {
+        self.detail(index)?.get(HISTORY)
+    }
+
+    /// The words in which a reader finds the data writers that were dropped.
+    pub(crate) fn dropped(&self, index: u32) -> Option<Dropped<'_>> {
+        self.detail(index)?.get(DROPPED).map(Dropped)
     }
 
     /// The descriptor of a publisher's key table.

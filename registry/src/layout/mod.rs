@@ -11,10 +11,11 @@
 //!
 //! Files, in order of dependency: `sizes` (offsets of all tables), `text` (names in words), `sys` (two system calls),
 //! `word` (the state of a slot), `seqlock` (how a slot is reused while others read it), `header`, `context`, `hot`,
-//! `detail` and `record` (one kind of entry each), `map` (the mapped file, which finds entries by index).
+//! `detail`, `record` and `dropped` (one kind of entry each), `map` (the mapped file, which finds entries by index).
 
 mod context;
 mod detail;
+mod dropped;
 mod header;
 mod hot;
 mod map;
@@ -29,13 +30,14 @@ mod word;
 
 pub(crate) use context::{ContextEntry, ContextState};
 pub(crate) use detail::{pack_detail, DetailWords, MAX_NAME};
+pub use dropped::{Dropped, Notice};
 pub(crate) use header::{Header, Identity};
 pub use hot::HotCell;
 pub(crate) use map::Map;
 pub use record::{Gone, Record};
 pub(crate) use sizes::{
-    COUNTERS, DETAIL_LEN, FILE, HEADER_LEN, HOT_LEN, LAYOUT_VERSION, LOCK, MAX_CONTEXTS, MAX_SLOTS, PRESENCE,
-    REGISTRY_LEN, SLOT_BATCH,
+    CONTEXT_BATCH, COUNTERS, DETAIL_LEN, FILE, HEADER_LEN, HOT_LEN, LAYOUT_VERSION, LOCK, MAX_CONTEXTS, MAX_SLOTS,
+    PRESENCE, REGISTRY_LEN, SLOT_BATCH,
 };
 pub(crate) use sys::{effective_uid, random_u64};
 pub use word::SlotState;

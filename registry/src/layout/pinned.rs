@@ -124,10 +124,11 @@ fn a_context_entry() {
 fn the_capabilities() {
     use Capability::*;
     assert_eq!(
-        [LockStep, MemoryShortage, Ages, ProxyLiveliness, Losses, Keys, Version].map(|capability| capability as u8),
-        [0, 1, 2, 3, 4, 5, 6]
+        [LockStep, MemoryShortage, Ages, ProxyLiveliness, Losses, Keys, Version, Dropped]
+            .map(|capability| capability as u8),
+        [0, 1, 2, 3, 4, 5, 6, 7]
     );
-    assert_eq!(Capabilities::OWN.word(0), 0b111_1111);
+    assert_eq!(Capabilities::OWN.word(0), 0b1111_1111);
 }
 
 #[test]
@@ -185,9 +186,7 @@ fn a_record() {
     record.died(3_000_000);
     record.end(Some(Kind::Publisher), 0);
     record.took(9);
-    for _ in 0..2 {
-        record.rejected();
-    }
+    record.rejected(2);
     record.dropped();
     record.lost(3);
     let age = record.last_age();
@@ -204,4 +203,27 @@ fn the_record_of_a_proxy_publisher() {
     record.count_lost_history(3, 9);
     record.set_lost_before_history(4);
     assert_eq!(written(&words), [(720, 9), (728, 2), (744, 4), (752, 3)]);
+}
+
+#[test]
+fn what_has_ended() {
+    let words = zeros(1024);
+    let dropped = Dropped(&words[dropped::DROPPED]);
+    dropped.ignore_closed_by(4);
+    dropped.note_found(9);
+    dropped.report(SlotId { index: 0xabcd, incarnation: 0x1122_3344 }, 9, 7);
+    dropped.report(SlotId { index: 1, incarnation: 0 }, 10, 5);
+    assert_eq!(written(&words), [(784, 4), (792, 9), (800, 5), (808, 0xabcd_3344_0000_0007)]);
+
+    let words = zeros(1024);
+    let entry = ContextEntry::of(&words).expect("an entry");
+    entry.fill(0xaaaa_bbbb_cccc_dddd, 5, 6, "/e");
+    entry.set_reaped_bytes(Some(3 << 10));
+    assert_eq!(written(&words).last(), Some(&(920, 0xcccc_dddd_0000_0003)));
+}
+
+#[test]
+fn filters_and_limited_histories() {
+    use crate::hot_qos::{FILTER, LIMITED};
+    assert_eq!((FILTER, LIMITED, detail::HISTORY * 8), (1 << 29, 1 << 30, 784));
 }

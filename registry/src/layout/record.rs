@@ -1,5 +1,5 @@
-//! The record of a slot: statistics of a node or endpoint for the `shoal` tool. No protocol depends on the record. The
-//! record is part of the *detail slot*, which also has the tenant's names and QoS.
+//! The record of a slot: statistics of a node or endpoint for the `shoal` tool, and the losses that a bridge's proxy
+//! publisher passes on to its readers. The record is part of the *detail slot*, which also has the tenant's names and QoS.
 //!
 //! ```text
 //! words of the detail slot
@@ -88,9 +88,9 @@ impl Record<'_> {
         self.store(AGES, self.ages().with(age).0);
     }
 
-    /// Counts a sample that the subscription's content filter rejected.
-    pub fn rejected(self) {
-        self.store(REJECTED, self.load(REJECTED).wrapping_add(1));
+    /// Counts samples that the subscription's content filter rejected.
+    pub fn rejected(self, count: u64) {
+        self.store(REJECTED, self.load(REJECTED).wrapping_add(count));
     }
 
     /// Counts messages of a remote publisher that its proxy will never publish.
@@ -226,8 +226,8 @@ mod tests {
         record.begin(5);
         assert_eq!((record.since(), record.gone(), record.newest(), record.rejections()), (5, None, 0, 0));
         record.took(9);
-        record.rejected();
-        record.rejected();
+        record.rejected(1);
+        record.rejected(1);
         assert_eq!((record.newest(), record.rejections()), (9, 2));
         record.died(3_000_000);
         record.end(Some(Kind::Publisher), 8_000_000);

@@ -40,6 +40,8 @@ const BLOCKS_AT: usize = COUNTERS_AT + COUNTERS * 8;
 /// How many slots a block has.
 pub(crate) const BLOCK: usize = 512;
 const BLOCKS: usize = MAX_SLOTS / BLOCK;
+/// How many context entries a block has.
+pub(crate) const CONTEXT_BATCH: usize = MAX_CONTEXTS / BLOCKS;
 const BLOCK_LEN: usize = DETAILS.at + BLOCK * DETAIL_LEN;
 pub(crate) const REGISTRY_LEN: usize = BLOCKS_AT + BLOCKS * BLOCK_LEN;
 
@@ -57,7 +59,7 @@ pub(crate) struct Table {
 }
 
 pub(crate) const DIRECTORY: Table = Table { at: 0, part: BLOCK, entry: 8 };
-pub(crate) const CONTEXTS: Table = Table::after(&DIRECTORY, MAX_CONTEXTS / BLOCKS, CONTEXT_LEN);
+pub(crate) const CONTEXTS: Table = Table::after(&DIRECTORY, CONTEXT_BATCH, CONTEXT_LEN);
 pub(crate) const HOT: Table = Table::after(&CONTEXTS, BLOCK, HOT_LEN);
 pub(crate) const DETAILS: Table = Table::after(&HOT, BLOCK, DETAIL_LEN);
 

@@ -103,6 +103,10 @@ impl ClosedWriters {
         let list = &mut *self.list.lock();
         list.closed.push(Closed { slot: Some(slot), memory });
         self.free(list, Unread::Keep);
+        let unread: Vec<SlotId> = list.closed.iter().filter_map(|closed| closed.slot).collect();
+        if self.registry.drop_own_excess(&unread) {
+            self.free(list, Unread::Keep);
+        }
         if list.thread.is_none() && self.has_much(list) && self.stopped.get().is_none() {
             let (builder, closed) = (thread::Builder::new().name("shoal-free".into()), self.clone());
             // If no thread can be started, the memory stays until the next call of `collect`.

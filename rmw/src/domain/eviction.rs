@@ -103,7 +103,7 @@ impl<'a> Evictable<'a> {
         let unneeded = self.unneeded.iter().map(|candidate| candidate.offer.len);
         let evictable = unneeded.fold(self.unread_bytes(), u64::saturating_add);
         let offered = evictable.saturating_add(self.busy).saturating_add(self.promised);
-        Usage { evictable, pinned: self.registry.dir().bytes_of_files().saturating_sub(offered) }
+        Usage { evictable, pinned: self.registry.dir().bytes_of_files("").saturating_sub(offered) }
     }
 
     /// Evicts blocks that nobody will read, until the file system has `wanted` free bytes.

@@ -2,12 +2,15 @@
 
 use std::collections::HashMap;
 
-use shoal_registry::{Durability, Found, History, Kind, Registry, Reliability, SlotId, SlotState, TopicHash};
+use shoal_registry::{
+    retention, Carries, Detail, Durability, Found, HotCell, Kind, ReaderFacts, Registry, Reliability, Retention,
+    SlotId, SlotState, TopicHash, WriterFacts,
+};
 use shoal_shm::credit::read_by;
 use shoal_shm::offer::{Route, Sample};
 use shoal_shm::ring;
 
-use crate::domain::marks::{class_bit, is_drained};
+use crate::domain::marks::{class_bit, is_drained, released_key};
 use crate::domain::matching::{is_lossless, kept};
 use crate::domain::peers::{PeerViews, Peers};
 use crate::domain::queue;
@@ -30,25 +33,24 @@ pub(super) enum Interest {
 /// What the readers of one route want.
 #[derive(Clone, Copy)]
 struct Wanted {
-    /// The samples after this one are promised. The number never has to be lowered: history only moves on, and a
-    /// subscription that joins later starts at the history or at the head.
-    promised_after: u64,
-    /// The samples after this one are [`Interest::Left`].
-    left_after: u64,
-    is_unread: bool,
+    /// How many samples are kept, counted backwards from sample `head`. No count has to grow later: history only moves
+    /// on, and a subscription that joins starts at the history or at the head.
+    kept: Retention,
+    head: u64,
     /// The age in ns from which no reader gets a sample.
     lifespan: u64,
     /// A recorder may still subscribe, and would read the recent samples.
     awaits_recorder: bool,
 }
 
-const UNWANTED: Wanted = Wanted {
-    promised_after: u64::MAX,
-    left_after: u64::MAX,
-    is_unread: false,
-    lifespan: u64::MAX,
-    awaits_recorder: false,
-};
+impl Wanted {
+    /// All samples, or none.
+    fn all(is_promised: bool, is_wanted: bool) -> Self {
+        let count = |is_kept| if is_kept { u64::MAX } else { 0 };
+        let kept = Retention { promised: count(is_promised), left: count(is_promised), wanted: count(is_wanted) };
+        Self { kept, head: 0, lifespan: u64::MAX, awaits_recorder: false }
+    }
+}
 
 /// Answers for samples whose offers were read before this value was created. Their writers had marked all readers by
 /// then.
@@ -67,13 +69,14 @@ impl<'a> Interests<'a> {
         let wanted = self.known.get(&sample.route).copied().unwrap_or_else(|| self.find(sample.route));
         self.known.insert(sample.route, wanted);
         let age = mono_ns().saturating_sub(sent_at);
+        let newer = wanted.head.saturating_sub(sample.sequence);
         if age >= wanted.lifespan {
             Interest::None
-        } else if sample.sequence > wanted.promised_after {
+        } else if newer < wanted.kept.promised {
             Interest::Promised
-        } else if sample.sequence > wanted.left_after {
+        } else if newer < wanted.kept.left {
             Interest::Left
-        } else if wanted.is_unread || (wanted.awaits_recorder && age < RECORDER_PATIENCE) {
+        } else if newer < wanted.kept.wanted || (wanted.awaits_recorder && age < RECORDER_PATIENCE) {
             Interest::Unread
         } else {
             Interest::None
@@ -83,77 +86,82 @@ impl<'a> Interests<'a> {
     fn find(&self, route: Route) -> Wanted {
         let Some(sender) = SlotId::of_word(route.sender).filter(|slot| self.registry.slot_state(*slot).is_some())
         else {
-            return UNWANTED;
+            return Wanted::all(false, false);
         };
         match SlotId::of_word(route.addressee) {
             Some(addressee) if addressee == sender => self.by_key_table(sender),
             Some(client) => self.by_client(sender, client),
             // A sender that cannot be read keeps everything.
-            None => self.by_all_readers(sender).unwrap_or(Wanted { promised_after: 0, ..UNWANTED }),
+            None => self.by_all_readers(sender).unwrap_or(Wanted::all(true, true)),
         }
     }
 
     /// A reader would take an evicted copy in a key table for a replaced one, and count no loss. So all copies stay
     /// while the publisher has a history or a reader has unread samples, until their lifespan ends.
     fn by_key_table(&self, publisher: SlotId) -> Wanted {
-        let Some(ring) = self.by_all_readers(publisher) else { return Wanted { promised_after: 0, ..UNWANTED } };
-        let is_needed = ring.is_unread || ring.promised_after.min(ring.left_after) < u64::MAX;
-        Wanted { promised_after: if is_needed { 0 } else { u64::MAX }, lifespan: ring.lifespan, ..UNWANTED }
+        let Some(ring) = self.by_all_readers(publisher) else { return Wanted::all(true, true) };
+        let is_needed = ring.kept.wanted > 0;
+        Wanted { lifespan: ring.lifespan, ..Wanted::all(is_needed, is_needed) }
     }
 
     fn by_client(&self, service: SlotId, client: SlotId) -> Wanted {
         let is_behind = self.registry.hot(client.index).is_some_and(|cell| !is_drained(cell, class_bit(service)));
-        Wanted { is_unread: is_behind && self.registry.slot_state(client).is_some(), ..UNWANTED }
+        Wanted::all(false, is_behind && self.registry.slot_state(client).is_some())
     }
 
     fn by_all_readers(&self, sender: SlotId) -> Option<Wanted> {
         let (detail, cell) = (self.registry.detail(sender)?, self.registry.hot(sender.index)?);
         let readers = if detail.kind == Kind::Client { Kind::Service } else { Kind::Subscription };
-        let items = queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()?;
-        // A journal has the promised samples on disk, and a work queue promises only its unacknowledged items.
-        let makes_promises = readers == Kind::Subscription && !cell.qos().is_journaled() && items.is_none();
-        let mut wanted = Wanted { awaits_recorder: cell.qos().has_first_samples(), ..UNWANTED };
-        if readers == Kind::Subscription && cell.qos().has_lifespan() {
-            wanted.lifespan = u64::try_from(detail.qos.lifespan).unwrap_or(u64::MAX);
-        }
-        if let Some(items) = items {
-            wanted.promised_after = items.done_up_to(0, ring::newest(cell.head()));
-        }
-        // History ends with its publisher.
-        let is_closed = self.registry.slot_state(sender) == Some(SlotState::Closed);
-        if makes_promises && !is_closed && detail.qos.durability == Durability::TransientLocal {
-            let history = kept(detail.qos.history, detail.qos.depth);
-            wanted.promised_after = ring::newest(cell.head()).saturating_sub(history.into());
-        }
+        let head = ring::newest(cell.head());
+        let writer = self.facts_of(&detail, cell, head)?;
+        let mut kept = retention(&writer, &ReaderFacts::default());
         // As for the writer after a commit: a reader that this search does not find starts after the offered samples.
         let topic = TopicHash::of(&detail.name);
         self.registry.readers_after_commit(topic);
-        let mut has_bridge = false;
+        let (mut has_bridge, mut is_bridge_behind) = (false, false);
         self.registry.for_each_matching(&[readers], topic, cell.match_key(), &mut |reader| {
             let requested = reader.hot.qos();
-            let is_reliable = requested.reliability() == Reliability::Reliable;
-            has_bridge |= is_reliable && requested.is_remote();
-            if is_drained(reader.hot, class_bit(sender)) {
-                return;
-            }
-            let keeps_all = is_reliable && requested.history() == History::KeepAll;
-            if makes_promises && keeps_all && is_lossless(&detail.qos) {
-                // A reader of streams is told that it has everything when a stream ends.
-                let reads_streams = requested.interest().meets(shoal_registry::Interest::ENDINGS);
-                let after =
-                    if is_closed && !reads_streams { &mut wanted.left_after } else { &mut wanted.promised_after };
-                *after = self.acknowledged(sender, &reader).min(*after);
-            } else {
-                wanted.is_unread = true;
+            let is_bridge = requested.reliability() == Reliability::Reliable && requested.is_remote();
+            has_bridge |= is_bridge;
+            if !is_drained(reader.hot, class_bit(sender)) {
+                is_bridge_behind |= is_bridge;
+                let unread = self.released(sender, &reader).map_or(u64::MAX, |last| head.saturating_sub(last));
+                kept = kept.and(retention(&writer, &ReaderFacts::of(requested, unread)));
             }
         });
         // The successor of a bridge that has ended reads the backlog, unless the publisher has ended too.
-        wanted.is_unread |= cell.qos().has_backlog() && !has_bridge && !is_closed;
-        Some(wanted)
+        if is_bridge_behind || (cell.qos().has_backlog() && !has_bridge && !writer.has_ended) {
+            kept = kept.and(retention(&WriterFacts { backlog: u64::MAX, ..writer }, &ReaderFacts::default()));
+        }
+        let has_lifespan = readers == Kind::Subscription && cell.qos().has_lifespan();
+        let lifespan = u64::try_from(detail.qos.lifespan).ok().filter(|_| has_lifespan).unwrap_or(u64::MAX);
+        Some(Wanted { kept, head, lifespan, awaits_recorder: cell.qos().has_first_samples() })
     }
 
-    fn acknowledged(&self, publisher: SlotId, reader: &Found<'_>) -> u64 {
+    /// `None`: the table of the sender's work queue cannot be read.
+    fn facts_of(&self, sender: &Detail, cell: &HotCell, head: u64) -> Option<WriterFacts> {
+        let carries = match queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()? {
+            Some(items) => Carries::Items(head.saturating_sub(items.done_up_to(0, head))),
+            None if sender.kind == Kind::Client => Carries::Calls,
+            None if cell.qos().is_journaled() => Carries::Journaled,
+            None => Carries::Messages,
+        };
+        // Late joiners find the history of a journal on disk.
+        let is_latched = carries == Carries::Messages && sender.qos.durability == Durability::TransientLocal;
+        let history = self.registry.history_limit(sender.slot).unwrap_or(kept(sender.qos.history, sender.qos.depth));
+        Some(WriterFacts {
+            carries,
+            history: if is_latched { history } else { 0 },
+            backlog: 0,
+            is_lossless: is_lossless(&sender.qos),
+            has_ended: sender.state == SlotState::Closed,
+        })
+    }
+
+    /// The last sample that a reader no longer needs, if it reports that.
+    fn released(&self, publisher: SlotId, reader: &Found<'_>) -> Option<u64> {
+        let table = (reader.kind == Kind::Subscription).then(|| reader.hot.ack_table())?;
         let mut views = PeerViews::new(reader.hot.ctx_id());
-        read_by(&views.memory(self.peers), reader.hot.ack_table(), publisher.word()).unwrap_or(0)
+        read_by(&views.memory(self.peers), table, released_key(publisher, reader.hot))
     }
 }

@@ -17,10 +17,19 @@ pub(crate) fn class_bit(slot: SlotId) -> u64 {
     unread::class_of(slot.index)
 }
 
-/// A relay is a reader that represents a subscription on another computer. This is the key under which the relay's
-/// table of acknowledgements says how far the samples of a publisher have arrived on that computer.
+/// The key of a publisher's second entry in a reader's table of acknowledgements. For a relay, which represents a
+/// subscription on another computer, it says how far the samples have arrived there. For a reader with a filter, it says
+/// how far the reader has rejected or copied them.
 pub(crate) fn arrived_key(publisher: SlotId) -> u64 {
     publisher.word() | 1 << 62
+}
+
+/// The key of the entry that says which samples a publisher no longer owes to a reliable KEEP_ALL reader.
+pub(crate) fn released_key(publisher: SlotId, reader: &HotCell) -> u64 {
+    if reader.qos().has_filter() && !reader.qos().is_remote() {
+        return arrived_key(publisher);
+    }
+    publisher.word()
 }
 
 pub(crate) fn is_drained(hot: &HotCell, bit: u64) -> bool {

@@ -11,6 +11,9 @@ use crate::domain::peers::Peers;
 /// Each attempt asks for this many bytes more than the one before, because blocks are rounded up to whole pages.
 const MARGIN: u64 = 16 << 10;
 
+/// A node that starts needs blocks of at most this size. For these, ended processes lose even what QoS has promised.
+const STARTING: u64 = 128 << 10;
+
 /// How often a call makes room, although others keep taking that room or holding the blocks.
 const ATTEMPTS: u64 = 50;
 
@@ -80,7 +83,7 @@ impl<'a> RoomSearch<'a> {
             return true;
         }
         if !fits_with(unread.saturating_add(evictable.busy_bytes())) {
-            return false;
+            return self.size <= STARTING && self.registry.drop_half_of_ended();
         }
         std::thread::sleep(PAUSE);
         true

@@ -15,11 +15,12 @@ use crate::entities::events::callbacks::EventCallbacks;
 use crate::entities::events::status::EventKind;
 use crate::entities::events::{Event, Events};
 use crate::entities::node::Node;
+use crate::reading::data_reader::fate::Fates;
 use crate::reading::data_reader::setup::{ReaderSetup, TapScope};
 use crate::reading::data_reader::take::Taken;
-use crate::reading::data_reader::DataReader;
+use crate::reading::data_reader::{BackgroundFilter, DataReader};
 use crate::reading::loan::{Copier, Holder, Loan, SubscriptionLoans};
-use crate::values::error::Result;
+use crate::values::error::{Error, Result};
 use crate::values::loanable::Loanable;
 use crate::values::message::{MessageInfo, Sink, TypeInfo};
 use crate::values::start::Start;
@@ -62,6 +63,7 @@ pub struct Subscription {
     // registry.
     on_new: Watch,
     pub(super) on_stream: Watch,
+    filtering: Watch,
     on_events: EventCallbacks,
     /// The loans are dropped, and so returned, before the data reader leaves the graph.
     loans: SubscriptionLoans,
@@ -127,14 +129,16 @@ impl Subscription {
         let setup =
             ReaderSetup { start, ignore_local, tap, ..ReaderSetup::new(context, entered.slot, entered.channel, qos) };
         let limits = bounds.map(|bounds| bounds.limits(setup.depth)).transpose()?;
+        let has_filter = options.filter.is_some();
         let data_reader = DataReader::join(setup, options.filter, limits)?;
         context.registry().publish(entered.slot);
         if limits.is_some_and(|limits| limits.sheds) {
             data_reader.watch_streams();
         }
-        Ok(Arc::new(Self {
+        let subscription = Arc::new(Self {
             on_new: Watch::new(context, entered.slot, CallbackKind::Messages),
             on_stream: Watch::new(context, entered.slot, CallbackKind::StreamState),
+            filtering: Watch::new(context, entered.slot, CallbackKind::StreamState),
             on_events: EventCallbacks::default(),
             loans: SubscriptionLoans::default(),
             loanable: Loanable::of(&ty),
@@ -142,7 +146,21 @@ impl Subscription {
             events: Events::of_subscription(topic, &data_reader),
             data_reader,
             _node: node.clone(),
-        }))
+        });
+        if has_filter {
+            subscription.filter_in_background(true)?;
+        }
+        Ok(subscription)
+    }
+
+    /// Makes the context's callback thread filter each sample when it arrives, or ends that.
+    fn filter_in_background(&self, is_on: bool) -> Result<()> {
+        let never_called: Callback = Arc::new(|_| {});
+        match self.filtering.set(is_on.then_some(never_called), || Arc::new(BackgroundFilter(self.data_reader.clone())))
+        {
+            Err(Error::ShutDown | Error::Forked) => Ok(()),
+            set => set,
+        }
     }
 
     /// Takes the oldest unread sample; `Ok(None)`: there is none.
@@ -251,9 +269,16 @@ impl Subscription {
     /// old filter and were not taken yet. Samples that did not pass are gone.
     ///
     /// # Errors
-    /// This subscription [shares work](crate::WorkQueue::share).
+    /// This subscription [shares work](crate::WorkQueue::share), or no thread can be started.
     pub fn set_filter(&self, filter: Option<Arc<dyn SampleFilter>>) -> Result<()> {
-        self.data_reader.set_filter(filter)
+        let has_filter = filter.is_some();
+        self.data_reader.set_filter(filter)?;
+        self.filter_in_background(has_filter)
+    }
+
+    /// What has become of the samples that the subscription has passed so far.
+    pub fn fates(&self) -> Fates {
+        self.data_reader.fates()
     }
 
     /// Sets the callback for new samples, or clears it (`None`). The first call of the callback counts the samples that

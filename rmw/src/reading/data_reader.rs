@@ -5,8 +5,8 @@
 //! [marks](shoal_shm::unread). The reader then loads their heads from the shared registry, and reads their ring
 //! buffers. History and live samples are stored in the same ring, so the reader gets each sample once.
 //!
-//! A plain take needs three modules: `sources` knows how far each data writer has been read, `take` chooses the next
-//! sample, and `samples` reads it. Each extension is a module with its own data. This file holds the lock, and `state`
+//! A plain take needs four modules: `sources` knows how far each data writer has been read, `take` chooses the next
+//! sample, `samples` reads it, and `fate` counts it. Each extension is a module with its own data. This file holds the lock, and `state`
 //! has what the lock protects.
 
 pub(crate) mod arrivals;
@@ -15,6 +15,7 @@ pub(crate) mod bounds;
 mod counting;
 mod credit;
 mod discovery;
+pub(crate) mod fate;
 mod filter;
 mod joining;
 mod journal;
@@ -38,7 +39,7 @@ pub(crate) mod work;
 
 use std::sync::{Arc, Weak};
 
-use shoal_registry::{Gid, Interest, Kind, Qos, Registry, SlotId};
+use shoal_registry::{Gid, Interest, Qos, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::{Mutex, Ordering};
@@ -58,12 +59,13 @@ use crate::values::error::Result;
 use crate::values::message::Sink;
 use arrivals::Arrivals;
 use bounds::SourceLag;
+use fate::Fates;
 use setup::ReaderSetup;
 use shoal_message::filter::SampleFilter;
 use sources::Sources;
 use state::{invalid, Delivery, ReaderState, ONLY_WORK};
 use streams::{StreamEvent, Streams};
-use take::{ReadOne, SampleQueue, Taken};
+use take::{Location, ReadOne, SampleQueue, Taken};
 use tapped::Origin;
 use work::{ClaimEnd, Work, WorkItem};
 
@@ -88,7 +90,7 @@ impl DataReader {
         setup.has_key_history &= limits.is_none();
         let setup = Arc::new(setup);
         let _using = setup.context.using()?;
-        let is_subscription = setup.data_writers == Kind::Publisher;
+        let is_subscription = setup.is_subscription();
         let needs_acks = is_subscription && (is_lossless(&setup.qos) || limits.is_some_and(|limits| limits.waits));
         let mut queue = SampleQueue::new(Sources::new(setup.clone(), needs_acks));
         if let Some(limits) = limits {
@@ -113,14 +115,15 @@ impl DataReader {
     /// cannot deserialize the sample, that counts as lost, and the sink gets the next sample.
     #[inline]
     pub(crate) fn take(&self, sink: Sink<'_>) -> Result<Option<Taken>> {
-        self.take_with(&mut |samples, sources, source, sequence| samples.read(sources, source, sequence, sink))
+        self.take_with(&mut |location| match location {
+            Location::Source(samples, sources, source, sequence) => samples.read(sources, source, sequence, sink),
+            Location::Copy(meta, message) => Ok(Some(sink(message).map(|()| meta))),
+        })
     }
 
     /// Works like [`take`](Self::take), but zero-copy if possible, for samples of at least `least` bytes.
     pub(crate) fn take_held(&self, least: Option<usize>, holder: Holder<'_>) -> Result<Option<Taken>> {
-        self.take_with(&mut |samples, sources, source, sequence| {
-            loans::lend(samples, sources, source, sequence, least, holder)
-        })
+        self.take_with(&mut |location| loans::lend(location, least, holder))
     }
 
     /// Works like [`take_held`](Self::take_held), but first offers the sample's attachment to `sink`.
@@ -130,25 +133,28 @@ impl DataReader {
         least: Option<usize>,
         holder: Holder<'_>,
     ) -> Result<Option<Taken>> {
-        self.take_with(&mut |samples, sources, source, sequence| {
-            let taken = attachments::read(samples, sources, source, sequence, sink)?;
-            if taken.is_some() {
-                return Ok(taken);
+        self.take_with(&mut |mut location| {
+            if let Location::Source(samples, sources, source, sequence) = &mut location {
+                let taken = attachments::read(samples, sources, source, *sequence, sink)?;
+                if taken.is_some() {
+                    return Ok(taken);
+                }
             }
-            loans::lend(samples, sources, source, sequence, least, holder)
+            loans::lend(location, least, holder)
         })
     }
 
     fn take_with(&self, read: ReadOne<'_>) -> Result<Option<Taken>> {
         let taken = self.take_under_lock(read);
-        self.log_undecodable();
-        self.setup.filter_overrun.log_once(self.context().registry(), self.slot());
+        self.log_warnings();
         taken
     }
 
-    fn log_undecodable(&self) {
-        let what = if self.setup.data_writers == Kind::Client { "request" } else { "message" };
+    #[inline]
+    fn log_warnings(&self) {
+        let what = if self.setup.is_subscription() { "message" } else { "request" };
         self.setup.undecodable.log_once(what, self.context().registry(), self.slot());
+        self.setup.warnings.log(self.context().registry(), self.slot());
     }
 
     /// How many of the lost samples could not be deserialized.
@@ -231,14 +237,21 @@ impl DataReader {
 
     /// How many samples the reader should have received and did not.
     pub(crate) fn lost(&self) -> u64 {
-        self.state.lock().queue.sources.lost
+        self.fates().lost
+    }
+
+    /// What has become of the samples so far.
+    pub(crate) fn fates(&self) -> Fates {
+        *self.state.lock().queue.sources.fates()
     }
 
     /// Fills `arrivals` with the samples that have arrived since the last call.
     pub(crate) fn read_arrivals(&self, arrivals: &mut Arrivals) {
         arrivals.clear();
         // After a shutdown nothing arrives.
-        let _ = self.scanned(|queue| arrivals.read(&queue.sources, &mut queue.samples));
+        if let Ok(_using) = self.setup.context.using() {
+            self.state.lock().read_arrivals(arrivals);
+        }
     }
 
     /// Leaves the graph, but keeps the registry slot until the samples in `memory` have been read.
@@ -360,8 +373,8 @@ impl DataReader {
     pub(crate) fn skipped(&self) -> u64 {
         // The scan finds the publishers that have gone. After a shutdown the count no longer changes.
         let _ = self.scanned(|_| ());
-        let queue = &self.state.lock().queue;
-        queue.sources.missed.saturating_add(queue.expired)
+        let fates = self.fates();
+        fates.missed().saturating_add(fates.expired)
     }
 }
 
@@ -392,7 +405,7 @@ impl DataReader {
             Delivery::Work(work) => work.claim(&mut state.queue, sink),
             _ => invalid("this subscription takes messages; have it share work first"),
         });
-        self.log_undecodable();
+        self.log_warnings();
         claimed
     }
 
@@ -509,7 +522,7 @@ impl Countable for DataReader {
 
     fn queue_depth(&self) -> Option<Weak<dyn QueueDepth>> {
         let state: Weak<Mutex<ReaderState>> = Arc::downgrade(&self.state);
-        (self.setup.data_writers == Kind::Publisher).then_some(state as Weak<dyn QueueDepth>)
+        self.setup.is_subscription().then_some(state as Weak<dyn QueueDepth>)
     }
 }
 
@@ -523,5 +536,23 @@ impl Countable for StreamEventCounter {
 
     fn needs_sweeps(&self) -> bool {
         true
+    }
+}
+
+/// Makes the callback thread filter the samples of a reader as they arrive. It counts nothing, so no call is ever due.
+pub(crate) struct BackgroundFilter(pub(crate) DataReader);
+
+impl Countable for BackgroundFilter {
+    fn count_arrivals(&self) -> ArrivalCount {
+        // In a lock-step run, unread samples decide whose turn it is.
+        let context = self.0.context();
+        if let (Ok(_using), false) = (context.using(), context.registry().is_in_lock_step()) {
+            self.0.state.lock().keep_filter_up();
+        }
+        ArrivalCount::default()
+    }
+
+    fn next_moment(&self) -> Option<u64> {
+        Countable::next_moment(&self.0).filter(|_| self.0.context().check().is_ok())
     }
 }

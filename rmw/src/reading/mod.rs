@@ -1,7 +1,6 @@
 //! Reading: which samples come next, how far each data writer has been read, and messages on loan.
 
 pub(crate) mod data_reader;
-pub(crate) mod filter_overrun;
 mod hazard;
 pub(crate) mod loan;
 pub(crate) mod newest;
@@ -9,3 +8,4 @@ pub mod observe;
 pub(crate) mod response_reader;
 pub(crate) mod send_times;
 pub(crate) mod undecodable;
+pub(crate) mod warnings;

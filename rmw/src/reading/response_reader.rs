@@ -135,7 +135,7 @@ impl ResponseReader {
             found?;
             match self.read(context, index, sink)? {
                 Some(Err(Error::Decode(reason))) => {
-                    undecodable.note(reason);
+                    undecodable.note(&reason);
                     count_lost(context, self.client, 1);
                 }
                 Some(taken) => break taken.map(|meta| Some(self.info(&meta))),
@@ -225,6 +225,16 @@ impl ResponseReader {
             count += 1;
         });
         services.truncate(count);
+        self.count_dropped(registry);
+    }
+
+    /// Counts the responses of ended services that were dropped.
+    #[cold]
+    fn count_dropped(&self, registry: &Registry) {
+        let lost = registry.take_dropped(self.client, |notice| notice.samples_after(0));
+        if let Some(record) = registry.record(self.client) {
+            record.lost(lost);
+        }
     }
 
     /// The number of a service's next unread response. An error: this process cannot map the service's table now.
@@ -311,6 +321,9 @@ impl ResponseReader {
                 continue;
             }
             self.active &= !bit;
+            if self.services.iter().any(|service| context.registry().slot_state(service.slot).is_none()) {
+                self.scan(context.registry());
+            }
             if let Ok(hot) = hot_cell(context.registry(), self.client) {
                 unread::finish(hot.draining(), bit);
             }

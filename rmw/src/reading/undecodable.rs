@@ -10,15 +10,20 @@ use shoal_message::cdr::DecodeError;
 pub(crate) struct Undecodable {
     count: AtomicU64,
     /// Why the first sample was dropped, until that is logged.
-    reason: Mutex<Option<DecodeError>>,
+    reason: Mutex<Option<String>>,
 }
 
 impl Undecodable {
     /// Notes a sample. The caller then counts it as lost.
     #[cold]
-    pub(crate) fn note(&self, reason: DecodeError) {
+    pub(crate) fn note(&self, reason: &DecodeError) {
         if self.count.fetch_add(1, Ordering::Relaxed) == 0 {
-            *self.reason.lock() = Some(reason);
+            *self.reason.lock() = Some(match reason {
+                DecodeError::Device(_) => reason.to_string(),
+                _ => format!(
+                    "it cannot be deserialized: {reason}. Build its sender with the same definition of the type"
+                ),
+            });
         }
     }
 
@@ -39,10 +44,6 @@ impl Undecodable {
     fn log_once_slow(&self, what: &str, registry: &Registry, endpoint: SlotId) {
         let Some(reason) = self.reason.lock().take() else { return };
         let name = registry.detail(endpoint).map(|own| own.name).unwrap_or_default();
-        let reason = match reason {
-            DecodeError::Device(_) => reason.to_string(),
-            _ => format!("it cannot be deserialized: {reason}. Build its sender with the same definition of the type"),
-        };
         log::warn!(
             "a {what} on {name} is dropped, because {reason}. Further ones are only counted as lost: see `shoal why \
              {name}`"

@@ -2,11 +2,13 @@
 
 use std::cell::Cell;
 
+use shoal_registry::Carries;
+
 use crate::values::attachment::AttachmentHeader;
 use crate::values::error::{Error, Result};
 use crate::values::message::{Encapsulation, Outgoing, Stamp};
 use crate::values::relayed::Related;
-use crate::writing::budget::{Promise, RingMemory};
+use crate::writing::budget::RingMemory;
 use crate::writing::sample::{no_memory, Prepared, Sample, Scratch};
 
 pub(crate) struct Attached<'a> {
@@ -35,7 +37,7 @@ impl Attached<'_> {
             prepared.shrink(self.message_size);
         }
         let now = memory.context.registry().readers_generation(memory.offer.channel.topic);
-        if self.only_for.is_some_and(|known| known != now) || !matches!(memory.promise, Promise::History(_)) {
+        if self.only_for.is_some_and(|known| known != now) || memory.facts.carries != Carries::Messages {
             prepared.abandon(memory.cache, memory.writer);
             self.is_outdated.set(true);
             return Err(Error::Other("the readers have changed".into()));

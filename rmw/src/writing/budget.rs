@@ -9,9 +9,7 @@
 //! A sample is stored in a *slot* of the ring buffer, or in a *chunk* of its own if it is large. The ring keeps its
 //! newest *window* of samples. To *retire* a sample makes it unreadable, so that its memory can be reused.
 
-use std::time::Duration;
-
-use shoal_registry::{HotCell, Qos, Registry, SlotId};
+use shoal_registry::{retention, Carries, HotCell, Qos, ReaderFacts, Registry, SlotId, WriterFacts};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::ring::{Reservation, Writer, HEADER};
@@ -22,34 +20,18 @@ use crate::domain::context::Context;
 use crate::values::clock::mono_ns;
 use crate::values::error;
 use crate::values::space::{self, MIN_QUEUE_BYTES, STEP};
+use crate::writing::allowance::{Allowance, Growth};
 use crate::writing::readers::{Offer, Readers};
 use crate::writing::sample::{Prepared, Scratch};
-
-/// A data writer that has reached its share asks the file system for its free space at most once in this many
-/// nanoseconds, unless a new shortage of memory was reported in the domain.
-const RECHECK: u64 = 100_000_000;
 
 /// A data writer does not wait for its readers while it uses at most this many bytes, however small its share is,
 /// unless it has reached its [`ceiling`].
 const LEAST_IN_FLIGHT: u64 = 256 << 10;
 
-/// A data writer that wants a larger share takes only blocks that their owners have not used for this long. So it
-/// leaves a steady publisher its buffers.
-pub(crate) const UNUSED: Duration = Duration::from_secs(1);
-
-/// How much shared memory a data writer may use, as of the last time it asked the file system.
+/// What a data writer remembers of its memory between two sends.
 #[derive(Default)]
 pub(crate) struct Budget {
-    /// How many bytes the data writer may use before it drops unread samples.
-    share: u64,
-    /// How many bytes the data writer may use before it waits for its readers. This is at least `share`.
-    in_flight: u64,
-    /// The data writer may use this many bytes without asking the file system again. This is at most `share`.
-    granted: u64,
-    /// When the data writer last asked the file system, in ns of CLOCK_MONOTONIC.
-    asked_at: u64,
-    /// How many shortages the domain had reported at `asked_at`.
-    shortages: u64,
+    allowance: Allowance,
     /// How many bytes the data writer owned when it last checked whether it has to report a shortage.
     reported: u64,
     /// The data writer has asked its readers to copy samples instead of *holding* them (keeping them zero-copy).
@@ -59,23 +41,16 @@ pub(crate) struct Budget {
 }
 
 impl Budget {
+    /// How many bytes the data writer may use before it drops unread samples.
+    #[inline]
     pub(crate) fn share(&self) -> u64 {
-        self.share
+        self.allowance.share()
     }
-}
 
-/// The samples that a data writer may not drop.
-#[derive(Clone, Copy)]
-pub(crate) enum Promise {
-    /// This many of the newest samples, and the samples that reliable KEEP_ALL readers have not read. A history is
-    /// promised only until its lifespan ends.
-    History(u32),
-    /// No samples. Requests have a larger share instead.
-    Requests,
-    /// The items of a work queue after this one, up to which all items are acknowledged.
-    ItemsAfter(u64),
-    /// No samples, because readers find them in the journal on disk.
-    OnDisk,
+    /// How many bytes the data writer may use before it waits for its readers. This is at least the share.
+    fn in_flight(&self) -> u64 {
+        self.share().max(LEAST_IN_FLIGHT).min(self.allowance.ceiling())
+    }
 }
 
 /// The memory of a data writer, borrowed for one step of a publish. The caller has updated the list of readers after
@@ -83,7 +58,9 @@ pub(crate) enum Promise {
 pub(crate) struct RingMemory<'a> {
     pub(crate) context: &'a Context,
     pub(crate) offer: &'a Offer,
-    pub(crate) promise: Promise,
+    pub(crate) facts: WriterFacts,
+    /// In a work queue, all items up to this one are acknowledged.
+    pub(crate) acknowledged: u64,
     /// The size of the sample in bytes.
     pub(crate) size: usize,
     pub(crate) writer: &'a mut Writer,
@@ -108,7 +85,7 @@ impl RingMemory<'_> {
         self.reclaim();
         // Cap the size: the ring refuses a body of more than `u32::MAX` bytes anyway.
         let bytes = size.min(u32::MAX as usize) as u64;
-        if bytes <= self.budget.share || self.would_fit_alone(bytes) {
+        if bytes <= self.budget.share() || self.would_fit_alone(bytes) {
             self.admit(|_| bytes);
         }
         self.protect_from_holders(bytes);
@@ -145,11 +122,11 @@ impl RingMemory<'_> {
     /// needs `more` bytes. That is at least one. `None`: no sample has to go.
     pub(crate) fn affordable_window(&mut self, more: u64) -> Option<u32> {
         let growth = self.writer.growth();
-        if self.cache.in_use() + more + growth <= self.budget.granted {
+        if self.budget.allowance.covers(self.cache.in_use() + more + growth) {
             return None;
         }
         self.update_share(more + growth);
-        let share = self.budget.in_flight;
+        let share = self.budget.in_flight();
         let needed = self.cache.in_use() + more;
         let mut excess = needed.saturating_sub(share).min(self.writer.kept_bytes());
         let mut surplus = 0;
@@ -188,7 +165,7 @@ impl RingMemory<'_> {
     /// `deepest` is the largest history depth among the readers just before the sample was sent.
     #[inline]
     pub(crate) fn settle(&mut self, ring: &AtomicU64, deepest: u32) {
-        if self.cache.bytes() > self.budget.share.min(KEEP) {
+        if self.cache.bytes() > self.budget.share().min(KEEP) {
             self.settle_slow(ring, deepest);
         }
     }
@@ -201,14 +178,14 @@ impl RingMemory<'_> {
             self.cache.offer_smaller_blocks();
         }
         self.admit(|_| 0);
-        if self.writer.region_bytes() > self.budget.share.max(KEEP) {
+        if self.writer.region_bytes() > self.budget.share().max(KEEP) {
             self.shrink_ring(ring);
         }
-        if self.cache.in_use() > self.budget.share && self.readers.deepest() == 0 && self.promised() == 0 {
+        if self.cache.in_use() > self.budget.share() && self.readers.deepest() == 0 && self.promised() == 0 {
             // There is no reader and no promised sample. A reader that joins later starts after the newest sample.
             self.retire_all();
         }
-        let (in_use, share) = (self.cache.in_use(), self.budget.share);
+        let (in_use, share) = (self.cache.in_use(), self.budget.share());
         // A data writer with large samples keeps a block for its next sample, unless it would then have more than twice
         // its share.
         let for_the_next = if in_use + size <= share.saturating_mul(2) { size + size / 8 } else { 0 };
@@ -218,18 +195,18 @@ impl RingMemory<'_> {
         }
         self.cache.shrink(spare);
         self.cache.tidy(mono_ns());
-        self.budget.granted = self.budget.granted.min(self.cache.bytes() + STEP);
+        self.budget.allowance.limit_grant(self.cache.bytes() + STEP);
         self.report_growth();
     }
 
     /// For a publisher that is being destroyed, and whose history ends with it. No other process can evict small
     /// samples, so they are cut down to the share of a queue if memory is tight.
     pub(crate) fn end_history(&mut self) {
-        let is_pinned = matches!(self.promise, Promise::History(1..)) && has_small_samples(self.writer);
+        let is_pinned = self.has_history() && has_small_samples(self.writer);
         let registry = self.context.registry();
         if is_pinned && self.cache.in_use() > KEEP && registry.dir().space().is_some_and(space::is_tight) {
             self.readers.refresh_if_moved(registry, self.offer);
-            self.promise = Promise::History(0);
+            self.facts.history = 0;
             *self.budget = Budget::default();
             self.admit(|_| 0);
         }
@@ -238,7 +215,7 @@ impl RingMemory<'_> {
     /// Moves a ring that is larger than the share into a region that fits, as far as the promised samples allow.
     #[cold]
     fn shrink_ring(&mut self, ring: &AtomicU64) {
-        let slots = self.budget.share / 2 / (self.writer.inline_capacity() + HEADER) as u64;
+        let slots = self.budget.share() / 2 / (self.writer.inline_capacity() + HEADER) as u64;
         while self.drop_oldest(slots.max(1) as usize) {}
         // Without memory for the smaller region, the next send tries again.
         let _ = self.writer.shrink(self.cache, ring);
@@ -264,10 +241,10 @@ impl RingMemory<'_> {
     /// Drops the oldest samples that are not promised, until the data writer stays within its share with `more` bytes.
     #[inline]
     fn admit(&mut self, more: impl Fn(&Writer) -> u64) {
-        if self.cache.in_use() + more(self.writer) > self.budget.granted || self.has_news_of_a_shortage() {
+        if !self.budget.allowance.covers(self.cache.in_use() + more(self.writer)) || self.has_news_of_a_shortage() {
             self.update_share(more(self.writer));
             // The newest sample stays while the next one is written, or a slow reader might never find any sample.
-            while self.cache.in_use() + more(self.writer) > self.budget.share
+            while self.cache.in_use() + more(self.writer) > self.budget.share()
                 && (self.writer.kept_bytes() > 0 || self.writer.growth() > 0)
                 && self.drop_oldest(1)
             {}
@@ -276,19 +253,18 @@ impl RingMemory<'_> {
 
     #[inline]
     fn has_news_of_a_shortage(&self) -> bool {
-        self.cache.bytes() > KEEP && self.context.registry().shortages() != self.budget.shortages
+        self.cache.bytes() > KEEP && self.budget.allowance.is_outdated(self.context)
     }
 
     /// Asks the file system how much is free, before the data writer takes `more` bytes.
     #[cold]
     fn update_share(&mut self, more: u64) {
-        let (registry, now, has_news) = (self.context.registry(), mono_ns(), self.has_news_of_a_shortage());
+        let registry = self.context.registry();
         let (needed, owned) = (self.cache.in_use() + more, self.cache.bytes());
-        let has_asked_lately = self.budget.share > 0 && now.saturating_sub(self.budget.asked_at) < RECHECK;
         // Promised samples make a data writer grow beyond its share, and then it has to check its ceiling.
         let grows_in_flight =
-            owned < needed && needed <= self.budget.in_flight && self.writer.kept() <= self.promised();
-        if needed > self.budget.share && has_asked_lately && !has_news && !grows_in_flight {
+            owned < needed && needed <= self.budget.in_flight() && self.writer.kept() <= self.promised();
+        if self.budget.allowance.has_refused(needed) && !self.has_news_of_a_shortage() && !grows_in_flight {
             return;
         }
         let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.promised().max(1);
@@ -296,30 +272,20 @@ impl RingMemory<'_> {
             // Check for dead processes: the readers for which the data writer keeps these samples may have been killed.
             registry.sweep();
         }
-        let is_awaited = matches!(self.promise, Promise::Requests) || registry.is_in_lock_step();
+        let is_awaited = self.facts.carries == Carries::Calls || registry.is_in_lock_step();
         let rule = share_rule(self.writer, self.size, is_awaited);
-        let mut found = registry.dir().space();
-        let could_have_more =
-            |found: Space| rule(found, owned) < needed && needed <= rule(Space { free: found.total, ..found }, 0);
         let has_queue = self.writer.window() > 1 || self.readers.deepest_unread(registry, self.offer.bit()) > 1;
-        if has_queue && self.writer.kept() > 0 && found.is_some_and(could_have_more) {
-            self.context.free_unneeded_memory(UNUSED);
-            found = registry.dir().space();
-        }
-        let most = found.map_or(u64::MAX, |found| ceiling(self.context, found, self.writer, self.size, more, needed));
-        let share = found.map_or(u64::MAX, |found| rule(found, owned)).min(most);
-        let in_flight = share.max(LEAST_IN_FLIGHT).min(most);
-        let granted = share.min(space::grant(found, needed.max(owned)));
-        *self.budget =
-            Budget { share, in_flight, granted, asked_at: now, shortages: registry.shortages(), ..*self.budget };
+        let has_unread = has_queue && self.writer.kept() > 0;
+        let ceiling = &|found| ceiling(self.context, found, self.writer, self.size, more, needed);
+        self.budget.allowance.ask(self.context, &Growth { owned, needed, rule, ceiling, has_unread });
     }
 
     /// Asks readers to copy instead of holding samples, while the held samples and the history together would exceed
     /// the share.
     fn protect_from_holders(&mut self, size: u64) {
-        let history = if let Promise::History(history) = self.promise { history.max(1) } else { 1 };
+        let history = if self.has_history() { self.facts.history } else { 1 };
         let staying = u64::from(history).min(self.writer.kept() as u64 + 1);
-        let asks = self.writer.limbo_bytes() + staying * size > self.budget.share;
+        let asks = self.writer.limbo_bytes() + staying * size > self.budget.share();
         if asks != std::mem::replace(&mut self.budget.asks_for_copies, asks) {
             self.context.registry().ask_for_copies(self.offer.slot, asks);
         }
@@ -370,15 +336,20 @@ impl RingMemory<'_> {
             return false;
         }
         let (registry, offer) = (self.context.registry(), self.offer);
-        if !is_expired && matches!(self.promise, Promise::History(_) | Promise::Requests) && self.readers.any_lossy() {
+        if !is_expired && matches!(self.facts.carries, Carries::Messages | Carries::Calls) && self.readers.any_lossy() {
             count_drop_of_oldest(registry, offer.slot, self.writer, self.cache);
         }
         self.writer.retire_oldest(self.cache, &mut |chunk| self.readers.hold(registry, offer, chunk));
         true
     }
 
+    /// Whether the ring has promised samples to late joiners.
+    fn has_history(&self) -> bool {
+        self.facts.history > 0 && self.facts.carries == Carries::Messages
+    }
+
     fn history_can_expire(&self) -> bool {
-        self.offer.qos.lifespan != Qos::INFINITE && matches!(self.promise, Promise::History(1..))
+        self.offer.qos.lifespan != Qos::INFINITE && self.has_history()
     }
 
     /// Whether the lifespan of the two oldest samples of a history has ended. One expired sample has to stay: readers
@@ -400,13 +371,12 @@ impl RingMemory<'_> {
     /// How many of the newest samples may not be dropped.
     fn promised(&mut self) -> usize {
         let head = self.writer.head();
-        let history = match self.promise {
-            Promise::History(history) => history,
-            Promise::ItemsAfter(acknowledged) => return (head - acknowledged) as usize,
-            Promise::Requests | Promise::OnDisk => return 0,
-        };
         let unread = head.saturating_sub(self.readers.least_read(self.context, self.offer, head));
-        usize::try_from(unread.max(history.into())).unwrap_or(usize::MAX)
+        let slowest = ReaderFacts { unread, is_lossless: true, ..ReaderFacts::default() };
+        if let Carries::Items(unacknowledged) = &mut self.facts.carries {
+            *unacknowledged = head - self.acknowledged;
+        }
+        usize::try_from(retention(&self.facts, &slowest).promised).unwrap_or(usize::MAX)
     }
 }
 

@@ -12,7 +12,9 @@ pub(crate) mod progress;
 
 use std::sync::Arc;
 
-use shoal_registry::{Durability, HotCell, Kind, Qos, Record, Registry, SlotId, SERVICE_DEPTH};
+use shoal_registry::{
+    retention, Carries, Durability, HotCell, Kind, Qos, ReaderFacts, Record, Registry, SlotId, WriterFacts,
+};
 use shoal_shm::arena::Cache;
 use shoal_shm::crash_point;
 use shoal_shm::ring::Writer;
@@ -27,13 +29,13 @@ use crate::values::message::{Outgoing, Stamp};
 use crate::values::relayed::Related;
 use crate::writing::attached::Attached;
 use crate::writing::back_pressure::{in_flight, BackPressure};
-use crate::writing::budget::{Budget, Promise, RingMemory};
+use crate::writing::budget::{Budget, RingMemory};
 use crate::writing::early::FirstSamples;
 use crate::writing::key_table::KeyTable;
 use crate::writing::lent::{Lent, PublisherLoans};
 use crate::writing::readers::{Offer, Readers};
 use crate::writing::sample::{no_memory, stride_for, Prepared, Sample, Scratch};
-use mode::{Mode, Retention};
+use mode::{Mode, ModeRules};
 
 /// Owns a ring in this context's memory, and a slot in the registry.
 pub(crate) struct DataWriter {
@@ -52,9 +54,9 @@ struct WriterState {
     early: FirstSamples,
     scratch: Scratch,
     loans: PublisherLoans,
-    /// Replaced through [`set_mode`](Self::set_mode), which also sets `retention`.
+    /// Replaced through [`set_mode`](Self::set_mode), which also sets `rules`.
     mode: Mode,
-    retention: Retention,
+    rules: ModeRules,
     /// The newest samples of each key, if the type has keys.
     keys: Option<Box<KeyTable>>,
     /// How many samples the data writer keeps for late joiners.
@@ -73,7 +75,7 @@ struct WriterState {
 
 impl WriterState {
     fn set_mode(&mut self, mode: Mode) {
-        self.retention = mode.retention();
+        self.rules = mode.rules();
         self.mode = mode;
     }
 
@@ -129,7 +131,7 @@ impl DataWriter {
             scratch: Scratch::new(),
             loans: PublisherLoans::default(),
             mode: Mode::Plain,
-            retention: Mode::Plain.retention(),
+            rules: Mode::Plain.rules(),
             keys: None,
             history,
             is_history_limited: false,
@@ -185,7 +187,7 @@ impl DataWriter {
             return Err(Error::Finished);
         }
         state.readers.refresh_if_moved(self.context.registry(), &self.offer);
-        if self.offer.is_lossless() && !state.retention.is_on_disk {
+        if self.offer.is_lossless() && !state.rules.is_on_disk {
             self.wait_for_lossless(state, size, content)?;
         }
         if state.readers.any_waited_for() {
@@ -198,9 +200,9 @@ impl DataWriter {
     #[inline(never)]
     fn wait_for_lossless(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<()> {
         state.update_acknowledged();
-        let window = match state.retention.queue_window {
+        let window = match state.rules.queue_window {
             Some(window) => window,
-            None => in_flight(state.readers.deepest().max(1).min(state.retention.max_unread), size).into(),
+            None => in_flight(state.readers.deepest().max(1).min(state.rules.max_unread), size).into(),
         };
         let has_chunk = matches!(content, Content::OnLoan(..));
         let more = if has_chunk || size <= state.writer.inline_capacity() { 0 } else { size as u64 };
@@ -237,11 +239,11 @@ impl DataWriter {
     /// Splits the state into the memory for a sample of `size` bytes, and what else a send needs.
     #[inline]
     fn memory<'a>(&'a self, state: &'a mut WriterState, size: usize) -> (RingMemory<'a>, SendState<'a>) {
-        let promise = self.promise(state);
+        let (facts, acknowledged) = (self.facts(state), state.acknowledged);
         let WriterState { writer, cache, budget, readers, scratch, loans, mode, keys, .. } = state;
         let (context, offer) = (&*self.context, &self.offer);
         (
-            RingMemory { context, offer, promise, size, writer, cache, readers, budget },
+            RingMemory { context, offer, facts, acknowledged, size, writer, cache, readers, budget },
             SendState { scratch, loans, mode, keys: keys.as_deref_mut() },
         )
     }
@@ -250,7 +252,7 @@ impl DataWriter {
     /// done any waiting for slow readers.
     fn send_now(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
         let (registry, offer, hot) = (self.context.registry(), &self.offer, self.hot()?);
-        let (window, last_chunk) = self.retention(state, hot, size, content);
+        let (window, last_chunk) = self.window(state, hot, size, content);
         let deepest = state.readers.deepest();
         let (mut memory, SendState { scratch, loans, mode, mut keys }) = self.memory(state, size);
         memory.writer.set_window(window + u32::from(last_chunk == LastChunk::FreeAfterwards));
@@ -282,30 +284,29 @@ impl DataWriter {
 
     /// How many of the newest samples have to stay in the ring, including the one that is about to be sent. Those are
     /// the history for late joiners, and the samples that a matched reader has not read, up to that reader's depth.
-    fn retention(&self, state: &mut WriterState, hot: &HotCell, size: usize, content: Content<'_>) -> (u32, LastChunk) {
-        let WriterState { writer, readers, early, retention, history, .. } = state;
+    fn window(&self, state: &mut WriterState, hot: &HotCell, size: usize, content: Content<'_>) -> (u32, LastChunk) {
+        let mut facts = self.facts(state);
+        let WriterState { writer, readers, early, rules, budget, .. } = state;
         let backlog = readers.backlog(&self.context, &self.offer, writer.head(), size);
-        if let Some(window) = retention.queue_window {
+        if let Some(window) = rules.queue_window {
             return (backlog.max(window as u32), LastChunk::Keep);
         }
         let first_samples = early.kept(readers, writer.head(), size);
         self.show_kept(hot, backlog > 0, first_samples > 0);
-        let backlog = backlog.max(first_samples);
-        let depth = readers.deepest_unread(self.context.registry(), self.offer.bit());
-        let unread = match self.offer.readers {
+        facts.backlog = backlog.max(first_samples).into();
+        if self.offer.readers == Kind::Service && readers.deepest() == 0 {
             // A bridge that restarts reads the requests that were sent while it was gone.
-            Kind::Service if readers.deepest() == 0 => kept(self.offer.qos.history, self.offer.qos.depth),
-            _ if depth == 0 => 0,
-            Kind::Service => depth.max(SERVICE_DEPTH),
-            _ => depth.min(retention.max_unread),
-        };
-        let window = unread.max(backlog).max(*history).max(1);
+            facts.backlog = kept(self.offer.qos.history, self.offer.qos.depth).into();
+        }
+        let without_readers = retention(&facts, &ReaderFacts::default()).wanted;
+        let unread = readers.wanted(&self.context, &self.offer, &facts, writer, budget.share());
+        let window = unread.unwrap_or(0).min(rules.max_unread.into()).max(without_readers).max(1) as u32;
         let last_chunk = match content {
-            _ if depth > 0 || unread > 1 || backlog > 1 || *history > 0 || !writer.last_is_chunk() => LastChunk::Keep,
+            _ if unread.is_some() || window > 1 || facts.history > 0 || !writer.last_is_chunk() => LastChunk::Keep,
             Content::Message(_) | Content::Attached(_) => LastChunk::Reuse,
             Content::OnLoan(..) => LastChunk::FreeAfterwards,
         };
-        (if retention.is_on_disk { in_flight(window, size) } else { window }, last_chunk)
+        (if rules.is_on_disk { in_flight(window, size) } else { window }, last_chunk)
     }
 
     /// Tells evictors of the samples that are kept for readers which may not be in the registry.
@@ -317,16 +318,24 @@ impl DataWriter {
         }
     }
 
-    /// The samples that stay even when memory is short.
-    fn promise(&self, state: &WriterState) -> Promise {
-        if state.retention.queue_window.is_some() {
-            Promise::ItemsAfter(state.acknowledged)
-        } else if state.retention.is_on_disk {
-            Promise::OnDisk
+    /// What the rule for keeping samples needs to know of this data writer, but for its backlog.
+    #[inline]
+    fn facts(&self, state: &WriterState) -> WriterFacts {
+        let carries = if state.rules.queue_window.is_some() {
+            Carries::Items(state.writer.head() - state.acknowledged)
+        } else if state.rules.is_on_disk {
+            Carries::Journaled
         } else if self.offer.readers == Kind::Service {
-            Promise::Requests
+            Carries::Calls
         } else {
-            Promise::History(state.history)
+            Carries::Messages
+        };
+        WriterFacts {
+            carries,
+            history: state.history,
+            backlog: 0,
+            is_lossless: self.offer.is_lossless(),
+            has_ended: false,
         }
     }
 
@@ -374,6 +383,7 @@ impl DataWriter {
             let state = &mut *self.state.lock();
             state.history = samples.min(kept(self.offer.qos.history, self.offer.qos.depth));
             state.is_history_limited = true;
+            self.context.registry().limit_history(self.offer.slot, state.history);
         }
     }
 

@@ -16,20 +16,17 @@ use shoal_shm::arena::{AllocError, Block, Cache};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::responses::ResponseTable;
 use shoal_shm::ring::{SlotMeta, Writer, HEADER};
+use shoal_shm::segment::Space;
 use shoal_shm::sync::AtomicU64;
 
 use crate::domain::context::Context;
 use crate::domain::keys::{Drops, DROPS_ENTRY, MAX_KEYS};
-use crate::values::clock::mono_ns;
 use crate::values::message::Encapsulation;
 use crate::values::space;
-use crate::writing::budget::UNUSED;
+use crate::writing::allowance::{Allowance, Growth};
 
 /// The bytes before the body of a copy, which hold its sequence number.
 const PREFIX: usize = size_of::<u64>();
-
-/// A table that has reached its share asks the file system again after this many nanoseconds.
-const RECHECK: u64 = 100_000_000;
 
 /// What the table borrows from its data writer for one call.
 pub(crate) struct TableMemory<'a> {
@@ -241,8 +238,23 @@ impl KeyTable {
     }
 
     fn affords(&mut self, more: u64, memory: &TableMemory<'_>) -> bool {
-        let needed = self.bytes + self.table.block().len + more;
-        self.allowance.admits(needed, self.bytes, self.copy.len() as u64, memory.context)
+        let (owned, needed) = (self.bytes, self.bytes + self.table.block().len + more);
+        let is_small = (self.copy.len() as u64) < LARGE;
+        // The last quarter is left to the publisher's ring.
+        let rule: fn(Space, u64) -> u64 = if is_small {
+            |found, owned| space::share_of_small(found, owned) / 4 * 3
+        } else {
+            |found, owned| space::share(found, owned) / 4 * 3
+        };
+        let ceiling = &|found| {
+            let is_limited = if is_small { space::is_tight(found) } else { space::is_short(found) };
+            let excess = if is_limited { memory.context.excess_of_pinned(found, owned, needed) } else { 0 };
+            if excess > 0 {
+                return needed - excess;
+            }
+            u64::MAX
+        };
+        needed <= self.allowance.share_for(memory.context, &Growth { owned, needed, rule, ceiling, has_unread: true })
     }
 
     fn write(&mut self, index: usize, meta: SlotMeta, memory: &mut TableMemory<'_>) -> Result<(), AllocError> {
@@ -344,46 +356,4 @@ fn append(
         ring.commit(cache, reserved, meta, body, head, descriptor, hold)
     });
     committed.map(drop)
-}
-
-/// How many bytes the table may use, as of the last time it asked the file system.
-#[derive(Default)]
-struct Allowance {
-    /// The table may use this many bytes without asking again.
-    granted: u64,
-    /// After a refusal, the table does not ask before this time, in ns of CLOCK_MONOTONIC.
-    refused_until: u64,
-}
-
-impl Allowance {
-    /// Whether a table of `owned` bytes may grow to `needed` bytes, for a sample of `size` bytes.
-    fn admits(&mut self, needed: u64, owned: u64, size: u64, context: &Context) -> bool {
-        if needed <= self.granted {
-            return true;
-        }
-        let now = mono_ns();
-        if now < self.refused_until {
-            return false;
-        }
-        let rule = if size < LARGE { space::share_of_small } else { space::share };
-        // The last quarter is left to the publisher's ring.
-        let find_share = || context.registry().dir().space().map_or(u64::MAX, |found| rule(found, owned) / 4 * 3);
-        let mut share = find_share();
-        if needed > share {
-            context.free_unneeded_memory(UNUSED);
-            share = find_share();
-        }
-        let found = context.registry().dir().space();
-        let is_limited = if size < LARGE { space::is_tight } else { space::is_short };
-        let excess =
-            found.filter(|found| is_limited(*found)).map_or(0, |found| context.excess_of_pinned(found, owned, needed));
-        if excess > 0 {
-            share = share.min(needed - excess);
-        }
-        self.granted = share.min(space::grant(found, needed));
-        if needed > share {
-            self.refused_until = now + RECHECK;
-        }
-        needed <= share
-    }
 }

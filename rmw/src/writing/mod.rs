@@ -1,5 +1,6 @@
 //! Writing: rings, the matched readers, how far those have read, and waiting for slow readers.
 
+pub(crate) mod allowance;
 pub(crate) mod attached;
 pub(crate) mod back_pressure;
 mod backlog;

@@ -5,21 +5,29 @@
 //! Only the acknowledgements of reliable KEEP_ALL readers are in their own memory ([`shoal_shm::credit`]).
 
 use shoal_registry::{
-    gid, Durability, Found, History, Kind, Qos, Registry, Reliability, SlotId, SlotState, KEEP_ALL_DEPTH,
+    gid, retention, Durability, Found, Kind, Qos, ReaderFacts, Registry, Reliability, SlotId, SlotState, WriterFacts,
+    KEEP_ALL_DEPTH,
 };
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
+use shoal_shm::ring::Writer;
 use shoal_shm::unread::{self, Recheck};
 
 use crate::domain::adaptive_spin;
 use crate::domain::context::Context;
-use crate::domain::marks::{arrived_key, class_bit, is_drained};
+use crate::domain::marks::{arrived_key, class_bit, is_drained, released_key};
 use crate::domain::matching::{are_both_remote, is_lossless, kept, requested_is_met, Channel, FLAG_IGNORE_LOCAL};
 use crate::domain::peers::PeerViews;
 use crate::domain::sender::names_to_ring;
 use crate::values::attachment::AudienceMember;
 use crate::values::room::leave_room;
 use crate::writing::backlog::Backlog;
+
+/// A reader may lag behind its filter by so many samples, whatever their size, or by the data writer's share of memory
+/// divided by [`UNFILTERED_SHARE`], within these bytes. Without a limit, a stopped process would cost the whole share.
+const UNFILTERED_SAMPLES: u64 = 3;
+const UNFILTERED_SHARE: u64 = 32;
+const UNFILTERED_BYTES: (u64, u64) = (8 << 20, 256 << 20);
 
 /// A data writer as its readers see it.
 pub(crate) struct Offer {
@@ -49,8 +57,13 @@ pub(crate) struct MatchedReader {
     /// The reader has finished joining, so it gets every sample that is sent from now on.
     pub(crate) joined: bool,
     pub(crate) reliable: bool,
-    /// How many unread samples the data writer keeps for this reader.
+    /// The depth that the reader shows to its peers.
     depth: u32,
+    /// With the reader's unread samples as of the last send, if it has a filter, and with the most that any ring keeps
+    /// otherwise.
+    facts: ReaderFacts,
+    /// For a reader with a content filter: how many accepted samples it keeps.
+    filter_depth: Option<u32>,
     /// The reader wants the publisher to wait instead of leaving it more than `depth` unread samples.
     waited_for: bool,
     /// Both the reader and the data writer are reliable and KEEP_ALL, so the reader must not miss a sample.
@@ -70,13 +83,31 @@ pub(crate) struct MatchedReader {
 }
 
 impl MatchedReader {
-    /// The last sample that the reader no longer needs. `None`: the reader is gone. A reader that has acknowledged
+    /// The last sample that the reader's user has consumed. `None`: the reader is gone. A reader that has acknowledged
     /// nothing needs all samples since it joined.
     pub(crate) fn done(&mut self, context: &Context, offer: &Offer) -> Option<u64> {
+        self.acknowledged(context, offer.slot.word())
+    }
+
+    /// Like [`done`](Self::done), but also after the samples that the reader's filter has dealt with.
+    fn released(&mut self, context: &Context, offer: &Offer) -> Option<u64> {
+        self.acknowledged(context, released_key(offer.slot, context.registry().hot(self.slot.index)?))
+    }
+
+    fn acknowledged(&mut self, context: &Context, key: u64) -> Option<u64> {
         let registry = context.registry();
-        let table = registry.hot(self.slot.index)?.ack_table();
-        let said = read_by(&self.views.memory(context.peers()), table, offer.slot.word());
+        let said = read_by(&self.views.memory(context.peers()), registry.hot(self.slot.index)?.ack_table(), key);
         registry.slot_state(self.slot).map(|_| said.unwrap_or(0).max(self.start))
+    }
+
+    /// Counts the samples that have to stay for a reader with a filter of this depth, including the next one.
+    #[cold]
+    fn count_unfiltered(&mut self, context: &Context, offer: &Offer, depth: u32, ring: &Writer, share: u64) {
+        let released = self.acknowledged(context, arrived_key(offer.slot)).unwrap_or(u64::MAX);
+        self.facts.unread = ring.head().saturating_sub(released) + 1;
+        if ring.kept_bytes() > (share / UNFILTERED_SHARE).clamp(UNFILTERED_BYTES.0, UNFILTERED_BYTES.1) {
+            self.facts.unread = self.facts.unread.min((u64::from(depth) + UNFILTERED_SAMPLES).max(ring.kept() as u64));
+        }
     }
 }
 
@@ -173,6 +204,8 @@ impl Readers {
         };
         let reliable = requested.reliability() == Reliability::Reliable;
         let is_remote = reliable && requested.is_remote() && offer.readers == Kind::Subscription;
+        let facts = ReaderFacts::of(requested, KEEP_ALL_DEPTH.into());
+        let own_qos = requested.has_filter().then(|| registry.qos_of(found.slot)).flatten();
         MatchedReader {
             slot: found.slot,
             context: found.hot.owner().0,
@@ -180,12 +213,11 @@ impl Readers {
             joined: found.has_joined(),
             reliable,
             depth: kept(requested.history(), requested.depth()).max(1),
+            facts,
+            filter_depth: own_qos.map(|qos| kept(qos.history, qos.depth)),
             waited_for: requested.is_waited_for(),
             // A service acknowledges nothing, so a client cannot wait for it.
-            lossless: offer.is_lossless()
-                && offer.readers == Kind::Subscription
-                && reliable
-                && requested.history() == History::KeepAll,
+            lossless: offer.is_lossless() && offer.readers == Kind::Subscription && facts.is_lossless,
             remote: is_remote.then(|| registry.flags_of(found.slot)).flatten(),
             start,
             needs_key_history,
@@ -277,7 +309,7 @@ impl Readers {
     pub(crate) fn least_read(&mut self, context: &Context, offer: &Offer, enough: u64) -> u64 {
         if self.known_read < enough {
             let lossless = self.list.iter_mut().filter(|reader| reader.lossless);
-            self.known_read = lossless.filter_map(|reader| reader.done(context, offer)).min().unwrap_or(u64::MAX);
+            self.known_read = lossless.filter_map(|reader| reader.released(context, offer)).min().unwrap_or(u64::MAX);
         }
         self.known_read
     }
@@ -336,6 +368,33 @@ impl Readers {
         self.list.iter().any(|reader| reader.waited_for)
     }
 
+    /// How many samples the ring keeps for the readers that have unread samples, including the next one. `None`: all
+    /// readers have read everything. `share` is the data writer's share of memory.
+    #[inline]
+    pub(crate) fn wanted(
+        &mut self,
+        context: &Context,
+        offer: &Offer,
+        facts: &WriterFacts,
+        ring: &Writer,
+        share: u64,
+    ) -> Option<u64> {
+        let mut wanted = None;
+        for reader in &mut self.list {
+            let may_want_more = wanted.is_none_or(|wanted| u64::from(reader.facts.depth) > wanted);
+            if !may_want_more
+                || context.registry().hot(reader.slot.index).is_none_or(|hot| is_drained(hot, offer.bit()))
+            {
+                continue;
+            }
+            if let Some(depth) = reader.filter_depth {
+                reader.count_unfiltered(context, offer, depth, ring, share);
+            }
+            wanted = wanted.max(Some(retention(facts, &reader.facts).wanted));
+        }
+        wanted
+    }
+
     /// The largest depth of a matched reader that has unread samples of this data writer's class. 0: all readers have
     /// read everything.
     #[inline]
@@ -358,7 +417,8 @@ impl Readers {
             if registry.hot(reader.slot.index).is_none_or(|hot| is_drained(hot, bit)) {
                 reader.needs_key_history = false;
             } else if reader.depth < KEEP_ALL_DEPTH || reader.needs_key_history {
-                deepest = deepest.max(reader.depth);
+                let unfiltered = reader.filter_depth.map_or(0, |_| reader.facts.unread.min(KEEP_ALL_DEPTH.into()));
+                deepest = deepest.max(reader.depth).max(unfiltered as u32);
             }
         }
         deepest

@@ -9,7 +9,6 @@ use shoal_shm::arena::{AllocError, Cache, KEEP};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::responses::ResponseTable;
 use shoal_shm::ring::Writer;
-use shoal_shm::segment::Space;
 use shoal_shm::sync::AtomicU64;
 use shoal_shm::unread;
 
@@ -22,7 +21,8 @@ use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
 use crate::values::message::Outgoing;
 use crate::values::relayed::Related;
-use crate::values::space::{grant, MIN_QUEUE_BYTES};
+use crate::values::space::MIN_QUEUE_BYTES;
+use crate::writing::allowance::{Allowance, Growth};
 use crate::writing::budget::{ceiling, count_drop_of_oldest, share_rule};
 use crate::writing::sample::{no_memory, stride_for, Sample, Scratch};
 
@@ -44,8 +44,7 @@ pub(crate) struct Responses {
 struct ClientRing {
     client: SlotId,
     ring: Option<(usize, Writer)>,
-    /// The ring may use this many bytes without asking the file system again.
-    granted: u64,
+    allowance: Allowance,
 }
 
 impl Responses {
@@ -81,7 +80,7 @@ impl Responses {
         // locates the ring.
         let (descriptor, hold) = (AtomicU64::new(0), &mut |chunk| registry.hazard_held_by_any(chunk));
         self.closing.retain_mut(|writer| !writer.close(&mut self.cache, &descriptor, hold));
-        self.clients.insert(client, ClientRing { client: slot, ring: None, granted: MIN_QUEUE_BYTES });
+        self.clients.insert(client, ClientRing { client: slot, ring: None, allowance: Allowance::default() });
     }
 
     fn forget(&mut self, client: Gid) {
@@ -158,14 +157,12 @@ impl Responses {
         writer.set_window(if drained { 1 } else { SERVICE_DEPTH });
         let reader = cell.owner().0;
         let hold = &mut |chunk| registry.hazard_held(reader, chunk);
-        if !drained && needed_for(writer, sample.size) > known.granted {
-            let found = registry.dir().space();
-            let share = found.map_or(u64::MAX, |found| share_of(context, found, writer, sample.size));
+        if !drained && needed_for(writer, sample.size) > MIN_QUEUE_BYTES {
+            let share = share_of(context, &mut known.allowance, writer, sample.size);
             while needed_for(writer, sample.size) > share && writer.kept() > 1 {
                 count_drop_of_oldest(registry, self.service, writer, &self.cache);
                 writer.retire_oldest(&mut self.cache, hold);
             }
-            known.granted = share.min(grant(found, needed_for(writer, sample.size)));
         }
         let reserved = writer.reserve(&mut self.cache, sample.size).map_err(|source| no_memory(sample.size, source))?;
         let prepared = sample.prepare(reserved, &mut self.cache, writer, &mut self.scratch)?;
@@ -232,9 +229,10 @@ fn needed_for(writer: &Writer, size: usize) -> u64 {
 }
 
 /// How many bytes the unread responses to one client may take.
-#[cold]
-fn share_of(context: &Context, found: Space, writer: &Writer, size: usize) -> u64 {
+fn share_of(context: &Context, allowance: &mut Allowance, writer: &Writer, size: usize) -> u64 {
     let owned = writer.kept_bytes() + writer.region_bytes();
     let needed = needed_for(writer, size);
-    share_rule(writer, size, true)(found, owned).min(ceiling(context, found, writer, size, needed - owned, needed))
+    let ceiling = &|found| ceiling(context, found, writer, size, needed - owned, needed);
+    let rule = share_rule(writer, size, true);
+    allowance.share_for(context, &Growth { owned, needed, rule, ceiling, has_unread: true })
 }

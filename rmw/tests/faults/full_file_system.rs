@@ -183,7 +183,13 @@ fn filter(space: &Space) {
     for number in 0..100 {
         space.run("/rare", || publisher.publish(&Bytes(body(number, 5000))));
     }
-    space.check_newest(&subscription, &[body(40, 5000), body(80, 5000)], true);
+    let taken = take_all(&subscription);
+    let Ok(Status::Counted(lost)) = subscription.event(EventKind::MessageLost).take() else { panic!("no event") };
+    // The filter's thread may have copied an older message, and then missed a newer one.
+    let mut accepted = [0, 40, 80].map(|number| body(number, 5000)).into_iter();
+    assert!(taken.len() <= 2 && taken.iter().all(|one| accepted.any(|other| *one == other)));
+    let missing = [40, 80].iter().filter(|number| !taken.contains(&body(**number, 5000))).count() as u64;
+    assert!(missing <= if space.free < PLENTY / 2 { lost.total } else { 0 }, "{missing} are missing, {lost:?}");
 }
 
 fn lend(space: &Space, node: &Arc<Node>) {

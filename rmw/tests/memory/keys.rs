@@ -104,3 +104,15 @@ fn a_history_takes_the_memory_of_an_idle_publisher_before_it_drops_keys() {
         assert_eq!((take_pairs(&late).len(), lost(&late)), (300, 0));
     });
 }
+
+#[test]
+fn the_keys_of_ended_publishers_beyond_their_budget_count_as_lost() {
+    in_small_memory(|domain| {
+        let (viewer, sensors) = (subscription(&process(domain), "/t", depth(1)), process(domain));
+        for key in 0..300 {
+            send_pair(&keyed_publisher(&sensors, depth(1)), (key, 1), 0);
+        }
+        let newest: Vec<_> = (200..300).map(|key| (key, 1)).collect();
+        assert_eq!((take_pairs(&viewer), lost(&viewer)), (newest, 200));
+    });
+}

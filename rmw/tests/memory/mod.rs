@@ -1,5 +1,6 @@
 //! What publishers keep in shared memory, what they drop when it is short, and who frees it.
 
+mod ended;
 mod eviction;
 mod freeing;
 mod keys;

@@ -6,23 +6,24 @@ use std::time::{Duration, Instant};
 
 use super::undecodable::lost;
 use crate::common::periods::{with_growing_period, within};
+use crate::common::queues::keep_all;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
-    wait, Callback, Context, ErrorKind, History, Incoming, Node, Outcome, Publisher, Qos, Reliability, Subscription,
-    SubscriptionOptions, Waitable,
+    wait, Callback, Context, ErrorKind, EventKind, History, Incoming, Node, Outcome, Publisher, Qos, Reliability,
+    Status, Subscription, SubscriptionOptions, Waitable,
 };
 use shoal_test_support::{patience, until};
 
 /// A filter that accepts bodies whose first byte is a multiple of a number. It counts how often it is asked.
 #[derive(Debug)]
-struct Multiples {
+pub struct Multiples {
     of: u8,
     asked: AtomicUsize,
 }
 
 impl Multiples {
-    fn of(of: u8) -> Arc<Multiples> {
+    pub fn of(of: u8) -> Arc<Multiples> {
         Arc::new(Multiples { of, asked: AtomicUsize::new(0) })
     }
 
@@ -155,30 +156,26 @@ fn a_wait_does_not_sleep_through_samples_that_come_while_it_filters() {
     for length in 1..20 {
         reader.set_filter(Some(Arc::new(Chain { publisher: publisher.clone(), length }))).expect("it takes");
         send(&publisher, [0]);
-        assert!(!reader.has_data(), "one look sees what was there when it began");
-        assert!(length == 1 || !reader.has_data());
         assert!(is_ready(&b, &reader, patience()), "{length}");
         assert_eq!(take_all(&reader), [[length]]);
     }
 }
 
 #[test]
-fn a_sample_that_passed_is_not_acknowledged_before_it_is_taken() {
+fn a_lossless_publisher_waits_for_accepted_samples_and_not_for_rejected_ones() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
-    let all = Qos { history: History::KeepAll, reliability: Reliability::Reliable, ..Qos::default() };
-    let publisher = publisher(&node(&a, "p"), "/t", all);
-    let reader = filtered(&node(&b, "r"), all, &Multiples::of(2));
+    let publisher = publisher(&node(&a, "p"), "/t", keep_all());
+    let reader = filtered(&node(&b, "r"), keep_all(), &Multiples::of(2));
     send(&publisher, [2]);
-    let refused = (0..70_000_u32).find_map(|number| {
-        assert!(number % 1000 != 0 || reader.has_data(), "the first one passes, the others are looked at and do not");
-        publisher.publish(&Bytes(vec![1])).err()
-    });
-    let refused = refused.expect("the sample that waits holds the publisher back");
-    assert_eq!(refused.kind(), ErrorKind::Timeout, "{refused}");
-    assert_eq!(take_all(&reader), [[2]]);
-    send(&publisher, [4]);
-    assert_eq!(take_all(&reader), [[4]]);
+    for _ in 0..70_000 {
+        until("room for a rejected sample", || publisher.publish(&Bytes(vec![1])).is_ok());
+    }
+    let behind = || publisher.stream().lag().expect("the lag")[0].messages;
+    until("the lag, from the sample that was not taken", || behind() == Some(70_001));
+    let sent = (0..200_000).take_while(|_| publisher.publish(&Bytes(vec![4])).is_ok()).count();
+    assert!(sent <= 65_536, "{sent} accepted samples have not held the publisher back");
+    assert_eq!((take_all(&reader).len(), lost(&reader)), (1 + sent, 0));
 }
 
 #[test]
@@ -200,55 +197,108 @@ fn keep_last_counts_only_samples_that_pass() {
 }
 
 #[test]
-fn a_publisher_that_ended_publishers_of_rejected_samples_push_out_is_logged() {
-    shoal_test_support::isolated(|| {
-        shoal_test_fixtures::logged::listen();
-        let warnings = || shoal_test_fixtures::logged::said().iter().filter(|it| it.contains("fallen behind")).count();
-        let node = node(&context(domain()), "n");
-        let reader = filtered(&node, depth(1), &Multiples::of(2));
-        let taken_after = |rejected| {
-            send(&publisher(&node, "/t", depth(1)), [2]);
-            for _ in 0..rejected {
-                send(&publisher(&node, "/t", depth(1)), [1]);
+fn rejected_samples_push_out_no_accepted_one() {
+    let domain = domain();
+    let (near, far) = (node(&context(domain), "near"), node(&context(domain), "far"));
+    let reader = filtered(&near, depth(1), &Multiples::of(2));
+    let steady = publisher(&far, "/t", depth(1));
+    send(&steady, [2]);
+    for _ in 0..10_000 {
+        send(&steady, [1]);
+    }
+    assert_eq!(take_all(&reader), [[2]]);
+    send(&publisher(&far, "/t", depth(1)), [4]);
+    for _ in 0..200 {
+        send(&publisher(&far, "/t", depth(1)), [1]);
+    }
+    assert_eq!((take_all(&reader), lost(&reader)), (vec![vec![4]], 0), "nor do publishers that have ended");
+}
+
+#[test]
+fn a_late_joiner_finds_an_accepted_sample_anywhere_in_the_history() {
+    let node = node(&context(domain()), "n");
+    let publisher = publisher(&node, "/t", latched(500));
+    send(&publisher, [2]);
+    for _ in 0..499 {
+        send(&publisher, [1]);
+    }
+    assert_eq!(take_all(&filtered(&node, latched(1), &Multiples::of(2))), [[2]]);
+}
+
+const FRAME: usize = 3 << 20;
+
+#[test]
+fn memory_follows_the_depth_of_a_subscription_that_does_not_take() {
+    let domain = domain();
+    let (near, far) = (node(&context(domain), "near"), node(&context(domain), "far"));
+    let (reader, camera) = (filtered(&near, depth(1), &Multiples::of(100)), publisher(&far, "/t", depth(1)));
+    for number in (0..30).chain([100, 200]).chain(1..30) {
+        let sequence = send(&camera, vec![number; FRAME]);
+        until("the filter", || {
+            let fates = reader.fates();
+            fates.queued + fates.rejected + fates.replaced == sequence
+        });
+    }
+    assert!(usage(domain) < 5 * FRAME as u64, "{} bytes", usage(domain));
+    drop(camera);
+    assert_eq!((take_all(&reader) == [vec![200; FRAME]], lost(&reader)), (true, 0));
+}
+
+/// A filter that accepts even numbers, and does not return while the test holds its lock: like a stopped process.
+#[derive(Debug, Default)]
+struct Stoppable {
+    running: std::sync::Mutex<()>,
+    asked: AtomicUsize,
+}
+
+impl SampleFilter for Stoppable {
+    fn accepts(&self, sample: Incoming) -> bool {
+        self.asked.fetch_add(1, Ordering::Relaxed);
+        drop(self.running.lock());
+        bytes(sample)[0] % 2 == 0
+    }
+}
+
+#[test]
+fn samples_that_go_before_the_filter_sees_them_are_lost_unless_newer_ones_fill_the_queue() {
+    crate::memory::shortage::in_small_memory(|domain| {
+        logged::listen();
+        let warnings = || logged::said().iter().filter(|it| it.contains("fallen behind")).count();
+        let (near, far) = (node(&context(domain), "near"), node(&context(domain), "far"));
+        let (reader, camera) = (subscription(&near, "/t", depth(1)), publisher(&far, "/t", depth(1)));
+        let filter = Arc::new(Stoppable::default());
+        reader.set_filter(Some(filter.clone())).expect("it takes");
+        let film_while_stopped = |last: u8| {
+            let (_stopped, asked) = (filter.running.lock(), filter.asked.load(Ordering::Relaxed));
+            send(&camera, [1]);
+            until("the filter", || filter.asked.load(Ordering::Relaxed) > asked);
+            for number in [2; 20].into_iter().chain([1; 20]).chain([last]) {
+                send(&camera, vec![number; 1 << 20]);
             }
-            take_all(&reader).len()
         };
-        assert_eq!((taken_after(60), warnings()), (1, 0));
-        assert_eq!((taken_after(100), warnings()), (0, 1));
+        film_while_stopped(4);
+        assert_eq!((take_all(&reader).len(), lost(&reader), warnings()), (1, 0, 0));
+        let rejected = reader.fates().rejected;
+        film_while_stopped(5);
+        assert_eq!((take_all(&reader).len(), warnings()), (0, 1));
+        assert_eq!(lost(&reader) + reader.fates().rejected - rejected, 42);
     });
 }
 
 #[test]
-fn an_accepted_sample_that_rejected_ones_push_out_is_counted_or_logged() {
-    shoal_test_support::isolated(|| {
-        shoal_test_fixtures::logged::listen();
-        let warnings = || shoal_test_fixtures::logged::said().iter().filter(|it| it.contains("fallen behind")).count();
-        let node = node(&context(domain()), "n");
-        let publisher = publisher(&node, "/t", depth(1));
-        let reader = filtered(&node, depth(1), &Multiples::of(2));
-        for number in 0..100 {
-            send(&publisher, [number]);
-        }
-        assert_eq!(take_all(&reader), [[98]]);
-        assert_eq!((lost(&reader), warnings()), (0, 0), "a newer sample has replaced the others");
-
-        send(&publisher, [2]);
-        for _ in 0..100 {
-            reader.has_data();
-            send(&publisher, [1]);
-        }
-        assert!(take(&reader).is_none());
-        assert_eq!((lost(&reader), warnings()), (1, 0), "the sample was filtered in time");
-
-        for _ in 0..2 {
-            send(&publisher, [2]);
-            for _ in 0..100 {
-                send(&publisher, [1]);
-            }
-            assert!(take(&reader).is_none());
-            assert_eq!((lost(&reader), warnings()), (1, 1), "the sample was never filtered");
-        }
-    });
+fn rejected_samples_do_not_meet_a_deadline() {
+    let node = node(&context(domain()), "n");
+    let qos = Qos { deadline: 20_000_000, ..depth(10) };
+    let (publisher, reader) = (publisher(&node, "/t", qos), filtered(&node, qos, &Multiples::of(2)));
+    let event = reader.event(EventKind::DeadlineMissed);
+    send(&publisher, [2]);
+    let start = Instant::now();
+    while start.elapsed() < Duration::from_millis(100) {
+        send(&publisher, [1]);
+        event.take().expect("a status");
+    }
+    let Ok(Status::Counted(missed)) = event.take() else { panic!("a count") };
+    assert!(missed.total >= 5, "{missed:?} in at least five periods");
 }
 
 #[test]

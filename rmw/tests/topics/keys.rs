@@ -203,24 +203,6 @@ fn keys_that_were_read_take_no_memory_on_a_volatile_topic() {
 }
 
 #[test]
-fn keys_of_more_ended_publishers_than_are_kept_are_logged_once() {
-    shoal_test_support::isolated(|| {
-        shoal_test_fixtures::logged::listen();
-        let warnings = || shoal_test_fixtures::logged::said().iter().filter(|it| it.contains("loses the keys")).count();
-        let node = node(&context(domain()), "n");
-        let reader = subscription(&node, "/t", depth(1));
-        let taken_of = |publishers| {
-            for key in 0..publishers {
-                send_all(&keyed_publisher(&node, depth(1)), &[(key, 0)]);
-            }
-            take_pairs(&reader).len()
-        };
-        assert_eq!((taken_of(256), warnings()), (256, 0));
-        assert_eq!((taken_of(260), warnings()), (256, 1));
-    });
-}
-
-#[test]
 fn a_subscription_that_keeps_all_gets_the_history_by_key_and_then_every_message() {
     let domain = domain();
     let publisher = keyed_publisher(&node(&context(domain), "p"), latched(2));

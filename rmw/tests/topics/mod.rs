@@ -1,6 +1,7 @@
 //! Topics: each reader gets the samples that its profile asks for, once and in order.
 
 mod attachments;
+mod fates;
 mod filters;
 mod held;
 mod joining;

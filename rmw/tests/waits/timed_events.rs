@@ -33,7 +33,20 @@ fn requested_deadlines_are_missed_only_after_a_sample() {
     assert_eq!(take_all(&reader), [b"x"], "the event took no sample");
     drop(writer);
     event.take().unwrap();
-    assert_eq!(wait_for(&a, event, Duration::from_millis(150)), Outcome::TimedOut, "nobody is left to miss it");
+    assert_eq!(wait_for(&a, event, patience()), Outcome::Ready, "a watchdog notices that its publisher has ended");
+}
+
+#[test]
+fn a_deadline_is_missed_after_a_publisher_that_was_gone_before_the_first_check() {
+    let domain = domain();
+    let own = context(domain);
+    let deadline = Qos { deadline: 40 * MS, ..Qos::default() };
+    let reader = subscription(&node(&own, "near"), "/t", deadline);
+    let writer = publisher(&node(&context(domain), "far"), "/t", deadline);
+    send(&writer, *b"x");
+    assert_eq!(take_all(&reader), [b"x"]);
+    drop(writer);
+    assert_eq!(wait_for(&own, reader.event(EventKind::DeadlineMissed), patience()), Outcome::Ready);
 }
 
 #[test]

@@ -246,11 +246,13 @@ impl DomainDir {
         sys::space(&self.dir)
     }
 
-    /// How many bytes of the file system the directory's files take, as far as they can be listed.
-    pub fn bytes_of_files(&self) -> u64 {
+    /// How many bytes of the file system the files with this prefix take, as far as they can be listed.
+    pub fn bytes_of_files(&self, prefix: &str) -> u64 {
         let mut bytes = 0;
         let _ = sys::each_name(&self.dir, &mut |name| {
-            bytes += sys::stat_at(&self.dir, name).map_or(0, |found| found.st_blocks as u64 * 512);
+            if name.starts_with(prefix) {
+                bytes += sys::stat_at(&self.dir, name).map_or(0, |found| found.st_blocks as u64 * 512);
+            }
         });
         bytes
     }

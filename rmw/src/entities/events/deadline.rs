@@ -97,9 +97,8 @@ impl OfferedDeadline {
     }
 }
 
-/// The deadline that a subscription requests. It counts from the last sample of any matched publisher, as long as there
-/// is a publisher that has sent the subscription something. (In DDS, a topic without keys is one instance, and it is
-/// not alive without a writer.)
+/// The deadline that a subscription requests. It counts from the last sample of any matched publisher, and starts with
+/// the first one. As on Fast DDS, it goes on when the publishers are gone: a watchdog has to notice that too.
 pub(super) struct RequestedDeadline(Option<Mutex<ReceivedPeriods>>);
 
 struct ReceivedPeriods {
@@ -131,7 +130,7 @@ impl ReceivedPeriods {
     fn update(&mut self, data_reader: &DataReader) {
         data_reader.read_arrivals(&mut self.arrivals);
         let (arrivals, now) = (&self.arrivals, mono_ns());
-        if !arrivals.any_writer {
+        if !arrivals.is_open {
             self.periods.stop();
             return;
         }
@@ -145,6 +144,9 @@ impl ReceivedPeriods {
                 self.periods.restart(time);
             }
             complete = true;
+        }
+        if let Some(time) = arrivals.last_taken {
+            self.periods.restart(time.min(now));
         }
         self.periods.elapse(now);
     }

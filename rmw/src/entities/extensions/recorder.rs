@@ -82,6 +82,12 @@ impl FirstMessages {
         if let Some(own) = registry.hot(self.newcomers.index) {
             unread::take_pending(own.pending(), own.draining());
         }
+        if registry.take_dropped(self.newcomers, |notice| notice.samples_after(0)) > 0 {
+            log::warn!(
+                "the recording may lack the messages of some short-lived publishers, because too many had ended before \
+                 the recorder could subscribe. Give it more CPU time, or make /dev/shm larger (docker run --shm-size)"
+            );
+        }
         // The DDS bridge registers the nodes that it forwards as local nodes, so their flags do not show the bridge.
         let bridges = registry.entries_of(&[Kind::Node]).filter(|node| node.name.starts_with(BRIDGE_NODE));
         let bridges: Vec<u64> = bridges.map(|node| node.ctx_id).collect();

@@ -46,6 +46,8 @@ impl Relay {
     /// A name is over-long, or the registry is full.
     pub fn hidden(node: &Arc<Node>, topic: &str, ty: &TypeInfo, qos: Qos) -> Result<Self> {
         let entered = enter(node, Entry { kind: Kind::Subscription, name: topic, ty, qos: &qos, flags: 0 })?;
+        // A bridge reads through one relay for all remote subscriptions, and each of them applies its own lifespan.
+        let qos = Qos { lifespan: Qos::INFINITE, ..qos };
         // The user of a relay decides how far it goes back.
         let setup = ReaderSetup {
             has_key_history: false,
@@ -92,6 +94,15 @@ impl Relay {
     /// the QoS profile.
     pub fn confirm(&self, publisher: SlotId, taken: u64, arrived: u64) {
         self.reader.confirm(publisher, Some(taken), arrived);
+    }
+
+    /// Tells the publishers whether the remote subscription has a content filter. If so, they keep the samples that have
+    /// not [arrived](Self::confirm) beyond its depth, also if it is best effort.
+    pub fn set_has_filter(&self, has_filter: bool) {
+        let reader = self.data_reader();
+        if let Ok(_using) = reader.context().using() {
+            reader.context().registry().set_has_filter(reader.slot(), has_filter);
+        }
     }
 
     /// Stops reading a publisher. That publisher no longer waits for this relay.

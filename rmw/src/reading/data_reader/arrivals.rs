@@ -1,14 +1,37 @@
 //! The times at which samples have arrived, whether or not they were taken. A subscription's deadline QoS needs these
 //! times.
 
-use shoal_registry::{SlotId, SlotState};
+use std::collections::VecDeque;
+
+use shoal_registry::{Qos, SlotId};
 
 use super::samples::Samples;
+use super::setup::ReaderSetup;
 use super::sources::Sources;
 use crate::values::room::leave_room;
 
 /// One read gets the times of at most this many of a data writer's newest samples.
 const MOST_TIMES: u64 = 64;
+
+/// When the newest samples were sent that have passed a filter since the last read.
+#[derive(Default)]
+pub(super) struct AcceptedTimes {
+    times: VecDeque<u64>,
+    has_dropped_any: bool,
+}
+
+impl AcceptedTimes {
+    pub(super) fn add(&mut self, sent_at: u64, setup: &ReaderSetup) {
+        if setup.qos.deadline == Qos::INFINITE {
+            return;
+        }
+        if self.times.len() as u64 == MOST_TIMES {
+            self.times.pop_front();
+            self.has_dropped_any = true;
+        }
+        self.times.push_back(sent_at.max(setup.joined_at));
+    }
+}
 
 /// The samples that have arrived between two reads. Each read reuses the lists, and so allocates nothing.
 #[derive(Default)]
@@ -18,9 +41,11 @@ pub(crate) struct Arrivals {
     pub(crate) times: Vec<u64>,
     /// `times` has all samples since the previous read.
     pub(crate) complete: bool,
-    /// A matched data writer is in the graph.
-    pub(crate) any_writer: bool,
-    /// The head (newest sequence number) of each data writer at the last read.
+    /// When the newest sample that was taken has arrived. `times` lacks it if its data writer is gone.
+    pub(crate) last_taken: Option<u64>,
+    /// The reader's context has not been shut down.
+    pub(crate) is_open: bool,
+    /// The head (newest sequence number) of each data writer at the last read, sorted by slot.
     heads: Vec<(SlotId, u64)>,
     /// The heads at the previous read. This list is empty between reads.
     earlier: Vec<(SlotId, u64)>,
@@ -30,26 +55,35 @@ impl Arrivals {
     pub(super) fn clear(&mut self) {
         self.times.clear();
         self.complete = true;
-        self.any_writer = false;
+        self.is_open = false;
     }
 
-    pub(super) fn read(&mut self, sources: &Sources, samples: &mut Samples) {
+    /// With a filter, only the `accepted` samples count as arrived.
+    pub(super) fn read(&mut self, sources: &Sources, samples: &mut Samples, accepted: Option<&mut AcceptedTimes>) {
+        self.is_open = true;
         std::mem::swap(&mut self.heads, &mut self.earlier);
         self.times.reserve(MOST_TIMES as usize);
         for source in sources.iter().filter(|source| !source.is_muted()) {
             let (Some(slot), Some(head)) = (source.id.slot(), sources.head(source)) else { continue };
-            self.any_writer |= sources.registry.slot_state(slot) == Some(SlotState::Live);
-            let earlier = self.earlier.iter().find(|(known, _)| *known == slot);
-            let next = earlier.map_or(source.start.max(source.base()), |(_, head)| *head).saturating_add(1);
+            self.heads.push((slot, head));
+            if accepted.is_some() {
+                continue;
+            }
+            let earlier = self.earlier.binary_search_by_key(&slot.word(), |(known, _)| known.word());
+            let next = earlier.map_or(source.start.max(source.base()), |at| self.earlier[at].1).saturating_add(1);
             let first = next.max(head.saturating_sub(MOST_TIMES - 1));
             self.complete &= first == next;
-            self.heads.push((slot, head));
             for sequence in first..=head {
                 let meta = samples.meta(sources, source, sequence).ok().flatten();
                 self.complete &= meta.is_some();
                 self.times.extend(meta.map(|meta| meta.sent_at.max(sources.setup.joined_at)));
             }
         }
+        if let Some(accepted) = accepted {
+            self.complete = !std::mem::take(&mut accepted.has_dropped_any);
+            self.times.extend(accepted.times.drain(..));
+        }
+        self.heads.sort_unstable_by_key(|(slot, _)| slot.word());
         leave_room(&mut self.heads, &mut self.earlier);
         self.times.sort_unstable();
     }

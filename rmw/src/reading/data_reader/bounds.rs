@@ -11,6 +11,7 @@ use std::collections::HashMap;
 use shoal_registry::Gid;
 use shoal_shm::wait::Outcome;
 
+use super::fate::Fate;
 use super::samples::Samples;
 use super::sources::{Overflow, SendTime, Source, SourceId, SourceStatus, Sources};
 use super::streams::{StreamEvent, Streams};
@@ -81,8 +82,7 @@ impl BoundsCheck {
             if limits.sheds {
                 return shed(sources, streams, index);
             }
-            sources.missed = sources.missed.wrapping_add(last.saturating_sub(sources[index].watermark()));
-            sources.advance(index, last);
+            sources.pass(index, last, Fate::Replaced);
         }
     }
 
@@ -129,17 +129,13 @@ impl BoundsCheck {
     }
 }
 
-/// Counts a sample that could not be read. If the bounds ask for shedding, sheds the reader instead, unless the sample
-/// was sent before the reader joined: a publisher promises only as much history as it still has.
-pub(super) fn count_unreadable(sources: &mut Sources, streams: &mut Streams, index: usize, sequence: u64) {
-    if sources.overflow != Overflow::Shed {
-        sources.count_unreadable(index, sequence);
-    } else if sequence > sources[index].bound {
-        shed(sources, streams, index);
-    }
+/// Whether the bound on messages has left a sample behind that is still in a filter's queue. A journal has it anyway.
+pub(super) fn has_left_window(sources: &Sources, source: &Source, sequence: u64) -> bool {
+    let is_behind = |head: u64| head.saturating_sub(sources.window) >= sequence;
+    sources.is_bounded && source.journal_id().is_none() && sources.head(source).is_some_and(is_behind)
 }
 
-fn shed(sources: &mut Sources, streams: &mut Streams, index: usize) {
+pub(super) fn shed(sources: &mut Sources, streams: &mut Streams, index: usize) {
     if let Some(last_sequence) = sources.shed(index) {
         streams.record(StreamEvent { outcome: Outcome::Shed, publisher: Some(sources[index].gid()), last_sequence });
         // Another thread may be waiting for this event.

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use shoal_registry::{Durability, Found, SlotState, KEEP_ALL_DEPTH};
+use shoal_registry::{Durability, Found, Qos, SlotState, KEEP_ALL_DEPTH};
 use shoal_shm::ring;
 
 use super::remote_losses::RemoteLosses;
@@ -33,8 +33,12 @@ pub(super) struct Scan<'a> {
 impl Scan<'_> {
     /// The first scan. It decides how many earlier samples (history) the reader gets of each data writer.
     pub(super) fn join(self) {
-        let window = self.sources.window;
-        self.full(Some(window));
+        let Sources { setup, registry, .. } = &*self.sources;
+        if let Some(dropped) = registry.dropped(setup.slot).filter(|_| setup.tap.since.is_none()) {
+            dropped.ignore_closed_by(registry.graph_generation());
+        }
+        let history = self.sources.reach();
+        self.full(Some(history));
     }
 
     /// Scans all classes. A data writer that is found now came after the reader, so the reader gets all its samples.
@@ -155,7 +159,10 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
         source.status = SourceStatus::Muted;
     }
     let qos = offered.has_lifespan().then(|| registry.qos_of(found.slot)).flatten();
-    source.lifespan = qos.and_then(|qos| u64::try_from(qos.lifespan).ok());
+    // As on Fast DDS, a subscription may shorten the lifespan.
+    let requested = Some(setup.qos.lifespan).filter(|ns| *ns != Qos::INFINITE && setup.is_subscription());
+    let lifespans = qos.map(|qos| qos.lifespan).into_iter().chain(requested);
+    source.lifespan = lifespans.filter_map(|ns| u64::try_from(ns).ok()).min();
     // The user is not told of days (sessions of a publisher) that ended before the reader joined. A publisher that ends
     // a day after this count finds the reader in the registry, and marks it.
     source.days_before =

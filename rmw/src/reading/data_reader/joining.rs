@@ -26,14 +26,14 @@ pub(super) struct Joiner<'a> {
 impl Joiner<'_> {
     /// Restarts reading the publisher at `index`, as if the reader had joined when its newest sample was `head`.
     fn begin_at(&mut self, index: usize, head: u64) {
+        // Drop the samples that have passed the content filter and were not taken. They may return as history.
+        if let Some(filtered) = &mut self.filtered {
+            filtered.forget(self.queue, self.queue.sources[index].id);
+        }
         let SampleQueue { sources, samples, .. } = self.queue;
         let Some(cell) = sources.cell(&sources[index]) else { return };
         let has_key_history = sources[index].has_key_history && !sources.is_bounded;
-        let start = if has_key_history { 0 } else { sources.setup.start_at(cell.qos(), head, sources.window) };
-        // Drop the samples that have passed the content filter and were not taken. They may return as history.
-        if let Some(filtered) = &mut self.filtered {
-            filtered.forget(sources[index].id);
-        }
+        let start = if has_key_history { 0 } else { sources.setup.start_at(cell.qos(), head, sources.reach()) };
         samples.journals.begin(sources, index, (start, head), None);
         sources.acknowledge(index);
     }

@@ -6,6 +6,7 @@
 
 use shoal_message::Key;
 
+use super::fate::{Cause, Fate};
 use super::key_index::{KeyIndex, Stored};
 use super::samples::Samples;
 use super::sources::{KeyCheck, Source, Sources};
@@ -14,13 +15,13 @@ use super::sources::{KeyCheck, Source, Sources};
 pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index: usize) {
     let source = &sources[index];
     // Comparing each source with all others at each take would need quadratic time.
-    let check = KeyCheck { news: sources.news(), window: sources.window, watermark: source.watermark() };
+    let check = KeyCheck { news: sources.news(), window: sources.reach(), watermark: source.watermark() };
     if !sources.reads_by_key(source) || source.key_check.get() == Some(check) {
         return;
     }
     let unread = sources.head(source).map_or(0, |head| head.saturating_sub(source.watermark()));
     let is_alone = sources.iter().all(|other| other.id == source.id || !sources.is_behind(other));
-    if unread == 0 || (is_alone && unread <= sources.window && source.watermark() >= source.bound) {
+    if unread == 0 || (is_alone && unread <= sources.reach() && source.watermark() >= source.bound) {
         return;
     }
     if update_all(sources, samples) {
@@ -30,8 +31,7 @@ pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index:
     let next = wanted(sources, samples, source, own).next().unwrap_or(source.base() + own.complete() + 1);
     let last = (next - 1).min(sources.key_range(source).end);
     if last > source.watermark() {
-        count_passed(sources, samples, index, sources[index].watermark(), last);
-        sources.advance(index, last);
+        pass_missing(sources, samples, index, last);
     }
 }
 
@@ -52,16 +52,12 @@ pub(super) fn key_of(sources: &Sources, samples: &mut Samples, source: &Source, 
     samples.stored(sources, source, sequence).ok().flatten().map(|stored| stored.key)
 }
 
-/// Counts the samples above `after` and up to `last`, which the reader will not get. They are lost as far as the
-/// publisher has dropped samples among them, and were replaced otherwise. Replaced history does not count at all.
-pub(super) fn count_passed(sources: &mut Sources, samples: &mut Samples, index: usize, after: u64, last: u64) {
-    let source = &sources[index];
-    let lost = samples.new_drops(sources, source, after, last);
-    let live = last.saturating_sub(after.max(source.bound));
-    sources.count_missed(live.saturating_sub(lost), false);
-    if lost > 0 {
-        sources.count_missed(lost, true);
-    }
+/// Moves past the samples up to `last`, which the reader will not get. They are lost as far as the publisher has dropped
+/// samples among them, and were replaced otherwise.
+pub(super) fn pass_missing(sources: &mut Sources, samples: &mut Samples, index: usize, last: u64) {
+    let lost = samples.new_drops(sources, &sources[index], sources[index].watermark(), last);
+    sources.pass_live(index, last - lost, if sources.filters_all { Fate::Unfiltered } else { Fate::Replaced });
+    sources.pass(index, last, Fate::Lost(Cause::Gone));
 }
 
 /// Returns false if a table cannot be mapped. Nothing of it is skipped then, and the next read reports the error.
@@ -87,7 +83,7 @@ fn wanted<'a>(
             return false;
         }
         own.newer_up_to(*sequence, stored, u64::MAX) + newer_elsewhere(sources, samples, source, stored)
-            < sources.window
+            < sources.reach()
     };
     let unread = own.after(source.in_ring(source.watermark())).take_while(|(sequence, _)| *sequence <= own.complete());
     unread.filter(is_wanted).map(|(sequence, _)| source.base() + sequence)

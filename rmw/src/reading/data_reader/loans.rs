@@ -2,8 +2,8 @@
 
 use shoal_shm::ring::{self, Payload, Segments};
 
-use super::samples::{is_wanted_sample, ReadResult, Samples};
-use super::sources::{Source, Sources};
+use super::samples::{is_wanted_sample, ReadResult};
+use super::take::Location;
 use crate::reading::loan::{Held, Holder};
 use crate::values::message::{Incoming, CDR_LITTLE_ENDIAN};
 
@@ -11,14 +11,11 @@ use crate::values::message::{Incoming, CDR_LITTLE_ENDIAN};
 /// memory block of its own, has the native byte order and at least `least` bytes, a hazard word (which keeps the
 /// publisher from reusing the block) is free, and the publisher does not ask for copies. With `None` for `least` the
 /// holder always has to copy.
-pub(super) fn lend(
-    samples: &mut Samples,
-    sources: &Sources,
-    source: &Source,
-    sequence: u64,
-    least: Option<usize>,
-    holder: Holder<'_>,
-) -> ReadResult {
+pub(super) fn lend(location: Location<'_>, least: Option<usize>, holder: Holder<'_>) -> ReadResult {
+    let (samples, sources, source, sequence) = match location {
+        Location::Source(samples, sources, source, sequence) => (samples, sources, source, sequence),
+        Location::Copy(meta, message) => return Ok(Some(holder(message, None).map(|()| meta))),
+    };
     let cell = sources.cell(source).filter(|cell| !cell.qos().asks_for_copies());
     let lendable = match (cell, least) {
         (Some(cell), Some(least)) => sources.registry.hazards().acquire_for_loan().map(|hazard| (cell, least, hazard)),

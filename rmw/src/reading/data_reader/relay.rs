@@ -6,6 +6,7 @@ use std::time::Duration;
 use shoal_registry::{Days, Ending, Gid, Interest, SlotId};
 use shoal_shm::unread;
 
+use super::fate::Fate;
 use super::samples::Samples;
 use super::sources::{Source, SourceId, Sources, ALL_CLASSES};
 use super::DataReader;
@@ -125,6 +126,7 @@ impl RelayReader {
 
     /// The publishers that may have changed since the last poll, including those that have left the registry.
     pub(crate) fn poll(&mut self) -> Result<Vec<PublisherProgress>> {
+        self.data_reader.log_warnings();
         self.data_reader.locked(|state| {
             let queue = &mut state.queue;
             let (mut classes, mut gone) = (queue.sources.take_marks(), Vec::new());
@@ -241,7 +243,8 @@ impl RelayReader {
         let Some(index) = queue.sources.find(SourceId::Writer(slot)) else { return };
         queue.sources.confirm(index, taken, arrived);
         let watermark = queue.sources[index].watermark();
-        queue.taken = queue.taken.wrapping_add(queue.sources.count_to(index, watermark));
+        let taken = queue.sources.count_to(index, watermark);
+        queue.sources.count(taken, Fate::Delivered);
         queue.report_intake();
         queue.prune();
     }

@@ -5,6 +5,7 @@
 
 use shoal_shm::ring::SlotMeta;
 
+use super::fate::Fate;
 use super::samples::Samples;
 use super::sources::{Source, Sources};
 use crate::values::relayed::{Related, Relayed};
@@ -26,12 +27,21 @@ impl RelayedSeen {
     #[cold]
     #[inline(never)]
     pub(super) fn skip_known(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> bool {
-        sources.advance_while(index, |sources, source| {
-            let Ok(Some(meta)) = samples.meta(sources, source, source.watermark() + 1) else { return false };
-            let Related::Relayed(next) = Related::of_sample(&meta) else { return false };
+        let before = sources[index].watermark();
+        while sources.is_behind(&sources[index]) {
+            let sequence = sources[index].watermark() + 1;
+            let Ok(Some(meta)) = samples.meta(sources, &sources[index], sequence) else { break };
+            let Related::Relayed(next) = Related::of_sample(&meta) else { break };
             let is_older = next.is_history || meta.sent_at.saturating_add(AGE_ERROR_NS) < sources.setup.joined_at;
-            (is_older && sources.setup.start == Start::Now) || self.has(&next)
-        })
+            if is_older && sources.setup.start == Start::Now {
+                sources.pass(index, sequence, Fate::Unowed);
+            } else if self.has(&next) {
+                sources.pass(index, sequence, Fate::Duplicate);
+            } else {
+                break;
+            }
+        }
+        sources[index].watermark() != before
     }
 
     /// Remembers a sample that the user or a filter has got, if the sample came from another computer.

@@ -7,8 +7,8 @@ use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
 
 use crate::domain::context::Context;
 use crate::domain::matching::{kept, Channel};
-use crate::reading::filter_overrun::FilterOverrun;
 use crate::reading::undecodable::Undecodable;
+use crate::reading::warnings::Warnings;
 use crate::values::clock::mono_ns;
 use crate::values::start::Start;
 
@@ -44,7 +44,7 @@ pub(crate) struct ReaderSetup {
     /// a service may have to outlive the service.
     pub(crate) is_retired: AtomicBool,
     pub(crate) undecodable: Undecodable,
-    pub(crate) filter_overrun: FilterOverrun,
+    pub(crate) warnings: Warnings,
 }
 
 /// How the subscription of a [`Tap`](crate::Tap) differs from others in the publishers that it reads.
@@ -80,8 +80,12 @@ impl ReaderSetup {
             must_retry: AtomicBool::new(false),
             is_retired: AtomicBool::new(false),
             undecodable: Undecodable::default(),
-            filter_overrun: FilterOverrun::default(),
+            warnings: Warnings::default(),
         }
+    }
+
+    pub(super) fn is_subscription(&self) -> bool {
+        self.data_writers == Kind::Publisher
     }
 
     pub(super) fn watches_streams(&self) -> bool {

@@ -7,6 +7,7 @@
 //!    an unread sample, and the data writers of an active class keep their memory.
 //! 3. When a sample is taken or skipped, the table of acknowledgements is updated in the same call. The table never
 //!    includes a sample that has passed a filter and was not taken, or whose credit the user holds.
+//! 4. Each sample that a watermark passes is counted with its [`Fate`].
 
 mod acknowledgements;
 mod source;
@@ -19,10 +20,12 @@ use shoal_registry::{Found, History, HotCell, Kind, Registry, SlotState, KEEP_AL
 use shoal_shm::sync::AtomicU64;
 use shoal_shm::{ring, unread};
 
+use super::fate::{Cause, Fate, Fates};
 use super::setup::ReaderSetup;
 use crate::domain::matching::{is_lossless, Channel};
-use acknowledgements::Acknowledgements;
-use shoal_message::cdr::DecodeError;
+use crate::reading::warnings::Warning;
+use crate::values::clock::mono_ns;
+use acknowledgements::{Acknowledgements, Arrival};
 
 pub(super) use source::{JournalLink, KeyCheck, SendTime, Source, SourceId, SourceStatus};
 
@@ -56,10 +59,10 @@ pub(super) struct Sources {
     pub(super) overflow: Overflow,
     /// The topic's change counter at the last full scan. `None`: the reader has to scan again in any case.
     pub(super) generation: Option<u64>,
-    /// How many samples the reader should have received and did not.
-    pub(super) lost: u64,
-    /// How many samples the reader has skipped, whether or not its QoS profile allows that.
-    pub(super) missed: u64,
+    /// The reader filters every sample that its data writers have, whatever its window.
+    pub(super) filters_all: bool,
+    /// A data writer was dropped with unread samples, and no event of a stream has said so yet.
+    pub(super) has_cut_stream: Cell<bool>,
     /// A scan has found a data writer that passes on messages from another computer.
     pub(super) has_remote: bool,
     /// The samples of some source expire.
@@ -69,6 +72,7 @@ pub(super) struct Sources {
     /// The user has limited how far the reader may lag.
     pub(super) is_bounded: bool,
     list: Vec<Source>,
+    fates: Fates,
     /// The *active* classes, one bit each: those that may have unread samples.
     active: u64,
     news: u64,
@@ -94,13 +98,14 @@ impl Sources {
             window: setup.depth_per_writer.max(1).into(),
             overflow: if is_lossless(&setup.qos) { Overflow::ReadJournal } else { Overflow::Skip },
             generation: None,
-            lost: 0,
-            missed: 0,
+            filters_all: false,
+            has_cut_stream: Cell::new(false),
             has_remote: false,
             has_lifespan: false,
             has_keys: false,
             is_bounded: false,
             list: Vec::new(),
+            fates: Fates::default(),
             active: 0,
             news: 0,
             ready: Vec::new(),
@@ -138,11 +143,16 @@ impl Sources {
             ALL_CLASSES => self.registry.for_each_matching(&kinds, topic, match_key, visit),
             some => self.registry.for_each_in_classes(some, &kinds, topic, match_key, visit),
         }
+        let has_new = list.len() > known;
+        if let Some(dropped) = self.registry.dropped(setup.slot).filter(|_| has_new) {
+            dropped.note_found(mono_ns());
+        }
+        self.count_dropped();
         // The sources that remain move to the front, so that a scan allocates nothing.
-        let (has_new, mut count) = (list.len() > known, 0);
+        let (list, setup, mut count) = (&mut self.list, &*self.setup, 0);
         for index in 0..list.len() {
-            let Source { id, is_found, .. } = &mut list[index];
-            if std::mem::take(is_found) || 1 << id.class() & classes == 0 || id.slot().is_none() {
+            let Source { id, is_found, waiting, .. } = &mut list[index];
+            if std::mem::take(is_found) || 1 << id.class() & classes == 0 || id.slot().is_none() || waiting.is_some() {
                 list.swap(count, index);
                 count += 1;
             }
@@ -209,6 +219,15 @@ impl Sources {
         source.waiting.is_some() || self.is_behind(source)
     }
 
+    /// How many of a source's newest samples the reader reads or filters.
+    #[inline]
+    pub(super) fn reach(&self) -> u64 {
+        if self.filters_all {
+            return KEEP_ALL_DEPTH.into();
+        }
+        self.window
+    }
+
     /// Whether the reader skips the oldest samples when all sources together have more than its depth.
     pub(super) fn skips_beyond_depth(&self) -> bool {
         !is_lossless(&self.setup.qos) && self.overflow != Overflow::Shed
@@ -248,7 +267,7 @@ impl Sources {
     pub(super) fn reads_by_key(&self, source: &Source) -> bool {
         source.is_keyed
             && source.is_reading()
-            && !self.acks.has_arrivals()
+            && !self.acks.is_relay()
             && self.key_range(source).contains(&source.watermark)
     }
 }
@@ -313,11 +332,15 @@ impl Sources {
     /// the data writers may free their registry slots afterwards.
     pub(super) fn deactivate_read(&mut self, mut last_visit: impl FnMut(&Self, &Source)) {
         for bit in bits(self.active) {
-            let class = &self.list[self.class(bit)];
-            if class.iter().any(|source| self.has_unread(source)) {
+            let class = self.class(bit);
+            if self.list[class.clone()].iter().any(|source| self.has_unread(source)) {
                 continue;
             }
-            for source in class {
+            let is_gone = |slot| self.registry.slot_state(slot).is_none();
+            if self.list[class.clone()].iter().any(|source| source.id.slot().is_some_and(is_gone)) {
+                self.count_dropped();
+            }
+            for source in &self.list[class] {
                 last_visit(self, source);
             }
             self.active &= !bit;
@@ -338,15 +361,24 @@ impl Sources {
                 let source = &self.list[index];
                 let head = self.head(source).filter(|head| source.is_reading() && *head > source.watermark);
                 let Some(head) = head else { continue };
-                let is_too_far = head - source.watermark > self.window && !self.reads_by_key(source);
-                if is_too_far && self.overflow != Overflow::Shed && !self.reads_whole_journal(source) {
-                    self.skip_to(index, head - self.window);
-                }
+                self.skip_beyond_reach(index, head);
                 total = total.saturating_add(head - self.list[index].watermark);
                 self.ready.push(index);
             }
         }
         total
+    }
+
+    /// Skips the samples of a source with this head that are older than the window. Returns whether there were any.
+    #[inline(always)]
+    pub(super) fn skip_beyond_reach(&mut self, index: usize, head: u64) -> bool {
+        let source = &self.list[index];
+        let is_too_far = head.saturating_sub(source.watermark) > self.reach() && !self.reads_by_key(source);
+        let skips = is_too_far && self.overflow != Overflow::Shed && !self.reads_whole_journal(source);
+        if skips {
+            self.skip_to(index, head - self.reach());
+        }
+        skips
     }
 
     pub(super) fn ready(&self) -> &[usize] {
@@ -356,32 +388,43 @@ impl Sources {
 
 /// The watermarks.
 impl Sources {
-    /// Moves the watermark to `sequence`, and updates the table of acknowledgements.
-    pub(super) fn advance(&mut self, index: usize, sequence: u64) {
-        self.list[index].watermark = sequence;
+    /// Moves the watermark up to sample `last`, and updates the table of acknowledgements.
+    #[inline(always)]
+    pub(super) fn pass(&mut self, index: usize, last: u64, fate: Fate) {
+        let source = &mut self.list[index];
+        let count = last - source.watermark;
+        match fate {
+            Fate::Queued => {
+                source.waiting.get_or_insert(last);
+                source.unsaved.get_or_insert(last);
+            }
+            Fate::Unfiltered => source.has_gap |= count > 0,
+            _ => {}
+        }
+        source.watermark = last;
         self.acknowledge(index);
+        self.count(count, fate);
     }
 
-    /// Skips the next samples of a source, as long as `is_unwanted` returns true for the next one. Returns whether the
-    /// watermark has moved.
-    pub(super) fn advance_while(&mut self, index: usize, mut is_unwanted: impl FnMut(&Self, &Source) -> bool) -> bool {
-        let before = self.list[index].watermark;
-        while self.is_behind(&self.list[index]) && is_unwanted(self, &self.list[index]) {
-            self.list[index].watermark += 1;
+    /// Works like [`pass`](Self::pass), but the reader has no claim to the samples that were sent before it joined.
+    pub(super) fn pass_live(&mut self, index: usize, last: u64, fate: Fate) {
+        let source = &self.list[index];
+        if source.watermark < source.bound {
+            self.pass(index, last.min(source.bound), Fate::Unowed);
         }
-        let has_moved = self.list[index].watermark != before;
-        if has_moved {
-            self.acknowledge(index);
-        }
-        has_moved
+        self.pass(index, last, fate);
     }
 
-    /// Skips all samples up to `sequence`, because more samples came than are kept.
+    /// Skips all samples up to `last`, because more samples came than are kept.
     #[cold]
     #[inline(never)]
-    pub(super) fn skip_to(&mut self, index: usize, sequence: u64) {
-        self.count_skipped(sequence - self.list[index].watermark);
-        self.advance(index, sequence);
+    pub(super) fn skip_to(&mut self, index: usize, last: u64) {
+        self.pass(index, last, if self.filters_all { Fate::Unfiltered } else { self.fate_of_surplus() });
+    }
+
+    /// Returns whether the samples just before the next one were gone before the filter saw them, and forgets that.
+    pub(super) fn end_gap(&mut self, index: usize) -> bool {
+        std::mem::take(&mut self.list[index].has_gap)
     }
 
     /// Sets the watermark of a source that is a work queue (each of its samples goes to only one consumer). The
@@ -394,7 +437,6 @@ impl Sources {
     pub(super) fn begin(&mut self, index: usize, start: u64, bound: u64) {
         let source = &mut self.list[index];
         source.status = SourceStatus::Reading;
-        source.waiting = None;
         source.cached_time = Cell::new(None);
         source.start = start;
         source.bound = bound;
@@ -411,7 +453,9 @@ impl Sources {
         }
         let last = source.taken();
         source.waiting = None;
-        self.advance(index, last);
+        source.unsaved = None;
+        source.watermark = last;
+        self.acknowledge(index);
         Some(last)
     }
 
@@ -427,31 +471,99 @@ impl Sources {
     pub(super) fn reset_count(&mut self, index: usize) {
         self.list[index].counted = self.list[index].watermark;
     }
+}
 
-    /// Counts samples that were skipped because more came than are kept. They count as lost with KEEP_ALL, and for a
-    /// service that has not asked for a small depth.
-    pub(super) fn count_skipped(&mut self, count: u64) {
-        let keeps_all_requests = self.setup.data_writers == Kind::Client && self.window == u64::from(SERVICE_DEPTH);
-        self.count_missed(count, self.setup.qos.history == History::KeepAll || keeps_all_requests);
+/// The fates.
+impl Sources {
+    pub(super) fn fates(&self) -> &Fates {
+        &self.fates
     }
 
-    /// Counts a sample that could not be read. The sample is lost if it is still within the window.
-    pub(super) fn count_unreadable(&mut self, index: usize, sequence: u64) {
-        if self.setup.data_writers == Kind::Client && sequence <= self.list[index].bound {
-            // A service that asks for earlier requests has no claim to those that their client no longer has.
+    /// Counts samples that no watermark passes: items of work queues, and samples that never reached this reader.
+    #[inline(always)]
+    pub(super) fn count(&mut self, count: u64, fate: Fate) {
+        self.fates.add(count, fate, &self.setup);
+    }
+
+    /// The fate of a sample for which there is no room. It is lost with KEEP_ALL, and for a service that has not asked
+    /// for a small depth.
+    pub(super) fn fate_of_surplus(&self) -> Fate {
+        let keeps_all_requests = self.setup.data_writers == Kind::Client && self.window == u64::from(SERVICE_DEPTH);
+        if self.setup.qos.history == History::KeepAll || keeps_all_requests {
+            return Fate::Lost(Cause::Overflow);
+        }
+        Fate::Replaced
+    }
+
+    /// The fate of a sample that could not be read. The sample is lost if it is still within the window.
+    pub(super) fn fate_of_unreadable(&self, source: &Source, sequence: u64) -> Fate {
+        let is_surplus = self.head(source).is_some_and(|head| head.saturating_sub(self.window) >= sequence);
+        // A service that asks for earlier requests has no claim to those that their client no longer has.
+        if self.setup.data_writers == Kind::Client && sequence <= source.bound {
+            Fate::Unowed
+        } else if self.filters_all {
+            Fate::Unfiltered
+        } else if is_surplus {
+            self.fate_of_surplus()
+        } else {
+            Fate::Lost(Cause::Gone)
+        }
+    }
+
+    /// Gives a sample its fate that leaves the filter's queue. Of its source, the queue still has the samples from
+    /// `waiting` on, and has no copy of those from `unsaved` on.
+    pub(super) fn dequeue(&mut self, source: SourceId, waiting: Option<u64>, unsaved: Option<u64>, fate: Fate) {
+        self.fates.queued -= 1;
+        self.count(1, fate);
+        if let Some(index) = self.find(source).filter(|index| self.list[*index].is_reading()) {
+            self.list[index].waiting = waiting;
+            self.list[index].unsaved = unsaved;
+            self.acknowledge(index);
+        }
+    }
+
+    /// Gives all samples with the fate [`Fate::Unfiltered`] their final one.
+    pub(super) fn settle_unfiltered(&mut self, fate: Fate) {
+        let count = std::mem::take(&mut self.fates.unfiltered);
+        self.count(count, fate);
+    }
+
+    /// Warns if the depth has just left a late joiner with nothing of a publisher's history.
+    pub(super) fn warn_if_left_out(&self, index: usize) {
+        let source = &self.list[index];
+        if self.fates.delivered > 0 || source.start >= source.bound || self.has_unread(source) {
             return;
         }
-        match self.head(&self.list[index]) {
-            Some(head) if head.saturating_sub(self.window) >= sequence => self.count_skipped(1),
-            _ => self.count_missed(1, true),
+        let history = |source: &Source| source.bound.min(source.latched.unwrap_or(0).into());
+        let needed = self.list.iter().filter(|source| source.is_reading()).map(history).sum();
+        if needed > self.depth {
+            self.setup.warnings.note(Warning::History(needed));
         }
     }
 
-    /// Counts a sample that is no message of the reader's type.
+    /// Counts the samples of the ended data writers that were dropped since the last call. Those samples are older than
+    /// the samples of the ended data writers that have stayed, so only the rest of the depth would have kept them.
     #[cold]
-    pub(super) fn count_undecodable(&mut self, reason: DecodeError) {
-        self.setup.undecodable.note(reason);
-        self.count_missed(1, true);
+    fn count_dropped(&mut self) {
+        let list = &mut self.list;
+        let count = self.registry.take_dropped(self.setup.slot, |notice| {
+            let source = list.iter_mut().find(|source| source.id.slot().is_some_and(|slot| notice.is_of(slot)));
+            let Some(source) = source else { return notice.samples_after(0) };
+            let unread = if source.is_reading() { notice.samples_after(source.in_ring(source.watermark)) } else { 0 };
+            source.is_cut_short = unread > 0;
+            unread
+        });
+        if count == 0 {
+            return;
+        }
+        self.find_keyed();
+        let ended = self.list.iter().filter(|source| source.is_reading() && !self.is_in_graph(source));
+        let unread = ended.filter_map(|source| self.head(source)?.checked_sub(source.watermark));
+        let has_depth = self.fate_of_surplus() == Fate::Replaced && !self.has_keys && !self.filters_all;
+        let lost = if has_depth { count.min(unread.fold(self.depth, u64::saturating_sub)) } else { count };
+        self.has_cut_stream.set(true);
+        self.count(count - lost, Fate::Replaced);
+        self.count(lost, Fate::Lost(Cause::Ended));
     }
 
     /// Counts the messages that the bridges' data writers in these classes have lost since the last call.
@@ -464,22 +576,8 @@ impl Sources {
                 let slot = source.id.slot().filter(|_| source.is_remote && source.is_reading());
                 let Some(record) = slot.and_then(|slot| self.registry.record(slot)) else { continue };
                 let new = source.remote_losses.take_new(record, &self.setup);
-                if new > 0 {
-                    self.count_missed(new, true);
-                }
+                self.count(new, Fate::Lost(Cause::OnTheWay));
             }
-        }
-    }
-
-    pub(super) fn count_missed(&mut self, count: u64, is_lost: bool) {
-        self.missed = self.missed.wrapping_add(count);
-        if is_lost {
-            self.lost = self.lost.saturating_add(count);
-            if let Some(record) = self.registry.record(self.setup.slot) {
-                record.lost(count);
-            }
-            // Another thread may be waiting for the MESSAGE_LOST event.
-            self.registry.doorbell().wake();
         }
     }
 }
@@ -490,15 +588,25 @@ impl Sources {
         self.acks.is_enabled()
     }
 
-    /// Keeps a sample unacknowledged that has passed the filter, until it is taken.
-    pub(super) fn add_waiting(&mut self, index: usize, sequence: u64) {
-        self.list[index].waiting.get_or_insert(sequence);
+    /// Makes the publishers keep every sample until the reader has filtered it, or ends that.
+    pub(super) fn set_filters_all(&mut self, filters_all: bool) {
+        if std::mem::replace(&mut self.filters_all, filters_all) == filters_all {
+            return;
+        }
+        if filters_all {
+            self.acks.enable_with(Arrival::Filtered);
+            self.rebuild_acks_if_stale();
+        }
+        self.registry.set_has_filter(self.setup.slot, filters_all);
     }
 
-    /// Acknowledges the samples before the `oldest` one that has passed the filter and was not taken.
-    pub(super) fn release_waiting(&mut self, index: usize, oldest: Option<u64>) {
-        self.list[index].waiting = oldest;
-        self.acknowledge(index);
+    /// Tells the publishers that the reader has copies of all samples that have passed the filter.
+    pub(super) fn note_all_saved(&mut self) {
+        for index in 0..self.list.len() {
+            if self.list[index].unsaved.take().is_some() {
+                self.acknowledge(index);
+            }
+        }
     }
 
     /// Keeps a sample unacknowledged whose credit the user is about to hold.
@@ -556,7 +664,7 @@ impl Sources {
                 self.activate(index);
             }
         }
-        self.acks.enable_with_arrivals();
+        self.acks.enable_with(Arrival::Remote);
         self.rebuild_acks();
     }
 
@@ -570,7 +678,6 @@ impl Sources {
         source.watermark = taken.unwrap_or(source.watermark);
         source.arrived = source.in_ring(arrived);
         self.activate_if_behind(index);
-        self.acks.acknowledge_arrival(&self.registry, &self.list, index);
         self.acknowledge(index);
     }
 }

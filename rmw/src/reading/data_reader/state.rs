@@ -6,6 +6,7 @@ use shoal_message::filter::SampleFilter;
 use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::sync::{Mutex, Ordering};
 
+use super::arrivals::Arrivals;
 use super::filter::{self, Filtered};
 use super::take::{ReadOne, SampleQueue, Taken};
 use super::work::Work;
@@ -81,6 +82,26 @@ impl ReaderState {
         }
     }
 
+    /// Lets a filter see the samples that have arrived.
+    pub(super) fn keep_filter_up(&mut self) {
+        if let Delivery::Filtered(filtered) = &mut self.delivery {
+            filtered.keep_up(&mut self.queue);
+        }
+    }
+
+    /// Fills `arrivals` with the samples that have arrived since the last call.
+    pub(super) fn read_arrivals(&mut self, arrivals: &mut Arrivals) {
+        let ReaderState { queue, delivery, .. } = self;
+        queue.scan().if_changed();
+        let mut accepted = None;
+        if let Delivery::Filtered(filtered) = delivery {
+            filtered.count(queue);
+            accepted = Some(&mut filtered.times);
+        }
+        arrivals.read(&queue.sources, &mut queue.samples, accepted);
+        arrivals.last_taken = queue.last_received();
+    }
+
     /// Records the events of streams that are due.
     pub(super) fn record_stream_events(&mut self) {
         let ReaderState { queue, delivery, .. } = self;
@@ -135,6 +156,9 @@ impl ReaderState {
             Delivery::Direct | Delivery::Work(_) => sources.setup.depth_per_writer.max(self.least_depth).into(),
         };
         bounds.set_window(sources, unbounded);
+        // Bounds count all samples, and in a lock-step run the window has room for all.
+        let has_filter = matches!(self.delivery, Delivery::Filtered(_));
+        sources.set_filters_all(has_filter && !sources.is_bounded && self.least_depth == 1);
     }
 
     /// Tells network bridges which samples the reader wants. `None`: all samples.

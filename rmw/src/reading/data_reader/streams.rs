@@ -127,6 +127,9 @@ impl Streams {
         for source in sources.iter() {
             self.note_end(sources, source);
         }
+        if sources.has_cut_stream.take() {
+            self.worst = Some(Outcome::Broken);
+        }
         let Some(outcome) = self.worst.filter(|_| !self.is_full()) else { return };
         let mut open = sources.iter().filter(|source| !source.is_muted() && !self.has_ended(source));
         if !open.any(|source| sources.is_in_graph(source) || sources.has_unread(source)) {
@@ -153,8 +156,8 @@ impl Streams {
     fn record_ending(&mut self, source: &Source, ending: Ending) {
         let (outcome, last) = match ending {
             _ if source.is_muted() => return,
-            Ending::Finished(last) => (Outcome::EndOfStream, last),
-            Ending::Broken(last) => (Outcome::Broken, last),
+            Ending::Finished(last) if !source.is_cut_short => (Outcome::EndOfStream, last),
+            Ending::Finished(last) | Ending::Broken(last) => (Outcome::Broken, last),
         };
         self.record(StreamEvent { outcome, publisher: Some(source.gid()), last_sequence: source.base() + last });
         if self.worst != Some(Outcome::Broken) {

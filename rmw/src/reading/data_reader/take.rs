@@ -3,9 +3,11 @@
 //! The queue leaves out what KEEP_LAST does not keep, and samples whose lifespan has ended. Extensions that change what
 //! a take does are fields of the queue. A filter, a work queue and a relay replace the take, and use the queue.
 
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::time::Instant;
 
-use shoal_registry::{Intake, Kind};
+use shoal_registry::Intake;
 use shoal_shm::ring::SlotMeta;
 use shoal_shm::sync::Ordering;
 use shoal_shm::unread;
@@ -14,20 +16,30 @@ use super::bounds::{self, BoundsCheck};
 use super::counting::ArrivalCounter;
 use super::credit::HeldCredit;
 use super::discovery::Scan;
+use super::fate::Fate;
 use super::relayed::RelayedSeen;
 use super::samples::{ReadResult, Samples};
-use super::sources::{bits, JournalLink, SendTime, Source, SourceId, Sources};
+use super::sources::{bits, JournalLink, Overflow, SendTime, Source, SourceId, Sources};
 use super::streams::Streams;
 use super::{journal, keyed};
 use crate::values::clock::{mono_ns, wall_at};
-use crate::values::error::{Error, Result};
+use crate::values::error::Result;
+use crate::values::message::Incoming;
 use crate::values::relayed::Related;
 
 /// A take gives up after this many unreadable samples, plus as many as the reader keeps of one source.
 const EXTRA_TRIES: u64 = 64;
 
-/// Reads a source's sample with a given sequence number into the user's message.
-pub(super) type ReadOne<'a> = &'a mut dyn FnMut(&mut Samples, &Sources, &Source, u64) -> ReadResult;
+/// Where a take finds its sample.
+pub(super) enum Location<'a> {
+    /// A source has it under this sequence number.
+    Source(&'a mut Samples, &'a Sources, &'a Source, u64),
+    /// The reader has its own copy.
+    Copy(SlotMeta, Incoming<'a>),
+}
+
+/// Reads a sample into the user's message.
+pub(super) type ReadOne<'a> = &'a mut dyn FnMut(Location<'_>) -> ReadResult;
 
 /// A sample that was taken, without its body.
 pub(crate) struct Taken {
@@ -52,10 +64,8 @@ pub(super) struct SampleQueue {
     pub(super) credit: Option<HeldCredit>,
     pub(super) relayed: RelayedSeen,
     pub(super) streams: Streams,
-    /// How many samples the user has taken.
-    pub(super) taken: u64,
-    /// How many samples were sent after the reader joined, and outlived their lifespan before it took them.
-    pub(super) expired: u64,
+    /// The sources of [`for_oldest`](Self::for_oldest). It is kept, so that a take allocates nothing.
+    by_time: BinaryHeap<Reverse<(SendTime, usize)>>,
     /// When the last sample that was taken counts as received, in ns of CLOCK_MONOTONIC.
     last_received: u64,
     last_full_scan: Option<Instant>,
@@ -72,8 +82,7 @@ impl SampleQueue {
             credit: None,
             relayed: RelayedSeen::default(),
             streams: Streams::default(),
-            taken: 0,
-            expired: 0,
+            by_time: BinaryHeap::new(),
             last_full_scan: None,
         }
     }
@@ -88,31 +97,23 @@ impl SampleQueue {
             if self.skip_relayed(index) {
                 continue;
             }
-            match read(&mut self.samples, &self.sources, &self.sources[index], sequence)? {
+            match read(Location::Source(&mut self.samples, &self.sources, &self.sources[index], sequence))? {
                 Some(Ok(meta)) => {
-                    let taken = self.deliver(index, sequence, meta);
-                    self.sources.advance(index, sequence);
-                    return Ok(Some(taken));
+                    self.hold_credit(index, sequence);
+                    self.sources.pass(index, sequence, Fate::Delivered);
+                    return Ok(Some(self.describe(index, sequence, meta)));
                 }
-                Some(Err(error)) => self.pass_refused(index, sequence, error)?,
-                None => {
-                    if self.pass_unreadable(index, sequence)? {
-                        bounds::count_unreadable(&mut self.sources, &mut self.streams, index, sequence);
+                Some(Err(error)) => {
+                    let fate = Fate::of_refused(&error, &self.sources.setup);
+                    self.sources.pass(index, sequence, fate);
+                    if fate == Fate::Delivered {
+                        return Err(error);
                     }
                 }
+                None => self.pass_unreadable(index, sequence)?,
             }
         }
         Ok(None)
-    }
-
-    /// Uses up a sample for which the user's sink has failed. A sample that cannot be deserialized counts as lost, and
-    /// any other error is returned.
-    #[cold]
-    fn pass_refused(&mut self, index: usize, sequence: u64, error: Error) -> Result<()> {
-        self.sources.advance(index, sequence);
-        let Error::Decode(reason) = error else { return Err(error) };
-        self.sources.count_undecodable(reason);
-        Ok(())
     }
 
     /// Notes which classes of data writers have announced samples, which makes those classes *active*, and finds new
@@ -122,6 +123,7 @@ impl SampleQueue {
         let classes = self.sources.take_marks_if(|own| must_retry || unread::is_marked(own.pending()));
         let Some(classes) = classes else { return false };
         self.scan().after_marks(classes);
+        self.by_time.reserve(self.sources.len());
         if self.sources.has_remote {
             self.sources.count_lost_on_the_way(classes);
         }
@@ -142,36 +144,59 @@ impl SampleQueue {
 
     /// The source and the number of the next sample. First skips the samples that KEEP_LAST does not keep.
     fn next(&mut self) -> Option<(usize, u64)> {
-        // Skip at most as many samples as exceeded the depth in the loop's first pass. Otherwise a data writer that
-        // sends as fast as this loop skips would keep it running.
-        let mut surplus = None;
-        loop {
-            self.skip_unwanted();
-            let (total, depth) = (self.sources.find_ready(), self.sources.depth);
-            if let [only] = *self.sources.ready() {
-                return Some((only, self.sources[only].watermark() + 1));
-            }
-            let (index, time) = self.oldest()?;
-            let sequence = self.sources[index].watermark() + 1;
-            if self.sources.reads_by_key(&self.sources[index]) {
-                return Some((index, sequence));
-            }
-            let total = if self.sources.has_keys { total.saturating_sub(self.unread_by_key()) } else { total };
-            let surplus = surplus.get_or_insert(total.saturating_sub(depth));
-            // A sample that cannot be mapped has an unknown age, so it may be one of the newest, and is not skipped.
-            if total <= depth || *surplus == 0 || time == SendTime::Unmappable || !self.sources.skips_beyond_depth() {
-                return Some((index, sequence));
-            }
-            *surplus -= 1;
-            self.sources.skip_to(index, sequence);
-        }
+        self.skip_unwanted();
+        let total = self.sources.find_ready();
+        let index = if let [only] = *self.sources.ready() { only } else { self.oldest_within_depth(total)? };
+        Some((index, self.sources[index].watermark() + 1))
     }
 
-    /// Of the sources with unread samples, the one whose next sample was sent first.
-    pub(super) fn oldest(&mut self) -> Option<(usize, SendTime)> {
+    /// Of the sources with `total` unread samples, the one whose next sample was sent first. Skips the oldest samples
+    /// that exceed the depth.
+    fn oldest_within_depth(&mut self, total: u64) -> Option<usize> {
+        let by_key = if self.sources.has_keys { self.unread_by_key() } else { 0 };
+        let surplus = total.saturating_sub(by_key).saturating_sub(self.sources.depth);
+        if surplus > 0 && self.sources.skips_beyond_depth() {
+            let skip = |queue: &mut Self, index: usize, time| {
+                // A sample that cannot be mapped has an unknown age, so it may be one of the newest.
+                if time != SendTime::Unmappable {
+                    queue.sources.skip_to(index, queue.sources[index].watermark() + 1);
+                    queue.sources.warn_if_left_out(index);
+                }
+                Ok(time != SendTime::Unmappable)
+            };
+            // Skipping does not fail.
+            let _ = self.for_oldest(surplus, |sources, source| !sources.reads_by_key(source), skip);
+            self.skip_unwanted();
+            self.sources.find_ready();
+        }
         let SampleQueue { sources, samples, .. } = self;
-        let times = sources.ready().iter().map(|&index| (index, samples.next_send_time(sources, &sources[index])));
-        times.min_by_key(|(_, time)| *time)
+        sources.ready().iter().copied().min_by_key(|index| samples.next_send_time(sources, &sources[*index]))
+    }
+
+    /// Calls `pass` up to `count` times, each time with the source whose next sample is the oldest, among the
+    /// [ready](Sources::ready) sources that `is_chosen`. `pass` moves the source's watermark, and returns whether to go
+    /// on. Returns false if `pass` has stopped, or has caused a scan.
+    pub(super) fn for_oldest(
+        &mut self,
+        count: u64,
+        is_chosen: impl Fn(&Sources, &Source) -> bool,
+        mut pass: impl FnMut(&mut Self, usize, SendTime) -> Result<bool>,
+    ) -> Result<bool> {
+        self.by_time.clear();
+        for &index in self.sources.ready().iter().filter(|index| is_chosen(&self.sources, &self.sources[**index])) {
+            self.by_time.push(Reverse((self.samples.next_send_time(&self.sources, &self.sources[index]), index)));
+        }
+        for _ in 0..count {
+            let Some(Reverse((time, index))) = self.by_time.pop() else { break };
+            let watermark = (self.sources[index].id, self.sources[index].watermark());
+            let goes_on = pass(self, index, time)?;
+            let source = self.sources.get(index).filter(|it| it.id == watermark.0 && it.watermark() > watermark.1);
+            let Some(source) = source.filter(|_| goes_on) else { return Ok(false) };
+            if self.sources.is_behind(source) {
+                self.by_time.push(Reverse((self.samples.next_send_time(&self.sources, source), index)));
+            }
+        }
+        Ok(true)
     }
 
     /// Skips the samples that the user must not get, and deactivates the classes that have nothing unread.
@@ -225,28 +250,30 @@ impl SampleQueue {
 
     fn skip_expired(&mut self, index: usize) {
         let Some(lifespan) = self.sources[index].lifespan else { return };
-        let before = self.sources[index].watermark().max(self.sources[index].bound);
         let is_expired = |sent_at: u64| sent_at.saturating_add(lifespan) <= mono_ns();
-        loop {
-            let mut expired_up_to = None;
-            self.sources.advance_while(index, |sources, source| {
-                let sent_at = match self.samples.next_send_time(sources, source) {
-                    SendTime::At(sent_at) => Some(sent_at),
-                    // An expired sample that was evicted is no loss.
-                    SendTime::Gone => {
-                        self.samples.slot_of(sources, source, source.watermark() + 1).map(|it| it.sent_at)
-                    }
-                    SendTime::Unmappable => return false,
-                };
-                if sent_at.is_none() {
-                    expired_up_to = self.samples.find_expired_history(sources, source, &is_expired);
-                }
-                sent_at.is_some_and(is_expired)
-            });
-            let Some(sequence) = expired_up_to else { break };
-            self.sources.advance(index, sequence);
+        let SampleQueue { sources, samples, .. } = self;
+        while sources.is_behind(&sources[index]) {
+            let (source, next) = (&sources[index], sources[index].watermark() + 1);
+            let sent_at = match samples.next_send_time(sources, source) {
+                SendTime::At(sent_at) => Some(sent_at),
+                // An expired sample that was evicted is no loss.
+                SendTime::Gone => samples.slot_of(sources, source, next).map(|meta| meta.sent_at),
+                SendTime::Unmappable => return,
+            };
+            let last = match sent_at {
+                Some(sent_at) => is_expired(sent_at).then_some(next),
+                None => samples.find_expired_history(sources, source, &is_expired),
+            };
+            if let Some(last) = last {
+                sources.pass_live(index, last, Fate::Expired);
+                continue;
+            }
+            // The sample of unknown age was overwritten, and those within the window may have expired too.
+            let head = sources.head(source).filter(|_| sent_at.is_none());
+            if !head.is_some_and(|head| sources.skip_beyond_reach(index, head)) {
+                return;
+            }
         }
-        self.expired += self.sources[index].watermark().saturating_sub(before);
     }
 
     /// Skips messages from another computer that the reader has already. Returns whether it skipped any.
@@ -255,39 +282,47 @@ impl SampleQueue {
         self.sources[index].is_remote && self.relayed.skip_known(&mut self.sources, &mut self.samples, index)
     }
 
-    /// Moves the read position past a sample that could not be read. Returns false if the cause was a journal that the
-    /// reader did not know yet. The indices of the sources may then have changed, and the caller chooses a sample
-    /// again. It also returns false for a sample that is counted by key.
+    /// Moves past a sample that could not be read, unless the cause was a journal that the reader did not know yet. The
+    /// indices of the sources may then have changed.
     #[cold]
-    pub(super) fn pass_unreadable(&mut self, index: usize, sequence: u64) -> Result<bool> {
+    pub(super) fn pass_unreadable(&mut self, index: usize, sequence: u64) -> Result<()> {
         let source = &self.sources[index];
         if journal::has_unread_notice(&self.sources, source) {
             let id = source.id;
             self.scan().all();
-            return journal::check_not_postponed(&self.sources, id).map(|()| false);
+            return journal::check_not_postponed(&self.sources, id);
         }
         if self.sources.reads_by_key(source) {
-            keyed::count_passed(&mut self.sources, &mut self.samples, index, sequence - 1, sequence);
-            self.sources.advance(index, sequence);
-            return Ok(false);
+            keyed::pass_missing(&mut self.sources, &mut self.samples, index, sequence);
+            return Ok(());
         }
         let last = self.samples.end_of_gap(&self.sources, source, sequence);
-        self.sources.advance(index, sequence);
+        // A reader with such bounds is shed instead, but a publisher promises only as much history as it still has.
+        let sheds = self.sources.overflow == Overflow::Shed;
+        let fate = if sheds { Fate::Unowed } else { self.sources.fate_of_unreadable(source, sequence) };
+        self.sources.pass(index, sequence, fate);
         if last > sequence {
             self.sources.skip_to(index, last);
         }
-        Ok(true)
+        if sheds && sequence > self.sources[index].bound {
+            bounds::shed(&mut self.sources, &mut self.streams, index);
+        }
+        Ok(())
     }
 
-    /// Records that the user has got a sample.
+    /// Keeps a sample unacknowledged that the user is about to get, if the user holds credit.
     #[inline(always)]
-    pub(super) fn deliver(&mut self, index: usize, sequence: u64, meta: SlotMeta) -> Taken {
+    pub(super) fn hold_credit(&mut self, index: usize, sequence: u64) {
         if let Some(credit) = &mut self.credit {
             credit.hold(&mut self.sources, index, sequence);
         }
+    }
+
+    /// What the user learns of a sample that was just counted as delivered.
+    #[inline(always)]
+    pub(super) fn describe(&mut self, index: usize, sequence: u64, meta: SlotMeta) -> Taken {
         let source = &self.sources[index];
         self.relayed.note(source, &meta);
-        self.taken += 1;
         self.last_received = self.last_received.max(meta.sent_at);
         self.report_intake();
         let sequence = match Related::of_sample(&meta) {
@@ -295,14 +330,20 @@ impl SampleQueue {
             _ => sequence,
         };
         let (received, &Source { id, endpoint, context_id, .. }) = (wall_at(self.last_received), source);
-        Taken { meta, sequence, received, reception: self.taken, source: id, endpoint, context_id }
+        Taken { meta, sequence, received, reception: self.sources.fates().delivered, source: id, endpoint, context_id }
+    }
+
+    /// When the newest sample that was taken counts as received, in ns of CLOCK_MONOTONIC.
+    pub(super) fn last_received(&self) -> Option<u64> {
+        (self.sources.fates().delivered > 0).then_some(self.last_received)
     }
 
     /// Shows observers of the domain how many samples were taken and missed. A service reports nothing, because its
     /// cell in the registry has no room for the counts.
     pub(super) fn report_intake(&self) {
-        if let Some(own) = self.sources.own_cell().filter(|_| self.sources.setup.data_writers == Kind::Publisher) {
-            own.tell_intake(Intake { taken: self.taken as u32, missed: self.sources.missed as u32 });
+        if let Some(own) = self.sources.own_cell().filter(|_| self.sources.setup.is_subscription()) {
+            let fates = self.sources.fates();
+            own.tell_intake(Intake { taken: fates.delivered as u32, missed: fates.missed() as u32 });
         }
     }
 }

@@ -1,6 +1,6 @@
 use std::sync::atomic::AtomicUsize;
 
-use shoal_registry::{match_key, Durability, History};
+use shoal_registry::{match_key, Durability, History, Kind};
 use shoal_shm::sync::Ordering;
 use shoal_test_support::{domain_root, TempDir};
 
@@ -57,7 +57,8 @@ fn a_head_that_always_runs_away_holds_no_reader() {
     let hot = hot_cell(context.registry(), data_reader.slot()).expect("a cell");
     hot.pending().fetch_or(class_bit(data_writer.slot()), Ordering::Relaxed);
     let mut reads = 0;
-    let taken = data_reader.take_with(&mut |_, _, _, sequence| {
+    let taken = data_reader.take_with(&mut |location| {
+        let Location::Source(.., sequence) = location else { panic!("there is no filter") };
         reads += 1;
         assert!(reads < 10_000, "a take that a peer keeps busy for ever");
         head.store(sequence + 1_000, Ordering::Relaxed);

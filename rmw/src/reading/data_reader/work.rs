@@ -11,6 +11,7 @@ use shoal_registry::{Registry, SlotId, SlotState};
 use shoal_shm::credit;
 use shoal_shm::work_cell::{Claim, ItemStatus, Table};
 
+use super::fate::{Cause, Fate};
 use super::sources::{Source, SourceId, Sources};
 use super::take::{SampleQueue, Taken};
 use crate::domain::queue::open;
@@ -171,7 +172,7 @@ impl Work {
             }
             Ok(_) => {
                 if head > source.watermark() {
-                    sources.advance(index, head);
+                    sources.pass(index, head, Fate::Unowed);
                 }
                 Ok(())
             }
@@ -235,17 +236,18 @@ impl Work {
             Ok(Some(meta)) => {
                 self.claimed.push(item);
                 self.turn = index + 1;
-                Ok(Some((queue.deliver(index, sequence, meta), item)))
+                queue.sources.count(1, Fate::Delivered);
+                Ok(Some((queue.describe(index, sequence, meta), item)))
             }
             // The item is no message of the type, or is gone. Another consumer could not read it either.
-            Err(Error::Decode(reason)) => {
+            Err(error @ Error::Decode(_)) => {
                 acknowledge(sources, table, &item);
-                queue.sources.count_undecodable(reason);
+                queue.sources.count(1, Fate::of_refused(&error, &queue.sources.setup));
                 Ok(None)
             }
             Ok(None) => {
                 acknowledge(sources, table, &item);
-                queue.sources.count_unreadable(index, sequence);
+                queue.sources.count(1, Fate::Lost(Cause::Gone));
                 Ok(None)
             }
             Err(error) => {

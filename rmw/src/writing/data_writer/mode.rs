@@ -1,12 +1,12 @@
 //! The extensions that change how a data writer sends. They need different QoS profiles, or refuse each other, so a
 //! data writer has at most one.
 
-use shoal_registry::HotCell;
+use shoal_registry::{Carries, HotCell};
 use shoal_shm::work_cell::Table;
 
 use crate::journal::writer::Writer as Journal;
 use crate::values::error::{Error, Result};
-use crate::writing::budget::{Promise, RingMemory};
+use crate::writing::budget::RingMemory;
 use crate::writing::key_table::{Depths, KeyTable, TableMemory};
 use crate::writing::sample::{Prepared, Scratch};
 
@@ -26,7 +26,7 @@ pub(super) enum Mode {
 
 /// The rules of a [`Mode`] for keeping samples. They do not change while the mode lasts.
 #[derive(Clone, Copy)]
-pub(super) struct Retention {
+pub(super) struct ModeRules {
     /// The most samples that stay for a reader, however deep the reader's queue is.
     pub(super) max_unread: u32,
     /// How many items of a work queue may be unacknowledged. So many stay, because an item that one consumer has read
@@ -39,13 +39,13 @@ pub(super) struct Retention {
 
 impl Mode {
     /// What the mode changes about the samples that stay in the ring.
-    pub(super) fn retention(&self) -> Retention {
-        let plain = Retention { max_unread: u32::MAX, queue_window: None, is_on_disk: false };
+    pub(super) fn rules(&self) -> ModeRules {
+        let plain = ModeRules { max_unread: u32::MAX, queue_window: None, is_on_disk: false };
         match self {
             Mode::Plain => plain,
-            Mode::Stream(flow) => Retention { max_unread: flow.window, ..plain },
-            Mode::Queue(table) => Retention { queue_window: Some(table.window()), ..plain },
-            Mode::Journal(_) => Retention { is_on_disk: true, ..plain },
+            Mode::Stream(flow) => ModeRules { max_unread: flow.window, ..plain },
+            Mode::Queue(table) => ModeRules { queue_window: Some(table.window()), ..plain },
+            Mode::Journal(_) => ModeRules { is_on_disk: true, ..plain },
         }
     }
 
@@ -91,7 +91,7 @@ impl Mode {
         hot: &HotCell,
     ) -> Result<u64> {
         let (registry, offer) = (memory.context.registry(), memory.offer);
-        let history = if let Promise::History(history) = memory.promise { history } else { 0 };
+        let history = if memory.facts.carries == Carries::Messages { memory.facts.history } else { 0 };
         // This is read before the commit. A reader that has read everything by then needs no earlier sample.
         let is_all_read = memory.readers.deepest_unread(registry, offer.bit()) == 0;
         let depths = Depths { history, readers: memory.readers.deepest_unread_by_key(registry, offer.bit()) };

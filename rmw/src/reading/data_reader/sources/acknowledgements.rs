@@ -17,11 +17,28 @@ pub(super) struct Acknowledgements {
     /// The table lists the current sources. Replacing the table takes the lock of the context's allocator, so most
     /// scans must not do that.
     is_current: bool,
-    /// The reader is a relay, so the table has a second entry for each source: how far the samples have arrived on the
-    /// other computer.
-    has_arrivals: bool,
+    /// What the table's second entry for each source says, if it has one.
+    arrival: Option<Arrival>,
     /// The shared memory of the table.
     cache: Cache,
+}
+
+/// How far a data writer need not keep its samples for a reader, although the user has not taken them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Arrival {
+    /// The reader is a relay, and the samples have arrived on the other computer.
+    Remote,
+    /// The reader has filtered the samples, and has copies of those that passed.
+    Filtered,
+}
+
+impl Arrival {
+    fn of(self, source: &Source) -> u64 {
+        match self {
+            Arrival::Remote => source.arrived,
+            Arrival::Filtered => source.filtered(),
+        }
+    }
 }
 
 /// There is no shared memory for a new table. The old table stays, and data writers that are not in it wait.
@@ -29,7 +46,7 @@ pub(super) struct NoMemory;
 
 impl Acknowledgements {
     pub(super) fn new(cache: Cache, is_enabled: bool) -> Self {
-        Self { table: is_enabled.then(AckTable::default), is_current: false, has_arrivals: false, cache }
+        Self { table: is_enabled.then(AckTable::default), is_current: false, arrival: None, cache }
     }
 
     pub(super) fn is_enabled(&self) -> bool {
@@ -40,8 +57,8 @@ impl Acknowledgements {
         self.is_current
     }
 
-    pub(super) fn has_arrivals(&self) -> bool {
-        self.has_arrivals
+    pub(super) fn is_relay(&self) -> bool {
+        self.arrival == Some(Arrival::Remote)
     }
 
     /// Keeps a table from the next [`rebuild`](Self::rebuild) on.
@@ -49,9 +66,9 @@ impl Acknowledgements {
         self.table.get_or_insert_default();
     }
 
-    /// Works like [`enable`](Self::enable), for a relay.
-    pub(super) fn enable_with_arrivals(&mut self) {
-        self.has_arrivals = true;
+    /// Works like [`enable`](Self::enable), for a table with two entries for each source.
+    pub(super) fn enable_with(&mut self, arrival: Arrival) {
+        self.is_current &= self.arrival.replace(arrival).is_some();
         self.enable();
     }
 
@@ -59,27 +76,22 @@ impl Acknowledgements {
         self.is_current = false;
     }
 
-    /// Writes a source's entry, and wakes the data writer if it waits for that entry.
+    /// Writes a source's entries, and wakes the data writer if it waits for them.
     #[inline]
     pub(super) fn acknowledge(&self, registry: &Registry, sources: &[Source], index: usize) {
         let Some(table) = &self.table else { return };
         let source = &sources[index];
         let Some(slot) = source.id.slot() else { return };
         let Some(cell) = registry.hot(slot.index) else { return };
-        if table.acknowledge(&self.cache, slot.word(), index, source.acknowledged(), cell.wake_at()) {
+        let acknowledge = |key, entry, sequence| table.acknowledge(&self.cache, key, entry, sequence, cell.wake_at());
+        let mut is_awaited = acknowledge(slot.word(), index, source.acknowledged());
+        if let Some(arrival) = self.arrival {
+            // No publisher blocks on the second entry of a relay.
+            is_awaited |= acknowledge(arrived_key(slot), sources.len() + index, arrival.of(source)) && !self.is_relay();
+        }
+        if is_awaited {
             registry.wake_blocked(cell);
         }
-    }
-
-    /// Writes the second entry that a relay has for a source.
-    pub(super) fn acknowledge_arrival(&self, registry: &Registry, sources: &[Source], index: usize) {
-        let Some(table) = &self.table else { return };
-        let source = &sources[index];
-        let Some(slot) = source.id.slot() else { return };
-        let Some(cell) = registry.hot(slot.index) else { return };
-        let entry = sources.len() + index;
-        // Publishers never block on this entry, so none has to be woken.
-        let _ = table.acknowledge(&self.cache, arrived_key(slot), entry, source.arrived, cell.wake_at());
     }
 
     /// Replaces the table by one that lists `sources`, and notes in `setup` whether the reader has to try again.
@@ -96,8 +108,8 @@ impl Acknowledgements {
         };
         let mut entries = Vec::with_capacity(sources.len());
         entries.extend(data_writers(sources).map(|(slot, source)| (slot.word(), source.acknowledged())));
-        if self.has_arrivals {
-            entries.extend(data_writers(sources).map(|(slot, source)| (arrived_key(slot), source.arrived)));
+        if let Some(arrival) = self.arrival {
+            entries.extend(data_writers(sources).map(|(slot, source)| (arrived_key(slot), arrival.of(source))));
         }
         let is_built = table.rebuild(&mut self.cache, own.ack_table(), &entries).is_ok();
         self.is_current = is_built && !is_postponed;
@@ -108,7 +120,7 @@ impl Acknowledgements {
         // Wake blocked data writers: they may have read the old table, with a lower acknowledgement or none.
         for (slot, source) in data_writers(sources) {
             let Some(cell) = registry.hot(slot.index) else { continue };
-            if credit::is_awaited(source.acknowledged(), cell.wake_at()) {
+            if credit::is_awaited(source.filtered(), cell.wake_at()) {
                 registry.wake_blocked(cell);
             }
         }

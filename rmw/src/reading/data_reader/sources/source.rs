@@ -32,7 +32,7 @@ impl SourceId {
     /// The sort key. Journals come after all data writers.
     pub(super) fn order(self) -> (u32, u64) {
         match self {
-            Self::Writer(slot) => (self.class(), slot.index.into()),
+            Self::Writer(slot) => (self.class(), u64::from(slot.index) << 32 | u64::from(slot.incarnation)),
             Self::Journal(journal) => (64, journal),
         }
     }
@@ -122,6 +122,12 @@ pub(crate) struct Source {
     pub(super) counted: u64,
     /// The oldest sample that has passed the filter and was not taken yet.
     pub(super) waiting: Option<u64>,
+    /// The oldest of those samples that the data writer has to keep, because the reader has no copy.
+    pub(super) unsaved: Option<u64>,
+    /// The samples just before the next one were gone before the filter saw them.
+    pub(super) has_gap: bool,
+    /// The data writer was dropped with samples that the reader had not read.
+    pub(crate) is_cut_short: bool,
     /// The oldest sample that was taken and whose credit the user still holds.
     pub(super) held: Option<u64>,
     /// Only for a relay, which represents a subscription on another computer: the last sample of the ring that has
@@ -155,6 +161,9 @@ impl Source {
             watermark: start,
             counted: start,
             waiting: None,
+            unsaved: None,
+            has_gap: false,
+            is_cut_short: false,
             held: None,
             arrived: 0,
             is_found: true,
@@ -198,11 +207,24 @@ impl Source {
         self.waiting.map_or(self.watermark, |waiting| waiting - 1)
     }
 
-    /// The last sample of the ring that the data writer need not keep for this reader.
+    pub(crate) fn has_unsaved(&self) -> bool {
+        self.unsaved.is_some()
+    }
+
+    /// The last sample of the ring that the user has consumed.
     pub(super) fn acknowledged(&self) -> u64 {
+        self.released_before(self.waiting)
+    }
+
+    /// The last sample of the ring that the data writer need not keep for a reader with a filter.
+    pub(super) fn filtered(&self) -> u64 {
+        self.released_before(self.unsaved)
+    }
+
+    fn released_before(&self, needed: Option<u64>) -> u64 {
         if matches!(self.status, SourceStatus::Shed | SourceStatus::Forgotten) {
             return u64::MAX;
         }
-        self.in_ring(self.held.map_or(self.taken(), |held| self.taken().min(held - 1)))
+        self.in_ring(needed.into_iter().chain(self.held).fold(self.watermark, |last, needed| last.min(needed - 1)))
     }
 }

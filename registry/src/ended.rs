@@ -1,0 +1,149 @@
+//! The one budget of everything that has ended: destroyed data writers, and processes that have left unread samples.
+//!
+//! Each of them keeps slots, a context entry and files, and makes every search and sweep longer. Data writers beyond the
+//! budget are *dropped*: their readers count the samples as lost. Each topic keeps its newest data writers first, so a
+//! topic with many ended processes does not push out the few of another topic.
+
+use crate::ident::SlotId;
+use crate::layout::{SlotState, MAX_CONTEXTS};
+use crate::registry::Registry;
+use crate::shortage::SMALL_FILES;
+use std::cmp::Reverse;
+use std::collections::HashSet;
+
+/// An ended process may stay for each so many bytes of the file system. A small one takes a tenth of that.
+const BYTES_PER_CONTEXT: u64 = 640 << 10;
+const MIN_CONTEXTS: usize = 16;
+const SLOTS_PER_CONTEXT: usize = 4;
+
+/// How much may stay.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Budget {
+    pub(crate) contexts: usize,
+    slots: usize,
+    /// The bytes of large files, once they are reached. So the last process that stays may exceed them.
+    bytes: u64,
+}
+
+impl Budget {
+    /// The budget in a file system of `total` bytes.
+    fn of(total: u64) -> Self {
+        let contexts = ((total / BYTES_PER_CONTEXT) as usize).clamp(MIN_CONTEXTS, MAX_CONTEXTS / 4);
+        Self { contexts, slots: contexts * SLOTS_PER_CONTEXT, bytes: total / 4 }
+    }
+
+    /// The data writers that exceed the budget.
+    pub(crate) fn excess(self, mut ended: Vec<Ended>) -> Vec<Ended> {
+        ended.sort_unstable_by_key(|writer| (writer.channel, Reverse(writer.closed_at)));
+        let of_each_topic = ended.chunk_by(|one, next| one.channel == next.channel);
+        let mut ranked: Vec<(usize, &Ended)> = of_each_topic.flat_map(|writers| writers.iter().enumerate()).collect();
+        ranked.sort_unstable_by_key(|(newer, writer)| (*newer, Reverse(writer.closed_at)));
+        let (mut contexts, mut slots, mut bytes) = (HashSet::new(), 0, 0u64);
+        let mut excess = Vec::new();
+        for (_, writer) in ranked {
+            let new_files = writer.files.filter(|_| !contexts.contains(&writer.context));
+            let fits = |files| contexts.len() < self.contexts && (files <= SMALL_FILES || bytes < self.bytes);
+            if slots >= self.slots || !new_files.is_none_or(fits) {
+                excess.push(*writer);
+                continue;
+            }
+            slots += 1;
+            if let Some(files) = new_files {
+                contexts.insert(writer.context);
+                bytes = bytes.saturating_add(files);
+            }
+        }
+        excess
+    }
+}
+
+/// A closed data writer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Ended {
+    pub(crate) slot: SlotId,
+    pub(crate) context: u16,
+    /// The bytes in the files of its context, if that has ended too.
+    files: Option<u64>,
+    /// The hash of its topic and type.
+    channel: u64,
+    closed_at: u64,
+}
+
+impl Registry {
+    pub(crate) fn budget_of_ended(&self) -> Budget {
+        Budget::of(self.dir.space().map_or(u64::MAX, |space| space.total))
+    }
+
+    /// All closed data writers of the domain.
+    pub(crate) fn ended(&self) -> Vec<Ended> {
+        let describe = |index: u32| {
+            let word = self.word(index).filter(|word| word.state() == Some(SlotState::Closed))?;
+            let hot = self.map.hot(index)?;
+            let (context, _) = hot.owner();
+            Some(Ended {
+                slot: SlotId { index, incarnation: word.incarnation() },
+                context,
+                files: self.map.context(context.into())?.reaped_bytes(),
+                channel: hot.match_key(),
+                closed_at: self.closing_order(index),
+            })
+        };
+        (0..self.map.slots() as u32).filter_map(describe).collect()
+    }
+
+    /// Withdraws those of this context's `closed` data writers that exceed the budget. Returns whether there were any.
+    pub fn drop_own_excess(&self, closed: &[SlotId]) -> bool {
+        // A few data writers are not worth a search of the directory.
+        if closed.len() <= MIN_CONTEXTS {
+            return false;
+        }
+        let mut excess = self.budget_of_ended().excess(self.ended());
+        excess.retain(|Ended { slot, .. }| self.owns(slot.index) && closed.contains(slot));
+        let search = self.search_for(excess.len());
+        excess.retain(|writer| self.may_drop(&search, writer.slot.index));
+        for writer in &excess {
+            self.report_dropped(&search, writer.slot.index);
+            self.withdraw(writer.slot);
+        }
+        !excess.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BUDGET: Budget = Budget { contexts: 3, slots: 5, bytes: 1 << 20 };
+
+    /// The positions of the excess among data writers that ended in this order. Each has a context, a topic and files.
+    fn excess(writers: &[(u16, u64, Option<u64>)]) -> Vec<u32> {
+        let ended = writers.iter().zip(0..).map(|(&(context, channel, files), index)| Ended {
+            slot: SlotId { index, incarnation: 0 },
+            context,
+            files,
+            channel,
+            closed_at: index.into(),
+        });
+        let mut excess: Vec<u32> = BUDGET.excess(ended.collect()).iter().map(|writer| writer.slot.index).collect();
+        excess.sort_unstable();
+        excess
+    }
+
+    #[test]
+    fn the_oldest_data_writers_of_the_topic_with_the_most_go_first() {
+        let (small, large) = (Some(4096), Some(2 << 20));
+        assert_eq!(excess(&[(1, 7, small), (2, 7, small), (3, 7, small)]), []);
+        assert_eq!(excess(&[(1, 7, small), (2, 7, small), (3, 7, small), (4, 7, small)]), [0]);
+        assert_eq!(excess(&[(1, 8, small), (2, 7, small), (3, 7, small), (4, 7, small)]), [1], "another topic");
+        assert_eq!(excess(&[(1, 7, small), (1, 8, small), (2, 7, small), (2, 8, small)]), [], "an entry counts once");
+        assert_eq!(excess(&[(1, 7, None); 7]), [0, 1], "a live context keeps only slots");
+        assert_eq!(excess(&[(1, 7, small), (2, 7, large), (3, 7, large)]), [1], "one may exceed the bytes");
+    }
+
+    #[test]
+    fn the_budget_leaves_most_of_any_file_system_and_of_the_registry() {
+        let of = |mib: u64| Budget::of(mib << 20);
+        assert_eq!([1, 64, 640, 1 << 20].map(|mib| of(mib).contexts), [16, 102, 1024, 1024]);
+        assert_eq!((of(64).slots, of(64).bytes), (408, 16 << 20));
+    }
+}

@@ -1,0 +1,130 @@
+//! What becomes of a sample. A reader moves past a sample only by naming its [`Fate`], and [`Fates::add`] alone counts.
+
+use super::setup::ReaderSetup;
+use crate::reading::warnings::Warning;
+use crate::values::error::Error;
+
+/// What has become of a sample.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fate {
+    /// The user has got it.
+    Delivered,
+    /// The depth or the user's bounds have left no room for it.
+    Replaced,
+    /// Its lifespan has ended.
+    Expired,
+    /// The content filter does not accept it.
+    Rejected,
+    /// It came from another computer a second time.
+    Duplicate,
+    /// The reader has no claim to it: it was sent before the reader joined, or the reader was shed.
+    Unowed,
+    /// The reader should have got it.
+    Lost(Cause),
+    /// It has passed the filter, and gets another fate when it leaves the filter's queue.
+    Queued,
+    /// It was gone before the filter saw it, and gets another fate when the filter has seen the newer samples.
+    Unfiltered,
+}
+
+impl Fate {
+    /// The fate of a sample for which the user's sink has failed. Only a sample that cannot be deserialized is lost: the
+    /// take returns any other error to the user.
+    #[cold]
+    pub(super) fn of_refused(error: &Error, setup: &ReaderSetup) -> Fate {
+        let Error::Decode(reason) = error else { return Fate::Delivered };
+        setup.undecodable.note(reason);
+        Fate::Lost(Cause::Undecodable)
+    }
+}
+
+/// Why a sample is lost.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// More samples came than KEEP_ALL, or a service, keeps.
+    Overflow,
+    /// Memory was short, or is damaged.
+    Gone,
+    /// It is no message of the reader's type.
+    Undecodable,
+    /// A bridge could not pass it on.
+    OnTheWay,
+    /// Its data writer had ended, and exceeded the budget for that.
+    Ended,
+    /// It was gone before the filter saw it, and may have been accepted.
+    Unfiltered,
+}
+
+/// How many samples of a subscription have met each fate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Fates {
+    /// The user has got them.
+    pub delivered: u64,
+    /// The depth or the user's bounds have left no room for them.
+    pub replaced: u64,
+    /// Their lifespan has ended.
+    pub expired: u64,
+    /// The content filter does not accept them.
+    pub rejected: u64,
+    /// They came from another computer a second time.
+    pub duplicate: u64,
+    /// They were sent before the subscription joined, or it was shed.
+    pub unowed: u64,
+    /// The subscription should have got them.
+    pub lost: u64,
+    /// They have passed the filter, and wait to be taken.
+    pub queued: u64,
+    /// They were gone before the filter saw them, and do not count as replaced or lost yet.
+    pub unfiltered: u64,
+}
+
+impl Fates {
+    /// Counts samples, and tells the user and observers what they have to know.
+    #[inline(always)]
+    pub(super) fn add(&mut self, count: u64, fate: Fate, setup: &ReaderSetup) {
+        let total = match fate {
+            Fate::Delivered => &mut self.delivered,
+            Fate::Replaced => &mut self.replaced,
+            Fate::Expired => &mut self.expired,
+            Fate::Duplicate => &mut self.duplicate,
+            Fate::Unowed => &mut self.unowed,
+            Fate::Queued => &mut self.queued,
+            Fate::Unfiltered => &mut self.unfiltered,
+            Fate::Rejected => {
+                if let Some(record) = setup.context.registry().record(setup.slot) {
+                    record.rejected(count);
+                }
+                &mut self.rejected
+            }
+            Fate::Lost(cause) => {
+                report_loss(count, cause, setup);
+                &mut self.lost
+            }
+        };
+        *total = total.saturating_add(count);
+    }
+
+    /// How many samples came, but were replaced or lost.
+    pub(super) fn missed(&self) -> u64 {
+        self.replaced.saturating_add(self.lost)
+    }
+}
+
+#[cold]
+fn report_loss(count: u64, cause: Cause, setup: &ReaderSetup) {
+    if count == 0 {
+        return;
+    }
+    match cause {
+        Cause::Unfiltered => setup.warnings.note(Warning::Unfiltered),
+        // A service logs all its losses itself.
+        Cause::Ended if setup.is_subscription() => setup.warnings.note(Warning::Ended),
+        Cause::Ended | Cause::Overflow | Cause::Gone | Cause::Undecodable | Cause::OnTheWay => {}
+    }
+    let registry = setup.context.registry();
+    if let Some(record) = registry.record(setup.slot) {
+        record.lost(count);
+    }
+    // Another thread may be waiting for the MESSAGE_LOST event.
+    registry.doorbell().wake();
+}

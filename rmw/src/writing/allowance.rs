@@ -1,0 +1,105 @@
+//! The byte budget of a queue in shared memory: a ring, the responses to one client, or a table of keys.
+
+use std::time::Duration;
+
+use shoal_shm::segment::Space;
+
+use crate::domain::context::Context;
+use crate::values::clock::mono_ns;
+use crate::values::space;
+
+/// A queue that has reached its share asks the file system again after this many nanoseconds, or after a shortage.
+const RECHECK: u64 = 100_000_000;
+
+/// A queue that wants a larger share takes only blocks that their owners have not used for this long. So it leaves a
+/// steady publisher its buffers.
+const UNUSED: Duration = Duration::from_secs(1);
+
+/// How a queue wants to grow.
+pub(crate) struct Growth<'a> {
+    /// The bytes that the queue has.
+    pub(crate) owned: u64,
+    /// The bytes that it needs with its next sample.
+    pub(crate) needed: u64,
+    /// Computes the queue's share from the space and from `owned`.
+    pub(crate) rule: fn(Space, u64) -> u64,
+    /// Computes how many bytes the [limit of pinned memory](space::limit_of_pinned) allows the queue.
+    pub(crate) ceiling: &'a dyn Fn(Space) -> u64,
+    /// A larger share would save unread samples, so it is worth freeing the idle memory of others.
+    pub(crate) has_unread: bool,
+}
+
+/// How many bytes a queue may use, as of the last time it asked the file system.
+#[derive(Default)]
+pub(crate) struct Allowance {
+    share: u64,
+    ceiling: u64,
+    /// The queue may use this many bytes without asking again. This is at most `share`.
+    granted: u64,
+    /// When the queue last asked, in ns of CLOCK_MONOTONIC, if it got less than it needed.
+    refused_at: Option<u64>,
+    /// How many shortages the domain had reported then.
+    shortages: u64,
+}
+
+impl Allowance {
+    /// How many bytes the queue may use before it drops unread samples.
+    #[inline]
+    pub(crate) fn share(&self) -> u64 {
+        self.share
+    }
+
+    /// The last result of [`Growth::ceiling`].
+    pub(crate) fn ceiling(&self) -> u64 {
+        self.ceiling
+    }
+
+    /// Whether the queue may use so many bytes without asking.
+    #[inline]
+    pub(crate) fn covers(&self, needed: u64) -> bool {
+        needed <= self.granted
+    }
+
+    /// Makes a queue that has shrunk ask again before it uses more than so many bytes.
+    pub(crate) fn limit_grant(&mut self, bytes: u64) {
+        self.granted = self.granted.min(bytes);
+    }
+
+    /// Whether a shortage was reported since the queue last asked.
+    #[inline]
+    pub(crate) fn is_outdated(&self, context: &Context) -> bool {
+        context.registry().shortages() != self.shortages
+    }
+
+    /// Whether the queue has just learned that it may not use so many bytes.
+    pub(crate) fn has_refused(&self, needed: u64) -> bool {
+        needed > self.share && self.refused_at.is_some_and(|time| mono_ns().saturating_sub(time) < RECHECK)
+    }
+
+    /// The queue's share. Asks the file system first, if the answer may matter.
+    pub(crate) fn share_for(&mut self, context: &Context, growth: &Growth<'_>) -> u64 {
+        if !self.covers(growth.needed) && (!self.has_refused(growth.needed) || self.is_outdated(context)) {
+            self.ask(context, growth);
+        }
+        self.share
+    }
+
+    /// Asks the file system how much is free.
+    #[cold]
+    pub(crate) fn ask(&mut self, context: &Context, growth: &Growth<'_>) {
+        let Growth { owned, needed, rule, ceiling, has_unread } = *growth;
+        let registry = context.registry();
+        let mut found = registry.dir().space();
+        let could_have_more =
+            |found: Space| rule(found, owned) < needed && needed <= rule(Space { free: found.total, ..found }, 0);
+        if has_unread && found.is_some_and(could_have_more) {
+            context.free_unneeded_memory(UNUSED);
+            found = registry.dir().space();
+        }
+        self.ceiling = found.map_or(u64::MAX, ceiling);
+        self.share = found.map_or(u64::MAX, |found| rule(found, owned)).min(self.ceiling);
+        self.granted = self.share.min(space::grant(found, needed.max(owned)));
+        self.refused_at = (needed > self.share).then(mono_ns);
+        self.shortages = registry.shortages();
+    }
+}
