@@ -6,6 +6,7 @@
 //! - `ends`: the publisher that represents a remote one, and the frames for the network
 //! - `work`: what comes next in a work queue
 //! - `path`, `window`: the receiver's clock, and how much may be on its way
+//! - `sieve`: which messages the content filters and their depths let cross
 //! - `sender`: [`FeedSender`](sender::FeedSender)
 //! - `delivery`: publishes the entries in the domain
 //! - `held`: long messages that have arrived, and could not be published yet
@@ -19,6 +20,7 @@ mod held;
 pub mod path;
 pub mod receiver;
 pub mod sender;
+mod sieve;
 #[cfg(test)]
 mod tests;
 mod window;

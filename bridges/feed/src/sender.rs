@@ -3,6 +3,7 @@
 use crate::ends::{Lane, Transmit, SHORT};
 use crate::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Position, Receipt, Terms, Timing, READERS};
 use crate::path::Path;
+use crate::sieve::{KeyOf, Sieve};
 use crate::window::{Sent, Window, BATCH};
 use crate::work::{Work, POLL};
 use shoal_bridge_core::local::cursor::{Cursor, End, Limits};
@@ -13,7 +14,6 @@ use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::{least, span, Time};
 use shoal_bridge_core::traffic::Traffic;
-use shoal_rmw::filter::SerializedFilter;
 use shoal_rmw::{is_lossless, Demand, Peeked, Qos, Result};
 use std::collections::HashMap;
 use std::time::Duration;
@@ -78,7 +78,7 @@ pub struct FeedSender {
     arrived: Option<Position>,
     /// The last message that each lagging subscription has taken. See [`Receipt::behind`].
     behind: HashMap<Id, u64>,
-    filters: HashMap<Id, SerializedFilter>,
+    sieve: Sieve,
     /// The receiver's limits and clock. `None`: the receiver runs a release that does not report them.
     terms: Option<Terms>,
     /// The messages whose bytes the receiver has from an earlier round.
@@ -111,7 +111,7 @@ impl FeedSender {
             lane: Lane::Short,
             arrived: None,
             behind: HashMap::new(),
-            filters: HashMap::new(),
+            sieve: Sieve::new(history(&qos) > 0),
             terms: None,
             held: Vec::new(),
             too_long: Vec::new(),
@@ -157,6 +157,28 @@ impl FeedSender {
         } else {
             (self.behind.get(&reader).map_or(arrived, |taken| arrived.min(*taken)), arrived)
         })
+    }
+
+    /// Whether the receiver has reported a content filter of this subscription.
+    pub fn has_filter(&self, reader: Id) -> bool {
+        self.sieve.filters.contains_key(&reader)
+    }
+
+    /// Tells the sender how to find the key of a message, so that the depth after a filter counts for each key.
+    pub fn set_keys(&mut self, key_of: KeyOf) {
+        self.sieve.key_of = Some(key_of);
+    }
+
+    /// The last message up to which none has to cross any more, if only the `newest` ones do. Call this after each new
+    /// message, also while the site is not reachable.
+    pub fn replaced(&mut self, stream: &impl Stream, join_points: &JoinPoints<Id>, newest: Option<u64>) -> u64 {
+        let by_depth = newest.map_or(0, |newest| stream.head().saturating_sub(newest));
+        if !self.sieve.is_used() {
+            return by_depth;
+        }
+        // After an error the unread messages stay, and `poll` reports it.
+        let _ = self.sieve.read(stream, join_points, newest.filter(|_| self.work.is_none()));
+        by_depth.min(self.sieve.unwanted_after(0))
     }
 
     /// Whether the publisher has left, and the receiver has everything.
@@ -274,12 +296,11 @@ impl FeedSender {
             work.go_back(self.number);
             work.consumers = wishes.iter().filter(|(_, wish)| *wish == Demand::Work).count();
         }
-        // Do not filter a latched topic: a late joiner with another filter needs the whole history.
-        let filters = wishes.into_iter().filter(|_| history(&self.qos) == 0).filter_map(|(reader, wish)| match wish {
+        let filters = wishes.into_iter().filter_map(|(reader, wish)| match wish {
             Demand::Filter(filter) => Some((reader, filter.compile()?)),
             Demand::Work => None,
         });
-        self.filters = filters.collect();
+        self.sieve.restart(self.cursor.sequence, filters.collect());
     }
 
     fn confirm(&mut self, now: Time, receipt: Receipt, path: &mut Path) -> Traffic {
@@ -291,6 +312,7 @@ impl FeedSender {
             self.reminder = None;
             self.pause = PAUSE;
         }
+        self.sieve.forget_to(receipt.position.sequence);
         self.arrived = Some(receipt.position);
         self.behind = receipt.behind.into_iter().collect();
         traffic
@@ -321,6 +343,7 @@ impl FeedSender {
             // Every item of a work queue has to cross.
             step.limits.newest = None;
         }
+        self.sieve.read(step.stream, step.join_points, step.limits.newest)?;
         self.window.age(step.now);
         let mut batch = Batch::default();
         let filled = self.fill(&mut batch, &step, budget);
@@ -393,7 +416,10 @@ impl FeedSender {
                     None => return Ok(Some(now + POLL)),
                     item => item,
                 },
-                None => self.wanted(step, &mut batch.payload)?,
+                None if self.sieve.is_used() => {
+                    self.sieve.message(&mut self.cursor, stream, &step.limits, &mut batch.payload)?
+                }
+                None => self.cursor.message(stream, &step.limits, &mut batch.payload)?,
             };
             let Some(message) = message else { continue };
             let length = batch.payload.len() - before;
@@ -406,16 +432,6 @@ impl FeedSender {
             budget.spend(now, length);
         }
         Ok(Some(now))
-    }
-
-    /// Appends the next message, unless the filters of all subscriptions refuse it.
-    fn wanted(&mut self, step: &Step<'_, impl Stream>, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
-        let before = out.len();
-        let message = self.cursor.message(step.stream, &step.limits, out)?;
-        let accepts = |reader| self.filters.get(reader).is_none_or(|filter| filter.accepts(&out[before..]));
-        let wanted = message.filter(|_| step.join_points.keys().any(accepts));
-        out.truncate(if wanted.is_some() { out.len() } else { before });
-        Ok(wanted)
     }
 
     /// Adds the entry of a message. Returns whether the receiver needs the bytes. The entry of a message that exceeds
@@ -454,7 +470,7 @@ impl FeedSender {
         let (clock, limits) = (self.terms.and(step.path.clock(step.now)), step.limits);
         // Frames may be lost only if the feed is neither filtered nor latched. A remote late joiner gets the history
         // from its own bridge, so the newest latched message has to arrive there.
-        let is_plain = self.filters.is_empty() && history(&self.qos) == 0;
+        let is_plain = !self.sieve.is_used() && history(&self.qos) == 0;
         let is_lossy = clock.is_some() && limits.is_best_effort && limits.newest.is_some() && is_plain;
         let (may_skip, may_be_lost) = (is_lossy && self.window.may_skip(), is_lossy && !is_firm);
         let is_long = self.lane == Lane::Long || payload.len() > SHORT;

@@ -3,7 +3,7 @@ import time
 
 from support.case import case
 
-from .dds import LATCHED, Agent, connect, robot_and_laptop, send, start_bridge
+from .dds import LATCHED, Agent, connect, repeat_until_received, robot_and_laptop, send, start_bridge
 from .network import Link
 from .stage import Stage
 
@@ -24,7 +24,9 @@ def endpoints_come_and_go(stage: Stage) -> None:
     check_map_crosses_once(local, remote, link)
     check_shallow_neighbour(local, remote, link)
     check_old_command(local, remote)
-    stage.note("a respawned server, a changed type, one map for three subscriptions, two depths, an old command")
+    check_filter(local, remote)
+    check_filter(remote, local)
+    stage.note("a respawned server, a changed type, a map for three subscriptions, two depths, an old command, filters")
 
 
 def check_respawned_server(server: Agent, client: Agent) -> None:
@@ -110,3 +112,20 @@ def check_old_command(local: Agent, remote: Agent) -> None:
         local.until(has_new_command, "received", "/command")
         got = local.do("received", "/command")[-1]
         local.stage.check(set(got) == {count}, f"subscription {count} has received the commands {got}")
+
+
+def check_filter(publisher: Agent, subscriber: Agent) -> None:
+    """A subscription of depth 1 gets the one message of each burst that its filter accepts."""
+    for reliable in (True, False):
+        topic = f"/{publisher.name}/orders_{reliable}"
+        subscriber.do("subscribe", topic, {"depth": 1, "reliable": reliable})
+        if not subscriber.do("set_filter", topic, "data >= 100"):
+            return
+        publisher.do("advertise", topic, {"depth": 30})
+        repeat_until_received(publisher, subscriber, topic, 100)
+        for order in range(101, 106):
+            publisher.do("publish", topic, order, *range(29))
+
+            def has_order(got: list[list[int]], number: int = order) -> bool:
+                return got[0][-1] == number
+            subscriber.until(has_order, "received", topic)

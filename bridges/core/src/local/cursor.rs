@@ -130,13 +130,17 @@ impl Cursor {
         None
     }
 
+    /// The last message of the current day so far.
+    pub fn end_of_day(&self, stream: &impl Stream) -> u64 {
+        stream.end_of_day(self.days.saturating_add(1)).unwrap_or(u64::MAX).min(stream.head())
+    }
+
     /// Appends the next message of the current day to `out`. `Ok(None)`: the cursor has only skipped messages.
     ///
     /// # Errors
     /// The message cannot be mapped now, or the context was shut down.
     pub fn message(&mut self, stream: &impl Stream, limits: &Limits, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
-        let head = stream.head();
-        let last = stream.end_of_day(self.days.saturating_add(1)).map_or(head, |last| last.min(head));
+        let (head, last) = (stream.head(), self.end_of_day(stream));
         let mut replaced = limits.newest.map_or(0, |newest| head.saturating_sub(newest).min(last));
         if stream.is_keyed() {
             replaced = self.replaced_by_key(stream, limits, replaced, last)?;

@@ -7,7 +7,8 @@ use crate::rejections::Excess;
 use crate::time::{self, span, Time};
 use crate::traffic::Traffic;
 use shoal_rmw::{
-    kept, Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result, MAX_KEYS,
+    kept, Demand, Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result,
+    KEEP_ALL_DEPTH, MAX_KEYS,
 };
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -78,7 +79,9 @@ pub struct ProxyPublisher {
     waiting: VecDeque<Waiting>,
     waiting_bytes: usize,
     /// How many messages of a topic without keys may wait.
-    max_waiting: u32,
+    pub(super) max_waiting: u32,
+    /// A subscription had a content filter when the messages began to wait, so no depth applies to them.
+    waits_for_filter: bool,
 }
 
 impl ProxyPublisher {
@@ -109,6 +112,7 @@ impl ProxyPublisher {
             waiting: VecDeque::new(),
             waiting_bytes: 0,
             max_waiting: kept(qos.history, qos.depth),
+            waits_for_filter: false,
         })
     }
 
@@ -238,7 +242,11 @@ impl ProxyPublisher {
         if message.write(&mut bytes[HEADER..]).is_err() {
             return self.give_up(1, affected);
         }
-        let depth = if self.is_keyed() { MAX_KEYS } else { self.max_waiting.max(1) as usize };
+        if self.waiting.is_empty() {
+            self.waits_for_filter = self.has_filtered_subscription();
+        }
+        let depth = if self.waits_for_filter { KEEP_ALL_DEPTH } else { self.max_waiting.max(1) };
+        let depth = if self.is_keyed() { MAX_KEYS } else { depth as usize };
         let mut replaced = Traffic::default();
         while self.waiting.len() >= depth || self.waiting_bytes > MAX_WAITING_BYTES {
             let Some(oldest) = self.waiting.pop_front() else { break };
@@ -254,6 +262,14 @@ impl ProxyPublisher {
     /// for a remote publisher whose real depth is not known.
     pub fn set_deepest_subscription(&mut self, depth: u32) {
         self.max_waiting = depth.max(kept(self.endpoint.qos.history, self.endpoint.qos.depth));
+    }
+
+    /// Whether a matched subscription has a content filter. This reads the files of the domain.
+    pub fn has_filtered_subscription(&self) -> bool {
+        let mut demands = self.node.context().demands();
+        demands.retain(|_, demand| matches!(demand, Demand::Filter(_)));
+        let matched = || self.publisher.stream().lag().unwrap_or_default();
+        !demands.is_empty() && matched().iter().any(|subscription| demands.contains_key(&subscription.gid))
     }
 
     /// Whether messages wait for [`retry`](Self::retry).

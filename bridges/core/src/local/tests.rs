@@ -12,7 +12,8 @@ use crate::memory::{Account, MemoryQuotas};
 use crate::rejections::Rejections;
 use crate::time::Time;
 use crate::traffic::Traffic;
-use shoal_rmw::{graph, Context, EventKind, History, Kind, Liveliness, Node, Qos, Relay, Subscription};
+use shoal_rmw::filter::{Portable, SampleFilter};
+use shoal_rmw::{graph, Context, EventKind, History, Incoming, Kind, Liveliness, Node, Qos, Relay, Subscription};
 use shoal_test_fixtures::services::{echo, response};
 use shoal_test_fixtures::{
     bytes_type, client, context, depth, domain, latched, node, publisher, send, service, subscription, take_all, Bytes,
@@ -216,6 +217,53 @@ fn a_reliable_message_that_finds_no_room_is_published_when_there_is_room() {
     assert_eq!(take_all(&reader).len(), published);
     assert_eq!(proxy.retry(at(60_000)).messages, 2);
     assert_eq!((take_all(&reader), lost(&reader)), (vec![vec![1], vec![2]], 0));
+}
+
+/// Accepts the messages that begin with a zero.
+#[derive(Debug)]
+struct Zero;
+
+impl SampleFilter for Zero {
+    fn accepts(&self, sample: Incoming) -> bool {
+        shoal_test_fixtures::bytes(sample)[0] == 0
+    }
+
+    fn portable(&self) -> Option<Portable> {
+        Some(Portable { expression: String::new(), parameters: Vec::new(), types: Vec::new() })
+    }
+}
+
+#[test]
+fn no_rejected_message_replaces_an_accepted_one_that_waits_for_room() {
+    let (near, far) = nodes();
+    let qos = Qos { history: History::KeepAll, ..Qos::DEFAULT };
+    let (slow, filtered) = (subscription(&near, "/t", qos), subscription(&near, "/t", depth(1)));
+    filtered.set_filter(Some(Arc::new(Zero))).expect("it takes messages");
+    let mut proxy = proxy(&far, qos, &Arc::default());
+    proxy.max_waiting = 1;
+    while proxy.publish(at(0), &serialized(&[0, 1, 0, 0, 9])) != Err(Unpublished::NoRoom) {}
+    for number in 0..5 {
+        assert_eq!(proxy.publish_or_keep(at(0), &serialized(&[0, 1, 0, 0, number]), Affected::All), Traffic::default());
+    }
+    take_all(&slow);
+    proxy.retry(at(60_000));
+    assert_eq!((take_all(&filtered), lost(&filtered)), (vec![vec![0]], 0));
+}
+
+#[test]
+fn the_lifespan_of_one_remote_subscription_hides_no_message_from_the_others() {
+    let (near, far) = nodes();
+    let talker = publisher(&near, "/t", depth(10));
+    let mut outbound = Outbound::default();
+    outbound
+        .relays
+        .insert(1, Relay::new(&far, "/t", &bytes_type(), Qos { lifespan: 1, ..depth(10) }).expect("a relay"));
+    join(&mut outbound, &far, 2);
+    send(&talker, [1]);
+    new_matches(&mut outbound);
+    let ring = outbound.publications.values().find_map(|it| it.0.ring(&outbound.relays)).expect("a publisher");
+    let found = Cursor::without_days(0).message(&ring, &Limits::default(), &mut Vec::new());
+    assert!(found.expect("it can be read").is_some());
 }
 
 #[test]

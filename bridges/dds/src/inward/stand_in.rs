@@ -188,7 +188,9 @@ impl StandIn {
     pub(super) fn known_history(&self, joiner: &Qos) -> Option<usize> {
         let (_, message) = self.newest.as_ref().filter(|_| span(self.qos().lifespan).is_none())?;
         let wants_only_newest = kept(joiner.history, joiner.depth) == 1 && !self.proxy.is_keyed();
-        (self.carriers.last == 1 || wants_only_newest).then_some(message.0.len())
+        // A filter may reject the newest message, and accept an older one.
+        let is_enough = self.carriers.last == 1 || wants_only_newest && !self.proxy.has_filtered_subscription();
+        is_enough.then_some(message.0.len())
     }
 
     /// Publishes the [known history](Self::known_history) for a late joiner.

@@ -1,10 +1,11 @@
 //! A simulated publisher and subscription, with only what a feed uses of them.
 
 use crate::ends::Sink;
+use shoal_bridge_core::endpoint::HEADER;
 use shoal_bridge_core::local::publisher::Unpublished;
 use shoal_bridge_core::local::stream::{Queue, Stream};
 use shoal_bridge_core::time::{span, Time};
-use shoal_rmw::{Ending, Gid, Peeked, Qos, Relayed, Result};
+use shoal_rmw::{Ending, Gid, Peeked, Qos, Relayed, Result, CDR_LITTLE_ENDIAN};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::ops::{Range, RangeInclusive};
@@ -16,6 +17,7 @@ pub(super) struct Publisher {
     /// The true time. Each simulated computer (*site*) has a clock of its own.
     pub(super) now: Time,
     pub(super) is_finished: bool,
+    pub(super) is_keyed: bool,
     /// The last message of each day.
     pub(super) days: Vec<u64>,
     lifespan: Option<Duration>,
@@ -25,7 +27,14 @@ pub(super) struct Publisher {
 
 impl Publisher {
     pub(super) fn new(qos: Qos, now: Time) -> Self {
-        Self { now, is_finished: false, days: Vec::new(), lifespan: span(qos.lifespan), messages: Vec::new() }
+        Self {
+            now,
+            is_finished: false,
+            is_keyed: false,
+            days: Vec::new(),
+            lifespan: span(qos.lifespan),
+            messages: Vec::new(),
+        }
     }
 
     pub(super) fn publish(&mut self, length: usize) {
@@ -72,10 +81,15 @@ impl Stream for Publisher {
         let found = messages.find(|sequence| self.lifespan.is_none_or(|lifespan| age(*sequence) < lifespan));
         Ok(found.map(|sequence| {
             let end = out.len() + self.messages[sequence as usize - 1].1;
-            out.extend(sequence.to_le_bytes());
+            out.extend(CDR_LITTLE_ENDIAN);
+            out.extend((sequence as u32).to_le_bytes());
             out.resize(end, 0);
             Peeked { sequence, source_timestamp: 0, age: age(sequence), is_history: false }
         }))
+    }
+
+    fn is_keyed(&self) -> bool {
+        self.is_keyed
     }
 
     fn queue(&self) -> Result<Option<Box<dyn Queue>>> {
@@ -141,7 +155,7 @@ impl Sink for StandIn {
         if self.subscription.borrow().is_memory_full {
             return Err(Unpublished::NoRoom);
         }
-        let sequence = u64::from_le_bytes(*message.first_chunk().expect("a number"));
+        let sequence: u64 = u32::from_le_bytes(*message[HEADER..].first_chunk().expect("a number")).into();
         assert_eq!(u64::from(relayed.sequence), sequence, "the entry is not that of its bytes");
         assert!(std::mem::replace(&mut self.last, sequence) < sequence, "one stand-in has published {sequence} twice");
         let subscription = &mut *self.subscription.borrow_mut();

@@ -6,10 +6,12 @@
 //! - `domain`: the publisher, and a subscription with its stand-in
 //! - `network`: one direction of a link
 //! - `allowance`: how late a long message may arrive
+//! - `filters`: subscriptions with content filters
 //! - `site`: the two ends of one feed, and what has to hold for its subscription
 
 mod allowance;
 mod domain;
+mod filters;
 mod network;
 mod site;
 
@@ -74,9 +76,12 @@ fn stormy_run(seed: u64) {
     let mut rng = Rng::with_seed(seed);
     let (qos, begun) = (qos(&mut rng), Time(1 << 50));
     let (mut publisher, calm) = (Publisher::new(qos, begun), begun + STORM);
-    let mut sites = [(); 2].map(|()| {
+    // The second site has a filter that accepts everything, so the same has to hold for it.
+    let mut sites = ["", "low >= 0"].map(|filter| {
         let link_faults = LinkFaults::random(&mut rng, begun, calm);
-        Site::new(qos, link_faults, rng.fork()).with_faults(begun, calm)
+        let mut site = Site::new(qos, link_faults, rng.fork()).with_faults(begun, calm);
+        site.set_filters(&[filter]);
+        site
     });
     let (pause, longest) = (rng.u64(100..1000), [100, 100, 3000, 20_000][rng.usize(..4)]);
     simulate(&mut publisher, &mut sites, calm + RECOVERY, |publisher| {

@@ -9,11 +9,13 @@ use crate::frame::{Accept, Entry, Extension, FrameBody, Item, Offer, Position, R
 use crate::path::Path;
 use crate::receiver::{FeedReceiver, ReceiveLimits};
 use crate::sender::{FeedSender, Step};
+use shoal_bridge_core::endpoint::HEADER;
 use shoal_bridge_core::local::cursor::Limits;
 use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, span, Time};
-use shoal_rmw::{is_lossless, Durability, Gid, Qos, Reliability};
+use shoal_rmw::filter::{Element, Member, Portable};
+use shoal_rmw::{is_lossless, Demand, Durability, Gid, Key, Qos, Reliability};
 use shoal_test_support::Rng;
 use std::cell::RefCell;
 use std::ops::Range;
@@ -42,6 +44,7 @@ enum Fault {
     WrongNumbers,
     MemoryFills,
     MemoryIsFreed,
+    FilterChanges(&'static str),
 }
 
 pub(super) struct Site {
@@ -53,6 +56,7 @@ pub(super) struct Site {
     join_points: JoinPoints<u64>,
     path: Path,
     receiver: FeedReceiver<StandIn>,
+    readers: Vec<LocalSubscription>,
     /// What a real bridge keeps in a file for its successor.
     tally: Tally,
     /// The tally at the receiver's last restart, and how many messages up to it have arrived only afterwards. They were
@@ -75,10 +79,14 @@ fn sender(qos: Qos, days: u64, rng: &mut Rng) -> FeedSender {
     FeedSender::new(Offer { token: String::new(), origin: 1, lease: None }, qos, days, rng.u32(..))
 }
 
-fn receiver(qos: Qos, subscription: &Rc<RefCell<Subscription>>) -> FeedReceiver<StandIn> {
+fn receiver(
+    qos: Qos,
+    readers: &[LocalSubscription],
+    subscription: &Rc<RefCell<Subscription>>,
+) -> FeedReceiver<StandIn> {
     let stand_in = StandIn { subscription: subscription.clone(), published: 0, last: 0 };
     let mut receiver = FeedReceiver::new(stand_in, qos, ReceiveLimits { longest: 1 << 20, max_age: None });
-    receiver.follow(&[LocalSubscription { gid: Gid::default(), id: READER, qos, wish: None }]);
+    receiver.follow(readers);
     receiver
 }
 
@@ -86,13 +94,15 @@ impl Site {
     pub(super) fn new(qos: Qos, link_faults: LinkFaults, mut rng: Rng) -> Self {
         let subscription = Rc::<RefCell<Subscription>>::default();
         subscription.borrow_mut().wants_history = qos.durability == Durability::TransientLocal;
+        let readers = vec![LocalSubscription { gid: Gid::default(), id: READER, qos, wish: None }];
         Self {
             qos,
             ahead: millis(&mut rng, 1 << 32),
             sender: sender(qos, 0, &mut rng),
             join_points: JoinPoints::from([(READER, 0)]),
             path: Path::default(),
-            receiver: receiver(qos, &subscription),
+            receiver: receiver(qos, &readers, &subscription),
+            readers,
             tally: Tally::default(),
             restarted_at: 0,
             recovered: 0,
@@ -131,6 +141,34 @@ impl Site {
             self.faults.extend([(time.start, Fault::MemoryFills), (time.end, Fault::MemoryIsFreed)]);
         }
         self.faults.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
+        self
+    }
+
+    /// Gives the site a subscription for each expression, in which `low` is the last byte of a message's number. An empty
+    /// expression is no filter. The simulated subscription takes all that crosses.
+    pub(super) fn set_filters(&mut self, expressions: &[&str]) {
+        let subscription = |(id, expression): (u64, &&str)| {
+            let types = vec![vec![Member { name: "low".into(), element: Element::Unsigned(1), count: 1 }]];
+            let filter = Portable { expression: expression.to_string(), parameters: Vec::new(), types };
+            let wish = (!expression.is_empty()).then_some(Demand::Filter(filter));
+            LocalSubscription { gid: Gid::default(), id, qos: self.qos, wish }
+        };
+        self.readers = (READER..).zip(expressions).map(subscription).collect();
+        self.receiver.follow(&self.readers);
+        for reader in &self.readers {
+            self.join_points.entry(reader.id).or_default();
+        }
+    }
+
+    /// At this time the only subscription gets another filter.
+    pub(super) fn with_change(mut self, at: Time, filter: &'static str) -> Self {
+        self.faults.push((at, Fault::FilterChanges(filter)));
+        self
+    }
+
+    /// The messages with even numbers have one key, and the others another.
+    pub(super) fn with_two_keys(mut self) -> Self {
+        self.sender.set_keys(Box::new(|message| Key([message[HEADER] % 2; 16])));
         self
     }
 
@@ -184,6 +222,7 @@ impl Site {
         match fault {
             Fault::MemoryFills => self.subscription.borrow_mut().is_memory_full = true,
             Fault::MemoryIsFreed => self.subscription.borrow_mut().is_memory_full = false,
+            Fault::FilterChanges(filter) => self.set_filters(&[filter]),
             Fault::SenderRestarts => {
                 self.allowance.note_restart();
                 // Start from the position that a real bridge would have saved in its ledger file.
@@ -196,7 +235,7 @@ impl Site {
                 self.path = Path::default();
             }
             Fault::ReceiverRestarts => {
-                self.receiver = receiver(self.qos, &self.subscription);
+                self.receiver = receiver(self.qos, &self.readers, &self.subscription);
                 self.restarted_at = self.tally.sequence;
             }
             Fault::WrongNumbers => {

@@ -15,8 +15,9 @@ use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_feed::path::Path;
 use shoal_bridge_feed::sender::{FeedSender, Step, TooLong};
-use shoal_rmw::{is_lossless, kept, History, Relay, Reliability};
+use shoal_rmw::{is_lossless, kept, Context, History, KeyFields, Relay, Reliability};
 use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// After this time a publisher that was refused is offered again.
@@ -34,6 +35,13 @@ pub(super) struct Destination {
     pub(super) key: String,
     /// The liveliness token of one of the subscriptions.
     pub(super) token: Token,
+    pub(super) context: Arc<Context>,
+}
+
+impl Destination {
+    fn key_fields(&self) -> Option<KeyFields> {
+        self.context.key_fields(&self.name, &self.token.endpoint.as_ref()?.endpoint().type_info())
+    }
 }
 
 enum Transport {
@@ -57,12 +65,22 @@ pub(super) struct Publication {
     must_confirm: bool,
     /// The publisher no longer has to keep the messages up to this sequence number.
     released: u64,
+    /// The key fields of the type were looked up for the feed.
+    has_sought_keys: bool,
 }
 
 impl Sending<Id> for Publication {
     fn new(local: LocalPublisher<Id>) -> Self {
         let days = local.progress.days_before;
-        Self { local, days, limits: Limits::default(), transport: Transport::Unknown, must_confirm: false, released: 0 }
+        Self {
+            local,
+            days,
+            limits: Limits::default(),
+            transport: Transport::Unknown,
+            must_confirm: false,
+            released: 0,
+            has_sought_keys: false,
+        }
     }
 
     fn publisher(&mut self) -> &mut LocalPublisher<Id> {
@@ -180,7 +198,9 @@ impl Publication {
         {
             self.transport = self.find_transport(turn, destination, exports, relay)?;
             self.must_confirm = true;
+            self.has_sought_keys = false;
         }
+        self.find_keys(destination);
         let stream = &Ring { progress: &self.local.progress, relay };
         match (&mut self.transport, destination.site) {
             (Transport::Feed(id, feed), Some(site)) => {
@@ -230,6 +250,18 @@ impl Publication {
                 Ok(Some(*until))
             }
             _ => Ok(None),
+        }
+    }
+
+    /// Gives the feed the key fields of the type, once the publisher turns out to have keys.
+    fn find_keys(&mut self, destination: &Destination) {
+        let Transport::Feed(_, feed) = &mut self.transport else { return };
+        if !self.local.progress.is_keyed || self.has_sought_keys {
+            return;
+        }
+        self.has_sought_keys = true;
+        if let Some(keys) = destination.key_fields() {
+            feed.set_keys(Box::new(move |message| keys.key(message)));
         }
     }
 
@@ -313,14 +345,21 @@ impl Publication {
             Transport::Samples(sender) => has_left && sender.cursor.sequence >= head,
         };
         // The publisher need not keep the messages that KEEP_LAST would drop anyway, even while the link is down.
-        let replaced = self.limits.newest.map_or(0, |newest| head.saturating_sub(newest));
+        let replaced = match (&mut self.transport, self.local.ring(relays)) {
+            (Transport::Feed(_, feed), Some(ring)) => feed.replaced(&ring, &self.local.join_points, self.limits.newest),
+            _ => self.limits.newest.map_or(0, |newest| head.saturating_sub(newest)),
+        };
         if is_over {
             self.local.forget(relays);
         } else if std::mem::take(&mut self.must_confirm) || replaced > self.released {
             self.local.confirm(relays, |reader| {
                 let (taken, arrived) = match &self.transport {
                     Transport::Unknown | Transport::Hidden => return None,
-                    Transport::Feed(_, feed) => feed.progress(reader)?,
+                    Transport::Feed(_, feed) => {
+                        let progress = feed.progress(reader)?;
+                        relays.get(&reader)?.set_has_filter(feed.has_filter(reader));
+                        progress
+                    }
                     Transport::Refused(_) => (head, head),
                     Transport::Samples(sender) => (sender.cursor.sequence, sender.cursor.sequence),
                 };

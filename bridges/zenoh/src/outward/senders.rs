@@ -63,7 +63,8 @@ impl Senders {
             let read = |site: &Site| (ledger::read(&self.context, *site).unwrap_or_default(), Instant::now());
             let page = site.and_then(|site| self.inherited.entry(site).or_insert_with_key(read).0.remove(&key));
             let token = subscription.original.clone();
-            let destination = Destination { site, peer: String::new(), name: name.to_owned(), key, token };
+            let context = self.context.clone();
+            let destination = Destination { site, peer: String::new(), name: name.to_owned(), key, token, context };
             let mut route = Route::new(destination, page.unwrap_or_default(), self.counters.of(name));
             update_policy(&mut route, &self.settings, sites);
             route

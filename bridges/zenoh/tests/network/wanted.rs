@@ -5,7 +5,7 @@ use crate::pair::{pair, until_matched, until_taken, Computer};
 use crate::program::Process;
 use crate::running::until;
 use shoal_rmw::filter::{Element, Member, Portable, SampleFilter};
-use shoal_rmw::{graph, Incoming, Kind, Outcome, Subscription, SubscriptionOptions};
+use shoal_rmw::{graph, EventKind, Incoming, Kind, Node, Outcome, Qos, Reliability, Subscription, SubscriptionOptions};
 use shoal_test_support::patience;
 use std::sync::Arc;
 
@@ -39,13 +39,15 @@ impl SampleFilter for First {
     }
 }
 
+fn filtered(node: &Arc<Node>, topic: &str, qos: Qos, first: u8) -> Arc<Subscription> {
+    let options = SubscriptionOptions { filter: Some(Arc::new(First(first))), ..SubscriptionOptions::default() };
+    Subscription::new(node, topic, bytes_type(), qos, options).expect("a subscription")
+}
+
 #[test]
 fn filters_of_far_readers_are_applied_before_the_link() {
     let pair = pair(&[], &[]);
-    let readers = [3, 5].map(|first| {
-        let options = SubscriptionOptions { filter: Some(Arc::new(First(first))), ..SubscriptionOptions::default() };
-        Subscription::new(&pair.laptop.node, "/t", bytes_type(), depth(10), options).expect("a subscription")
-    });
+    let readers = [3, 5].map(|first| filtered(&pair.laptop.node, "/t", depth(10), first));
     let publisher = publisher(&pair.robot.node, "/t", depth(10));
     until_matched(&publisher, 2);
     for first in 0..10 {
@@ -63,6 +65,31 @@ fn filters_of_far_readers_are_applied_before_the_link() {
         send(&publisher, [9]);
         take(&readers[0])
     });
+}
+
+#[test]
+fn rejected_messages_replace_no_accepted_one_and_are_not_lost() {
+    let pair = pair(&[], &[]);
+    let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(1) };
+    for (topic, qos) in [("/reliable", depth(1)), ("/best_effort", best_effort), ("/latched", latched(1))] {
+        let readers = [3, 5].map(|first| filtered(&pair.laptop.node, topic, qos, first));
+        let publisher = publisher(&pair.robot.node, topic, qos);
+        until_matched(&publisher, 2);
+        // The sending bridge knows the filters when messages have crossed.
+        for (reader, first) in readers.iter().zip([3, 5]) {
+            send(&publisher, [first]);
+            assert_eq!(until_taken(reader, 1), [[first]]);
+        }
+        pair.robot.while_stopped(|| {
+            for first in 0..200 {
+                send(&publisher, [first]);
+            }
+        });
+        assert_eq!(readers.each_ref().map(|reader| until_taken(reader, 1)), [[[3]], [[5]]], "{topic}");
+        send(&publisher, [3]);
+        assert_eq!(until_taken(&readers[0], 1), [[3]]);
+        assert_eq!(readers[0].event(EventKind::MessageLost).happened(), 0, "{topic}");
+    }
 }
 
 #[test]

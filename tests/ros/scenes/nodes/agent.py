@@ -1,4 +1,5 @@
 """A node that a scene controls. Each request is `[method, arguments...]`, and calls that method of `Agent`."""
+import ctypes
 import os
 from typing import Any
 
@@ -7,6 +8,7 @@ from rclpy.duration import Duration
 from rclpy.event_handler import SubscriptionEventCallbacks
 from rclpy.qos import HistoryPolicy, LivelinessPolicy
 from support import ros
+from support.content_filter import FilterOptions
 from support.ros import BasicTypes, Int32, UInt8MultiArray
 
 from . import hear, tell
@@ -87,6 +89,13 @@ class Agent:
         """Subscribes to a topic of bytes, and keeps only the length of each message."""
         inbox = ros.Inbox(UInt8MultiArray, topic, profile(**qos), value=lambda message: len(message.data))
         self.inboxes.setdefault(topic, []).append(inbox)
+
+    def set_filter(self, topic: str, expression: str) -> bool:
+        """Gives the newest subscription a content filter on any RMW. Returns false if the RMW has no filters."""
+        with open("/proc/self/maps") as maps:
+            rcl = ctypes.CDLL(next(line.split()[-1] for line in maps if "/librcl.so" in line or "/librcl-" in line))
+        handle = ctypes.c_void_p(self.inboxes[topic][-1].subscription.handle.pointer)
+        return not rcl.rcl_subscription_set_content_filter(handle, ctypes.byref(FilterOptions(expression.encode())))
 
     def unsubscribe_oldest(self, topic: str) -> None:
         self.node.destroy_subscription(self.inboxes[topic].pop(0).subscription)

@@ -1,0 +1,153 @@
+//! Applies the content filters of a site before the depth, so that a rejected message never replaces an accepted one.
+//!
+//! The sieve reads each message when it is published, whether or not the link has room. It keeps a queue of sequence
+//! numbers for each filter, and for each key if the type has keys. A message has to cross while it is in a queue.
+
+use crate::frame::Id;
+use shoal_bridge_core::local::cursor::{Cursor, Limits};
+use shoal_bridge_core::local::outbound::JoinPoints;
+use shoal_bridge_core::local::stream::Stream;
+use shoal_rmw::filter::SerializedFilter;
+use shoal_rmw::{Key, Peeked, Result, KEEP_ALL_DEPTH};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+
+/// The sieve remembers at least so many messages that have not arrived. A publisher's ring has no more.
+const REMEMBERED: u64 = KEEP_ALL_DEPTH as u64;
+
+/// Returns the key of a serialized message.
+pub type KeyOf = Box<dyn Fn(&[u8]) -> Key + Send>;
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct QueueId {
+    /// `None`: the queue of the subscriptions without a filter, and of late joiners.
+    reader: Option<Id>,
+    key: Option<Key>,
+}
+
+#[derive(Default)]
+pub(crate) struct Sieve {
+    pub(crate) filters: HashMap<Id, SerializedFilter>,
+    /// `None`: the type has no keys, or they are not known.
+    pub(crate) key_of: Option<KeyOf>,
+    /// The newest messages cross whatever the filters say, because a late joiner may have another filter.
+    is_latched: bool,
+    /// The last message that the sieve has read.
+    last: u64,
+    queues: HashMap<QueueId, VecDeque<u64>>,
+    /// In how many queues each message is.
+    queued: BTreeMap<u64, usize>,
+    /// The messages that no subscription accepts.
+    rejected: BTreeSet<u64>,
+}
+
+impl Sieve {
+    pub(crate) fn new(is_latched: bool) -> Self {
+        Self { is_latched, ..Self::default() }
+    }
+
+    /// Whether a subscription has a filter. Otherwise the sieve has nothing to do.
+    pub(crate) fn is_used(&self) -> bool {
+        !self.filters.is_empty()
+    }
+
+    /// Starts again after message `sequence`. A rejected message that the publisher no longer has stays rejected.
+    pub(crate) fn restart(&mut self, sequence: u64, filters: HashMap<Id, SerializedFilter>) {
+        self.filters = filters;
+        self.last = sequence;
+        self.queues.clear();
+        self.queued.clear();
+    }
+
+    /// Reads the new messages. Each queue keeps the `newest` ones.
+    pub(crate) fn read(&mut self, stream: &impl Stream, readers: &JoinPoints<Id>, newest: Option<u64>) -> Result<()> {
+        let lacks_keys = stream.is_keyed() && self.key_of.is_none();
+        let depth = newest.filter(|_| !lacks_keys).unwrap_or(u64::MAX);
+        let (head, mut message) = (stream.head(), Vec::new());
+        while self.is_used() && self.last < head {
+            message.clear();
+            let found = stream.peek(self.last + 1..=head, &mut message)?;
+            self.last = found.map_or(head, |found| found.sequence);
+            if found.is_some() {
+                self.sort(&message, readers, depth);
+            }
+            if (self.queued.len() + self.rejected.len()) as u64 > 3 * REMEMBERED {
+                self.forget_to(self.last.saturating_sub(REMEMBERED));
+            }
+        }
+        Ok(())
+    }
+
+    /// Puts the message that was just read into the queues that accept it.
+    fn sort(&mut self, message: &[u8], readers: &JoinPoints<Id>, depth: u64) {
+        let verdict = |reader: &Id| match self.filters.get(reader) {
+            Some(filter) => filter.accepts(message).then_some(Some(*reader)),
+            None => Some(None),
+        };
+        let mut accepting: BTreeSet<_> = readers.keys().filter_map(verdict).collect();
+        if accepting.is_empty() {
+            self.rejected.insert(self.last);
+        } else {
+            self.rejected.remove(&self.last);
+        }
+        if self.is_latched {
+            accepting.insert(None);
+        }
+        let key = self.key_of.as_ref().filter(|_| !accepting.is_empty()).map(|key_of| key_of(message));
+        for reader in accepting {
+            self.push(QueueId { reader, key }, depth);
+        }
+    }
+
+    fn push(&mut self, id: QueueId, depth: u64) {
+        let queue = self.queues.entry(id).or_default();
+        queue.push_back(self.last);
+        *self.queued.entry(self.last).or_default() += 1;
+        let surplus = (queue.len() as u64).saturating_sub(depth);
+        for replaced in queue.drain(..surplus as usize) {
+            if let Some(others) = self.queued.remove(&replaced).map(|count| count - 1).filter(|others| *others > 0) {
+                self.queued.insert(replaced, others);
+            }
+        }
+    }
+
+    /// Forgets the messages up to this one.
+    pub(crate) fn forget_to(&mut self, sequence: u64) {
+        let next = sequence.saturating_add(1);
+        self.queued = self.queued.split_off(&next);
+        self.rejected = self.rejected.split_off(&next);
+        self.queues.retain(|_, queue| {
+            queue.drain(..queue.partition_point(|queued| *queued < next));
+            !queue.is_empty()
+        });
+    }
+
+    /// How far the messages after message `sequence` need not cross.
+    pub(crate) fn unwanted_after(&self, sequence: u64) -> u64 {
+        self.queued.range(sequence + 1..).next().map_or(self.last, |(wanted, _)| wanted - 1)
+    }
+
+    /// Works like [`Cursor::message`] for the queued messages. Rejected messages do not count as dropped.
+    pub(crate) fn message(
+        &self,
+        cursor: &mut Cursor,
+        stream: &impl Stream,
+        limits: &Limits,
+        out: &mut Vec<u8>,
+    ) -> Result<Option<Peeked>> {
+        let (start, length) = (cursor.sequence.max(cursor.bound), out.len());
+        // The cursor goes through a history by itself, to count what the publisher has dropped of it.
+        if cursor.sequence >= cursor.bound {
+            cursor.drop_to(self.unwanted_after(cursor.sequence).min(cursor.end_of_day(stream)));
+        }
+        let mut found = cursor.message(stream, &Limits { newest: None, ..*limits }, out);
+        if let Ok(Some(replaced)) = found.as_mut().map(|it| it.take_if(|it| !self.queued.contains_key(&it.sequence))) {
+            cursor.put_back();
+            cursor.drop_to(replaced.sequence);
+            out.truncate(length);
+        }
+        let passed = self.rejected.range(start + 1..).take_while(|rejected| **rejected <= cursor.sequence);
+        let rejected = passed.filter(|rejected| !self.queued.contains_key(rejected)).count();
+        cursor.dropped = cursor.dropped.saturating_sub(rejected as u64);
+        found
+    }
+}
