@@ -10,7 +10,8 @@ use crate::registry::Registry;
 use crate::retention::{retention, Carries, ReaderFacts, WriterFacts};
 use crate::search::Search;
 use shoal_shm::sync::{fence, AtomicU64, Ordering};
-use shoal_shm::{ring, unread};
+use shoal_shm::{crash_point, ring, unread};
+use std::cell::LazyCell;
 
 impl Registry {
     /// Whether nobody needs the samples of this data writer any more: every matched reader has read them or is gone.
@@ -37,20 +38,28 @@ impl Registry {
     /// Like [`is_drained`](Self::is_drained), for a slot whose directory word (state, kind and topic hash) the caller
     /// has just read.
     pub(crate) fn is_unwanted(&self, search: &Search, index: u32, word: Word) -> bool {
-        let Some(hot) = self.map.hot(index) else { return true };
+        let mut is_wanted = false;
+        self.for_each_wanting(search, index, word, &mut |_| is_wanted = true);
+        !is_wanted
+    }
+
+    /// Calls `f` for each reader and recorder that would still get something of this ended data writer.
+    fn for_each_wanting(&self, search: &Search, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
+        let Some(hot) = self.map.hot(index) else { return };
         if self.awaits_recorder(search, index, word, hot) {
-            return false;
+            self.for_each_recorder(f);
         }
         let carries = if word.kind() == Some(Kind::Publisher) { Carries::Messages } else { Carries::Calls };
         let writer = WriterFacts { carries, history: 0, backlog: 0, is_lossless: false, has_ended: true };
-        let mut wanted = 0;
-        self.for_each_behind(search, index, word, &mut |reader| {
-            let reader = ReaderFacts::of(reader.hot.qos(), u64::MAX);
-            let endings = if reader.reads_streams && self.has_ended(word, hot) { ENDINGS_KEPT } else { 0 };
-            wanted = wanted.max(retention(&writer, &reader).wanted).max(endings);
-        });
         // A newer publisher replaces nothing if it has other keys.
-        wanted == 0 || (!hot.qos().is_keyed() && self.successors(search, index, word, hot) as u64 >= wanted)
+        let newer = LazyCell::new(|| if hot.qos().is_keyed() { 0 } else { self.successors(search, index, word, hot) });
+        self.for_each_behind(search, index, word, &mut |reader| {
+            let facts = ReaderFacts::of(reader.hot.qos(), u64::MAX);
+            let endings = if facts.reads_streams && self.has_ended(word, hot) { ENDINGS_KEPT } else { 0 };
+            if retention(&writer, &facts).wanted.max(endings) > *newer as u64 {
+                f(reader);
+            }
+        });
     }
 
     /// Whether a recorder may still have to subscribe to this data writer.
@@ -91,30 +100,27 @@ impl Registry {
         self.map.dropped(reader.slot.index).filter(|_| capabilities.has(Capability::Dropped))
     }
 
-    /// Whether all readers that are behind a closed data writer would count its samples as lost.
+    /// Whether all readers that want a closed data writer would count its samples as lost.
     pub(crate) fn may_drop(&self, search: &Search, index: u32) -> bool {
         let Some(word) = self.word(index) else { return false };
         let mut may_drop = true;
-        self.for_each_behind(search, index, word, &mut |reader| may_drop &= self.dropped_for(reader).is_some());
+        self.for_each_wanting(search, index, word, &mut |reader| may_drop &= self.dropped_for(reader).is_some());
         may_drop
     }
 
-    /// Tells the readers that are behind a closed data writer what they lose. The caller then frees the slot. The
+    /// Tells the readers that want a closed data writer what they lose. The caller then frees the slot. The
     /// readers have the data writer's mark, so they check it without a wake-up.
     pub(crate) fn report_dropped(&self, search: &Search, index: u32) {
         let (Some(word), Some(hot)) = (self.word(index), self.map.hot(index)) else { return };
         let writer = SlotId { index, incarnation: word.incarnation() };
         // Only a client knows how many responses it expects.
         let head = if word.kind() == Some(Kind::Service) { 1 } else { ring::newest(hot.head()) };
-        let mut report = |reader: &Found<'_>| {
+        self.for_each_wanting(search, index, word, &mut |reader| {
             if let Some(words) = self.dropped_for(reader) {
                 words.report(writer, self.creation_time(index), head);
             }
-        };
-        self.for_each_behind(search, index, word, &mut report);
-        if self.awaits_recorder(search, index, word, hot) {
-            self.for_each_recorder(&mut report);
-        }
+        });
+        crash_point!("registry.drop.reported");
     }
 
     /// The words in which a reader of this context finds the data writers that were dropped.

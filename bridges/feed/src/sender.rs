@@ -173,11 +173,11 @@ impl FeedSender {
     /// message, also while the site is not reachable.
     pub fn replaced(&mut self, stream: &impl Stream, join_points: &JoinPoints<Id>, newest: Option<u64>) -> u64 {
         let by_depth = newest.map_or(0, |newest| stream.head().saturating_sub(newest));
+        // After an error the unread messages stay, and `poll` reports it.
+        let _ = self.sieve.read(stream, join_points, newest.filter(|_| self.work.is_none()));
         if !self.sieve.is_used() {
             return by_depth;
         }
-        // After an error the unread messages stay, and `poll` reports it.
-        let _ = self.sieve.read(stream, join_points, newest.filter(|_| self.work.is_none()));
         by_depth.min(self.sieve.unwanted_after(0))
     }
 

@@ -31,6 +31,8 @@ pub(crate) struct Sieve {
     pub(crate) key_of: Option<KeyOf>,
     /// The newest messages cross whatever the filters say, because a late joiner may have another filter.
     is_latched: bool,
+    /// The history has no limit, so every message crosses. A journal has more of them than the sieve could remember.
+    passes_all: bool,
     /// The last message that the sieve has read.
     last: u64,
     queues: HashMap<QueueId, VecDeque<u64>>,
@@ -45,9 +47,9 @@ impl Sieve {
         Self { is_latched, ..Self::default() }
     }
 
-    /// Whether a subscription has a filter. Otherwise the sieve has nothing to do.
+    /// Whether a filter may keep a message from crossing. Otherwise the sieve has nothing to do.
     pub(crate) fn is_used(&self) -> bool {
-        !self.filters.is_empty()
+        !self.filters.is_empty() && !self.passes_all
     }
 
     /// Starts again after message `sequence`. A rejected message that the publisher no longer has stays rejected.
@@ -60,6 +62,7 @@ impl Sieve {
 
     /// Reads the new messages. Each queue keeps the `newest` ones.
     pub(crate) fn read(&mut self, stream: &impl Stream, readers: &JoinPoints<Id>, newest: Option<u64>) -> Result<()> {
+        self.passes_all = self.is_latched && newest.is_none();
         let lacks_keys = stream.is_keyed() && self.key_of.is_none();
         let depth = newest.filter(|_| !lacks_keys).unwrap_or(u64::MAX);
         let (head, mut message) = (stream.head(), Vec::new());

@@ -67,7 +67,7 @@ pub(super) struct Discovery {
     is_black_box: bool,
     /// Only the first scan adds topics.
     is_fixed: bool,
-    first_messages: FirstMessages,
+    pub(super) first_messages: FirstMessages,
     /// Every topic that had a publisher or a journal, and whether it is recorded.
     known: HashMap<Key, bool>,
     definitions: Definitions,

@@ -202,8 +202,10 @@ impl Recorder {
     /// Runs one round. Returns whether any message was taken, and the reason if the recording ends.
     fn step(&mut self, round: Round, on_event: OnEvent<'_>) -> Result<(bool, Option<End>)> {
         if self.discovery.time_to_scan() == Some(Duration::ZERO) {
+            let missed = self.discovery.first_messages.missed();
             self.discovery.scan(&self.node, |found| self.intake.join(found, &mut self.output, on_event))?;
-            if std::mem::take(&mut self.discovery.offers.have_changed) {
+            let has_missed = self.discovery.first_messages.missed() != missed;
+            if std::mem::take(&mut self.discovery.offers.have_changed) || has_missed {
                 self.store_notes()?;
             }
             if let Some(black_box) = &mut self.black_box {
@@ -342,6 +344,7 @@ impl Recorder {
         notes.extend(self.losses.notes());
         notes.extend(self.discovery.offers.notes.clone());
         notes.extend((self.resets > 0).then(|| (CLOCK_RESETS.into(), self.resets.to_string())));
+        notes.extend(self.discovery.first_messages.missed().map(|reason| (INCOMPLETE.into(), reason.into())));
         notes.extend(self.is_cut_off.then(|| (INCOMPLETE.into(), Error::CutOff.to_string())));
         if self.output.has_overlap() {
             notes.insert(SNAPSHOTS_OVERLAP.into(), "true".into());

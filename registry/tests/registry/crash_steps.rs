@@ -227,6 +227,25 @@ fn a_lonely_process_that_dies_at_any_step_stops_nobody_from_joining() {
 }
 
 #[test]
+fn the_losses_of_a_dropped_publisher_are_counted_wherever_the_dropping_process_dies() {
+    watchdog(300);
+    let root = Root::new();
+    let r = root.join();
+    let s = reader(&r, 10);
+    at_every_step(&["registry.drop.reported"], |step| {
+        talker(&root).0.kill();
+        r.sweep_now();
+        let name = crash_at(&root, "dropper", step);
+        r.sweep_now();
+        r.drop_half_of_ended();
+        assert_eq!((r.usage().slots, r.usage().contexts), (1, 1), "step {step}");
+        let reports = if name.as_deref() == Some("registry.drop.reported") { 2 } else { 1 };
+        assert_eq!(r.take_dropped(s, |notice| notice.samples_after(0)), 5 * reports, "step {step}");
+        name
+    });
+}
+
+#[test]
 fn a_reaper_that_dies_at_any_step_is_replaced_by_the_next() {
     watchdog(300);
     let root = Root::new();

@@ -49,6 +49,7 @@ fn child() {
             while listen().is_some() {}
         }
         "reaper" => Registry::join(&options(&root)).expect("join").sweep_now(),
+        "dropper" => _ = Registry::join(&options(&root)).expect("join").drop_half_of_ended(),
         other => panic!("unknown role {other}"),
     }
 }

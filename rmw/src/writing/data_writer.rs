@@ -13,7 +13,7 @@ pub(crate) mod progress;
 use std::sync::Arc;
 
 use shoal_registry::{
-    retention, Carries, Durability, HotCell, Kind, Qos, ReaderFacts, Record, Registry, SlotId, WriterFacts,
+    retention, Carries, Durability, HotCell, HotQos, Kind, Qos, ReaderFacts, Record, Registry, SlotId, WriterFacts,
 };
 use shoal_shm::arena::Cache;
 use shoal_shm::crash_point;
@@ -307,6 +307,14 @@ impl DataWriter {
             Content::OnLoan(..) => LastChunk::FreeAfterwards,
         };
         (if rules.is_on_disk { in_flight(window, size) } else { window }, last_chunk)
+    }
+
+    /// Whether the QoS word of any matched reader has this property.
+    pub(crate) fn any_reader(&self, has_property: fn(HotQos) -> bool) -> bool {
+        let Ok(_using) = self.context.using() else { return false };
+        let (registry, readers) = (self.context.registry(), &mut self.state.lock().readers);
+        readers.refresh_if_moved(registry, &self.offer);
+        readers.any_with(registry, has_property)
     }
 
     /// Tells evictors of the samples that are kept for readers which may not be in the registry.

@@ -5,8 +5,8 @@
 //! Only the acknowledgements of reliable KEEP_ALL readers are in their own memory ([`shoal_shm::credit`]).
 
 use shoal_registry::{
-    gid, retention, Durability, Found, Kind, Qos, ReaderFacts, Registry, Reliability, SlotId, SlotState, WriterFacts,
-    KEEP_ALL_DEPTH,
+    gid, retention, Durability, Found, HotQos, Kind, Qos, ReaderFacts, Registry, Reliability, SlotId, SlotState,
+    WriterFacts, KEEP_ALL_DEPTH,
 };
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
@@ -366,6 +366,10 @@ impl Readers {
     /// Whether a reader wants the publisher to wait for it.
     pub(crate) fn any_waited_for(&self) -> bool {
         self.list.iter().any(|reader| reader.waited_for)
+    }
+
+    pub(crate) fn any_with(&self, registry: &Registry, has_property: fn(HotQos) -> bool) -> bool {
+        self.list.iter().filter_map(|reader| registry.hot(reader.slot.index)).any(|hot| has_property(hot.qos()))
     }
 
     /// How many samples the ring keeps for the readers that have unread samples, including the next one. `None`: all

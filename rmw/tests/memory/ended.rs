@@ -41,7 +41,7 @@ fn ended_processes_take_the_same_memory_however_many_they_were() {
             assert!(taken.len() >= 25 && taken.is_sorted(), "{taken:?}");
         }
         assert_eq!((numbers(&shallow), lost(&shallow)), (vec![197, 198, 199], 0), "its depth has replaced the others");
-        assert_eq!(numbers(&deep).len() as u64 + lost(&deep), 100);
+        assert_eq!((numbers(&deep).last(), lost(&deep)), (Some(&199), 100), "no more than its depth");
     });
 }
 
@@ -70,6 +70,25 @@ fn a_reader_counts_nothing_of_the_publishers_that_had_ended_before_it_joined() {
         let late = subscription(&process(domain), "/events", latched(1000));
         run_commands(domain, 200);
         assert_eq!(numbers(&late).len() as u64 + lost(&late), 200);
+    });
+}
+
+#[test]
+fn a_dropped_publisher_counts_although_an_older_one_fills_the_depth() {
+    in_small_memory(|domain| {
+        let idle = process(domain);
+        let (maps, _scans) = (subscription(&idle, "/map", depth(2)), subscription(&idle, "/scan", depth(1)));
+        let older = publisher(&process(domain), "/map", depth(2));
+        send(&older, [1]);
+        send(&older, [2]);
+        drop(older);
+        run_command(domain, "/map", depth(2), vec![3; 100_000]);
+        run_command(domain, "/scan", depth(1), vec![4; SIZE / 3]);
+        shoal_test_support::until("a sweep", || {
+            process(domain);
+            maps.has_data() && lost(&maps) > 0
+        });
+        assert_eq!(numbers(&maps), [1, 2]);
     });
 }
 

@@ -448,3 +448,18 @@ fn callbacks_count_only_samples_that_pass() {
     assert_eq!(count.load(Ordering::Relaxed), 3);
     assert!(calls.load(Ordering::Acquire) <= 3);
 }
+
+#[test]
+fn the_queue_of_a_filtered_subscription_that_takes_nothing_is_bounded() {
+    let node = node(&context(domain()), "n");
+    let (publisher, reader) = (publisher(&node, "/t", depth(1)), subscription(&node, "/t", keep_all()));
+    reader.set_filter(Some(Multiples::of(1))).expect("it takes");
+    for _ in 0..200 {
+        for _ in 0..1000 {
+            send(&publisher, [1]);
+        }
+        assert!(reader.has_data());
+    }
+    assert_eq!(reader.fates().queued, u64::from(shoal_rmw::KEEP_ALL_DEPTH) + 1);
+    assert_eq!(take_all(&reader).len() as u64 + lost(&reader), 200_000);
+}

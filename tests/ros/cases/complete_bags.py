@@ -69,6 +69,27 @@ def record_and_echo_get_the_messages_of_a_process_that_ends_before_they_subscrib
     echo.communicate()
 
 
+@case(shm="16m")
+def a_bag_is_marked_if_more_processes_end_than_can_wait_for_the_recorder(t: Trial) -> None:
+    def talker(me: Me, number: int) -> None:
+        ros.start("talker")
+        ros.numbers("/once")(number)
+
+    plugin_only()
+    bag = os.path.join(t.work, "bag")
+    recorder = shoal.Recorder("/once", "-o", bag)
+    recorder.hear("writes to")
+    stop(recorder.process)
+    # The budget of this file system is 25 processes.
+    for number in range(40):
+        t.fork(talker, number).result()
+    recorder.process.send_signal(signal.SIGCONT)
+    recorder.hear("messages of short-lived publishers are missing")
+    recorder.stop()
+    printed = "".join(shoal.start("info", bag).communicate(timeout=PATIENCE))
+    t.check("is incomplete: messages of short-lived publishers are missing" in printed, printed)
+
+
 @case()
 def echo_prints_or_counts_each_message(t: Trial) -> None:
     def talker(me: Me) -> None:

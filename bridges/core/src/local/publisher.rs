@@ -7,7 +7,7 @@ use crate::rejections::Excess;
 use crate::time::{self, span, Time};
 use crate::traffic::Traffic;
 use shoal_rmw::{
-    kept, Demand, Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result,
+    kept, Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result,
     KEEP_ALL_DEPTH, MAX_KEYS,
 };
 use std::collections::VecDeque;
@@ -80,8 +80,6 @@ pub struct ProxyPublisher {
     waiting_bytes: usize,
     /// How many messages of a topic without keys may wait.
     pub(super) max_waiting: u32,
-    /// A subscription had a content filter when the messages began to wait, so no depth applies to them.
-    waits_for_filter: bool,
 }
 
 impl ProxyPublisher {
@@ -112,7 +110,6 @@ impl ProxyPublisher {
             waiting: VecDeque::new(),
             waiting_bytes: 0,
             max_waiting: kept(qos.history, qos.depth),
-            waits_for_filter: false,
         })
     }
 
@@ -242,10 +239,7 @@ impl ProxyPublisher {
         if message.write(&mut bytes[HEADER..]).is_err() {
             return self.give_up(1, affected);
         }
-        if self.waiting.is_empty() {
-            self.waits_for_filter = self.has_filtered_subscription();
-        }
-        let depth = if self.waits_for_filter { KEEP_ALL_DEPTH } else { self.max_waiting.max(1) };
+        let depth = if self.has_filtered_subscription() { KEEP_ALL_DEPTH } else { self.max_waiting.max(1) };
         let depth = if self.is_keyed() { MAX_KEYS } else { depth as usize };
         let mut replaced = Traffic::default();
         while self.waiting.len() >= depth || self.waiting_bytes > MAX_WAITING_BYTES {
@@ -264,12 +258,9 @@ impl ProxyPublisher {
         self.max_waiting = depth.max(kept(self.endpoint.qos.history, self.endpoint.qos.depth));
     }
 
-    /// Whether a matched subscription has a content filter. This reads the files of the domain.
+    /// Whether a matched subscription has a content filter.
     pub fn has_filtered_subscription(&self) -> bool {
-        let mut demands = self.node.context().demands();
-        demands.retain(|_, demand| matches!(demand, Demand::Filter(_)));
-        let matched = || self.publisher.stream().lag().unwrap_or_default();
-        !demands.is_empty() && matched().iter().any(|subscription| demands.contains_key(&subscription.gid))
+        self.publisher.stand_in().any_subscription(|requested| requested.has_filter())
     }
 
     /// Whether messages wait for [`retry`](Self::retry).

@@ -43,7 +43,9 @@ impl StandIn {
         let Qos { lifespan, deadline, .. } = *self.proxy.publisher().qos();
         let precedes_newcomer =
             !is_history && self.newest_join.is_some_and(|joined| now() - joined + NOTABLE_WAIT < age);
-        if span(deadline).is_none() && (precedes_newcomer || span(lifespan).is_some()) {
+        let has_lifespan = span(lifespan).is_some()
+            || self.proxy.publisher().stand_in().any_subscription(|requested| requested.has_lifespan());
+        if span(deadline).is_none() && (precedes_newcomer || has_lifespan) {
             return age;
         }
         if precedes_newcomer {

@@ -76,6 +76,17 @@ fn lifespan_and_max_age_are_checked_on_arrival() {
 }
 
 #[test]
+fn the_lifespan_of_a_subscription_includes_an_outage() {
+    let pair = pair(&["--topic", "/*,congestion=block"], &[]);
+    let commands = publisher(&pair.robot.node, "/t", depth(1000));
+    let mortal = subscription(&pair.laptop.node, "/t", Qos { lifespan: 2 * SECOND, ..depth(1000) });
+    until_matched(&commands, 1);
+    until_fresh(&commands, &mortal, 0);
+    outage(&pair, &[&*commands], |_| ());
+    assert_eq!(until_fresh(&commands, &mortal, 2), [0; 0]);
+}
+
+#[test]
 fn a_lifespan_counts_from_the_publisher_and_not_from_the_arrival() {
     let pair = pair(&[], &[]);
     let qos = Qos { lifespan: 4 * SECOND, ..latched(1) };

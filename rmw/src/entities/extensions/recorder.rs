@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use shoal_registry::{Detail, Kind, Qos, SlotId, TypeHash, NEWCOMERS};
+use shoal_shm::sync::{AtomicBool, Ordering};
 use shoal_shm::unread;
 
 use crate::domain::matching::remote_identity;
@@ -28,6 +29,7 @@ pub struct FirstMessages {
     /// The slots that say which topics are wanted.
     requests: Vec<SlotId>,
     since: u64,
+    has_missed: AtomicBool,
 }
 
 /// A publisher that a [`Tap`](crate::Tap) can read.
@@ -40,6 +42,15 @@ pub struct FoundPublisher {
 }
 
 impl FirstMessages {
+    const MISSED: &str =
+        "messages of short-lived publishers are missing, because too many had ended before the reader \
+                          could subscribe";
+
+    /// Why messages are missing, if publishers were dropped before [`publishers`](Self::publishers) could list them.
+    pub fn missed(&self) -> Option<&'static str> {
+        self.has_missed.load(Ordering::Relaxed).then_some(Self::MISSED)
+    }
+
     /// Asks the publishers that are created from now on to keep their first messages: the publishers of these topics,
     /// or of all topics.
     ///
@@ -51,8 +62,13 @@ impl FirstMessages {
             let entry = Entry { kind: Kind::Subscription, name, ty: &ty, qos: &Qos::default(), flags: 0 };
             enter(node, entry).map(|entered| entered.slot)
         };
-        let mut first =
-            FirstMessages { node: node.clone(), newcomers: claim(NEWCOMERS)?, requests: Vec::new(), since: 0 };
+        let mut first = FirstMessages {
+            node: node.clone(),
+            newcomers: claim(NEWCOMERS)?,
+            requests: Vec::new(),
+            since: 0,
+            has_missed: AtomicBool::new(false),
+        };
         let names = match topics {
             Some(topics) => topics.iter().map(|topic| slot_name(Some(topic))).collect(),
             None => vec![slot_name(None)],
@@ -82,11 +98,9 @@ impl FirstMessages {
         if let Some(own) = registry.hot(self.newcomers.index) {
             unread::take_pending(own.pending(), own.draining());
         }
-        if registry.take_dropped(self.newcomers, |notice| notice.samples_after(0)) > 0 {
-            log::warn!(
-                "the recording may lack the messages of some short-lived publishers, because too many had ended before \
-                 the recorder could subscribe. Give it more CPU time, or make /dev/shm larger (docker run --shm-size)"
-            );
+        let dropped = registry.take_dropped(self.newcomers, |notice| notice.samples_after(0));
+        if dropped > 0 && !self.has_missed.swap(true, Ordering::Relaxed) {
+            log::warn!("{}. Give it more CPU time, or make /dev/shm larger (docker run --shm-size)", Self::MISSED);
         }
         // The DDS bridge registers the nodes that it forwards as local nodes, so their flags do not show the bridge.
         let bridges = registry.entries_of(&[Kind::Node]).filter(|node| node.name.starts_with(BRIDGE_NODE));

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_registry::{Gid, Kind, Qos, SlotId};
+use shoal_registry::{Gid, HotQos, Kind, Qos, SlotId};
 
 use crate::entities::endpoint::{enter, Entry};
 use crate::entities::node::Node;
@@ -184,6 +184,11 @@ impl StandIn<'_> {
     /// the QoS profile promises as lost.
     pub fn limit_history(&self, messages: u32) {
         self.0.data_writer().limit_history(messages);
+    }
+
+    /// Whether the QoS word of any matched subscription has this property.
+    pub fn any_subscription(&self, has_property: fn(HotQos) -> bool) -> bool {
+        self.0.data_writer().any_reader(has_property)
     }
 
     /// Asserts that the original publisher was alive `age` ago. The lease counts from then, even if its liveliness is

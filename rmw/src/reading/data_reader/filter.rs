@@ -69,7 +69,7 @@ impl Filtered {
     #[cold]
     #[inline(never)]
     pub(super) fn has_data(&mut self, queue: &mut SampleQueue) -> bool {
-        let found = self.filter_unread(queue).and_then(|_| self.front(queue));
+        let found = self.after_filtering(queue, Self::front);
         queue.prune();
         !matches!(found, Ok(None))
     }
@@ -97,7 +97,25 @@ impl Filtered {
     #[cold]
     #[inline(never)]
     pub(super) fn take(&mut self, queue: &mut SampleQueue, read: ReadOne<'_>) -> Result<Option<Taken>> {
+        self.after_filtering(queue, |filtered, queue| filtered.take_passed(queue, read))
+    }
+
+    /// Filters the unread samples, and calls `find`. Repeats that once if the queue was full of samples that are gone.
+    fn after_filtering<T>(
+        &mut self,
+        queue: &mut SampleQueue,
+        mut find: impl FnMut(&mut Self, &mut SampleQueue) -> Result<Option<T>>,
+    ) -> Result<Option<T>> {
+        let is_complete = self.filter_unread(queue)?;
+        let found = find(self, queue)?;
+        if found.is_some() || is_complete {
+            return Ok(found);
+        }
         self.filter_unread(queue)?;
+        find(self, queue)
+    }
+
+    fn take_passed(&mut self, queue: &mut SampleQueue, read: ReadOne<'_>) -> Result<Option<Taken>> {
         while let Some((index, sequence)) = self.front(queue)? {
             let location = match self.passed.front().and_then(Passed::copy) {
                 Some((meta, message)) => Location::Copy(meta, message),
@@ -133,9 +151,12 @@ impl Filtered {
         Ok(is_complete)
     }
 
-    /// Filters the next sample of a source. Returns false if the queue is full, and the sample is safe on disk.
+    /// Filters the next sample of a source. Returns false if the queue is full, so that the sample stays with its
+    /// publisher.
     fn filter_next(&mut self, queue: &mut SampleQueue, index: usize) -> Result<bool> {
-        if self.passed.len() >= queue.sources.depth && queue.sources.reads_whole_journal(&queue.sources[index]) {
+        let (queued, depth) = (self.passed.len(), queue.sources.depth);
+        let is_on_disk = queue.sources.reads_whole_journal(&queue.sources[index]);
+        if queued > depth.max(KEEP_ALL_DEPTH.into()) || (queued >= depth && is_on_disk) {
             return Ok(false);
         }
         let sequence = queue.sources[index].watermark() + 1;
@@ -222,6 +243,9 @@ impl Filtered {
 
     /// Removes the oldest sample that has passed, which its source at `index` no longer has.
     fn remove_unreadable(&mut self, queue: &mut SampleQueue, index: usize, sequence: u64) {
+        if queue.sources.head(&queue.sources[index]).is_none() {
+            queue.sources.has_cut_stream.set(true);
+        }
         let is_replaced = bounds::has_left_window(&queue.sources, &queue.sources[index], sequence);
         let fate = if is_replaced { queue.sources.fate_of_surplus() } else { Fate::Lost(Cause::Gone) };
         self.passed.remove(0, &mut queue.sources, fate);

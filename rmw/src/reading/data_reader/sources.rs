@@ -541,8 +541,8 @@ impl Sources {
         }
     }
 
-    /// Counts the samples of the ended data writers that were dropped since the last call. Those samples are older than
-    /// the samples of the ended data writers that have stayed, so only the rest of the depth would have kept them.
+    /// Counts the samples of the ended data writers that were dropped since the last call. Any of them may have been
+    /// among the newest, but not more than the depth.
     #[cold]
     fn count_dropped(&mut self) {
         let list = &mut self.list;
@@ -557,10 +557,8 @@ impl Sources {
             return;
         }
         self.find_keyed();
-        let ended = self.list.iter().filter(|source| source.is_reading() && !self.is_in_graph(source));
-        let unread = ended.filter_map(|source| self.head(source)?.checked_sub(source.watermark));
         let has_depth = self.fate_of_surplus() == Fate::Replaced && !self.has_keys && !self.filters_all;
-        let lost = if has_depth { count.min(unread.fold(self.depth, u64::saturating_sub)) } else { count };
+        let lost = if has_depth { count.min(self.depth) } else { count };
         self.has_cut_stream.set(true);
         self.count(count - lost, Fate::Replaced);
         self.count(lost, Fate::Lost(Cause::Ended));
