@@ -9,7 +9,7 @@ use crate::layout::{SlotState, MAX_CONTEXTS};
 use crate::registry::Registry;
 use crate::shortage::SMALL_FILES;
 use std::cmp::Reverse;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 /// An ended process may stay for each so many bytes of the file system. A small one takes a tenth of that.
 const BYTES_PER_CONTEXT: u64 = 640 << 10;
@@ -38,22 +38,36 @@ impl Budget {
         let of_each_topic = ended.chunk_by(|one, next| one.channel == next.channel);
         let mut ranked: Vec<(usize, &Ended)> = of_each_topic.flat_map(|writers| writers.iter().enumerate()).collect();
         ranked.sort_unstable_by_key(|(newer, writer)| (*newer, Reverse(writer.closed_at)));
-        let (mut contexts, mut slots, mut bytes) = (HashSet::new(), 0, 0u64);
-        let mut excess = Vec::new();
-        for (_, writer) in ranked {
-            let new_files = writer.files.filter(|_| !contexts.contains(&writer.context));
-            let fits = |files| contexts.len() < self.contexts && (files <= SMALL_FILES || bytes < self.bytes);
-            if slots >= self.slots || !new_files.is_none_or(fits) {
+        // The rank of each context's best data writer, and the bytes of its files.
+        let mut contexts = HashMap::new();
+        let (mut staying, mut excess) = (Vec::new(), Vec::new());
+        for (newer, writer) in ranked {
+            let new_files = writer.files.filter(|_| !contexts.contains_key(&writer.context));
+            if staying.len() >= self.slots || (new_files.is_some() && contexts.len() >= self.contexts) {
                 excess.push(*writer);
                 continue;
             }
-            slots += 1;
-            if let Some(files) = new_files {
-                contexts.insert(writer.context);
+            contexts.extend(new_files.map(|files| (writer.context, (newer, files))));
+            staying.push(*writer);
+        }
+        let too_large = self.too_large(contexts);
+        excess.extend(staying.into_iter().filter(|writer| too_large.contains(&writer.context)));
+        excess
+    }
+
+    /// The contexts that exceed the bytes. Of one rank the smallest stay, so that a camera does not push out the others.
+    fn too_large(self, contexts: HashMap<u16, (usize, u64)>) -> HashSet<u16> {
+        let mut contexts: Vec<_> = contexts.into_iter().collect();
+        contexts.sort_unstable_by_key(|(context, cost)| (*cost, *context));
+        let (mut too_large, mut bytes) = (HashSet::new(), 0u64);
+        for (context, (_, files)) in contexts {
+            if files > SMALL_FILES && bytes >= self.bytes {
+                too_large.insert(context);
+            } else {
                 bytes = bytes.saturating_add(files);
             }
         }
-        excess
+        too_large
     }
 }
 
@@ -138,6 +152,7 @@ mod tests {
         assert_eq!(excess(&[(1, 7, small), (1, 8, small), (2, 7, small), (2, 8, small)]), [], "an entry counts once");
         assert_eq!(excess(&[(1, 7, None); 7]), [0, 1], "a live context keeps only slots");
         assert_eq!(excess(&[(1, 7, small), (2, 7, large), (3, 7, large)]), [1], "one may exceed the bytes");
+        assert_eq!(excess(&[(1, 7, Some(200_000)), (2, 8, large)]), [], "and leaves the smaller ones");
     }
 
     #[test]

@@ -93,6 +93,9 @@ fn profile(words: &[&str]) -> Qos {
     if let Some(depth) = value(words, "depth") {
         qos.depth = depth.parse().expect("a number");
     }
+    if let Some(ns) = value(words, "lifespan_ns") {
+        qos.lifespan = ns.parse().expect("a number");
+    }
     if let Some(ms) = value(words, "deadline") {
         qos.deadline = ms.parse::<i64>().expect("a number") * 1_000_000;
     }

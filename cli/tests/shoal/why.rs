@@ -31,6 +31,17 @@ fn profiles_that_do_not_fit_are_named_with_both_values() {
 }
 
 #[test]
+fn a_lifespan_that_discards_every_message_is_named() {
+    let root = Root::new();
+    let (mut lidar, mut mapper) =
+        (Peer::start(&root, "lidar; pub /scan"), Peer::start(&root, "mapper; sub /scan lifespan_ns=1"));
+    lidar.publish();
+    mapper.take();
+    let said = why(&root, &["/scan"]);
+    assert_eq!((&said["verdict"], &said["findings"][0]["cause"]), (&"no".into(), &"lifespan".into()), "{said:#}");
+}
+
+#[test]
 fn types_and_their_definitions_are_compared() {
     let plans = ["a; pub /x type=Int32", "b; sub /x type=String"];
     check(&plans, &["x"], "type", &["/b expects test/msg/String on /x, but /a publishes test/msg/Int32"]);

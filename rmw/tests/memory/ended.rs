@@ -82,8 +82,8 @@ fn a_dropped_publisher_counts_although_an_older_one_fills_the_depth() {
         send(&older, [1]);
         send(&older, [2]);
         drop(older);
-        run_command(domain, "/map", depth(2), vec![3; 100_000]);
-        run_command(domain, "/scan", depth(1), vec![4; SIZE / 3]);
+        run_command(domain, "/map", depth(2), vec![3; SIZE / 3]);
+        run_command(domain, "/scan", depth(1), vec![4; SIZE / 4]);
         shoal_test_support::until("a sweep", || {
             process(domain);
             maps.has_data() && lost(&maps) > 0

@@ -64,7 +64,7 @@ fn no_expired_message_is_taken_after_more_messages_than_the_depth() {
         send(&publisher, [number]);
     }
     assert_eq!(take(&reader), None);
-    assert_eq!(reader.fates(), Fates { replaced: 90, expired: 10, ..Fates::default() });
+    assert_eq!(reader.fates(), Fates { expired: 100, ..Fates::default() });
 }
 
 #[test]

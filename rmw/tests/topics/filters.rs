@@ -463,3 +463,14 @@ fn the_queue_of_a_filtered_subscription_that_takes_nothing_is_bounded() {
     assert_eq!(reader.fates().queued, u64::from(shoal_rmw::KEEP_ALL_DEPTH) + 1);
     assert_eq!(take_all(&reader).len() as u64 + lost(&reader), 200_000);
 }
+
+#[test]
+fn what_the_depth_had_replaced_before_a_filter_was_set_is_not_lost() {
+    let node = node(&context(domain()), "n");
+    let (publisher, reader) = (publisher(&node, "/t", depth(5)), subscription(&node, "/t", depth(5)));
+    for number in 0..20 {
+        send(&publisher, [number]);
+    }
+    reader.set_filter(Some(Multiples::of(2))).expect("it takes");
+    assert_eq!((take_all(&reader).concat(), lost(&reader)), (vec![16, 18], 0));
+}

@@ -232,8 +232,11 @@ def only_the_recorder_of_rosbag2_is_told_a_depth_of_zero(t):
     def depth_seen(me, name):
         n = ros.start(name)
         ros.publisher(String, name, ros.qos(7))
-        return [i.qos_profile.depth for i in n.get_publishers_info_by_topic(f"/{name}")]
-    t.equal([t.fork(depth_seen, name).result() for name in ("viewer", "rosbag2_recorder")], [[7], [0]], "the depths")
+        ros.publisher(String, name, rclpy.qos.QoSProfile(history=rclpy.qos.HistoryPolicy.KEEP_ALL))
+        return sorted(i.qos_profile.depth for i in n.get_publishers_info_by_topic(f"/{name}"))
+    t.equal(t.fork(depth_seen, "viewer").result(), [7, 4095], "the depths that any node sees")
+    # With depth 0 the recorder subscribes with KEEP_ALL, and would hold up a KEEP_ALL publisher.
+    t.equal(t.fork(depth_seen, "rosbag2_recorder").result(), [0, 65536], "the depths that the recorder sees")
 
 
 def type_hash(kind):

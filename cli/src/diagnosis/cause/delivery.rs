@@ -1,5 +1,5 @@
 //! Findings for endpoints that match, when not every message arrives: a process is stopped, a reader is too slow, a
-//! filter rejects everything, or the messages were sent too early.
+//! filter rejects everything, or the messages have expired or were sent too early.
 
 use super::process::{described, how_to_continue};
 use super::replay::held_by_run;
@@ -42,6 +42,7 @@ impl<'a> ReaderAndSenders<'a> {
             .or_else(|| self.slow(&received))
             .or_else(|| self.holds_up(&received));
         let found = found.or_else(|| self.filtered(&received)).or_else(|| self.too_early(&received));
+        let found = found.or_else(|| self.expired(&received));
         let found = found.map(|finding| finding.on(&self.reader.detail.name));
         found.map(|finding| if finding.nodes.is_empty() { finding.of([self.reader.node()]) } else { finding })
     }
@@ -224,6 +225,23 @@ impl<'a> ReaderAndSenders<'a> {
         let what = format!("the content filter of {node} has rejected all {rejected} of {name}");
         let advice = format!("correct the filter_expression in the subscription of {node}");
         Some(wrong(what, advice).cause("filter"))
+    }
+
+    /// A finding if the subscription takes nothing, and has skipped a sender's last message because of its own lifespan.
+    fn expired(&self, received: &Received) -> Option<Finding> {
+        let detail = self.reader.detail;
+        let is_idle = detail.kind == Kind::Subscription && remote_identity(detail).is_none() && received.taken == 0;
+        if !is_idle || received.stats.rejected > 0 || self.is_behind() {
+            return None;
+        }
+        let lifespan = u64::try_from(detail.qos.lifespan).ok()?;
+        let taken_until = received.stats.newest_taken.max(received.stats.since);
+        let mut last_messages = self.senders.iter().filter_map(|sender| sender.newest());
+        last_messages.find(|last| last.sent_at > taken_until && last.age() > lifespan)?;
+        let (node, name, lifespan) = (self.reader.node(), self.name(), latency(lifespan));
+        let what = format!("messages of {name} expire before {node} takes them: it asks for a lifespan of {lifespan}");
+        let advice = format!("make the lifespan longer in the subscription of {node}, or let it take messages sooner");
+        Some(wrong(what, advice).cause("lifespan"))
     }
 
     /// A finding if the last message is older than the subscription, and the subscription is VOLATILE.

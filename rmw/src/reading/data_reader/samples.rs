@@ -123,16 +123,15 @@ impl Samples {
         ring::preview(&memory, cell.ring(), source.in_ring(sequence)).map(|preview| preview.meta)
     }
 
-    /// The number of the oldest unread sample that still has its slot, if that sample has expired and the source has its
-    /// history in its ring. The earlier samples then count as expired too. A later sample would prove nothing, because
-    /// a bridge backdates its samples.
-    pub(super) fn find_expired_history(
+    /// The number of the oldest unread sample that still has its slot, if that sample has expired. The earlier samples
+    /// then count as expired too. A later sample would prove nothing, because a bridge backdates its samples.
+    pub(super) fn find_expired(
         &mut self,
         sources: &Sources,
         source: &Source,
         is_expired: &dyn Fn(u64) -> bool,
     ) -> Option<u64> {
-        if source.latched.is_none() || sources.reads_by_key(source) || sources.cell(source)?.qos().is_journaled() {
+        if sources.reads_by_key(source) || sources.cell(source)?.qos().is_journaled() {
             return None;
         }
         let mut unknown = source.watermark() + 1..sources.head(source)?.saturating_add(1);

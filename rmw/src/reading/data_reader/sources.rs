@@ -361,24 +361,15 @@ impl Sources {
                 let source = &self.list[index];
                 let head = self.head(source).filter(|head| source.is_reading() && *head > source.watermark);
                 let Some(head) = head else { continue };
-                self.skip_beyond_reach(index, head);
+                let is_too_far = head - source.watermark > self.reach() && !self.reads_by_key(source);
+                if is_too_far && self.overflow != Overflow::Shed && !self.reads_whole_journal(source) {
+                    self.skip_to(index, head - self.reach());
+                }
                 total = total.saturating_add(head - self.list[index].watermark);
                 self.ready.push(index);
             }
         }
         total
-    }
-
-    /// Skips the samples of a source with this head that are older than the window. Returns whether there were any.
-    #[inline(always)]
-    pub(super) fn skip_beyond_reach(&mut self, index: usize, head: u64) -> bool {
-        let source = &self.list[index];
-        let is_too_far = head.saturating_sub(source.watermark) > self.reach() && !self.reads_by_key(source);
-        let skips = is_too_far && self.overflow != Overflow::Shed && !self.reads_whole_journal(source);
-        if skips {
-            self.skip_to(index, head - self.reach());
-        }
-        skips
     }
 
     pub(super) fn ready(&self) -> &[usize] {

@@ -124,7 +124,12 @@ impl ReaderState {
             Delivery::Work(_) if filter.is_some() => return invalid(ONLY_WORK),
             Delivery::Work(_) => return Ok(()),
             Delivery::Filtered(filtered) => filtered.set(filter),
-            Delivery::Direct => self.delivery = filter.map(Filtered::new).map_or(Delivery::Direct, Delivery::Filtered),
+            Delivery::Direct => {
+                // What the depth has replaced so far is no loss.
+                self.queue.poll_and_count();
+                self.queue.sources.find_ready();
+                self.delivery = filter.map(Filtered::new).map_or(Delivery::Direct, Delivery::Filtered);
+            }
         }
         self.set_demand(demand);
         self.settle();

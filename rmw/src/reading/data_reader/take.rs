@@ -262,17 +262,10 @@ impl SampleQueue {
             };
             let last = match sent_at {
                 Some(sent_at) => is_expired(sent_at).then_some(next),
-                None => samples.find_expired_history(sources, source, &is_expired),
+                None => samples.find_expired(sources, source, &is_expired),
             };
-            if let Some(last) = last {
-                sources.pass_live(index, last, Fate::Expired);
-                continue;
-            }
-            // The sample of unknown age was overwritten, and those within the window may have expired too.
-            let head = sources.head(source).filter(|_| sent_at.is_none());
-            if !head.is_some_and(|head| sources.skip_beyond_reach(index, head)) {
-                return;
-            }
+            let Some(last) = last else { return };
+            sources.pass_live(index, last, Fate::Expired);
         }
     }
 
