@@ -1,7 +1,10 @@
 """Checks the law of DESIGN.md on combinations of a source, a reader, QoS and trouble, with real processes.
 
 Without --count and --seed, it runs combinations in which every pair of choices occurs. --seed names the first
-random combination (default: 1). `cargo xtask combinations` builds the programs and runs this suite."""
+random combination (default: 1). `cargo xtask combinations` builds the programs and runs this suite.
+
+The case `comparison` runs programs on Fast DDS and on the plugin instead: `cargo xtask combinations --compare`. It
+takes --count, --seed, --jobs and --verbose."""
 import argparse
 import itertools
 import multiprocessing.connection
@@ -19,6 +22,7 @@ from typing import Any
 from combinations import choices, planted
 from combinations.calls import CallRun
 from combinations.choices import Combination
+from combinations.comparison import judging
 from combinations.topics import TopicRun
 from combinations.world import World
 from scenes import network
@@ -40,6 +44,9 @@ ON_GPU = ("source=gpu,place=robot,reader=plain,durability=volatile,depth=10|1,si
 LOST_HISTORY = ("place=robot,reader=plain|echo,trouble=restarted-bridge,size=over-quota,"
                 "durability=latched,depth=all,reliability=reliable,joins=late")
 
+#: The number of programs that the comparison runs without --count and --seed.
+PROGRAMS = 1000 if IS_LONG else 30
+
 #: The name of a combination, and the combination.
 Task = tuple[str, Combination]
 
@@ -50,7 +57,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--count", type=int, help="run this many random combinations")
     parser.add_argument("--only", default="", help="fix some choices: source=dds,size=8B|2kB")
     parser.add_argument("--waiting", action="store_true", help="also run the combinations of waiting.txt")
-    parser.add_argument("--jobs", type=int, default=3 * len(os.sched_getaffinity(0)), help="how many run at a time")
+    parser.add_argument("--jobs", type=int, help="how many run at a time")
     parser.add_argument("--patience", type=slowed, default="60", help="the seconds after which a message is missing")
     parser.add_argument("--verbose", action="store_true", help="print a line for each combination")
     parser.add_argument("--logs", type=Path, help="where the logs of failed combinations are kept")
@@ -155,7 +162,7 @@ def run_all(tasks: list[Task], options: argparse.Namespace) -> int:
     running: dict[Any, Any] = {}
     failed = 0
     while waiting or running:
-        while waiting and len(running) < options.jobs:
+        while waiting and len(running) < (options.jobs or 3 * len(os.sched_getaffinity(0))):
             process = context.Process(target=run_and_report, args=(waiting.pop(), options))
             process.start()
             running[process.sentinel] = process
@@ -185,3 +192,14 @@ def the_law_holds(t: Trial) -> None:
     summary = f"the law holds in {len(tasks) - failed} of {len(tasks)} combinations; {remark}"
     t.check(not failed, summary)
     t.note(summary)
+
+
+@case("comparison", cores=0.6)
+def programs_behave_as_on_fast_dds(t: Trial) -> None:
+    options = t.options
+    if options.only or options.waiting:
+        sys.exit("--only and --waiting choose combinations: choose programs with --seed and --count")
+    first = 1 if options.seed is None else options.seed
+    count = options.count or (PROGRAMS if options.seed is None else 1)
+    # A program sleeps nearly all the time.
+    judging.compare_all(t, range(first, first + count), options.jobs or 30, options.verbose)

@@ -1,10 +1,11 @@
 //! `cargo xtask combinations`: checks that every message arrives or is counted, in generated combinations of sources,
-//! readers, QoS and trouble (tests/ros/combine.py).
+//! readers, QoS and trouble (tests/ros/combine.py). With `--compare`, it runs generated programs on Fast DDS and on the
+//! plugin, and compares what they see.
 
 use crate::built::Built;
 use crate::cases::{self, Suite};
 use crate::jobs::Job;
-use crate::run::{at, Failure};
+use crate::run::{self, at, Failure};
 use crate::{needs, paths};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,9 @@ pub struct Choice {
     /// Test the plugin and the programs in this folder, such as target/release of another checkout. Name it first
     #[arg(long)]
     programs: Option<PathBuf>,
+    /// Run generated programs on Fast DDS and on the plugin, and report the differences. Name it before the options
+    #[arg(long)]
+    compare: bool,
     /// Options of the generator, such as --count 100, --seed 7 or --only source=dds. `-- --help` lists them
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     options: Vec<OsString>,
@@ -22,17 +26,37 @@ pub struct Choice {
 
 /// Runs the generator in the foreground.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
-    let mut suite = suite(&Built::set_up(false)?, choice.programs.as_deref())?;
+    let (built, folder) = (Built::set_up(false)?, choice.programs.as_deref());
+    if choice.compare {
+        return run::run_as_is(comparison(&built, folder)?.command_for("comparison").args(&choice.options));
+    }
+    let mut suite = suite(&built, folder)?;
     suite.command.args(&choice.options);
     suite.run()
 }
 
-/// Every pair of choices. A long run adds random combinations.
+/// Every pair of choices, and a sample of the comparison. A long run adds random combinations and programs.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     let mut suite = suite(built, None)?.long(built.is_long);
     // The cores that the suite declares are for so many combinations at a time.
     suite.command.arg("--jobs=3");
-    suite.jobs("")
+    let mut jobs = comparison(built, None)?.long(built.is_long).jobs("comparison")?;
+    jobs.extend(suite.jobs("combinations")?);
+    Ok(jobs)
+}
+
+/// The suite for the comparison, which needs only the plugin.
+fn comparison(built: &Built, folder: Option<&Path>) -> Result<Suite, Failure> {
+    needs::NETWORKS.install()?;
+    let plugin = match folder {
+        Some(folder) => find(folder, "librmw_shoal.so")?,
+        None => built.plugin()?.into(),
+    };
+    Ok(Suite::new("combinations", &built.prefix, Some(&plugin)))
+}
+
+fn find(folder: &Path, name: &str) -> Result<PathBuf, Failure> {
+    at(folder.join(name), folder.join(name).canonicalize())
 }
 
 /// The suite for the programs in a folder, or else for those of this work tree.
@@ -40,7 +64,7 @@ fn suite(built: &Built, folder: Option<&Path>) -> Result<Suite, Failure> {
     needs::NETWORKS.install()?;
     let [plugin, shoal, dds_bridge, zenoh_bridge] = match folder {
         Some(folder) => {
-            let find = |name: &str| at(folder.join(name), folder.join(name).canonicalize());
+            let find = |name| find(folder, name);
             [find("librmw_shoal.so")?, find("shoal")?, find("shoal-bridge-dds")?, find("shoal-bridge")?]
         }
         None => [built.plugin()?.into(), built.shoal()?.into(), built.dds_bridge()?.into(), built.zenoh_bridge()?],

@@ -1,0 +1,117 @@
+"""Runs each program on Fast DDS and on the plugin, and reports the differences that repeat and are not listed."""
+import collections
+import functools
+import itertools
+import multiprocessing
+import os
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+from support import system
+from support.case import Skip, Trial
+from support.timing import slowed
+
+from . import listed, programs, running
+from .listed import Difference
+from .programs import Answer, Program
+
+#: A difference counts if it occurs at each of these paces. Slower runs give Fast DDS more time for each step.
+PACES = (1, 2, 2)
+
+#: A program that is late even at this pace counts as hung.
+SLOWEST_PACE = 32
+
+
+class Verdict(NamedTuple):
+    seed: int
+    #: What is wrong, or "".
+    fault: str = ""
+    #: The rows of the listed differences that have occurred.
+    rows: frozenset[str] = frozenset()
+    #: Whether an unlisted difference has disappeared in a later run.
+    is_unsteady: bool = False
+
+
+def run_in_time(program: Program, rmw: str, interpreter: Path, pace: int) -> list[Answer]:
+    while pace <= SLOWEST_PACE:
+        try:
+            return running.run(program, rmw, interpreter, pace)
+        except running.Late:
+            pace *= 2
+    raise TimeoutError(f"a round is late on {rmw}, even at pace {SLOWEST_PACE}")
+
+
+def compare(seed: int, interpreter: Path) -> Verdict:
+    program = programs.draw(seed)
+    unlisted: list[Difference] = []
+    for attempt, pace in enumerate(PACES):
+        dds = run_in_time(program, running.FAST_DDS, interpreter, pace)
+        plugin = run_in_time(program, running.PLUGIN, interpreter, pace)
+        found = listed.differences(program, dds, plugin)
+        listed.check_rules_are_narrow(found)
+        earlier = {(one.index, one.field) for one in unlisted}
+        unlisted = [one for one in found
+                    if not listed.row_of(one) and (attempt == 0 or (one.index, one.field) in earlier)]
+        if not unlisted:
+            return Verdict(seed, "", frozenset(filter(None, map(listed.row_of, found))), is_unsteady=attempt > 0)
+    return Verdict(seed, f"it differs in {len(PACES)} of {len(PACES)} runs\n{listing(program, unlisted)}")
+
+
+def judge(interpreter: Path, task: tuple[int, float]) -> Verdict:
+    seed, delay = task
+    system.die_with_parent()
+    time.sleep(delay)
+    try:
+        return compare(seed, interpreter)
+    except Exception as error:
+        return Verdict(seed, f"{type(error).__name__}: {error}\n{listing(programs.draw(seed), [])}")
+
+
+def listing(program: Program, differences: list[Difference]) -> str:
+    """The program, with both results below each step that differs."""
+    lines = [f"  process {name} uses test_msgs/{type_name}" for name, type_name in program.types.items()]
+    for index, step in enumerate(program.steps):
+        lines.append(f"  at {step.round * programs.ROUND:2}, in {step.process}: {step}")
+        lines += [f"      DIFFERS {one.field}: Fast DDS {shorten(one.dds)}, plugin {shorten(one.plugin)}"
+                  for one in differences if one.index == index]
+    return "\n".join(lines)
+
+
+def shorten(value: str | None) -> str:
+    """Writes consecutive message numbers as a range."""
+    words = (value or "nothing").split(",")
+    if not all(word.isdigit() for word in words):
+        return ",".join(words)
+    runs = [[word for _, word in run]
+            for _, run in itertools.groupby(enumerate(words), lambda item: int(item[1]) - item[0])]
+    return ",".join(run[0] if len(run) == 1 else f"{run[0]}-{run[-1]}" for run in runs)
+
+
+def compare_all(t: Trial, seeds: range, jobs: int, is_verbose: bool) -> None:
+    listed.check_page()
+    if os.environ.get("ROS_DISTRO") != "jazzy":
+        raise Skip("the listed differences are those of Jazzy's Fast DDS")
+    running.isolate()
+    interpreter = running.compile_interpreter(Path(t.work))
+    # Programs that start together would compete for the CPU in each round.
+    duration = slowed(running.UNIT) * programs.ROUND * programs.ROUNDS
+    tasks = [(seed, duration * index / jobs if index < jobs else 0.0) for index, seed in enumerate(seeds)]
+    verdicts = []
+    # The namespaces of a program's runs end with its process.
+    with multiprocessing.get_context("fork").Pool(min(jobs, len(seeds)), maxtasksperchild=1) as pool:
+        for verdict in pool.imap_unordered(functools.partial(judge, interpreter), tasks):
+            verdicts.append(verdict)
+            if verdict.fault:
+                print(f"FAIL program {verdict.seed}: {verdict.fault}\n"
+                      f"  cargo xtask combinations --compare --seed {verdict.seed}")
+            elif is_verbose:
+                print(f"ok   program {verdict.seed}{', after a repetition' if verdict.is_unsteady else ''}")
+    counts = collections.Counter(row for verdict in verdicts for row in verdict.rows)
+    for row in listed.RULES:
+        print(f"listed, in {counts[row]} programs: {row}")
+    failed = sum(bool(verdict.fault) for verdict in verdicts)
+    summary = (f"{len(seeds) - failed} of {len(seeds)} programs show no unlisted difference; seeds {seeds[0]} to "
+               f"{seeds[-1]}, of which {sum(verdict.is_unsteady for verdict in verdicts)} had one that did not repeat")
+    t.check(not failed, summary)
+    t.note(summary)
