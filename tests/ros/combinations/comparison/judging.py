@@ -46,7 +46,7 @@ def compare(seed: int, interpreter: Path) -> Verdict:
     program = programs.draw(seed)
     unlisted: list[Difference] = []
     for attempt, pace in enumerate(PACES):
-        dds = run_in_time(program, running.FAST_DDS, interpreter, pace)
+        dds = run_in_time(listed.for_fast_dds(program), running.FAST_DDS, interpreter, pace)
         plugin = run_in_time(program, running.PLUGIN, interpreter, pace)
         found = listed.differences(program, dds, plugin)
         listed.check_rules_are_narrow(found)

@@ -13,6 +13,13 @@ from .programs import Answer, Program, Step, filter_of
 PAGE = Path(__file__).resolve().parents[4] / "docs/start/coming-from-dds.md"
 SECTION = "## What a program sees"
 
+#: This row has no rule, because other defaults change all that follows. Fast DDS gets the plugin's values instead.
+DEFAULTS_ROW = "system defaults are BEST_EFFORT for a subscription, TRANSIENT_LOCAL for a publisher, and depth 1"
+DEFAULTS = {("subscription", "reliability", "system_default"): "reliable",
+            ("publisher", "durability", "system_default"): "volatile",
+            ("subscription", "depth", "0"): "10",
+            ("publisher", "depth", "0"): "10"}
+
 
 @dataclasses.dataclass(frozen=True)
 class Difference:
@@ -62,6 +69,14 @@ class Difference:
                 for peer in qos if peer[0] != own[0] and peer not in gone}
 
 
+def for_fast_dds(program: Program) -> Program:
+    def spell_out(step: Step) -> Step:
+        words = {key: DEFAULTS.get((step.verb, key, value), value) for key, value in step.words.items()}
+        return dataclasses.replace(step, words=words)
+
+    return Program(program.types, [spell_out(step) for step in program.steps])
+
+
 def differences(program: Program, dds: list[Answer], plugin: list[Answer]) -> list[Difference]:
     return [Difference(index, field, one.get(field), other.get(field), program, dds, plugin)
             for index, (one, other) in enumerate(zip(dds, plugin)) for field in sorted(one.keys() | other.keys())
@@ -90,7 +105,8 @@ def check_page() -> None:
     section = PAGE.read_text(encoding="utf-8").partition(f"\n{SECTION}\n")[2].partition("\n## ")[0]
     table = [[cell.strip() for cell in line.split("|")[1:-1]] for line in section.splitlines() if line.startswith("|")]
     rows = {cells[0] for cells in table[2:] if len(cells) == 3 and all(cells)}
-    assert rows == RULES.keys(), f"only listed.py or only '{SECTION}' of {PAGE.name} has {rows ^ RULES.keys()}"
+    unpaired = rows ^ {DEFAULTS_ROW, *RULES}
+    assert not unpaired, f"only listed.py or only '{SECTION}' of {PAGE.name} has {unpaired}"
 
 
 def check_rules_are_narrow(found: list[Difference]) -> None:
@@ -208,15 +224,8 @@ def other_type(d: Difference) -> bool:
 
 @row("the actual QoS of a KEEP_ALL endpoint has the requested depth")
 def depth_of_keep_all(d: Difference) -> bool:
-    requested = max(1, int(d.step.words.get("depth", "10")))
+    requested = int(d.step.words.get("depth", "0")) or 10
     return d.step.words.get("history") == "keep_all" and (d.field, d.dds, d.plugin) == ("depth", str(requested), "4095")
-
-
-@row("the compatibility check does not warn of *best available*")
-def check_of_best_available(d: Difference) -> bool:
-    policies = [f"{side}.{policy}" for side in "ps" for policy in ("reliability", "durability", "liveliness")]
-    return ((d.field, d.dds, d.plugin) == ("verdict", "ok", "warning")
-            and any(d.step.words.get(policy) == "best_available" for policy in policies))
 
 
 @row("the compatibility check refuses a requested infinite duration if none is offered")
