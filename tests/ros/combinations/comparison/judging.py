@@ -50,11 +50,12 @@ def compare(seed: int, interpreter: Path) -> Verdict:
         plugin = run_in_time(program, running.PLUGIN, interpreter, pace)
         found = listed.differences(program, dds, plugin)
         listed.check_rules_are_narrow(found)
+        rows = [listed.row_of(one) for one in found]
         earlier = {(one.index, one.field) for one in unlisted}
-        unlisted = [one for one in found
-                    if not listed.row_of(one) and (attempt == 0 or (one.index, one.field) in earlier)]
+        unlisted = [one for one, row in zip(found, rows)
+                    if not row and (attempt == 0 or (one.index, one.field) in earlier)]
         if not unlisted:
-            return Verdict(seed, "", frozenset(filter(None, map(listed.row_of, found))), is_unsteady=attempt > 0)
+            return Verdict(seed, "", frozenset(filter(None, rows)), is_unsteady=attempt > 0)
     return Verdict(seed, f"it differs in {len(PACES)} of {len(PACES)} runs\n{listing(program, unlisted)}")
 
 

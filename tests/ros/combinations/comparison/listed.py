@@ -3,6 +3,7 @@
 Each rule belongs to a row of that page. A rule describes both values, so that another fault in the same field is
 still reported."""
 import dataclasses
+import functools
 from collections.abc import Callable
 from pathlib import Path
 
@@ -41,7 +42,7 @@ class Difference:
         """The steps up to and including this one."""
         return self.program.steps[:self.index + 1]
 
-    @property
+    @functools.cached_property
     def qos(self) -> dict[str, Answer]:
         """The actual QoS and the type of each endpoint that has been created so far."""
         return {step.name: answer | {"type": self.program.types[step.process]}
@@ -121,7 +122,7 @@ def check_rules_are_narrow(found: list[Difference]) -> None:
 
 def is_due_to(habit: Habit, d: Difference) -> bool:
     """Whether the model gives both values, and this habit has a part in the difference."""
-    if d.step.verb not in ("take", "events") or not d.step.name.startswith("s"):
+    if not d.step.name.startswith("s") or not d.field.startswith(("ready", "messages", "deadline.")):
         return False
 
     def value(habits: set[Habit]) -> str | None:

@@ -69,7 +69,6 @@ class Queue:
 
     def follow(self, step: Step) -> Answer:
         """Returns a part of the answer if the step takes this subscription's messages or events."""
-        self.unread = [message for message in self.unread if not self.has_expired(message, step.round)]
         if step.verb == "publisher" and not mismatches(self.qos[step.name], self.own):
             self.publishers[step.name] = (step, [])
         elif step.verb == "destroy":
@@ -80,10 +79,8 @@ class Queue:
             self.join()
         elif step.verb == "filter" and step.name == self.subscription.name:
             self.filter = step.words["filter"]
-            if Habit.KEEPS_ACCEPTED not in self.habits:
-                self.unread = [message for message in self.unread if self.accepts(message)]
         elif step.verb == "take" and step.name == self.subscription.name:
-            return self.take(int(step.words.get("limit", len(self.unread))))
+            return self.take(int(step.words.get("limit", len(self.unread))), step.round)
         elif step.verb == "events" and step.name == self.subscription.name:
             return self.take_deadline_event(step.round)
         return {}
@@ -111,7 +108,10 @@ class Queue:
     def receive(self, messages: list[Message], now: int) -> None:
         accepted = [message for message in messages
                     if self.accepts(message) and (Habit.QUEUES_LOCAL in self.habits or not self.ignores(message))]
-        self.unread = newest(self.unread + accepted, self.own)
+        self.unread += accepted
+        # Without a filter, the plugin applies the depth only at a take, after the lifespans.
+        if self.filter != "none" or Habit.KEEPS_EXPIRED in self.habits:
+            self.unread = newest(self.unread, self.own)
         if accepted:
             self.arrivals.append(now)
 
@@ -123,14 +123,21 @@ class Queue:
         return {"deadline.total": str(misses), "deadline.total_change": str(change),
                 "deadline.ready": str(int(change > 0))}
 
-    def take(self, limit: int) -> Answer:
-        is_ready = bool(self.unread)
+    def take(self, limit: int, now: int) -> Answer:
+        self.unread = newest([message for message in self.unread if not self.has_expired(message, now)], self.own)
+        is_ready = self.has_message()
         taken: list[str] = []
-        while self.unread and len(taken) < limit:
+        while len(taken) < limit and self.has_message():
             message = self.unread.pop(0)
             if not self.ignores(message):
                 taken.append(str(message.number))
         return {"ready": str(int(is_ready)), "messages": ",".join(taken)}
+
+    def has_message(self) -> bool:
+        """First drops the oldest messages that only an earlier filter has accepted."""
+        while self.unread and Habit.KEEPS_ACCEPTED not in self.habits and not self.accepts(self.unread[0]):
+            self.unread.pop(0)
+        return bool(self.unread)
 
     def accepts(self, message: Message) -> bool:
         return self.filter in ("none", message.tag)
@@ -155,18 +162,18 @@ def last_answer(steps: list[Step], qos: dict[str, Answer], habits: set[Habit]) -
     return [queue.follow(step) for step in steps][-1]
 
 
-def living(steps: list[Step], qos: dict[str, Answer], subscription: str, now: int) -> dict[str, bool]:
-    """Whether each publisher of a subscription is alive. A manual one is missing before its first assertion."""
+def living(steps: list[Step], publishers: dict[str, Answer], now: int) -> dict[str, bool]:
+    """Whether each of these publishers is alive after the steps. A manual one is missing before its first assertion."""
     states: dict[str, bool] = {}
     for step in steps:
-        if not step.name.startswith("p") or mismatches(qos[step.name], qos[subscription]):
+        if step.name not in publishers:
             continue
         if step.verb == "destroy":
             states.pop(step.name, None)
-        elif qos[step.name]["liveliness"] == "automatic":
+        elif publishers[step.name]["liveliness"] == "automatic":
             states[step.name] = True
         elif step.verb in ("publish", "assert"):
-            states[step.name] = (now - step.round) * ROUND < units(qos[step.name]["lease"])
+            states[step.name] = (now - step.round) * ROUND < units(publishers[step.name]["lease"])
     return states
 
 
@@ -174,10 +181,11 @@ def last_liveliness(steps: list[Step], qos: dict[str, Answer]) -> Answer:
     """The liveliness event in the answer to the last step, which takes the events of a subscription."""
     name = steps[-1].name
     born = next(index for index, step in enumerate(steps) if step.name == name)
+    publishers = {peer: qos[peer] for peer in qos if peer.startswith("p") and not mismatches(qos[peer], qos[name])}
     # The states since the previous take of the event, before and after each step.
     states: list[dict[str, bool]] = [{}]
     for index, step in enumerate(steps[born:], born):
-        states += [living(steps[:end], qos, name, step.round) for end in (index, index + 1)]
+        states += [living(steps[:end], publishers, step.round) for end in (index, index + 1)]
         if (step.verb, step.name) == ("events", name) and step is not steps[-1]:
             states = states[-1:]
     answer = {"liveliness.ready": str(int(any(state != states[0] for state in states)))}
