@@ -1,12 +1,12 @@
 """Runs each program on Fast DDS and on the plugin, and reports the differences that repeat and are not listed."""
 import collections
-import functools
 import itertools
-import multiprocessing
+import multiprocessing.connection
 import os
 import time
+from collections.abc import Iterator
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from support import system
 from support.case import Skip, Trial
@@ -59,14 +59,35 @@ def compare(seed: int, interpreter: Path) -> Verdict:
     return Verdict(seed, f"it differs in {len(PACES)} of {len(PACES)} runs\n{listing(program, unlisted)}")
 
 
-def judge(interpreter: Path, task: tuple[int, float]) -> Verdict:
-    seed, delay = task
+def judge(seed: int, interpreter: Path, delay: float, report: multiprocessing.connection.Connection) -> None:
     system.die_with_parent()
     time.sleep(delay)
     try:
-        return compare(seed, interpreter)
+        report.send(compare(seed, interpreter))
     except Exception as error:
-        return Verdict(seed, f"{type(error).__name__}: {error}\n{listing(programs.draw(seed), [])}")
+        report.send(Verdict(seed, f"{type(error).__name__}: {error}\n{listing(programs.draw(seed), [])}"))
+
+
+def judge_all(seeds: range, interpreter: Path, jobs: int) -> Iterator[Verdict]:
+    """Each program gets a process of its own, with which its namespaces end."""
+    context = multiprocessing.get_context("fork")
+    # Programs that start together would compete for the CPU in each round.
+    spacing = slowed(running.UNIT) * programs.ROUND * programs.ROUNDS / jobs
+    waiting = collections.deque(enumerate(seeds))
+    processes: dict[Any, Any] = {}
+    while waiting or processes:
+        while waiting and len(processes) < jobs:
+            index, seed = waiting.popleft()
+            reading, writing = context.Pipe(duplex=False)
+            delay = index * spacing if index < jobs else 0.0
+            processes[reading] = context.Process(target=judge, args=(seed, interpreter, delay, writing))
+            processes[reading].start()
+            writing.close()
+        ended: Any
+        for ended in multiprocessing.connection.wait(list(processes)):
+            yield ended.recv()
+            ended.close()
+            processes.pop(ended).join()
 
 
 def listing(program: Program, differences: list[Difference]) -> str:
@@ -95,19 +116,14 @@ def compare_all(t: Trial, seeds: range, jobs: int, is_verbose: bool) -> None:
         raise Skip("the listed differences are those of Jazzy's Fast DDS")
     running.isolate()
     interpreter = running.compile_interpreter(Path(t.work))
-    # Programs that start together would compete for the CPU in each round.
-    duration = slowed(running.UNIT) * programs.ROUND * programs.ROUNDS
-    tasks = [(seed, duration * index / jobs if index < jobs else 0.0) for index, seed in enumerate(seeds)]
     verdicts = []
-    # The namespaces of a program's runs end with its process.
-    with multiprocessing.get_context("fork").Pool(min(jobs, len(seeds)), maxtasksperchild=1) as pool:
-        for verdict in pool.imap_unordered(functools.partial(judge, interpreter), tasks):
-            verdicts.append(verdict)
-            if verdict.fault:
-                print(f"FAIL program {verdict.seed}: {verdict.fault}\n"
-                      f"  cargo xtask combinations --compare --seed {verdict.seed}")
-            elif is_verbose:
-                print(f"ok   program {verdict.seed}{', after a repetition' if verdict.is_unsteady else ''}")
+    for verdict in judge_all(seeds, interpreter, jobs):
+        verdicts.append(verdict)
+        if verdict.fault:
+            print(f"FAIL program {verdict.seed}: {verdict.fault}\n"
+                  f"  cargo xtask combinations --compare --seed {verdict.seed}")
+        elif is_verbose:
+            print(f"ok   program {verdict.seed}{', after a repetition' if verdict.is_unsteady else ''}")
     counts = collections.Counter(row for verdict in verdicts for row in verdict.rows)
     for row in listed.RULES:
         print(f"listed, in {counts[row]} programs: {row}")
