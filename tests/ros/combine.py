@@ -45,7 +45,7 @@ LOST_HISTORY = ("place=robot,reader=plain|echo,trouble=restarted-bridge,size=ove
                 "durability=latched,depth=all,reliability=reliable,joins=late")
 
 #: The number of programs that the comparison runs without --count and --seed.
-PROGRAMS = 1000 if IS_LONG else 30
+PROGRAMS = 1000 if IS_LONG else 40
 
 #: The name of a combination, and the combination.
 Task = tuple[str, Combination]
@@ -194,7 +194,7 @@ def the_law_holds(t: Trial) -> None:
     t.note(summary)
 
 
-@case("comparison", cores=0.6)
+@case("comparison", cores=0.5)
 def programs_behave_as_on_fast_dds(t: Trial) -> None:
     options = t.options
     if options.only or options.waiting:
@@ -202,4 +202,4 @@ def programs_behave_as_on_fast_dds(t: Trial) -> None:
     first = 1 if options.seed is None else options.seed
     count = options.count or (PROGRAMS if options.seed is None else 1)
     # A program sleeps nearly all the time.
-    judging.compare_all(t, range(first, first + count), options.jobs or 30, options.verbose)
+    judging.compare_all(t, range(first, first + count), options.jobs or 40, options.verbose)

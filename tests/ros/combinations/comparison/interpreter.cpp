@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstring>
+#include <cstdlib>
 #include <iostream>
 #include <map>
 #include <sstream>
@@ -435,7 +435,7 @@ void start(const char * name)
   rmw_init_options_t options = rmw_get_zero_initialized_init_options();
   CALL(rmw_init_options_init(&options, allocator));
   options.enclave = rcutils_strdup("/", allocator);
-  options.domain_id = 0;
+  options.domain_id = std::stoul(getenv("ROS_DOMAIN_ID"));
   options.discovery_options.automatic_discovery_range = RMW_AUTOMATIC_DISCOVERY_RANGE_SUBNET;
   CALL(rmw_init(&options, &context));
   observer = rmw_create_node(&context, name, "/");

@@ -14,6 +14,9 @@ from .programs import ROUND, WINDOW, Answer, Program
 FAST_DDS = "rmw_fastrtps_cpp"
 PLUGIN = "rmw_shoal"
 
+#: No other test uses this domain. `shoal doctor` would report these processes to a test in the same one.
+DOMAIN = "229"
+
 #: The seconds of a time unit at pace 1.
 UNIT = 0.2
 
@@ -53,7 +56,7 @@ def run(program: Program, rmw: str, interpreter: Path, pace: int) -> list[Answer
     """Returns an answer for each step. A higher pace makes all times longer."""
     isolate()
     milliseconds = round(1000 * slowed(UNIT * pace))
-    variables = os.environ | {"RMW_IMPLEMENTATION": rmw, "SHOAL_DIR": "/dev/shm",
+    variables = os.environ | {"RMW_IMPLEMENTATION": rmw, "SHOAL_DIR": "/dev/shm", "ROS_DOMAIN_ID": DOMAIN,
                               "LD_PRELOAD": os.environ["RMW_LIB"] if rmw == PLUGIN else ""}
     processes = {name: Process.start([str(interpreter), name, type_name, str(milliseconds)], variables,
                                      Path(f"/dev/shm/process {name} on {rmw}"))
