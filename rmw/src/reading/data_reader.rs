@@ -281,8 +281,12 @@ impl DataReader {
 impl DataReader {
     /// Replaces the filter. After a shutdown this still works, but tells no peer.
     pub(crate) fn set_filter(&self, filter: Option<Arc<dyn SampleFilter>>) -> Result<()> {
-        let _using = self.setup.context.using();
-        self.state.lock().set_filter(filter)
+        let using = self.setup.context.using();
+        let state = &mut *self.state.lock();
+        if using.is_ok() {
+            state.skip_replaced();
+        }
+        state.set_filter(filter)
     }
 
     pub(crate) fn set_limits(&self, limits: Limits) -> Result<()> {

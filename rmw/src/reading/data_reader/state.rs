@@ -82,6 +82,14 @@ impl ReaderState {
         }
     }
 
+    /// Skips what the depth has replaced so far, which a new filter would count as lost. The reader must have joined.
+    pub(super) fn skip_replaced(&mut self) {
+        if matches!(self.delivery, Delivery::Direct) {
+            self.queue.poll_and_count();
+            self.queue.sources.find_ready();
+        }
+    }
+
     /// Lets a filter see the samples that have arrived.
     pub(super) fn keep_filter_up(&mut self) {
         if let Delivery::Filtered(filtered) = &mut self.delivery {
@@ -124,12 +132,7 @@ impl ReaderState {
             Delivery::Work(_) if filter.is_some() => return invalid(ONLY_WORK),
             Delivery::Work(_) => return Ok(()),
             Delivery::Filtered(filtered) => filtered.set(filter),
-            Delivery::Direct => {
-                // What the depth has replaced so far is no loss.
-                self.queue.poll_and_count();
-                self.queue.sources.find_ready();
-                self.delivery = filter.map(Filtered::new).map_or(Delivery::Direct, Delivery::Filtered);
-            }
+            Delivery::Direct => self.delivery = filter.map(Filtered::new).map_or(Delivery::Direct, Delivery::Filtered),
         }
         self.set_demand(demand);
         self.settle();
