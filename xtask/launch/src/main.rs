@@ -7,12 +7,16 @@ use std::env;
 use std::io::{Error, Result};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{exit, Command};
+use std::process::{exit, Command, Output};
 
 const CHECK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/packaging/check");
 
 /// The tasks that a new user starts with. Their requirements are checked before anything compiles.
 const FIRST_TASKS: [&str; 5] = ["build", "demo", "env", "ros", "test"];
+
+fn find_cargo(way: &str) -> Result<Output> {
+    Command::new(CHECK).args(["--print-cargo", way]).env_remove("LD_PRELOAD").output()
+}
 
 fn main() -> Result<()> {
     let task = env::args().nth(1).unwrap_or_default();
@@ -21,7 +25,7 @@ fn main() -> Result<()> {
         "test" => "test",
         _ => "xtask",
     };
-    let found = Command::new(CHECK).args(["--print-cargo", "cargo"]).env_remove("LD_PRELOAD").output()?;
+    let found = find_cargo("cargo")?;
     if !found.status.success() {
         // The same message also lists what else the task would miss.
         return Err(Command::new(CHECK).arg(way).env_remove("LD_PRELOAD").exec());
@@ -33,6 +37,9 @@ fn main() -> Result<()> {
             exit(1);
         }
     }
+    // The tests need a newer cargo than the other tasks.
+    let for_tests = (way == "test").then(|| find_cargo(way)).transpose()?;
+    let found = for_tests.filter(|found| found.status.success()).unwrap_or(found);
     let cargo = String::from_utf8(found.stdout).map_err(Error::other)?;
     let cargo = Path::new(cargo.trim_end());
     let mut xtask = Command::new(cargo);
