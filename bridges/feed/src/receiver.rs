@@ -235,7 +235,8 @@ impl<S: Sink> FeedReceiver<S> {
         let is_reliable = self.readers.iter().any(|reader| reader.qos.reliability == Reliability::Reliable);
         let must_arrive = is_reliable || history(&self.qos) > 0;
         // Only with an age limit does the sender keep its estimate of this computer's clock accurate.
-        let on_the_way = timing.filter(|_| max_age.is_some()).map_or(Duration::ZERO, |timing| now - timing.sent);
+        let has_age_limit = max_age.is_some() || self.readers.iter().any(|reader| span(reader.qos.lifespan).is_some());
+        let on_the_way = timing.filter(|_| has_age_limit).map_or(Duration::ZERO, |timing| now - timing.sent);
         for entry in entries {
             let Some(dropped) = self.missing_before(entry, may_skip) else { break };
             let mut at = None;

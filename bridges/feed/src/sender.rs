@@ -348,7 +348,8 @@ impl FeedSender {
         let mut batch = Batch::default();
         let filled = self.fill(&mut batch, &step, budget);
         // Age limits and heartbeats need the receiver's clock, which each receipt reports.
-        let expires = step.limits.max_age.or(span(self.qos.lifespan)).is_some() || self.heartbeat.is_some();
+        let has_age_limit = step.limits.max_age.or(span(self.qos.lifespan)).is_some() || step.limits.needs_ages;
+        let expires = has_age_limit || self.heartbeat.is_some();
         let clock_due = step.path.stale_at().filter(|_| expires && self.terms.is_some() && self.window.is_empty());
         let asks = reminds && self.awaits_a_receipt() || clock_due.is_some_and(|due| due <= step.now);
         if batch.entries.is_empty() && asks {

@@ -16,6 +16,8 @@ pub struct Limits {
     pub max_age: Option<Duration>,
     /// All subscriptions are best effort, so a short message that the network loses need not be sent again.
     pub is_best_effort: bool,
+    /// A subscription has a lifespan of its own, so it needs the true age of each message.
+    pub needs_ages: bool,
 }
 
 /// An event in a stream that is no message.

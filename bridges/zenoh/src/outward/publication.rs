@@ -11,7 +11,7 @@ use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending, BACKLO
 use shoal_bridge_core::local::stream::Ring;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::{Congestion, Policy};
-use shoal_bridge_core::time::Time;
+use shoal_bridge_core::time::{span, Time};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_feed::path::Path;
 use shoal_bridge_feed::sender::{FeedSender, Step, TooLong};
@@ -288,6 +288,7 @@ impl Publication {
             max_age: policy.max_age,
             burst: None,
             is_best_effort: !is_reliable,
+            needs_ages: requested().any(|qos| span(qos.lifespan).is_some()),
         }
     }
 

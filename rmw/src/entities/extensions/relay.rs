@@ -46,11 +46,11 @@ impl Relay {
     /// A name is over-long, or the registry is full.
     pub fn hidden(node: &Arc<Node>, topic: &str, ty: &TypeInfo, qos: Qos) -> Result<Self> {
         let entered = enter(node, Entry { kind: Kind::Subscription, name: topic, ty, qos: &qos, flags: 0 })?;
-        // A bridge reads through one relay for all remote subscriptions, and each of them applies its own lifespan.
-        let qos = Qos { lifespan: Qos::INFINITE, ..qos };
-        // The user of a relay decides how far it goes back.
         let setup = ReaderSetup {
+            // The user of a relay decides how far it goes back.
             has_key_history: false,
+            // A bridge reads through one relay for all remote subscriptions, and each of them applies its own lifespan.
+            applies_lifespan: false,
             ..ReaderSetup::new(node.context(), entered.slot, entered.channel, qos)
         };
         let reader = RelayReader::new(DataReader::join(setup, None, None)?)?;

@@ -33,7 +33,8 @@ pub(super) struct Scan<'a> {
 impl Scan<'_> {
     /// The first scan. It decides how many earlier samples (history) the reader gets of each data writer.
     pub(super) fn join(self) {
-        let Sources { setup, registry, .. } = &*self.sources;
+        let Sources { setup, registry, generation, .. } = &*self.sources;
+        debug_assert!(generation.is_none(), "an earlier scan has taken existing data writers for new ones");
         if let Some(dropped) = registry.dropped(setup.slot).filter(|_| setup.tap.since.is_none()) {
             dropped.ignore_closed_by(registry.graph_generation());
         }
@@ -160,7 +161,8 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     }
     let qos = offered.has_lifespan().then(|| registry.qos_of(found.slot)).flatten();
     // As on Fast DDS, a subscription may shorten the lifespan.
-    let requested = Some(setup.qos.lifespan).filter(|ns| *ns != Qos::INFINITE && setup.is_subscription());
+    let applies = setup.applies_lifespan && setup.is_subscription();
+    let requested = Some(setup.qos.lifespan).filter(|ns| *ns != Qos::INFINITE && applies);
     let lifespans = qos.map(|qos| qos.lifespan).into_iter().chain(requested);
     source.lifespan = lifespans.filter_map(|ns| u64::try_from(ns).ok()).min();
     // The user is not told of days (sessions of a publisher) that ended before the reader joined. A publisher that ends

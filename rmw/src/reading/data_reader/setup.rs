@@ -27,6 +27,8 @@ pub(crate) struct ReaderSetup {
     pub(crate) depth_per_writer: u32,
     /// The reader gets the history of each key from a publisher with keys.
     pub(crate) has_key_history: bool,
+    /// The reader applies the lifespan of its own QoS profile.
+    pub(crate) applies_lifespan: bool,
     pub(crate) ignore_local: bool,
     pub(crate) tap: TapScope,
     /// When the reader joined, in ns of CLOCK_MONOTONIC.
@@ -71,6 +73,7 @@ impl ReaderSetup {
             depth,
             depth_per_writer: depth,
             has_key_history: true,
+            applies_lifespan: true,
             ignore_local: false,
             tap: TapScope::default(),
             joined_at: mono_ns(),
