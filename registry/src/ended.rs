@@ -55,10 +55,11 @@ impl Budget {
         excess
     }
 
-    /// The contexts that exceed the bytes. Of one rank the smallest stay, so that a camera does not push out the others.
+    /// The contexts that exceed the bytes. The smallest stay, so that a camera does not push out the others. Among
+    /// contexts of about the same size, the rank decides.
     fn too_large(self, contexts: HashMap<u16, (usize, u64)>) -> HashSet<u16> {
         let mut contexts: Vec<_> = contexts.into_iter().collect();
-        contexts.sort_unstable_by_key(|(context, cost)| (*cost, *context));
+        contexts.sort_unstable_by_key(|&(context, (newer, files))| (files.checked_ilog2(), newer, files, context));
         let (mut too_large, mut bytes) = (HashSet::new(), 0u64);
         for (context, (_, files)) in contexts {
             if files > SMALL_FILES && bytes >= self.bytes {
@@ -153,6 +154,7 @@ mod tests {
         assert_eq!(excess(&[(1, 7, None); 7]), [0, 1], "a live context keeps only slots");
         assert_eq!(excess(&[(1, 7, small), (2, 7, large), (3, 7, large)]), [1], "one may exceed the bytes");
         assert_eq!(excess(&[(1, 7, Some(200_000)), (2, 8, large)]), [], "and leaves the smaller ones");
+        assert_eq!(excess(&[(1, 7, Some(200_000)), (2, 7, Some(200_000)), (3, 8, large)]), [], "also older ones");
     }
 
     #[test]

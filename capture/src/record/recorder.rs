@@ -129,9 +129,10 @@ impl Recorder {
         Report { folder, end, files, messages, bytes, losses: self.losses, missing: self.discovery.missing(), notes }
     }
 
-    /// What the user has to know about the options, each as a sentence.
+    /// What the user has to know about the options and the recording, each as a sentence.
     fn notes(&self) -> Vec<String> {
         let mut notes = self.discovery.without_effect();
+        notes.extend(self.discovery.first_messages.missed().map(str::to_owned));
         notes.extend(self.intake.long_histories());
         if self.output.bag.files_begun() > 1 || self.options.has_snapshots() || self.options.paused {
             notes.extend(self.intake.unrepeated_journals());

@@ -235,9 +235,12 @@ impl<'a> ReaderAndSenders<'a> {
             return None;
         }
         let lifespan = u64::try_from(detail.qos.lifespan).ok()?;
-        let taken_until = received.stats.newest_taken.max(received.stats.since);
+        // One expired message of a quiet topic says nothing about the next one.
+        if received.since_start.taken > 0 && self.sent_per_second() == 0.0 {
+            return None;
+        }
         let mut last_messages = self.senders.iter().filter_map(|sender| sender.newest());
-        last_messages.find(|last| last.sent_at > taken_until && last.age() > lifespan)?;
+        last_messages.find(|last| last.sent_at > received.stats.newest_taken && last.age() > lifespan)?;
         let (node, name, lifespan) = (self.reader.node(), self.name(), latency(lifespan));
         let what = format!("messages of {name} expire before {node} takes them: it asks for a lifespan of {lifespan}");
         let advice = format!("make the lifespan longer in the subscription of {node}, or let it take messages sooner");
