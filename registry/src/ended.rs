@@ -1,8 +1,8 @@
 //! The one budget of everything that has ended: destroyed data writers, and processes that have left unread samples.
 //!
-//! Each of them keeps slots, a context entry and files, and makes every search and sweep longer. Data writers beyond the
-//! budget are *dropped*: their readers count the samples as lost. Each topic keeps its newest data writers first, so a
-//! topic with many ended processes does not push out the few of another topic.
+//! Each of them keeps slots, a context entry and files, and makes every search and sweep longer. Data writers beyond
+//! the budget are *dropped*: their readers count the samples as lost. Each topic keeps its newest data writers first,
+//! so a topic with many ended processes does not push out the few of another topic.
 
 use crate::ident::SlotId;
 use crate::layout::{SlotState, MAX_CONTEXTS};

@@ -16,8 +16,8 @@
 //! 4. If no slot is left, empty and unlink the segment files, and free the entry, with the next incarnation. Otherwise
 //!    the reaper may [evict](Unread::Evict) the samples of the slots that stay.
 //!
-//! A context that stays is marked as *reaped*. Later sweeps check all reaped contexts in one search, without a lock, and
-//! repeat the steps only for those with a slot that is no longer wanted, or that exceeds the budget (see `ended`).
+//! A context that stays is marked as *reaped*. Later sweeps check all reaped contexts in one search, without a lock,
+//! and repeat the steps only for those with a slot that is no longer wanted, or that exceeds the budget (see `ended`).
 
 use crate::bitmap;
 use crate::hot_qos::FLAG_REMOTE;

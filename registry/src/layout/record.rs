@@ -1,5 +1,6 @@
 //! The record of a slot: statistics of a node or endpoint for the `shoal` tool, and the losses that a bridge's proxy
-//! publisher passes on to its readers. The record is part of the *detail slot*, which also has the tenant's names and QoS.
+//! publisher passes on to its readers. The record is part of the *detail slot*, which also has the tenant's names and
+//! QoS.
 //!
 //! ```text
 //! words of the detail slot

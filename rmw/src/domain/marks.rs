@@ -18,8 +18,8 @@ pub(crate) fn class_bit(slot: SlotId) -> u64 {
 }
 
 /// The key of a publisher's second entry in a reader's table of acknowledgements. For a relay, which represents a
-/// subscription on another computer, it says how far the samples have arrived there. For a reader with a filter, it says
-/// how far the reader has rejected or copied them.
+/// subscription on another computer, it says how far the samples have arrived there. For a reader with a filter, it
+/// says how far the reader has rejected or copied them.
 pub(crate) fn arrived_key(publisher: SlotId) -> u64 {
     publisher.word() | 1 << 62
 }

@@ -6,8 +6,8 @@
 //! buffers. History and live samples are stored in the same ring, so the reader gets each sample once.
 //!
 //! A plain take needs four modules: `sources` knows how far each data writer has been read, `take` chooses the next
-//! sample, `samples` reads it, and `fate` counts it. Each extension is a module with its own data. This file holds the lock, and `state`
-//! has what the lock protects.
+//! sample, `samples` reads it, and `fate` counts it. Each extension is a module with its own data. This file holds the
+//! lock, and `state` has what the lock protects.
 
 pub(crate) mod arrivals;
 mod attachments;

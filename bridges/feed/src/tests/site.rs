@@ -144,8 +144,8 @@ impl Site {
         self
     }
 
-    /// Gives the site a subscription for each expression, in which `low` is the last byte of a message's number. An empty
-    /// expression is no filter. The simulated subscription takes all that crosses.
+    /// Gives the site a subscription for each expression, in which `low` is the last byte of a message's number. An
+    /// empty expression is no filter. The simulated subscription takes all that crosses.
     pub(super) fn set_filters(&mut self, expressions: &[&str]) {
         let subscription = |(id, expression): (u64, &&str)| {
             let types = vec![vec![Member { name: "low".into(), element: Element::Unsigned(1), count: 1 }]];

@@ -227,7 +227,8 @@ impl<'a> ReaderAndSenders<'a> {
         Some(wrong(what, advice).cause("filter"))
     }
 
-    /// A finding if the subscription takes nothing, and has skipped a sender's last message because of its own lifespan.
+    /// A finding if the subscription takes nothing, and has skipped a sender's last message because of its own
+    /// lifespan.
     fn expired(&self, received: &Received) -> Option<Finding> {
         let detail = self.reader.detail;
         let is_idle = detail.kind == Kind::Subscription && remote_identity(detail).is_none() && received.taken == 0;

@@ -96,8 +96,8 @@ impl Relay {
         self.reader.confirm(publisher, Some(taken), arrived);
     }
 
-    /// Tells the publishers whether the remote subscription has a content filter. If so, they keep the samples that have
-    /// not [arrived](Self::confirm) beyond its depth, also if it is best effort.
+    /// Tells the publishers whether the remote subscription has a content filter. If so, they keep the samples that
+    /// have not [arrived](Self::confirm) beyond its depth, also if it is best effort.
     pub fn set_has_filter(&self, has_filter: bool) {
         let reader = self.data_reader();
         if let Ok(_using) = reader.context().using() {

@@ -28,8 +28,8 @@ pub(super) enum Fate {
 }
 
 impl Fate {
-    /// The fate of a sample for which the user's sink has failed. Only a sample that cannot be deserialized is lost: the
-    /// take returns any other error to the user.
+    /// The fate of a sample for which the user's sink has failed. Only a sample that cannot be deserialized is lost:
+    /// the take returns any other error to the user.
     #[cold]
     pub(super) fn of_refused(error: &Error, setup: &ReaderSetup) -> Fate {
         let Error::Decode(reason) = error else { return Fate::Delivered };

@@ -1,5 +1,5 @@
-//! Reading through a content filter, which comes before the queue: depth, history and deadline see only the samples that
-//! pass it.
+//! Reading through a content filter, which comes before the queue: depth, history and deadline see only the samples
+//! that pass it.
 //!
 //! The reader filters each sample once. The context's callback thread does that when the sample arrives, unless a take
 //! or wait of the user comes first. Publishers keep the samples that are not filtered yet, whatever the reader's depth.
@@ -186,7 +186,8 @@ impl Filtered {
         Ok(true)
     }
 
-    /// Decides about the samples that were gone before the filter saw them. They are no loss if newer ones fill the queue.
+    /// Decides about the samples that were gone before the filter saw them. They are no loss if newer ones fill the
+    /// queue.
     #[cold]
     fn settle_unfiltered(&mut self, queue: &mut SampleQueue) {
         let sources = &mut queue.sources;

@@ -52,8 +52,8 @@ pub(super) fn key_of(sources: &Sources, samples: &mut Samples, source: &Source, 
     samples.stored(sources, source, sequence).ok().flatten().map(|stored| stored.key)
 }
 
-/// Moves past the samples up to `last`, which the reader will not get. They are lost as far as the publisher has dropped
-/// samples among them, and were replaced otherwise.
+/// Moves past the samples up to `last`, which the reader will not get. They are lost as far as the publisher has
+/// dropped samples among them, and were replaced otherwise.
 pub(super) fn pass_missing(sources: &mut Sources, samples: &mut Samples, index: usize, last: u64) {
     let lost = samples.new_drops(sources, &sources[index], sources[index].watermark(), last);
     sources.pass_live(index, last - lost, if sources.filters_all { Fate::Unfiltered } else { Fate::Replaced });
