@@ -145,9 +145,11 @@ fn a_filter_is_set_got_changed_and_removed() {
         for number in 4..8 {
             publish(number);
         }
-        assert_eq!(reader.set("int32_value > 5", &[]), sys::RMW_RET_OK);
+        // The wait makes sure that the old filter has seen these messages.
         assert!(reader.is_ready(&mut world));
-        assert_eq!(typed(&reader, basic), [6, 7]);
+        assert_eq!(reader.set("int32_value > 4", &[]), sys::RMW_RET_OK);
+        publish(8);
+        assert_eq!(typed(&reader, basic), [5, 8]);
         assert_eq!(reader.set("", &[]), sys::RMW_RET_OK);
         assert_eq!((reader.is_filtered(), reader.get()), (false, Err(sys::RMW_RET_ERROR)));
         take_error();
