@@ -125,9 +125,9 @@ fn a_late_joiner_gets_what_is_latched_also_from_before_the_start() {
         &[(1, 1), (2, 2), (3, 3), (HOUR, 4), (3 * HOUR, 5)],
     );
     for (offset, expected) in [("0", [2, 3]), ("3601", [3, 4])] {
+        let early = robot.listener("/map", Qos { durability: Durability::TransientLocal, ..ALL });
         let mut player = play(&robot, &file, &["--start-offset", offset]);
         player.hear("plays /map");
-        let early = robot.listener("/map", Qos { durability: Durability::TransientLocal, ..ALL });
         early.hear_up_to(expected[1]);
         let late = robot.listener("/map", Qos { durability: Durability::TransientLocal, ..ALL });
         assert_eq!(late.hear_up_to(expected[1]), expected, "offset {offset}");
