@@ -7,7 +7,8 @@
 //! record, both results are correct.
 //!
 //! Only a sample that was sent while the test made memory short may be missing. Each reader has to count exactly the
-//! samples that it has missed.
+//! samples that it has missed. The exception is a container that was paused while more processes ended than their budget
+//! allows, and has logged that. Its readers may miss samples of ended processes, and have to count at least those.
 
 pub mod crossing;
 pub mod droppable;
@@ -62,6 +63,8 @@ pub struct Verdict {
     pub refused: usize,
     /// How many samples the readers have missed and counted.
     pub dropped: u64,
+    /// The containers that have logged [`BEYOND_BUDGET`].
+    beyond_budget: BTreeSet<&'static str>,
 }
 
 /// Checks the records of all containers. `endings` lists how each container ended, and `scarce` is when `/dev/shm` may
@@ -82,6 +85,7 @@ pub fn judge(
                 Ok(Record { what: Event::Graph { at, nodes }, .. }) => views.push((at, nodes)),
                 Ok(note) => verdict.enter(&mut lives, container, note, scarce),
                 Err(_) if WARNINGS.iter().any(|warning| line.contains(warning)) => {}
+                Err(_) if line.contains(BEYOND_BUDGET) => _ = verdict.beyond_budget.insert(container.name),
                 Err(e) => verdict.fault(format!("{} wrote {line:?}: {e}", container.name)),
             }
         }
@@ -96,6 +100,9 @@ pub fn judge(
 /// What services and clients log at their first loss. A warning excuses nothing: the records and the counters decide.
 const WARNINGS: [&str; 4] =
     ["drops its oldest requests", "drops its oldest responses", "has lost requests", "has lost responses"];
+
+/// What a subscription logs when ended publishers were dropped before it had read them.
+const BEYOND_BUDGET: &str = "has lost messages of publishers that have ended";
 
 impl Verdict {
     pub fn fault(&mut self, what: String) {
@@ -189,6 +196,7 @@ impl Verdict {
         let reader = ReceiverLog { joined, history, leaving, left: life.left };
         let nothing = HashMap::new();
         let got = life.got.get(topic).unwrap_or(&nothing);
+        let is_beyond_budget = self.beyond_budget.contains(life.container);
         let mut dropped = 0;
         for id in writers.iter().chain(got.keys()).collect::<BTreeSet<_>>() {
             let arrivals = got.get(id).map_or(&[][..], Vec::as_slice);
@@ -196,7 +204,10 @@ impl Verdict {
             let outcome = match writer {
                 Some(writer) => {
                     let flow = (topic.to_owned(), *id);
-                    reader.judge(&writer.on(topic), arrivals, |number| droppable.has(&flow, number))
+                    let sender = writer.on(topic);
+                    let has_ended_first = sender.ended.is_some_and(|ended| leaving.is_none_or(|last| ended < last));
+                    let may_drop = |number| droppable.has(&flow, number) || (is_beyond_budget && has_ended_first);
+                    reader.judge(&sender, arrivals, may_drop)
                 }
                 None => Err(format!("{arrivals:?} arrived from a process that is not in the domain")),
             };
@@ -212,7 +223,7 @@ impl Verdict {
             }
         }
         let lost = life.lost.get(topic).copied().unwrap_or(0);
-        if lost != dropped {
+        if lost < dropped || (lost > dropped && !is_beyond_budget) {
             self.fault(format!("{} on {topic} has missed {dropped}, but counted {lost} as lost", life.name()));
         }
         self.dropped += dropped;
