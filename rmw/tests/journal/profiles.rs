@@ -44,6 +44,8 @@ fn a_callback_is_told_of_history_and_of_live_messages() {
     .expect("it is set");
     assert_eq!(count.load(Relaxed), 30);
     send(&publisher, "31");
+    // The callback thread, which has just started, may report the message in place of the sender.
+    shoal_test_support::until("the callback", || count.load(Relaxed) > 30);
     assert_eq!((count.load(Relaxed), numbered(&late)), (31, plain(1..=31)));
 }
 
