@@ -20,6 +20,7 @@ pub(crate) mod notice;
 pub(crate) mod peers;
 mod pinned;
 pub(crate) mod place;
+mod poll_budget;
 pub(crate) mod queue;
 pub(crate) mod room;
 pub(crate) mod sender;

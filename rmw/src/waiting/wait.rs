@@ -115,7 +115,7 @@ impl Wait<'_> {
                 outcome = self.check();
                 outcome.is_some()
             };
-            let has_ended = pause.is_none() && pause.insert(SlowWait::begin_at(now)).poll_before(sleeper.at, is_over);
+            let has_ended = pause.is_none() && pause.insert(SlowWait::begin_at(now)).poll(sleeper.at, is_over);
             if !has_ended {
                 sleeper.sleep();
             }

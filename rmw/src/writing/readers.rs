@@ -13,7 +13,6 @@ use shoal_shm::credit::read_by;
 use shoal_shm::ring::Writer;
 use shoal_shm::unread::{self, Recheck};
 
-use crate::domain::adaptive_spin;
 use crate::domain::context::Context;
 use crate::domain::marks::{arrived_key, class_bit, is_drained, released_key};
 use crate::domain::matching::{are_both_remote, is_lossless, kept, requested_is_met, Channel, FLAG_IGNORE_LOCAL};
@@ -449,9 +448,6 @@ impl Readers {
         for readers in self.list.chunk_by(|one, next| one.context == next.context) {
             let names = readers.iter().map(|reader| names_to_ring(waker, reader.slot)).fold(0, |all, one| all | one);
             waker.wake_named(readers[0].context, names);
-        }
-        if !self.list.is_empty() {
-            adaptive_spin::note_sent();
         }
     }
 

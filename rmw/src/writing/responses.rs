@@ -12,7 +12,6 @@ use shoal_shm::ring::Writer;
 use shoal_shm::sync::AtomicU64;
 use shoal_shm::unread;
 
-use crate::domain::adaptive_spin;
 use crate::domain::closed::WriterMemory;
 use crate::domain::context::Context;
 use crate::domain::marks::{class_bit, hot_cell, is_drained};
@@ -122,7 +121,6 @@ impl Responses {
         }
         let waker = registry.waker();
         waker.wake_named(cell.owner().0, names_to_ring(waker, slot));
-        adaptive_spin::note_sent();
         if self.cache.bytes() > KEEP {
             self.cache.tidy(mono_ns());
         }

@@ -152,7 +152,7 @@ impl Gate {
             let left = waiter.deadline().map_or(longest, |end| end.saturating_duration_since(Instant::now()));
             let may_poll = slow_wait.is_none() && !has_open_turn(registry);
             match parked.take() {
-                None if may_poll && slow_wait.insert(SlowWait::begin()).poll(|| has_open_turn(registry)) => {}
+                None if may_poll && slow_wait.insert(SlowWait::for_turn()).poll(None, || has_open_turn(registry)) => {}
                 // The thread announces that it will sleep (*parks*), and then calls `ask` once more. So any change
                 // after that call wakes the thread.
                 None => parked = Some(registry.park_at(waiter.doorbell())),

@@ -53,8 +53,8 @@ pub(super) fn run_turn(
     // If a blocked thread has left messages unread, wake all threads of the context: another one has to finish the
     // turn.
     registry.waker().wake_named(member.index, if member.blocked_input().is_some() { u16::MAX } else { doorbells });
-    let slow_wait = SlowWait::begin();
-    slow_wait.poll(|| cell.end_of(turn).is_some());
+    let mut slow_wait = SlowWait::for_turn();
+    slow_wait.poll(None, || cell.end_of(turn).is_some());
     loop {
         // Check the timeout after a quick turn, too. Otherwise two nodes that keep answering each other would never let
         // the step end.
