@@ -7,7 +7,7 @@
 use std::ffi::c_void;
 use std::sync::Arc;
 
-use shoal_rmw::{Event, EventKind, PolicyKind, Publisher, Status, Subscription, Totals};
+use shoal_rmw::{Event, EventKind, IdleNotes, PolicyKind, Publisher, Status, Subscription, Totals};
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::distribution::IS_HUMBLE;
@@ -126,30 +126,57 @@ impl Held {
     }
 }
 
-/// The event of a C struct. Checks that this implementation initialized it and that it was not finalized.
-pub(super) fn event_of(event: &sys::rmw_event_t, name: &str) -> Result<Held, Failure> {
-    // SAFETY: the identifier comes from a struct of the RMW API.
-    unsafe { check_ours(event.implementation_identifier, name) }?;
-    if event.data.is_null() {
-        return Err(Failure::invalid(format!("{name} was finalized; initialize it before using it again")));
-    }
-    if let Some(kind) = of_publisher(event.event_type) {
-        // SAFETY: this implementation initialized the event, so `init_publisher_event` wrote both fields. rcl finalizes
-        // events before their publisher.
-        let data = unsafe { &*event.data.cast_const().cast::<PublisherData>() };
-        return Ok(Held::OfPublisher(data.publisher.get()?, kind));
-    }
-    match of_subscription(event.event_type) {
-        Some(kind) => {
-            // SAFETY: `init_subscription_event` wrote both fields. rcl finalizes events before their subscription.
-            let data = unsafe { &*event.data.cast_const().cast::<SubscriptionData>() };
-            Ok(Held::OfSubscription(data.subscription.get()?, kind))
+/// The handle to which an event belongs, and the kind of the event.
+pub(super) enum Source<'a> {
+    Publisher(&'a PublisherData, EventKind),
+    Subscription(&'a SubscriptionData, EventKind),
+}
+
+impl<'a> Source<'a> {
+    /// Checks that this implementation initialized the event and that it was not finalized.
+    #[inline(always)]
+    pub(super) fn of(event: &'a sys::rmw_event_t, name: &str) -> Result<Self, Failure> {
+        // SAFETY: the identifier comes from a struct of the RMW API.
+        unsafe { check_ours(event.implementation_identifier, name) }?;
+        if event.data.is_null() {
+            return Err(was_finalized(name));
         }
-        None => Err(Failure::invalid(format!(
-            "{name} has the unknown event type {}; initialize it before using it",
-            event.event_type
-        ))),
+        if let Some(kind) = of_publisher(event.event_type) {
+            // SAFETY: this implementation initialized the event, so `init_publisher_event` wrote both fields. rcl
+            // finalizes events before their publisher.
+            return Ok(Source::Publisher(unsafe { &*event.data.cast_const().cast() }, kind));
+        }
+        let kind = of_subscription(event.event_type).ok_or_else(|| has_unknown_type(event, name))?;
+        // SAFETY: `init_subscription_event` wrote both fields. rcl finalizes events before their subscription.
+        Ok(Source::Subscription(unsafe { &*event.data.cast_const().cast() }, kind))
     }
+
+    /// The notes of the event's endpoint, and the kind of the event.
+    #[inline(always)]
+    pub(super) fn notes(&self) -> (&'a IdleNotes, EventKind) {
+        match *self {
+            Source::Publisher(data, kind) => (&data.publisher.notes, kind),
+            Source::Subscription(data, kind) => (&data.subscription.notes, kind),
+        }
+    }
+}
+
+#[cold]
+fn was_finalized(name: &str) -> Failure {
+    Failure::invalid(format!("{name} was finalized; initialize it before using it again"))
+}
+
+#[cold]
+fn has_unknown_type(event: &sys::rmw_event_t, name: &str) -> Failure {
+    Failure::invalid(format!("{name} has the unknown event type {}; initialize it before using it", event.event_type))
+}
+
+/// The event of a C struct, which is checked as by [`Source::of`].
+pub(super) fn event_of(event: &sys::rmw_event_t, name: &str) -> Result<Held, Failure> {
+    Ok(match Source::of(event, name)? {
+        Source::Publisher(data, kind) => Held::OfPublisher(data.publisher.get()?, kind),
+        Source::Subscription(data, kind) => Held::OfSubscription(data.subscription.get()?, kind),
+    })
 }
 
 fn take(event: In<sys::rmw_event_t>, info: InOut<c_void>, taken: InOut<bool>) -> Result<(), Failure> {

@@ -23,6 +23,7 @@ mod subscription;
 mod take;
 mod unsupported;
 mod wait;
+mod wait_arrays;
 
 /// For tests: every exported function.
 #[cfg(feature = "test-hooks")]

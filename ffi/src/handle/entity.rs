@@ -13,7 +13,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use shoal_rmw::{Client, Error, ForkSafe, GuardCondition, Node, Publisher, Result, Service, Stream, Subscription};
+use shoal_rmw::{Client, Error, ForkSafe, GuardCondition, IdleNotes, Node, Publisher, Result, Service, Stream, Subscription};
 
 use super::grace::Grace;
 
@@ -57,7 +57,7 @@ impl Entities {
 
     /// Adds an entity.
     pub fn add<T: Endable>(self: &Arc<Self>, entity: Arc<T>) -> Entity<T> {
-        let added = Entity { entity: Arc::downgrade(&entity), owner: self.clone() };
+        let added = Entity::new(Arc::downgrade(&entity), self);
         self.by_address.lock().insert(added.address(), entity);
         added
     }
@@ -81,9 +81,15 @@ impl Entities {
 pub struct Entity<T: Endable> {
     entity: Weak<T>,
     owner: Arc<Entities>,
+    /// Lets waits skip the entity while it is idle.
+    pub notes: IdleNotes,
 }
 
 impl<T: Endable> Entity<T> {
+    fn new(entity: Weak<T>, owner: &Arc<Entities>) -> Self {
+        Entity { entity, owner: owner.clone(), notes: IdleNotes::default() }
+    }
+
     /// The entity, for the duration of a call.
     ///
     /// # Errors
@@ -116,7 +122,7 @@ impl<T: Endable> Entity<T> {
     /// The error of `made`, unless it is [`Error::ShutDown`].
     pub fn add_new_sibling<U: Endable>(&self, made: Result<Arc<U>>) -> Result<Entity<U>> {
         match made {
-            Err(Error::ShutDown) => Ok(Entity { entity: Weak::new(), owner: self.owner.clone() }),
+            Err(Error::ShutDown) => Ok(Entity::new(Weak::new(), &self.owner)),
             made => Ok(self.add_sibling(made?)),
         }
     }

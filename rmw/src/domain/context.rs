@@ -10,7 +10,8 @@ use parking_lot::{RwLock, RwLockReadGuard};
 use shoal_registry::{ClaimError, JoinOptions, Registration, Registry, SlotId, Unread};
 use shoal_shm::arena::{Arena, Cache};
 use shoal_shm::segment::Space;
-use shoal_shm::sync::{AtomicU32, Mutex, Ordering};
+use shoal_shm::sync::{AtomicBool, AtomicU32, Mutex, Ordering};
+use shoal_shm::wait::Revision;
 
 use crate::domain::adaptive_spin;
 use crate::domain::callbacks::Callbacks;
@@ -63,6 +64,8 @@ pub struct Context {
     pinned: PinnedMemory,
     callbacks: Arc<dyn Callbacks>,
     gate: Arc<Gate>,
+    /// Raised when waits may no longer skip one of the readers.
+    reader_revision: Revision,
     next_endpoint: AtomicU32,
     /// Shows other users which domain this context is in, until the context leaves.
     advertisement: Mutex<Option<Advertisement>>,
@@ -131,6 +134,7 @@ impl Context {
             pinned: PinnedMemory::new(),
             closed: ClosedWriters::new(registry.clone(), arena.clone()),
             arena,
+            reader_revision: Revision::new(registry.context_id()),
             registry,
             joined: join,
             callbacks,
@@ -378,6 +382,23 @@ impl Context {
     #[inline]
     pub(crate) fn gate(&self) -> Option<&Gate> {
         (self.registry.is_in_lock_step() && !self.is_shut_down()).then_some(&*self.gate)
+    }
+
+    /// The revision of the notes by which waits [skip idle items](crate::WaitList). It grows when a reader needs more
+    /// than marks, when the graph changes, and when a context leaves whose memory the readers have to unmap.
+    #[inline]
+    pub(crate) fn note_revision(&self) -> u64 {
+        let of_domain = self.registry.graph_generation().wrapping_add(self.registry.departures());
+        self.reader_revision.get().wrapping_add(of_domain)
+    }
+
+    /// Sets a flag of a reader for which waits have to check the reader without a mark. Returns whether it was clear.
+    pub(crate) fn set_reason_to_poll(&self, flag: &AtomicBool) -> bool {
+        let is_new = !flag.swap(true, Ordering::Relaxed);
+        if is_new {
+            self.reader_revision.raise();
+        }
+        is_new
     }
 
     /// Whether this context is in a lock-step run, and whether the calling thread has the turn.

@@ -155,6 +155,10 @@ impl Service {
         self.data_reader.has_data()
     }
 
+    pub(crate) fn data_reader(&self) -> &DataReader {
+        &self.data_reader
+    }
+
     pub(crate) fn slot(&self) -> SlotId {
         self.data_reader.slot()
     }

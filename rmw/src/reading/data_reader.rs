@@ -181,6 +181,13 @@ impl DataReader {
         !unread::is_idle(own.pending(), own.draining(), [shares_work, must_retry]) && self.has_data_slow()
     }
 
+    /// The index of the reader's slot, if a wait has to check the reader only when that slot has a mark.
+    pub(crate) fn slot_if_marks_suffice(&self) -> Option<u32> {
+        let ReaderSetup { slot, watches_streams, shares_work, must_retry, .. } = &*self.setup;
+        let must_poll = [watches_streams, shares_work, must_retry].iter().any(|flag| flag.load(Ordering::Relaxed));
+        (!must_poll).then_some(slot.index)
+    }
+
     #[inline(never)]
     fn has_data_slow(&self) -> bool {
         let Ok(_using) = self.setup.context.using() else { return false };
@@ -391,7 +398,7 @@ impl DataReader {
             if matches!(state.delivery, Delivery::Filtered(_)) || state.queue.credit.is_some() {
                 return invalid(ONLY_WORK);
             }
-            if !self.setup.shares_work.swap(true, Ordering::Relaxed) {
+            if self.context().set_reason_to_poll(&self.setup.shares_work) {
                 state.delivery = Delivery::Work(Work::default());
                 state.queue.bounds.is_suspended = true;
                 state.set_demand(Some(Demand::Work));
@@ -448,7 +455,7 @@ impl DataReader {
     #[cold]
     #[inline(never)]
     pub(crate) fn watch_streams(&self) {
-        if !self.setup.watches_streams.swap(true, Ordering::Relaxed) {
+        if self.context().set_reason_to_poll(&self.setup.watches_streams) {
             // First ask the data writers to set a mark when their streams end, and then check for streams that have
             // ended. In this order no end is missed.
             self.context().registry().want(self.slot(), Interest::ENDINGS);

@@ -8,4 +8,5 @@ mod notify;
 pub(crate) mod orphaned;
 mod sleeper;
 pub(crate) mod wait;
+pub(crate) mod wait_list;
 pub(crate) mod waitable;

@@ -20,7 +20,7 @@ pub fn is_interrupted() -> bool {
 /// Like [`wait_in`](super::wait::wait_in), for when every context of the caller was finalized. Only guard conditions of
 /// the user can still be set. There is no futex word of a context to sleep on, so this function polls the conditions. A
 /// wait without a timeout ends soon, as every wait does after a shutdown.
-pub fn wait_without_context(
+pub(super) fn wait_without_context(
     mode: InterruptMode,
     items: &[Waitable<'_>],
     ready: &mut [bool],

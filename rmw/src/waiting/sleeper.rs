@@ -10,6 +10,7 @@ use shoal_shm::futex::{wait_any, Deadline};
 use crate::domain::context::Context;
 use crate::domain::marks::SWEEP_PERIOD;
 use crate::waiting::interrupt_mode::InterruptMode;
+use crate::waiting::wait::Items;
 use crate::waiting::waitable::Waitable;
 
 /// How long a wait without a timeout continues after a shutdown, so that a guard condition can report the shutdown.
@@ -19,7 +20,6 @@ pub(super) const LAST_TRIGGER: Duration = Duration::from_secs(1);
 pub(super) struct Sleeper<'a> {
     mode: InterruptMode,
     context: &'a Context,
-    items: &'a [Waitable<'a>],
     /// When the wait times out.
     pub(super) at: Option<Deadline>,
     /// Whether the context was shut down during an endless wait. `at` then says how long to wait for the guard
@@ -40,13 +40,12 @@ impl<'a> Sleeper<'a> {
     pub(super) fn new(
         mode: InterruptMode,
         context: &'a Arc<Context>,
-        items: &'a [Waitable<'a>],
+        items: &[Waitable<'_>],
         at: Option<Deadline>,
     ) -> Self {
         let mut sleeper = Sleeper {
             mode,
             context,
-            items,
             at,
             ends_as_ready: false,
             is_guarded: false,
@@ -106,51 +105,52 @@ impl<'a> Sleeper<'a> {
 
     /// Whether an item is ready, or the wait has to react to a shutdown or an interruption.
     #[inline]
-    fn must_stay_awake(&self) -> bool {
+    fn must_stay_awake<'i>(&self, items: &impl Items<'i>) -> bool {
         self.was_cut_short()
             || self.has_unseen_shutdown()
             || self.mode.would_interrupt()
-            || self.items.iter().any(|item| item.is_ready(self.mode))
+            || items.active().iter().any(|item| item.is_ready(self.mode))
+            || items.is_skipped_item_due()
     }
 
     /// Parks until a doorbell rings, unless something is ready by then. The caller checks again, whatever ended the
     /// sleep.
     #[inline]
-    pub(super) fn sleep(&self) {
+    pub(super) fn sleep<'i>(&self, items: &impl Items<'i>) {
         let own = self.context.registry().park();
         if self.others.is_empty() {
-            if self.may_sleep() {
-                own.sleep(self.wake_up_time());
+            if self.may_sleep(items) {
+                own.sleep(self.wake_up_time(items.active()));
             }
         } else {
-            self.sleep_in_several_contexts(own);
+            self.sleep_in_several_contexts(own, items);
         }
     }
 
     #[cold]
-    fn sleep_in_several_contexts(&self, own: Parked<'_>) {
+    fn sleep_in_several_contexts<'i>(&self, own: Parked<'_>, items: &impl Items<'i>) {
         let mut parked = vec![own];
         parked.extend(self.others.iter().map(|registry| registry.park()));
-        if self.may_sleep() {
+        if self.may_sleep(items) {
             let words: Vec<_> = parked.iter().map(Parked::word).collect();
-            wait_any(&words, self.wake_up_time());
+            wait_any(&words, self.wake_up_time(items.active()));
         }
     }
 
     /// The last check, after the thread has parked. Anything that arrives later wakes the thread.
     #[inline]
-    fn may_sleep(&self) -> bool {
-        self.context.registry().is_whole() && self.context.gate().is_none() && !self.must_stay_awake()
+    fn may_sleep<'i>(&self, items: &impl Items<'i>) -> bool {
+        self.context.registry().is_whole() && self.context.gate().is_none() && !self.must_stay_awake(items)
     }
 
     /// The earliest of the end of the wait, the next sweep for killed processes, and the times at which items may
     /// become ready by themselves. Call this after [`may_sleep`](Self::may_sleep), which updates the items' times.
     #[inline(always)]
-    fn wake_up_time(&self) -> Option<Deadline> {
+    fn wake_up_time(&self, items: &[Waitable<'_>]) -> Option<Deadline> {
         let mut earliest = self.at;
         let mut include = |time: Deadline| earliest = Some(earliest.map_or(time, |earliest| earliest.min(time)));
         let mut needs_sweeps = false;
-        for item in self.items {
+        for item in items {
             needs_sweeps |= item.needs_sweeps();
             if let Some(moment) = item.next_moment() {
                 include(Deadline::at(moment));

@@ -55,24 +55,69 @@ pub fn wait_in(
     ready: &mut [bool],
     timeout: Option<Duration>,
 ) -> Result<Outcome> {
-    context.check_not_forked()?;
     if ready.len() < items.len() {
         return Err(too_few_results(items.len(), ready.len()));
     }
+    wait_for(mode, context, &mut AllActive { items, ready }, timeout)
+}
+
+/// The items of a wait. A wait checks the *active* items. It skips the others until they are *due*.
+pub(super) trait Items<'a> {
+    fn active(&self) -> &[Waitable<'a>];
+    /// The active items, and room for whether each is ready.
+    fn with_results(&mut self) -> (&[Waitable<'a>], &mut [bool]);
+    fn is_skipped_item_due(&self) -> bool;
+    /// After the first call, this activates only items of the waiting context that need no preparation for a sleep.
+    fn activate_due_items(&mut self);
+    fn activate_all(&mut self);
+}
+
+struct AllActive<'a> {
+    items: &'a [Waitable<'a>],
+    ready: &'a mut [bool],
+}
+
+impl<'a> Items<'a> for AllActive<'a> {
+    fn active(&self) -> &[Waitable<'a>] {
+        self.items
+    }
+
+    fn with_results(&mut self) -> (&[Waitable<'a>], &mut [bool]) {
+        (self.items, self.ready)
+    }
+
+    fn is_skipped_item_due(&self) -> bool {
+        false
+    }
+
+    fn activate_due_items(&mut self) {}
+
+    fn activate_all(&mut self) {}
+}
+
+#[inline]
+pub(super) fn wait_for<'a>(
+    mode: InterruptMode,
+    context: &Arc<Context>,
+    items: &mut impl Items<'a>,
+    timeout: Option<Duration>,
+) -> Result<Outcome> {
+    context.check_not_forked()?;
     let start = timeout.filter(|timeout| !timeout.is_zero()).map(|_| Deadline::now());
     let limit = timeout.map(|timeout| (timeout, start.map_or(Deadline::at(0), |start| start.plus(timeout))));
     if mode == InterruptMode::UntilResumed {
         // A caller that asks why a wait ended wants to know of streams that end.
-        for item in items {
+        for item in items.active() {
             item.watch_streams();
         }
     }
-    let mut wait = Wait { mode, context, items, ready, limit };
+    let mut wait = Wait { mode, context, items, limit };
     // A busy executor finds work at once, and need not prepare to sleep.
     if let Some(outcome) = wait.check() {
+        let (items, ready) = items.with_results();
         lock_step::announce(items);
         adaptive_spin::end_wait(None, true);
-        if busy_loop::is_stuck(items, wait.ready) {
+        if busy_loop::is_stuck(items, ready) {
             give_way();
         }
         return Ok(outcome);
@@ -86,19 +131,18 @@ fn too_few_results(items: usize, room: usize) -> Error {
 }
 
 /// A wait in progress.
-struct Wait<'a> {
+struct Wait<'w, I> {
     mode: InterruptMode,
-    context: &'a Arc<Context>,
-    items: &'a [Waitable<'a>],
-    ready: &'a mut [bool],
+    context: &'w Arc<Context>,
+    items: &'w mut I,
     /// The caller's timeout, and when it ends.
     limit: Option<(Duration, Deadline)>,
 }
 
-impl Wait<'_> {
+impl<'a, I: Items<'a>> Wait<'_, I> {
     /// The rest of a wait whose first check has found nothing ready.
     fn poll_and_sleep(&mut self, mut now: Deadline) -> Result<Outcome> {
-        let mut sleeper = Sleeper::new(self.mode, self.context, self.items, self.limit.map(|(_, end)| end));
+        let mut sleeper = Sleeper::new(self.mode, self.context, self.items.active(), self.limit.map(|(_, end)| end));
         let mut pause: Option<SlowWait> = None;
         loop {
             if !sleeper.was_cut_short() {
@@ -117,7 +161,7 @@ impl Wait<'_> {
             };
             let has_ended = pause.is_none() && pause.insert(SlowWait::begin_at(now)).poll(sleeper.at, is_over);
             if !has_ended {
-                sleeper.sleep();
+                sleeper.sleep(self.items);
             }
             if let Some(outcome) = outcome.or_else(|| self.check()) {
                 adaptive_spin::end_wait(pause, outcome != Outcome::Interrupted);
@@ -131,21 +175,28 @@ impl Wait<'_> {
     /// works at a time), this first waits for the thread's turn.
     #[inline(never)]
     fn check(&mut self) -> Option<Outcome> {
-        let Wait { mode, context, items, .. } = *self;
+        let Wait { mode, context, limit, .. } = *self;
         context.registry().heed_alert();
-        if let Some(gate) = context.gate() {
-            if let Some(outcome) = lock_step::wait(gate, mode, context, items, self.ready, self.limit) {
+        let gate = context.gate();
+        if gate.is_some() {
+            self.items.activate_all();
+        } else {
+            self.items.activate_due_items();
+        }
+        let (items, ready) = self.items.with_results();
+        if let Some(gate) = gate {
+            if let Some(outcome) = lock_step::wait(gate, mode, context, items, ready, limit) {
                 return Some(outcome);
             }
         }
         if mode.is_interrupted() {
-            self.ready.fill(false);
+            ready.fill(false);
             return Some(Outcome::Interrupted);
         }
         if items.iter().any(Waitable::needs_sweeps) {
             sweep(items);
         }
-        collect_ready(mode, items, self.ready)
+        collect_ready(mode, items, ready)
     }
 }
 

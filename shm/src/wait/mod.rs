@@ -5,10 +5,11 @@
 //!
 //! Files, in order of dependency: `outcome`, `doorbells` (the interrupt flag, and the table of futex words on which an
 //! interruption wakes threads), `signals` (the handlers that the process installs), `guard` ([`Interrupt`]), `trigger`,
-//! `polling` (which threads may poll or yield).
+//! `polling` (which threads may poll or yield), `idle` (notes by which a wait skips idle items).
 
 mod doorbells;
 mod guard;
+mod idle;
 #[cfg(test)]
 mod models;
 mod outcome;
@@ -20,6 +21,7 @@ mod trigger;
 
 pub use doorbells::{enlist, interruption, wake, DoorbellTable, Enlisted, Interruption};
 pub use guard::{ArmError, Interrupt};
+pub use idle::{IdleNote, Revision};
 pub use outcome::Outcome;
 pub use polling::{give_way, is_real_time, poll_until, Scheduling};
 pub use trigger::Trigger;

@@ -4,7 +4,8 @@ use shoal_rmw::InterruptMode;
 
 use super::code;
 use crate::boundary::{exports, Failure, In, InOut};
-use crate::entry::wait::{wait_in, Arrays};
+use crate::entry::wait::wait_in;
+use crate::entry::wait_arrays::Arrays;
 use crate::sys;
 
 exports! {

@@ -95,6 +95,14 @@ impl ReaderSetup {
         self.watches_streams.load(Ordering::Relaxed)
     }
 
+    pub(super) fn set_must_retry(&self, must_retry: bool) {
+        if must_retry {
+            self.context.set_reason_to_poll(&self.must_retry);
+        } else {
+            self.must_retry.store(false, Ordering::Relaxed);
+        }
+    }
+
     /// A counter that moves whenever a data writer of the topic appears, changes or leaves.
     pub(super) fn writers_generation(&self) -> u64 {
         self.context.registry().writers_generation(self.channel.topic)

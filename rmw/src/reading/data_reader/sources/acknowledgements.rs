@@ -3,7 +3,6 @@
 use shoal_registry::{Registry, SlotId};
 use shoal_shm::arena::Cache;
 use shoal_shm::credit::{self, AckTable};
-use shoal_shm::sync::Ordering;
 
 use super::source::{JournalLink, Source};
 use crate::domain::marks::arrived_key;
@@ -103,7 +102,7 @@ impl Acknowledgements {
     ) -> Result<(), NoMemory> {
         let is_postponed = sources.iter().any(|source| matches!(source.journal, JournalLink::Postponed(_)));
         let (Some(table), Some(own)) = (&mut self.table, registry.hot(setup.slot.index)) else {
-            setup.must_retry.store(is_postponed, Ordering::Relaxed);
+            setup.set_must_retry(is_postponed);
             return Ok(());
         };
         let mut entries = Vec::with_capacity(sources.len());
@@ -113,7 +112,7 @@ impl Acknowledgements {
         }
         let is_built = table.rebuild(&mut self.cache, own.ack_table(), &entries).is_ok();
         self.is_current = is_built && !is_postponed;
-        setup.must_retry.store(!self.is_current, Ordering::Relaxed);
+        setup.set_must_retry(!self.is_current);
         if !is_built {
             return Err(NoMemory);
         }

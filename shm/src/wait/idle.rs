@@ -1,0 +1,115 @@
+//! Notes that let a wait skip an idle item without touching it.
+//!
+//! # Rules
+//! 1. A thread that changes what a wait has to know about an item then [raises](Revision::raise) the revision.
+//! 2. A waiting thread reads the revision, examines an item, and [writes](IdleNote::write) the result with that
+//!    revision into the item's note.
+//! 3. A note holds only while the revision is unchanged. A waiting thread compares the revision in each of its checks.
+//!
+//! So a note with the newest revision was written by a thread that has seen every change. The caller may add other
+//! counters that only grow to the revision. Notes and revisions are not in shared memory.
+
+use crate::sync::{AtomicU32, AtomicU64, Ordering};
+
+/// Counts the changes that outdate notes.
+#[derive(Debug)]
+pub struct Revision(AtomicU64);
+
+impl Revision {
+    /// Starts at a random `first` value, so that no note of another revision counter holds, and no empty note.
+    pub fn new(first: u64) -> Revision {
+        Revision(AtomicU64::new(first))
+    }
+
+    /// Outdates all notes. The caller has stored its change.
+    pub fn raise(&self) {
+        // ORDERING(wait.note): Release: the change comes before the new revision. Pairs with `get`.
+        self.raise_with(Ordering::Release);
+    }
+
+    fn raise_with(&self, order: Ordering) {
+        self.0.fetch_add(1, order);
+    }
+
+    /// The current revision.
+    #[inline]
+    pub fn get(&self) -> u64 {
+        // ORDERING(wait.note): Acquire: a thread that reads a revision sees its changes. Pairs with `raise`.
+        self.0.load(Ordering::Acquire)
+    }
+}
+
+/// What a wait has found out about one item, and at which revision.
+#[derive(Debug, Default)]
+pub struct IdleNote {
+    revision: AtomicU64,
+    value: AtomicU32,
+}
+
+impl IdleNote {
+    /// Writes the note. `value` must be the same in each call.
+    pub fn write(&self, revision: u64, value: u32) {
+        // ORDERING(wait.note): Release: the value, and the counters that this thread has read, come before the note's
+        // revision. Pairs with `read`.
+        self.write_with(revision, value, Ordering::Release);
+    }
+
+    fn write_with(&self, revision: u64, value: u32, order: Ordering) {
+        self.value.store(value, Ordering::Relaxed);
+        self.revision.store(revision, order);
+    }
+
+    /// The value, if the note was written at this revision.
+    #[inline]
+    pub fn read(&self, revision: u64) -> Option<u32> {
+        // ORDERING(wait.note): Acquire; pairs with `write`.
+        (self.revision.load(Ordering::Acquire) == revision).then(|| self.value.load(Ordering::Relaxed))
+    }
+}
+
+#[cfg(test)]
+mod models {
+    use super::*;
+    use crate::model;
+    use crate::sync::{thread, Arc, AtomicBool};
+
+    const OUTDATED: &str = "a note holds although its item has changed";
+    const EMPTY: &str = "a note holds, but has no value";
+
+    /// One thread changes an item while another thread examines it.
+    fn change_while_examined(raised: Ordering) {
+        let scene = Arc::new((Revision::new(1), AtomicBool::new(false)));
+        let theirs = scene.clone();
+        let changer = thread::spawn(move || {
+            theirs.1.store(true, Ordering::Relaxed);
+            theirs.0.raise_with(raised);
+        });
+        let note = IdleNote::default();
+        let revision = scene.0.get();
+        if !scene.1.load(Ordering::Relaxed) {
+            note.write(revision, 7);
+        }
+        changer.join().expect("the changer");
+        assert!(note.read(scene.0.get()).is_none(), "{OUTDATED}");
+    }
+
+    fn read_while_written(written: Ordering) {
+        let note = Arc::new(IdleNote::default());
+        let theirs = note.clone();
+        let writer = thread::spawn(move || theirs.write_with(1, 7, written));
+        assert!(note.read(1).is_none_or(|value| value == 7), "{EMPTY}");
+        writer.join().expect("the writer");
+    }
+
+    model! {
+        a_note_holds_only_until_its_item_changes {
+            edges: ["wait.note"],
+            claim: "a note with the newest revision has its value, and knows every change of its item",
+            scenes: [|| change_while_examined(Ordering::Release), || read_while_written(Ordering::Release)],
+            twins: [
+                "the Release of the revision": || change_while_examined(Ordering::Relaxed) => OUTDATED,
+                "the Release of the note": || read_while_written(Ordering::Relaxed) => EMPTY,
+            ],
+        }
+    }
+}
