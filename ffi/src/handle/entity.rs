@@ -13,7 +13,9 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use shoal_rmw::{Client, Error, ForkSafe, GuardCondition, IdleNotes, Node, Publisher, Result, Service, Stream, Subscription};
+use shoal_rmw::{
+    Client, Error, ForkSafe, GuardCondition, IdleNotes, Node, Publisher, Result, Service, Stream, Subscription,
+};
 
 use super::grace::Grace;
 

@@ -132,7 +132,10 @@ mod tests {
             for burst in [1, 2, 5, 20, 100, 5_000] {
                 let thread = after_gaps(|wait| if wait % burst == 0 { gap } else { 1 });
                 let cost = thread.polled + SLEEP_COST * thread.sleeps;
-                assert!(cost <= SLEEP_COST * WAITS * 9 / 8 + LONG_TRIAL, "{cost:?} for bursts of {burst}, {gap} µs apart");
+                assert!(
+                    cost <= SLEEP_COST * WAITS * 9 / 8 + LONG_TRIAL,
+                    "{cost:?} for bursts of {burst}, {gap} µs apart"
+                );
             }
         }
     }

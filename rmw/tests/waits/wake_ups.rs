@@ -126,7 +126,7 @@ fn graph_changes_end_a_wait_on_the_graph() {
 
 /// A sender and a waiting thread take turns, so that each sample arrives while the thread falls asleep. A lost wake-up
 /// shows as a time-out.
-fn race(rounds: u32, send: impl Fn() + Sync, mut receive: impl FnMut()) {
+pub(super) fn race(rounds: u32, send: impl Fn() + Sync, mut receive: impl FnMut()) {
     let (turn, failed) = (AtomicU32::new(0), AtomicBool::new(false));
     std::thread::scope(|scope| {
         scope.spawn(|| {

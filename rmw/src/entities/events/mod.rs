@@ -193,7 +193,8 @@ impl Event<'_> {
         }
     }
 
-    pub(crate) fn kind(&self) -> EventKind {
+    /// The kind of the event.
+    pub fn kind(&self) -> EventKind {
         self.kind
     }
 
