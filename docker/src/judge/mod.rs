@@ -8,7 +8,8 @@
 //!
 //! Only a sample that was sent while the test made memory short may be missing. Each reader has to count exactly the
 //! samples that it has missed. The exception is a container that was paused while more processes ended than their budget
-//! allows, and has logged that. Its readers may miss samples of ended processes, and have to count at least those.
+//! allows, and has logged that. Its readers may miss samples of ended processes. They still count exactly, unless they
+//! have more ended writers than [`NOTICES`].
 
 pub mod crossing;
 pub mod droppable;
@@ -104,6 +105,9 @@ const WARNINGS: [&str; 4] =
 /// What a subscription logs when ended publishers were dropped before it had read them.
 const BEYOND_BUDGET: &str = "has lost messages of publishers that have ended";
 
+/// Of how many dropped writers a reader can subtract what it has taken. Of further ones it counts all samples as lost.
+const NOTICES: usize = 27;
+
 impl Verdict {
     pub fn fault(&mut self, what: String) {
         self.faults.push(what);
@@ -198,6 +202,10 @@ impl Verdict {
         let got = life.got.get(topic).unwrap_or(&nothing);
         let is_beyond_budget = self.beyond_budget.contains(life.container);
         let mut dropped = 0;
+        // Of the writers that may have been dropped: how many samples the reader has taken of each, and how many
+        // samples the records neither require nor rule out.
+        let mut taken = Vec::new();
+        let mut undecided = 0;
         for id in writers.iter().chain(got.keys()).collect::<BTreeSet<_>>() {
             let arrivals = got.get(id).map_or(&[][..], Vec::as_slice);
             let writer = lives.get(id).filter(|writer| writer.domain == life.domain);
@@ -207,7 +215,12 @@ impl Verdict {
                     let sender = writer.on(topic);
                     let has_ended_first = sender.ended.is_some_and(|ended| leaving.is_none_or(|last| ended < last));
                     let may_drop = |number| droppable.has(&flow, number) || (is_beyond_budget && has_ended_first);
-                    reader.judge(&sender, arrivals, may_drop)
+                    let outcome = reader.judge(&sender, arrivals, may_drop);
+                    if let (Ok(missed), true) = (&outcome, is_beyond_budget && has_ended_first) {
+                        taken.push(arrivals.len() as u64);
+                        undecided += sender.perhaps_before(u64::MAX) - arrivals.len() as u64 - missed;
+                    }
+                    outcome
                 }
                 None => Err(format!("{arrivals:?} arrived from a process that is not in the domain")),
             };
@@ -223,7 +236,9 @@ impl Verdict {
             }
         }
         let lost = life.lost.get(topic).copied().unwrap_or(0);
-        if lost < dropped || (lost > dropped && !is_beyond_budget) {
+        taken.sort_unstable();
+        let max_surplus = undecided + taken.iter().skip(NOTICES).sum::<u64>();
+        if !(dropped..=dropped + max_surplus).contains(&lost) {
             self.fault(format!("{} on {topic} has missed {dropped}, but counted {lost} as lost", life.name()));
         }
         self.dropped += dropped;

@@ -47,7 +47,7 @@ impl SenderLog {
     }
 
     /// How many samples may have been sent before a moment.
-    fn perhaps_before(&self, moment: u64) -> u64 {
+    pub fn perhaps_before(&self, moment: u64) -> u64 {
         let written = self.sent.partition_point(|call| call.begin < moment);
         (written + usize::from(self.killed && written == self.sent.len())) as u64
     }

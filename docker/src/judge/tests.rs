@@ -127,7 +127,7 @@ fn only_what_was_sent_in_the_shortage_may_be_missing_and_the_count_is_exact() {
 }
 
 #[test]
-fn the_budget_of_ended_processes_excuses_a_high_count_but_no_message_of_a_live_publisher() {
+fn the_budget_of_ended_processes_excuses_no_wrong_count_and_no_message_of_a_live_publisher() {
     let is_right = |numbers: &[u64], lost| {
         let born = Record { life: 7, what: Event::Born { domain: 0, node: 0, at: 0 } };
         let mut records = records("/flow", numbers, lost) + &serde_json::to_string(&born).expect("plain data");
@@ -136,6 +136,7 @@ fn the_budget_of_ended_processes_excuses_a_high_count_but_no_message_of_a_live_p
         let faults = super::judge(&[(&CONTAINERS[0], records)], &[], never, &Droppable::default()).faults;
         !faults.iter().any(|fault| fault.contains("/flow"))
     };
-    assert!(is_right(&[1, 2, 3, 4, 5, 6], 1));
+    assert!(is_right(&[1, 2, 3, 4, 5, 6], 0));
+    assert!(!is_right(&[1, 2, 3, 4, 5, 6], 1));
     assert!(!is_right(&[1, 2, 3, 4, 6], 1));
 }
