@@ -1,9 +1,10 @@
 // Sends 64 B to a subscriber in another process, which sleeps in rmw_wait before each message, as at a robot's rates.
 // `cargo xtask test instructions` runs this program under callgrind, which counts the calls' instructions.
 //
-// Usage: instructions ROUNDS
+// Usage: instructions ROUNDS alone|idle-items
 #include <rosidl_runtime_c/primitives_sequence_functions.h>
 #include <std_msgs/msg/u_int8_multi_array.h>
+#include <std_srvs/srv/empty.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -15,6 +16,11 @@
 #define WARM_UP 20
 #define SIZE 64
 
+// With its two events each of these makes three idle items. Services make the rest.
+#define IDLE_SUBSCRIPTIONS 30
+#define IDLE_EVENTS (2 * IDLE_SUBSCRIPTIONS)
+#define IDLE_SERVICES 10
+
 typedef std_msgs__msg__UInt8MultiArray message_t;
 
 static const rosidl_message_type_support_t * type(void)
@@ -22,32 +28,73 @@ static const rosidl_message_type_support_t * type(void)
   return ROSIDL_GET_MSG_TYPE_SUPPORT(std_msgs, msg, UInt8MultiArray);
 }
 
+static rmw_subscription_t * create_subscription(world_t * world, const char * topic)
+{
+  rmw_subscription_options_t options = rmw_get_default_subscription_options();
+  rmw_subscription_t * subscription =
+    rmw_create_subscription(world->node, type(), topic, &rmw_qos_profile_default, &options);
+  CHECK(subscription != NULL);
+  return subscription;
+}
+
+// The arrays of a wait. The first subscription gets the messages.
+typedef struct
+{
+  void * subscriptions[1 + IDLE_SUBSCRIPTIONS];
+  void * services[IDLE_SERVICES];
+  void * events[IDLE_EVENTS];
+} entries_t;
+
+static void add_idle_items(world_t * world, entries_t * entries)
+{
+  static rmw_event_t events[IDLE_EVENTS];
+  const rmw_event_type_t kinds[] = {RMW_EVENT_REQUESTED_QOS_INCOMPATIBLE, RMW_EVENT_SUBSCRIPTION_INCOMPATIBLE_TYPE};
+  for (int i = 0; i < IDLE_SUBSCRIPTIONS; i++) {
+    rmw_subscription_t * subscription = create_subscription(world, "/idle");
+    entries->subscriptions[1 + i] = subscription->data;
+    for (int event = 2 * i; event < 2 * i + 2; event++) {
+      CHECK(rmw_subscription_event_init(&events[event], subscription, kinds[event % 2]) == RMW_RET_OK);
+      entries->events[event] = &events[event];
+    }
+  }
+  for (int i = 0; i < IDLE_SERVICES; i++) {
+    rmw_service_t * service = rmw_create_service(
+      world->node, ROSIDL_GET_SRV_TYPE_SUPPORT(std_srvs, srv, Empty), "/idle", &rmw_qos_profile_services_default);
+    CHECK(service != NULL);
+    entries->services[i] = service->data;
+  }
+}
+
 // Writes a byte to `ready` before each wait.
-static void subscribe(int rounds, int ready)
+static void subscribe(int rounds, int ready, bool has_idle_items)
 {
   world_t world;
   world_open(&world, "subscriber");
-  rmw_subscription_options_t options = rmw_get_default_subscription_options();
-  rmw_subscription_t * subscription =
-    rmw_create_subscription(world.node, type(), "/a", &rmw_qos_profile_default, &options);
-  rmw_wait_set_t * wait_set = rmw_create_wait_set(&world.context, 1);
+  rmw_subscription_t * subscription = create_subscription(&world, "/a");
+  entries_t all = {.subscriptions = {subscription->data}};
+  if (has_idle_items) {
+    add_idle_items(&world, &all);
+  }
+  rmw_wait_set_t * wait_set = rmw_create_wait_set(&world.context, 0);
   message_t message;
-  CHECK(subscription != NULL && wait_set != NULL && std_msgs__msg__UInt8MultiArray__init(&message));
+  CHECK(wait_set != NULL && std_msgs__msg__UInt8MultiArray__init(&message));
   for (int round = -WARM_UP; round < rounds; round++) {
     if (round == 0) {
       CALLGRIND_ZERO_STATS;
     }
-    void * entry = subscription->data;
-    rmw_subscriptions_t subscriptions = {1, &entry};
+    entries_t entries = all;
+    rmw_subscriptions_t subscriptions = {has_idle_items ? 1 + IDLE_SUBSCRIPTIONS : 1, entries.subscriptions};
+    rmw_services_t services = {has_idle_items ? IDLE_SERVICES : 0, entries.services};
+    rmw_events_t events = {has_idle_items ? IDLE_EVENTS : 0, entries.events};
     rmw_time_t timeout = {60, 0};
     CHECK(write(ready, "", 1) == 1);
-    CHECK(rmw_wait(&subscriptions, NULL, NULL, NULL, NULL, wait_set, &timeout) == RMW_RET_OK);
+    CHECK(rmw_wait(&subscriptions, NULL, &services, NULL, &events, wait_set, &timeout) == RMW_RET_OK);
     bool taken = false;
     rmw_message_info_t info;
     CHECK(rmw_take_with_info(subscription, &message, &taken, &info, NULL) == RMW_RET_OK);
     CHECK(taken && message.data.size == SIZE && message.data.data[0] == (uint8_t)round);
   }
-  CALLGRIND_DUMP_STATS_AT("a wait and a take");
+  CALLGRIND_DUMP_STATS_AT(has_idle_items ? "a wait with 100 idle items, and a take" : "a wait and a take");
 }
 
 static bool sleeps_on_a_futex(pid_t process)
@@ -90,12 +137,12 @@ static void publish(int rounds, int ready, pid_t subscriber)
 int main(int count, char ** arguments)
 {
   int ready[2];
-  CHECK(count == 2 && pipe(ready) == 0);
+  CHECK(count == 3 && pipe(ready) == 0);
   int rounds = atoi(arguments[1]);
   pid_t subscriber = fork();
   CHECK(subscriber >= 0);
   if (subscriber == 0) {
-    subscribe(rounds, ready[1]);
+    subscribe(rounds, ready[1], strcmp(arguments[2], "idle-items") == 0);
     return 0;
   }
   close(ready[1]);

@@ -15,7 +15,8 @@ use std::time::Duration;
 
 /// What the program counts, and the most instructions that it may take on x86-64. Each limit is a tenth above the count
 /// in docs/internals/performance.md, which leaves room for other compilers and C libraries.
-const LIMITS: [(&str, u64); 2] = [("a publish", 2_150), ("a wait and a take", 3_750)];
+const LIMITS: [(&str, u64); 3] =
+    [("a publish", 2_150), ("a wait and a take", 3_750), ("a wait with 100 idle items, and a take", 9_000)];
 
 const COUNTED_FUNCTIONS: [&str; 3] = ["rmw_publish", "rmw_wait", "rmw_take_with_info"];
 const ROUNDS: u64 = 100;
@@ -35,20 +36,23 @@ fn run(prefix: &Prefix, program: &Path) -> Result<Counts, Failure> {
     let folder = paths::target().join("instructions");
     let _ = std::fs::remove_dir_all(&folder);
     at(&folder, std::fs::create_dir_all(&folder))?;
-    let domain = Domain::new();
-    let mut callgrind = Command::new("valgrind");
-    callgrind.args(["--quiet", "--tool=callgrind", "--collect-atstart=no"]);
-    callgrind.args(COUNTED_FUNCTIONS.map(|name| format!("--toggle-collect={name}")));
-    callgrind.arg(format!("--callgrind-out-file={}/callgrind.%p", folder.display()));
-    callgrind.arg(program).arg(ROUNDS.to_string());
-    callgrind.envs(env::variables(prefix, None)).env_remove("LD_PRELOAD").env("SHOAL_DIR", domain.path());
-    let mut counts = run_one("instructions", callgrind, TIME_LIMIT, &folder.join("log"))?;
+    let mut counts = Counts::default();
+    for scene in ["alone", "idle-items"] {
+        let domain = Domain::new();
+        let mut callgrind = Command::new("valgrind");
+        callgrind.args(["--quiet", "--tool=callgrind", "--collect-atstart=no"]);
+        callgrind.args(COUNTED_FUNCTIONS.map(|name| format!("--toggle-collect={name}")));
+        callgrind.arg(format!("--callgrind-out-file={}/callgrind.%p", folder.display()));
+        callgrind.arg(program).arg(ROUNDS.to_string()).arg(scene);
+        callgrind.envs(env::variables(prefix, None)).env_remove("LD_PRELOAD").env("SHOAL_DIR", domain.path());
+        counts += run_one("instructions", callgrind, TIME_LIMIT, &folder.join(format!("{scene}.log")))?;
+    }
     let mut profiles = Vec::new();
     for entry in at(&folder, std::fs::read_dir(&folder))?.flatten() {
         profiles.push(at(entry.path(), std::fs::read_to_string(entry.path()))?);
     }
     for (what, limit) in LIMITS {
-        counts += match profiles.iter().find_map(|profile| count_in(profile, what)) {
+        counts += match profiles.iter().filter_map(|profile| count_in(profile, what)).max() {
             None => Counts::failure(format!("callgrind has not counted {what} (profiles: {})", folder.display())),
             Some(count) if count <= limit => Counts::pass(&format!("{what}: {count} instructions, at most {limit}")),
             Some(count) => Counts::failure(format!(
