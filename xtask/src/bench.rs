@@ -16,9 +16,13 @@ pub struct Choice {
     /// RMW libraries to compare the plugin with (default: Fast DDS, Cyclone DDS and Zenoh, if the prefix has them)
     #[arg(long)]
     rmw: Vec<PathBuf>,
-    /// Measure only rows whose name contains one of these words, separated by commas (default: all)
+    /// Measure only rows whose name contains one of these words, separated by commas (default: a whole robot, a
+    /// node that forwards at each rate, and waits for idle items)
     #[arg(long, default_value = "")]
     only: String,
+    /// Measure all rows
+    #[arg(long, conflicts_with = "only")]
+    all: bool,
     /// The number of rounds. In each round, every RMW does every row in turn
     #[arg(long, default_value_t = 5)]
     rounds: usize,
@@ -51,7 +55,11 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     if choice.quick {
         c.arg("--quick");
     }
-    if !choice.no_iceoryx2 {
+    if choice.all {
+        c.arg("--all");
+    }
+    let is_default_run = !choice.all && choice.only.is_empty() && choice.options.is_empty();
+    if !choice.no_iceoryx2 && !is_default_run {
         match build_iceoryx2() {
             Ok(program) => {
                 c.arg("--iceoryx2").arg(program);

@@ -149,6 +149,13 @@ impl Setup {
         self.evidence.is_some()
     }
 
+    /// The same setup, in which the threads of rmw_shoal always sleep at once.
+    #[must_use]
+    pub fn without_polling(mut self) -> Setup {
+        self.variables.push(("SHOAL_POLLING", "OFF".into()));
+        self
+    }
+
     /// Gives the configuration to a process.
     pub fn configure(&self, command: &mut Command) {
         command.envs(self.variables.iter().cloned());

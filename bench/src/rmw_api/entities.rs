@@ -57,7 +57,7 @@ fn c_name(name: &str) -> Result<CString> {
 pub struct Publisher<'s> {
     session: &'s Session,
     ty: MessageType,
-    handle: *mut sys::rmw_publisher_t,
+    pub(super) handle: *mut sys::rmw_publisher_t,
 }
 
 impl<'s> Publisher<'s> {

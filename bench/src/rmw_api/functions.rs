@@ -48,6 +48,7 @@ functions! {
     rmw_destroy_subscription(*mut rmw_node_t, *mut rmw_subscription_t) -> rmw_ret_t;
     rmw_subscription_count_matched_publishers(*const rmw_subscription_t, *mut usize) -> rmw_ret_t;
     rmw_take(*const rmw_subscription_t, *mut c_void, *mut bool, *mut rmw_subscription_allocation_t) -> rmw_ret_t;
+    rmw_publisher_event_init(*mut rmw_event_t, *const rmw_publisher_t, rmw_event_type_t) -> rmw_ret_t;
     rmw_subscription_event_init(*mut rmw_event_t, *const rmw_subscription_t, rmw_event_type_t) -> rmw_ret_t;
     rmw_take_event(*const rmw_event_t, *mut c_void, *mut bool) -> rmw_ret_t;
     rmw_take_loaned_message(*const rmw_subscription_t, *mut *mut c_void, *mut bool, *mut rmw_subscription_allocation_t) -> rmw_ret_t;

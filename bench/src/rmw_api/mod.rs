@@ -11,6 +11,7 @@ mod message;
 mod plain;
 mod session;
 mod types;
+mod wait_set;
 mod waiting;
 
 pub use byte_array::ByteArray;
@@ -20,4 +21,5 @@ pub use library::Rmw;
 pub use message::Message;
 pub use session::{Context, Guard, Session};
 pub use types::{load_all, MessageType, ServiceType};
+pub use wait_set::WaitSet;
 pub use waiting::Ready;

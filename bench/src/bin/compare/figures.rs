@@ -40,6 +40,11 @@ impl Figures {
         self.values.keys().any(|key| key.0 == row && key.1 == who)
     }
 
+    /// The contenders that have figures in a row.
+    pub fn contenders(&self, row: &str) -> BTreeSet<&str> {
+        self.values.keys().filter(|(of, ..)| of == row).map(|(_, who, _)| who.as_str()).collect()
+    }
+
     /// The names of the figures of a row.
     pub fn names(&self, row: &str) -> BTreeSet<String> {
         self.values.keys().filter(|(of, who, _)| of == row && who != BASELINE).map(|key| key.2.clone()).collect()

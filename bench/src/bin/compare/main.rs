@@ -16,6 +16,7 @@ mod report;
 mod role;
 mod system;
 mod targets;
+mod topology;
 mod work;
 
 use std::path::PathBuf;
@@ -55,9 +56,12 @@ struct Choice {
     /// The library of an RMW; repeat the option for each RMW, and begin with the one to test
     #[arg(long = "rmw", required = true)]
     rmws: Vec<PathBuf>,
-    /// Measure only rows whose name contains one of these words, separated by commas
+    /// Measure only rows whose name contains one of these words, separated by commas (default: the rows with executors)
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
+    /// Measure all rows
+    #[arg(long, conflicts_with = "only")]
+    all: bool,
     /// The number of rounds. In each round, every RMW does every row in turn
     #[arg(long, default_value_t = 5)]
     rounds: usize,
@@ -118,7 +122,7 @@ fn contenders(choice: &Choice) -> Vec<Contender> {
 }
 
 fn run(choice: &Choice) -> Result<()> {
-    let rows = work::chosen(&choice.only)?;
+    let rows = if choice.all { work::rows() } else { work::chosen(&choice.only)? };
     let contenders = contenders(choice);
     if contenders.iter().any(|contender| matches!(contender, Contender::Rmw(setup) if !setup.is_shoal())) {
         namespace::acquire_permission()?;
@@ -190,8 +194,13 @@ fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) ->
     let out = &choice.out;
     std::fs::create_dir_all(out).map_err(io(format!("make {}", out.display())))?;
     let targets = targets::check(figures);
-    let text =
-        [report::headline(figures, names), report::targets(&targets), report::table(figures, rows, names)].join("\n");
+    let parts = [
+        report::headline(figures, names),
+        report::targets(&targets),
+        report::table(figures, rows, names),
+        report::executors(figures, rows, names),
+    ];
+    let text = parts.join("\n").trim_start().to_owned();
     let all = json!({ "rmws": names, "rounds": choice.rounds, "bars": report::targets_json(&targets),
         "figures": figures.to_json() });
     let write = |name: &str, text: &str| {
@@ -203,6 +212,7 @@ fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) ->
     plot::round_trips(&out.join("rtt.svg"), figures, "rtt", names)?;
     plot::round_trips(&out.join("loan.svg"), figures, "loan", names)?;
     plot::headline(&out.join("latency.svg"), figures, names)?;
+    plot::forwarding(&out.join("forward.svg"), figures, names)?;
     plot::ratios(&out.join("ratios.svg"), figures, &COMPARED, names)?;
     println!("{text}");
     println!("results.json, table.txt and the plots are in {}", out.display());

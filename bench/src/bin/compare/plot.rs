@@ -1,4 +1,4 @@
-//! Draws SVG plots: round trips by message size, and ratios between RMWs.
+//! Draws SVG plots: round trips by message size, CPU time by rate, and ratios between RMWs.
 
 use std::path::Path;
 
@@ -6,6 +6,8 @@ use plotters::prelude::*;
 
 use crate::error::{Error, Result};
 use crate::figures::{Figures, BASELINE};
+use crate::headline::CPU;
+use crate::work::executors::RATES;
 use crate::work::SIZES;
 
 /// Colours that people with colour blindness can tell apart (Okabe and Ito).
@@ -36,7 +38,7 @@ pub fn round_trips(path: &Path, figures: &Figures, family: &str, names: &[String
     };
     let mut curves: Vec<_> = names.iter().map(|who| Curve::of_rows(figures, family, who, who.clone())).collect();
     curves.push(Curve::new("baseline".into(), baseline));
-    draw_curves(path, &curves)
+    draw_curves(path, &curves, &BY_SIZE)
 }
 
 /// Draws the plot of docs/reference/benchmarks.md: the round-trip latency of each RMW, and of the first RMW's zero-copy
@@ -47,8 +49,46 @@ pub fn round_trips(path: &Path, figures: &Figures, family: &str, names: &[String
 pub fn headline(path: &Path, figures: &Figures, names: &[String]) -> Result<()> {
     let mut curves: Vec<_> = names.iter().map(|who| Curve::of_rows(figures, "rtt", who, product(who))).collect();
     curves.extend(names.first().map(|who| Curve::of_rows(figures, "image", who, product(who) + ", zero-copy")));
-    draw_curves(path, &curves)
+    draw_curves(path, &curves, &BY_SIZE)
 }
+
+/// Draws the CPU time that a node of each RMW needs to forward a message, over the rate.
+///
+/// # Errors
+/// The file cannot be written.
+pub fn forwarding(path: &Path, figures: &Figures, names: &[String]) -> Result<()> {
+    let curve = |who: &String| {
+        let point = |rate: &u32| Some((f64::from(*rate), figures.median(&format!("forward-{rate}hz"), who, CPU)?));
+        Curve { label: product(who), points: RATES.iter().filter_map(point).collect() }
+    };
+    draw_curves(path, &names.iter().map(curve).collect::<Vec<_>>(), &BY_RATE)
+}
+
+/// The caption and the horizontal axis of a plot of times.
+struct Layout {
+    caption: &'static str,
+    range: std::ops::Range<f64>,
+    ticks: [f64; 5],
+    /// Each unit is `step` times the one before it.
+    units: [&'static str; 3],
+    step: f64,
+}
+
+const BY_SIZE: Layout = Layout {
+    caption: "Median round-trip latency by message size",
+    range: 50.0..1.2e7,
+    ticks: [64.0, 1024.0, 65_536.0, 1_048_576.0, 8_388_608.0],
+    units: ["B", "KiB", "MiB"],
+    step: 1024.0,
+};
+
+const BY_RATE: Layout = Layout {
+    caption: "CPU time to forward one message, by rate",
+    range: 8.0..7e4,
+    ticks: [10.0, 100.0, 1e3, 1e4, 5e4],
+    units: ["Hz", "kHz", "MHz"],
+    step: 1000.0,
+};
 
 /// The name by which users know an RMW.
 fn product(short_name: &str) -> String {
@@ -63,7 +103,7 @@ fn product(short_name: &str) -> String {
     }
 }
 
-/// Latencies in µs by payload size in bytes.
+/// Times in µs, by payload size in bytes or by rate in Hz.
 struct Curve {
     label: String,
     points: Vec<(f64, f64)>,
@@ -81,24 +121,24 @@ impl Curve {
 }
 
 /// Writes no file if nothing was measured.
-fn draw_curves(path: &Path, curves: &[Curve]) -> Result<()> {
+fn draw_curves(path: &Path, curves: &[Curve], layout: &Layout) -> Result<()> {
     let fail = failed(path);
     let all = || curves.iter().flat_map(|curve| curve.points.iter().map(|point| point.1));
     let (Some(least), Some(most)) = (all().min_by(f64::total_cmp), all().max_by(f64::total_cmp)) else { return Ok(()) };
     let area = SVGBackend::new(path, (640, 360)).into_drawing_area();
     area.fill(&WHITE).map_err(|e| fail(&e))?;
-    let sizes = (50f64..1.2e7).log_scale().with_key_points([6, 10, 16, 20, 23].map(|bits| 2f64.powi(bits)).into());
+    let x_axis = layout.range.clone().log_scale().with_key_points(layout.ticks.into());
     let mut chart = ChartBuilder::on(&area)
-        .caption("Median round-trip latency by message size", ("sans-serif", 20))
+        .caption(layout.caption, ("sans-serif", 20))
         .margin(10)
         .x_label_area_size(25)
         .y_label_area_size(60)
-        .build_cartesian_2d(sizes, (least * 0.4..most * 1.5).log_scale())
+        .build_cartesian_2d(x_axis, (least * 0.4..most * 1.5).log_scale())
         .map_err(|e| fail(&e))?;
-    let bytes = |size: &f64| with_unit(*size, 1024.0, ["B", "KiB", "MiB"]);
+    let x_label = |value: &f64| with_unit(*value, layout.step, layout.units);
     let time = |micros: &f64| with_unit(*micros, 1000.0, ["µs", "ms", "s"]);
     let mut mesh = chart.configure_mesh();
-    mesh.max_light_lines(0).label_style(("sans-serif", 15)).x_label_formatter(&bytes).y_label_formatter(&time);
+    mesh.max_light_lines(0).label_style(("sans-serif", 15)).x_label_formatter(&x_label).y_label_formatter(&time);
     mesh.y_labels(8).bold_line_style(BLACK.mix(0.1)).draw().map_err(|e| fail(&e))?;
     for (curve, colour) in curves.iter().filter(|curve| !curve.points.is_empty()).zip(COLOURS.iter().cycle()) {
         let style = colour.stroke_width(2);

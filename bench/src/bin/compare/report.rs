@@ -7,6 +7,7 @@ use shoal_bench::target::{short, Target};
 
 use crate::figures::{Figures, BASELINE};
 use crate::headline::{CPU, DELIVERED, LATENCY, ROWS};
+use crate::work::executors::{ROBOT_CPU, SLEEPING_CPU};
 use crate::work::{Row, Work};
 
 /// The table of the headline rows: the median and the range of the rounds, and the first RMW's ratio to each median.
@@ -33,13 +34,48 @@ pub fn headline(figures: &Figures, names: &[String]) -> String {
 
 fn cell(figures: &Figures, row: &str, [first, who]: [&str; 2], figure: &str) -> Option<String> {
     let median = figures.median(row, who, figure)?;
-    let rounds = figures.rounds(row, who, figure).iter().copied();
-    let (min, max) = (rounds.clone().reduce(f64::min)?, rounds.reduce(f64::max)?);
-    let value = format!("{} ({} to {})", short(median), short(min), short(max));
+    let value = with_range(figures, row, who, figure)?;
     match figures.median(row, first, figure) {
         Some(own) if who != first => Some(format!("{value:24} {first} {}×", short(own / median))),
         _ => Some(value),
     }
+}
+
+/// The median and the range of the rounds.
+fn with_range(figures: &Figures, row: &str, who: &str, figure: &str) -> Option<String> {
+    let rounds = figures.rounds(row, who, figure).iter().copied();
+    let (min, max) = (rounds.clone().reduce(f64::min)?, rounds.reduce(f64::max)?);
+    Some(format!("{} ({} to {})", short(figures.median(row, who, figure)?), short(min), short(max)))
+}
+
+/// The table of the rows with executors: a column for each RMW, with the median and the range of the rounds.
+pub fn executors(figures: &Figures, rows: &[Row], names: &[String]) -> String {
+    let rows: Vec<&Row> = rows.iter().filter(|row| row.work.has_executors()).collect();
+    let names: Vec<&String> = names.iter().filter(|who| rows.iter().any(|row| figures.has(&row.name, who))).collect();
+    let mut lines = Vec::new();
+    let mut add = |row: &str, what: &str, cell: &dyn Fn(&str) -> Option<String>| {
+        let cells: Vec<_> = names.iter().map(|who| cell(who)).collect();
+        if cells.iter().any(Option::is_some) {
+            let cells: String = cells.iter().map(|cell| format!("{:24}", cell.as_deref().unwrap_or(""))).collect();
+            lines.push(format!("{row:17}{what:28}{cells}").trim_end().to_owned() + "\n");
+        }
+    };
+    add("", "", &|who| Some(who.to_owned()));
+    for Row { name, work } in &rows {
+        let shown: &[_] = match work {
+            Work::Robot => &[(ROBOT_CPU, "CPU time, % of a core"), (LATENCY, "from scan to command, µs")],
+            Work::IdleWait(_) => &[(LATENCY, "one wait, µs")],
+            _ => &[(CPU, "CPU time per message, µs"), (SLEEPING_CPU, "the same without polling")],
+        };
+        for (figure, what) in shown {
+            add(name, what, &|who| with_range(figures, name, who, figure));
+        }
+        add(name, "lost in the worst round, %", &|who| {
+            let delivered = figures.rounds(name, who, DELIVERED).iter().copied().fold(1.0, f64::min);
+            (delivered < 1.0).then(|| short(100.0 * (1.0 - delivered)))
+        });
+    }
+    lines.concat()
 }
 
 /// The table of the targets.
@@ -56,7 +92,8 @@ pub fn targets(targets: &[Target]) -> String {
 /// The table of the other rows: the value of the first RMW, its ratio to each other RMW, then the values of the others.
 pub fn table(figures: &Figures, rows: &[Row], names: &[String]) -> String {
     let mut text = String::new();
-    let rows: Vec<&Row> = rows.iter().filter(|row| !matches!(row.work, Work::Headline(_))).collect();
+    let has_own_table = |work: Work| matches!(work, Work::Headline(_)) || work.has_executors();
+    let rows: Vec<&Row> = rows.iter().filter(|row| !has_own_table(row.work)).collect();
     let Some((first, others)) = names.split_first() else { return text };
     let others: Vec<&String> = others.iter().filter(|who| rows.iter().any(|row| figures.has(&row.name, who))).collect();
     let names: Vec<&str> = [first].iter().chain(&others).map(|name| name.as_str()).collect();

@@ -5,6 +5,7 @@ use shoal_bench::target::Target;
 use crate::contender::ICEORYX2;
 use crate::figures::{Figures, BASELINE};
 use crate::headline::{CPU, LATENCY};
+use crate::work::executors::{RATES, SLEEPING_CPU};
 use crate::work::SIZES;
 
 /// The name of the RMW under test.
@@ -56,6 +57,16 @@ impl Checks<'_> {
         let best = peers.iter().filter_map(|peer| self.figures.median(row, peer, "sink rate")).max_by(f64::total_cmp);
         let measured = self.own(row, "sink rate").zip(best).map(|(own, its)| own / its);
         self.target(row, format!("received per second / best of {}", peers.join(", ")), measured, limit, true);
+    }
+
+    fn forwarding(&mut self) {
+        for rate in RATES {
+            let row = format!("forward-{rate}hz");
+            self.ratio(&row, CPU, format!("{CPU} / without polling"), self.own(&row, SLEEPING_CPU), 1.3);
+            let peers = self.figures.contenders(&row).into_iter().filter(|who| !who.starts_with(OWN));
+            let best = peers.filter_map(|peer| self.figures.median(&row, peer, CPU)).min_by(f64::total_cmp);
+            self.ratio(&row, CPU, format!("{CPU} / best peer"), best, 1.0);
+        }
     }
 
     fn headline(&mut self) {
@@ -169,6 +180,7 @@ impl Checks<'_> {
 /// All targets, in the order of the rows.
 pub fn check(figures: &Figures) -> Vec<Target> {
     let mut checks = Checks { figures, targets: Vec::new() };
+    checks.forwarding();
     checks.headline();
     checks.round_trips();
     checks.streams();

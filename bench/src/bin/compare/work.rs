@@ -1,6 +1,7 @@
 //! The rows of the benchmark: what each measures, and with which processes.
 
 mod baselines;
+pub mod executors;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -39,6 +40,12 @@ const DEPTH: usize = 10;
 /// One kind of work.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Work {
+    /// Twenty processes with the topics, rates and idle items of a mobile robot.
+    Robot,
+    /// A node that answers each message with another one, at this rate in Hz.
+    Forward(u32),
+    /// A wait for this many idle subscriptions and their events.
+    IdleWait(usize),
     /// A row that iceoryx2 does too. [`headline::measure`] measures it.
     Headline(Traffic),
     /// Round trips with this payload size.
@@ -74,6 +81,13 @@ pub enum Work {
     Idle,
 }
 
+impl Work {
+    /// Whether the nodes wait as executors do. These rows are the default run.
+    pub fn has_executors(self) -> bool {
+        matches!(self, Work::Robot | Work::Forward(_) | Work::IdleWait(_))
+    }
+}
+
 /// A row: a kind of work with its name.
 #[derive(Clone, Debug)]
 pub struct Row {
@@ -87,7 +101,10 @@ pub struct Row {
 pub fn rows() -> Vec<Row> {
     let row = |name: &str, work| Row { name: name.into(), work };
     let in_place = |payload, size| Work::ImageTrip { payload, size, in_place: true };
-    let mut rows: Vec<Row> = headline::ROWS.map(|(name, traffic)| row(name, Work::Headline(traffic))).into();
+    let mut rows = vec![row("whole-robot", Work::Robot)];
+    rows.extend(executors::RATES.map(|rate| row(&format!("forward-{rate}hz"), Work::Forward(rate))));
+    rows.extend([50, 500].map(|count| row(&format!("wait-for-{count}"), Work::IdleWait(count))));
+    rows.extend(headline::ROWS.map(|(name, traffic)| row(name, Work::Headline(traffic))));
     rows.extend(SIZES.map(|(name, size)| row(&format!("rtt-{name}"), Work::RoundTrip(size))));
     rows.extend(SIZES.map(|(name, size)| row(&format!("loan-{name}"), Work::Loan(size))));
     rows.extend([
@@ -180,6 +197,9 @@ impl Runner {
     /// A process has failed, or has not ended.
     pub fn run(&self, work: Work, rmw: &Path) -> Result<Vec<Figure>> {
         match work {
+            Work::Robot => self.robot(rmw),
+            Work::Forward(rate) => self.forward(rmw, rate),
+            Work::IdleWait(count) => self.idle_waits(rmw, count),
             Work::Headline(_) => Ok(Vec::new()),
             Work::RoundTrip(size) => self.pair(Role::Ping, Role::Pong, &self.job(rmw, size)),
             Work::Loan(size) => self.pair(Role::LoanPing, Role::LoanPong, &self.job(rmw, size)),
@@ -372,7 +392,7 @@ fn number(value: &Value, key: &str) -> f64 {
     value[key].as_f64().unwrap_or(f64::NAN)
 }
 
-/// Finds the rows whose names contain one of the words.
+/// Finds the rows whose names contain one of the words. Without a word, these are the rows with executors.
 ///
 /// # Errors
 /// A word is not part of any row's name.
@@ -382,6 +402,9 @@ pub fn chosen(only: &[String]) -> Result<Vec<Row>> {
         let names: Vec<&str> = all.iter().map(|row| row.name.as_str()).collect();
         return Err(Error::Other(format!("there is no row {unknown:?}; the rows are {}", names.join(", "))));
     }
-    let is_chosen = |row: &Row| only.is_empty() || only.iter().any(|word| row.name.contains(word.as_str()));
+    let is_chosen = |row: &Row| match only {
+        [] => row.work.has_executors(),
+        words => words.iter().any(|word| row.name.contains(word.as_str())),
+    };
     Ok(all.into_iter().filter(is_chosen).collect())
 }

@@ -5,6 +5,7 @@ pub mod bells;
 mod bring_up;
 mod common;
 mod echo;
+pub mod executor;
 mod history;
 mod idle;
 mod images;
@@ -84,6 +85,12 @@ roles! {
     Member = "member" => bring_up::member,
     /// Waits while nothing happens.
     Idler = "idler" => idle::idler,
+    /// One node of a whole robot.
+    RobotNode = "robot-node" => executor::robot_node,
+    /// The source, the node that forwards, or the sink of a chain.
+    ChainNode = "chain-node" => executor::chain_node,
+    /// Times waits for many idle items.
+    IdleWaiter = "idle-waiter" => executor::idle_waits,
     /// A node with rclpy that publishes images.
     Camera = "camera" => images::camera,
     /// A node with rclpy that receives images.

@@ -51,6 +51,9 @@ impl Runner {
             | Work::Held { .. }
             | Work::Headline(_)
             | Work::LateJoin
+            | Work::Robot
+            | Work::Forward(_)
+            | Work::IdleWait(_)
             | Work::Idle => Ok(Vec::new()),
         }
     }
