@@ -7,7 +7,7 @@
 use std::ffi::c_void;
 use std::sync::Arc;
 
-use shoal_rmw::{Event, EventKind, IdleNotes, PolicyKind, Publisher, Status, Subscription, Totals};
+use shoal_rmw::{Event, EventKind, PolicyKind, Publisher, Status, Subscription, Totals};
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::distribution::IS_HUMBLE;
@@ -111,14 +111,14 @@ fn expose(event: InOut<sys::rmw_event_t>, of: *const c_void, event_type: sys::rm
 }
 
 /// An event, with its publisher or subscription kept alive during a call.
-pub(super) enum Held {
+enum Held {
     OfPublisher(Arc<Publisher>, EventKind),
     OfSubscription(Arc<Subscription>, EventKind),
 }
 
 impl Held {
     /// The event of the held publisher or subscription.
-    pub(super) fn event(&self) -> Event<'_> {
+    fn event(&self) -> Event<'_> {
         match self {
             Held::OfPublisher(publisher, kind) => publisher.event(*kind),
             Held::OfSubscription(subscription, kind) => subscription.event(*kind),
@@ -150,15 +150,6 @@ impl<'a> Source<'a> {
         // SAFETY: `init_subscription_event` wrote both fields. rcl finalizes events before their subscription.
         Ok(Source::Subscription(unsafe { &*event.data.cast_const().cast() }, kind))
     }
-
-    /// The notes of the event's endpoint, and the kind of the event.
-    #[inline(always)]
-    pub(super) fn notes(&self) -> (&'a IdleNotes, EventKind) {
-        match *self {
-            Source::Publisher(data, kind) => (&data.publisher.notes, kind),
-            Source::Subscription(data, kind) => (&data.subscription.notes, kind),
-        }
-    }
 }
 
 #[cold]
@@ -172,7 +163,7 @@ fn has_unknown_type(event: &sys::rmw_event_t, name: &str) -> Failure {
 }
 
 /// The event of a C struct, which is checked as by [`Source::of`].
-pub(super) fn event_of(event: &sys::rmw_event_t, name: &str) -> Result<Held, Failure> {
+fn event_of(event: &sys::rmw_event_t, name: &str) -> Result<Held, Failure> {
     Ok(match Source::of(event, name)? {
         Source::Publisher(data, kind) => Held::OfPublisher(data.publisher.get()?, kind),
         Source::Subscription(data, kind) => Held::OfSubscription(data.subscription.get()?, kind),

@@ -1,13 +1,14 @@
 //! rmw/rmw.h: wait sets.
 
-use std::cell::{Cell, OnceCell};
+use std::cell::Cell;
 use std::ffi::c_void;
 use std::time::Duration;
 
-use shoal_rmw::{Entries, InterruptMode, Outcome, WaitBuffers, WaitList, Waitable};
+use shoal_rmw::{InterruptMode, Outcome, WaitBuffers, WaitList};
 
 use crate::boundary::{exports, Failure, In, InOut};
-use crate::entry::wait_arrays::{Arrays, Item};
+use crate::entry::wait_arrays::Arrays;
+use crate::entry::wait_items::{Item, Items};
 use crate::handle::WaitSetData;
 use crate::sys;
 
@@ -67,32 +68,14 @@ fn wait(
 /// has more entries than any earlier wait of its thread.
 #[derive(Default)]
 struct Lists {
-    /// For each entry, its entity, once the wait has needed it.
-    held: Vec<OnceCell<Item>>,
+    items: Items,
     buffers: WaitBuffers<'static>,
-    /// The positions of the entities in `held`, and what their entries are after the wait.
+    /// The positions of the entities that `items` holds, and what their entries are after the wait.
     results: Vec<(usize, *mut c_void)>,
 }
 
 thread_local! {
     static LISTS: Cell<Option<Box<Lists>>> = const { Cell::new(None) };
-}
-
-/// The entries of a wait. An entity that the wait has needed is kept alive until the wait ends.
-struct HeldEntries<'a> {
-    arrays: &'a Arrays<'a>,
-    held: &'a [OnceCell<Item>],
-}
-
-impl Entries for HeldEntries<'_> {
-    fn item(&self, position: usize) -> Option<Waitable<'_>> {
-        let held = &self.held[position];
-        if let Some(item) = held.get() {
-            return Some(item.waitable());
-        }
-        let item = self.arrays.item(position)?;
-        Some(held.get_or_init(|| item).waitable())
-    }
 }
 
 /// Waits, sets the entries that are not ready to NULL, and stores in the wait set why the wait ended.
@@ -104,17 +87,14 @@ pub(super) fn wait_in(
 ) -> Result<Outcome, Failure> {
     // The thread-local lists no longer exist while a thread exits. Such a thread uses new lists.
     let mut lists = LISTS.try_with(Cell::take).ok().flatten().unwrap_or_default();
-    let Lists { held, buffers, results } = &mut *lists;
+    let Lists { items, buffers, results } = &mut *lists;
     let count = arrays.len();
-    if held.len() < count {
-        held.resize_with(count, OnceCell::new);
-        results.reserve(count);
-    }
+    items.make_room(count);
+    results.reserve(count);
     let mut waiting = set.begin()?;
-    let context = waiting.context(|| (0..count).find_map(|position| arrays.item(position)?.context()));
-    let entries = HeldEntries { arrays: &arrays, held };
-    let mut list = WaitList::new(mode, context.as_ref(), &entries, count, std::mem::take(buffers));
-    arrays.add_to(&mut list)?;
+    let context = waiting.context(|| arrays.running_context());
+    let mut list = WaitList::new(mode, context.as_ref(), items, count, std::mem::take(buffers));
+    arrays.add_to(&mut list, items)?;
     let outcome = list.wait(duration(timeout))?;
     for (position, is_ready) in list.results() {
         results.push((position, if is_ready { arrays.entry(position).get() } else { std::ptr::null_mut() }));
@@ -122,7 +102,7 @@ pub(super) fn wait_in(
     *buffers = list.into_buffers();
     arrays.clear();
     for (position, entry) in results.drain(..) {
-        let item = held[position].take();
+        let item = items.take(position);
         if entry.is_null() {
             continue;
         }

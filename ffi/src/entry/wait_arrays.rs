@@ -1,27 +1,19 @@
-//! The five arrays of `rmw_wait`, and the entities that their entries refer to.
+//! The five arrays of `rmw_wait`.
 
 use std::cell::Cell;
 use std::ffi::c_void;
 use std::sync::Arc;
 
-use shoal_rmw::{Client, Context, GuardCondition, Service, Subscription, WaitList, Waitable};
+use shoal_rmw::{Context, WaitList};
 
 use crate::boundary::{Failure, InOut};
-use crate::entry::event::{event_of, Held, Source};
-use crate::handle::{ClientData, GuardConditionData, ServiceData, SubscriptionData};
+use crate::entry::event::Source;
+use crate::entry::wait_items::{Items, Wanted};
+use crate::handle::{ClientData, GuardConditionData, PublisherData, ServiceData, SubscriptionData};
 use crate::sys;
 
 /// The `data` pointer of a handle, or a pointer to an event.
 type Entry = Cell<*mut c_void>;
-
-#[derive(Clone, Copy)]
-enum Kind {
-    Subscription,
-    Guard,
-    Service,
-    Client,
-    Event,
-}
 
 /// All arrays of a wait. The *position* of an entry counts through the arrays, in this order.
 pub(super) struct Arrays<'call> {
@@ -51,77 +43,81 @@ impl<'call> Arrays<'call> {
     }
 
     #[inline(always)]
-    fn all(&self) -> [(Kind, &'call [Entry]); 5] {
-        [
-            (Kind::Subscription, self.subscriptions),
-            (Kind::Guard, self.guards),
-            (Kind::Service, self.services),
-            (Kind::Client, self.clients),
-            (Kind::Event, self.events),
-        ]
+    fn all(&self) -> [&'call [Entry]; 5] {
+        [self.subscriptions, self.guards, self.services, self.clients, self.events]
     }
 
     pub(super) fn len(&self) -> usize {
-        self.all().iter().map(|(_, array)| array.len()).sum()
+        self.all().iter().map(|array| array.len()).sum()
     }
 
-    /// Checks all entries, and adds them to a wait.
+    /// The first context of an endpoint or of a user's guard condition that was not shut down.
+    #[cold]
+    pub(super) fn running_context(&self) -> Option<Arc<Context>> {
+        let of_subscription = |entry| Some(value::<SubscriptionData>(entry).subscription.get().ok()?.context().clone());
+        let of_guard = |entry| value::<GuardConditionData>(entry).condition().ok()?.ok()?.context();
+        let of_service = |entry| Some(value::<ServiceData>(entry).service.get().ok()?.context().clone());
+        let of_client = |entry| Some(value::<ClientData>(entry).client.get().ok()?.context().clone());
+        (self.subscriptions.iter().filter_map(of_subscription))
+            .chain(self.guards.iter().filter_map(of_guard))
+            .chain(self.services.iter().filter_map(of_service))
+            .chain(self.clients.iter().filter_map(of_client))
+            .find(|context| !context.is_shut_down())
+    }
+
+    /// Checks all entries, and adds them to a wait and to its `items`.
     #[inline(always)]
-    pub(super) fn add_to(&self, list: &mut WaitList<'_>) -> Result<(), Failure> {
+    pub(super) fn add_to(&self, list: &mut WaitList<'_>, items: &Items) -> Result<(), Failure> {
         for entry in self.subscriptions {
-            list.add_reader(&value::<SubscriptionData>(entry).subscription.notes);
+            let subscription = &value::<SubscriptionData>(entry).subscription;
+            items.set_endpoint(list.next_position(), subscription.anchor.to_ref(), Wanted::Message);
+            list.add_reader(&subscription.notes);
         }
         for entry in self.guards {
-            value::<GuardConditionData>(entry).check_exists()?;
+            items.set_guard(list.next_position(), value::<GuardConditionData>(entry).condition()?.ok());
             list.add_active();
         }
         for entry in self.services {
-            list.add_reader(&value::<ServiceData>(entry).service.notes);
+            let service = &value::<ServiceData>(entry).service;
+            items.set_endpoint(list.next_position(), service.anchor.to_ref(), Wanted::Request);
+            list.add_reader(&service.notes);
         }
         for entry in self.clients {
-            list.add_reader(&value::<ClientData>(entry).client.notes);
+            let client = &value::<ClientData>(entry).client;
+            items.set_endpoint(list.next_position(), client.anchor.to_ref(), Wanted::Response);
+            list.add_reader(&client.notes);
         }
         for entry in self.events {
-            let (notes, kind) = Source::of(value(entry), "events")?.notes();
-            list.add_event(notes, kind);
+            let position = list.next_position();
+            match Source::of(value(entry), "events")? {
+                Source::Publisher(PublisherData { publisher, .. }, kind) => {
+                    items.set_endpoint(position, publisher.anchor.to_ref(), Wanted::PublisherEvent(kind));
+                    list.add_event(&publisher.notes, kind);
+                }
+                Source::Subscription(SubscriptionData { subscription, .. }, kind) => {
+                    items.set_endpoint(position, subscription.anchor.to_ref(), Wanted::SubscriptionEvent(kind));
+                    list.add_event(&subscription.notes, kind);
+                }
+            }
         }
         Ok(())
     }
 
-    #[inline(always)]
-    fn find(&self, mut position: usize) -> (Kind, &'call Entry) {
-        for (kind, array) in self.all() {
+    #[inline]
+    pub(super) fn entry(&self, mut position: usize) -> &'call Entry {
+        for array in self.all() {
             match array.get(position) {
-                Some(entry) => return (kind, entry),
+                Some(entry) => return entry,
                 None => position -= array.len(),
             }
         }
         unreachable!("a position is less than the number of entries")
     }
 
-    #[inline]
-    pub(super) fn entry(&self, position: usize) -> &'call Entry {
-        self.find(position).1
-    }
-
-    /// The entity of an entry. `None` if the entity's context was finalized. Do not call this after
-    /// [`clear`](Self::clear).
-    #[inline]
-    pub(super) fn item(&self, position: usize) -> Option<Item> {
-        let (kind, entry) = self.find(position);
-        Some(match kind {
-            Kind::Subscription => Item::Subscription(value::<SubscriptionData>(entry).subscription.get().ok()?),
-            Kind::Guard => Item::Guard(value::<GuardConditionData>(entry).condition().ok()?.ok()?),
-            Kind::Service => Item::Service(value::<ServiceData>(entry).service.get().ok()?),
-            Kind::Client => Item::Client(value::<ClientData>(entry).client.get().ok()?),
-            Kind::Event => Item::Event(event_of(value(entry), "events").ok()?),
-        })
-    }
-
     /// Sets all entries to NULL.
     #[inline]
     pub(super) fn clear(&self) {
-        for (_, array) in self.all() {
+        for array in self.all() {
             for entry in array {
                 entry.set(std::ptr::null_mut());
             }
@@ -162,41 +158,6 @@ fn has_null_entry(name: &str, index: usize) -> Failure {
 #[inline(always)]
 fn value<D>(entry: &Entry) -> &D {
     // SAFETY: rcl fills each array with the `data` pointers of its kind of handle, and the array of events with the
-    // events themselves. These objects outlive the wait, and no entry is NULL until the wait has ended.
+    // events themselves. This is called only at the start of a wait, when these objects exist and no entry is NULL.
     unsafe { &*entry.get().cast_const().cast::<D>() }
-}
-
-/// The entity that an entry refers to, kept alive.
-#[repr(u8)]
-pub(super) enum Item {
-    Subscription(Arc<Subscription>),
-    Guard(Arc<GuardCondition>),
-    Service(Arc<Service>),
-    Client(Arc<Client>),
-    Event(Held),
-}
-
-impl Item {
-    /// The context of an endpoint or of a user's guard condition, unless it was shut down.
-    pub(super) fn context(&self) -> Option<Arc<Context>> {
-        let context = match self {
-            Item::Subscription(subscription) => subscription.context().clone(),
-            Item::Service(service) => service.context().clone(),
-            Item::Client(client) => client.context().clone(),
-            Item::Guard(guard) => guard.context()?,
-            Item::Event(_) => return None,
-        };
-        (!context.is_shut_down()).then_some(context)
-    }
-
-    #[inline]
-    pub(super) fn waitable(&self) -> Waitable<'_> {
-        match self {
-            Item::Subscription(subscription) => Waitable::Subscription(subscription),
-            Item::Guard(guard) => Waitable::Guard(guard),
-            Item::Service(service) => Waitable::Service(service),
-            Item::Client(client) => Waitable::Client(client),
-            Item::Event(held) => Waitable::Event(held.event()),
-        }
-    }
 }

@@ -17,6 +17,7 @@ use shoal_rmw::{
     Client, Error, ForkSafe, GuardCondition, IdleNotes, Node, Publisher, Result, Service, Stream, Subscription,
 };
 
+use super::anchor::Anchor;
 use super::grace::Grace;
 
 /// An entity that a context can own.
@@ -85,11 +86,13 @@ pub struct Entity<T: Endable> {
     owner: Arc<Entities>,
     /// Lets waits skip the entity while it is idle.
     pub notes: IdleNotes,
+    /// Lets a wait that has skipped the entity reach it later.
+    pub anchor: Anchor,
 }
 
 impl<T: Endable> Entity<T> {
     fn new(entity: Weak<T>, owner: &Arc<Entities>) -> Self {
-        Entity { entity, owner: owner.clone(), notes: IdleNotes::default() }
+        Entity { anchor: Anchor::new(entity.clone()), entity, owner: owner.clone(), notes: IdleNotes::default() }
     }
 
     /// The entity, for the duration of a call.

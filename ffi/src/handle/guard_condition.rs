@@ -84,7 +84,7 @@ impl GuardConditionData {
 
     /// Destroys a guard condition that [`create`](Self::create) made.
     pub fn destroy(guard: InOut<'_, sys::rmw_guard_condition_t>) -> Result<(), Failure> {
-        guard.handle()?.check_exists()?;
+        drop(guard.handle()?.condition()?);
         // SAFETY: the caller does not use the guard condition any more, so nothing else reads this field.
         drop(unsafe { (*guard.handle()?.condition.get()).take() });
         let spare = Spare(guard.pointer()?);
@@ -106,22 +106,14 @@ impl GuardConditionData {
         })
     }
 
-    /// Fails if the guard condition was destroyed.
-    pub fn check_exists(&self) -> Result<(), Failure> {
-        self.ownership().map(drop)
-    }
-
     /// The guard condition, for every use except triggering. The inner error means that its context was finalized.
     pub fn condition(&self) -> Result<shoal_rmw::Result<Arc<GuardCondition>>, Failure> {
-        Ok(match self.ownership()? {
-            Ownership::Handle(condition) => Ok(condition.clone()),
-            Ownership::Context(condition) => condition.get(),
-        })
-    }
-
-    fn ownership(&self) -> Result<&Ownership, Failure> {
         // SAFETY: only a trigger may be called at the same time as the creation or the destruction.
-        unsafe { &*self.condition.get() }.as_ref().ok_or_else(|| Failure::invalid("the guard condition was destroyed"))
+        match unsafe { &*self.condition.get() } {
+            Some(Ownership::Handle(condition)) => Ok(Ok(condition.clone())),
+            Some(Ownership::Context(condition)) => Ok(condition.get()),
+            None => Err(Failure::invalid("the guard condition was destroyed")),
+        }
     }
 }
 

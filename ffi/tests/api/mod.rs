@@ -10,3 +10,4 @@ mod symbols;
 mod talk;
 mod trace;
 mod unsupported;
+mod waits;

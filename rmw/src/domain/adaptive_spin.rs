@@ -54,6 +54,10 @@ thread_local! {
     static NEVER_POLLS: Cell<bool> = const { Cell::new(false) };
 }
 
+fn time_since(start: Deadline) -> Duration {
+    Duration::from_nanos(Deadline::now().nanos().saturating_sub(start.nanos()))
+}
+
 fn update_budget(change: impl FnOnce(&mut PollBudget)) {
     let mut budget = BUDGET.get();
     change(&mut budget);
@@ -79,34 +83,29 @@ impl SlowWait {
     }
 
     /// Polls `found` for as long as the thread's budget allows, but not beyond the wait's own `end`. Returns whether
-    /// `found` returned true. Otherwise the caller sleeps.
+    /// `found` returned true or `end` has come. Otherwise the caller sleeps.
     pub(crate) fn poll(&mut self, end: Option<Deadline>, found: impl FnMut() -> bool) -> bool {
         let poll_time = BUDGET.get().poll_time();
         if poll_time.is_zero() || !MAY_POLL.load(Ordering::Relaxed) || NEVER_POLLS.get() {
             return false;
         }
-        let limit = self.start.plus(poll_time);
-        let is_found = poll_until(end.map_or(limit, |end| end.min(limit)), found);
+        let now = Deadline::now();
+        let limit = end.map_or(now.plus(poll_time), |end| end.min(now.plus(poll_time)));
+        let is_found = poll_until(limit, found);
         self.has_slept = !is_found;
         update_budget(|budget| {
+            // A thread that was preempted meanwhile has not used all of that time.
+            budget.pay(time_since(now).min(poll_time));
             if is_found {
-                // A thread that was preempted meanwhile has not used all of that time.
-                budget.pay(self.elapsed().min(poll_time));
                 budget.earn(self.saving);
-            } else {
-                budget.pay(poll_time);
             }
         });
-        is_found
-    }
-
-    fn elapsed(&self) -> Duration {
-        Duration::from_nanos(Deadline::now().nanos().saturating_sub(self.start.nanos()))
+        is_found || end.is_some_and(Deadline::passed)
     }
 
     fn end(self, found: bool) {
         if self.has_slept {
-            update_budget(|budget| budget.note_sleep(found.then(|| self.elapsed()), self.saving));
+            update_budget(|budget| budget.note_sleep(found.then(|| time_since(self.start)), self.saving));
         }
     }
 }
@@ -157,6 +156,9 @@ mod tests {
 
     #[test]
     fn a_poll_that_finds_nothing_is_paid_for() {
+        if Scheduling::of_thread() != Scheduling::SeveralCpus {
+            return;
+        }
         update_budget(|budget| budget.earn(SLEEP_COST));
         assert!(!SlowWait::begin_at(Deadline::now()).poll(None, || false));
         assert_eq!(BUDGET.get().poll_time(), Duration::ZERO);

@@ -85,6 +85,12 @@ impl<'a> WaitList<'a> {
         Self { mode, context, entries, len: 0, revision, doorbell: DoorbellId::of_thread().name(), buffers }
     }
 
+    /// The position of the entry that is added next.
+    #[inline]
+    pub fn next_position(&self) -> usize {
+        self.len
+    }
+
     /// Adds an entry that every check has to ask.
     #[inline]
     pub fn add_active(&mut self) {
@@ -139,6 +145,7 @@ impl<'a> WaitList<'a> {
         }
     }
 
+    #[inline(never)]
     fn activate(&mut self, position: usize) -> Option<Waitable<'a>> {
         let item = self.entries.item(position)?;
         // The items stay in the caller's order: the check of a subscription counts the losses that its event reports.
@@ -148,14 +155,10 @@ impl<'a> WaitList<'a> {
         Some(item)
     }
 
-    /// The index of the first watched reader from `start` on that is marked, or whose senders would not wake this
-    /// thread.
+    /// Whether a watched reader is marked, or its senders would not wake this thread.
     #[inline]
-    fn first_due(&self, start: usize) -> Option<usize> {
-        let is_due = |cell: &HotCell| {
-            !unread::is_drained(cell.pending(), cell.draining(), u64::MAX) || cell.doorbells() & self.doorbell == 0
-        };
-        Some(start + self.buffers.watched[start..].iter().position(|(cell, _)| is_due(cell))?)
+    fn is_due(&self, cell: &HotCell) -> bool {
+        !unread::is_drained(cell.pending(), cell.draining(), u64::MAX) || cell.doorbells() & self.doorbell == 0
     }
 
     /// Whether the skipped items have to be checked after all. Call this after reading their cells.
@@ -205,17 +208,20 @@ impl<'a> Items<'a> for WaitList<'a> {
 
     #[inline]
     fn is_skipped_item_due(&self) -> bool {
-        self.first_due(0).is_some() || self.are_notes_outdated()
+        self.buffers.watched.iter().any(|(cell, _)| self.is_due(cell)) || self.are_notes_outdated()
     }
 
     #[inline]
     fn activate_due_items(&mut self) {
-        let mut start = 0;
-        while let Some(index) = self.first_due(start) {
-            let (_, position) = self.buffers.watched.swap_remove(index);
-            self.activate(position);
-            start = index;
-        }
+        let mut watched = std::mem::take(&mut self.buffers.watched);
+        watched.retain(|&(cell, position)| {
+            let is_due = self.is_due(cell);
+            if is_due {
+                self.activate(position);
+            }
+            !is_due
+        });
+        self.buffers.watched = watched;
         if self.are_notes_outdated() {
             self.activate_all();
         }
@@ -223,7 +229,9 @@ impl<'a> Items<'a> for WaitList<'a> {
 
     #[cold]
     fn activate_all(&mut self) {
-        self.revision = None;
+        if self.revision.take().is_none() {
+            return;
+        }
         self.buffers.watched.clear();
         self.buffers.items.clear();
         self.buffers.positions.clear();

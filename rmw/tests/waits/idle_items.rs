@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::wake_ups::race;
+use crate::common::services::{echo, response};
 use crate::common::*;
 use shoal_rmw::{
     Context, Entries, EventKind, IdleNotes, InterruptMode, Outcome, Qos, Reliability, Subscription, WaitBuffers,
@@ -96,7 +97,7 @@ fn a_skipped_service_gets_its_request_and_a_skipped_client_its_response() {
     let (service, client) = (service(&node, "/s"), client(&node, "/s"));
     let executor = Executor::new(&context, [Waitable::Service(&service), Waitable::Client(&client)]);
     assert_eq!(executor.woken_by(|| client.send(&Bytes(vec![1])).expect("a request")).0, [0]);
-    std::thread::scope(|scope| scope.spawn(|| assert_eq!(echo(&service), 1)).join().expect("the service"));
+    assert_eq!(echo(&service), 1);
     assert_eq!(executor.wait(patience()), [1]);
     assert_eq!(executor.wait(patience()), [1], "the response was not taken");
     assert!(response(&client).is_some());
