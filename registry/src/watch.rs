@@ -45,6 +45,7 @@ impl Registry {
     }
 
     /// A counter that increases with every change of the graph.
+    #[inline]
     pub fn graph_generation(&self) -> u64 {
         seen(self.map.header().graph_generation())
     }

@@ -102,6 +102,7 @@ impl Entries for Items {
         }
         let (endpoint, wanted) = entry.endpoint.get()?;
         let item = Item::of(endpoint, wanted)?;
-        Some(entry.item.get_or_init(|| item).waitable())
+        let _ = entry.item.set(item);
+        entry.item.get().map(Item::waitable)
     }
 }

@@ -27,7 +27,7 @@ pub struct AnchorRef {
 
 impl AnchorRef {
     /// The entity. `None` if it has ended.
-    #[inline]
+    #[inline(always)]
     pub fn get<T: Any + Send + Sync>(self) -> Option<Arc<T>> {
         let place = self.place.lock();
         let entity = place.entity.as_ref().filter(|_| place.generation == self.generation)?.upgrade()?;

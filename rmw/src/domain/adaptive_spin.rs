@@ -17,12 +17,11 @@
 use std::cell::Cell;
 use std::ffi::OsStr;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use shoal_shm::futex::Deadline;
 use shoal_shm::wait::{give_way, poll_until, Scheduling};
 
-use crate::domain::poll_budget::{PollBudget, SLEEP_COST};
+use crate::domain::poll_budget::{Nanos, PollBudget, SLEEP_COST};
 use crate::values::error::{Error, Result};
 
 /// The environment variable that turns polling off.
@@ -47,15 +46,15 @@ fn is_on(value: &OsStr) -> Result<bool> {
 
 /// What a poll earns in a lock-step run. Only one thread works at a time there, so each wake-up delays the whole run,
 /// while the other CPUs are idle.
-const TURN_SAVING: Duration = Duration::from_micros(100);
+const TURN_SAVING: Nanos = 100_000;
 
 thread_local! {
     static BUDGET: Cell<PollBudget> = const { Cell::new(PollBudget::NEW) };
     static NEVER_POLLS: Cell<bool> = const { Cell::new(false) };
 }
 
-fn time_since(start: Deadline) -> Duration {
-    Duration::from_nanos(Deadline::now().nanos().saturating_sub(start.nanos()))
+fn time_since(start: Deadline) -> Nanos {
+    Deadline::now().nanos().saturating_sub(start.nanos())
 }
 
 fn update_budget(change: impl FnOnce(&mut PollBudget)) {
@@ -68,7 +67,7 @@ fn update_budget(change: impl FnOnce(&mut PollBudget)) {
 pub(crate) struct SlowWait {
     start: Deadline,
     /// What the thread earns if it finds something without sleeping.
-    saving: Duration,
+    saving: Nanos,
     has_slept: bool,
 }
 
@@ -86,12 +85,12 @@ impl SlowWait {
     /// `found` returned true or `end` has come. Otherwise the caller sleeps.
     pub(crate) fn poll(&mut self, end: Option<Deadline>, found: impl FnMut() -> bool) -> bool {
         let poll_time = BUDGET.get().poll_time();
-        if poll_time.is_zero() || !MAY_POLL.load(Ordering::Relaxed) || NEVER_POLLS.get() {
+        if poll_time == 0 || !MAY_POLL.load(Ordering::Relaxed) || NEVER_POLLS.get() {
             return false;
         }
         let now = Deadline::now();
-        let limit = end.map_or(now.plus(poll_time), |end| end.min(now.plus(poll_time)));
-        let is_found = poll_until(limit, found);
+        let limit = Deadline::at(now.nanos() + poll_time);
+        let is_found = poll_until(end.map_or(limit, |end| end.min(limit)), found);
         self.has_slept = !is_found;
         update_budget(|budget| {
             // A thread that was preempted meanwhile has not used all of that time.
@@ -119,7 +118,7 @@ thread_local! {
 
 /// Ends a wait. `found` says whether the wait found something. `pause` is `Some` if the thread polled or slept, and
 /// `None` if the first check ended the wait.
-#[inline]
+#[inline(always)]
 pub(crate) fn end_wait(pause: Option<SlowWait>, found: bool) {
     // Query the scheduling now, so that its system calls happen in the thread's first wait instead of in a later,
     // time-critical wait.
@@ -161,7 +160,7 @@ mod tests {
         }
         update_budget(|budget| budget.earn(SLEEP_COST));
         assert!(!SlowWait::begin_at(Deadline::now()).poll(None, || false));
-        assert_eq!(BUDGET.get().poll_time(), Duration::ZERO);
+        assert_eq!(BUDGET.get().poll_time(), 0);
         assert!(!SlowWait::begin_at(Deadline::now()).poll(None, || unreachable!("the thread has no time to poll")));
     }
 

@@ -10,16 +10,17 @@
 //!
 //! Thus polling costs at most what it saves, plus the trials: an eighth of [`SLEEP_COST`] for each sleep.
 
-use std::time::Duration;
+/// A time in nanoseconds. Arithmetic on a `Duration` would be a noticeable part of a wait.
+pub(super) type Nanos = u64;
 
 /// The CPU time of a sleep and its wake-up: about 3 µs on hardware, and 10 µs in a virtual machine.
-pub(super) const SLEEP_COST: Duration = Duration::from_micros(6);
+pub(super) const SLEEP_COST: Nanos = 6_000;
 
 /// The longest poll. It covers the wake-up of a peer that has fallen asleep, also in a virtual machine.
-const MAX_POLL: Duration = Duration::from_micros(200);
+const MAX_POLL: Nanos = 200_000;
 
 /// The most time that a thread can save up. It carries an exchange through some late answers.
-const MAX_BALANCE: Duration = Duration::from_millis(2);
+const MAX_BALANCE: Nanos = 2_000_000;
 
 /// A thread gets a trial after this many short sleeps in a row.
 const SLEEPS_PER_TRIAL: u32 = 16;
@@ -27,35 +28,35 @@ const SLEEPS_PER_TRIAL: u32 = 16;
 /// A trial is long if the thread has slept this many times since its last long trial.
 const SLEEPS_PER_LONG_TRIAL: u32 = 2048;
 
-const LONG_TRIAL: Duration = SLEEP_COST.saturating_mul(SLEEPS_PER_LONG_TRIAL / SLEEPS_PER_TRIAL);
+const LONG_TRIAL: Nanos = SLEEP_COST * (SLEEPS_PER_LONG_TRIAL / SLEEPS_PER_TRIAL) as Nanos;
 
 /// The time that one thread has for polling.
 #[derive(Clone, Copy)]
 pub(super) struct PollBudget {
-    balance: Duration,
+    balance: Nanos,
     short_sleeps: u32,
     sleeps_until_long_trial: u32,
 }
 
 impl PollBudget {
-    pub(super) const NEW: Self = Self { balance: Duration::ZERO, short_sleeps: 0, sleeps_until_long_trial: 0 };
+    pub(super) const NEW: Self = Self { balance: 0, short_sleeps: 0, sleeps_until_long_trial: 0 };
 
     /// How long the next wait may poll.
-    pub(super) fn poll_time(&self) -> Duration {
+    pub(super) fn poll_time(&self) -> Nanos {
         self.balance.min(MAX_POLL)
     }
 
-    pub(super) fn pay(&mut self, polled: Duration) {
+    pub(super) fn pay(&mut self, polled: Nanos) {
         self.balance = self.balance.saturating_sub(polled);
     }
 
-    pub(super) fn earn(&mut self, saved: Duration) {
+    pub(super) fn earn(&mut self, saved: Nanos) {
         self.balance = (self.balance + saved).min(MAX_BALANCE);
     }
 
     /// Records a sleep. `waited` is the time after which the wait found something, if it did. `saving` is what a
     /// successful poll would have earned.
-    pub(super) fn note_sleep(&mut self, waited: Option<Duration>, saving: Duration) {
+    pub(super) fn note_sleep(&mut self, waited: Option<Nanos>, saving: Nanos) {
         self.sleeps_until_long_trial = self.sleeps_until_long_trial.saturating_sub(1);
         if waited.is_none_or(|waited| waited > MAX_POLL) {
             self.short_sleeps = 0;
@@ -79,27 +80,27 @@ mod tests {
     use super::*;
 
     const WAITS: u32 = 100_000;
-    const WAKE_UP: Duration = Duration::from_micros(30);
-    const ANSWER: Duration = Duration::from_micros(2);
+    const WAKE_UP: Nanos = 30_000;
+    const ANSWER: Nanos = 2_000;
 
     /// A simulated thread.
     struct Thread {
         budget: PollBudget,
-        polled: Duration,
+        polled: Nanos,
         sleeps: u32,
     }
 
     impl Thread {
-        const NEW: Self = Self { budget: PollBudget::NEW, polled: Duration::ZERO, sleeps: 0 };
+        const NEW: Self = Self { budget: PollBudget::NEW, polled: 0, sleeps: 0 };
 
         /// Waits for a message that comes after `gap`. Returns how late the thread notices the message.
-        fn wait(&mut self, gap: Duration) -> Duration {
+        fn wait(&mut self, gap: Nanos) -> Nanos {
             let polled = gap.min(self.budget.poll_time());
             self.polled += polled;
             self.budget.pay(polled);
             if polled == gap {
                 self.budget.earn(SLEEP_COST);
-                return Duration::ZERO;
+                return 0;
             }
             self.sleeps += 1;
             self.budget.note_sleep(Some(gap + WAKE_UP), SLEEP_COST);
@@ -110,7 +111,7 @@ mod tests {
     fn after_gaps(micros: impl Fn(u32) -> u64) -> Thread {
         let mut thread = Thread::NEW;
         for wait in 0..WAITS {
-            thread.wait(Duration::from_micros(micros(wait)));
+            thread.wait(micros(wait) * 1_000);
         }
         thread
     }
@@ -131,10 +132,10 @@ mod tests {
         for gap in [1, 5, 7, 15, 50, 100, 169, 222, 299, 1_000, 100_000] {
             for burst in [1, 2, 5, 20, 100, 5_000] {
                 let thread = after_gaps(|wait| if wait % burst == 0 { gap } else { 1 });
-                let cost = thread.polled + SLEEP_COST * thread.sleeps;
+                let cost = thread.polled + SLEEP_COST * u64::from(thread.sleeps);
                 assert!(
-                    cost <= SLEEP_COST * WAITS * 9 / 8 + LONG_TRIAL,
-                    "{cost:?} for bursts of {burst}, {gap} µs apart"
+                    cost <= SLEEP_COST * u64::from(WAITS) * 9 / 8 + LONG_TRIAL,
+                    "{cost} ns for bursts of {burst}, {gap} µs apart"
                 );
             }
         }
@@ -142,8 +143,8 @@ mod tests {
 
     #[test]
     fn a_thread_whose_messages_are_rare_or_come_in_short_bursts_never_polls() {
-        assert_eq!(after_gaps(|_| 222).polled, Duration::ZERO);
-        assert_eq!(after_gaps(|wait| if wait % 10 == 0 { 10_000 } else { 1 }).polled, Duration::ZERO);
+        assert_eq!(after_gaps(|_| 222).polled, 0);
+        assert_eq!(after_gaps(|wait| if wait % 10 == 0 { 10_000 } else { 1 }).polled, 0);
     }
 
     #[test]
@@ -157,7 +158,7 @@ mod tests {
             let mut threads = [Thread::NEW, Thread::NEW];
             for (thread, waits) in threads.iter_mut().zip([100, 100 + offset]) {
                 for _ in 0..waits {
-                    thread.wait(Duration::from_micros(100));
+                    thread.wait(100_000);
                 }
             }
             converse(&mut threads, SLEEPS_PER_LONG_TRIAL + 100);

@@ -29,29 +29,28 @@ pub(super) struct Sleeper<'a> {
     /// triggered after the shutdown. They treat the time-out of an endless wait as an error, so a shutdown alone must
     /// not end the wait.
     is_guarded: bool,
-    /// The registries of the other contexts to which items belong. Their doorbells can end the wait, too.
-    others: Vec<Arc<Registry>>,
-    /// Keeps the other contexts of guard conditions from ending while the thread is parked there.
+    /// `None` unless items belong to other contexts.
+    others: Option<Box<OtherContexts>>,
+}
+
+/// The other contexts to which items of a wait belong.
+#[derive(Default)]
+struct OtherContexts {
+    /// Their doorbells can end the wait, too.
+    registries: Vec<Arc<Registry>>,
+    /// Keeps the contexts of guard conditions from ending while the thread is parked there.
     homes: Vec<Arc<Context>>,
 }
 
 impl<'a> Sleeper<'a> {
-    #[inline]
+    #[inline(always)]
     pub(super) fn new(
         mode: InterruptMode,
         context: &'a Arc<Context>,
         items: &[Waitable<'_>],
         at: Option<Deadline>,
     ) -> Self {
-        let mut sleeper = Sleeper {
-            mode,
-            context,
-            at,
-            ends_as_ready: false,
-            is_guarded: false,
-            others: Vec::new(),
-            homes: Vec::new(),
-        };
+        let mut sleeper = Sleeper { mode, context, at, ends_as_ready: false, is_guarded: false, others: None };
         let doorbell = DoorbellId::of_thread();
         let mut waits_for_graph = false;
         for item in items {
@@ -64,12 +63,12 @@ impl<'a> Sleeper<'a> {
             sleeper.is_guarded |= !guard.is_graph();
             if let Some(home) = guard.home_beside(context) {
                 sleeper.watch(home.registry());
-                sleeper.homes.push(home);
+                sleeper.others.get_or_insert_default().homes.push(home);
             }
         }
         if waits_for_graph {
             context.registry().watch_graph();
-            for registry in &sleeper.others {
+            for registry in sleeper.other_registries() {
                 registry.watch_graph();
             }
         }
@@ -79,9 +78,13 @@ impl<'a> Sleeper<'a> {
     #[inline]
     fn watch(&mut self, registry: &Arc<Registry>) {
         let is_it = |known| Arc::ptr_eq(known, registry);
-        if !is_it(self.context.registry()) && !self.others.iter().any(is_it) {
-            self.others.push(registry.clone());
+        if !is_it(self.context.registry()) && !self.other_registries().iter().any(is_it) {
+            self.others.get_or_insert_default().registries.push(registry.clone());
         }
+    }
+
+    fn other_registries(&self) -> &[Arc<Registry>] {
+        self.others.as_ref().map_or(&[], |others| &others.registries)
     }
 
     /// After a shutdown, gives an endless wait a time limit. rclpy's handler of SIGTERM triggers a guard condition
@@ -118,7 +121,7 @@ impl<'a> Sleeper<'a> {
     #[inline]
     pub(super) fn sleep<'i>(&self, items: &impl Items<'i>) {
         let own = self.context.registry().park();
-        if self.others.is_empty() {
+        if self.others.is_none() {
             if self.may_sleep(items) {
                 own.sleep(self.wake_up_time(items.active()));
             }
@@ -130,7 +133,7 @@ impl<'a> Sleeper<'a> {
     #[cold]
     fn sleep_in_several_contexts<'i>(&self, own: Parked<'_>, items: &impl Items<'i>) {
         let mut parked = vec![own];
-        parked.extend(self.others.iter().map(|registry| registry.park()));
+        parked.extend(self.other_registries().iter().map(|registry| registry.park()));
         if self.may_sleep(items) {
             let words: Vec<_> = parked.iter().map(Parked::word).collect();
             wait_any(&words, self.wake_up_time(items.active()));

@@ -42,8 +42,8 @@ pub trait Entries {
 /// The memory of a [`WaitList`]. A thread that reuses it allocates only for more entries than ever before.
 #[derive(Default)]
 pub struct WaitBuffers<'a> {
-    /// The skipped readers, with their positions.
-    watched: Vec<(&'a HotCell, usize)>,
+    /// The cells of the readers with valid notes. Each has the reader's position until the reader is activated.
+    watched: Vec<(&'a HotCell, Option<u32>)>,
     /// The active items.
     items: Vec<Waitable<'a>>,
     /// The position of each active item.
@@ -92,7 +92,6 @@ impl<'a> WaitList<'a> {
     }
 
     /// Adds an entry that every check has to ask.
-    #[inline]
     pub fn add_active(&mut self) {
         self.activate(self.len);
         self.len += 1;
@@ -103,7 +102,7 @@ impl<'a> WaitList<'a> {
     pub fn add_reader(&mut self, notes: &IdleNotes) {
         let index = self.revision.and_then(|revision| notes.reader.read(revision));
         match index.and_then(|index| self.context?.registry().hot(index)) {
-            Some(cell) => self.buffers.watched.push((cell, self.len)),
+            Some(cell) => self.buffers.watched.push((cell, Some(self.len as u32))),
             None => self.examine(&notes.reader),
         }
         self.len += 1;
@@ -145,20 +144,31 @@ impl<'a> WaitList<'a> {
         }
     }
 
-    #[inline(never)]
+    #[inline]
     fn activate(&mut self, position: usize) -> Option<Waitable<'a>> {
         let item = self.entries.item(position)?;
+        let WaitBuffers { items, positions, .. } = &mut self.buffers;
         // The items stay in the caller's order: the check of a subscription counts the losses that its event reports.
-        let index = self.buffers.positions.iter().rposition(|other| *other < position).map_or(0, |index| index + 1);
-        self.buffers.items.insert(index, item);
-        self.buffers.positions.insert(index, position);
+        if positions.last().is_some_and(|last| *last > position) {
+            let index = positions.partition_point(|other| *other < position);
+            items.insert(index, item);
+            positions.insert(index, position);
+        } else {
+            items.push(item);
+            positions.push(position);
+        }
         Some(item)
     }
 
-    /// Whether a watched reader is marked, or its senders would not wake this thread.
+    /// The index of the first skipped reader from `start` on that is marked, or whose senders would not wake this
+    /// thread.
     #[inline]
-    fn is_due(&self, cell: &HotCell) -> bool {
-        !unread::is_drained(cell.pending(), cell.draining(), u64::MAX) || cell.doorbells() & self.doorbell == 0
+    fn first_due(&self, start: usize) -> Option<usize> {
+        let is_due = |(cell, position): &(&HotCell, Option<u32>)| {
+            let is_marked = !unread::is_drained(cell.pending(), cell.draining(), u64::MAX);
+            (is_marked || cell.doorbells() & self.doorbell == 0) && position.is_some()
+        };
+        Some(start + self.buffers.watched[start..].iter().position(is_due)?)
     }
 
     /// Whether the skipped items have to be checked after all. Call this after reading their cells.
@@ -182,6 +192,7 @@ impl<'a> WaitList<'a> {
 
     /// The position of each item that the wait has got from the entries, and whether the item is ready. No other item
     /// is ready.
+    #[inline]
     pub fn results(&self) -> impl Iterator<Item = (usize, bool)> + '_ {
         self.buffers.positions.iter().copied().zip(self.buffers.ready.iter().copied())
     }
@@ -208,20 +219,18 @@ impl<'a> Items<'a> for WaitList<'a> {
 
     #[inline]
     fn is_skipped_item_due(&self) -> bool {
-        self.buffers.watched.iter().any(|(cell, _)| self.is_due(cell)) || self.are_notes_outdated()
+        self.first_due(0).is_some() || self.are_notes_outdated()
     }
 
     #[inline]
     fn activate_due_items(&mut self) {
-        let mut watched = std::mem::take(&mut self.buffers.watched);
-        watched.retain(|&(cell, position)| {
-            let is_due = self.is_due(cell);
-            if is_due {
-                self.activate(position);
+        let mut start = 0;
+        while let Some(index) = self.first_due(start) {
+            if let Some(position) = self.buffers.watched[index].1.take() {
+                self.activate(position as usize);
             }
-            !is_due
-        });
-        self.buffers.watched = watched;
+            start = index + 1;
+        }
         if self.are_notes_outdated() {
             self.activate_all();
         }
