@@ -30,7 +30,7 @@ pub struct Ended {
 
 impl Ended {
     /// Those that `is_wanted` accepts, the latest first. Tools and viewers are left out, and so are nodes that were
-    /// started again in any domain.
+    /// started again.
     pub fn all(host: &Host, home: &Domain, is_wanted: impl Fn(&Detail) -> bool) -> Vec<Ended> {
         let now = Deadline::now().nanos();
         let dead = home.snapshot.dead.iter().map(|detail| (detail, None, true));
@@ -43,8 +43,7 @@ impl Ended {
         for (detail, ago, died) in dead.chain(destroyed).chain(departed).filter(|(detail, ..)| is_wanted(detail)) {
             let node = node_of(detail, home);
             let runs = home.snapshot.nodes().any(|live| Some(live.slot) == detail.node);
-            let mut everywhere = host.domains.iter().flat_map(|domain| domain.snapshot.nodes());
-            let is_restarted = !runs && everywhere.any(|live| full_name(live) == node);
+            let is_restarted = !runs && has_successor(host, home, &node, detail);
             let is_watcher = detail.kind != Kind::Publisher && Role::of_name(&node) != Role::Node;
             if !is_restarted && !is_watcher && !node.contains(TF_LISTENER) {
                 all.push(Ended { node, ago, died, runs });
@@ -76,6 +75,17 @@ impl Ended {
         };
         finding.cause("ended").of([self.node.clone()])
     }
+}
+
+/// Whether the `node` of an ended endpoint runs again. Another domain may be another robot, so a node of that name there
+/// counts only if it has the same endpoint.
+fn has_successor(host: &Host, home: &Domain, node: &str, ended: &Detail) -> bool {
+    let has_node = |domain: &Domain| domain.snapshot.nodes().any(|live| full_name(live) == node);
+    let has_same = |domain: &Domain| match ended.kind {
+        Kind::Node => has_node(domain),
+        kind => domain.endpoints(kind, &ended.name).any(|end| end.node() == node),
+    };
+    has_node(home) || host.domains.iter().any(has_same)
 }
 
 /// A note for each node of the domain that has ended without a shutdown.

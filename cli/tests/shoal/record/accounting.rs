@@ -368,3 +368,15 @@ fn why_does_not_call_a_player_crashed_whose_messages_are_unread() {
     let (_, said) = robot.run(&["why", "--json", "/left_unread"]);
     assert!(said.contains("/left_unread any more") && !said.contains("without a shutdown"), "{said}");
 }
+
+#[test]
+fn why_names_an_ended_publisher_although_a_node_of_its_name_runs_in_another_domain() {
+    let (robot, other) = (Robot::new(), Robot::new());
+    let _namesake = Node::new(other.node.context(), "driver", "/").expect("a node");
+    let _listener = robot.listener("/namesakes", Qos::default());
+    let driver = Node::new(robot.node.context(), "driver", "/").expect("a node");
+    let publisher = Publisher::new(&driver, "/namesakes", number(), Qos::default()).expect("a publisher");
+    drop((publisher, driver));
+    let (_, said) = robot.run(&["why", "/namesakes"]);
+    assert!(said.contains("no node publishes /namesakes any more: /driver ended"), "{said}");
+}
