@@ -2,6 +2,7 @@
 
 mod busy_loop;
 pub(crate) mod interrupt_mode;
+mod items;
 mod join;
 mod lock_step;
 mod notify;

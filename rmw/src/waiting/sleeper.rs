@@ -10,7 +10,7 @@ use shoal_shm::futex::{wait_any, Deadline};
 use crate::domain::context::Context;
 use crate::domain::marks::SWEEP_PERIOD;
 use crate::waiting::interrupt_mode::InterruptMode;
-use crate::waiting::wait::Items;
+use crate::waiting::items::Items;
 use crate::waiting::waitable::Waitable;
 
 /// How long a wait without a timeout continues after a shutdown, so that a guard condition can report the shutdown.

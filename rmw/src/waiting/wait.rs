@@ -17,6 +17,7 @@ use crate::domain::context::Context;
 use crate::values::error::{Error, Result};
 use crate::waiting::busy_loop;
 use crate::waiting::interrupt_mode::InterruptMode;
+use crate::waiting::items::{AllActive, Items};
 use crate::waiting::lock_step;
 use crate::waiting::sleeper::Sleeper;
 use crate::waiting::waitable::{collect_ready, Waitable};
@@ -59,40 +60,6 @@ pub fn wait_in(
         return Err(too_few_results(items.len(), ready.len()));
     }
     wait_for(mode, context, &mut AllActive { items, ready }, timeout)
-}
-
-/// The items of a wait. A wait checks the *active* items. It skips the others until they are *due*.
-pub(super) trait Items<'a> {
-    fn active(&self) -> &[Waitable<'a>];
-    /// The active items, and room for whether each is ready.
-    fn with_results(&mut self) -> (&[Waitable<'a>], &mut [bool]);
-    fn is_skipped_item_due(&self) -> bool;
-    /// After the first call, this activates only items of the waiting context that need no preparation for a sleep.
-    fn activate_due_items(&mut self);
-    fn activate_all(&mut self);
-}
-
-struct AllActive<'a> {
-    items: &'a [Waitable<'a>],
-    ready: &'a mut [bool],
-}
-
-impl<'a> Items<'a> for AllActive<'a> {
-    fn active(&self) -> &[Waitable<'a>] {
-        self.items
-    }
-
-    fn with_results(&mut self) -> (&[Waitable<'a>], &mut [bool]) {
-        (self.items, self.ready)
-    }
-
-    fn is_skipped_item_due(&self) -> bool {
-        false
-    }
-
-    fn activate_due_items(&mut self) {}
-
-    fn activate_all(&mut self) {}
 }
 
 #[inline]

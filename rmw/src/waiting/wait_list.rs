@@ -18,8 +18,9 @@ use shoal_shm::unread;
 use shoal_shm::wait::{IdleNote, Outcome};
 
 use super::interrupt_mode::InterruptMode;
+use super::items::Items;
 use super::orphaned::wait_without_context;
-use super::wait::{wait_for, Items};
+use super::wait::wait_for;
 use super::waitable::Waitable;
 use crate::domain::context::Context;
 use crate::entities::events::status::EventKind;
@@ -171,11 +172,11 @@ impl<'a> WaitList<'a> {
         Some(start + self.buffers.watched[start..].iter().position(is_due)?)
     }
 
-    /// Whether the skipped items have to be checked after all. Call this after reading their cells.
+    /// Whether the skipped items have to be checked after all. Call this after reading their cells: a reader raises
+    /// the revision for a reason to poll before it clears its marks, as [`unread::is_idle`] explains.
     #[inline]
     fn are_notes_outdated(&self) -> bool {
         let Some((revision, context)) = self.revision.zip(self.context) else { return false };
-        // ORDERING(drain.idle): a reader raises the revision for a reason to poll before it clears its marks.
         context.note_revision() != revision
     }
 

@@ -7,6 +7,16 @@ use serde_json::{json, Value};
 /// The key under which the results of the baselines are stored in `results.json`.
 pub const BASELINE: &str = "floor";
 
+/// The median latency in µs: one way to the slowest subscriber, or of a round trip.
+pub const LATENCY: &str = "p50";
+/// The CPU time for one message, in µs.
+pub const CPU: &str = "cpu per message";
+/// The share of the messages that reached all subscribers.
+pub const DELIVERED: &str = "delivered of sent";
+
+/// A result: its name and its value.
+pub type Figure = (String, f64);
+
 /// All results of a run.
 #[derive(Default)]
 pub struct Figures {

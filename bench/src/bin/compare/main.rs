@@ -6,6 +6,7 @@ mod clock;
 mod contender;
 mod control;
 mod error;
+mod executors;
 mod figures;
 mod headline;
 mod histogram;
@@ -29,7 +30,7 @@ use shoal_test_support::TempDir;
 
 use contender::Contender;
 use error::{io, Error, Result};
-use figures::{Figures, BASELINE};
+use figures::{Figure, Figures, BASELINE};
 use work::{Pace, Row, Runner};
 
 #[derive(Parser)]
@@ -166,7 +167,7 @@ fn measure(choice: &Choice, rows: &[Row], contenders: &[Contender], runner: &Run
     figures
 }
 
-fn note(figures: &mut Figures, row: &Row, who: &str, outcome: Result<Vec<work::Figure>>) {
+fn note(figures: &mut Figures, row: &Row, who: &str, outcome: Result<Vec<Figure>>) {
     match outcome {
         Ok(found) => {
             for (figure, value) in &found {

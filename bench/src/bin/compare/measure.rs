@@ -4,8 +4,9 @@ use shoal_bench::peer::namespace;
 
 use crate::contender::Contender;
 use crate::error::Result;
+use crate::figures::Figure;
 use crate::headline;
-use crate::work::{Figure, Runner, Work};
+use crate::work::{Runner, Work};
 
 /// Measures the work once. The baselines that need an RMW use the one of `runner`.
 pub fn measure(contender: &Contender, work: Work, runner: &Runner) -> Result<Vec<Figure>> {

@@ -5,9 +5,8 @@ use std::path::Path;
 use plotters::prelude::*;
 
 use crate::error::{Error, Result};
-use crate::figures::{Figures, BASELINE};
-use crate::headline::CPU;
-use crate::work::executors::RATES;
+use crate::executors::RATES;
+use crate::figures::{Figures, BASELINE, CPU};
 use crate::work::SIZES;
 
 /// Colours that people with colour blindness can tell apart (Okabe and Ito).

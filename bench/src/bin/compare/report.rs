@@ -5,9 +5,9 @@ use std::fmt::Write;
 use serde_json::Value;
 use shoal_bench::target::{short, Target};
 
-use crate::figures::{Figures, BASELINE};
-use crate::headline::{CPU, DELIVERED, LATENCY, ROWS};
-use crate::work::executors::{ROBOT_CPU, SLEEPING_CPU};
+use crate::executors::{ROBOT_CPU, SLEEPING_CPU};
+use crate::figures::{Figures, BASELINE, CPU, DELIVERED, LATENCY};
+use crate::headline::ROWS;
 use crate::work::{Row, Work};
 
 /// The table of the headline rows: the median and the range of the rounds, and the first RMW's ratio to each median.

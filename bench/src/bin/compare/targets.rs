@@ -3,9 +3,8 @@
 use shoal_bench::target::Target;
 
 use crate::contender::ICEORYX2;
-use crate::figures::{Figures, BASELINE};
-use crate::headline::{CPU, LATENCY};
-use crate::work::executors::{RATES, SLEEPING_CPU};
+use crate::executors::{RATES, SLEEPING_CPU};
+use crate::figures::{Figures, BASELINE, CPU, LATENCY};
 use crate::work::SIZES;
 
 /// The name of the RMW under test.

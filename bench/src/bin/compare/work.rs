@@ -1,7 +1,6 @@
 //! The rows of the benchmark: what each measures, and with which processes.
 
 mod baselines;
-pub mod executors;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -11,6 +10,8 @@ use shoal_bench::peer::Setup;
 
 use crate::child::Process;
 use crate::error::{Error, Result};
+use crate::executors;
+use crate::figures::Figure;
 use crate::headline::{self, Traffic};
 use crate::job::{Job, Payload};
 use crate::role::Role;
@@ -142,9 +143,6 @@ pub fn rows() -> Vec<Row> {
     rows
 }
 
-/// A result: its name and its value.
-pub type Figure = (String, f64);
-
 /// How long to measure.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
@@ -197,9 +195,9 @@ impl Runner {
     /// A process has failed, or has not ended.
     pub fn run(&self, work: Work, rmw: &Path) -> Result<Vec<Figure>> {
         match work {
-            Work::Robot => self.robot(rmw),
-            Work::Forward(rate) => self.forward(rmw, rate),
-            Work::IdleWait(count) => self.idle_waits(rmw, count),
+            Work::Robot => executors::robot(&self.job(rmw, 0)),
+            Work::Forward(rate) => executors::forward(self.job(rmw, 0), rate),
+            Work::IdleWait(count) => self.idle_waits(&Job { count, ..self.job(rmw, 0) }),
             Work::Headline(_) => Ok(Vec::new()),
             Work::RoundTrip(size) => self.pair(Role::Ping, Role::Pong, &self.job(rmw, size)),
             Work::Loan(size) => self.pair(Role::LoanPing, Role::LoanPong, &self.job(rmw, size)),
@@ -361,6 +359,15 @@ impl Runner {
             ("shm MiB".into(), shared as f64 / (1 << 20) as f64),
             ("complete".into(), complete as f64),
         ])
+    }
+
+    fn idle_waits(&self, job: &Job) -> Result<Vec<Figure>> {
+        let mut waiter = Process::start(Role::IdleWaiter, job)?;
+        waiter.ready()?;
+        waiter.tell()?;
+        let measured = waiter.answer()?;
+        waiter.end()?;
+        Ok(figures(&measured, ""))
     }
 
     fn idle(&self, job: &Job) -> Result<Vec<Figure>> {

@@ -13,15 +13,9 @@ use super::harness::{percentiles, Report, Task, Traffic};
 use crate::child::Process;
 use crate::contender::Contender;
 use crate::error::{io, Error, Result};
+use crate::figures::{Figure, CPU, DELIVERED, LATENCY};
 use crate::system;
-use crate::work::{Figure, Runner};
-
-/// The median latency in µs: one way to the slowest subscriber, or of a round trip.
-pub const LATENCY: &str = "p50";
-/// The CPU time of all processes for one published message, in µs.
-pub const CPU: &str = "cpu per message";
-/// The share of the messages that reached all subscribers.
-pub const DELIVERED: &str = "delivered of sent";
+use crate::work::Runner;
 
 /// How long a process may take to match, and to report after its measurement is due to end.
 const PATIENCE: Duration = Duration::from_secs(15);

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 use shoal_bench::rmw_api::{Rmw, Session};
 
-pub use driver::{measure, CPU, DELIVERED, LATENCY};
+pub use driver::measure;
 use harness::Task;
 pub use harness::Traffic;
 

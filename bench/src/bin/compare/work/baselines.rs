@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
-use super::{number, Figure, Runner, Work, IMAGE};
+use super::{number, Runner, Work, IMAGE};
 use crate::child::Process;
 use crate::error::{io, Result};
+use crate::figures::Figure;
 use crate::job::{Job, Payload};
 use crate::role::baseline::carried;
 use crate::role::bells::WORDS;

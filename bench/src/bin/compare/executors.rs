@@ -1,0 +1,63 @@
+//! The rows whose nodes wait as executors do.
+
+use crate::child::Process;
+use crate::error::{Error, Result};
+use crate::figures::{Figure, CPU, DELIVERED, LATENCY};
+use crate::job::Job;
+use crate::role::executor::Report;
+use crate::role::Role;
+use crate::topology;
+
+/// The rates of the rows that forward, in Hz.
+pub const RATES: [u32; 7] = [10, 100, 1_000, 4_500, 10_000, 20_000, 50_000];
+
+/// The CPU time of all processes of the robot, in percent of one core.
+pub const ROBOT_CPU: &str = "cpu %";
+
+/// [`CPU`] with `SHOAL_POLLING=OFF`.
+pub const SLEEPING_CPU: &str = "cpu per message without polling";
+
+/// Measures [`topology::robot`]. The latency is the time from a scan to the command that it causes.
+pub fn robot(job: &Job) -> Result<Vec<Figure>> {
+    let reports = spin(Role::RobotNode, job, topology::robot().len())?;
+    let cpu: u64 = reports.iter().map(|report| report.cpu).sum();
+    Ok([shared_figures(&reports)?, vec![(ROBOT_CPU.into(), cpu as f64 / job.seconds / 1e7)]].concat())
+}
+
+/// Measures [`topology::chain`]. The CPU time is that of the node that forwards.
+pub fn forward(job: Job, rate: u32) -> Result<Vec<Figure>> {
+    let job = Job { rate: rate.into(), seconds: job.seconds / 2.0, ..job };
+    let count = topology::chain(job.rate).len();
+    let cpu = |reports: &[Report]| {
+        let forwarder = &reports[topology::FORWARDER];
+        forwarder.cpu as f64 / 1000.0 / forwarder.measured as f64
+    };
+    let reports = spin(Role::ChainNode, &job, count)?;
+    let mut figures = shared_figures(&reports)?;
+    figures.push((CPU.into(), cpu(&reports)));
+    if job.setup.is_shoal() {
+        let sleeping = Job { setup: job.setup.clone().without_polling(), ..job };
+        figures.push((SLEEPING_CPU.into(), cpu(&spin(Role::ChainNode, &sleeping, count)?)));
+    }
+    Ok(figures)
+}
+
+fn spin(role: Role, job: &Job, count: usize) -> Result<Vec<Report>> {
+    let mut nodes = Process::start_many(role, job, count)?;
+    for node in &mut nodes {
+        node.tell()?;
+    }
+    let read = |node: &mut Process| serde_json::from_value(node.answer()?).map_err(|e| Error::Other(e.to_string()));
+    let reports = nodes.iter_mut().map(read).collect();
+    Process::end_all(nodes);
+    reports
+}
+
+/// The age of the messages at the last node, and the share of all messages that have arrived.
+fn shared_figures(reports: &[Report]) -> Result<Vec<Figure>> {
+    let last = reports.last().filter(|last| last.measured > 0);
+    let last = last.ok_or_else(|| Error::Other("no measured message has reached the last node".into()))?;
+    let total = |count: fn(&Report) -> u64| reports.iter().map(count).sum::<u64>() as f64;
+    let delivered = total(|report| report.received) / total(|report| report.due);
+    Ok(vec![(LATENCY.into(), last.age / 1000.0), (DELIVERED.into(), delivered)])
+}
