@@ -58,6 +58,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     if choice.all {
         c.arg("--all");
     }
+    // iceoryx2 takes no part in the rows of the default run.
     let is_default_run = !choice.all && choice.only.is_empty() && choice.options.is_empty();
     if !choice.no_iceoryx2 && !is_default_run {
         match build_iceoryx2() {

@@ -8,8 +8,8 @@
 //!
 //! Only a sample that was sent while the test made memory short may be missing. Each reader has to count exactly the
 //! samples that it has missed. The exception is a container that was paused while more processes ended than their budget
-//! allows, and has logged that. Its readers may miss samples of ended processes. They still count exactly, unless they
-//! have more ended writers than [`NOTICES`].
+//! allows, and has logged that. Its readers may miss samples of ended processes. Their count may also include samples
+//! that they were free to miss, and what they have taken from ended writers beyond the first [`NOTICES`].
 
 pub mod crossing;
 pub mod droppable;
