@@ -6,19 +6,17 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use shoal_bench::node::StandardEntities;
-use shoal_bench::rmw_api::{ByteArray, Profile, Publisher, Subscription, WaitSet};
+use shoal_bench::rmw_api::{ByteArray, Publisher, Subscription, WaitSet};
 
 use super::common::until;
 use super::stream::QUIET;
 use crate::clock::{cpu, now, seconds};
 use crate::control::{say, Control};
-use crate::error::Result;
+use crate::error::{Error, Result};
+use crate::headline::harness::{read_stamp, write_stamp};
 use crate::histogram::Times;
 use crate::job::Job;
 use crate::topology::{self, Node, Output};
-
-/// The QoS of nearly all ROS programs.
-const DEPTH: usize = 10;
 
 /// A timer with a shorter period, in ns, does not sleep. Its messages would otherwise come in bursts.
 const SHORTEST_SLEEP: u64 = 150_000;
@@ -53,8 +51,8 @@ fn run(nodes: &[Node], job: &Job, control: &Control) -> Result<()> {
     session.guard()?;
     let standard = StandardEntities::new(&session, job.index)?;
     let ty = ByteArray::unbounded(8)?.message_type();
-    let subscribe = |topic: &str| Subscription::new(&session, topic, ty, Profile::last(DEPTH));
-    let advertise = |topic: &str| Publisher::new(&session, topic, ty, Profile::last(DEPTH));
+    let subscribe = |topic: &str| Subscription::new(&session, topic, ty, job.profile());
+    let advertise = |topic: &str| Publisher::new(&session, topic, ty, job.profile());
     let (mut subscriptions, mut publishers) = (Vec::new(), Vec::new());
     for input in &node.inputs {
         subscriptions.push(subscribe(input.topic)?);
@@ -97,7 +95,7 @@ impl<'a> Sender<'a> {
     }
 
     fn send(&mut self, stamp: u64, report: &mut Report) -> Result<()> {
-        self.message.bytes()[..8].copy_from_slice(&stamp.to_le_bytes());
+        write_stamp(self.message.bytes(), stamp);
         report.due += self.subscriptions;
         Ok(self.publisher.publish(self.message.message())?)
     }
@@ -193,7 +191,7 @@ impl<'a> Executor<'a> {
             if !self.wait_set.is_ready(index) || !receiver.subscription.take(receiver.message.message())? {
                 continue;
             }
-            let stamp = receiver.message.bytes().first_chunk().copied().map_or(0, u64::from_le_bytes);
+            let stamp = read_stamp(receiver.message.bytes()).map_err(|e| Error::Other(e.to_string()))?;
             self.report.received += 1;
             if index == 0 {
                 self.ages.add(now().saturating_sub(stamp));
