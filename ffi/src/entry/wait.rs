@@ -8,7 +8,7 @@ use shoal_rmw::{InterruptMode, Outcome, WaitBuffers, WaitList};
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::entry::wait_arrays::Arrays;
-use crate::entry::wait_items::{Item, Items};
+use crate::entry::wait_items::{HeldItems, Item};
 use crate::handle::WaitSetData;
 use crate::sys;
 
@@ -68,7 +68,7 @@ fn wait(
 /// has more entries than any earlier wait of its thread.
 #[derive(Default)]
 struct Lists {
-    items: Items,
+    items: HeldItems,
     buffers: WaitBuffers<'static>,
     /// The positions of the entities that `items` holds, and what their entries are after the wait.
     results: Vec<(usize, *mut c_void)>,

@@ -8,7 +8,7 @@ use shoal_rmw::{Context, WaitList};
 
 use crate::boundary::{Failure, InOut};
 use crate::entry::event::Source;
-use crate::entry::wait_items::{Items, Wanted};
+use crate::entry::wait_items::{HeldItems, Wanted};
 use crate::handle::{ClientData, GuardConditionData, PublisherData, ServiceData, SubscriptionData};
 use crate::sys;
 
@@ -67,7 +67,7 @@ impl<'call> Arrays<'call> {
 
     /// Checks all entries, and adds them to a wait and to its `items`.
     #[inline(always)]
-    pub(super) fn add_to(&self, list: &mut WaitList<'_>, items: &Items) -> Result<(), Failure> {
+    pub(super) fn add_to(&self, list: &mut WaitList<'_>, items: &HeldItems) -> Result<(), Failure> {
         for entry in self.subscriptions {
             let subscription = &value::<SubscriptionData>(entry).subscription;
             items.set_endpoint(list.next_position(), subscription.anchor.to_ref(), Wanted::Message);

@@ -63,9 +63,9 @@ struct Entry {
 
 /// What a wait knows of each of its entries, by position. Between waits it holds no entity.
 #[derive(Default)]
-pub(super) struct Items(Vec<Entry>);
+pub(super) struct HeldItems(Vec<Entry>);
 
-impl Items {
+impl HeldItems {
     pub(super) fn make_room(&mut self, count: usize) {
         if self.0.len() < count {
             self.0.resize_with(count, Entry::default);
@@ -94,7 +94,7 @@ impl Items {
     }
 }
 
-impl Entries for Items {
+impl Entries for HeldItems {
     fn item(&self, position: usize) -> Option<Waitable<'_>> {
         let entry = &self.0[position];
         if let Some(item) = entry.item.get() {

@@ -8,7 +8,8 @@ pub(super) trait Items<'a> {
     /// The active items, and room for whether each is ready.
     fn with_results(&mut self) -> (&[Waitable<'a>], &mut [bool]);
     fn is_skipped_item_due(&self) -> bool;
-    /// After the first call, this activates only items of the waiting context that need no preparation for a sleep.
+    /// Activates the items that are due. A skipped item belongs to the waiting context, and after the first call its
+    /// senders wake this thread. So a later activation needs no new preparation for a sleep.
     fn activate_due_items(&mut self);
     fn activate_all(&mut self);
 }
