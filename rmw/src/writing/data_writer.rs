@@ -94,15 +94,18 @@ struct SendState<'a> {
     keys: Option<&'a mut KeyTable>,
 }
 
-/// What a send does with the chunk of the previous sample.
+/// When a send retires the sample that leaves the window.
 #[derive(Clone, Copy, PartialEq)]
-enum LastChunk {
-    /// A reader may still need the previous sample, or that sample has no chunk.
-    Keep,
-    /// The new sample is written into the same chunk, which is still in the CPU's caches.
-    Reuse,
+enum Retire {
+    WithCommit,
+    /// The new sample is written into the old one's chunk, which is still in the CPU's caches.
+    First,
     /// The new sample is a loan and has its own chunk. The readers are woken first, and then the old chunk is freed.
-    FreeAfterwards,
+    AfterWakeUp,
+    /// The old sample is history. A reader that joins during the send may start at it, and only the check for readers
+    /// after the commit is sure to find that reader. So the sample stays unless the readers still have this
+    /// [generation](Readers::settled_generation) then. The reader is marked by then, so later sends keep what it needs.
+    UnlessJoined(Option<u64>),
 }
 
 /// What goes into a sample.
@@ -252,11 +255,11 @@ impl DataWriter {
     /// done any waiting for slow readers.
     fn send_now(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
         let (registry, offer, hot) = (self.context.registry(), &self.offer, self.hot()?);
-        let (window, last_chunk) = self.window(state, hot, size, content);
+        let (window, retire) = self.window(state, hot, size, content);
         let deepest = state.readers.deepest();
         let (mut memory, SendState { scratch, loans, mode, mut keys }) = self.memory(state, size);
-        memory.writer.set_window(window + u32::from(last_chunk == LastChunk::FreeAfterwards));
-        if last_chunk == LastChunk::Reuse {
+        memory.writer.set_window(window);
+        if retire == Retire::First {
             memory.retire_all();
         }
         if let Mode::Queue(queue) = mode {
@@ -264,6 +267,9 @@ impl DataWriter {
         }
         memory.make_slot(hot.ring()).map_err(|source| no_memory(size, source))?;
         let sample = prepare(content, size, &mut memory, scratch, loans)?;
+        if matches!(retire, Retire::AfterWakeUp | Retire::UnlessJoined(_)) {
+            memory.writer.set_window(window + 1);
+        }
         let sequence = match &mut keys {
             None => mode.commit(sample, &mut memory, scratch, hot)?,
             Some(keys) => mode.commit_keyed(keys, sample, &mut memory, scratch, hot)?,
@@ -274,7 +280,12 @@ impl DataWriter {
         if let Some(keys) = keys {
             keys.offer_newest(memory.cache, offer.slot);
         }
-        if last_chunk == LastChunk::FreeAfterwards {
+        let is_retired_now = match retire {
+            Retire::WithCommit | Retire::First => false,
+            Retire::AfterWakeUp => true,
+            Retire::UnlessJoined(before) => before.is_some() && before == memory.readers.settled_generation(),
+        };
+        if is_retired_now {
             memory.writer.set_window(window);
             memory.retire_surplus();
         }
@@ -284,12 +295,12 @@ impl DataWriter {
 
     /// How many of the newest samples have to stay in the ring, including the one that is about to be sent. Those are
     /// the history for late joiners, and the samples that a matched reader has not read, up to that reader's depth.
-    fn window(&self, state: &mut WriterState, hot: &HotCell, size: usize, content: Content<'_>) -> (u32, LastChunk) {
+    fn window(&self, state: &mut WriterState, hot: &HotCell, size: usize, content: Content<'_>) -> (u32, Retire) {
         let mut facts = self.facts(state);
         let WriterState { writer, readers, early, rules, budget, .. } = state;
         let backlog = readers.backlog(&self.context, &self.offer, writer.head(), size);
         if let Some(window) = rules.queue_window {
-            return (backlog.max(window as u32), LastChunk::Keep);
+            return (backlog.max(window as u32), Retire::WithCommit);
         }
         let first_samples = early.kept(readers, writer.head(), size);
         self.show_kept(hot, backlog > 0, first_samples > 0);
@@ -301,12 +312,13 @@ impl DataWriter {
         let without_readers = retention(&facts, &ReaderFacts::default()).wanted;
         let unread = readers.wanted(&self.context, &self.offer, &facts, writer, budget.share());
         let window = unread.unwrap_or(0).min(rules.max_unread.into()).max(without_readers).max(1) as u32;
-        let last_chunk = match content {
-            _ if unread.is_some() || window > 1 || facts.history > 0 || !writer.last_is_chunk() => LastChunk::Keep,
-            Content::Message(_) | Content::Attached(_) => LastChunk::Reuse,
-            Content::OnLoan(..) => LastChunk::FreeAfterwards,
+        let retire = match content {
+            _ if facts.history > 0 && !rules.is_on_disk => Retire::UnlessJoined(readers.settled_generation()),
+            _ if unread.is_some() || window > 1 || facts.history > 0 || !writer.last_is_chunk() => Retire::WithCommit,
+            Content::Message(_) | Content::Attached(_) => Retire::First,
+            Content::OnLoan(..) => Retire::AfterWakeUp,
         };
-        (if rules.is_on_disk { in_flight(window, size) } else { window }, last_chunk)
+        (if rules.is_on_disk { in_flight(window, size) } else { window }, retire)
     }
 
     /// Whether the QoS word of any matched reader has this property.

@@ -323,11 +323,20 @@ impl Readers {
         self.list.iter().filter(|reader| reader.lossless)
     }
 
-    /// Whether the unread samples stay for a reader of this context: the reader has joined, or a commit has marked it.
-    /// A passive subscription never counts as joined.
+    /// Whether the reader's marks show if it has unread samples: the reader has joined, or a commit has marked it. A
+    /// passive subscription never counts as joined.
+    fn shows_unread(&self, reader: &MatchedReader) -> bool {
+        reader.joined || reader.found_after < self.checked_after
+    }
+
+    /// Whether the unread samples stay for a reader of this context.
     pub(crate) fn keeps_samples_for(&self, context_id: u64) -> bool {
-        let is_marked = |reader: &MatchedReader| reader.found_after < self.checked_after;
-        self.list.iter().any(|reader| reader.context_id == context_id && (reader.joined || is_marked(reader)))
+        self.list.iter().any(|reader| reader.context_id == context_id && self.shows_unread(reader))
+    }
+
+    /// The generation of the list. `None` while a reader may have chosen its history without showing that yet.
+    pub(crate) fn settled_generation(&self) -> Option<u64> {
+        self.generation.filter(|_| self.list.iter().all(|reader| self.shows_unread(reader)))
     }
 
     /// Whether a reader may miss samples.

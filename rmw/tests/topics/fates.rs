@@ -1,11 +1,12 @@
 //! Each sample meets exactly one fate.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use super::filters::Multiples;
 use crate::common::queues::keep_all;
 use crate::common::*;
-use shoal_rmw::{Fates, Qos, Reliability};
+use shoal_rmw::{Encapsulation, Fates, Node, Outgoing, Qos, Reliability, Result, Subscription, CDR_LITTLE_ENDIAN};
 use shoal_test_support::Rng;
 
 fn sum(fates: Fates) -> u64 {
@@ -40,6 +41,45 @@ fn the_fates_of_a_subscription_add_up_to_what_was_sent() {
         taken += take_all(&reader).len() as u64;
         let fates = reader.fates();
         assert_eq!((sum(fates), fates.delivered), (sent, taken), "seed {seed}: {fates:?}");
+    }
+}
+
+/// A message of nines. A late joiner subscribes while the publisher serializes it.
+struct Interrupted {
+    size: usize,
+    node: Arc<Node>,
+    joiner: OnceCell<Arc<Subscription>>,
+}
+
+impl Outgoing for Interrupted {
+    fn size(&self) -> Result<usize> {
+        Ok(self.size)
+    }
+
+    fn encapsulation(&self) -> Encapsulation {
+        CDR_LITTLE_ENDIAN
+    }
+
+    fn write(&self, out: &mut [u8]) -> Result<usize> {
+        self.joiner.get_or_init(|| subscription(&self.node, "/t", latched(10)));
+        out.fill(9);
+        Ok(out.len())
+    }
+}
+
+#[test]
+fn a_subscription_that_joins_during_a_publish_loses_none_of_its_history() {
+    for (history, size, expected) in [(1, 4, &[3, 9][..]), (2, 4, &[2, 3, 9]), (1, 100_000, &[3, 9])] {
+        let domain = domain();
+        let publisher = publisher(&node(&context(domain), "p"), "/t", latched(history));
+        for number in 1..=3 {
+            send(&publisher, vec![number; size]);
+        }
+        let message = Interrupted { size, node: node(&context(domain), "s"), joiner: OnceCell::new() };
+        publisher.publish(&message).expect("there is room");
+        let joiner = message.joiner.get().expect("the message was serialized");
+        let taken: Vec<u8> = take_all(joiner).iter().map(|body| body[0]).collect();
+        assert_eq!((&taken[..], joiner.fates().lost), (expected, 0), "a history of {history}, {size} bytes");
     }
 }
 
