@@ -1,8 +1,9 @@
-// Sends 64 B to a subscriber in another process, which sleeps in rmw_wait before each message, as at a robot's rates.
+// Sends 64 B to a subscriber in another process, which sleeps before each message, as at a robot's rates.
 // `cargo xtask test instructions` runs this program under callgrind, which counts the calls' instructions.
 //
-// Usage: instructions ROUNDS alone|idle-items
+// Usage: instructions ROUNDS alone|idle-items|callbacks
 #include <rosidl_runtime_c/primitives_sequence_functions.h>
+#include <semaphore.h>
 #include <std_msgs/msg/u_int8_multi_array.h>
 #include <std_srvs/srv/empty.h>
 #include <sys/syscall.h>
@@ -45,27 +46,44 @@ typedef struct
   void * events[IDLE_EVENTS];
 } entries_t;
 
-static void add_idle_items(world_t * world, entries_t * entries)
+// `callback` may be NULL.
+static void add_idle_items(world_t * world, entries_t * entries, rmw_event_callback_t callback)
 {
   static rmw_event_t events[IDLE_EVENTS];
   const rmw_event_type_t kinds[] = {RMW_EVENT_REQUESTED_QOS_INCOMPATIBLE, RMW_EVENT_SUBSCRIPTION_INCOMPATIBLE_TYPE};
   for (int i = 0; i < IDLE_SUBSCRIPTIONS; i++) {
     rmw_subscription_t * subscription = create_subscription(world, "/idle");
+    CHECK(rmw_subscription_set_on_new_message_callback(subscription, callback, NULL) == RMW_RET_OK);
     entries->subscriptions[1 + i] = subscription->data;
     for (int event = 2 * i; event < 2 * i + 2; event++) {
       CHECK(rmw_subscription_event_init(&events[event], subscription, kinds[event % 2]) == RMW_RET_OK);
+      CHECK(rmw_event_set_callback(&events[event], callback, NULL) == RMW_RET_OK);
       entries->events[event] = &events[event];
     }
   }
   for (int i = 0; i < IDLE_SERVICES; i++) {
     rmw_service_t * service = rmw_create_service(
       world->node, ROSIDL_GET_SRV_TYPE_SUPPORT(std_srvs, srv, Empty), "/idle", &rmw_qos_profile_services_default);
-    CHECK(service != NULL);
+    CHECK(service != NULL && rmw_service_set_on_new_request_callback(service, callback, NULL) == RMW_RET_OK);
     entries->services[i] = service->data;
   }
 }
 
-// Writes a byte to `ready` before each wait.
+// Names the calling thread to the publisher, which sends the next message when that thread sleeps.
+static void ask_for_message(int ready)
+{
+  pid_t thread = (pid_t)syscall(SYS_gettid);
+  CHECK(write(ready, &thread, sizeof thread) == sizeof thread);
+}
+
+static void take(rmw_subscription_t * subscription, message_t * message, int round)
+{
+  bool taken = false;
+  rmw_message_info_t info;
+  CHECK(rmw_take_with_info(subscription, message, &taken, &info, NULL) == RMW_RET_OK);
+  CHECK(taken && message->data.size == SIZE && message->data.data[0] == (uint8_t)round);
+}
+
 static void subscribe(int rounds, int ready, bool has_idle_items)
 {
   world_t world;
@@ -73,7 +91,7 @@ static void subscribe(int rounds, int ready, bool has_idle_items)
   rmw_subscription_t * subscription = create_subscription(&world, "/a");
   entries_t all = {.subscriptions = {subscription->data}};
   if (has_idle_items) {
-    add_idle_items(&world, &all);
+    add_idle_items(&world, &all, NULL);
   }
   rmw_wait_set_t * wait_set = rmw_create_wait_set(&world.context, 0);
   message_t message;
@@ -87,20 +105,69 @@ static void subscribe(int rounds, int ready, bool has_idle_items)
     rmw_services_t services = {has_idle_items ? IDLE_SERVICES : 0, entries.services};
     rmw_events_t events = {has_idle_items ? IDLE_EVENTS : 0, entries.events};
     rmw_time_t timeout = {60, 0};
-    CHECK(write(ready, "", 1) == 1);
+    ask_for_message(ready);
     CHECK(rmw_wait(&subscriptions, NULL, &services, NULL, &events, wait_set, &timeout) == RMW_RET_OK);
-    bool taken = false;
-    rmw_message_info_t info;
-    CHECK(rmw_take_with_info(subscription, &message, &taken, &info, NULL) == RMW_RET_OK);
-    CHECK(taken && message.data.size == SIZE && message.data.data[0] == (uint8_t)round);
+    take(subscription, &message, round);
   }
   CALLGRIND_DUMP_STATS_AT(has_idle_items ? "a wait with 100 idle items, and a take" : "a wait and a take");
 }
 
-static bool sleeps_on_a_futex(pid_t process)
+typedef struct
+{
+  rmw_subscription_t * subscription;
+  message_t message;
+  int round;
+  int rounds;
+  int ready;
+  sem_t done;
+} listener_t;
+
+static void on_idle_item(const void * unused, size_t count)
+{
+  (void)unused;
+  CHECK(count == 0);
+}
+
+// Counts all instructions of the callback thread, except those of the take.
+static void on_message(const void * data, size_t count)
+{
+  listener_t * listener = (listener_t *)data;
+  CHECK(count == 1);
+  take(listener->subscription, &listener->message, listener->round);
+  listener->round++;
+  if (listener->round == 0) {
+    CALLGRIND_TOGGLE_COLLECT;
+    CALLGRIND_ZERO_STATS;
+  }
+  if (listener->round < listener->rounds) {
+    ask_for_message(listener->ready);
+  } else {
+    CALLGRIND_DUMP_STATS_AT("a callback beside 100 idle ones");
+    CHECK(sem_post(&listener->done) == 0);
+  }
+}
+
+// Subscribes as an events executor does.
+static void listen_with_callbacks(int rounds, int ready)
+{
+  world_t world;
+  world_open(&world, "subscriber");
+  static listener_t listener = {.round = -WARM_UP};
+  listener.subscription = create_subscription(&world, "/a");
+  listener.rounds = rounds;
+  listener.ready = ready;
+  CHECK(std_msgs__msg__UInt8MultiArray__init(&listener.message) && sem_init(&listener.done, 0, 0) == 0);
+  entries_t idle;
+  add_idle_items(&world, &idle, on_idle_item);
+  CHECK(rmw_subscription_set_on_new_message_callback(listener.subscription, on_message, &listener) == RMW_RET_OK);
+  ask_for_message(ready);
+  CHECK(sem_wait(&listener.done) == 0);
+}
+
+static bool sleeps_on_a_futex(pid_t thread)
 {
   char path[64];
-  snprintf(path, sizeof path, "/proc/%d/syscall", process);
+  snprintf(path, sizeof path, "/proc/%d/syscall", thread);
   FILE * file = fopen(path, "r");
   CHECK(file != NULL);
   long call = -1;
@@ -109,7 +176,7 @@ static bool sleeps_on_a_futex(pid_t process)
   return is_futex;
 }
 
-static void publish(int rounds, int ready, pid_t subscriber)
+static void publish(int rounds, int ready)
 {
   world_t world;
   world_open(&world, "publisher");
@@ -122,8 +189,8 @@ static void publish(int rounds, int ready, pid_t subscriber)
     if (round == 0) {
       CALLGRIND_ZERO_STATS;
     }
-    char byte;
-    CHECK(read(ready, &byte, 1) == 1);
+    pid_t subscriber;
+    CHECK(read(ready, &subscriber, sizeof subscriber) == sizeof subscriber);
     // A subscriber whose waits are this long does not poll.
     do {
       usleep(1000);
@@ -141,12 +208,16 @@ int main(int count, char ** arguments)
   int rounds = atoi(arguments[1]);
   pid_t subscriber = fork();
   CHECK(subscriber >= 0);
+  if (subscriber == 0 && strcmp(arguments[2], "callbacks") == 0) {
+    listen_with_callbacks(rounds, ready[1]);
+    return 0;
+  }
   if (subscriber == 0) {
     subscribe(rounds, ready[1], strcmp(arguments[2], "idle-items") == 0);
     return 0;
   }
   close(ready[1]);
-  publish(rounds, ready[0], subscriber);
+  publish(rounds, ready[0]);
   int status = 1;
   CHECK(waitpid(subscriber, &status, 0) == subscriber && status == 0);
   return 0;

@@ -1,4 +1,4 @@
-//! The stage `instructions`: counts the instructions of a publish, and of a wait and a take, with callgrind
+//! The stage `instructions`: counts the instructions of a publish, a wait, a take and a callback with callgrind
 //! (tests/c/instructions.c). Unlike a time, a count does not depend on the load of the machine.
 
 use crate::built::Built;
@@ -15,8 +15,12 @@ use std::time::Duration;
 
 /// What the program counts, and the most instructions that it may take on x86-64. docs/internals/performance.md has
 /// the counts.
-const LIMITS: [(&str, u64); 3] =
-    [("a publish", 2_150), ("a wait and a take", 3_750), ("a wait with 100 idle items, and a take", 12_900)];
+const LIMITS: [(&str, u64); 4] = [
+    ("a publish", 2_150),
+    ("a wait and a take", 3_750),
+    ("a wait with 100 idle items, and a take", 12_900),
+    ("a callback beside 100 idle ones", 14_500),
+];
 
 const COUNTED_FUNCTIONS: [&str; 3] = ["rmw_publish", "rmw_wait", "rmw_take_with_info"];
 const ROUNDS: u64 = 100;
@@ -37,7 +41,7 @@ fn run(prefix: &Prefix, program: &Path) -> Result<Counts, Failure> {
     let _ = std::fs::remove_dir_all(&folder);
     at(&folder, std::fs::create_dir_all(&folder))?;
     let mut counts = Counts::default();
-    for scene in ["alone", "idle-items"] {
+    for scene in ["alone", "idle-items", "callbacks"] {
         let domain = Domain::new();
         let mut callgrind = Command::new("valgrind");
         callgrind.args(["--quiet", "--tool=callgrind", "--collect-atstart=no"]);

@@ -7,6 +7,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use shoal_registry::{Registry, SlotId};
+use shoal_shm::sync::{AtomicU64, Ordering};
+use shoal_shm::unread;
 
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
@@ -28,6 +30,27 @@ pub(crate) struct ArrivalCount {
     pub(crate) available: u64,
 }
 
+/// How many messages have arrived at a reader. A thread adds a message under the reader's lock, before it clears the
+/// message's mark. So the total of a reader without marks is complete, and any thread can read it without the lock.
+#[derive(Default)]
+pub(crate) struct ArrivalTotal(AtomicU64);
+
+impl ArrivalTotal {
+    pub(crate) fn get(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn add(&self, count: u64) {
+        self.0.store(self.get().saturating_add(count), Ordering::Relaxed);
+    }
+
+    /// The total, if the reader in this slot has no marks. [`unread::is_idle`] explains the order of the loads.
+    pub(crate) fn if_drained(&self, registry: &Registry, reader: SlotId) -> Option<u64> {
+        let cell = registry.hot(reader.index)?;
+        unread::is_drained(cell.pending(), cell.draining(), u64::MAX).then(|| self.get())
+    }
+}
+
 /// A callback to install, and the entity whose arrivals it reports.
 pub(crate) type NewCallback = (Callback, Arc<dyn Countable>);
 
@@ -41,6 +64,12 @@ pub(crate) trait Countable: Send + Sync {
     /// thread holds the entity's lock. The boolean says whether something may arrive without a wake-up.
     fn count_arrivals_soon(&self) -> Option<(ArrivalCount, bool)> {
         Some((self.count_arrivals(), self.next_moment().is_some()))
+    }
+
+    /// How many arrivals a count would find, if the entity is idle: nothing is left to count, and neither time nor a
+    /// sweep can change that. An implementation takes no lock.
+    fn total_if_idle(&self) -> Option<u64> {
+        None
     }
 
     /// The next time at which something may arrive without a wake-up, in ns of CLOCK_MONOTONIC.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use shoal_registry::{gid, Gid, Kind, Qos, Registry, SlotId, SlotState};
 use shoal_shm::doorbell::DoorbellId;
-use shoal_shm::sync::{AtomicBool, Mutex, Ordering};
+use shoal_shm::sync::{AtomicBool, Ordering};
 
 use crate::domain::callbacks::{Callback, CallbackKind};
 use crate::domain::context::Context;
@@ -47,8 +47,8 @@ impl Client {
         context.registry().publish(entered.slot);
         let gid = gid(context.registry().context_id(), Kind::Client, entered.endpoint);
         let offer = Offer { slot: entered.slot, channel: entered.channel, qos, readers: Kind::Service };
-        let reader = Mutex::new(ResponseReader::new(entered.slot, entered.channel, gid, unread_per_peer(&qos)));
-        let inbox = Arc::new(Inbox { context: context.clone(), reader, undecodable: Default::default() });
+        let reader = ResponseReader::new(entered.slot, entered.channel, gid, unread_per_peer(&qos));
+        let inbox = Arc::new(Inbox::new(context.clone(), reader));
         let (on_new, data_writer) =
             (Watch::new(context, entered.slot, CallbackKind::Messages), DataWriter::new(context, offer, None));
         let client = Self {

@@ -515,6 +515,11 @@ impl Countable for DataReader {
         Some((count, state.queue.counter.is_incomplete || shares_work || self.next_retry().is_some()))
     }
 
+    fn total_if_idle(&self) -> Option<u64> {
+        let total = self.setup.arrived.if_drained(self.context().registry(), self.slot())?;
+        self.slot_if_marks_suffice().map(|_| total)
+    }
+
     fn next_moment(&self) -> Option<u64> {
         let recount = self.state.lock().queue.counter.is_incomplete.then(after_refusal);
         [self.next_retry(), self.of_work(|_, work| work.next_lease_end_for_callback), recount]

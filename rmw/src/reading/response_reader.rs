@@ -9,7 +9,7 @@ use shoal_shm::ring::{self, InlineBuf, SlotMeta};
 use shoal_shm::sync::Mutex;
 use shoal_shm::unread;
 
-use crate::domain::callbacks::{after_refusal, ArrivalCount, Countable, SOON};
+use crate::domain::callbacks::{after_refusal, ArrivalCount, ArrivalTotal, Countable, SOON};
 use crate::domain::context::Context;
 use crate::domain::marks::{class_bit, hot_cell};
 use crate::domain::matching::Channel;
@@ -27,13 +27,20 @@ pub(crate) struct Inbox {
     pub(crate) context: Arc<Context>,
     pub(crate) reader: Mutex<ResponseReader>,
     pub(crate) undecodable: Undecodable,
+    client: SlotId,
+    arrived: Arc<ArrivalTotal>,
 }
 
 impl Inbox {
+    pub(crate) fn new(context: Arc<Context>, reader: ResponseReader) -> Self {
+        let (client, arrived) = (reader.client, reader.arrived.clone());
+        Self { context, reader: Mutex::new(reader), undecodable: Undecodable::default(), client, arrived }
+    }
+
     fn count_arrivals_of(&self, reader: &mut ResponseReader) -> ArrivalCount {
         match self.context.using() {
             Ok(_using) => reader.count_arrivals(&self.context),
-            Err(_) => ArrivalCount { arrived: reader.arrived, available: 0 },
+            Err(_) => ArrivalCount { arrived: self.arrived.get(), available: 0 },
         }
     }
 }
@@ -47,6 +54,10 @@ impl Countable for Inbox {
         let reader = &mut *self.reader.try_lock_for(SOON)?;
         let count_arrivals = self.count_arrivals_of(reader);
         Some((count_arrivals, reader.refused))
+    }
+
+    fn total_if_idle(&self) -> Option<u64> {
+        self.arrived.if_drained(self.context.registry(), self.client)
     }
 
     fn clear_stale_marks(&self) {
@@ -77,7 +88,7 @@ pub(crate) struct ResponseReader {
     counting: bool,
     /// The last count left out some services, because their memory cannot be mapped now.
     refused: bool,
-    arrived: u64,
+    arrived: Arc<ArrivalTotal>,
     /// How many contexts had left the domain at the last poll.
     departures: u64,
 }
@@ -108,7 +119,7 @@ impl ResponseReader {
             last_received: 0,
             counting: false,
             refused: false,
-            arrived: 0,
+            arrived: Arc::default(),
             departures: 0,
         }
     }
@@ -197,7 +208,7 @@ impl ResponseReader {
             head.saturating_sub(self.services[index].watermark).min(self.depth)
         });
         let available = unread.fold(0, u64::saturating_add);
-        ArrivalCount { arrived: self.arrived, available }
+        ArrivalCount { arrived: self.arrived.get(), available }
     }
 
     fn count(&mut self, context: &Context) {
@@ -207,7 +218,7 @@ impl ResponseReader {
             self.refused |= head.is_err();
             let Some(head) = head.ok().flatten().filter(|head| *head > counted) else { continue };
             self.services[index].counted = head;
-            self.arrived = self.arrived.saturating_add(head - counted);
+            self.arrived.add(head - counted);
         }
     }
 

@@ -14,3 +14,13 @@ pub(crate) struct Endpoint {
     pub(crate) qos: Qos,
     pub(crate) kind: Kind,
 }
+
+impl Endpoint {
+    /// A counter that moves whenever a peer of the endpoint appears, changes or leaves.
+    pub(super) fn peers_generation(&self) -> u64 {
+        match self.kind {
+            Kind::Publisher => self.registry.readers_generation(self.channel.topic),
+            _ => self.registry.writers_generation(self.channel.topic),
+        }
+    }
+}

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use shoal_registry::{Kind, Registry};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::Mutex;
+use shoal_shm::wait::IdleNote;
 
 use crate::domain::callbacks::{ArrivalCount, Callback, CallbackKind, Countable};
 use crate::domain::context::Context;
@@ -249,7 +250,9 @@ impl Event<'_> {
         // The lock of `callbacks` is released before `set`, because `set` may wait for a running callback that sets
         // another callback.
         let watch = self.callbacks.place(self.context, self.events.endpoint.slot, self.kind, about);
-        watch.set(callback, || Arc::new(Counted { events: self.events.clone(), kind: self.kind }))
+        watch.set(callback, || {
+            Arc::new(Counted { events: self.events.clone(), kind: self.kind, note: IdleNote::default() })
+        })
     }
 
     pub(crate) fn registry(&self) -> &Arc<Registry> {
@@ -261,12 +264,26 @@ impl Event<'_> {
 struct Counted {
     events: Arc<Events>,
     kind: EventKind,
+    /// At which generation of the peers the event had never happened.
+    note: IdleNote,
 }
 
 impl Countable for Counted {
     fn count_arrivals(&self) -> ArrivalCount {
+        let generation = self.events.endpoint.peers_generation();
         let (happened, taken) = self.events.counts(self.kind);
+        if happened == 0 {
+            self.note.write(generation, 0);
+        }
         ArrivalCount { arrived: happened, available: happened - taken }
+    }
+
+    fn total_if_idle(&self) -> Option<u64> {
+        // Time, messages or the death of a peer cause the other events.
+        if !matches!(self.kind, EventKind::IncompatibleQos | EventKind::IncompatibleType) {
+            return None;
+        }
+        self.note.read(self.events.endpoint.peers_generation()).map(u64::from)
     }
 
     fn next_moment(&self) -> Option<u64> {

@@ -128,10 +128,7 @@ impl PeerEvents {
     /// Scans the registry again if the topic has changed since the last scan.
     fn refresh(&self, endpoint: &Endpoint) {
         // The generation is read first, so that a change during the scan causes another scan.
-        let now = match endpoint.kind {
-            Kind::Publisher => endpoint.registry.readers_generation(endpoint.channel.topic),
-            _ => endpoint.registry.writers_generation(endpoint.channel.topic),
-        };
+        let now = endpoint.peers_generation();
         if !endpoint.registry.is_forked() {
             self.unread.refresh(now, || self.scan(endpoint));
         }

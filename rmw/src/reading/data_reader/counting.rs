@@ -12,19 +12,17 @@ use super::sources::{Overflow, Sources};
 pub(super) struct ArrivalCounter {
     /// A callback has asked for the count.
     pub(super) is_on: bool,
-    pub(super) arrived: u64,
     /// The last count of a filter or work queue stopped early, for example at a sample that cannot be mapped now.
     pub(super) is_incomplete: bool,
 }
 
-impl ArrivalCounter {
-    /// Counts the samples that have arrived since the last count.
-    #[inline(never)]
-    pub(super) fn count(&mut self, sources: &mut Sources) {
-        for index in 0..sources.len() {
-            if let Some(head) = sources.head(&sources[index]).filter(|_| sources[index].is_reading()) {
-                self.arrived = self.arrived.saturating_add(sources.count_to(index, head));
-            }
+/// Counts the samples that have arrived since the last count.
+#[inline(never)]
+pub(super) fn count(sources: &mut Sources) {
+    for index in 0..sources.len() {
+        if let Some(head) = sources.head(&sources[index]).filter(|_| sources[index].is_reading()) {
+            let new = sources.count_to(index, head);
+            sources.setup.arrived.add(new);
         }
     }
 }

@@ -173,7 +173,7 @@ impl Filtered {
         }
         let is_new = queue.sources.count_to(index, sequence) > 0;
         if passes {
-            queue.counter.arrived = queue.counter.arrived.saturating_add(is_new.into());
+            queue.sources.setup.arrived.add(is_new.into());
             self.times.add(meta.sent_at, &queue.sources.setup);
             let SampleQueue { sources, samples, .. } = queue;
             let is_keyed = sources.reads_by_key(&sources[index]);

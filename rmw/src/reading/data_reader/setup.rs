@@ -5,6 +5,7 @@ use std::sync::Arc;
 use shoal_registry::{Durability, HotCell, HotQos, Kind, Qos, SlotId};
 use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
 
+use crate::domain::callbacks::ArrivalTotal;
 use crate::domain::context::Context;
 use crate::domain::matching::{kept, Channel};
 use crate::reading::undecodable::Undecodable;
@@ -45,6 +46,8 @@ pub(crate) struct ReaderSetup {
     /// Dropping the reader must not free its registry slot. The context frees the slot later, because the responses of
     /// a service may have to outlive the service.
     pub(crate) is_retired: AtomicBool,
+    /// The samples that were counted for the user's callback.
+    pub(crate) arrived: ArrivalTotal,
     pub(crate) undecodable: Undecodable,
     pub(crate) warnings: Warnings,
 }
@@ -82,6 +85,7 @@ impl ReaderSetup {
             shares_work: AtomicBool::new(false),
             must_retry: AtomicBool::new(false),
             is_retired: AtomicBool::new(false),
+            arrived: ArrivalTotal::default(),
             undecodable: Undecodable::default(),
             warnings: Warnings::default(),
         }

@@ -187,21 +187,21 @@ impl ReaderState {
         let ReaderState { queue, delivery, .. } = self;
         let Ok(_using) = context.using() else {
             queue.counter.is_incomplete = false;
-            return ArrivalCount { arrived: queue.counter.arrived, available: 0 };
+            return ArrivalCount { arrived: queue.sources.setup.arrived.get(), available: 0 };
         };
         let is_first = !std::mem::replace(&mut queue.counter.is_on, true);
         let available = match delivery {
             Delivery::Direct => {
                 queue.counter.is_incomplete = false;
                 if queue.poll() || is_first {
-                    queue.counter.count(&mut queue.sources);
+                    counting::count(&mut queue.sources);
                 }
                 counting::available(&queue.sources, &mut queue.samples)
             }
             Delivery::Filtered(filtered) => filtered.count(queue),
             Delivery::Work(work) => work.count(queue),
         };
-        ArrivalCount { arrived: queue.counter.arrived, available }
+        ArrivalCount { arrived: queue.sources.setup.arrived.get(), available }
     }
 }
 

@@ -13,7 +13,7 @@ use shoal_shm::sync::Ordering;
 use shoal_shm::unread;
 
 use super::bounds::{self, BoundsCheck};
-use super::counting::ArrivalCounter;
+use super::counting::{self, ArrivalCounter};
 use super::credit::HeldCredit;
 use super::discovery::Scan;
 use super::fate::Fate;
@@ -133,7 +133,7 @@ impl SampleQueue {
     /// Polls, and counts the new samples for the user's callback.
     pub(super) fn poll_and_count(&mut self) {
         if self.poll() && self.counter.is_on {
-            self.counter.count(&mut self.sources);
+            counting::count(&mut self.sources);
         }
     }
 

@@ -87,7 +87,7 @@ impl Work {
         queue.poll();
         let fails = self.update(queue).is_err();
         let SampleQueue { sources, counter, .. } = queue;
-        counter.arrived += u64::from(fails && !counter.is_incomplete);
+        sources.setup.arrived.add(u64::from(fails && !counter.is_incomplete));
         counter.is_incomplete = fails;
         let (mut available, mut next) = (u64::from(fails), None);
         for Producer { slot, table, counted, .. } in &mut self.producers {
@@ -95,7 +95,7 @@ impl Work {
             counted.resize(table.window() as usize, 0);
             for (item, free) in free_items(sources, &sources[index], table, &mut next) {
                 let before = std::mem::replace(&mut counted[(item % table.window()) as usize], free.offer());
-                counter.arrived += u64::from(before != free.offer());
+                sources.setup.arrived.add(u64::from(before != free.offer()));
                 available += 1;
             }
         }

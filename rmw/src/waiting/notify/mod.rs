@@ -15,14 +15,17 @@
 //! entries in the queue's table, because they pass from one consumer to the next without marks: an item counts each
 //! time that it is free to take after another claim.
 //!
+//! Idle entities. The thread does not count a reader that has no marks and whose total was reported, nor an event for
+//! incompatible peers while the peers are unchanged. It finds that out without their locks.
+//!
 //! Why no arrival is missed. The notifier's thread arms its doorbell, executes a fence, checks for arrivals, and sleeps
 //! on the armed value, as a wait does (`wait.rs`). A writer sets its mark, executes a fence, and rings the doorbells
 //! that the reader names. These include the thread's doorbell as long as a callback needs it. If the writer's fence
 //! comes first, the thread finds the mark, or finds that another thread took the mark. That other thread held the
-//! reader's lock, and counted the arrival before it released the lock. If the thread's fence comes first, the writer
-//! finds the thread parked and rings. So a thread that takes messages need not inform the notifier. A sender that makes
-//! the call itself does not ring. It counts after setting its mark, so it finds what it sent, or finds that this was
-//! already reported. If the sender cannot count at that moment, it rings after all.
+//! reader's lock, and counted the arrival before it cleared the mark or released the lock. If the thread's fence comes
+//! first, the writer finds the thread parked and rings. So a thread that takes messages need not inform the notifier. A
+//! sender that makes the call itself does not ring. It counts after setting its mark, so it finds what it sent, or
+//! finds that this was already reported. If the sender cannot count at that moment, it rings after all.
 //!
 //! Rules.
 //! 1. The notifier holds no lock during a call. `busy` says what is being called: the callback's key, the number of its

@@ -44,6 +44,13 @@ pub(super) struct Entry {
     reported: u64,
 }
 
+impl Entry {
+    /// Whether a count could find something to report.
+    fn needs_count(&self) -> bool {
+        self.callback.is_some() && self.source.total_if_idle().is_none_or(|total| total > self.reported)
+    }
+}
+
 /// The entry for which a thread is counting new messages or events, or running the callback.
 #[derive(Clone, Copy)]
 pub(super) struct Busy {
@@ -106,6 +113,20 @@ impl State {
         if let Some((key, _)) = in_turn.find(|(_, entry)| is_marked(entry)) {
             self.turn = *key;
         }
+    }
+
+    /// Moves the turn past the next entry that needs a count, and returns that entry. Checks at most `unchecked`
+    /// entries, and subtracts those that it has checked.
+    pub(super) fn next_to_count(&mut self, unchecked: &mut usize) -> Option<(Key, Arc<dyn Countable>)> {
+        let in_turn = self.entries.range(self.turn..).chain(self.entries.range(..self.turn));
+        for (key, entry) in in_turn.take(*unchecked) {
+            *unchecked -= 1;
+            if entry.needs_count() {
+                self.turn = key + 1;
+                return Some((*key, entry.source.clone()));
+            }
+        }
+        None
     }
 
     /// Notes that this thread is counting the arrivals (messages or events) of an entry.

@@ -128,18 +128,15 @@ impl Notifier {
     /// Checks the entries in turn, up to the first one whose call is due. If `begin` is true, also begins that call.
     fn round(&self, begin: bool) -> Round {
         let mut round = Round::default();
-        let entries = self.state.lock().entries.len();
-        for _ in 0..entries {
-            self.check_next_entry(begin, &mut round);
-            if round.any {
-                break;
-            }
+        let mut unchecked = self.state.lock().entries.len();
+        while !round.any {
+            let Some((key, source)) = self.pick(&mut unchecked, &mut round) else { break };
+            self.count(key, source, begin, &mut round);
         }
         round
     }
 
-    fn check_next_entry(&self, begin: bool, round: &mut Round) {
-        let Some((key, source)) = self.pick(round) else { return };
+    fn count(&self, key: Key, source: Arc<dyn Countable>, begin: bool, round: &mut Round) {
         let arrived = source.count_arrivals().arrived;
         round.moment = round.moment.into_iter().chain(source.next_moment().map(Deadline::at)).min();
         round.needs_sweeps |= source.needs_sweeps();
@@ -155,19 +152,15 @@ impl Notifier {
         round.due = due;
     }
 
-    /// Picks the next entry, and records that this thread counts it. `None` if another thread is counting an entry or
-    /// running a callback, if there is no entry, or if the next entry has no callback.
-    fn pick(&self, round: &mut Round) -> Option<(Key, Arc<dyn Countable>)> {
+    /// Picks the next of the `unchecked` entries that is not idle, and records that this thread counts it. `None` if
+    /// there is no such entry, or if another thread is counting an entry or running a callback.
+    fn pick(&self, unchecked: &mut usize, round: &mut Round) -> Option<(Key, Arc<dyn Countable>)> {
         let mut state = self.state.lock();
         if state.busy.is_some() {
             round.any = true;
             return None;
         }
-        let next = state.entries.range(state.turn..).next();
-        let (key, entry) = next.or_else(|| state.entries.iter().next())?;
-        let (key, source) = (*key, entry.callback.is_some().then(|| entry.source.clone()));
-        state.turn = key + 1;
-        let source = source?;
+        let (key, source) = state.next_to_count(unchecked)?;
         state.begin_count(key);
         Some((key, source))
     }
