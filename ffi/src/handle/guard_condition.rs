@@ -6,7 +6,7 @@
 //! never change.
 
 use std::cell::UnsafeCell;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use shoal_rmw::{Context, ForkSafe, GuardCondition, Trigger};
 
@@ -47,7 +47,11 @@ pub enum Owner {
 handle!(sys::rmw_guard_condition_t => GuardConditionData, data, "guard condition");
 
 /// The memory of a destroyed guard condition, which the next guard condition reuses.
-struct Spare(*mut sys::rmw_guard_condition_t);
+struct Spare {
+    handle: *mut sys::rmw_guard_condition_t,
+    /// The destroyed condition, which lives on while a wait has it.
+    destroyed: Weak<GuardCondition>,
+}
 
 // SAFETY: only late triggers still use the memory, and they are allowed on any thread.
 unsafe impl Send for Spare {}
@@ -55,7 +59,19 @@ unsafe impl Send for Spare {}
 impl Spare {
     fn data(&self) -> &GuardConditionData {
         // SAFETY: `expose` has leaked the C struct and its `GuardConditionData`, and they are never freed.
-        unsafe { &*(*self.0).data.cast() }
+        unsafe { &*(*self.handle).data.cast() }
+    }
+
+    /// Whether the trigger is unused. A late trigger would set the next guard condition, and a wait would clear it. In
+    /// a forked child neither of them ever ends.
+    fn is_free(&self) -> bool {
+        self.destroyed.strong_count() == 0 && !self.data().trigger.is_pulled()
+    }
+
+    fn take_free() -> Option<Spare> {
+        let mut spares = SPARE.lock();
+        let index = spares.iter().rposition(Spare::is_free)?;
+        Some(spares.swap_remove(index))
     }
 }
 
@@ -64,11 +80,7 @@ static SPARE: ForkSafe<Vec<Spare>> = ForkSafe::new(Vec::new());
 impl GuardConditionData {
     /// Creates a guard condition, and returns its C handle.
     pub fn create(context: &Arc<Context>, outer: *mut sys::rmw_context_t) -> *mut sys::rmw_guard_condition_t {
-        // Do not reuse a guard condition while a late trigger is running on it, because that trigger would set the new
-        // guard condition. In a forked child such a trigger never ends.
-        let is_free = |spare: &Spare| !spare.data().trigger.is_pulled();
-        let spare = SPARE.lock().pop();
-        let Some(spare) = spare.filter(is_free) else {
+        let Some(spare) = Spare::take_free() else {
             let condition = GuardCondition::new(context);
             let trigger = condition.shared_trigger().clone();
             return Self::expose(Ownership::Handle(condition), trigger, None, outer);
@@ -77,17 +89,17 @@ impl GuardConditionData {
         // SAFETY: only this call uses the reused memory, except for late triggers, which read neither field.
         unsafe {
             *spare.data().condition.get() = Some(Ownership::Handle(condition));
-            (*spare.0).context = outer;
+            (*spare.handle).context = outer;
         }
-        spare.0
+        spare.handle
     }
 
     /// Destroys a guard condition that [`create`](Self::create) made.
     pub fn destroy(guard: InOut<'_, sys::rmw_guard_condition_t>) -> Result<(), Failure> {
-        drop(guard.handle()?.condition()?);
+        let destroyed = guard.handle()?.condition()?.as_ref().map(Arc::downgrade).unwrap_or_default();
         // SAFETY: the caller does not use the guard condition any more, so nothing else reads this field.
         drop(unsafe { (*guard.handle()?.condition.get()).take() });
-        let spare = Spare(guard.pointer()?);
+        let spare = Spare { handle: guard.pointer()?, destroyed };
         SPARE.lock().push(spare);
         Ok(())
     }
