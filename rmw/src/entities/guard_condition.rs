@@ -103,6 +103,7 @@ impl GuardCondition {
     /// Returns the context of a user's condition if that is not `waiting`, the context of the waiting thread. If the
     /// condition's context has ended, the condition belongs to `waiting` from now on, and the result is `None`. Call
     /// this before the thread prepares to sleep.
+    #[inline]
     pub(crate) fn home_beside(&self, waiting: &Arc<Context>) -> Option<Arc<Context>> {
         let GuardKind::User(home) = &self.kind else { return None };
         let id = waiting.registry().context_id();

@@ -71,6 +71,7 @@ impl Trigger {
     }
 
     /// From now on [`pull`](Self::pull) rings this doorbell. Call this before parking at it.
+    #[inline]
     pub fn listen(&self, doorbell: DoorbellId) {
         let name = u32::from(doorbell.name());
         if self.names.load(Ordering::Relaxed) & name == 0 {
@@ -79,6 +80,7 @@ impl Trigger {
     }
 
     /// Whether the mark is set.
+    #[inline]
     pub fn is_set(&self) -> bool {
         self.set.load(Ordering::Acquire)
     }
@@ -102,6 +104,7 @@ impl Trigger {
 
     /// Clears the mark, and returns whether it was set. It does not wait for the call of [`pull`](Self::pull) that set
     /// the mark, which is often still under way: the kernel runs a woken thread in place of the one that woke it.
+    #[inline]
     pub fn take(&self) -> bool {
         // Most marks are not set. Loading first avoids a write, which would take the cache line away from other waiting
         // threads.
