@@ -211,10 +211,12 @@ impl ResponseReader {
         ArrivalCount { arrived: self.arrived.get(), available }
     }
 
+    /// Counts the responses that a take can find: those of other services count when their marks arrive.
     fn count(&mut self, context: &Context) {
         self.refused = false;
         for index in 0..self.services.len() {
-            let (head, counted) = (self.head(context, index), self.services[index].counted);
+            let KnownService { slot, watermark, counted, .. } = self.services[index];
+            let head = if self.active & class_bit(slot) == 0 { Ok(Some(watermark)) } else { self.head(context, index) };
             self.refused |= head.is_err();
             let Some(head) = head.ok().flatten().filter(|head| *head > counted) else { continue };
             self.services[index].counted = head;

@@ -16,12 +16,15 @@ pub(super) struct ArrivalCounter {
     pub(super) is_incomplete: bool,
 }
 
-/// Counts the samples that have arrived since the last count.
+/// Counts the samples that have arrived since the last count. A take reads only active classes, so a new sample of
+/// another class counts only when its mark arrives. Otherwise an events executor would spend its take in vain.
 #[inline(never)]
 pub(super) fn count(sources: &mut Sources) {
     for index in 0..sources.len() {
-        if let Some(head) = sources.head(&sources[index]).filter(|_| sources[index].is_reading()) {
-            let new = sources.count_to(index, head);
+        let source = &sources[index];
+        let last = if sources.is_active(source) { sources.head(source) } else { Some(source.watermark()) };
+        if let Some(last) = last.filter(|_| source.is_reading()) {
+            let new = sources.count_to(index, last);
             sources.setup.arrived.add(new);
         }
     }

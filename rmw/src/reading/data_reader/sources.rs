@@ -283,6 +283,10 @@ impl Sources {
         self.active
     }
 
+    pub(super) fn is_active(&self, source: &Source) -> bool {
+        self.active & 1 << source.id.class() != 0
+    }
+
     /// A count that rises whenever the reader may have learned of new samples.
     pub(super) fn news(&self) -> u64 {
         self.news

@@ -1,14 +1,19 @@
 use std::sync::atomic::AtomicUsize;
+use std::time::Instant;
 
-use shoal_registry::{match_key, Durability, History, Kind};
+use shoal_registry::{match_key, Durability, History, HotCell, Kind};
 use shoal_shm::sync::Ordering;
-use shoal_test_support::{domain_root, TempDir};
+use shoal_test_support::{domain_root, patience, TempDir};
 
 use super::*;
+use crate::domain::callbacks::Callback;
 use crate::domain::marks::{class_bit, hot_cell};
+use crate::entities::client::Client;
 use crate::entities::endpoint::{enter, Entry};
 use crate::entities::node::Node;
 use crate::entities::publisher::Publisher;
+use crate::entities::service::Service;
+use crate::entities::subscription::{Subscription, SubscriptionOptions};
 use crate::values::journal_options::JournalOptions;
 use crate::values::message::{Encapsulation, Outgoing, TypeInfo, CDR_LITTLE_ENDIAN};
 use crate::writing::data_writer::DataWriter;
@@ -83,6 +88,68 @@ impl Outgoing for Long {
     fn write(&self, out: &mut [u8]) -> Result<usize> {
         Ok(out.len())
     }
+}
+
+/// Takes once for each arrival that the callback reports, as an events executor does, while the first of two senders
+/// pauses between its commit and its mark. Returns how many messages were taken.
+fn taken_around_a_late_mark(
+    reader: &HotCell,
+    set_callback: impl FnOnce(Callback),
+    send: impl Fn(usize),
+    take: impl Fn() -> bool,
+) -> usize {
+    let reported = Arc::new(AtomicUsize::new(0));
+    let take_reported = || (0..reported.swap(0, Ordering::Relaxed)).filter(|_| take()).count();
+    send(0);
+    let mark = reader.pending().swap(0, Ordering::Relaxed);
+    let sum = reported.clone();
+    set_callback(Arc::new(move |count| _ = sum.fetch_add(count, Ordering::Relaxed)));
+    let early = take_reported();
+    reader.pending().fetch_or(mark, Ordering::Relaxed);
+    send(1);
+    let deadline = Instant::now() + patience();
+    let mut taken = early + take_reported();
+    while taken < 2 && Instant::now() < deadline {
+        std::thread::yield_now();
+        taken += take_reported();
+    }
+    taken
+}
+
+#[test]
+fn a_message_is_not_reported_before_a_take_can_find_it() {
+    let node = node();
+    let publishers = [(); 2].map(|()| Publisher::new(&node, "/t", ty(), Qos::default()).expect("a publisher"));
+    let subscription = Subscription::new(&node, "/t", ty(), Qos::default(), SubscriptionOptions::default());
+    let subscription = subscription.expect("a subscription");
+    let taken = taken_around_a_late_mark(
+        hot_cell(node.context().registry(), subscription.data_reader().slot()).expect("a cell"),
+        |callback| subscription.on_new_message(Some(callback)).expect("it is set"),
+        |index| _ = publishers[index].publish(&Long).expect("it is sent"),
+        || subscription.take(&mut |_| Ok(())).expect("no error").is_some(),
+    );
+    assert_eq!(taken, 2);
+}
+
+#[test]
+fn a_response_is_not_reported_before_a_take_can_find_it() {
+    let node = node();
+    let services = [(); 2].map(|()| Service::new(&node, "/s", ty(), Qos::default()).expect("a service"));
+    let client = Client::new(&node, "/s", ty(), Qos::default()).expect("a client");
+    let request = client.send(&Long).expect("it is sent");
+    assert!(services.iter().all(|service| service.take(&mut |_| Ok(())).expect("no error").is_some()));
+    let respond = |index: usize| services[index].respond(client.gid(), request, &Long).expect("it is sent");
+    let take = || client.take(&mut |_| Ok(())).expect("no error").is_some();
+    // The client finds the services with its first response.
+    respond(0);
+    assert!(take());
+    let taken = taken_around_a_late_mark(
+        hot_cell(node.context().registry(), client.slot()).expect("a cell"),
+        |callback| client.on_new_response(Some(callback)).expect("it is set"),
+        respond,
+        take,
+    );
+    assert_eq!(taken, 2);
 }
 
 fn everything() -> Qos {
