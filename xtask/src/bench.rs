@@ -17,7 +17,7 @@ pub struct Choice {
     #[arg(long)]
     rmw: Vec<PathBuf>,
     /// Measure only rows whose name contains one of these words, separated by commas (default: a whole robot, a
-    /// node that forwards at each rate, and waits for idle items)
+    /// node that forwards at each rate, and waits for idle items, beside the tuned configurations of the other RMWs)
     #[arg(long, default_value = "")]
     only: String,
     /// Measure all rows
@@ -58,9 +58,11 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     if choice.all {
         c.arg("--all");
     }
-    // iceoryx2 takes no part in the rows of the default run.
     let is_default_run = !choice.all && choice.only.is_empty() && choice.options.is_empty();
-    if !choice.no_iceoryx2 && !is_default_run {
+    if is_default_run {
+        // iceoryx2 takes no part in these rows.
+        c.args(["--peers", "tuned"]);
+    } else if !choice.no_iceoryx2 {
         match build_iceoryx2() {
             Ok(program) => {
                 c.arg("--iceoryx2").arg(program);

@@ -24,22 +24,30 @@ pub fn robot(job: &Job) -> Result<Vec<Figure>> {
     Ok([shared_figures(&reports)?, vec![(ROBOT_CPU.into(), cpu as f64 / job.seconds / 1e7)]].concat())
 }
 
-/// Measures [`topology::chain`]. The CPU time is that of the node that forwards.
-pub fn forward(job: Job, rate: u32) -> Result<Vec<Figure>> {
+/// Measures [`topology::chain`]. The CPU time is that of the node that forwards. rmw_shoal runs without polling too,
+/// first in odd rounds and second in the others.
+pub fn forward(job: Job, rate: u32, round: usize) -> Result<Vec<Figure>> {
     let job = Job { rate: rate.into(), seconds: job.seconds / 2.0, ..job };
     let count = topology::chain(job.rate).len();
     let cpu = |reports: &[Report]| {
         let forwarder = &reports[topology::FORWARDER];
         forwarder.cpu as f64 / 1000.0 / forwarder.measured as f64
     };
-    let reports = spin(Role::ChainNode, &job, count)?;
-    let mut figures = shared_figures(&reports)?;
-    figures.push((CPU.into(), cpu(&reports)));
-    if job.setup.is_shoal() {
-        let sleeping = Job { setup: job.setup.clone().without_polling(), ..job };
-        figures.push((SLEEPING_CPU.into(), cpu(&spin(Role::ChainNode, &sleeping, count)?)));
+    let as_usual = || {
+        let reports = spin(Role::ChainNode, &job, count)?;
+        Ok([shared_figures(&reports)?, vec![(CPU.into(), cpu(&reports))]].concat())
+    };
+    let without_polling = || {
+        let job = Job { setup: job.setup.clone().without_polling(), ..job.clone() };
+        spin(Role::ChainNode, &job, count).map(|reports| vec![(SLEEPING_CPU.into(), cpu(&reports))])
+    };
+    if !job.setup.is_shoal() {
+        as_usual()
+    } else if round % 2 == 0 {
+        Ok([as_usual()?, without_polling()?].concat())
+    } else {
+        Ok([without_polling()?, as_usual()?].concat())
     }
-    Ok(figures)
 }
 
 fn spin(role: Role, job: &Job, count: usize) -> Result<Vec<Report>> {

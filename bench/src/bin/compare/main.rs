@@ -137,7 +137,7 @@ fn run(choice: &Choice) -> Result<()> {
     let domain = shoal_rmw::domain_id(&std::env::var("ROS_DOMAIN_ID").unwrap_or_default());
     let domain = domain.map_err(|e| Error::Other(e.to_string()))?;
     let setup = choice.peers.defaults(&choice.rmws[0]);
-    let runner = Runner { setup, pace, domain, dir: folder.path().into(), python: choice.python.clone() };
+    let runner = Runner { setup, pace, domain, dir: folder.path().into(), python: choice.python.clone(), round: 0 };
     let figures = measure(choice, &rows, &contenders, &runner);
     report(choice, &rows, &names, &figures)
 }
@@ -149,6 +149,7 @@ fn measure(choice: &Choice, rows: &[Row], contenders: &[Contender], runner: &Run
         progress.set_style(style);
     }
     for round in 0..choice.rounds {
+        let runner = &Runner { round, ..runner.clone() };
         for row in rows {
             if progress.is_hidden() {
                 eprintln!("round {} of {}: {}", round + 1, choice.rounds, row.name);

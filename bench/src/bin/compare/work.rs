@@ -165,6 +165,8 @@ pub struct Runner {
     pub dir: PathBuf,
     /// The Python interpreter for nodes with rclpy.
     pub python: PathBuf,
+    /// The number of the round, from 0.
+    pub round: usize,
 }
 
 impl Runner {
@@ -196,7 +198,7 @@ impl Runner {
     pub fn run(&self, work: Work, rmw: &Path) -> Result<Vec<Figure>> {
         match work {
             Work::Robot => executors::robot(&self.job(rmw, 0)),
-            Work::Forward(rate) => executors::forward(self.job(rmw, 0), rate),
+            Work::Forward(rate) => executors::forward(self.job(rmw, 0), rate, self.round),
             Work::IdleWait(count) => self.idle_waits(&Job { count, ..self.job(rmw, 0) }),
             Work::Headline(_) => Ok(Vec::new()),
             Work::RoundTrip(size) => self.pair(Role::Ping, Role::Pong, &self.job(rmw, size)),
