@@ -44,10 +44,11 @@ impl ArrivalTotal {
         self.0.store(self.get().saturating_add(count), Ordering::Relaxed);
     }
 
-    /// The total, if the reader in this slot has no marks. [`unread::is_idle`] explains the order of the loads.
+    /// The total, if the reader in this slot has no marks. The total is stored and loaded in the same order as a reason
+    /// to poll, so the argument and the model of [`unread::is_idle`] cover it.
     pub(crate) fn if_drained(&self, registry: &Registry, reader: SlotId) -> Option<u64> {
         let cell = registry.hot(reader.index)?;
-        unread::is_drained(cell.pending(), cell.draining(), u64::MAX).then(|| self.get())
+        unread::is_idle(cell.pending(), cell.draining(), []).then(|| self.get())
     }
 }
 

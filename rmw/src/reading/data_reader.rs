@@ -326,7 +326,11 @@ impl DataReader {
 
     /// Joins a publisher again. Returns the new [`join_bound`](Self::join_bound).
     pub(crate) fn rejoin(&self, publisher: &Gid) -> Result<Option<u64>> {
-        self.locked(|state| Ok(joining::rejoin(state.for_joining(), publisher)))
+        self.locked(|state| {
+            let bound = joining::rejoin(state.for_joining(), publisher);
+            state.announce_history();
+            Ok(bound)
+        })
     }
 
     /// Makes each reader join all of its publishers again. For the publishers of one process that happens at one
@@ -337,7 +341,11 @@ impl DataReader {
         readers.dedup_by_key(|reader| Arc::as_ptr(&reader.state));
         let _using = readers.iter().map(|reader| reader.context().using()).collect::<Result<Vec<_>>>()?;
         let mut states: Vec<_> = readers.iter().map(|reader| reader.state.lock()).collect();
-        joining::join_many(states.iter_mut().map(|state| state.for_joining()).collect())
+        joining::join_many(states.iter_mut().map(|state| state.for_joining()).collect())?;
+        for state in &mut states {
+            state.announce_history();
+        }
+        Ok(())
     }
 
     /// From now on a sample that was taken counts as unread until the user reports it as [`consumed`](Self::consumed).

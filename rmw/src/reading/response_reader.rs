@@ -208,10 +208,14 @@ impl ResponseReader {
             head.saturating_sub(self.services[index].watermark).min(self.depth)
         });
         let available = unread.fold(0, u64::saturating_add);
+        if available == 0 {
+            // No take follows that would clear the marks.
+            self.prune(context);
+        }
         ArrivalCount { arrived: self.arrived.get(), available }
     }
 
-    /// Counts the responses that a take can find: those of other services count when their marks arrive.
+    /// Counts the responses that a take can find. A response of an inactive class counts when its mark arrives.
     fn count(&mut self, context: &Context) {
         self.refused = false;
         for index in 0..self.services.len() {

@@ -102,9 +102,9 @@ enum Retire {
     First,
     /// The new sample is a loan and has its own chunk. The readers are woken first, and then the old chunk is freed.
     AfterWakeUp,
-    /// The old sample is history. A reader that joins during the send may start at it, and only the check for readers
-    /// after the commit is sure to find that reader. So the sample stays unless the readers still have this
-    /// [generation](Readers::settled_generation) then. The reader is marked by then, so later sends keep what it needs.
+    /// The old sample is history, and a reader that joins during the send may start at it. Only the check for readers
+    /// after the commit is sure to find that reader. So the sample stays if a reader is still joining, or if the
+    /// readers no longer have this [generation](Readers::settled_generation) then.
     UnlessJoined(Option<u64>),
 }
 

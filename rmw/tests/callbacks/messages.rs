@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::common::callbacks::*;
 use crate::common::*;
-use shoal_rmw::{wait, Context, ErrorKind, Subscription, Waitable};
+use shoal_rmw::{wait, Context, ErrorKind, Subscription, SubscriptionBounds, Waitable};
 use shoal_test_support::patience;
 
 #[test]
@@ -123,6 +123,24 @@ fn samples_count_although_they_are_taken_and_their_publisher_leaves_before_the_c
     }
     drop(release);
     sum.reaches(101);
+}
+
+#[test]
+fn the_history_of_a_second_join_is_reported_again() {
+    let domain = domain();
+    let subscription = subscription(&node(&context(domain), "s"), "/t", latched(10));
+    let publisher = publisher(&node(&context(domain), "p"), "/t", latched(3));
+    let sum = Sum::new();
+    set(&subscription, sum.callback());
+    burst(&publisher, 5);
+    sum.reaches(5);
+    assert_eq!(take_all(&subscription).len(), 5);
+    subscription.bounds().rejoin(&publisher.gid()).expect("it matches");
+    sum.reaches(8);
+    assert_eq!(take_all(&subscription).len(), 3);
+    SubscriptionBounds::join_many(&[&subscription]).expect("the publisher is idle");
+    sum.reaches(11);
+    assert_eq!(take_all(&subscription).len(), 3);
 }
 
 #[test]

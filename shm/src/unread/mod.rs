@@ -101,10 +101,11 @@ pub fn is_drained(pending: &AtomicU64, draining: &AtomicU64, bits: u64) -> bool 
 /// reader is idle if it has no unread class, and none of the `reasons` to poll it anyway is set.
 ///
 /// A thread that holds the lock moves a mark from `pending` to `draining`. It may then set a reason, before it calls
-/// [`finish`]. This function loads the words in the same order, so it finds the mark or the reason.
+/// [`finish`]. This function loads the words in the same order, so it finds the mark or the reason. The caller
+/// of an idle reader also sees all other stores that preceded [`finish`].
 #[inline]
-pub fn is_idle(pending: &AtomicU64, draining: &AtomicU64, reasons: [&AtomicBool; 2]) -> bool {
-    idle_with::<Full>(pending, draining, reasons)
+pub fn is_idle<const N: usize>(pending: &AtomicU64, draining: &AtomicU64, reasons: [&AtomicBool; N]) -> bool {
+    idle_with::<Full, N>(pending, draining, reasons)
 }
 
 /// The result of [`request_recheck`].
@@ -199,7 +200,11 @@ pub(crate) fn drained_with<S: Strength>(pending: &AtomicU64, draining: &AtomicU6
 }
 
 #[inline]
-fn idle_with<S: Strength>(pending: &AtomicU64, draining: &AtomicU64, reasons: [&AtomicBool; 2]) -> bool {
+fn idle_with<S: Strength, const N: usize>(
+    pending: &AtomicU64,
+    draining: &AtomicU64,
+    reasons: [&AtomicBool; N],
+) -> bool {
     pending.load(S::IDLE_PENDING) == 0
         && draining.load(S::IDLE_DRAINING) == 0
         && !reasons.iter().any(|reason| reason.load(Ordering::Relaxed))

@@ -123,7 +123,7 @@ fn checking<S: Strength + 'static>(reads_the_sample: bool) {
             finish_with::<S>(&at_taker.draining, bits);
         }
     });
-    let checker = thread::spawn(move || idle_with::<S>(&world.pending, &world.draining, reasons.each_ref()));
+    let checker = thread::spawn(move || idle_with::<S, 2>(&world.pending, &world.draining, reasons.each_ref()));
     taker.join().expect("the taker");
     assert!(!checker.join().expect("the checker"), "{SKIPPED}");
 }

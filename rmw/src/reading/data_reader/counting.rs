@@ -1,8 +1,8 @@
 //! Counting the samples that have arrived, whether or not they were taken, for the user's callback.
 //!
-//! Nothing is counted until a callback asks for the first time. From then on, each check for new samples also counts up
-//! to the newest sample of each source, before it releases the reader's lock (see `waiting/notify`). A filter and a
-//! work queue do their own counting, and add to the same total.
+//! Nothing is counted until a callback asks for the first time. From then on, each check for new samples also counts
+//! them, before it clears their marks (see `waiting/notify`). A filter and a work queue do their own counting, and add
+//! to the same total.
 
 use super::keyed;
 use super::samples::Samples;
@@ -22,6 +22,7 @@ pub(super) struct ArrivalCounter {
 pub(super) fn count(sources: &mut Sources) {
     for index in 0..sources.len() {
         let source = &sources[index];
+        // Samples that were taken before the first count must not be reported with a later one.
         let last = if sources.is_active(source) { sources.head(source) } else { Some(source.watermark()) };
         if let Some(last) = last.filter(|_| source.is_reading()) {
             let new = sources.count_to(index, last);

@@ -35,6 +35,7 @@ impl Joiner<'_> {
         let has_key_history = sources[index].has_key_history && !sources.is_bounded;
         let start = if has_key_history { 0 } else { sources.setup.start_at(cell.qos(), head, sources.reach()) };
         samples.journals.begin(sources, index, (start, head), None);
+        sources.reset_count(index);
         sources.acknowledge(index);
     }
 }

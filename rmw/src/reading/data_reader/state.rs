@@ -13,6 +13,7 @@ use super::work::Work;
 use super::{counting, joining};
 use crate::domain::callbacks::{ArrivalCount, QueueDepth};
 use crate::domain::context::Context;
+use crate::domain::sender::wake_thread;
 use crate::values::demand::Demand;
 use crate::values::error::{Error, Result};
 
@@ -177,6 +178,17 @@ impl ReaderState {
         }
     }
 
+    /// After a new join, makes the callback thread report the history, for which no sender wakes it.
+    pub(super) fn announce_history(&mut self) {
+        if !self.queue.counter.is_on {
+            return;
+        }
+        if matches!(self.delivery, Delivery::Direct) {
+            counting::count(&mut self.queue.sources);
+        }
+        wake_thread(&self.queue.sources.registry);
+    }
+
     pub(super) fn for_joining(&mut self) -> joining::Joiner<'_> {
         self.queue.scan().if_changed();
         let filtered = if let Delivery::Filtered(filtered) = &mut self.delivery { Some(filtered) } else { None };
@@ -189,14 +201,18 @@ impl ReaderState {
             queue.counter.is_incomplete = false;
             return ArrivalCount { arrived: queue.sources.setup.arrived.get(), available: 0 };
         };
-        let is_first = !std::mem::replace(&mut queue.counter.is_on, true);
+        queue.counter.is_on = true;
         let available = match delivery {
             Delivery::Direct => {
                 queue.counter.is_incomplete = false;
-                if queue.poll() || is_first {
-                    counting::count(&mut queue.sources);
+                queue.poll();
+                counting::count(&mut queue.sources);
+                let available = counting::available(&queue.sources, &mut queue.samples);
+                if available == 0 {
+                    // No take follows that would clear the marks.
+                    queue.prune();
                 }
-                counting::available(&queue.sources, &mut queue.samples)
+                available
             }
             Delivery::Filtered(filtered) => filtered.count(queue),
             Delivery::Work(work) => work.count(queue),

@@ -7,7 +7,7 @@ use shoal_test_support::{domain_root, patience, TempDir};
 
 use super::*;
 use crate::domain::callbacks::Callback;
-use crate::domain::marks::{class_bit, hot_cell};
+use crate::domain::marks::{class_bit, hot_cell, is_drained};
 use crate::entities::client::Client;
 use crate::entities::endpoint::{enter, Entry};
 use crate::entities::node::Node;
@@ -150,6 +150,23 @@ fn a_response_is_not_reported_before_a_take_can_find_it() {
         take,
     );
     assert_eq!(taken, 2);
+}
+
+/// The reaper of a killed sender sets such a mark, and keeps the sender's memory until the mark is cleared.
+#[test]
+fn a_callback_clears_a_mark_that_brings_no_message() {
+    let node = node();
+    let subscription = Subscription::new(&node, "/t", ty(), Qos::default(), SubscriptionOptions::default());
+    let subscription = subscription.expect("a subscription");
+    let client = Client::new(&node, "/s", ty(), Qos::default()).expect("a client");
+    let cells = [subscription.data_reader().slot(), client.slot()]
+        .map(|slot| hot_cell(node.context().registry(), slot).expect("a cell"));
+    for cell in cells {
+        cell.pending().fetch_or(1, Ordering::Relaxed);
+    }
+    subscription.on_new_message(Some(Arc::new(|_| ()))).expect("it is set");
+    client.on_new_response(Some(Arc::new(|_| ()))).expect("it is set");
+    assert_eq!(cells.map(|cell| is_drained(cell, u64::MAX)), [true, true]);
 }
 
 fn everything() -> Qos {
