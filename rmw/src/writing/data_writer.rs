@@ -268,7 +268,7 @@ impl DataWriter {
         memory.make_slot(hot.ring()).map_err(|source| no_memory(size, source))?;
         let sample = prepare(content, size, &mut memory, scratch, loans)?;
         if matches!(retire, Retire::AfterWakeUp | Retire::UnlessJoined(_)) {
-            memory.writer.set_window(window + 1);
+            memory.writer.set_window(window.saturating_add(1));
         }
         let sequence = match &mut keys {
             None => mode.commit(sample, &mut memory, scratch, hot)?,

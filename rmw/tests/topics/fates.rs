@@ -69,7 +69,8 @@ impl Outgoing for Interrupted {
 
 #[test]
 fn a_subscription_that_joins_during_a_publish_loses_none_of_its_history() {
-    for (history, size, expected) in [(1, 4, &[3, 9][..]), (2, 4, &[2, 3, 9]), (1, 100_000, &[3, 9])] {
+    let cases = [(1, 4, &[3, 9][..]), (2, 4, &[2, 3, 9]), (1, 100_000, &[3, 9]), (u32::MAX, 4, &[1, 2, 3, 9])];
+    for (history, size, expected) in cases {
         let domain = domain();
         let publisher = publisher(&node(&context(domain), "p"), "/t", latched(history));
         for number in 1..=3 {
