@@ -26,6 +26,8 @@ SIZES = [
     ("--seconds", 2, 1, "speed: for how long"),
     ("--dds-kills", 20, 4, "dds-faults: how often the bridge is killed"),
     ("--dds-outages", 10, 3, "dds-faults: how often the link is cut"),
+    ("--networks", 100, 3, "networks: how many are drawn"),
+    ("--first-network", 0, 0, "networks: the number of the first one, which is its seed"),
     ("--reply", 64, 4, "dds-answers: the size of the long reply in MiB"),
 ]
 

@@ -96,6 +96,11 @@ class Combination:
         return "dds" in self.bridges and self.source in ("dds", "zenoh") and self.place != "robot"
 
     @property
+    def has_router(self) -> bool:
+        """Whether the slow link begins at a router, and loses packets. The router is too slow for huge messages."""
+        return self.trouble == "slow-link" and self.size != "8MB" and self.lot(2) == 0
+
+    @property
     def restarts_dds_bridge(self) -> bool:
         nearest = self.source if self.place == "robot" else self.place
         return self.trouble == "restarted-bridge" and nearest == "dds"

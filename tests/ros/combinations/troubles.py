@@ -7,6 +7,8 @@ import subprocess
 import time
 from typing import Iterator
 
+from scenes.router import Conditions
+
 from .bystander import Bystander
 from .world import LINK_TIMEOUT, World
 
@@ -39,16 +41,30 @@ def around_burst(world: World, bystander: Bystander, burst_bytes: int) -> Iterat
         with full_memory(world):
             yield
             time.sleep(FULL_SECONDS if world.links else 0)
+    elif trouble == "slow-link":
+        with slow_link(world, 1 + burst_bytes * 8 // SLOW_SECONDS // 1_000_000):
+            yield
+            bystander.talk()
     else:
-        if trouble == "slow-link":
-            # A Fast DDS node sends a whole socket buffer at once, and barely gets through a shorter queue.
-            is_plain_sender = world.combination.source == "dds" and world.combination.place == "robot"
-            queue = "limit 1m" if is_plain_sender else "latency 50ms"
-            world.links[-1].limit(1 + burst_bytes * 8 // SLOW_SECONDS // 1_000_000, queue)
         if trouble == "clock-reset":
             bystander.set_clock(1)
         yield
         bystander.talk()
+
+
+@contextlib.contextmanager
+def slow_link(world: World, megabits: int) -> Iterator[None]:
+    link = world.links[-1]
+    # A Fast DDS node sends a whole socket buffer at once, and barely gets through a shorter queue.
+    is_plain_sender = world.combination.source == "dds" and world.combination.place == "robot"
+    if not world.combination.has_router:
+        link.limit(megabits, "limit 1m" if is_plain_sender else "latency 50ms")
+        yield
+        return
+    conditions = Conditions(megabits, queue_bytes=20_000_000 if is_plain_sender else 100_000, round_trip=0.02)
+    link.set_conditions(conditions._replace(loss=0.005))
+    yield
+    link.set_conditions(conditions._replace(queue_bytes=20_000_000))
 
 
 @contextlib.contextmanager

@@ -167,11 +167,18 @@ class World:
     def _connect(self, host: Host) -> None:
         link = Link(self.hosts.index(host), self.robot, host)
         self.links.append(link)
+        if self.combination.has_router:
+            link.plug_router(self._start_router)
+            return
         link.plug()
         # Fast DDS uses only the devices that are up when it starts, and the kernel takes up to a second for that.
         for end in link.ends:
             show = end.inside("ip", "link", "show", link.device)
             self.wait(lambda: b"state UP" not in subprocess.check_output(show) and f"{link.device} is not up")
+
+    def _start_router(self, line: list[str], descriptors: list[int]) -> Process:
+        self.processes.append(Process.start(line, os.environ, self._log("router"), self.options.patience, descriptors))
+        return self.processes[-1]
 
     def _link_timeout(self) -> list[str]:
         return [f"--link-timeout={LINK_TIMEOUT}"] if self.combination.trouble == "outage" else []

@@ -5,14 +5,21 @@ process. Its only routes lead to the other ends of its links."""
 import ctypes
 import fcntl
 import os
+import re
 import shutil
 import struct
 import subprocess
-from typing import Sequence
+import sys
+from pathlib import Path
+from typing import Callable, Sequence
 
 from support import system
 from support.case import Skip
+from support.process import Process
 from support.timing import PATIENCE
+
+from . import download
+from .router import Conditions
 
 CLONE_NEWNET = 0x40000000
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
@@ -58,6 +65,15 @@ class Host:
         """The bytes in its /dev/shm."""
         return shutil.disk_usage(f"/proc/{self.pid}/root/dev/shm").used
 
+    def count_sent_bytes(self) -> None:
+        """Starts the count of `sent_bytes`, which leaves out loopback and the download."""
+        rules = f"oif lo accept ; tcp sport {download.PORT} accept ; counter ;"
+        self.configure(f"nft table ip sent {{ chain out {{ type filter hook output priority 0 ; {rules} }} ; }}")
+
+    def sent_bytes(self) -> int:
+        table = subprocess.check_output(self.inside("nft", "list", "table", "ip", "sent"), text=True, timeout=PATIENCE)
+        return int(re.findall(r"bytes (\d+)", table)[0])
+
     def close(self) -> None:
         self.holder.communicate(timeout=PATIENCE)
 
@@ -67,6 +83,7 @@ class Link:
 
     def __init__(self, number: int, one: Host, other: Host) -> None:
         self.number, self.device, self.ends = number, f"link{number}", (one, other)
+        self.router: Process | None = None
 
     def address(self, host: Host) -> str:
         return f"10.77.{self.number}.{1 + self.ends.index(host)}"
@@ -77,17 +94,25 @@ class Link:
         one.configure(f"ip link add name {self.device} type veth peer name {self.device} netns {other.pid}")
         self._bring_up()
 
-    def open_ends(self) -> list[int]:
-        """Gives each end a TUN device, and returns their descriptors. The caller carries the packets across."""
+    def plug_router(self, start: Callable[[list[str], list[int]], Process]) -> None:
+        """Joins the ends through router.py. `start` runs a command line with some open descriptors."""
         if not os.path.exists("/dev/net/tun"):
-            raise Skip("a link with a delay needs /dev/net/tun")
+            raise Skip("a link with a router needs /dev/net/tun")
         descriptors = [os.open("/dev/net/tun", os.O_RDWR) for _ in self.ends]
         for host, descriptor in zip(self.ends, descriptors):
             fcntl.ioctl(descriptor, TUNSETIFF, struct.pack("16sH22x", self.device.encode(), IFF_TUN | IFF_NO_PI))
             subprocess.run(["ip", "link", "set", "dev", self.device, "netns", str(host.pid)], check=True,
                            timeout=PATIENCE)
+            host.configure(f"ip link set dev {self.device} txqueuelen 10000")
         self._bring_up()
-        return descriptors
+        program = str(Path(__file__).with_name("router.py"))
+        self.router = start([sys.executable, program, *map(str, descriptors)], descriptors)
+        for descriptor in descriptors:
+            os.close(descriptor)
+
+    def set_conditions(self, conditions: Conditions) -> None:
+        assert self.router, "the link has no router"
+        self.router.ask(conditions)
 
     def _bring_up(self) -> None:
         for host in self.ends:
@@ -95,6 +120,8 @@ class Link:
             # IPv6 would send packets of its own, which the scenes would count.
             host.configure(f"sysctl --quiet --ignore net.ipv6.conf.{self.device}.disable_ipv6=1")
             host.configure(f"ip link set dev {self.device} up")
+            # This is Linux's default, whatever the default of this machine is.
+            host.configure(f"ip route replace 10.77.{self.number}.0/24 dev {self.device} congctl cubic")
 
     def limit(self, megabits: int, queue: str = "latency 50ms") -> None:
         """Lets so many Mbit/s pass in each direction. `queue` has the length of the queue, for tc."""

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from support.case import ALONE, case
 
 from .network import Host, Link
+from .router import Conditions
 from .stage import Stage
 
 #: What the bridges aim at, as a multiple of the other RMW's figure.
@@ -62,7 +63,8 @@ def beside_the_other_rmw(stage: Stage) -> None:
 
 
 def connect(stage: Stage, foreign: bool, megabits: int, round_trip: float) -> Link:
-    link = stage.link(stage.host("a", foreign), stage.host("b", foreign), round_trip=round_trip)
+    conditions = Conditions(round_trip=round_trip) if round_trip else None
+    link = stage.link(stage.host("a", foreign), stage.host("b", foreign), conditions)
     if megabits:
         link.limit(megabits)
     stage.join(link)

@@ -16,6 +16,7 @@ from support.timing import PATIENCE, wait
 
 from . import network
 from .network import Host, Link
+from .router import Conditions
 
 #: Where a bridge or a router listens. Nodes of rmw_zenoh_cpp look for their router there.
 PORT = 7447
@@ -50,6 +51,7 @@ class Stage(Trial):
         while self.hosts:
             self.hosts.pop().close()
         self.bridges.clear()
+        self.links = 0
 
     def say(self, text: str) -> None:
         print(f"{time.monotonic() - self.start_time:7.1f} s  {text}")
@@ -88,18 +90,15 @@ class Stage(Trial):
         self.hosts.append(Host(name, foreign))
         return self.hosts[-1]
 
-    def link(self, one: Host, other: Host, *, round_trip: float = 0) -> Link:
-        """A link that holds each packet for half of `round_trip`, which is in seconds."""
+    def link(self, one: Host, other: Host, conditions: Conditions | None = None) -> Link:
+        """A cable, or with `conditions` a link through a router."""
         self.links += 1
         link = Link(self.links, one, other)
-        if not round_trip:
+        if conditions is None:
             link.plug()
-            return link
-        ends = link.open_ends()
-        line = [sys.executable, "-m", "scenes.delay", str(round_trip / 2), *map(str, ends)]
-        self.start(one, "delay", line, descriptors=ends)
-        for end in ends:
-            os.close(end)
+        else:
+            link.plug_router(lambda line, descriptors: self.start(one, "router", line, descriptors=descriptors))
+            link.set_conditions(conditions)
         return link
 
     def library(self, host: Host) -> str:
