@@ -81,7 +81,7 @@ fn generate_bindings(includes: &[PathBuf]) -> Result<(), String> {
 }
 
 fn compile_cpp(includes: &[PathBuf]) -> Result<(), String> {
-    let modules = ["src/fast_dds/type_support", "src/fast_dds/sockets"];
+    let modules = ["src/fast_dds/interposition/type_support", "src/fast_dds/interposition/sockets"];
     for module in modules {
         println!("cargo::rerun-if-changed={module}.rs\ncargo::rerun-if-changed={module}.cc");
         println!("cargo::rerun-if-changed={module}.h");
@@ -89,8 +89,8 @@ fn compile_cpp(includes: &[PathBuf]) -> Result<(), String> {
     let mut build = cxx_build::bridges(modules.map(|module| format!("{module}.rs")));
     // The comment on `remaining_bytes` in type_support.cc explains the flag.
     build.files(modules.map(|module| format!("{module}.cc"))).std("c++17").flag("-fno-access-control");
-    build.file("src/fast_dds/history.cc");
-    println!("cargo::rerun-if-changed=src/fast_dds/history.cc");
+    build.file("src/fast_dds/interposition/history.cc");
+    println!("cargo::rerun-if-changed=src/fast_dds/interposition/history.cc");
     for scope in ["8fastrtps", "7fastdds"] {
         let name = format!("_ZN8eprosima{scope}{REPLACED_FUNCTION}");
         println!("cargo::rustc-link-arg=-Wl,--undefined={name},--export-dynamic-symbol={name}");

@@ -10,6 +10,7 @@
 //! - `member`, `inbox`: the bridge's own context and node in the domain, and the events for its loop
 //! - `endpoint`, `local`: the proxies of remote endpoints, and reading the messages of local publishers
 //! - `files`: what a bridge leaves to its successor
+//! - `handover`: how an endpoint moves between a Zenoh bridge and a DDS bridge
 //! - `traffic`, `status`: what a bridge reports about itself
 //! - `options`, `settings`: the command line and the configuration file
 //! - `supervisor`, `program`: the two processes of a bridge
@@ -17,6 +18,7 @@
 
 pub mod endpoint;
 pub mod files;
+pub mod handover;
 pub mod inbox;
 pub mod local;
 pub mod member;

@@ -71,6 +71,9 @@ pub struct DdsStatus {
     /// has its name in the domain, and a sentence that explains the trouble.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub troubles: BTreeMap<String, String>,
+    /// The guarantees that do not hold with this Fast DDS and its settings.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub caveats: Vec<String>,
 }
 
 impl DdsStatus {
@@ -244,6 +247,9 @@ impl std::fmt::Display for Status {
         }
         if let Some(dds) = &self.dds {
             writeln!(f, "  {dds}")?;
+            for caveat in &dds.caveats {
+                writeln!(f, "  note: {}", caveat.replace(char::is_control, "?"))?;
+            }
         } else if self.links.is_empty() {
             let listens = self.listen.iter().map(|endpoint| format!("listens on {endpoint}"));
             let tries = self.connect.iter().map(|endpoint| format!("tries {endpoint}"));

@@ -1,10 +1,12 @@
-//! What the acknowledgements of RTPS reveal, and the RMW API does not: how many requests a client has written, and that
-//! a peer has forgotten the bridge. The bridge sees them only in unencrypted UDP datagrams.
+//! What the acknowledgements of RTPS reveal, and the RMW API does not: which messages a reader has, how many requests a
+//! client has written, which addresses a peer has, and that a peer has forgotten the bridge. The bridge sees them only in
+//! unencrypted UDP datagrams.
 
 use crate::entity::{Guid, ParticipantId};
 use crate::send_queue::Acknowledgement;
 use shoal_bridge_core::time::Time;
 use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// The entity ID of the writer through which a participant announces its other writers.
@@ -16,7 +18,11 @@ const REORDERING: Duration = Duration::from_secs(2);
 /// An acknowledgement waits this long for its peer to appear in the graph.
 const LONGEST_EARLY: Duration = Duration::from_secs(15);
 
+/// Another bridge that has sent nothing for this long is out of reach. It announces itself every three seconds.
+const HEARD: Duration = Duration::from_secs(7);
+
 const MAX_ENTRIES: usize = 1 << 16;
+const MAX_ADDRESSES: usize = 16;
 
 #[derive(Default)]
 pub(crate) struct Acknowledgements {
@@ -25,6 +31,10 @@ pub(crate) struct Acknowledgements {
     /// For each peer and each participant of the bridge: since when the peer knows writers of that participant.
     known: HashMap<(ParticipantId, ParticipantId), Time>,
     rediscovering: HashSet<ParticipantId>,
+    /// By a writer of the bridge and a remote reader, with the time of arrival.
+    newest: HashMap<(Guid, Guid), (Acknowledgement, Time)>,
+    /// From where the datagrams of each peer have come, and when the last one has.
+    addresses: HashMap<ParticipantId, (HashSet<IpAddr>, Time)>,
 }
 
 impl Acknowledgements {
@@ -34,17 +44,48 @@ impl Acknowledgements {
         }
     }
 
+    pub(crate) fn note_sender(&mut self, now: Time, sender: ParticipantId, from: IpAddr) {
+        if self.addresses.len() < MAX_ENTRIES {
+            let (addresses, heard) = self.addresses.entry(sender).or_default();
+            *heard = now;
+            addresses.extend((addresses.len() < MAX_ADDRESSES).then_some(from));
+        }
+    }
+
     pub(crate) fn note_received(&mut self, now: Time, received: Acknowledgement) {
-        if !received.writer.0.ends_with(&ANNOUNCER) || self.known.len() >= MAX_ENTRIES {
+        if self.known.len().max(self.newest.len()) >= MAX_ENTRIES {
             return;
         }
-        let pair = (received.sender, received.writer.participant());
-        if received.expected > 1 {
+        if received.writer.0.ends_with(&ANNOUNCER) {
+            self.note_discovery(now, (received.reader.participant(), received.writer.participant()), received.expected);
+            return;
+        }
+        let pair = (received.writer, received.reader);
+        if received.expected >= self.newest.get(&pair).map_or(1, |(before, _)| before.expected) {
+            self.newest.insert(pair, (received, now));
+        }
+    }
+
+    fn note_discovery(&mut self, now: Time, pair: (ParticipantId, ParticipantId), expected: u64) {
+        if expected > 1 {
             self.known.entry(pair).or_insert(now);
         } else if self.known.get(&pair).is_some_and(|since| now - *since > REORDERING) {
             self.known.remove(&pair);
-            self.rediscovering.insert(received.sender);
+            self.rediscovering.insert(pair.0);
         }
+    }
+
+    pub(crate) fn take_newest(&mut self, writer: Guid, reader: Guid) -> Option<Acknowledgement> {
+        self.newest.remove(&(writer, reader)).map(|(acknowledgement, _)| acknowledgement)
+    }
+
+    pub(crate) fn is_heard(&self, now: Time, peer: ParticipantId) -> bool {
+        self.addresses.get(&peer).is_some_and(|(_, heard)| now - *heard < HEARD)
+    }
+
+    /// `None`: no datagram of this peer was seen.
+    pub(crate) fn addresses(&self, peer: ParticipantId) -> Option<&HashSet<IpAddr>> {
+        self.addresses.get(&peer).map(|(addresses, _)| addresses)
     }
 
     /// The last message of a writer that the bridge has got or will never get. `None`: there is no news.
@@ -60,6 +101,8 @@ impl Acknowledgements {
     /// `peers` are the participants in the graph.
     pub(crate) fn expire(&mut self, now: Time, peers: &HashSet<ParticipantId>) {
         self.passed.retain(|_, (_, since)| now - *since < LONGEST_EARLY);
+        self.newest.retain(|_, (_, since)| now - *since < LONGEST_EARLY);
+        self.addresses.retain(|peer, (_, since)| peers.contains(peer) || now - *since < LONGEST_EARLY);
         self.known.retain(|(peer, _), since| peers.contains(peer) || now - *since < LONGEST_EARLY);
     }
 }
@@ -74,7 +117,7 @@ mod tests {
         let mut acknowledgements = Acknowledgements::default();
         let mut is_reported = |millis, own, expected| {
             let writer = ParticipantId([own; 12]).guid(ANNOUNCER);
-            let received = Acknowledgement { sender: ParticipantId([9; 12]), writer, expected };
+            let received = Acknowledgement { reader: Guid([9; 16]), writer, expected, requested: Vec::new() };
             acknowledgements.note_received(at(millis), received);
             !acknowledgements.take_rediscovering().is_empty()
         };

@@ -7,6 +7,7 @@ use crate::imports::DDS_NODE;
 use crate::ledger::Ledger;
 use crate::session::Session;
 use nix::fcntl::{Flock, FlockArg};
+use shoal_bridge_core::files;
 use shoal_bridge_core::member::{Member, Stop};
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::program::{Exit, Failure, Program};
@@ -17,7 +18,6 @@ use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{wait, Waitable};
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::ErrorKind;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -94,17 +94,17 @@ impl Bridge {
     /// Joins DDS, unless another bridge connects the same two domains: DDS readers would get each message from both.
     /// The kernel releases the lock when its holder dies. The file is removed with the domain.
     fn try_to_take_over(&mut self) -> Result<bool> {
-        let (dir, name) = (self.member.context.dir(), format!("dds-bridge.{}", self.options.view.domain_id));
-        let created = dir.create_new(&name);
-        let had_predecessor = created.as_ref().is_err_and(|reason| reason.kind() == ErrorKind::AlreadyExists);
-        let file =
-            if had_predecessor { File::options().read(true).write(true).open(dir.path_of(&name)) } else { created };
-        let Ok(lock) = Flock::lock(file?, FlockArg::LockExclusiveNonblock) else { return Ok(false) };
+        let name = format!("dds-bridge.{}", self.options.view.domain_id);
+        let (file, had_predecessor) = files::open_or_create(&self.member.context, &name)?;
+        let Ok(lock) = Flock::lock(file, FlockArg::LockExclusiveNonblock) else { return Ok(false) };
         self.known_addresses = addresses();
         self.sync_due = Some(now());
         let ledger = Ledger::new(lock.try_clone()?);
         let session = Session::open(self.factory.clone(), &self.options, &self.member, ledger, had_predecessor)?;
         self.active = Some((session, lock));
+        for caveat in self.factory.caveats() {
+            log::warn!("{caveat}");
+        }
         log::info!(
             "domain {} is connected with the DDS domain {}",
             self.options.domain_id,
@@ -141,7 +141,7 @@ impl Bridge {
             let before = std::mem::replace(&mut self.known_addresses, addresses());
             if let Some(address) = self.known_addresses.difference(&before).next() {
                 // Fast DDS derives its ID for this computer from the addresses at the start of the process. Computers
-                // without any would share an ID, and try to reach each other through shared memory.
+                // without any would share an ID, and try to reach each other through shared memory if that is enabled.
                 if session.participants() == 0 {
                     return Ok(Some("this computer has a new network address"));
                 }
@@ -191,7 +191,7 @@ impl Bridge {
         let status = match &mut self.active {
             Some((session, _)) => {
                 self.status.write_refused(&self.member.context, session.refusals());
-                session.status(&self.options)
+                session.status(&self.options, self.factory.caveats())
             }
             None => Status {
                 dds: Some(DdsStatus { standby: true, ..DdsStatus::new(&self.options) }),

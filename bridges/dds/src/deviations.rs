@@ -52,7 +52,7 @@ impl Deviation {
             Self::DelayedBestEffort => {
                 "a best-effort subscription has got messages late or not at all, because it shares them with a \
                  reliable subscription that has waited for a lost one, or has just joined. Make all subscriptions \
-                 best effort, or set max-age"
+                 volatile or best effort, or set max-age"
             }
             Self::BacklogForNewReader => BACKLOG_WARNING,
             Self::WithheldFromNewReader => {

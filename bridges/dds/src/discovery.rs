@@ -95,7 +95,7 @@ fn announcement_endpoint(node: &DdsNode) -> Result<Endpoint> {
 /// The participant of the bridge that owns `node`. Call this before the node has a [`Discovery`].
 pub(crate) fn own_participant(node: &Arc<DdsNode>) -> Result<ParticipantId> {
     // The RMW API reveals GUIDs only for endpoints. This writer never sends anything.
-    Ok(DdsWriter::new(node, &announcement_endpoint(node)?)?.guid()?.participant())
+    Ok(DdsWriter::new(node, &announcement_endpoint(node)?)?.guid.participant())
 }
 
 struct GraphReader {

@@ -61,6 +61,13 @@ pub(crate) fn peer_name(participant: ParticipantId) -> String {
     format!("the DDS participant {participant}")
 }
 
+/// Why a writer has no stand-in.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Ignored {
+    Refused,
+    LeftToZenoh,
+}
+
 /// The origin of a received message.
 #[derive(Clone, Copy)]
 pub(crate) struct SampleInfo {

@@ -81,21 +81,27 @@ impl Environment {
 
 /// Whether the user's XML profiles restrict Fast DDS to some interfaces. It resolves that list only for a new participant.
 pub(crate) fn has_interface_list() -> bool {
-    profiles().any(|xml| xml.contains("<interfaceWhiteList") || xml.contains("<allowlist"))
+    let settings = fast_dds_settings();
+    settings.contains("<interfaceWhiteList") || settings.contains("<allowlist")
 }
 
-/// Whether the user has set the size of datagrams. A peer with the same setting cannot receive longer ones.
-pub(crate) fn has_datagram_limit() -> bool {
-    let mut settings = profiles().chain(std::env::var("FASTDDS_BUILTIN_TRANSPORTS"));
-    settings.any(|text| ["maxMessageSize", "max_message_size", "max_msg_size"].iter().any(|name| text.contains(name)))
-}
-
-/// The contents of the user's XML profiles.
-fn profiles() -> impl Iterator<Item = String> {
+/// The text of the user's XML profiles, and of the variables that choose transports.
+pub(crate) fn fast_dds_settings() -> String {
     let named =
         ["FASTDDS_DEFAULT_PROFILES_FILE", "FASTRTPS_DEFAULT_PROFILES_FILE"].into_iter().filter_map(std::env::var_os);
     let files = named.chain(["DEFAULT_FASTDDS_PROFILES.xml".into(), "DEFAULT_FASTRTPS_PROFILES.xml".into()]);
-    files.filter_map(|file| std::fs::read_to_string(file).ok())
+    let variables = ["FASTDDS_BUILTIN_TRANSPORTS", "ROS_DISCOVERY_SERVER"].into_iter().flat_map(std::env::var);
+    let easy_mode = std::env::var_os("ROS2_EASY_MODE").filter(|address| !address.is_empty()).map(|_| "P2P".into());
+    files
+        .flat_map(std::fs::read_to_string)
+        .map(|xml| without_comments(&xml))
+        .chain(variables)
+        .chain(easy_mode)
+        .collect()
+}
+
+fn without_comments(xml: &str) -> String {
+    xml.split("-->").map(|part| part.split_once("<!--").map_or(part, |(before, _)| before)).collect()
 }
 
 #[cfg(test)]

@@ -1,15 +1,13 @@
 //! Decides which entries of the domain get a mirror on DDS.
 
 use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::handover::{shown_keys, Key};
 use shoal_bridge_core::local::graph::{is_bridge_node, slots_for_proxies, TypeHashes};
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rules::Refusal;
 use shoal_rmw::{remote_identity, Detail, Gid, Kind};
 use std::collections::{BTreeSet, HashSet};
-
-/// The registry stores only these bits of a site.
-pub(crate) const SITE_BITS: Site = Site::MAX >> 2;
 
 /// The history depth of the mirrors of services and clients, which has to hold a burst of calls on a link that loses
 /// packets. DDS does not announce a depth, and frees a request or response when it is acknowledged.
@@ -48,8 +46,8 @@ pub(crate) struct Exports {
     pub(crate) hashes: TypeHashes,
     /// How many slots of the registry the stand-ins may use.
     pub(crate) slots: usize,
-    /// The sites whose nodes another bridge shows in the domain.
-    pub(crate) shown_sites: HashSet<Site>,
+    /// What other bridges show in the domain, if another robot's DDS bridge is in reach.
+    pub(crate) shown: HashSet<Key>,
     /// The topics and services that keep their names in spite of a namespace.
     pub(crate) not_namespaced: BTreeSet<String>,
 }
@@ -59,7 +57,9 @@ impl Exports {
     pub(crate) fn of(entries: &[Detail], options: &Options, own_context: u64, dds_sites: &HashSet<Site>) -> Self {
         let (view, mut exports) = (&options.view, Self::default());
         let others = entries.iter().filter(|entry| entry.ctx_id != own_context);
-        exports.shown_sites = others.clone().filter_map(remote_identity).collect();
+        if !dds_sites.is_empty() {
+            exports.shown = shown_keys(others.clone());
+        }
         exports.slots = slots_for_proxies(entries, own_context);
         let is_forwarded = |identity| options.dds.forward && !dds_sites.contains(&identity);
         let candidates =

@@ -2,10 +2,11 @@
 
 use crate::announcement::AnnouncedNode;
 use crate::discovery::{is_ros_name, Graph};
-use crate::entity::{Guid, ParticipantId, ANNOUNCEMENT_DELAY};
-use crate::exports::{Exports, SITE_BITS};
+use crate::entity::{Guid, Ignored, ParticipantId, ANNOUNCEMENT_DELAY};
+use crate::exports::Exports;
 use crate::keys;
 use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::handover::{self, site_key, Key, OVERLAP, SITE_BITS};
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Excess;
@@ -13,7 +14,7 @@ use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::view::full_name;
 use shoal_rmw::Kind;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// The name of a DDS bridge's own node. On DDS the bridge's site follows, in hexadecimal.
 pub(crate) const DDS_NODE: &str = "_shoal_bridge_dds";
@@ -42,6 +43,8 @@ pub(crate) struct NodeKey {
 pub(crate) struct Import {
     pub(crate) node: NodeKey,
     pub(crate) endpoint: Endpoint,
+    /// `None`: the endpoint is not behind another robot's DDS bridge.
+    pub(crate) key: Option<Key>,
 }
 
 #[derive(Default)]
@@ -50,9 +53,13 @@ pub(crate) struct Imports {
     pub(crate) endpoints: HashMap<Guid, Import>,
     pub(crate) refused: Vec<Refusal>,
     /// The writers that do not cross, by the names that their topics have in the domain.
-    pub(crate) ignored: HashMap<String, HashSet<Guid>>,
-    /// The participants that another bridge shows.
-    pub(crate) left_to_others: HashSet<ParticipantId>,
+    pub(crate) ignored: HashMap<String, HashMap<Guid, Ignored>>,
+    /// The participants that are DDS bridges, with their sites.
+    pub(crate) bridges: HashMap<ParticipantId, Site>,
+    /// The endpoints that a Zenoh bridge shows.
+    pub(crate) left_to_zenoh: HashMap<Guid, Key>,
+    /// The endpoints that wait for a Zenoh bridge, and until when.
+    pub(crate) handovers: HashMap<Guid, Time>,
     /// The endpoints whose nodes are not announced, and since when.
     pub(crate) unannounced: HashMap<Guid, Time>,
     pub(crate) excesses: HashSet<(ParticipantId, Excess)>,
@@ -86,10 +93,9 @@ type NodeVerdict = Result<NodeKey, Refusal>;
 impl Imports {
     pub(crate) fn of(situation: &Situation<'_>) -> Self {
         let Situation { options, site, graph, exports, before, .. } = *situation;
-        let (bridges, mut imports) = (bridges(graph), Self::default());
-        // A robot that a Zenoh bridge reaches would otherwise appear twice. The DDS bridges of both robots give way.
-        let is_shown = |other: &Site| exports.shown_sites.contains(other) || *other == site & SITE_BITS;
-        imports.left_to_others = bridges.iter().filter(|(_, site)| is_shown(site)).map(|(id, _)| *id).collect();
+        let bridges = bridges(graph);
+        let mut imports = Self { bridges: bridges.clone(), ..Self::default() };
+        let is_own = |participant: &ParticipantId| bridges.get(participant) == Some(&(site & SITE_BITS));
         // Another bridge's nodes are never forwarded, so that no set of bridges can make a loop.
         let admit = |participant, namespace: &str, name: &str, twin| -> NodeVerdict {
             let (namespace, name) = (options.view.admit_node(namespace, name)?, name.to_owned());
@@ -97,7 +103,7 @@ impl Imports {
             Ok(NodeKey { participant, namespace, name, twin, is_forwarded })
         };
         let (mut nodes, mut owners) = (Vec::new(), HashMap::new());
-        for (id, announcement) in graph.announcements.iter().filter(|(id, _)| !imports.left_to_others.contains(id)) {
+        for (id, announcement) in graph.announcements.iter().filter(|(id, _)| !is_own(id)) {
             let mut twins = HashMap::new();
             for node in announcement.iter().flat_map(|it| &it.nodes).filter(|node| has_valid_name(node)) {
                 let twin = *twins.entry((&node.namespace, &node.name)).and_modify(|count| *count += 1).or_insert(0);
@@ -113,20 +119,21 @@ impl Imports {
             // A participant takes an endpoint out of its announcement before it deletes the endpoint.
             let earlier = || before.endpoints.get(guid).map(|import| Ok(import.node.clone()));
             let node = match owners.get(guid).map(|index| nodes[*index].clone()).or_else(earlier) {
-                _ if imports.left_to_others.contains(&participant) => None,
+                _ if is_own(&participant) => None,
                 Some(node) => Some(node),
                 None if imports.waits_for_announcement(*guid, situation) => continue,
                 None => Some(admit(participant, "/", BARE_NODE, 0)),
             };
-            let crosses = node.is_some_and(|node| imports.add_endpoint(*guid, endpoint, node, situation));
-            if let (false, Kind::Publisher, Some(topic)) =
-                (crosses, endpoint.kind, options.view.to_domain(endpoint.kind, &endpoint.name))
+            let ignored = node.map_or(Some(Ignored::Refused), |node| imports.add(*guid, endpoint, node, situation));
+            if let (Some(why), Kind::Publisher, Some(topic)) =
+                (ignored, endpoint.kind, options.view.to_domain(endpoint.kind, &endpoint.name))
             {
-                imports.ignored.entry(topic).or_default().insert(*guid);
+                imports.ignored.entry(topic).or_default().insert(*guid, why);
             }
         }
         for node in nodes {
             match node {
+                Ok(node) if imports.key(&node, Kind::Node, "").is_some_and(|key| exports.shown.contains(&key)) => {}
                 Ok(node) if options.view.rules.show_bare_nodes() && !node.name.starts_with(DDS_NODE) => {
                     imports.add_node(node, situation);
                 }
@@ -146,18 +153,48 @@ impl Imports {
         *now - since < ANNOUNCEMENT_DELAY
     }
 
-    /// Returns whether the endpoint crosses.
-    fn add_endpoint(&mut self, guid: Guid, remote: &Endpoint, node: NodeVerdict, situation: &Situation<'_>) -> bool {
+    fn key(&self, node: &NodeKey, kind: Kind, name: &str) -> Option<Key> {
+        Some(handover::key(*self.bridges.get(&node.participant)?, kind, &full_name(&node.namespace, &node.name), name))
+    }
+
+    /// Whether an endpoint has waited for a Zenoh bridge for less than the [`OVERLAP`].
+    fn waits_for_zenoh(&mut self, guid: Guid, Situation { now, before, .. }: &Situation<'_>) -> bool {
+        let end = before.handovers.get(&guid).copied().unwrap_or(*now + OVERLAP);
+        self.handovers.insert(guid, end);
+        *now < end
+    }
+
+    /// Adds an endpoint if it crosses. Returns why not, unless it may do so soon.
+    fn add(&mut self, guid: Guid, remote: &Endpoint, node: NodeVerdict, situation: &Situation<'_>) -> Option<Ignored> {
         let Situation { options, exports, before, .. } = *situation;
         let admitted = node.and_then(|node| {
             let name =
                 options.view.admit_endpoint(remote.kind, &remote.name, &full_name(&node.namespace, &node.name))?;
             Ok(name.map(|name| (node, name)))
         });
-        let Ok(Some((node, name))) = admitted.map_err(|refusal| self.refused.push(refusal)) else { return false };
+        let Ok(Some((node, name))) = admitted.map_err(|refusal| self.refused.push(refusal)) else {
+            return Some(Ignored::Refused);
+        };
         if node.namespace.len() + node.name.len() + name.len() + remote.type_name.len() > options.link.quotas.name {
             self.excesses.insert((node.participant, Excess::Name));
-            return false;
+            return Some(Ignored::Refused);
+        }
+        let key = self.key(&node, remote.kind, &name);
+        let was_shown = before.endpoints.contains_key(&guid);
+        if let Some(key) = key.filter(|key| exports.shown.contains(key)) {
+            // The other robot sends through DDS until it has noticed the Zenoh bridge too.
+            if !(was_shown && remote.kind == Kind::Publisher && self.waits_for_zenoh(guid, situation)) {
+                self.left_to_zenoh.insert(guid, key);
+                return Some(Ignored::LeftToZenoh);
+            }
+        } else if !was_shown && !before.left_to_zenoh.contains_key(&guid) {
+            // Zenoh may only be slower in announcing a new endpoint.
+            let site = self.bridges.get(&node.participant);
+            if site.is_some_and(|site| exports.shown.contains(&site_key(*site)))
+                && self.waits_for_zenoh(guid, situation)
+            {
+                return None;
+            }
         }
         let mut endpoint = Endpoint { name, ..remote.clone() };
         if !endpoint.type_hash.is_known() {
@@ -167,8 +204,8 @@ impl Imports {
             endpoint.type_hash = local.or(earlier).unwrap_or_default();
         }
         let crosses = self.add_node(node.clone(), situation) && self.count(node.participant, situation);
-        self.endpoints.extend(crosses.then_some((guid, Import { node, endpoint })));
-        crosses
+        self.endpoints.extend(crosses.then_some((guid, Import { node, endpoint, key })));
+        (!crosses).then_some(Ignored::Refused)
     }
 
     fn add_node(&mut self, node: NodeKey, situation: &Situation<'_>) -> bool {
@@ -198,12 +235,27 @@ impl Imports {
         troubles
     }
 
-    /// The node for the last messages or requests of an endpoint that has left before the bridge saw it. `None`: another bridge
-    /// passes them on.
-    pub(crate) fn fallback_node(&self, participant: ParticipantId) -> Option<NodeKey> {
-        let (namespace, name) = ("/".into(), BARE_NODE.into());
-        let may_cross = !self.left_to_others.contains(&participant);
-        may_cross.then_some(NodeKey { participant, namespace, name, twin: 0, is_forwarded: false })
+    /// The node for the last messages or requests of an endpoint that has left before it got a stand-in. `None`: another
+    /// bridge has passed them on.
+    pub(crate) fn fallback_node(
+        &self,
+        participant: ParticipantId,
+        sender: &Endpoint,
+        exports: &Exports,
+    ) -> Option<NodeKey> {
+        let key = self.bridges.get(&participant).map(|site| handover::key(*site, sender.kind, "", &sender.name));
+        if key.is_some_and(|key| exports.shown.contains(&key)) {
+            return None;
+        }
+        Some(NodeKey { participant, namespace: "/".into(), name: BARE_NODE.into(), twin: 0, is_forwarded: false })
+    }
+
+    /// The keys of the endpoints of other robots that this bridge shows, or could take over.
+    pub(crate) fn keys_behind(&self, is_reachable: impl Fn(ParticipantId) -> bool) -> BTreeSet<Key> {
+        let reachable: HashSet<_> = self.bridges.keys().copied().filter(|bridge| is_reachable(*bridge)).collect();
+        let shown = self.endpoints.iter().filter_map(|(guid, import)| Some((guid, import.key.as_ref()?)));
+        let all = shown.chain(&self.left_to_zenoh);
+        all.filter(|(guid, _)| reachable.contains(&guid.participant())).map(|(_, key)| *key).collect()
     }
 }
 
@@ -222,8 +274,9 @@ mod tests {
         let mut imports = Imports::default();
         for &(kind, vendor, entity_kind) in endpoints {
             let participant = ParticipantId([1, vendor, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
-            let node = imports.fallback_node(participant).expect("a node");
-            let import = Import { node, endpoint: endpoint(kind, Qos::DEFAULT) };
+            let endpoint = endpoint(kind, Qos::DEFAULT);
+            let node = imports.fallback_node(participant, &endpoint, &Exports::default()).expect("a node");
+            let import = Import { node, endpoint, key: None };
             imports.endpoints.insert(participant.guid([0, 0, 1, entity_kind]), import);
         }
         imports.troubles().into_values().collect()

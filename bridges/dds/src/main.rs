@@ -3,7 +3,8 @@
 //! Each local node and endpoint gets a *mirror* on DDS, and each node and endpoint on DDS gets a *stand-in* in the
 //! domain. A module imports only from the modules that come earlier in this list.
 //! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `losses`, `deviations`: plain data
-//! - `send_queue`, `acknowledgements`: the order in which datagrams leave, and what the bridge learns from datagrams
+//! - `send_queue`: the order in which datagrams leave
+//! - `acknowledgements`, `deliveries`: what the bridge learns from datagrams
 //! - `writer`, `fast_dds`: what the bridge needs from DDS, and the installed `rmw_fastrtps_cpp`
 //! - `discovery`, `views`: the graph on DDS
 //! - `events`: what other threads send to the main loop
@@ -33,6 +34,7 @@ cfg_if::cfg_if! {
         mod bridge;
         mod callers;
         mod calls;
+        mod deliveries;
         mod deviations;
         mod discovery;
         mod entity;

@@ -10,12 +10,12 @@
 use crate::entity::{Guid, RequestId, REMATCH};
 use crate::payload::CycloneHeader;
 use serde::{Deserialize, Serialize};
+use shoal_bridge_core::files;
 use shoal_bridge_core::local::action::{self, Recovery};
 use shoal_bridge_core::local::client::MAX_UNANSWERED;
 use shoal_bridge_core::time::Time;
 use shoal_rmw::Context;
 use std::collections::HashMap;
-use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,7 +33,6 @@ const MAX_MISSED: i64 = 256;
 
 /// A longer result is not kept, but requested again.
 const MAX_MESSAGE_BYTES: usize = 1024;
-const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// What is needed to answer a request.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -83,8 +82,7 @@ pub(crate) struct Owed {
 }
 
 fn read(context: &Context, file: &str) -> Option<(Vec<Call>, Clients)> {
-    let mut bytes = Vec::new();
-    context.dir().open_to_read(file).ok()?.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
+    let (bytes, _) = files::read(context, file)?;
     let (calls, rest) = postcard::take_from_bytes(&bytes).ok()?;
     // The file of an older release ends after the calls.
     Some((calls, postcard::from_bytes(rest).unwrap_or_default()))
@@ -221,12 +219,9 @@ impl Owed {
     }
 
     fn save(&mut self) {
-        let bytes = postcard::to_extend(&(&self.calls, &self.clients), Vec::new()).map_err(io::Error::other);
-        let failure = bytes.and_then(|bytes| self.context.dir().replace(&self.file, &bytes)).err();
+        let failure = files::save(&self.context, &self.file, &(&self.calls, &self.clients)).err();
         if let Some(reason) = failure.as_ref().filter(|_| !self.has_warned) {
             log::warn!("cannot record the calls of DDS clients, so a restart of the bridge would lose them: {reason}");
-            // With the outdated file, the next bridge would reject goals that are running.
-            let _ = self.context.dir().unlink(&self.file);
         }
         self.has_warned = failure.is_some();
         self.is_saved = failure.is_none();

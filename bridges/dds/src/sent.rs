@@ -1,11 +1,12 @@
 //! Which requests of a local client any bridge has written to DDS, so that the next bridge writes none of them again.
 
-use crate::ledger::{Entry, Ledger, Section};
+use crate::ledger::{Ledger, Section};
+use shoal_bridge_core::files::Record;
 use shoal_bridge_core::time::timestamp;
 use shoal_rmw::{Gid, ServiceInfo};
 
 pub(crate) struct SentRequests {
-    entry: Entry,
+    entry: Record,
     /// Nothing is known of the requests before this [`timestamp`]. Another client may have displaced the entry.
     since: i64,
     highest: i64,

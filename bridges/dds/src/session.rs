@@ -216,7 +216,7 @@ impl Session {
     pub(crate) fn tick(&mut self) {
         self.ledger.note_running(now());
         self.stand_ins.retry(&mut self.routes);
-        self.stand_ins.deliver_last_requests(now(), &self.graph, &mut self.routes);
+        self.stand_ins.deliver_last_requests(now(), &self.graph, &self.exports, &mut self.routes);
         let Routes { outward, inward, requests, calls } = &mut self.routes;
         outward.expire(now());
         inward.expire(now());
@@ -225,9 +225,15 @@ impl Session {
         requests.find_missed(now(), |client| ACKNOWLEDGEMENTS.lock().take_passed(client));
         // Another bridge repeats its requests itself, and a server on DDS may have got the request.
         requests.continue_interrupted(now(), |client, service| {
-            bridges(&self.graph).contains_key(&client.participant()) || calls.service(service).is_some()
+            self.stand_ins.imports.bridges.contains_key(&client.participant()) || calls.service(service).is_some()
         });
         self.resume_after_rediscovery();
+        self.announce_reachable();
+    }
+
+    fn announce_reachable(&mut self) {
+        let keys = self.stand_ins.imports.keys_behind(|peer| ACKNOWLEDGEMENTS.lock().is_heard(now(), peer));
+        self.stand_ins.handover.announce(keys);
     }
 
     /// Handles the interruptions that the graph does not show, because a lease has ended only at the peer.
@@ -251,6 +257,7 @@ impl Session {
             self.graph = graph;
         }
         let entries = member.entries()?;
+        self.stand_ins.handover.follow(&entries);
         let dds_sites = bridges(&self.graph).into_values().collect();
         self.exports = Exports::of(&entries, options, member.context.id(), &dds_sites);
         self.routes.outward.hide(std::mem::take(&mut self.exports.hidden));
@@ -269,12 +276,14 @@ impl Session {
             log::warn!("{name:?}: {trouble}");
         }
         self.stand_ins.update(imports, &mut self.routes);
-        self.stand_ins.deliver_last_messages(&self.graph, &mut self.routes);
+        self.stand_ins.deliver_last_messages(&self.graph, &self.exports, &mut self.routes);
+        self.announce_reachable();
         let in_use = self.stand_ins.imports.endpoints.values().map(|import| &*import.endpoint.name).collect();
         let unfinished = self.mirrors.update(std::mem::take(&mut self.exports.wanted), &in_use, &mut self.routes);
         self.mirror_departed_clients(&entries, options);
         self.stand_ins.replace_outdated(&mut self.routes);
-        let waits = self.stand_ins.imports.unannounced.values().map(|since| *since + ANNOUNCEMENT_DELAY);
+        let Imports { unannounced, handovers, .. } = &self.stand_ins.imports;
+        let waits = unannounced.values().map(|since| *since + ANNOUNCEMENT_DELAY).chain(handovers.values().copied());
         Ok(least([unfinished, waits.filter(|end| *end > start).min(), self.mirrors.participants.graph_due()]))
     }
 
@@ -364,7 +373,7 @@ impl Session {
         self.graph.participants().len()
     }
 
-    pub(crate) fn status(&mut self, options: &Options) -> Status {
+    pub(crate) fn status(&mut self, options: &Options, caveats: Vec<String>) -> Status {
         let mut troubles = losses::recent(now());
         troubles.extend(self.mirrors.troubles());
         troubles.extend(self.stand_ins.imports.troubles().into_iter().map(|(name, text)| (name.into(), text.into())));
@@ -373,6 +382,7 @@ impl Session {
                 participants: self.participants(),
                 humble_participants: self.humble_peers.len(),
                 troubles,
+                caveats,
                 ..DdsStatus::new(options)
             }),
             not_namespaced: self.exports.not_namespaced.clone(),
@@ -384,7 +394,8 @@ impl Session {
 }
 
 fn report_interruptions(interrupted: &mut Interrupted, before: &Imports, imports: &Imports, exports: &Exports) {
-    let gone = before.endpoints.iter().filter(|(guid, _)| !imports.endpoints.contains_key(guid));
+    let is_gone = |guid| !imports.endpoints.contains_key(guid) && !imports.left_to_zenoh.contains_key(guid);
+    let gone = before.endpoints.iter().filter(|(guid, _)| is_gone(*guid));
     interrupted.note_absent(&Vec::from_iter(gone.map(|(guid, import)| (*guid, &import.endpoint))), &exports.wanted);
     for (guid, Import { endpoint, .. }) in &imports.endpoints {
         let is_new = !before.endpoints.contains_key(guid);

@@ -3,13 +3,16 @@
 use crate::discovery::Graph;
 use crate::entity::Guid;
 use crate::error::Result;
+use crate::exports::Exports;
 use crate::imports::{Import, Imports, NodeKey};
 use crate::routes::Routes;
 use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::handover::{Carrier, Handover};
+use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::{now, Time};
 use shoal_bridge_core::view::View;
 use shoal_rmw::{Context, Kind, Node};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 pub(crate) struct StandIns {
@@ -18,6 +21,7 @@ pub(crate) struct StandIns {
     /// The option `--forward` is set.
     forwards: bool,
     pub(crate) imports: Imports,
+    pub(crate) handover: Handover,
     nodes: HashMap<NodeKey, Arc<Node>>,
     /// The imports that could not be created, usually because the registry or shared memory was full.
     failed: HashSet<Guid>,
@@ -30,6 +34,7 @@ impl StandIns {
             view,
             forwards,
             imports: Imports::default(),
+            handover: Handover::new(context, Carrier::Dds),
             nodes: HashMap::new(),
             failed: HashSet::new(),
         }
@@ -42,6 +47,8 @@ impl StandIns {
     pub(crate) fn update(&mut self, mut imports: Imports, routes: &mut Routes) {
         routes.inward.ignore(std::mem::take(&mut imports.ignored));
         let before = std::mem::take(&mut self.imports);
+        report_handovers("DDS to Zenoh", &before, &imports);
+        report_handovers("Zenoh to DDS", &imports, &before);
         for key in imports.nodes.difference(&before.nodes) {
             if let Err(reason) = self.node(key) {
                 log::warn!("cannot show the node {:?} in the domain: {reason}", key.name);
@@ -86,13 +93,19 @@ impl StandIns {
     }
 
     /// Publishes the messages of writers that have left again before they got a stand-in.
-    pub(crate) fn deliver_last_messages(&self, graph: &Graph, routes: &mut Routes) {
+    pub(crate) fn deliver_last_messages(&self, graph: &Graph, exports: &Exports, routes: &mut Routes) {
         for (writer, endpoint) in routes.inward.waiting_writers(graph.read_at) {
-            let has_left = graph.endpoints.iter().all(|(guid, _)| *guid != writer);
-            let Some(key) = self.imports.fallback_node(writer.participant()).filter(|_| has_left) else { continue };
+            if graph.endpoints.iter().any(|(guid, _)| *guid == writer) {
+                continue;
+            }
+            let Some(key) = self.imports.fallback_node(writer.participant(), &endpoint, exports) else {
+                routes.inward.discard_waiting(writer, &endpoint.name);
+                continue;
+            };
             self.warn_if_forwarding(&endpoint);
             let node = new_node(&self.context, &key);
-            if let Err(reason) = node.and_then(|node| routes.inward.add_writer(now(), writer, &node, &endpoint, false))
+            if let Err(reason) =
+                node.and_then(|node| routes.inward.add_writer(now(), writer, &node, &endpoint, false, None))
             {
                 log::warn!("the last messages of a publisher of {:?} are lost: {reason}", endpoint.name);
             }
@@ -101,13 +114,15 @@ impl StandIns {
     }
 
     /// Sends the requests of clients that have left again before they got a stand-in.
-    pub(crate) fn deliver_last_requests(&self, now: Time, graph: &Graph, routes: &mut Routes) {
+    pub(crate) fn deliver_last_requests(&self, now: Time, graph: &Graph, exports: &Exports, routes: &mut Routes) {
         for (participant, client) in routes.requests.undiscovered_clients(now) {
             let dds_name = self.view.to_network(Kind::Client, &client.name);
             let is_listed = graph.endpoints.iter().any(|(guid, endpoint)| {
                 guid.participant() == participant && endpoint.kind == Kind::Client && endpoint.name == dds_name
             });
-            let Some(key) = self.imports.fallback_node(participant).filter(|_| !is_listed) else { continue };
+            let Some(key) = self.imports.fallback_node(participant, &client, exports).filter(|_| !is_listed) else {
+                continue;
+            };
             self.warn_if_forwarding(&client);
             let node = new_node(&self.context, &key);
             if let Err(reason) =
@@ -136,9 +151,12 @@ impl StandIns {
         Ok(self.nodes[key].clone())
     }
 
-    fn add(&mut self, guid: Guid, Import { node: key, endpoint }: &Import, routes: &mut Routes) {
-        let added = self.node(key).and_then(|node| match endpoint.kind {
-            Kind::Publisher => routes.inward.add_writer(now(), guid, &node, endpoint, key.is_forwarded),
+    fn add(&mut self, guid: Guid, Import { node: node_key, endpoint, key }: &Import, routes: &mut Routes) {
+        let added = self.node(node_key).and_then(|node| match endpoint.kind {
+            Kind::Publisher => {
+                let last = key.and_then(|key| self.handover.last_message(now(), key, history(&endpoint.qos) > 0));
+                routes.inward.add_writer(now(), guid, &node, endpoint, node_key.is_forwarded, last)
+            }
             Kind::Subscription => {
                 routes.outward.add_reader(guid, &node, endpoint, self.view.to_network(endpoint.kind, &endpoint.name))
             }
@@ -164,6 +182,20 @@ impl StandIns {
             Kind::Client => routes.requests.remove_client(now(), guid, name),
             Kind::Node => {}
         }
+    }
+}
+
+/// Logs the publishers that have stand-ins in `shown`, and are left to Zenoh in `left`.
+fn report_handovers(direction: &str, shown: &Imports, left: &Imports) {
+    let moved = left.left_to_zenoh.keys().filter_map(|guid| shown.endpoints.get(guid));
+    let topics = moved.filter(|import| import.endpoint.kind == Kind::Publisher).map(|import| &import.endpoint.name);
+    let topics: BTreeSet<_> = topics.collect();
+    if let Some(first) = topics.first() {
+        log::warn!(
+            "{} topics of another robot, such as {first:?}, move from {direction}. Messages that were on their way may be \
+             lost without being counted, and a history of several messages arrives again",
+            topics.len()
+        );
     }
 }
 

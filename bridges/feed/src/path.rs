@@ -25,6 +25,17 @@ const LONGEST_WAY_BACK: Duration = Duration::from_millis(50);
 /// After this time without a report of the remote clock, the drift may have become significant.
 const FRESH: Duration = Duration::from_secs(10);
 
+/// The current state of a link.
+#[derive(Clone, Copy, Default)]
+pub struct LinkState {
+    /// It grows when another transfer fills the link's queue.
+    pub round_trip: Duration,
+    /// Short best-effort frames go as datagrams.
+    pub has_datagrams: bool,
+    /// The stream is stalled, and all short frames go as datagrams. So they do not wait in a queue.
+    pub has_detour: bool,
+}
+
 /// The measurements of the way to one remote computer.
 #[derive(Default)]
 pub struct Path {
@@ -35,6 +46,8 @@ pub struct Path {
     /// The least round trip of this period and of the one before, and when this period began.
     round_trips: [Option<Duration>; 2],
     period: Time,
+    /// The first link on the way.
+    pub link: LinkState,
 }
 
 impl Path {

@@ -23,8 +23,9 @@ const UNCONFIRMED: u64 = 8 << 10;
 /// Subscriptions do not wake the bridge, so the bridge polls a slow subscription. The interval grows up to this limit.
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 
-/// The interval at which the receiver repeats its request for an offer.
+/// The interval at which the receiver repeats its request for an offer, and the interval while entries keep arriving.
 const ASK: Duration = Duration::from_secs(1);
+const ASK_SOON: Duration = Duration::from_millis(100);
 
 /// A message that has found no room is asked for again after this time, which doubles up to the second one.
 const FIRST_RETRY: Duration = Duration::from_millis(50);
@@ -61,6 +62,8 @@ pub struct FeedReceiver<S: Sink> {
     delivery: Delivery,
     held: Held<S>,
     retry: Duration,
+    /// When the receiver has last asked for an offer, if it has accepted none since.
+    asked: Option<Time>,
     /// Estimates the age of messages if the sender does not know this computer's clock.
     transit: Transit,
     /// The sender reports the liveliness of the publisher.
@@ -90,6 +93,7 @@ impl<S: Sink> FeedReceiver<S> {
             delivery: Delivery::default(),
             held: Held::new(),
             retry: FIRST_RETRY,
+            asked: None,
             transit: Transit::default(),
             gets_heartbeats: false,
             was_late: false,
@@ -182,6 +186,7 @@ impl<S: Sink> FeedReceiver<S> {
             return None;
         }
         self.state = State::Open;
+        self.asked = None;
         self.confirmed = self.receipt();
         self.gets_heartbeats = is_extended;
         self.confirm_soon(now);
@@ -225,6 +230,8 @@ impl<S: Sink> FeedReceiver<S> {
             // sends the late ones again.
             self.was_late |= is_current;
             self.ask();
+            // The last request may have been a datagram that was lost.
+            self.due = least([self.due, self.asked.map(|asked| asked + ASK_SOON)]);
             return traffic;
         }
         let may_skip = timing.is_some_and(|timing| timing.may_skip);
@@ -369,6 +376,7 @@ impl<S: Sink> FeedReceiver<S> {
     pub fn poll(&mut self, now: Time) -> Option<Transmit> {
         self.due.take_if(|due| *due <= now)?;
         if self.state == State::Asking {
+            self.asked = Some(now);
             self.due = Some(now + ASK);
             return Some(self.transmit(now, FrameBody::Ask, Lane::Urgent));
         }

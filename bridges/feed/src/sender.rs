@@ -22,6 +22,9 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 
+/// The pause during a dropout in which the questions are datagrams. The first one that arrives resumes the feed.
+const DETOUR_PAUSE: Duration = Duration::from_millis(80);
+
 /// At most this many messages of one publisher are read before the other publishers get their turn.
 const MAX_MESSAGES_PER_TURN: usize = 256;
 
@@ -333,7 +336,12 @@ impl FeedSender {
             self.offer_again();
         }
         let reminds = self.reminder.take_if(|at| *at <= step.now).is_some();
-        self.pause = if reminds { LONGEST_PAUSE.min(2 * self.pause) } else { self.pause };
+        if step.path.link.has_detour && self.lane == Lane::Short {
+            self.pause = DETOUR_PAUSE;
+            self.reminder = self.reminder.map(|at| at.min(step.now + DETOUR_PAUSE));
+        } else if reminds {
+            self.pause = LONGEST_PAUSE.min(2 * self.pause);
+        }
         if !self.is_open {
             out.extend(reminds.then(|| self.offer(step.now)));
             return Ok(least([self.beat(&step, out), Some(*self.reminder.get_or_insert(step.now + self.pause))]));
@@ -405,7 +413,7 @@ impl FeedSender {
                 self.add(batch, self.cursor.sequence, item_of(end));
                 continue;
             }
-            if self.cursor.sequence >= stream.head() || !self.window.has_room(now) {
+            if self.cursor.sequence >= stream.head() || !self.window.has_room(now, step.path) {
                 return Ok(None);
             }
             if budget.spent_until(now).is_some() || batch.payload.len() >= BATCH / 2 {

@@ -101,8 +101,10 @@ impl Window {
         self.frames.is_empty()
     }
 
-    pub(crate) fn has_room(&self, now: Time) -> bool {
-        self.bytes < self.size && !self.is_overdue(now, Duration::ZERO)
+    /// Datagrams go on during a dropout, so that the first one afterwards arrives at once.
+    pub(crate) fn has_room(&self, now: Time, path: &Path) -> bool {
+        let has_only_datagrams = path.link.has_datagrams && self.may_skip() && !self.has_long_frames();
+        self.bytes < self.size && (has_only_datagrams || !self.is_overdue(now, Duration::ZERO))
     }
 
     /// Whether a receipt has been missing for longer than a working link needs, plus the time `more`.
@@ -169,12 +171,15 @@ impl Window {
         if traffic.messages > 0 && 2 * round_trip < last.overdue_at - last.at {
             self.leniency = self.leniency.div_ceil(2);
         }
-        self.resize(now, &last, before - self.bytes, path.round_trip());
+        self.resize(now, &last, before - self.bytes, path);
         traffic
     }
 
-    fn resize(&mut self, now: Time, last: &InFlight, arrived: usize, idle: Duration) {
-        if now - last.at <= idle + (3 * idle).clamp(MIN_QUEUEING, MAX_QUEUEING) {
+    fn resize(&mut self, now: Time, last: &InFlight, arrived: usize, path: &Path) {
+        let idle = path.round_trip();
+        // Long frames wait before the link, and do not fill its queue. So a smaller window would not shorten that queue.
+        let unavoidable = if last.sent.is_long { idle.max(path.link.round_trip) } else { idle };
+        if now - last.at <= unavoidable + (3 * idle).clamp(MIN_QUEUEING, MAX_QUEUEING) {
             let is_used = 2 * last.ahead.max(self.bytes + arrived) >= self.size;
             let more = if self.shrunk.is_none() { arrived } else { arrived / 4 };
             self.size = MAX_WINDOW.min(self.size + if is_used { more } else { 0 });

@@ -24,6 +24,7 @@ use crate::routes::peer_rules::filters;
 use crate::routes::sites::Sites;
 use crate::routes::tokens;
 use shoal_bridge_core::files::left_behind;
+use shoal_bridge_core::handover::{Carrier, Handover, Key};
 use shoal_bridge_core::local::graph::slots_for_proxies;
 use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::member::{Member, Stop, ZENOH_NODE};
@@ -51,6 +52,10 @@ const TICK: Duration = Duration::from_secs(1);
 /// How long a bridge that is stopping waits for a busy link to send its last messages.
 const FLUSH_TIME: Duration = Duration::from_secs(2);
 
+const NODE_RULES: &str =
+    "a rule names nodes, and a DDS bridge runs too. If a topic or service crosses Zenoh for some nodes \
+                          of two robots, DDS does not carry it for their other nodes. Write rules for topics instead";
+
 /// What the bridge knows of the network's graph.
 #[derive(Default)]
 struct Network {
@@ -65,6 +70,8 @@ struct Network {
     probed: HashMap<frame::Id, String>,
     /// The entities that could not be shown because shared memory or the registry was full.
     unshown: HashSet<String>,
+    /// The endpoints that a DDS bridge of the domain reaches too.
+    on_dds: HashSet<Key>,
     /// How many slots of the registry the other bridges of the domain leave to this one.
     slots: usize,
     /// How many of the entities belong to each site.
@@ -75,6 +82,12 @@ struct Network {
     /// When to check the stand-ins again. Some wait for another bridge of this domain to create them, or for their
     /// messages to be sent before they are replaced.
     deferred: Option<Instant>,
+}
+
+impl Network {
+    fn is_on_dds(&self, entity: &Entity) -> bool {
+        !self.on_dds.is_empty() && entity.handover_key().is_some_and(|key| self.on_dds.contains(&key))
+    }
 }
 
 /// Connects a domain with the network, until it is closed.
@@ -93,6 +106,7 @@ pub struct Bridge {
     requests: Requests,
     events: Receiver<Event>,
     inbox: Inbox,
+    handover: Handover,
     member: Member,
     outbox: Outbox,
     callers: Callers,
@@ -149,6 +163,7 @@ impl Bridge {
             ),
             events,
             inbox,
+            handover: Handover::new(&member.context, Carrier::Zenoh),
             member,
             memory: MemoryQuotas::new(space, quotas.memory, quotas.message, links.rejections.clone()),
             outbox: Outbox { session: session.clone(), links, domain, site },
@@ -203,6 +218,9 @@ impl Bridge {
             let routes = self.handle_events();
             if self.network.deferred.take_if(|at| *at <= Instant::now()).is_some() {
                 self.settle();
+            }
+            if self.outbox.links.take_new_detours() {
+                self.senders.note_links(&self.outbox);
             }
             let sending = self.senders.forward(&self.outbox, &self.exports)?;
             if self.next_tick <= Instant::now() {
@@ -272,6 +290,7 @@ impl Bridge {
         self.show_again();
         self.senders.write_ledgers();
         self.senders.tidy();
+        self.senders.note_links(&self.outbox);
         if let Some(lost) = self.outbox.links.lost() {
             self.calls.note_lost_link(now(), now() - lost.elapsed());
         }
@@ -314,6 +333,13 @@ impl Bridge {
         self.exports.show(session, &own);
         self.network.nodes.refresh(self.member.context.id(), &entries);
         self.calls.inherit(now(), left_behind(&files, &living));
+        self.handover.follow(&entries);
+        if self.handover.has_others() {
+            self.expire();
+            if self.options.view.rules.are_about_nodes() {
+                self.outbox.links.warn_once(NODE_RULES.into());
+            }
+        }
         self.settle();
         self.next_urgent_sync = Instant::now() + TICK.min(begun.elapsed());
         self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SHARE);

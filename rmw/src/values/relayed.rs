@@ -18,6 +18,22 @@ pub struct Relayed {
     pub source_timestamp: i64,
 }
 
+impl Relayed {
+    /// Marks an early copy of a message that reliable subscriptions get later, after a lost one. Only the best-effort
+    /// subscriptions take it that have got a message of this origin before.
+    ///
+    /// The copy looks like the history of another origin, so the volatile subscriptions of older releases skip it.
+    #[must_use]
+    pub fn ahead(self) -> Self {
+        Self { origin: !self.origin & ORIGIN, is_history: true, ..self }
+    }
+
+    /// The message of which this would be the [early copy](Self::ahead).
+    pub(crate) fn original(self) -> Option<Self> {
+        self.is_history.then_some(Self { origin: !self.origin & ORIGIN, is_history: false, ..self })
+    }
+}
+
 /// What a sample carries in the word [`SlotMeta::related`] of its slot.
 #[derive(Clone, Copy)]
 pub(crate) enum Related {

@@ -6,20 +6,17 @@
 //! over, or when the requests are too old.
 
 use super::services::Call;
-use crate::files::LeftFile;
+use crate::files::{self, LeftFile};
 use crate::time::{timestamp, Time};
 use serde::{Deserialize, Serialize};
 use shoal_rmw::{Context, Gid, ServiceInfo};
 use std::collections::{HashMap, HashSet};
-use std::io::{self, Read};
+use std::io;
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The requests in one file have at most this many bytes. Further ones are recorded without their bytes.
 const MAX_REQUEST_BYTES: usize = 1 << 20;
-
-/// Longer files are not read.
-const MAX_FILE_BYTES: u64 = 64 << 20;
 
 /// The number by which a file knows a group of services.
 pub(super) fn group_id(key: &str) -> u64 {
@@ -111,9 +108,7 @@ pub(super) fn write<'a>(
         let _ = context.dir().unlink(name);
         return Ok(());
     }
-    let bytes = postcard::to_extend(&(progress, open), Vec::new()).map_err(io::Error::other);
-    let written = bytes.and_then(|bytes| context.dir().replace(name, &bytes));
-    written.inspect_err(|_| drop(context.dir().unlink(name)))
+    files::save(context, name, &(progress, open))
 }
 
 /// What a bridge that has ended has left to this one.
@@ -127,10 +122,7 @@ struct Checkpoint {
 }
 
 fn read(context: &Context, now: Time, name: &str) -> Option<Checkpoint> {
-    let file = context.dir().open_to_read(name).ok()?;
-    let age = file.metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default();
-    let mut bytes = Vec::new();
-    file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
+    let (bytes, age) = files::read(context, name)?;
     let (progress, open): (Progress, Vec<SavedCall>) = postcard::from_bytes(&bytes).ok()?;
     let restore = |SavedCall { key, client, sequence, source_timestamp, request }| {
         let info = ServiceInfo { source_timestamp, received_timestamp: source_timestamp, client, sequence };
@@ -211,7 +203,6 @@ impl Checkpoints {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::files;
     use shoal_test_fixtures::{context, domain};
 
     #[test]

@@ -1,7 +1,6 @@
 //! A safe interface to the installed `rmw_fastrtps_cpp`. All unsafe code of the bridge is in this folder.
 //!
-//! - `type_support`: made-up types that carry opaque bytes
-//! - `sockets`: takes over the datagrams that Fast DDS sends
+//! - `interposition`: all that replaces a function, or depends on a private layout
 //! - `watchdog`: ends the worker if Fast DDS is stuck
 //! - `plugin`: loads the plugin, and reports its errors
 //! - `interfaces`: the network addresses that Fast DDS can use
@@ -14,6 +13,7 @@
 #![allow(unsafe_code)]
 
 mod interfaces;
+mod interposition;
 mod listener;
 mod native;
 mod own;
@@ -21,9 +21,7 @@ mod participant;
 mod plugin;
 mod qos;
 mod services;
-mod sockets;
 mod topics;
-mod type_support;
 mod watchdog;
 
 #[allow(dead_code, missing_docs, non_camel_case_types, non_upper_case_globals, unsafe_op_in_unsafe_fn)]
@@ -33,11 +31,11 @@ mod sys {
 }
 
 pub(crate) use interfaces::addresses;
+pub(crate) use interposition::sockets::{Silence, ACKNOWLEDGEMENTS};
+pub(crate) use interposition::type_support::supports_keys;
 pub(crate) use native::set_writer_defaults;
 pub(crate) use own::{add_own, is_own};
 pub(crate) use participant::{DdsNode, Discovered, GraphWatcher, Participant, ParticipantFactory};
 pub(crate) use plugin::{prepare_environment, Plugin};
 pub(crate) use services::{DdsClient, DdsService};
-pub(crate) use sockets::{Silence, ACKNOWLEDGEMENTS};
 pub(crate) use topics::{DdsReader, DdsWriter};
-pub(crate) use type_support::supports_keys;

@@ -22,9 +22,10 @@ const IGNORE_2: &str =
     "_ZN8eprosima7fastdds3dds17DomainParticipant18ignore_participantERKNS_8fastrtps4rtps16InstanceHandle_tE";
 const IGNORE_3: &str = "_ZN8eprosima7fastdds3dds17DomainParticipant18ignore_participantERKNS0_4rtps16InstanceHandle_tE";
 
-/// A reader notices the loss of a writer's last message only at the next heartbeat, by default after 3 seconds. This is
-/// the default of Cyclone DDS. A writer sends heartbeats only while a message is unacknowledged.
-const HEARTBEAT_NANOS: u32 = 100_000_000;
+/// A reader asks for lost messages only after a heartbeat, by default every 3 seconds. A longer period repairs large
+/// messages too late on a cable, and a shorter one sends more needless copies through a slow router. A writer sends
+/// heartbeats only while a message is unacknowledged.
+const HEARTBEAT_NANOS: u32 = 40_000_000;
 
 /// The entity ID of a participant itself.
 const PARTICIPANT_ENTITY: [u8; 4] = [0, 0, 1, 0xc1];
@@ -45,7 +46,8 @@ fn check(code: u32) -> Result<()> {
 /// Sets the defaults of all writers. Call this before a participant exists: a default in the user's XML profiles is
 /// loaded later, and replaces this one.
 ///
-/// A writer cuts its messages into fragments that fit a [`PIECE`]. The send queues join them for a fast link.
+/// A writer cuts its messages into fragments that fit a [`PIECE`]. It adds no heartbeats to them: a reader would ask for
+/// all fragments that are still on their way, and the retransmissions would flood a router.
 pub(crate) fn set_writer_defaults() -> Result<()> {
     // SAFETY: the function is not called.
     let is_version_2 = unsafe { function::<unsafe extern "C" fn()>(IGNORE_2) }.is_ok();
@@ -54,6 +56,7 @@ pub(crate) fn set_writer_defaults() -> Result<()> {
         r#"<profiles xmlns="http://www.eprosima.com">
         <data_writer profile_name="shoal_bridge" is_default_profile="true">
           <times><{period}><sec>0</sec><nanosec>{HEARTBEAT_NANOS}</nanosec></{period}></times>
+          <qos><disable_heartbeat_piggyback>true</disable_heartbeat_piggyback></qos>
           <propertiesPolicy><properties>
             <property><name>fastdds.max_message_size</name><value>{PIECE}</value></property>
           </properties></propertiesPolicy>

@@ -1,5 +1,6 @@
 //! A DDS participant of the bridge, its nodes, and its view of the DDS graph.
 
+use super::interposition::checks::Setup;
 use super::plugin::{c_string, other_distribution, string, Handle, Plugin};
 use super::{qos, sys};
 use crate::entity::Guid;
@@ -8,7 +9,7 @@ use crate::error::Result;
 use shoal_rmw::{Qos, TypeHash};
 use std::ffi::c_char;
 use std::ptr::null_mut;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// The settings of all participants.
@@ -17,24 +18,30 @@ pub(crate) struct ParticipantFactory {
     plugin: &'static Plugin,
     domain_id: usize,
     environment: Environment,
+    setup: Arc<OnceLock<Setup>>,
 }
 
 /// An RMW context. The plugin creates the DDS participant with the first node, and deletes it with the last node.
 pub(crate) struct Participant {
-    plugin: &'static Plugin,
     /// Never freed: nodes may outlive this value, and a process has few contexts.
     context: Handle<sys::rmw_context_t>,
+    factory: ParticipantFactory,
 }
 
 impl ParticipantFactory {
     /// Fails if the plugin belongs to another distribution of ROS 2.
     pub(crate) fn new(plugin: &'static Plugin, domain_id: usize, environment: Environment) -> Result<Self> {
         default_options(plugin)?;
-        Ok(Self { plugin, domain_id, environment })
+        Ok(Self { plugin, domain_id, environment, setup: Arc::default() })
+    }
+
+    /// The guarantees that do not hold. They are known once a node was created.
+    pub(crate) fn caveats(&self) -> Vec<String> {
+        self.setup.get().map(Setup::caveats).unwrap_or_default()
     }
 
     pub(crate) fn create(&self) -> Result<Participant> {
-        let Self { plugin, domain_id, ref environment } = *self;
+        let Self { plugin, domain_id, ref environment, .. } = *self;
         let (rmw, enclave) = (&plugin.0, c_string(&environment.enclave)?);
         let security_folder =
             environment.security_folder.as_ref().map(|path| c_string(&path.to_string_lossy())).transpose()?;
@@ -64,17 +71,20 @@ impl ParticipantFactory {
             }
             let context = plugin.created(Box::into_raw(Box::new(rmw.rmw_get_zero_initialized_context())))?;
             plugin.check(rmw.rmw_init(&options, context.get()))?;
-            Ok(Participant { plugin, context })
+            Ok(Participant { context, factory: self.clone() })
         }
     }
 }
 
 impl Participant {
     pub(crate) fn create_node(&self, namespace: &str, name: &str) -> Result<Arc<DdsNode>> {
-        let (plugin, namespace, name) = (self.plugin, c_string(namespace)?, c_string(name)?);
+        let ParticipantFactory { plugin, environment, setup, .. } = &self.factory;
+        let (namespace, name) = (c_string(namespace)?, c_string(name)?);
         // SAFETY: the context is initialized, and the plugin copies both strings.
         let handle = unsafe { plugin.0.rmw_create_node(self.context.get(), name.as_ptr(), namespace.as_ptr()) };
-        Ok(Arc::new(DdsNode { plugin, handle: plugin.created(handle)? }))
+        let handle = plugin.created(handle)?;
+        let setup = setup.get_or_init(|| Setup::find(environment.security_folder.is_some())).clone();
+        Ok(Arc::new(DdsNode { plugin, handle, setup }))
     }
 }
 
@@ -99,6 +109,7 @@ fn default_options(plugin: &Plugin) -> Result<sys::rmw_init_options_t> {
 pub(crate) struct DdsNode {
     pub(super) plugin: &'static Plugin,
     pub(super) handle: Handle<sys::rmw_node_t>,
+    pub(super) setup: Setup,
 }
 
 /// A DDS reader or writer, as discovery reports it.

@@ -1,6 +1,7 @@
 //! Loads `librmw_fastrtps_cpp.so`, and turns its return codes into errors.
 
-use super::{sockets, sys, type_support};
+use super::interposition::{sockets, type_support};
+use super::sys;
 use crate::error::{Error, Result};
 use libloading::Library;
 use std::ffi::{c_char, CStr, CString, OsString};
@@ -20,9 +21,10 @@ pub(crate) struct Plugin(pub(super) sys::Functions);
 /// Sets the variables of the dynamic loader and of Fast DDS for the worker process. Call it before any thread is started.
 pub(crate) fn prepare_environment() {
     // A discovery server tells a plain client only of matching endpoints, but the bridge has to show the whole graph.
-    if std::env::var_os("ROS_SUPER_CLIENT").is_none_or(|value| value.is_empty()) {
-        std::env::set_var("ROS_SUPER_CLIENT", "TRUE");
-    }
+    set_default("ROS_SUPER_CLIENT", "TRUE");
+    // Shared memory would bypass the send queues. Fast DDS also uses it for each peer with the same ID of its computer,
+    // such as a container with the host's network, or an equal robot that has started before its Wi-Fi.
+    set_default("FASTDDS_BUILTIN_TRANSPORTS", "UDPv4");
     // The plugin's calls of its own `rmw_` functions would go to a preloaded RMW.
     if let Ok(preloaded) = std::env::var("LD_PRELOAD") {
         let others: Vec<_> = preloaded.split([':', ' ']).filter(|library| !library.contains("librmw_")).collect();
@@ -38,6 +40,12 @@ pub(crate) fn prepare_environment() {
         if let Some(all) = all {
             std::env::set_var("LD_LIBRARY_PATH", all);
         }
+    }
+}
+
+fn set_default(variable: &str, value: &str) {
+    if std::env::var_os(variable).is_none_or(|given| given.is_empty()) {
+        std::env::set_var(variable, value);
     }
 }
 

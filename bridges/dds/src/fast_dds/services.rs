@@ -1,9 +1,10 @@
 //! DDS services and clients, which identify calls in the way of Fast DDS.
 
+use super::interposition::{sockets, type_support};
 use super::listener::Listener;
 use super::participant::DdsNode;
 use super::plugin::{c_string, Handle};
-use super::{qos, sockets, sys, type_support};
+use super::{qos, sys};
 use crate::entity::{Guid, RequestId};
 use crate::error::Result;
 use crate::payload::Payload;

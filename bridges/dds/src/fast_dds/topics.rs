@@ -1,19 +1,22 @@
 //! DDS writers and readers. An endpoint whose name does not begin with `/` uses that name on DDS as it is.
 
+use super::interposition::sockets::{self, ACKNOWLEDGEMENTS};
+use super::interposition::type_support;
 use super::listener::Listener;
 use super::participant::DdsNode;
 use super::plugin::{c_string, Handle};
-use super::{is_own, qos, sockets, sys, type_support};
+use super::{is_own, qos, sys};
+use crate::deliveries::{Deliveries, Throttled};
 use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
 use crate::keys;
 use crate::payload::Payload;
 use crate::send_queue::{Audience, Receipt};
-use crate::writer::Writer;
+use crate::writer::{Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::{now, Time};
-use shoal_rmw::KeyFields;
+use shoal_rmw::{History, KeyFields};
 use std::ffi::c_void;
 use std::net::IpAddr;
 use std::ptr::{from_mut, from_ref, null_mut};
@@ -31,8 +34,8 @@ pub(crate) struct DdsWriter {
     handle: Handle<sys::rmw_publisher_t>,
     keys: Option<Arc<KeyFields>>,
     last_message: Receipt,
-    /// How many messages were written, which is the number that the last one has on DDS.
-    written: u64,
+    pub(crate) guid: Guid,
+    deliveries: Deliveries,
     on_matches: Option<Box<Callback>>,
     last_match: Arc<Mutex<Option<Time>>>,
 }
@@ -53,12 +56,19 @@ impl DdsWriter {
             )
         });
         let handle = node.plugin.created(handle)?;
+        let mut gid = sys::rmw_gid_t::default();
+        // SAFETY: the publisher is valid.
+        node.plugin.check(unsafe { rmw.rmw_get_gid_for_publisher(handle.get(), &mut gid) })?;
+        // With keys, the number of a message does not show whether it was replaced.
+        let keeps_all = endpoint.qos.history == History::KeepAll || keys.is_some();
+        let depth = if keeps_all { u64::MAX } else { endpoint.qos.depth.max(1).into() };
         Ok(Self {
             node: node.clone(),
             handle,
             keys,
             last_message: Receipt::default(),
-            written: 0,
+            guid: Guid(gid.data),
+            deliveries: Deliveries::new(depth),
             on_matches: None,
             last_match: Arc::default(),
         })
@@ -83,17 +93,10 @@ impl DdsWriter {
             plugin.check(plugin.0.rmw_event_set_callback(&mut event, Some(call_back), from_ref(callback).cast()))
         }
     }
-
-    pub(crate) fn guid(&self) -> Result<Guid> {
-        let (plugin, mut gid) = (self.node.plugin, sys::rmw_gid_t::default());
-        // SAFETY: the publisher is valid.
-        plugin.check(unsafe { plugin.0.rmw_get_gid_for_publisher(self.handle.get(), &mut gid) })?;
-        Ok(Guid(gid.data))
-    }
 }
 
 impl Writer for DdsWriter {
-    fn write(&mut self, message: &Payload) -> Result<Option<IpAddr>> {
+    fn write(&mut self, message: &Payload) -> Result<()> {
         let plugin = self.node.plugin;
         // SAFETY: the publisher is valid, and the messages of its type support are `Payload`s.
         let publish = || unsafe { plugin.0.rmw_publish(self.handle.get(), from_ref(message).cast(), null_mut()) };
@@ -101,38 +104,66 @@ impl Writer for DdsWriter {
             sockets::with_receipt(Receipt::for_topic(), || type_support::with_keys(&self.keys, publish));
         plugin.check(code)?;
         self.last_message = receipt;
-        self.written += 1;
-        Ok(self.last_message.skipped_host())
-    }
-
-    fn withhold_next(&mut self, readers: Vec<Guid>) -> Result<bool> {
-        let own = self.guid()?;
-        let are_remote = readers.iter().all(|reader| !reader.participant().shares_host_with(own.participant()));
-        sockets::withhold(own, self.written + 1, readers);
-        // On one computer, Fast DDS sends through its shared memory and not through sockets.
-        Ok(are_remote)
-    }
-
-    fn withhold_from_others(&self, readers: Vec<Guid>) {
-        if let Ok(own) = self.guid() {
-            sockets::withhold_from_others(own, readers);
-        }
-    }
-
-    fn reserve_next(&mut self, audience: Audience) -> Result<()> {
-        sockets::reserve(self.guid()?, self.written + 1, audience);
+        self.deliveries.written += 1;
         Ok(())
     }
 
-    fn add_to_reservations(&self, reader: Guid, is_included: bool) {
-        if let Ok(own) = self.guid() {
-            sockets::add_to_reservations(&own, reader, is_included);
+    fn route(&self, reader: &Guid) -> Route {
+        let (setup, participant) = (&self.node.setup, reader.participant());
+        if setup.has_shared_memory && participant.shares_host_with(self.guid.participant()) {
+            Route::SharedMemory
+        } else if setup.is_secured || setup.has_tcp || ACKNOWLEDGEMENTS.lock().addresses(participant).is_none() {
+            Route::Opaque
+        } else {
+            Route::Visible
         }
     }
 
-    fn can_exclude(&self, reader: &Guid) -> bool {
-        let Ok(own) = self.guid() else { return false };
-        self.last_message.names(&own) && !reader.participant().shares_host_with(own.participant())
+    fn skipped_host(&self, reader: &Guid) -> Option<IpAddr> {
+        self.last_message.skipped_host(ACKNOWLEDGEMENTS.lock().addresses(reader.participant()))
+    }
+
+    fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> u64 {
+        let visible = reliable_readers.iter().filter(|reader| self.route(reader) == Route::Visible);
+        let reports = visible.map(|reader| (*reader, ACKNOWLEDGEMENTS.lock().take_newest(self.guid, *reader)));
+        let lost = self.deliveries.review(now, reports.collect(), self.is_sending());
+        for reader in self.deliveries.release(now) {
+            self.add_to_reservations(reader, true);
+        }
+        lost
+    }
+
+    fn throttle(&mut self, now: Time, mut readers: Vec<Guid>) -> bool {
+        let Throttled { replaced, held } = self.deliveries.throttle(now);
+        for reader in &replaced {
+            self.add_to_reservations(*reader, false);
+        }
+        if !held.is_empty() {
+            // A reader that is in neither list keeps asking for the message.
+            readers.retain(|reader| !held.contains(reader));
+            self.reserve_next(Audience { included: readers, excluded: Vec::new() });
+        }
+        !replaced.is_empty()
+    }
+
+    fn unacknowledged(&self, reader: &Guid) -> Option<u64> {
+        self.deliveries.unacknowledged(reader)
+    }
+
+    fn withhold_next(&mut self, readers: Vec<Guid>) {
+        sockets::withhold(self.guid, self.deliveries.written + 1, readers);
+    }
+
+    fn withhold_from_others(&self, readers: Vec<Guid>) {
+        sockets::withhold_from_others(self.guid, readers);
+    }
+
+    fn reserve_next(&mut self, audience: Audience) {
+        sockets::reserve(self.guid, self.deliveries.written + 1, audience);
+    }
+
+    fn add_to_reservations(&self, reader: Guid, is_included: bool) {
+        sockets::add_to_reservations(&self.guid, reader, is_included);
     }
 
     fn last_match(&self) -> Option<Time> {
@@ -161,12 +192,10 @@ impl Writer for DdsWriter {
 
 impl Drop for DdsWriter {
     fn drop(&mut self) {
-        let (plugin, guid) = (self.node.plugin, self.guid());
+        let plugin = self.node.plugin;
         // SAFETY: the publisher is valid, and belongs to this node.
         plugin.destroyed(unsafe { plugin.0.rmw_destroy_publisher(self.node.handle.get(), self.handle.get()) });
-        if let Ok(guid) = guid {
-            sockets::forget_withheld(&guid);
-        }
+        sockets::forget_withheld(&self.guid);
     }
 }
 

@@ -6,7 +6,8 @@
 //! timestamps show which of the two has happened.
 
 use crate::entity::{Guid, SampleInfo};
-use crate::ledger::{Entry, Ledger, Section};
+use crate::ledger::{Ledger, Section};
+use shoal_bridge_core::files;
 use shoal_bridge_core::time::Time;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -34,7 +35,7 @@ pub(super) struct Incarnation {
     writer: Guid,
     is_latched: bool,
     record: Record,
-    entry: Entry,
+    entry: files::Record,
 }
 
 impl Incarnation {

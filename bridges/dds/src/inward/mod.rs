@@ -24,7 +24,7 @@ mod tests;
 mod topic;
 
 use crate::deviations::Deviation;
-use crate::entity::{peer_name, Guid};
+use crate::entity::{peer_name, Guid, Ignored};
 use crate::error::Result;
 use crate::fast_dds::{DdsNode, DdsReader};
 use crate::ledger::Ledger;
@@ -33,6 +33,7 @@ use forwarded::MAX_DEPTH;
 use incarnation::Incarnation;
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::handover::LastMessage;
 use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
@@ -40,7 +41,7 @@ use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{kept, qos_compatible, Durability, Gid, History, Kind, Liveliness, Node, Qos, Reliability};
 use stand_in::{Admission, StandIn};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 use topic::Topic;
 
@@ -203,6 +204,7 @@ impl Inward {
         node: &Arc<Node>,
         endpoint: &Endpoint,
         is_forwarded: bool,
+        last_message: Option<LastMessage>,
     ) -> Result<()> {
         let Endpoint { name, qos, .. } = endpoint;
         let max_age = Policy::of(&self.settings, name, None).max_age;
@@ -212,6 +214,7 @@ impl Inward {
             peer: peer_name(guid.participant()),
             max_age,
             is_forwarded,
+            last_message,
         };
         let incarnation = Incarnation::new(guid, is_latched(qos), &self.ledger, now.0);
         let stand_in = StandIn::new(node, endpoint, incarnation, admission)?;
@@ -240,10 +243,15 @@ impl Inward {
     }
 
     /// Sets the writers that get no stand-in, by the names of their topics in the domain. Their messages are dropped.
-    pub(crate) fn ignore(&mut self, mut writers: HashMap<String, HashSet<Guid>>) {
+    pub(crate) fn ignore(&mut self, mut writers: HashMap<String, HashMap<Guid, Ignored>>) {
         for (name, topic) in &self.topics {
             topic.lock().ignore(writers.remove(name).unwrap_or_default());
         }
+    }
+
+    /// Drops the messages that wait for the stand-in of a writer.
+    pub(crate) fn discard_waiting(&mut self, writer: Guid, topic: &str) {
+        self.change(topic, |topic| drop(topic.take_early(|early| early.info.writer == writer)));
     }
 
     /// Publishes the messages that have waited for room, and drops those that have waited too long for a stand-in.

@@ -15,6 +15,7 @@ use crate::error::Result;
 use crate::losses::Losses;
 use crate::payload::Payload;
 use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::handover::LastMessage;
 use shoal_bridge_core::local::publisher::{Affected, ProxyPublisher};
 use shoal_bridge_core::memory::{Account, MemoryQuotas};
 use shoal_bridge_core::time::{span, wall, Time};
@@ -23,6 +24,7 @@ use shoal_bridge_core::transit::Transit;
 use shoal_rmw::{kept, qos_compatible, Gid, Node, Qos, Relayed, Reliability};
 use std::sync::Arc;
 use std::time::Duration;
+use xxhash_rust::xxh3::xxh3_64;
 
 const UNPUBLISHED: &str = "they exceeded a quota, or found no room in shared memory or in a KEEP_ALL subscription";
 
@@ -45,6 +47,8 @@ pub(super) struct Admission {
     pub(super) max_age: Option<Duration>,
     /// The stand-in counts as a local publisher, so that other bridges forward it. It repeats no message.
     pub(super) is_forwarded: bool,
+    /// `None`: no Zenoh bridge could carry this writer.
+    pub(super) last_message: Option<LastMessage>,
 }
 
 impl Admission {
@@ -81,6 +85,8 @@ pub(super) struct StandIn {
     best_effort_subscriptions: Vec<Gid>,
     /// A message that a best-effort reader has received before the carriers, and when.
     awaited: Option<(u64, Time)>,
+    /// The last message that was published only for best-effort subscriptions.
+    last_ahead: u64,
     /// The last message that was published is for volatile subscriptions, too.
     was_live: bool,
     /// The last message that was published had not been published before.
@@ -122,6 +128,7 @@ impl StandIn {
             deepest: 0,
             latched_subscriptions: Vec::new(),
             awaited: None,
+            last_ahead: 0,
             was_live: false,
             was_new: false,
             repeats_since: None,
@@ -208,12 +215,16 @@ impl StandIn {
 
     /// Publishes a message that the DDS reader of the subscription `reader` has received, unless it is a duplicate.
     pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
+        if self.admission.last_message.as_ref().is_some_and(|last| last.is_taken_over(now)) {
+            return;
+        }
         let sequence = info.sequence;
         let is_volatile = self.carriers.is_volatile(reader, sequence);
         self.count_interruption(now, sequence, is_volatile);
         if self.incarnation.observe(&info, self.carriers.has_gone_back(reader, sequence), is_volatile) {
             self.resumes_after = None;
             self.awaited = None;
+            self.last_ahead = 0;
             self.carriers.restart();
             self.counted.forget_messages();
             self.transit = Transit::default();
@@ -227,7 +238,7 @@ impl StandIn {
             self.repeats_since = None;
         }
         let delivery = self.carriers.receive(reader, sequence);
-        self.check_best_effort_delay(now, reader, sequence);
+        self.serve_best_effort(now, reader, info, &message);
         if let (Some(forwarded), Some(first_live)) = (&mut self.forwarded, self.carriers.first_volatile) {
             let decided = forwarded.decide(first_live);
             self.publish_all(now, decided);
@@ -272,7 +283,10 @@ impl StandIn {
             self.check_lifespan(now, source_timestamp);
         }
         let origin = self.incarnation.origin();
-        let relayed = Relayed { origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
+        let mut relayed = Relayed { origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
+        if let Some(last) = &mut self.admission.last_message {
+            relayed = if is_new { last.note(now, relayed, || xxh3_64(&message.0)) } else { last.repeat(relayed) };
+        }
         if self.forwarded.is_some() && !is_late {
             return self.forward(now, sequence, relayed, message);
         }
@@ -301,15 +315,32 @@ impl StandIn {
         }
     }
 
-    /// Call this after the carriers have seen a copy. A reliable carrier holds back the messages after a lost one.
-    fn check_best_effort_delay(&mut self, now: Time, reader: Gid, sequence: u64) {
+    /// Call this after the carriers have seen a copy. A reliable carrier holds back the messages after a lost one, so the
+    /// best-effort subscriptions get their own copies of these, where that is possible.
+    fn serve_best_effort(&mut self, now: Time, reader: Gid, info: SampleInfo, message: &Payload) {
+        let SampleInfo { sequence, source_timestamp, .. } = info;
         let last = self.carriers.last;
         let published = self.awaited.take_if(|(awaited, _)| *awaited <= last);
         if published.is_some_and(|(_, since)| now - since > NOTABLE_DELAY) {
             self.report(now, Deviation::DelayedBestEffort);
         }
-        if sequence > last && self.best_effort_subscriptions.contains(&reader) {
+        if sequence <= last.max(self.last_ahead) || !self.best_effort_subscriptions.contains(&reader) {
+            return;
+        }
+        // Latched subscriptions and other bridges would take such a copy for history.
+        let can_go_ahead = last > 0 && self.latched_subscriptions.is_empty() && !self.admission.is_forwarded;
+        let has_reliable = self.volatile_subscriptions.len() > self.best_effort_subscriptions.len();
+        if !can_go_ahead || !has_reliable || sequence == last + 1 {
             self.awaited.get_or_insert((sequence, now));
+            return;
+        }
+        self.last_ahead = sequence;
+        let is_old = |max_age| self.transit.is_old(now, wall(), source_timestamp, max_age);
+        if !self.admission.max_age.is_some_and(is_old) {
+            let origin = self.incarnation.origin();
+            let relayed = Relayed { origin, sequence: sequence as u32, is_history: false, source_timestamp };
+            // After a failure, these subscriptions get the reliable carrier's copy.
+            let _ = self.proxy.publish(now, &message.outgoing(Some(relayed.ahead())));
         }
     }
 

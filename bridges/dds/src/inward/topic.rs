@@ -1,13 +1,15 @@
 //! The state of one topic that the main loop shares with the threads of Fast DDS.
 
+use super::carriers::is_latched;
 use super::stand_in::StandIn;
-use crate::entity::{Guid, SampleInfo};
+use crate::entity::{Guid, Ignored, SampleInfo};
 use crate::losses::Losses;
 use crate::payload::Payload;
+use shoal_bridge_core::handover::OVERLAP;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_rmw::{Gid, Qos};
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
 /// Limits for the messages that arrive before their writer has a stand-in: their number, their bytes and their age. A
@@ -21,10 +23,10 @@ const LARGE_HISTORY: usize = 1 << 20;
 
 const TOO_EARLY: &str = "they have arrived long before the bridge could show their DDS publisher";
 
-struct Early {
+pub(super) struct Early {
     arrived: Time,
     reader: Gid,
-    info: SampleInfo,
+    pub(super) info: SampleInfo,
     message: Payload,
 }
 
@@ -35,7 +37,9 @@ pub(super) struct Topic {
     /// The local subscriptions, oldest first.
     readers: Vec<(Gid, Qos)>,
     /// The writers that get no stand-in.
-    ignored: HashSet<Guid>,
+    ignored: HashMap<Guid, Ignored>,
+    /// For each reader, the newest message of each writer that is left to Zenoh. Zenoh may fail before it delivers that.
+    spare: HashMap<(Guid, Gid), Early>,
     early: VecDeque<Early>,
     early_bytes: usize,
     /// How many messages of each writer had no room in `early`, counted for each reader.
@@ -50,7 +54,8 @@ impl Topic {
             counter,
             stand_ins: HashMap::new(),
             readers: Vec::new(),
-            ignored: HashSet::new(),
+            ignored: HashMap::new(),
+            spare: HashMap::new(),
             early: VecDeque::new(),
             early_bytes: 0,
             overflow: HashMap::new(),
@@ -97,6 +102,12 @@ impl Topic {
         let overflows = self.overflow.iter().filter(|((other, _), _)| *other == writer);
         stand_in.count_lost(now, overflows.map(|(_, count)| *count).max().unwrap_or(0), TOO_EARLY);
         self.overflow.retain(|(other, _), _| *other != writer);
+        for (reader, qos) in &self.readers {
+            let spare = self.spare.remove(&(writer, *reader));
+            if let Some(spare) = spare.filter(|spare| is_latched(qos) || now - spare.arrived < OVERLAP / 2) {
+                stand_in.receive(now, *reader, spare.info, spare.message);
+            }
+        }
         for Early { reader, info, message, .. } in self.take_early(|early| early.info.writer == writer) {
             stand_in.receive(now, reader, info, message);
         }
@@ -116,7 +127,10 @@ impl Topic {
         if let Some(stand_in) = self.stand_ins.get_mut(&info.writer) {
             return stand_in.receive(now, reader, info, message);
         }
-        if self.ignored.contains(&info.writer) {
+        if let Some(why) = self.ignored.get(&info.writer) {
+            if *why == Ignored::LeftToZenoh {
+                self.spare.insert((info.writer, reader), Early { arrived: now, reader, info, message });
+            }
             return;
         }
         while self.early.len() >= MAX_EARLY || self.early_bytes > MAX_EARLY_BYTES {
@@ -147,10 +161,17 @@ impl Topic {
     }
 
     /// Sets the writers that get no stand-in, and drops their messages.
-    pub(super) fn ignore(&mut self, writers: HashSet<Guid>) {
-        self.take_early(|early| writers.contains(&early.info.writer));
-        self.overflow.retain(|(writer, _), _| !writers.contains(writer));
+    pub(super) fn ignore(&mut self, writers: HashMap<Guid, Ignored>) {
         self.ignored = writers;
+        self.overflow.retain(|(writer, _), _| !self.ignored.contains_key(writer));
+        for (_, stand_in) in self.stand_ins.iter_mut().filter(|(writer, _)| self.ignored.contains_key(writer)) {
+            // The next stand-in must not count the messages in between as lost.
+            stand_in.choose_carriers(&[]);
+        }
+        let ignored = self.ignored.clone();
+        for Early { arrived, reader, info, message } in self.take_early(|it| ignored.contains_key(&it.info.writer)) {
+            self.receive(arrived, reader, info, message);
+        }
     }
 
     /// Publishes the messages that have waited for room, and drops those that have waited too long for a stand-in.
@@ -158,6 +179,8 @@ impl Topic {
         for stand_in in self.stand_ins.values_mut() {
             stand_in.retry(now);
         }
+        let has_reader = |reader: &Gid| self.readers.iter().any(|(gid, _)| gid == reader);
+        self.spare.retain(|(writer, reader), _| self.ignored.contains_key(writer) && has_reader(reader));
         let mut lost = self.take_early(|early| now - early.arrived > LONGEST_EARLY).len() as u64;
         if self.early.is_empty() {
             lost += self.overflow.drain().map(|(_, count)| count).sum::<u64>();
@@ -166,7 +189,7 @@ impl Topic {
         self.losses.report(now, &self.name, lost, TOO_EARLY);
     }
 
-    fn take_early(&mut self, is_wanted: impl Fn(&Early) -> bool) -> VecDeque<Early> {
+    pub(super) fn take_early(&mut self, is_wanted: impl Fn(&Early) -> bool) -> VecDeque<Early> {
         let (wanted, others) = std::mem::take(&mut self.early).into_iter().partition(is_wanted);
         self.early = others;
         self.early_bytes = self.early.iter().map(|early| early.message.0.len()).sum();

@@ -4,9 +4,8 @@
 
 use super::reader_id::ReaderId;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
-use crate::error::Result;
 use crate::send_queue::Audience;
-use crate::writer::Writer;
+use crate::writer::{Route, Writer};
 use shoal_bridge_core::local::outbound::{JoinPoints, Relays, NOTABLE_WAIT};
 use shoal_bridge_core::time::Time;
 use shoal_rmw::{Durability, Peeked, Relay};
@@ -46,9 +45,9 @@ impl Backlog {
         message: &Peeked,
         join_points: &JoinPoints<ReaderId>,
         relays: &Relays<ReaderId>,
-    ) -> Result<()> {
+    ) {
         if message.age < NOTABLE_WAIT || writer.last_match().is_none_or(|matched| now - matched > message.age) {
-            return Ok(());
+            return;
         }
         let published = now - message.age;
         if self.matches.iter().any(|matched| (*matched..*matched + 2 * ANNOUNCEMENT_DELAY).contains(&published)) {
@@ -61,7 +60,7 @@ impl Backlog {
             }
         }
         self.last = Some((now, audience.clone()));
-        writer.reserve_next(audience)
+        writer.reserve_next(audience);
     }
 
     /// Call this when a reader has got its stand-in, which is a while after it has matched the writer.
@@ -82,6 +81,6 @@ impl Backlog {
     pub(super) fn has_leaked(&self, now: Time, writer: &dyn Writer) -> bool {
         let Some((reserved, audience)) = &self.last else { return false };
         now - *reserved < 2 * ANNOUNCEMENT_DELAY
-            && audience.excluded.iter().any(|reader| audience.reaches(reader) || !writer.can_exclude(reader))
+            && audience.excluded.iter().any(|reader| audience.reaches(reader) || writer.route(reader) != Route::Visible)
     }
 }

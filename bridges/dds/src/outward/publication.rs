@@ -10,6 +10,8 @@ use crate::error::Result;
 use crate::ledger::{Ledger, Section};
 use crate::losses::{self, Losses};
 use crate::payload::Payload;
+use crate::send_queue::PIECE;
+use crate::writer::{Route, Writer};
 use shoal_bridge_core::local::cursor::{Cursor, Limits};
 use shoal_bridge_core::local::leases::Heartbeat;
 use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending};
@@ -37,6 +39,16 @@ const RETRY: Duration = Duration::from_millis(10);
 
 /// How often a writer checks whether its links have room again.
 const CONGESTION_POLL: Duration = Duration::from_millis(1);
+
+/// How often a writer with unacknowledged messages checks for acknowledgements.
+const ACKNOWLEDGEMENT_POLL: Duration = Duration::from_millis(50);
+
+const UNACKNOWLEDGED: &str = "newer ones have replaced them before a reliable DDS reader acknowledged them. Its link \
+                              loses packets, is too slow, or is down";
+
+const THROTTLED: &str =
+    "a reliable DDS reader has lost several in a row, and is now sent only one at a time. Its link \
+                         is too slow for the topic, or drops large datagrams";
 
 /// The state that all publishers of a topic share.
 pub(super) struct Shared {
@@ -154,11 +166,36 @@ impl Publication {
         self.publisher.join_points.keys().filter_map(ReaderId::guid)
     }
 
+    fn readers_with(&self, relays: &Relays<ReaderId>, is_wanted: impl Fn(&Qos) -> bool) -> Vec<Guid> {
+        let has_qos = |reader: &Guid| relays.get(&ReaderId::Dds(*reader)).is_some_and(|relay| is_wanted(relay.qos()));
+        self.dds_readers().copied().filter(has_qos).collect()
+    }
+
     fn volatile_readers(&self, relays: &Relays<ReaderId>) -> Vec<Guid> {
-        let is_volatile = |reader: &Guid| {
-            relays.get(&ReaderId::Dds(*reader)).is_some_and(|relay| relay.qos().durability == Durability::Volatile)
-        };
-        self.dds_readers().copied().filter(is_volatile).collect()
+        self.readers_with(relays, |qos| qos.durability == Durability::Volatile)
+    }
+
+    /// Counts the messages that the reliable readers will not get.
+    fn review_deliveries(&mut self, now: Time, writer: &mut dyn Writer, relays: &Relays<ReaderId>, shared: &Shared) {
+        let readers = self.readers_with(relays, |qos| qos.reliability == Reliability::Reliable);
+        let lost = writer.review_deliveries(now, &readers);
+        shared.counter.add(Traffic::dropped(lost));
+        self.losses.report(now, &shared.topic, lost, UNACKNOWLEDGED);
+    }
+
+    /// Tells the publisher that each reader has taken what it has acknowledged. Returns when to do so again.
+    pub(super) fn confirm(&self, now: Time, relays: &Relays<ReaderId>) -> Option<Time> {
+        let writer = self.mirror.as_ref().map(|mirror| mirror.writer.lock());
+        let sent = self.cursor.sequence;
+        let mut due = None;
+        self.publisher.confirm(relays, |reader| {
+            let open = writer.as_ref().and_then(|writer| writer.unacknowledged(reader.guid()?)).unwrap_or(0);
+            if open > 0 {
+                due = Some(now + ACKNOWLEDGEMENT_POLL);
+            }
+            Some((sent.saturating_sub(open), sent))
+        });
+        due
     }
 
     /// Whether the writer lacks messages that the publisher has sent.
@@ -195,6 +232,7 @@ impl Publication {
             self.count_missed_without_bridge(now, shared);
         }
         self.backlog.note_matches(&**mirror.writer.lock());
+        self.review_deliveries(now, &mut **mirror.writer.lock(), relays, shared);
         let mut pause = self.wait_for_discovery(now, &mirror, relays);
         for _ in 0..BATCH {
             if !self.is_behind() || pause.is_some() {
@@ -301,7 +339,7 @@ impl Publication {
         if let Some(free) = shared.budget.spent_until(now).filter(|_| uses_network) {
             return Ok(Some(free));
         }
-        if writer.is_congested() {
+        if writer.is_congested() && self.dds_readers().all(|reader| writer.route(reader) != Route::SharedMemory) {
             return Ok(Some(now + CONGESTION_POLL));
         }
         shared.buffer.0.clear();
@@ -309,17 +347,28 @@ impl Publication {
         let Some(message) = self.cursor.message(ring, &limits, &mut shared.buffer.0)? else { return Ok(None) };
         let (topic, length) = (&shared.topic, shared.buffer.0.len());
         let volatile_readers = if message.is_history { self.volatile_readers(relays) } else { Vec::new() };
-        if !volatile_readers.is_empty() && !writer.withhold_next(volatile_readers)? && !self.has_written {
-            losses::warn(now, topic, "volatile Fast DDS readers on this computer may get a forwarded history");
+        if !self.has_written && volatile_readers.iter().any(|reader| writer.route(reader) != Route::Visible) {
+            losses::warn(now, topic, "volatile DDS readers may get a forwarded history: see `shoal bridge --status`");
+        }
+        if !volatile_readers.is_empty() {
+            writer.withhold_next(volatile_readers);
         }
         if topic != LOG_TOPIC && span(mirror.endpoint.qos.lifespan).is_some_and(|lifespan| message.age > lifespan / 4) {
             self.deviations.report(now, topic, Deviation::LongerLifespan);
         }
+        let may_throttle = length > PIECE && history(&self.publisher.qos) == 0;
+        if may_throttle && writer.throttle(now, self.dds_readers().copied().collect()) {
+            shared.counter.add(Traffic::dropped(1));
+            self.losses.report(now, topic, 1, THROTTLED);
+        }
         if !message.is_history && message.sequence > self.cursor.bound {
-            self.backlog.reserve(now, &mut **writer, &message, &self.publisher.join_points, relays)?;
+            self.backlog.reserve(now, &mut **writer, &message, &self.publisher.join_points, relays);
         }
         match writer.write(&shared.buffer) {
-            Ok(skipped_host) => {
+            Ok(()) => {
+                // A reader that acknowledges asks for a skipped message.
+                let unconfirmed = self.dds_readers().filter(|reader| writer.unacknowledged(reader).is_none());
+                let skipped_host = unconfirmed.filter_map(|reader| writer.skipped_host(reader)).min();
                 self.has_written = true;
                 if uses_network {
                     shared.budget.spend(now, length);
@@ -330,6 +379,7 @@ impl Publication {
                 if let Some(host) = skipped_host {
                     self.losses.report(now, topic, 1, format_args!("the link to {host} is too slow for them"));
                 }
+                self.review_deliveries(now, &mut **writer, relays, shared);
             }
             Err(_) if is_lossless(&mirror.endpoint.qos) && !ring.progress.has_left => {
                 self.cursor.put_back();

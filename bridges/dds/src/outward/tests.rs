@@ -6,7 +6,7 @@ use crate::entity::{ParticipantId, WRITER_DISCOVERY};
 use crate::payload::Payload;
 use crate::send_queue::Audience;
 use crate::testing::{at, endpoint, ledger, nodes, payload};
-use crate::writer::Writer;
+use crate::writer::{Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::local::outbound::NOTABLE_WAIT;
 use shoal_bridge_core::time::now;
@@ -30,7 +30,7 @@ struct Network {
     /// For each reserved message: how many were written before it, and its readers.
     reserved: Vec<(usize, Audience)>,
     last_match: Option<Time>,
-    is_encrypted: bool,
+    route: Route,
     is_congested: bool,
     is_unacknowledged: bool,
     /// The name of the thread that has written last.
@@ -40,37 +40,51 @@ struct Network {
 type Recorder = Arc<Mutex<Network>>;
 
 impl Writer for Recorder {
-    fn write(&mut self, message: &Payload) -> Result<Option<IpAddr>> {
+    fn write(&mut self, message: &Payload) -> Result<()> {
         let mut network = self.lock();
         network.written.push(message.body()[0]);
         network.thread = std::thread::current().name().map(str::to_owned);
-        Ok(None)
+        Ok(())
     }
 
-    fn withhold_next(&mut self, readers: Vec<Guid>) -> Result<bool> {
+    fn route(&self, _: &Guid) -> Route {
+        self.lock().route
+    }
+
+    fn skipped_host(&self, _: &Guid) -> Option<IpAddr> {
+        None
+    }
+
+    fn review_deliveries(&mut self, _: Time, _: &[Guid]) -> u64 {
+        0
+    }
+
+    fn throttle(&mut self, _: Time, _: Vec<Guid>) -> bool {
+        false
+    }
+
+    fn unacknowledged(&self, _: &Guid) -> Option<u64> {
+        Some(self.lock().is_unacknowledged.into())
+    }
+
+    fn withhold_next(&mut self, readers: Vec<Guid>) {
         let network = &mut *self.lock();
         network.withheld.push((network.written.len(), readers));
-        Ok(true)
     }
 
     fn withhold_from_others(&self, readers: Vec<Guid>) {
         self.lock().last_readers = Some(readers);
     }
 
-    fn reserve_next(&mut self, audience: Audience) -> Result<()> {
+    fn reserve_next(&mut self, audience: Audience) {
         let network = &mut *self.lock();
         network.reserved.push((network.written.len(), audience));
-        Ok(())
     }
 
     fn add_to_reservations(&self, reader: Guid, is_included: bool) {
         for (_, audience) in &mut self.lock().reserved {
             audience.add(reader, is_included);
         }
-    }
-
-    fn can_exclude(&self, _: &Guid) -> bool {
-        !self.lock().is_encrypted
     }
 
     fn last_match(&self) -> Option<Time> {
@@ -315,6 +329,24 @@ fn messages_wait_in_the_publisher_while_the_links_are_busy() {
 }
 
 #[test]
+fn a_slow_link_does_not_pause_a_writer_that_has_a_reader_in_shared_memory() {
+    let mut stepped = Stepped::new(READER, depth(10));
+    *stepped.network.lock() = Network { is_congested: true, route: Route::SharedMemory, ..Network::default() };
+    assert_eq!(stepped.step(0, &[1, 2]), [1, 2]);
+}
+
+#[test]
+fn a_publisher_sees_a_message_as_taken_only_when_the_reader_has_acknowledged_it() {
+    let mut stepped = Stepped::new(READER, depth(10));
+    stepped.network.lock().is_unacknowledged = true;
+    let lag = |stepped: &Stepped| stepped.publisher.stream().lag().expect("a lag")[0].messages;
+    assert_eq!((stepped.step(0, &[1, 2]), lag(&stepped)), (vec![1, 2], Some(1)));
+    stepped.network.lock().is_unacknowledged = false;
+    stepped.step(1, &[]);
+    assert_eq!(lag(&stepped), Some(0));
+}
+
+#[test]
 fn the_history_of_a_forwarded_publisher_is_withheld_from_volatile_readers() {
     let mut stepped = Stepped::new(READER, latched(10));
     let volatile = Guid([4; 16]);
@@ -435,13 +467,13 @@ fn the_history_of_an_ended_publisher_is_only_for_the_readers_of_its_time() {
 #[test]
 fn a_backlog_is_kept_from_new_volatile_readers_or_is_reported() {
     let [volatile, late_volatile, late_latched] = [4, 5, 6].map(|byte| Guid([byte; 16]));
-    for is_encrypted in [false, true] {
+    for route in [Route::Visible, Route::Opaque] {
         let mut stepped = Stepped::new(READER, latched(10));
         stepped.network.lock().is_congested = true;
         assert!(stepped.step(0, &[1]).is_empty());
         let sent = now();
         shoal_test_support::until("the message has aged", || now() - sent > 2 * NOTABLE_WAIT);
-        *stepped.network.lock() = Network { last_match: Some(at(1000)), is_encrypted, ..Network::default() };
+        *stepped.network.lock() = Network { last_match: Some(at(1000)), route, ..Network::default() };
         stepped.add_reader(volatile, depth(10));
         assert_eq!(stepped.step(1000, &[]), [1]);
         stepped.add_reader(late_volatile, depth(10));
@@ -450,7 +482,7 @@ fn a_backlog_is_kept_from_new_volatile_readers_or_is_reported() {
         let audience = Audience { included: vec![READER, late_latched], excluded: vec![volatile, late_volatile] };
         assert_eq!(stepped.network.lock().reserved, [(0, audience)]);
         let deviations = &stepped.topic.outbound.publications[&stepped.publisher.gid()].deviations;
-        assert_eq!(deviations.is_recent(at(1000), Deviation::BacklogForNewReader), is_encrypted);
+        assert_eq!(deviations.is_recent(at(1000), Deviation::BacklogForNewReader), route == Route::Opaque);
         assert!(!deviations.is_recent(at(1000), Deviation::WithheldFromNewReader));
     }
 }
@@ -466,7 +498,7 @@ fn a_backlog_that_is_kept_from_a_reader_which_may_have_matched_in_time_is_report
     for published in [900, 1100] {
         let age = at(2000) - at(published);
         let message = shoal_rmw::Peeked { sequence: 1, source_timestamp: 0, age, is_history: false };
-        backlog.reserve(at(2000), &mut network, &message, &join_points, &[].into()).expect("reserved");
+        backlog.reserve(at(2000), &mut network, &message, &join_points, &[].into());
         assert_eq!(backlog.has_withheld_in_doubt(at(2000)), published > 1000);
     }
 }

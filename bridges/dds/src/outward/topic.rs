@@ -254,8 +254,7 @@ impl Topic {
                     self.last_spender = *gid;
                 }
                 due = least([due, next, publication.mirror.is_none().then(|| now + POLL)]);
-                let sent = publication.cursor.sequence;
-                publication.publisher.confirm(relays, |_| Some((sent, sent)));
+                due = least([due, publication.confirm(now, relays)]);
             }
         }
         self.retire_publications(now);

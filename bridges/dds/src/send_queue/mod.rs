@@ -7,12 +7,9 @@
 //! - `rtps`: what a datagram contains, and where it can be cut
 //! - `withheld`: the histories that volatile readers must not get
 //! - `reserved`: the messages that are only for the readers of their time
-//! - `joined`, `repeated`: long datagrams for fast links
 //! - `path`: the queue for one host
 
-mod joined;
 mod path;
-mod repeated;
 mod reserved;
 mod rtps;
 #[cfg(test)]
@@ -24,12 +21,10 @@ pub(crate) use reserved::Audience;
 pub(crate) use rtps::{acknowledgements, sender, Acknowledgement};
 
 use crate::entity::{Guid, ParticipantId};
-use joined::Joined;
 use path::{Backlog, Path};
-use repeated::Repeated;
 use reserved::Reserved;
 use shoal_bridge_core::time::Time;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use withheld::{Verdict, Withheld};
@@ -68,8 +63,6 @@ struct Destination {
     path: PathKey,
     writer: Guid,
     is_skipped: bool,
-    /// By the ports of the host.
-    joined: BTreeMap<u16, Joined>,
 }
 
 impl Receipt {
@@ -78,40 +71,29 @@ impl Receipt {
         Self { destinations: Vec::new(), may_skip: true }
     }
 
-    /// Whether the queues have recognized the message as one of this writer. They cannot with TCP or encryption.
-    pub(crate) fn names(&self, writer: &Guid) -> bool {
-        self.destinations.iter().any(|destination| destination.writer == *writer)
-    }
-
-    /// Whether the message needs a call of [`SendQueues::finish`].
-    pub(crate) fn is_unfinished(&self) -> bool {
-        self.destinations.iter().any(|destination| !destination.joined.is_empty())
-    }
-
-    /// A host to which the message was not sent, because its link is much slower than those of the other readers.
-    pub(crate) fn skipped_host(&self) -> Option<IpAddr> {
-        self.destinations.iter().find(|destination| destination.is_skipped).map(|destination| destination.path.1)
+    /// One of the addresses of a peer, if the message was sent to none of them, because their links are far behind. If
+    /// the addresses are not known, any host that was skipped.
+    pub(crate) fn skipped_host(&self, addresses: Option<&HashSet<IpAddr>>) -> Option<IpAddr> {
+        let hosts = |is_skipped| {
+            self.destinations.iter().filter(move |it| it.is_skipped == is_skipped).map(|destination| destination.path.1)
+        };
+        let Some(addresses) = addresses else { return hosts(true).next() };
+        if hosts(false).any(|host| addresses.contains(&host)) {
+            return None;
+        }
+        hosts(true).find(|host| addresses.contains(host))
     }
 }
 
 pub(crate) struct SendQueues<S> {
     paths: HashMap<PathKey, Path<S>>,
-    repeated: HashMap<PathKey, Repeated>,
     pub(crate) withheld: Withheld,
     pub(crate) reserved: Reserved,
-    /// The user has not limited the size of datagrams, so the peers accept long ones.
-    pub(crate) may_join: bool,
 }
 
 impl<S> Default for SendQueues<S> {
     fn default() -> Self {
-        Self {
-            paths: HashMap::new(),
-            repeated: HashMap::new(),
-            withheld: Withheld::default(),
-            reserved: Reserved::default(),
-            may_join: false,
-        }
+        Self { paths: HashMap::new(), withheld: Withheld::default(), reserved: Reserved::default() }
     }
 }
 
@@ -136,7 +118,6 @@ impl<S: Socket> SendQueues<S> {
         let key = (datagram.via, datagram.to.ip());
         if !self.paths.contains_key(&key) {
             self.paths.retain(|_, path| !path.is_idle() || now - path.last_used < IDLE_PATH);
-            self.repeated.retain(|key, _| self.paths.contains_key(key));
             if self.paths.len() < MAX_PATHS {
                 self.paths.extend(open().map(|socket| (key, Path::new(socket, now))));
             }
@@ -150,69 +131,36 @@ impl<S: Socket> SendQueues<S> {
             }
         }
         let port = datagram.to.port();
-        let is_repeated = receipt.is_none();
-        let mut joined = None;
         if let Some(Receipt { destinations, may_skip }) = receipt {
             // The first datagram decides for the whole message.
             if destinations.iter().all(|known| known.path != key) {
                 let is_skipped = *may_skip && path.backlog(&writer, now).age > MAX_DELAY;
-                destinations.push(Destination { path: key, writer, is_skipped, joined: BTreeMap::new() });
+                destinations.push(Destination { path: key, writer, is_skipped });
             }
             if destinations.iter().any(|known| known.path == key && known.is_skipped) {
                 return true;
-            }
-            if let Some(known) = destinations.iter_mut().find(|known| known.path == key && known.writer == writer) {
-                if self.may_join && path.is_idle() && rtps::single_fragment(datagram.bytes).is_some() {
-                    known.joined.entry(port).or_default();
-                }
-                joined = known.joined.get_mut(&port);
             }
         }
         if let Some(replacements) = self.reserved.replace(&writer, datagram.bytes, now) {
             for replacement in replacements {
                 path.send(writer, port, &replacement, now);
             }
-        } else if let Some(joined) = joined {
-            joined.add(datagram.bytes, |bytes| path.send(writer, port, bytes, now));
-        } else if is_repeated && self.may_join {
-            let send = |(writer, port), bytes: &[u8]| path.send(writer, port, bytes, now);
-            self.repeated.entry(key).or_default().add((writer, port), datagram.bytes, now, send);
         } else {
             path.send(writer, port, datagram.bytes, now);
         }
         true
     }
 
-    /// Sends the fragments that have waited for further ones. Call this when the message is written.
-    pub(crate) fn finish(&mut self, receipt: &mut Receipt, now: Time) {
-        for Destination { path, writer, joined, .. } in &mut receipt.destinations {
-            let Some(path) = self.paths.get_mut(path) else { continue };
-            for (port, mut rest) in std::mem::take(joined) {
-                rest.flush(|bytes| path.send(*writer, port, bytes, now));
-            }
-        }
-    }
-
     pub(crate) fn is_idle(&self) -> bool {
-        self.paths.values().all(Path::is_idle) && !self.repeated.values().any(Repeated::is_waiting)
+        self.paths.values().all(Path::is_idle)
     }
 
     /// Moves queued datagrams into the sockets. Call this each millisecond until all is [idle](Self::is_idle), and when
     /// one of the [full sockets](Self::full_sockets) has room.
     pub(crate) fn fill_sockets(&mut self, now: Time) {
-        for (key, repeated) in &mut self.repeated {
-            if let Some(path) = self.paths.get_mut(key) {
-                repeated.flush_if_due(now, |(writer, port), bytes| path.send(writer, port, bytes, now));
-            }
-        }
         for path in self.paths.values_mut().filter(|path| !path.is_idle()) {
             path.fill_socket(now);
         }
-    }
-
-    /// A host for which a short datagram has waited too long behind a long one.
-    pub(crate) fn delayed_host(&self) -> Option<IpAddr> {
-        self.paths.iter().find(|(_, path)| path.has_delayed).map(|((_, host), _)| *host)
     }
 
     pub(crate) fn full_sockets(&self) -> impl Iterator<Item = &S> {

@@ -3,7 +3,7 @@
 //! The kernel sends in order, so a command cannot overtake what the socket already holds. A path therefore gives the
 //! socket only what the link carries in [`WINDOW_TIME`], and queues the rest. The writers share the link equally, by
 //! bytes, so the few bytes of a command come before the next datagram of a camera. And a long datagram is cut into
-//! [pieces](PIECE), unless the link has just taken one without a delay.
+//! [pieces](PIECE).
 
 use super::rtps::{self, Part};
 use crate::entity::Guid;
@@ -16,20 +16,12 @@ const WINDOW_TIME: Duration = Duration::from_millis(10);
 /// The socket may always hold this many bytes, and one more datagram.
 const MIN_WINDOW: usize = 4 << 10;
 
-/// The size into which datagrams are cut. A link of 1 Mbit/s needs 65 ms for that.
+/// The size into which datagrams are cut. A link of 1 Mbit/s needs 65 ms for that. A longer datagram would also
+/// be lost more often, and its IP fragments would soon fill the receiver's table, which then drops all others.
 pub(crate) const PIECE: usize = 8000;
-
-/// A link that has taken a datagram of this size without a delay gets whole datagrams for [`FAST_TIME`]. The size exceeds
-/// the burst that a traffic shaper usually allows.
-const FAST_DATAGRAM: usize = 48 << 10;
-const FAST_TIME: Duration = Duration::from_secs(1);
 
 /// If the socket has sent nothing for this long, the path lets the kernel queue or drop the datagrams.
 const STALL: Duration = Duration::from_secs(1);
-
-/// A short datagram should not wait for longer than this.
-const LONG_WAIT: Duration = Duration::from_millis(150);
-const SHORT_DATAGRAM: usize = 1500;
 
 /// A path drops what exceeds this, as a network would.
 const MAX_QUEUED_BYTES: usize = 1 << 30;
@@ -81,14 +73,9 @@ pub(super) struct Path<S> {
     /// When the socket was last filled, and its unsent bytes after that.
     filled: (Time, usize),
     last_progress: Time,
-    /// Until when datagrams are not cut.
-    fast_until: Time,
     pub(super) last_used: Time,
     /// The socket has refused a datagram that was within the window.
     pub(super) is_socket_full: bool,
-    /// A short datagram has waited too long behind a long one of another writer.
-    pub(super) has_delayed: bool,
-    last_long_writer: Option<Guid>,
 }
 
 impl<S: Socket> Path<S> {
@@ -102,11 +89,8 @@ impl<S: Socket> Path<S> {
             window: 0,
             filled: (now, 0),
             last_progress: now,
-            fast_until: now,
             last_used: now,
             is_socket_full: false,
-            has_delayed: false,
-            last_long_writer: None,
         }
     }
 
@@ -125,16 +109,8 @@ impl<S: Socket> Path<S> {
         if datagram.len() <= PIECE {
             return self.send_uncut(writer, port, datagram, now);
         }
-        let is_fast = now < self.fast_until && self.is_idle() && self.socket.unsent() == 0;
-        if !(is_fast && self.socket.send(port, datagram)) {
-            for piece in rtps::cut(datagram, PIECE) {
-                self.send_uncut(writer, port, &piece, now);
-            }
-        }
-        if !self.is_idle() || self.socket.unsent() > 0 {
-            self.fast_until = now;
-        } else if datagram.len() >= FAST_DATAGRAM {
-            self.fast_until = now + FAST_TIME;
+        for piece in rtps::cut(datagram, PIECE) {
+            self.send_uncut(writer, port, &piece, now);
         }
     }
 
@@ -180,11 +156,6 @@ impl<S: Socket> Path<S> {
             }
             self.turn = next.key().0;
             let sent = next.remove();
-            if sent.datagram.len() > SHORT_DATAGRAM {
-                self.last_long_writer = Some(sent.writer);
-            } else if self.last_long_writer.take().is_some_and(|writer| writer != sent.writer) && !is_stalled {
-                self.has_delayed |= self.backlog(&sent.writer, now).age > LONG_WAIT;
-            }
             self.forget(&sent);
             unsent = self.socket.unsent();
         }

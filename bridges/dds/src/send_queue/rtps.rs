@@ -12,11 +12,10 @@ const HEARTBEAT: u8 = 0x07;
 const GAP: u8 = 0x08;
 const INFO_TS: u8 = 0x09;
 const INFO_DST: u8 = 0x0e;
+const NACK_FRAG: u8 = 0x12;
 const HEARTBEAT_FRAG: u8 = 0x13;
 const DATA: u8 = 0x15;
 const DATA_FRAG: u8 = 0x16;
-/// Fast DDS numbers its datagrams with this submessage, if it was built with statistics.
-const STATISTICS: u8 = 0x80;
 
 /// A message or a fragment of one, with the reader to which it is addressed. The bytes are only compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -88,33 +87,6 @@ pub(super) fn cut(datagram: &[u8], size: usize) -> Vec<Vec<u8>> {
     pieces
 }
 
-/// The contents of a datagram with one fragment.
-pub(super) struct Fragment<'a> {
-    /// The header, the destination and the timestamp.
-    pub(super) preamble: &'a [u8],
-    pub(super) submessage: &'a [u8],
-    pub(super) heartbeat: Option<&'a [u8]>,
-}
-
-impl Fragment<'_> {
-    /// The number of the message, and that of the fragment within it.
-    pub(super) fn numbers(&self) -> Option<(u64, u32)> {
-        Some((sequence_at(self.submessage, 12)?, word_at(self.submessage, 20)?))
-    }
-}
-
-/// `None`: the datagram has other contents, such as a signature, or no submessage may follow its fragment.
-pub(super) fn single_fragment(datagram: &[u8]) -> Option<Fragment<'_>> {
-    let mut rest = whole_submessages(datagram).peekable();
-    let mut preamble = HEADER;
-    while let Some(info) = rest.next_if(|it| matches!(it[0], INFO_DST | INFO_TS)) {
-        preamble += info.len();
-    }
-    let submessage = rest.next_if(|it| it[0] == DATA_FRAG && it[2..4] != [0, 0] && it.len() % 4 == 0)?;
-    let heartbeat = rest.next_if(|it| it[0] == HEARTBEAT);
-    rest.all(|it| it[0] == STATISTICS).then(|| Fragment { preamble: &datagram[..preamble], submessage, heartbeat })
-}
-
 /// The datagrams of readers, and encrypted datagrams, have the GUID of their participant with an entity ID of zero.
 pub(super) fn writer(datagram: &[u8]) -> Guid {
     let entity = submessages(datagram).find_map(|(kind, body)| match kind {
@@ -170,12 +142,13 @@ fn word_at(submessage: &[u8], offset: usize) -> Option<u32> {
 }
 
 /// What a reader reports to a writer.
-#[derive(Clone, Copy)]
 pub(crate) struct Acknowledgement {
-    pub(crate) sender: ParticipantId,
+    pub(crate) reader: Guid,
     pub(crate) writer: Guid,
     /// The first message that the reader still expects. Zero: it has not heard from the writer.
     pub(crate) expected: u64,
+    /// The messages that the reader lacks, wholly or in part.
+    pub(crate) requested: Vec<u64>,
 }
 
 /// The acknowledgements in a datagram, which may have any content.
@@ -191,7 +164,15 @@ pub(crate) fn acknowledgements(datagram: &[u8]) -> impl Iterator<Item = Acknowle
             return None;
         }
         let writer = destination?.guid(*body.get(4..)?.first_chunk()?);
-        Some(Acknowledgement { sender: sender(datagram)?, writer, expected: sequence_at(submessage, 8)? })
+        let reader = sender(datagram)?.guid(*body.first_chunk()?);
+        let expected = sequence_at(submessage, 8)?;
+        let is_set =
+            |bit: &u32| word_at(submessage, 20 + *bit as usize / 32 * 4).is_some_and(|it| it << (bit % 32) >> 31 == 1);
+        let missing = (0..word_at(submessage, 16)?.min(256)).filter(is_set);
+        let incomplete = whole_submessages(rtps).filter(|it| it[0] == NACK_FRAG && it.get(4..12) == body.get(..8));
+        let missing = missing.map(|bit| expected.saturating_add(bit.into()));
+        let requested = missing.chain(incomplete.filter_map(|it| sequence_at(it, 8))).collect();
+        Some(Acknowledgement { reader, writer, expected, requested })
     })
 }
 
@@ -258,14 +239,6 @@ pub(super) mod tests {
         datagram
     }
 
-    /// A datagram of a reliable writer, with one full fragment and a heartbeat.
-    pub(in crate::send_queue) fn piece(writer: u8, number: u8) -> Vec<u8> {
-        let mut datagram = fragment(writer, 1, number, 7900);
-        datagram[HEADER + 14..][..2].copy_from_slice(&7864_u16.to_le_bytes());
-        datagram.extend(&heartbeat(writer)[HEADER..]);
-        datagram
-    }
-
     #[test]
     fn each_piece_has_the_destination_and_the_timestamp_and_no_fragment_is_lost() {
         let whole = full_datagram(1, 1, 1);
@@ -293,10 +266,12 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn an_acknowledgement_names_its_writer_unless_it_is_cut_off() {
-        let mut whole = [&heartbeat(1)[..], &[INFO_DST, 1, 12, 0], &[9; 12], &[ACKNACK, 1, 24, 0]].concat();
-        whole.extend([[1; 4], [9; 4], [0; 4], [5, 0, 0, 0], [0; 4], [0; 4]].concat());
-        assert_eq!(Vec::from_iter(acknowledgements(&whole).map(|it| (it.writer, it.expected))), [(Guid([9; 16]), 5)]);
+    fn an_acknowledgement_names_its_writer_and_the_missing_messages_unless_it_is_cut_off() {
+        let mut whole = [&heartbeat(1)[..], &[INFO_DST, 1, 12, 0], &[9; 12], &[NACK_FRAG, 1, 16, 0]].concat();
+        whole.extend([[1; 4], [9; 4], [0; 4], [5, 0, 0, 0], [ACKNACK, 1, 28, 0]].concat());
+        whole.extend([[1; 4], [9; 4], [0; 4], [5, 0, 0, 0], [4, 0, 0, 0], [0, 0, 0, 0b0101_1000], [0; 4]].concat());
+        let found = Vec::from_iter(acknowledgements(&whole).map(|it| (it.writer, it.expected, it.requested)));
+        assert_eq!(found, [(Guid([9; 16]), 5, vec![6, 8, 5])]);
         assert!((0..whole.len()).all(|length| acknowledgements(&whole[..length]).next().is_none()));
     }
 

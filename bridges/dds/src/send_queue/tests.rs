@@ -1,6 +1,6 @@
 //! Simulated links. Time passes in steps of a millisecond.
 
-use super::rtps::tests::{fragment, full_datagram, heartbeat, piece};
+use super::rtps::tests::{fragment, full_datagram, heartbeat};
 use super::*;
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -13,8 +13,6 @@ const SOCKET_BUFFER: usize = 212_992;
 #[derive(Default)]
 struct Link {
     bytes_per_step: usize,
-    /// The link takes each datagram during the call that sends it.
-    is_immediate: bool,
     /// Each datagram in the socket, with its unsent bytes.
     buffer: VecDeque<(Vec<u8>, usize)>,
     arrived: Vec<Vec<u8>>,
@@ -23,9 +21,7 @@ struct Link {
 impl Socket for Rc<RefCell<Link>> {
     fn send(&self, _: u16, datagram: &[u8]) -> bool {
         let has_room = self.unsent() < SOCKET_BUFFER;
-        if self.borrow().is_immediate {
-            self.borrow_mut().arrived.push(datagram.to_vec());
-        } else if has_room {
+        if has_room {
             self.borrow_mut().buffer.push_back((datagram.to_vec(), datagram.len()));
         }
         has_room
@@ -81,22 +77,6 @@ impl Network {
         receipt
     }
 
-    /// Writes the datagrams of one message to all hosts.
-    fn write(&mut self, datagrams: &[Vec<u8>]) {
-        let mut receipt = Receipt::for_topic();
-        for datagram in datagrams {
-            for host in 0..self.links.len() {
-                self.send(host, datagram, Some(&mut receipt));
-            }
-        }
-        self.queues.finish(&mut receipt, self.now);
-    }
-
-    /// How many fragments each datagram has carried.
-    fn fragment_counts(&self, host: usize) -> Vec<usize> {
-        self.links[host].borrow().arrived.iter().map(|datagram| rtps::parts(datagram).len()).collect()
-    }
-
     fn step(&mut self) {
         self.now = self.now + Duration::from_millis(1);
         for link in &self.links {
@@ -135,7 +115,6 @@ fn a_command_waits_for_nothing_on_another_link_and_for_one_datagram_on_the_same_
         assert!(network.steps_of_command(0, sequence) < 150);
     }
     assert!(!network.queues.is_idle());
-    assert_eq!(network.queues.delayed_host(), None);
 }
 
 #[test]
@@ -148,17 +127,6 @@ fn a_command_waits_for_one_piece_of_a_full_datagram() {
         assert!(network.steps_of_command(0, sequence) < 110);
     }
     assert!(!network.queues.is_idle());
-    assert_eq!(network.queues.delayed_host(), None);
-}
-
-#[test]
-fn a_link_on_which_one_datagram_delays_a_command_too_long_is_reported() {
-    let mut network = Network::new(&[1]);
-    network.write_image(&[0], 1, 10);
-    for sequence in 1..=3 {
-        network.steps_of_command(0, sequence);
-    }
-    assert_eq!(network.queues.delayed_host(), Some([10, 0, 0, 0].into()));
 }
 
 #[test]
@@ -190,16 +158,18 @@ fn a_writer_pauses_until_its_only_link_has_caught_up() {
     assert!(network.queues.is_congested(&receipt, network.now));
     network.steps_until(|network| !network.queues.is_congested(&receipt, network.now));
     assert!(!network.queues.is_queued(&receipt, network.now));
-    assert_eq!(network.write_image(&[0], 2, 10).skipped_host(), None);
+    assert_eq!(network.write_image(&[0], 2, 10).skipped_host(None), None);
 }
 
 #[test]
 fn a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() {
     let mut network = Network::new(&[1, 1000]);
+    let [slow, fast] = [0, 1].map(|host| IpAddr::from([10, 0, 0, host]));
     let mut skipped = 0;
     for sequence in 1..=50 {
         let receipt = network.write_image(&[0, 1], sequence, 4);
-        skipped += usize::from(receipt.skipped_host() == Some([10, 0, 0, 0].into()));
+        skipped += usize::from(receipt.skipped_host(Some(&[slow].into())) == Some(slow));
+        assert_eq!(receipt.skipped_host(Some(&[slow, fast].into())), None, "a peer with both links has the message");
         for _ in 0..100 {
             network.step();
         }
@@ -273,69 +243,4 @@ fn a_reserved_message_is_addressed_to_each_included_reader_and_the_others_get_a_
     assert_eq!([rtps::messages(&arrived[1]), rtps::messages(&arrived[2])], [[(1, first)], [(1, second)]]);
     assert_eq!(arrived[3..], [rtps::gaps(&old, &writer, &[excluded], &(1..=1)), new]);
     assert_eq!(network.queues.reserved.replace(&writer, &old, network.now + reserved::RESERVATION_TIME), None);
-}
-
-/// Host 0 has a fast link, and host 1 a slow one.
-fn fast_and_slow() -> Network {
-    let mut network = Network::new(&[0, 1]);
-    network.queues.may_join = true;
-    network.links[0].borrow_mut().is_immediate = true;
-    network
-}
-
-fn pieces(count: u8) -> Vec<Vec<u8>> {
-    (1..=count).map(|number| piece(CAMERA, number)).collect()
-}
-
-#[test]
-fn one_message_crosses_a_fast_link_in_long_datagrams_and_a_slow_link_in_short_ones() {
-    let mut network = fast_and_slow();
-    let message = pieces(27);
-    network.write(&message);
-    assert_eq!(network.fragment_counts(0), [1, 1, 1, 1, 1, 1, 1, 1, 8, 8, 3]);
-    network.steps_until(|network| network.arrived(1) == 27);
-    let parts = |datagrams: &[Vec<u8>]| Vec::from_iter(datagrams.iter().flat_map(|datagram| rtps::parts(datagram)));
-    for link in &network.links {
-        let arrived = &link.borrow().arrived;
-        assert_eq!(parts(arrived), parts(&message));
-        assert!(arrived.last().is_some_and(|last| last.ends_with(&heartbeat(CAMERA)[20..])));
-    }
-}
-
-#[test]
-fn fragments_are_not_joined_across_another_datagram_or_another_timestamp() {
-    let mut network = fast_and_slow();
-    network.write(&pieces(8));
-    let mut message = pieces(7);
-    message[2].extend([0x34, 1, 4, 0, 1, 2, 3, 4]);
-    message[6][24] = 1;
-    network.write(&message);
-    assert_eq!(network.fragment_counts(0)[8..], [2, 1, 3, 1]);
-    assert_eq!(network.links[0].borrow().arrived[9], message[2], "a signed datagram stays as it is");
-}
-
-#[test]
-fn only_the_first_retransmission_is_joined_and_no_command_waits_for_it() {
-    let mut network = fast_and_slow();
-    network.write(&pieces(8));
-    network.steps_until(|network| network.queues.is_idle());
-    for count in [11, 3] {
-        for datagram in pieces(count) {
-            network.send(0, &datagram, None);
-        }
-        assert_eq!(network.steps_of_command(0, count), 0);
-        network.steps_until(|network| network.queues.is_idle());
-    }
-    assert_eq!(network.fragment_counts(0)[8..], [8, 1, 3, 1, 1, 1, 1]);
-}
-
-#[test]
-fn datagrams_of_a_size_that_the_user_has_set_are_not_joined() {
-    let mut network = fast_and_slow();
-    network.queues.may_join = false;
-    for datagram in pieces(16) {
-        network.send(0, &datagram, None);
-    }
-    network.write(&pieces(16));
-    assert_eq!(network.fragment_counts(0), [1; 32]);
 }

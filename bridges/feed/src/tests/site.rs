@@ -367,3 +367,13 @@ impl Site {
         }
     }
 }
+
+#[test]
+fn a_request_for_an_offer_is_repeated_soon_while_the_sender_shows_that_it_has_not_got_it() {
+    let mut receiver = Site::new(Qos::DEFAULT, LinkFaults::default(), Rng::with_seed(1)).receiver;
+    let at = |millis| Time(0) + Duration::from_millis(millis);
+    assert!(receiver.poll(at(0)).is_some_and(|frame| matches!(frame.says, FrameBody::Ask)));
+    assert_eq!(receiver.due(), Some(at(1000)));
+    receiver.take(at(30), 5, (&[], None), &Vec::new());
+    assert_eq!(receiver.due(), Some(at(100)));
+}

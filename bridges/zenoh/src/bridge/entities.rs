@@ -10,7 +10,7 @@ use crate::routes::entity::Entity;
 use crate::routes::tokens;
 use shoal_bridge_core::local::graph::MAX_PROXIES;
 use shoal_bridge_core::local::publisher::ProxyPublisher;
-use shoal_bridge_core::memory::Account;
+use shoal_bridge_core::memory::{history, Account};
 use shoal_bridge_core::policy::Policy;
 use shoal_bridge_core::time::{least, now, span, Time};
 use shoal_bridge_feed::receiver::{FeedReceiver, ReceiveLimits};
@@ -73,6 +73,7 @@ impl Bridge {
             Some(entity) => {
                 self.network.absent.insert(key.to_owned(), Instant::now());
                 self.senders.note(entity, true);
+                self.is_due |= self.network.is_on_dds(entity);
                 if entity.kind() == Kind::Service {
                     self.calls.note_absence(entity);
                 }
@@ -121,6 +122,7 @@ impl Bridge {
 
     /// Removes the stand-ins whose tokens have been absent for long enough.
     pub(super) fn expire(&mut self) {
+        self.network.on_dds = self.handover.reachable_by_others();
         for (key, since) in self.network.absent.clone() {
             if let Some(cause) = self.removal_cause(&key, since) {
                 self.remove(&key, cause);
@@ -133,7 +135,13 @@ impl Bridge {
     /// Decides how to remove an entity whose token is absent. `None`: keep it for now, so that it can continue if the
     /// token returns.
     fn removal_cause(&mut self, key: &str, since: Instant) -> Option<RemovalCause> {
-        let entity = self.network.entities.get(key).filter(|_| since.elapsed() >= LINGER)?;
+        let entity = self.network.entities.get(key)?;
+        if self.network.is_on_dds(entity) && entity.site().is_some_and(|site| self.network.sites.name(site).is_none()) {
+            return Some(RemovalCause::CutOff);
+        }
+        if since.elapsed() < LINGER {
+            return None;
+        }
         let cut_off = |since: Instant| (since.elapsed() >= self.options.patience).then_some(RemovalCause::CutOff);
         let Some(site) = entity.site() else {
             let lost = self.outbox.links.lost();
@@ -279,12 +287,15 @@ impl Bridge {
         if let (Some(qos), Some(endpoint)) = (qos, &mut entity.token.endpoint) {
             endpoint.qos = qos;
         }
+        let entity = &self.network.entities[key];
         let Some(endpoint) = &entity.token.endpoint else { return Ok(()) };
         match endpoint.kind {
             Kind::Publisher => self.stand_for_publisher(key, &node)?,
             Kind::Subscription => {
                 let relay = Relay::new(&node, &endpoint.name, &endpoint.endpoint().type_info(), endpoint.qos)?;
-                self.senders.add(entity, &endpoint.name, relay, &self.network.sites);
+                // DDS has carried what was published while no Zenoh bridge ran.
+                let resumes = !self.network.is_on_dds(entity);
+                self.senders.add(entity, &endpoint.name, relay, &self.network.sites, resumes);
             }
             Kind::Service => {
                 self.calls.add(now(), entity, &node, &endpoint.endpoint(), &self.inbox)?;
@@ -307,7 +318,10 @@ impl Bridge {
         let (counter, max_age) =
             (self.arrived.of(&endpoint.name), Policy::of(&self.options.topics, &endpoint.name, bridge).max_age);
         let account = Account::new(&self.memory, &peer, &endpoint.qos);
-        let stand_in = StandIn::new(ProxyPublisher::new(node, endpoint.endpoint(), account, max_age)?);
+        let mut stand_in = StandIn::new(ProxyPublisher::new(node, endpoint.endpoint(), account, max_age)?);
+        let is_latched = history(&endpoint.qos) > 0;
+        stand_in.last_message =
+            entity.handover_key().and_then(|key| self.handover.last_message(now(), key, is_latched));
         if endpoint.qos.liveliness == Liveliness::Automatic {
             self.leases.add(key.to_owned(), &endpoint.qos);
         }

@@ -4,6 +4,7 @@ use shoal_bridge_core::endpoint::HEADER;
 use shoal_rmw::{Encapsulation, Error, Outgoing, Relayed, Result};
 use std::io::{Read, Seek, SeekFrom};
 use std::time::Duration;
+use xxhash_rust::xxh3::Xxh3Default;
 use zenoh::bytes::ZBytes;
 
 /// A serialized message with its header. It is copied once, into shared memory.
@@ -31,9 +32,21 @@ impl<'a> Arrived<'a> {
         (fits && read(payload, at, &mut header).is_ok()).then_some(Self { payload, at, length, header, relayed, age })
     }
 
-    /// Makes the message count as sent so long ago.
-    pub(crate) fn with_age(self, age: Duration) -> Self {
-        Self { age, ..self }
+    /// Makes the message count as this one of its publisher, sent so long ago.
+    pub(crate) fn with_origin(self, relayed: Relayed, age: Duration) -> Self {
+        Self { relayed: Some(relayed), age, ..self }
+    }
+
+    /// The XXH3 of the message with its header.
+    pub(crate) fn hash(&self) -> u64 {
+        let mut hasher = Xxh3Default::new();
+        let mut start = 0;
+        for slice in self.payload.slices() {
+            let offset = |position: usize| position.saturating_sub(start).min(slice.len());
+            hasher.update(&slice[offset(self.at)..offset(self.at + self.length)]);
+            start += slice.len();
+        }
+        hasher.digest()
     }
 }
 

@@ -1,6 +1,7 @@
 //! The stand-in publisher, which publishes the messages of a remote publisher in the domain.
 
 use super::message::Arrived;
+use shoal_bridge_core::handover::LastMessage;
 use shoal_bridge_core::local::outbound::{BACKLOG_WARNING, NOTABLE_WAIT};
 use shoal_bridge_core::local::publisher::{ProxyPublisher, Unpublished};
 use shoal_bridge_core::time::{now, span, Time};
@@ -30,11 +31,13 @@ pub(crate) struct StandIn {
     pub(crate) proxy: ProxyPublisher,
     /// When a volatile subscription has last joined others.
     newest_join: Option<Time>,
+    /// `None`: no DDS bridge could carry this publisher.
+    pub(crate) last_message: Option<LastMessage>,
 }
 
 impl StandIn {
     pub(crate) fn new(proxy: ProxyPublisher) -> Self {
-        Self { proxy, newest_join: None }
+        Self { proxy, newest_join: None, last_message: None }
     }
 
     /// The age that a message gets in the domain. A lifespan needs the true age, and so does a volatile subscription
@@ -96,14 +99,13 @@ impl Sink for StandIn {
         age: Duration,
     ) -> Result<u64, Unpublished> {
         let age = self.age_in_domain(age, relayed.is_history);
-        match Arrived::part(payload, at.start, at.len(), Some(relayed)) {
-            Some(message) => self.proxy.publish(now(), &message.with_age(age)),
-            None => {
-                // The sender or a hub has left the bytes out, because the message exceeds a quota.
-                self.proxy.report_too_long(at.len());
-                Err(Unpublished::Refused)
-            }
-        }
+        let Some(message) = Arrived::part(payload, at.start, at.len(), None) else {
+            // The sender or a hub has left the bytes out, because the message exceeds a quota.
+            self.proxy.report_too_long(at.len());
+            return Err(Unpublished::Refused);
+        };
+        let relayed = self.last_message.as_mut().map_or(relayed, |last| last.note(now(), relayed, || message.hash()));
+        self.proxy.publish(now(), &message.with_origin(relayed, age))
     }
 
     fn count_lost(&mut self, count: u64) {

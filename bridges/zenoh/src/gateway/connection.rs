@@ -13,11 +13,13 @@ use super::pacer::Pacer;
 use super::pieces::mask_of;
 use super::queue::{Packet, Popped, Queue};
 use super::screen::{Filter, Screen};
-use super::unacknowledged;
+use super::tcp;
 use parking_lot::Mutex;
 use shoal_bridge_core::options::{LinkOptions, Quotas};
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::rule::Direction;
+use shoal_bridge_feed::path::LinkState;
+use socket2::SockRef;
 use std::convert::Infallible;
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::SocketAddr;
@@ -56,6 +58,12 @@ const SPARE: usize = 64 << 20;
 
 /// How long the last messages may take when Zenoh closes the link.
 const FLUSH_TIME: Duration = Duration::from_secs(2);
+
+/// A link that has sent so many segments again counts as one that loses packets.
+const MANY_RETRANSMISSIONS: u32 = 500;
+
+const WITHOUT_BBR: &str = "a link loses packets, and without BBR, TCP then uses only a part of it. Run `sudo modprobe \
+                           tcp_bbr` on the host, and start the bridge again";
 
 /// The other end of a stream.
 pub(super) struct Peer {
@@ -213,7 +221,7 @@ impl<'a> Connection<'a> {
         // and endpoints. Its peers then see all tokens disappear with the link, and wait for the bridge to restart.
         let is_closing = *self.setup.links.is_closing.borrow();
         for packet in packets.into_iter().filter(|packet| !is_closing || packet.priority != Priority::Control) {
-            if !(packet.is_datagram && state.datagrams.as_mut().is_some_and(|udp| udp.send(&packet.batch))) {
+            if !state.datagrams.as_mut().is_some_and(|udp| udp.carry(&packet)) {
                 self.push(state, packet);
             }
         }
@@ -243,7 +251,7 @@ impl<'a> Connection<'a> {
         let now = Instant::now();
         if queue.has_bulk() {
             // Without the kernel's count, nothing holds bulk back.
-            pacer.observe(now, self.setup.peer.socket.as_ref().and_then(unacknowledged::bytes).unwrap_or(0));
+            pacer.observe(now, self.setup.peer.socket.as_ref().and_then(tcp::unacknowledged).unwrap_or(0));
         }
         while bytes < WRITE && batches.len() < 64 {
             let Some(Popped { batch, is_bulk }) = queue.pop(pacer.piece()) else { break };
@@ -345,7 +353,7 @@ impl<'a> Connection<'a> {
             }
             _ => {}
         }
-        if let Some(datagrams) = state.datagrams.as_mut().filter(|_| screened.packets.iter().any(|it| it.is_datagram)) {
+        if let Some(datagrams) = state.datagrams.as_mut().filter(|_| screened.packets.iter().any(|it| it.is_feed)) {
             datagrams.want();
         }
         for excess in screened.excesses {
@@ -370,7 +378,7 @@ impl<'a> Connection<'a> {
             certificate: peer.proof.as_ref().and_then(|proof| proof.name.clone()),
             session: session.into(),
             is_routed: (!state.handshake.is_router()).into(),
-            has_datagrams: false.into(),
+            state: Mutex::default(),
             queue: self.queue.clone(),
             sites: state.screen.keys.sites.clone(),
         });
@@ -388,15 +396,31 @@ impl<'a> Connection<'a> {
         }
     }
 
+    fn check_tcp(&self, socket: &OwnedFd) -> Option<tcp::Info> {
+        let info = tcp::info(socket)?;
+        tcp::limit_pauses(socket, info.round_trip);
+        let lacks_bbr = || SockRef::from(socket).tcp_congestion().is_ok_and(|name| !name.starts_with(b"bbr"));
+        if info.retransmitted > MANY_RETRANSMISSIONS && lacks_bbr() {
+            self.setup.links.warn_once(WITHOUT_BBR.into());
+        }
+        Some(info)
+    }
+
     fn check(&self, state: &mut State<'a>, now: Instant) -> io::Result<()> {
         let Some(link) = state.link.clone() else {
             let is_late = now - self.begun > self.setup.options.timeout;
             return if is_late { Err(ErrorKind::TimedOut.into()) } else { Ok(()) };
         };
+        let info = self.setup.peer.socket.as_ref().and_then(|socket| self.check_tcp(socket));
+        let mut link_state = LinkState::default();
         if let Some(datagrams) = &mut state.datagrams {
+            datagrams.is_tcp_stalled = info.as_ref().is_some_and(|info| info.is_stalled);
             datagrams.probe();
-            link.has_datagrams.store(datagrams.are_used(), Ordering::Relaxed);
+            link_state.has_datagrams = datagrams.are_used();
+            link_state.has_detour = datagrams.are_detour();
         }
+        link_state.round_trip = info.map(|info| info.round_trip).unwrap_or_default();
+        self.setup.links.set_state(&link, link_state);
         // Send a keep-alive. Zenoh sends none while it has other traffic, but that traffic may not reach this stream:
         // the gateway may send it as UDP datagrams, hold it until it can be checked, or drop it as not allowed.
         if now - state.last_queued > self.setup.options.timeout / 3 {

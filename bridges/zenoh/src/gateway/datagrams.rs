@@ -10,8 +10,12 @@
 //!
 //! Both sides derive the keys from a secret of the connection. With TLS, no third party knows that secret. A side sends
 //! batches only while it knows that its datagrams arrive. So where UDP is blocked, everything goes through the stream.
+//!
+//! TCP doubles its pauses during a dropout, and starts slowly afterwards. Meanwhile the short reliable frames of feeds
+//! take a *detour* as datagrams too. A feed repairs the loss of any frame by itself.
 
 use super::batch::Batch;
+use super::queue::Packet;
 use parking_lot::Mutex;
 use ring::aead::{Aad, LessSafeKey, Nonce, UnboundKey, CHACHA20_POLY1305};
 use ring::hmac;
@@ -21,6 +25,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
+use zenoh_protocol::core::Priority;
 
 /// Batches with more bytes go over TCP. A batch is split into datagrams, and is lost if one of them is lost.
 const MAX_BATCH_BYTES: usize = 9000;
@@ -95,6 +100,10 @@ pub(super) struct Datagrams {
     /// When a message that could be a datagram last went either way.
     wanted: Option<Instant>,
     last_sent: Option<Instant>,
+    pub(super) is_tcp_stalled: bool,
+    has_worked: bool,
+    /// The priorities in which the stream has carried other messages than frames of feeds.
+    is_shared: [bool; Priority::NUM],
 }
 
 fn is_recent(moment: Option<Instant>, span: Duration) -> bool {
@@ -136,6 +145,9 @@ impl Datagrams {
             confirmed: None,
             wanted: None,
             last_sent: None,
+            is_tcp_stalled: false,
+            has_worked: false,
+            is_shared: Default::default(),
         })
     }
 
@@ -150,11 +162,24 @@ impl Datagrams {
     }
 
     pub(super) fn are_used(&self) -> bool {
-        is_recent(self.confirmed, HEARD)
+        is_recent(self.confirmed, HEARD) || self.are_detour()
+    }
+
+    pub(super) fn are_detour(&self) -> bool {
+        self.is_tcp_stalled && self.has_worked
+    }
+
+    /// Sends a packet as datagrams if that suits it. Returns false if it has to go over TCP instead.
+    pub(super) fn carry(&mut self, packet: &Packet) -> bool {
+        let is_shared = &mut self.is_shared[packet.priority as usize];
+        *is_shared |= !packet.is_feed;
+        // Zenoh discards what a datagram has overtaken in its priority. From that of services on, the queue renumbers.
+        let may_overtake = !*is_shared && (packet.priority as u8) < Priority::Data as u8;
+        (packet.is_datagram || may_overtake && self.are_detour()) && self.send(&packet.batch)
     }
 
     /// Sends a batch as datagrams. Returns false if the batch has to go over TCP instead.
-    pub(super) fn send(&mut self, batch: &Batch) -> bool {
+    fn send(&mut self, batch: &Batch) -> bool {
         self.want();
         let last = batch.content().len().saturating_sub(1) / PIECE;
         let place = |at| (u8::from(at == 0) * FIRST) | (u8::from(at == last) * LAST);
@@ -197,6 +222,7 @@ impl Datagrams {
         let is_next = std::mem::replace(&mut self.received, counter) == counter - 1;
         self.heard = Some(Instant::now());
         self.confirmed = self.heard.filter(|_| flags & HEARS != 0);
+        self.has_worked |= self.confirmed.is_some();
         let earlier = self.pieces.take().filter(|pieces| is_next && pieces.len() <= MAX_BATCH_BYTES);
         let mut pieces = if flags & FIRST == 0 { earlier? } else { Vec::new() };
         pieces.extend_from_slice(content);
@@ -222,6 +248,23 @@ mod tests {
         let mut buffer = vec![0; 1 << 16];
         let (length, from) = port.socket.recv_from(&mut buffer).await.expect("a datagram");
         (from, buffer[..length].to_vec())
+    }
+
+    #[tokio::test]
+    async fn a_reliable_frame_takes_the_detour_only_while_tcp_is_stalled_and_it_overtakes_only_feeds() {
+        let port = Port::bind(([127, 0, 0, 1], 0).into()).await.expect("loopback");
+        port.socket.writable().await.expect("a socket");
+        let peer = (port.socket.local_addr().expect("it is bound"), true);
+        let mut udp = Datagrams::new(port, b"secret", peer, Datagrams::channel().0).expect("keys");
+        let packet = |priority, is_feed| Packet { is_feed, ..Packet::plain(Batch::of([&[7; 30][..]]), priority) };
+        udp.is_tcp_stalled = true;
+        assert!(!udp.carry(&packet(Priority::DataHigh, true)), "UDP may be blocked");
+        udp.has_worked = true;
+        assert!(udp.carry(&packet(Priority::DataHigh, true)) && !udp.carry(&packet(Priority::DataLow, true)));
+        assert!(!udp.carry(&packet(Priority::DataHigh, false)) && !udp.carry(&packet(Priority::DataHigh, true)));
+        assert!(udp.carry(&packet(Priority::InteractiveHigh, true)));
+        udp.is_tcp_stalled = false;
+        assert!(!udp.carry(&packet(Priority::InteractiveHigh, true)));
     }
 
     #[tokio::test]

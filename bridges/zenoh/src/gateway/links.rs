@@ -6,6 +6,7 @@ use crate::format::frame::Site;
 use parking_lot::Mutex;
 use shoal_bridge_core::rejections::Rejections;
 use shoal_bridge_core::rules::Refusal;
+use shoal_bridge_feed::path::LinkState;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
@@ -35,7 +36,7 @@ pub(crate) struct Link {
     pub(crate) session: ZenohId,
     /// Zenoh has a route through this link. It computes the routes to a router a moment after the handshake.
     pub(super) is_routed: AtomicBool,
-    pub(super) has_datagrams: AtomicBool,
+    pub(super) state: Mutex<LinkState>,
     pub(super) queue: Arc<Mutex<Queue>>,
     /// The sites (domains on other computers) that the peer has announced.
     pub(super) sites: Arc<Mutex<HashSet<Site>>>,
@@ -49,7 +50,7 @@ impl Link {
     }
 
     pub(crate) fn has_datagrams(&self) -> bool {
-        self.has_datagrams.load(Ordering::Relaxed)
+        self.state.lock().has_datagrams
     }
 }
 
@@ -73,6 +74,7 @@ pub(crate) struct Links {
     pub(crate) rejections: Arc<Rejections>,
     /// Zenoh has stopped trying to connect to one of the configured addresses.
     pub(super) is_abandoned: AtomicBool,
+    has_new_detours: AtomicBool,
     /// How many links in a row were closed because Zenoh had found no route through them.
     pub(super) unrouted: AtomicU32,
     /// The bridge is ending.
@@ -97,6 +99,7 @@ impl Links {
             state: Mutex::default(),
             rejections: Arc::default(),
             is_abandoned: AtomicBool::new(false),
+            has_new_detours: AtomicBool::new(false),
             unrouted: AtomicU32::new(0),
             is_closing: watch::Sender::default(),
             wake: Box::new(wake),
@@ -105,6 +108,24 @@ impl Links {
 
     pub(crate) fn all(&self) -> Vec<Arc<Link>> {
         self.state.lock().open.clone()
+    }
+
+    pub(super) fn set_state(&self, link: &Link, state: LinkState) {
+        if std::mem::replace(&mut *link.state.lock(), state).has_detour != state.has_detour {
+            self.has_new_detours.store(true, Ordering::Relaxed);
+            (self.wake)();
+        }
+    }
+
+    /// Whether a detour has begun or ended since the last call.
+    pub(crate) fn take_new_detours(&self) -> bool {
+        self.has_new_detours.swap(false, Ordering::Relaxed)
+    }
+
+    /// The state of a link that leads to a site.
+    pub(crate) fn state(&self, site: Site) -> LinkState {
+        let link = self.all().into_iter().find(|link| link.sites.lock().contains(&site));
+        link.map(|link| *link.state.lock()).unwrap_or_default()
     }
 
     /// The sum of `counts` over all sites behind the link to `site`. If several links lead there, the least sum. If

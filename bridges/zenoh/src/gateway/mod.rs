@@ -6,7 +6,8 @@
 //! - `failure`: error messages for connections
 //! - `batch`: Zenoh's messages on the wire
 //! - `keys`, `screen`: quotas and rules for one link
-//! - `unacknowledged`, `pacer`, `pieces`: long messages go out in pieces, and only as fast as the link takes them
+//! - `tcp`: what the kernel knows of a connection
+//! - `pacer`, `pieces`: long messages go out in pieces, and only as fast as the link takes them
 //! - `queue`: what waits for one link
 //! - `datagrams`: short best-effort messages over UDP
 //! - `links`: what the rest of the bridge knows of the links
@@ -26,5 +27,5 @@ mod pieces;
 mod queue;
 pub(crate) mod screen;
 pub(crate) mod sockets;
+mod tcp;
 mod tls;
-mod unacknowledged;

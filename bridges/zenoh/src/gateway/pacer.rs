@@ -4,6 +4,9 @@
 //! wait behind all of that. So bulk waits in the gateway's queue instead, and goes out in pieces. The *allowance* is
 //! how many bytes of it may be unacknowledged. It grows while pieces are acknowledged as fast as on an idle link, and
 //! is halved when one takes [`QUEUEING`] longer. No rate is assumed, and the peer needs to know nothing of this.
+//!
+//! The delay may also come from another transfer, to which the bridge would then leave the whole link. So after each
+//! halving the bulk drains, and the next piece shows the round trip without it. That counts as idle from then on.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -33,8 +36,7 @@ const LONGEST_POLL: Duration = Duration::from_millis(50);
 /// An observation that comes this much later than planned does not measure the round trip: the thread had no CPU.
 const LATE: Duration = Duration::from_millis(15);
 
-/// A piece of bulk that is not acknowledged. Each piece is timed, so that the first of several shows the round trip of
-/// the idle link.
+/// A piece of bulk that is not acknowledged.
 struct Write {
     at: Instant,
     /// How many bytes the link had written after this piece.
@@ -49,11 +51,13 @@ pub(super) struct Pacer {
     writes: VecDeque<Write>,
     in_flight: usize,
     allowance: usize,
-    /// When the allowance was last halved. Earlier writes are no evidence for the new one.
-    halved: Option<Instant>,
-    /// The least round trip of this period, and of the one before.
+    has_halved: bool,
+    /// Earlier writes are no evidence for the allowance: they came before a halving, or all at once after a drain.
+    judged_from: Instant,
+    /// The least round trip since the link has last carried no bulk.
     round_trip: Option<Duration>,
-    earlier_round_trip: Option<Duration>,
+    /// When a piece was written that had no bulk ahead of it, and how many bytes the link had written before.
+    first_piece: Option<(Instant, u64)>,
     period_began: Instant,
     is_draining: bool,
     last_observed: Instant,
@@ -66,9 +70,10 @@ impl Pacer {
             writes: VecDeque::new(),
             in_flight: 0,
             allowance: SMALLEST_ALLOWANCE,
-            halved: None,
+            has_halved: false,
+            judged_from: now,
             round_trip: None,
-            earlier_round_trip: None,
+            first_piece: None,
             period_began: now,
             is_draining: false,
             last_observed: now,
@@ -83,6 +88,9 @@ impl Pacer {
 
     /// Records a batch of `bytes` that is about to be written. `has_more` says that more bulk waits.
     pub(super) fn note_write(&mut self, now: Instant, bytes: usize, is_bulk: bool, has_more: bool) {
+        if is_bulk && self.writes.is_empty() {
+            self.first_piece = Some((now, self.written));
+        }
         self.written += bytes as u64;
         if is_bulk {
             self.in_flight += bytes;
@@ -98,42 +106,48 @@ impl Pacer {
         let count = self.writes.partition_point(|write| write.end <= acknowledged);
         let is_on_time = now - self.last_observed < self.pause(self.last_observed) + LATE;
         self.last_observed = now;
+        if let Some((at, _)) = self.first_piece.take_if(|(_, start)| *start < acknowledged).filter(|_| is_on_time) {
+            self.round_trip = Some(now - at);
+        }
         for write in self.writes.drain(..count).collect::<Vec<_>>() {
             let took = now - write.at;
             self.in_flight -= write.bulk;
             if is_on_time {
                 self.round_trip = Some(self.round_trip.map_or(took, |least| least.min(took)));
             }
-            if write.was_limited && self.halved.is_none_or(|halved| write.at >= halved) {
+            if write.was_limited && write.at >= self.judged_from {
                 // The allowance grows more slowly as the buffers fill, so that it does not overshoot. If they are
                 // empty, the acknowledgement may have been delayed.
                 let was_idle = unacknowledged == 0 && !self.is_draining;
                 let excused = if was_idle { DELAYED_ACKNOWLEDGEMENT } else { Duration::ZERO };
                 let queueing = self.queueing(took).unwrap_or(took).saturating_sub(excused);
                 let headroom = QUEUEING.saturating_sub(queueing).div_duration_f64(QUEUEING);
-                let most = if self.halved.is_none() { write.bulk } else { write.bulk / 2 };
+                let most = if self.has_halved { write.bulk / 2 } else { write.bulk };
                 self.allowance += (most as f64 * headroom) as usize;
             }
         }
-        let oldest = self.writes.front().filter(|oldest| self.halved.is_none_or(|halved| oldest.at >= halved));
+        let oldest = self.writes.front().filter(|oldest| oldest.at >= self.judged_from);
         if unacknowledged > SMALLEST_ALLOWANCE
             && oldest.is_some_and(|oldest| self.queueing(now - oldest.at) > Some(QUEUEING))
         {
             self.allowance = SMALLEST_ALLOWANCE.max(self.allowance / 2);
-            self.halved = Some(now);
+            self.has_halved = true;
+            self.judged_from = now;
+            self.is_draining = true;
         }
         if now - self.period_began > PERIOD {
-            self.earlier_round_trip = self.round_trip.take().or(self.earlier_round_trip);
             self.period_began = now;
             self.is_draining = true;
         }
-        self.is_draining &= !self.writes.is_empty();
+        if self.is_draining && self.writes.is_empty() {
+            self.is_draining = false;
+            self.judged_from = now + self.round_trip.unwrap_or_default();
+        }
     }
 
     /// How much longer a write has taken than on the idle link. `None`: that has not been measured.
     fn queueing(&self, took: Duration) -> Option<Duration> {
-        let idle = self.round_trip.into_iter().chain(self.earlier_round_trip).min();
-        idle.map(|idle| took.saturating_sub(idle))
+        self.round_trip.map(|idle| took.saturating_sub(idle))
     }
 
     /// How long bulk should wait before the next [observation](Self::observe).
@@ -150,8 +164,8 @@ mod tests {
 
     /// Sends bulk for two simulated minutes through a link with endless buffers. Every second, the thread gets no CPU
     /// for up to `stall`. Returns the share of the link's rate that was used, and how long a short message would have
-    /// waited at most.
-    fn saturate(bytes_per_second: f64, round_trip: Duration, stall: Duration) -> (f64, Duration) {
+    /// waited at most. `round_trip` gets the time since the start.
+    fn saturate(bytes_per_second: f64, round_trip: impl Fn(Duration) -> Duration, stall: Duration) -> (f64, Duration) {
         const SECONDS: u64 = 120;
         let (begun, mut rng) = (Instant::now(), Rng::with_seed(1));
         let mut pacer = Pacer::new(begun);
@@ -162,7 +176,7 @@ mod tests {
             pacer.observe(now, acknowledgements.iter().map(|(_, bytes)| bytes).sum());
             while let Some(piece) = pacer.piece() {
                 free = free.max(now) + Duration::from_secs_f64(piece as f64 / bytes_per_second);
-                acknowledgements.push_back((free + round_trip, piece));
+                acknowledgements.push_back((free + round_trip(now - begun), piece));
                 pacer.note_write(now, piece, true, true);
             }
             longest_wait = longest_wait.max(free.saturating_duration_since(now));
@@ -176,14 +190,28 @@ mod tests {
     }
 
     #[test]
+    fn bulk_does_not_yield_to_the_queue_of_another_transfer() {
+        // That transfer fills the queue within three seconds, and then empties most of it.
+        let round_trip = |elapsed: Duration| Duration::from_millis(50 + elapsed.as_millis() as u64 % 3000 / 20);
+        let (used, _) = saturate(10e6 / 8.0, round_trip, Duration::ZERO);
+        assert!(used > 0.3, "{used}");
+    }
+
+    #[test]
     fn bulk_fills_a_link_of_any_rate_and_leaves_its_buffers_nearly_empty() {
         // The last number is the longest wait in milliseconds, besides one round trip.
-        for (bits_per_second, round_trip, longest_wait) in
-            [(48e3, 5, 1000), (1e6, 1, 85), (1e6, 50, 85), (5e6, 1, 85), (100e6, 10, 85), (100e6, 50, 85)]
-        {
+        for (bits_per_second, round_trip, longest_wait) in [
+            (48e3, 5, 1000),
+            (1e6, 1, 85),
+            (1e6, 50, 85),
+            (5e6, 1, 85),
+            (100e6, 10, 85),
+            (100e6, 50, 85),
+            (10e6, 150, 85),
+        ] {
             for (stall, least_used) in [(0, 0.9), (200, 0.8)] {
                 let [round_trip, stall, longest_wait] = [round_trip, stall, longest_wait].map(Duration::from_millis);
-                let (used, wait) = saturate(bits_per_second / 8.0, round_trip, stall);
+                let (used, wait) = saturate(bits_per_second / 8.0, |_| round_trip, stall);
                 let case = format!("{bits_per_second} bit/s, {round_trip:?}, stalls of {stall:?}");
                 assert!(used > least_used && wait < round_trip + longest_wait, "{case}: {used}, {wait:?}");
             }

@@ -7,10 +7,10 @@
 //! One more file marks since when these files are complete. It is removed when a number cannot be written.
 
 use crate::format::call::{CallHeader, LONGEST_CALL};
+use shoal_bridge_core::files;
 use shoal_bridge_core::time::Time;
 use shoal_rmw::{Context, Gid};
 use std::collections::{BTreeMap, HashMap};
-use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
@@ -74,19 +74,13 @@ fn file_of(client: &Gid) -> String {
 
 /// `None`: there is no such file.
 fn age_of(context: &Context, name: &str) -> Option<Duration> {
-    let written = context.dir().open_to_read(name).ok()?.metadata().ok()?.modified().ok()?;
-    Some(written.elapsed().unwrap_or_default())
+    files::read(context, name).map(|(_, age)| age)
 }
 
 impl History {
     fn read(context: &Context, now: Time, client: &Gid) -> Self {
-        let mut bytes = [0; 8];
-        if let Ok(mut file) = context.dir().open_to_read(&file_of(client)) {
-            if file.read_exact(&mut bytes).is_err() {
-                bytes = i64::MAX.to_le_bytes();
-            }
-        }
-        let recorded = i64::from_le_bytes(bytes);
+        let number = |(bytes, _): (Vec<u8>, _)| bytes.first_chunk().copied().map_or(i64::MAX, i64::from_le_bytes);
+        let recorded = files::read(context, &file_of(client)).map_or(0, number);
         let complete_since = now - age_of(context, COMPLETE_SINCE).unwrap_or_default();
         Self { complete_since, unsure: recorded, recorded, oldest_open: 0, calls: BTreeMap::new(), forget_at: now }
     }

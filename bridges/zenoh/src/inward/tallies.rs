@@ -14,8 +14,6 @@ use shoal_bridge_feed::ends::Tally;
 use shoal_rmw::Context;
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
-use std::io::Read;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -24,9 +22,6 @@ const KIND: &str = "tally";
 
 /// A record has the stream's ID, the sequence number and the time, and a spare word so that none spans two pages.
 const RECORD: usize = 32;
-
-/// Longer files are read only so far.
-const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// The tally of a stream without a feed is kept for this long.
 const MEMORY: Duration = Duration::from_secs(300);
@@ -75,27 +70,22 @@ impl Tallies {
         }
     }
 
-    /// Without space for the record, only the next bridge lacks it.
     fn write(&mut self, index: usize, words: [u64; RECORD / 8]) {
         if self.file.is_none() {
             self.file = self.context.dir().create_new(&files::name(KIND, self.context.id())).ok();
         }
         if let Some(file) = &self.file {
-            let _ = file.write_all_at(words.map(u64::to_le_bytes).as_flattened(), (index * RECORD) as u64);
+            files::write_record(file, index as u64, words);
         }
     }
 
     /// Moves the records of the bridges that have ended into this bridge's file.
     pub(super) fn inherit<'a>(&mut self, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
         for LeftFile { name, .. } in files.filter(|file| file.kind == KIND) {
-            let mut bytes = Vec::new();
-            if let Ok(file) = self.context.dir().open_to_read(name) {
-                let _ = file.take(MAX_FILE_BYTES).read_to_end(&mut bytes);
-            }
+            let (bytes, _) = files::read(&self.context, name).unwrap_or_default();
             for record in bytes.chunks_exact(RECORD) {
-                let word = |at: usize| record[8 * at..].first_chunk().copied().map_or(0, u64::from_le_bytes);
-                if word(1) > 0 {
-                    self.note(now, word(0), Tally { sequence: word(1), at: Time(word(2)) });
+                if let [stream, sequence @ 1..=u64::MAX, at, _] = Vec::from_iter(files::words(record))[..] {
+                    self.note(now, stream, Tally { sequence, at: Time(at) });
                 }
             }
             if self.context.dir().unlink(name).is_ok() {

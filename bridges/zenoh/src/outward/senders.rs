@@ -56,8 +56,9 @@ impl Senders {
         }
     }
 
-    /// Starts sending to a remote subscription. `name` is the name of its topic in the domain.
-    pub(crate) fn add(&mut self, subscription: &Entity, name: &str, relay: Relay, sites: &Sites) {
+    /// Starts sending to a remote subscription. `name` is the name of its topic in the domain. `resumes`: the
+    /// route continues where the previous bridge has stopped.
+    pub(crate) fn add(&mut self, subscription: &Entity, name: &str, relay: Relay, sites: &Sites, resumes: bool) {
         let route = self.routes.entry(place(subscription)).or_insert_with(|| {
             let (site, key) = place(subscription);
             let read = |site: &Site| (ledger::read(&self.context, *site).unwrap_or_default(), Instant::now());
@@ -65,7 +66,8 @@ impl Senders {
             let token = subscription.original.clone();
             let context = self.context.clone();
             let destination = Destination { site, peer: String::new(), name: name.to_owned(), key, token, context };
-            let mut route = Route::new(destination, page.unwrap_or_default(), self.counters.of(name));
+            let mut route =
+                Route::new(destination, page.filter(|_| resumes).unwrap_or_default(), self.counters.of(name));
             update_policy(&mut route, &self.settings, sites);
             route
         });
@@ -122,6 +124,13 @@ impl Senders {
         let living: HashSet<_> = self.routes.values().flat_map(Route::feeds).collect();
         self.feeds.retain(|feed, _| living.contains(feed));
         self.paths.retain(|site, _| site.is_none_or(|site| self.inherited.contains_key(&site)));
+    }
+
+    /// Tells the feeds the state of their links.
+    pub(crate) fn note_links(&mut self, outbox: &Outbox) {
+        for (site, path) in &mut self.paths {
+            path.link = site.map(|site| outbox.links.state(site)).unwrap_or_default();
+        }
     }
 
     /// Records the progress of the feeds in the ledgers, for a successor of this bridge.

@@ -2,6 +2,8 @@
 
 use crate::format::frame::{self, Id, Site};
 use crate::format::token::{EndpointToken, Token};
+use shoal_bridge_core::handover::{self, Key};
+use shoal_bridge_core::view::full_name;
 use shoal_rmw::{Gid, Kind, Node, Qos, Reliability};
 use std::sync::Arc;
 use std::time::Instant;
@@ -34,6 +36,12 @@ impl Entity {
 
     pub(crate) fn kind(&self) -> Kind {
         self.token.endpoint.as_ref().map_or(Kind::Node, |endpoint| endpoint.kind)
+    }
+
+    /// How a DDS bridge of this domain knows the endpoint. `None`: it is a node, or runs on `rmw_zenoh_cpp`.
+    pub(crate) fn handover_key(&self) -> Option<Key> {
+        let (node, endpoint) = (&self.token.node, self.token.endpoint.as_ref()?);
+        Some(handover::key(node.site?, endpoint.kind, &full_name(&node.namespace, &node.name), &endpoint.name))
     }
 
     /// Whether the endpoint runs on ROS 2 Humble, which has no type hashes.

@@ -7,6 +7,7 @@
 
 use crate::format::frame::Site;
 use crate::format::token::NodeToken;
+use shoal_bridge_core::handover::SITE_BITS;
 use shoal_bridge_core::member::ZENOH_NODE;
 use shoal_bridge_core::time::least;
 use shoal_rmw::{remote_identity, Context, Detail, Kind, Node, Result};
@@ -14,15 +15,12 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The mask of the 62 bits of a node's `identity` that the domain's graph can store.
-const IDENTITY: u64 = u64::MAX >> 2;
-
 /// The number by which two bridges recognize the same remote node. All nodes of a site get the same number, so that one
 /// bridge shows them all: each message crosses to a site only once.
 fn identity(node: &NodeToken) -> u64 {
     let NodeToken { domain, session, id, enclave, namespace, name, site } = node;
     site.unwrap_or_else(|| xxh3_64(format!("{domain}/{session}/{id}/{enclave}/{namespace}/{name}").as_bytes()))
-        & IDENTITY
+        & SITE_BITS
 }
 
 /// The remote nodes that this bridge shows, and the remote nodes that other bridges show.
@@ -61,7 +59,7 @@ impl Nodes {
 
     /// Whether another bridge shows the nodes of this site.
     pub(crate) fn is_site_elsewhere(&self, own_context: u64, site: Site) -> bool {
-        let identity = site & IDENTITY;
+        let identity = site & SITE_BITS;
         self.others.get(&identity).is_some_and(|other| !self.own.contains(&identity) || *other < own_context)
     }
 

@@ -11,6 +11,7 @@ use crate::format::{bytes, count, distinct, history, latency, list, number, rate
 use crate::json;
 use serde_json::{json, Value};
 use shoal_registry::{Durability, Kind, Qos, Reliability};
+use shoal_rmw::remote_identity;
 
 /// How many endpoints of each side are described.
 const SHOWN: usize = 8;
@@ -71,7 +72,12 @@ fn reader(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
             };
             let (taken, missed) = (received.since_start.taken, received.since_start.missed);
             let taken = count(taken as usize, "message");
-            format!("{node} subscribes to {} ({ty}): it took {taken} and missed {missed}{filter}.", topic.name)
+            if remote_identity(end.detail).is_some() && missed == 0 {
+                // The domain does not know what is lost beyond the bridge.
+                format!("{node} subscribes to {} ({ty}) through a bridge, which took {taken}.", topic.name)
+            } else {
+                format!("{node} subscribes to {} ({ty}): it took {taken} and missed {missed}{filter}.", topic.name)
+            }
         }
     };
     let mut sentences = vec![first, qos_sentence("It asks for", &end.detail.qos), process_sentence(end)];

@@ -167,7 +167,7 @@ impl Filtered {
             queue.pass_unreadable(index, sequence)?;
             return Ok(true);
         };
-        queue.relayed.note(&queue.sources[index], &meta);
+        queue.relayed.note(&mut queue.sources, index, &meta);
         if queue.sources.end_gap(index) {
             self.gap_end = self.gap_end.max(meta.sent_at);
         }

@@ -13,6 +13,8 @@ pub(crate) struct RemoteLosses {
     history: u64,
     /// The losses from before the reader joined that it still has to count.
     missing_history: u64,
+    /// How many messages the reader has got or counted ahead of the proxy's reliable ones, through early copies.
+    pub(super) ahead: u64,
 }
 
 impl RemoteLosses {
@@ -20,7 +22,7 @@ impl RemoteLosses {
     pub(super) fn at_join(record: Record<'_>, window: u64) -> Self {
         let (live, history) = (record.lost_on_the_way(), record.lost_history());
         let missing_history = live.saturating_add(history).saturating_sub(record.lost_before_history()).min(window);
-        Self { live, history, missing_history }
+        Self { live, history, missing_history, ahead: 0 }
     }
 
     /// How many losses the reader has to count since the last call.
@@ -29,8 +31,10 @@ impl RemoteLosses {
         let history = record.lost_history().saturating_sub(self.history);
         self.live += live;
         self.history += history;
+        let known = live.min(self.ahead);
+        self.ahead -= known;
         let wants_history = setup.start != Start::Now && setup.joined_at > record.history_counted_at();
         let history = if wants_history { history } else { 0 };
-        live.saturating_add(history).saturating_add(std::mem::take(&mut self.missing_history))
+        (live - known).saturating_add(history).saturating_add(std::mem::take(&mut self.missing_history))
     }
 }

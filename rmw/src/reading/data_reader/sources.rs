@@ -573,6 +573,14 @@ impl Sources {
             }
         }
     }
+
+    /// Counts the messages before an early copy as lost, except the `replaced` ones. The copy's number is `step` above
+    /// that of the last message. A `step` of zero stands for an ordinary message.
+    pub(super) fn count_early_copy(&mut self, index: usize, step: u64, replaced: u64) {
+        let losses = &mut self.list[index].remote_losses;
+        losses.ahead = if step == 0 { 0 } else { losses.ahead + step };
+        self.count(step.saturating_sub(1 + replaced), Fate::Lost(Cause::OnTheWay));
+    }
 }
 
 /// The acknowledgements.

@@ -314,8 +314,8 @@ impl SampleQueue {
     /// What the user learns of a sample that was just counted as delivered.
     #[inline(always)]
     pub(super) fn describe(&mut self, index: usize, sequence: u64, meta: SlotMeta) -> Taken {
+        self.relayed.note(&mut self.sources, index, &meta);
         let source = &self.sources[index];
-        self.relayed.note(source, &meta);
         self.last_received = self.last_received.max(meta.sent_at);
         self.report_intake();
         let sequence = match Related::of_sample(&meta) {

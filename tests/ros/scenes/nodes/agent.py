@@ -3,6 +3,7 @@ import ctypes
 import os
 from typing import Any
 
+import shoal
 from rclpy.callback_groups import ReentrantCallbackGroup
 from rclpy.duration import Duration
 from rclpy.event_handler import SubscriptionEventCallbacks
@@ -71,7 +72,8 @@ class Agent:
             self.node.destroy_publisher(publisher)
 
     def is_acknowledged(self, topic: str) -> bool:
-        return bool(self.publishers[topic].wait_for_all_acked(Duration(seconds=0.1)))
+        _, late = shoal.flush(self.publishers[topic], 0.1)
+        return not late
 
     def keep_asserting(self, topic: str, on: bool) -> None:
         if on:
@@ -117,6 +119,9 @@ class Agent:
 
     def matched(self, topic: str) -> int:
         return int(self.publishers[topic].get_subscription_count())
+
+    def publishers_of(self, topic: str) -> int:
+        return int(self.node.count_publishers(topic))
 
     def serve(self, name: str) -> None:
         """Offers a service that doubles a number."""

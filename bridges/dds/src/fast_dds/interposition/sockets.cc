@@ -1,7 +1,7 @@
 // The dynamic loader prefers a program's own functions to those of the C library. So Fast DDS calls these four.
 // A fortified header would define `recvfrom` itself.
 #undef _FORTIFY_SOURCE
-#include "shoal-bridge-dds/src/fast_dds/sockets.h"
+#include "shoal-bridge-dds/src/fast_dds/interposition/sockets.h"
 
 #include <dlfcn.h>
 #include <sys/socket.h>
@@ -11,7 +11,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "shoal-bridge-dds/src/fast_dds/sockets.rs.h"
+#include "shoal-bridge-dds/src/fast_dds/interposition/sockets.rs.h"
 
 namespace
 {
@@ -53,20 +53,24 @@ extern "C" ssize_t sendmsg(int socket, const msghdr * message, int flags)
 
 extern "C" ssize_t recvfrom(int socket, void * bytes, size_t size, int flags, sockaddr * from, socklen_t * length)
 {
+  if (from != nullptr) {
+    shoal_dds::prepare_receiving(socket);
+  }
   const ssize_t received = syscall(SYS_recvfrom, socket, bytes, size, flags, from, length);
   if (received > 0 && size > 0 && from != nullptr) {
-    shoal_dds::note_received(slice(bytes, std::min<size_t>(size, received)));
+    shoal_dds::note_received(slice(from, *length), slice(bytes, std::min<size_t>(size, received)));
   }
   return received;
 }
 
 extern "C" ssize_t recvmsg(int socket, msghdr * message, int flags)
 {
-  const ssize_t received = syscall(SYS_recvmsg, socket, message, flags);
-  if (received > 0 && message->msg_name != nullptr && message->msg_iovlen == 1 && message->msg_iov->iov_len > 0) {
-    shoal_dds::note_received(slice(message->msg_iov->iov_base, std::min<size_t>(message->msg_iov->iov_len, received)));
+  if (message->msg_name == nullptr || message->msg_iovlen != 1 || message->msg_controllen != 0) {
+    return syscall(SYS_recvmsg, socket, message, flags);
   }
-  return received;
+  message->msg_flags = 0;
+  auto * from = static_cast<sockaddr *>(message->msg_name);
+  return recvfrom(socket, message->msg_iov->iov_base, message->msg_iov->iov_len, flags, from, &message->msg_namelen);
 }
 
 bool shoal_dds::replaces_send_functions()

@@ -1,6 +1,6 @@
-#include "shoal-bridge-dds/src/fast_dds/type_support.h"
+#include "shoal-bridge-dds/src/fast_dds/interposition/type_support.h"
 
-#include "shoal-bridge-dds/src/fast_dds/type_support.rs.h"
+#include "shoal-bridge-dds/src/fast_dds/interposition/type_support.rs.h"
 
 #if __has_include(<rosidl_typesupport_fastrtps_cpp/service_type_support.h>) && __has_include(<fastcdr/Cdr.h>)
 

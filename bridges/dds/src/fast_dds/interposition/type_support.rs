@@ -3,8 +3,8 @@
 //! The plugin keeps pointers to a type support for as long as the participant exists, so none is ever freed. Only the
 //! types of local endpoints get one.
 
-use super::sys;
 use crate::announcement::widen_gids;
+use crate::fast_dds::sys;
 use crate::payload::Payload;
 use parking_lot::Mutex;
 use shoal_message::{ByteOrder, KeyEncoding, KeyFields};
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) use ffi::supports_keys;
-pub(super) use ffi::{announce_for_humble, has_fast_dds_headers};
+pub(crate) use ffi::{announce_for_humble, has_fast_dds_headers};
 
 #[allow(clippy::missing_safety_doc)]
 #[cxx::bridge(namespace = "shoal_dds")]
@@ -30,7 +30,7 @@ mod ffi {
     }
 
     unsafe extern "C++" {
-        include!("shoal-bridge-dds/src/fast_dds/type_support.h");
+        include!("shoal-bridge-dds/src/fast_dds/interposition/type_support.h");
 
         /// Whether the headers of Fast DDS were installed when this program was built.
         fn has_fast_dds_headers() -> bool;
@@ -51,7 +51,7 @@ static MESSAGES: Mutex<BTreeMap<(String, TypeHash), usize>> = Mutex::new(BTreeMa
 static SERVICES: Mutex<BTreeMap<(String, TypeHash), usize>> = Mutex::new(BTreeMap::new());
 
 /// The type support for a ROS type name such as `std_msgs/msg/String`.
-pub(super) fn message(type_name: &str, hash: TypeHash, has_key: bool) -> *const sys::rosidl_message_type_support_t {
+pub(crate) fn message(type_name: &str, hash: TypeHash, has_key: bool) -> *const sys::rosidl_message_type_support_t {
     let (scope, name) = type_name.rsplit_once('/').unwrap_or(("", type_name));
     let create = || ffi::new_message_type(&scope.replace('/', "::"), name, hash.version, &hash.value, has_key) as usize;
     *MESSAGES.lock().entry((type_name.to_owned(), hash)).or_insert_with(create) as *const _
@@ -60,7 +60,7 @@ pub(super) fn message(type_name: &str, hash: TypeHash, has_key: bool) -> *const 
 /// The type support for a service. DDS expects the hashes of the request and of the response, but the domain knows only
 /// the hash of the whole service. That hash is announced for both: DDS does not compare hashes, and a node on Cyclone DDS
 /// would log a warning for each endpoint without one.
-pub(super) fn service(type_name: &str, hash: TypeHash) -> *const sys::rosidl_service_type_support_t {
+pub(crate) fn service(type_name: &str, hash: TypeHash) -> *const sys::rosidl_service_type_support_t {
     let create = || {
         let [request, response] =
             ["Request", "Response"].map(|part| message(&format!("{type_name}_{part}"), hash, false));
@@ -80,7 +80,7 @@ thread_local! {
 const MAX_BOUNDED_KEY: usize = 1 << 16;
 
 /// Makes a call of the plugin that may ask for the keys of a type: the creation of an endpoint, or a publish.
-pub(super) fn with_keys<R>(keys: &Option<Arc<KeyFields>>, call: impl FnOnce() -> R) -> R {
+pub(crate) fn with_keys<R>(keys: &Option<Arc<KeyFields>>, call: impl FnOnce() -> R) -> R {
     let outer = CURRENT_KEYS.replace(keys.clone());
     let result = call();
     CURRENT_KEYS.set(outer);

@@ -5,16 +5,15 @@
 
 use crate::acknowledgements::Acknowledgements;
 use crate::entity::{Guid, ParticipantId};
-use crate::environment::has_datagram_limit;
 use crate::error::{Error, Result};
-use crate::send_queue::{acknowledgements, sender, Audience, Datagram, Receipt, SendQueues, Socket, Via, PIECE};
+use crate::send_queue::{acknowledgements, sender, Audience, Datagram, Receipt, SendQueues, Socket, Via};
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{poll, PollFd, PollFlags};
-use nix::sys::socket::{getsockname, SockaddrLike, SockaddrStorage};
+use nix::sys::socket::{getsockname, getsockopt, setsockopt, sockopt, SockaddrLike, SockaddrStorage};
 use parking_lot::{Condvar, Mutex};
 use shoal_bridge_core::time::now;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
@@ -24,11 +23,12 @@ use std::sync::{Arc, LazyLock};
 mod ffi {
     extern "Rust" {
         fn take_datagram(socket: i32, address: &[u8], bytes: &[u8]) -> bool;
-        fn note_received(bytes: &[u8]);
+        fn prepare_receiving(socket: i32);
+        fn note_received(address: &[u8], bytes: &[u8]);
     }
 
     unsafe extern "C++" {
-        include!("shoal-bridge-dds/src/fast_dds/sockets.h");
+        include!("shoal-bridge-dds/src/fast_dds/interposition/sockets.h");
 
         /// Whether the linker has exported this program's `sendto` and `sendmsg`.
         fn replaces_send_functions() -> bool;
@@ -37,6 +37,9 @@ mod ffi {
 
 /// Fast DDS repeats its announcements, so more than this many need not be kept during a [`Silence`].
 const MAX_HELD: usize = 1024;
+
+/// On plain DDS, each process has its own sockets. Here many nodes share one, so it needs a larger buffer.
+pub(super) const RECEIVE_BUFFER: usize = 4 << 20;
 
 #[derive(Default)]
 struct Sockets {
@@ -65,52 +68,67 @@ pub(crate) static ACKNOWLEDGEMENTS: LazyLock<Mutex<Acknowledgements>> = LazyLock
 thread_local! {
     /// Belongs to the message that this thread is writing.
     static RECEIPT: RefCell<Option<Receipt>> = const { RefCell::new(None) };
+    /// Fast DDS has a thread for each socket on which it receives.
+    static IS_PREPARED: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Starts the thread that sends the queued datagrams. Call this once per process.
-pub(super) fn start() -> Result<()> {
+pub(crate) fn start() -> Result<()> {
     if !ffi::replaces_send_functions() {
         return Err(Error::Linked);
     }
-    SOCKETS.lock().queues.may_join = !has_datagram_limit();
     std::thread::Builder::new().name("send-queues".into()).spawn(send_backlogs)?;
     Ok(())
 }
 
 fn send_backlogs() {
-    let mut has_warned = false;
     loop {
         let mut sockets = SOCKETS.lock();
         HAS_BACKLOG.wait_while(&mut sockets, |sockets| sockets.queues.is_idle());
         sockets.queues.fill_sockets(now());
         let full: Vec<_> = sockets.queues.full_sockets().map(|full| full.socket.clone()).collect();
-        let delayed_host = sockets.queues.delayed_host().filter(|_| !has_warned);
         drop(sockets);
-        if let Some(host) = delayed_host {
-            has_warned = true;
-            log::warn!(
-                "the link to {host} is so slow that short messages wait behind single datagrams of long ones. If an XML \
-                 profile sets the QoS of writers, give it the property fastdds.max_message_size with the value {PIECE}"
-            );
-        }
         let mut waits: Vec<_> = full.iter().map(|socket| PollFd::new(socket.as_fd(), PollFlags::POLLOUT)).collect();
         // An interruption only shortens the millisecond.
         let _ = poll(&mut waits, 1_u8);
     }
 }
 
-fn note_received(bytes: &[u8]) {
+/// Enlarges a receive buffer as far as Linux allows, and returns its size. Linux doubles each size for its own use.
+fn enlarge_receive_buffer(socket: &impl AsFd) -> nix::Result<usize> {
+    if getsockopt(socket, sockopt::RcvBuf)? / 2 < RECEIVE_BUFFER {
+        setsockopt(socket, sockopt::RcvBuf, &RECEIVE_BUFFER)?;
+    }
+    Ok(getsockopt(socket, sockopt::RcvBuf)? / 2)
+}
+
+pub(super) fn granted_receive_buffer() -> usize {
+    let socket = UdpSocket::bind("0.0.0.0:0").ok();
+    socket.and_then(|socket| enlarge_receive_buffer(&socket).ok()).unwrap_or(0)
+}
+
+fn prepare_receiving(socket: i32) {
+    if !IS_PREPARED.replace(true) && socket >= 0 {
+        // SAFETY: Fast DDS is about to receive through this descriptor, so it is open.
+        let socket = unsafe { BorrowedFd::borrow_raw(socket) };
+        // The checks report a buffer that stays too small.
+        let _ = enlarge_receive_buffer(&socket);
+    }
+}
+
+/// `address` is a `sockaddr`.
+fn note_received(address: &[u8], bytes: &[u8]) {
+    let (Some(participant), Some(from)) = (sender(bytes), parse_address(address)) else { return };
+    let mut all = ACKNOWLEDGEMENTS.lock();
+    all.note_sender(now(), participant, from.ip());
     for received in acknowledgements(bytes) {
-        ACKNOWLEDGEMENTS.lock().note_received(now(), received);
+        all.note_received(now(), received);
     }
 }
 
 /// Returns false if the caller has to send the datagram itself. `address` is a `sockaddr`.
 fn take_datagram(socket: i32, address: &[u8], bytes: &[u8]) -> bool {
-    let Some(participant) = sender(bytes) else { return false };
-    // SAFETY: the function copies at most the given length, and checks the family.
-    let address = unsafe { SockaddrStorage::from_raw(address.as_ptr().cast(), Some(address.len() as _)) };
-    let Some(to) = address.as_ref().and_then(ip_address) else { return false };
+    let (Some(participant), Some(to)) = (sender(bytes), parse_address(address)) else { return false };
     for sent in acknowledgements(bytes) {
         ACKNOWLEDGEMENTS.lock().note_sent(now(), sent);
     }
@@ -130,6 +148,11 @@ fn take_datagram(socket: i32, address: &[u8], bytes: &[u8]) -> bool {
         HAS_BACKLOG.notify_one();
     }
     is_taken
+}
+
+fn parse_address(address: &[u8]) -> Option<SocketAddr> {
+    // SAFETY: the function copies at most the given length, and checks the family.
+    ip_address(&unsafe { SockaddrStorage::from_raw(address.as_ptr().cast(), Some(address.len() as _)) }?)
 }
 
 fn local_address(socket: i32) -> Option<SocketAddr> {
@@ -188,53 +211,45 @@ impl Socket for HostSocket {
 }
 
 /// Calls a function that writes one message, and records where the message has gone.
-pub(super) fn with_receipt<R>(receipt: Receipt, write: impl FnOnce() -> R) -> (R, Receipt) {
+pub(crate) fn with_receipt<R>(receipt: Receipt, write: impl FnOnce() -> R) -> (R, Receipt) {
     RECEIPT.set(Some(receipt));
     let result = write();
-    let mut receipt = RECEIPT.take().unwrap_or_default();
-    if receipt.is_unfinished() {
-        let queues = &mut SOCKETS.lock().queues;
-        queues.finish(&mut receipt, now());
-        if !queues.is_idle() {
-            HAS_BACKLOG.notify_one();
-        }
-    }
-    (result, receipt)
+    (result, RECEIPT.take().unwrap_or_default())
 }
 
 /// Keeps the message with this number, which the writer is about to send, from these readers.
-pub(super) fn withhold(writer: Guid, sequence: u64, readers: Vec<Guid>) {
+pub(crate) fn withhold(writer: Guid, sequence: u64, readers: Vec<Guid>) {
     SOCKETS.lock().queues.withheld.add(writer, sequence, readers);
 }
 
 /// Keeps all messages of the writer from all readers but these.
-pub(super) fn withhold_from_others(writer: Guid, readers: Vec<Guid>) {
+pub(crate) fn withhold_from_others(writer: Guid, readers: Vec<Guid>) {
     SOCKETS.lock().queues.withheld.close(writer, readers);
 }
 
 /// Sends the message with this number, which the writer is about to send, only to the included readers.
-pub(super) fn reserve(writer: Guid, sequence: u64, audience: Audience) {
+pub(crate) fn reserve(writer: Guid, sequence: u64, audience: Audience) {
     SOCKETS.lock().queues.reserved.add(writer, sequence, audience, now());
 }
 
-pub(super) fn add_to_reservations(writer: &Guid, reader: Guid, is_included: bool) {
+pub(crate) fn add_to_reservations(writer: &Guid, reader: Guid, is_included: bool) {
     SOCKETS.lock().queues.reserved.add_reader(writer, reader, is_included);
 }
 
 /// Call this after the writer was destroyed.
-pub(super) fn forget_withheld(writer: &Guid) {
+pub(crate) fn forget_withheld(writer: &Guid) {
     let queues = &mut SOCKETS.lock().queues;
     queues.withheld.remove(writer);
     queues.reserved.remove(writer);
 }
 
 /// Whether the writer of this message should pause.
-pub(super) fn is_congested(receipt: &Receipt) -> bool {
+pub(crate) fn is_congested(receipt: &Receipt) -> bool {
     SOCKETS.lock().queues.is_congested(receipt, now())
 }
 
 /// Whether datagrams of the writer of this message are still queued.
-pub(super) fn is_queued(receipt: &Receipt) -> bool {
+pub(crate) fn is_queued(receipt: &Receipt) -> bool {
     SOCKETS.lock().queues.is_queued(receipt, now())
 }
 

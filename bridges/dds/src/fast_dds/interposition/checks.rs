@@ -1,0 +1,123 @@
+//! Finds out which of the bridge's guarantees do not hold, because of the user's settings or the installed Fast DDS.
+
+use super::sockets::{self, RECEIVE_BUFFER};
+use crate::environment::fast_dds_settings;
+use crate::send_queue::PIECE;
+
+/// The libraries with which the bridge was run.
+const KNOWN_LIBRARIES: [&str; 2] = ["libfastrtps.so.2.14", "libfastdds.so.3.2"];
+
+const SENDING: &str = "Bulk data can delay commands";
+const READING: &str = "The bridge does not notice which messages and requests are lost on the way, and old messages \
+                       can reach a new volatile reader";
+
+extern "C" {
+    fn shoal_dds_replaces_history_function() -> bool;
+}
+
+/// How Fast DDS runs in this process.
+#[derive(Clone)]
+pub(crate) struct Setup {
+    /// The name of the file.
+    library: String,
+    is_history_fixed: bool,
+    pub(crate) is_secured: bool,
+    pub(crate) has_tcp: bool,
+    pub(crate) has_shared_memory: bool,
+    has_writer_profile: bool,
+    receive_buffer: usize,
+}
+
+impl Setup {
+    /// Call this while a participant exists.
+    pub(crate) fn find(has_security_folder: bool) -> Self {
+        let settings = fast_dds_settings();
+        let has_setting = |words: &[&str]| words.iter().any(|word| settings.contains(word));
+        let maps = std::fs::read_to_string("/proc/self/maps").unwrap_or_default();
+        let mut files = maps.lines().filter_map(|line| line.rsplit('/').next());
+        let library = files.find(|file| file.starts_with("libfastrtps") || file.starts_with("libfastdds"));
+        Self {
+            library: library.unwrap_or("this Fast DDS").to_owned(),
+            // SAFETY: history.cc defines the function, which only looks up symbols.
+            is_history_fixed: unsafe { shoal_dds_replaces_history_function() },
+            is_secured: has_security_folder || has_setting(&["dds.sec."]),
+            has_tcp: has_setting(&["TCPv4", "TCPv6", "LARGE_DATA", "P2P"]),
+            has_shared_memory: maps.contains("/dev/shm/fastrtps_") || maps.contains("/dev/shm/fastdds_"),
+            has_writer_profile: has_setting(&["<data_writer", "<publisher"]),
+            receive_buffer: sockets::granted_receive_buffer(),
+        }
+    }
+
+    /// A sentence or two for each guarantee that does not hold.
+    pub(crate) fn caveats(&self) -> Vec<String> {
+        let mut caveats = Vec::new();
+        let is_known = |known: &str| self.library == known || self.library.starts_with(&format!("{known}."));
+        if !KNOWN_LIBRARIES.into_iter().any(is_known) {
+            caveats.push(format!(
+                "the bridge was not tested with {}, but with Fast DDS 2.14 and 3.2. It depends on their internals",
+                self.library
+            ));
+        }
+        if self.is_secured {
+            caveats.push(format!("DDS security hides the contents of datagrams. {SENDING}. {READING}"));
+        }
+        if self.has_tcp {
+            caveats.push(format!("Fast DDS may use TCP, which bypasses the bridge's queues. {SENDING}. {READING}"));
+        }
+        if self.has_shared_memory {
+            caveats.push(format!(
+                "Fast DDS uses its shared memory for peers on this computer, which bypasses the bridge's queues. \
+                 {READING}. Nothing reaches such a peer if it has another /dev/shm"
+            ));
+        }
+        if self.has_writer_profile {
+            caveats.push(format!(
+                "an XML profile may replace the settings of writers. {SENDING}, unless the profile sets the property \
+                 fastdds.max_message_size to {PIECE}"
+            ));
+        }
+        if self.receive_buffer < RECEIVE_BUFFER {
+            caveats.push(format!(
+                "all subscriptions share a receive buffer of {} kB, so large best-effort messages that arrive together \
+                 can be lost. Run `sysctl net.core.rmem_max={RECEIVE_BUFFER}`",
+                self.receive_buffer / 1000
+            ));
+        }
+        if !self.is_history_fixed {
+            caveats.push(
+                "this build of Fast DDS can get stuck on a large message that its writer withdraws. The bridge then \
+                 restarts after 15 s"
+                    .into(),
+            );
+        }
+        caveats
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_deviation_from_the_usual_setup_has_its_caveat() {
+        let usual = Setup {
+            library: "libfastdds.so.3.2.4".into(),
+            is_history_fixed: true,
+            is_secured: false,
+            has_tcp: false,
+            has_shared_memory: false,
+            has_writer_profile: false,
+            receive_buffer: RECEIVE_BUFFER,
+        };
+        assert!(usual.caveats().is_empty());
+        for (setup, words) in [
+            (Setup { library: "libfastdds.so.3.20".into(), ..usual.clone() }, "not tested with libfastdds.so.3.20"),
+            (Setup { is_history_fixed: false, ..usual.clone() }, "can get stuck"),
+            (Setup { is_secured: true, ..usual.clone() }, "DDS security"),
+            (Setup { receive_buffer: 212_992, ..usual.clone() }, "receive buffer of 212 kB"),
+        ] {
+            let caveats = setup.caveats();
+            assert!(caveats.len() == 1 && caveats[0].contains(words), "{caveats:?}");
+        }
+    }
+}

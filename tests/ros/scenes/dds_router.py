@@ -1,0 +1,135 @@
+"""`shoal bridge --dds` behind a router with a slow or lossy link, which the robot's sockets do not show."""
+import subprocess
+from typing import Any
+
+from support.case import case
+from support.timing import PATIENCE
+
+from .dds import DOMAIN, LATCHED, Agent, connect, send, start_bridge
+from .network import Host, Link
+from .router import Conditions
+from .stage import Stage
+
+MAP = 2_000_000
+IMAGE = 100_000
+CAMERA = {"depth": 5}
+
+
+@case("dds-router")
+def behind_a_router(stage: Stage) -> None:
+    stage.options.rmw = stage.options.dds_rmw
+    stage.domain = DOMAIN
+    robot, laptop = stage.host("robot"), stage.host("laptop", foreign=True)
+    link = stage.link(robot, laptop, Conditions())
+    start_bridge(stage, robot)
+    local, remote = Agent(stage, robot, "robot"), Agent(stage, laptop, "laptop")
+    check_logger(local, remote, link)
+    check_map(local, remote, link)
+    check_blind_viewer(local, remote, link)
+    check_overload(local, remote, link)
+    check_caveats(stage)
+    stage.note("commands beside a logger, a map, a viewer that gets nothing, a camera that is too fast, caveats")
+
+
+def dropped(stage: Stage, host: Host, topic: str) -> int:
+    return sum(it["dropped"] for status in stage.status(host) for it in status["topics"] if it["name"] == topic)
+
+
+def check_logger(local: Agent, remote: Agent, link: Link) -> None:
+    """A best-effort subscription does not wait for the message that a reliable one lacks."""
+    remote.do("advertise", "/cmd_vel", {})
+    for reliable in (False, True):
+        local.do("subscribe", "/cmd_vel", {"reliable": reliable})
+    remote.expect(2, "matched", "/cmd_vel")
+
+    def have_both_received(received: list[list[int]]) -> bool:
+        remote.do("publish", "/cmd_vel", 0)
+        return all(received)
+    local.until(have_both_received, "received", "/cmd_vel")
+    # The robot's requests for message 1 do not arrive either.
+    link.cut()
+    remote.do("publish", "/cmd_vel", 1)
+    # The router answers after it has passed on what it had got.
+    link.set_conditions(Conditions())
+    link.mend([local.host])
+    remote.do("publish", "/cmd_vel", 2)
+    local.until(lambda received: received[0][-1] == 2, "received", "/cmd_vel")
+    link.mend([remote.host])
+    remote.do("publish", "/cmd_vel", 3)
+    local.until(lambda received: all(got[-1] == 3 for got in received), "received", "/cmd_vel")
+    commands = [[number for number in got if number] for got in local.do("received", "/cmd_vel")]
+    local.stage.equal(commands, [[2, 3], [1, 2, 3]], "the commands of the base and of the logger")
+
+
+def check_map(local: Agent, remote: Agent, link: Link) -> None:
+    """A map passes a short queue, and its retransmissions do not flood the router."""
+    link.set_conditions(Conditions(megabits=20))
+    local.do("publish_bytes", "/map", MAP, LATCHED)
+    local.host.count_sent_bytes()
+    remote.do("watch", "/map", LATCHED)
+    remote.expect([[MAP]], "received", "/map")
+    copies = local.host.sent_bytes() / MAP
+    local.stage.check(copies < 20, f"the robot has sent the map {copies:.0f} times")
+
+
+def check_blind_viewer(local: Agent, remote: Agent, link: Link) -> None:
+    """A message that a reliable reader has not acknowledged is not delivered."""
+    stage = local.stage
+    connect(local, remote, "/state", {})
+    send(local, remote, "/state", 1)
+    local.expect(True, "is_acknowledged", "/state")
+    link.cut()
+    local.do("publish", "/state", 2)
+    stage.check(not local.do("is_acknowledged", "/state"), "a message counts as acknowledged while the link is cut")
+    link.mend()
+    local.expect(True, "is_acknowledged", "/state")
+    stage.equal(dropped(stage, local.host, "/state"), 0, "the lost messages of a topic that is complete")
+
+    remote.do("watch", "/depth", CAMERA)
+    wait_for_images(local, remote, "/depth", 100, 1)
+    # No fragment fits into this queue.
+    link.set_conditions(Conditions(megabits=20, queue_bytes=1000))
+
+    def missing() -> str:
+        local.do("publish_bytes", "/depth", 20_000)
+        line = local.host.inside(stage.variables(local.host)["SHOAL_PROGRAM"], "why", "/depth")
+        answer = subprocess.run(line, env=stage.variables(local.host), stdout=subprocess.PIPE, timeout=PATIENCE,
+                                text=True, check=False).stdout
+        return "" if "lost messages" in answer and not answer.startswith("Yes") else f"`shoal why` answers {answer}"
+    for _ in range(10):
+        local.do("publish_bytes", "/depth", 20_000)
+    stage.wait(missing)
+    stage.wait(lambda: not dropped(stage, local.host, "/depth") and "the status counts no lost image")
+    remote.do("unsubscribe_oldest", "/depth")
+
+
+def wait_for_images(local: Agent, remote: Agent, topic: str, size: int, count: int) -> None:
+    """Keeps publishing three images for each step of the wait."""
+    def have_arrived(received: list[list[int]]) -> bool:
+        for _ in range(3):
+            local.do("publish_bytes", topic, size, CAMERA)
+        return received[0].count(size) >= count
+    remote.until(have_arrived, "received", topic)
+
+
+def check_overload(local: Agent, remote: Agent, link: Link) -> None:
+    """Images arrive although the camera is several times too fast, and each of them overflows the queue."""
+    link.set_conditions(Conditions())
+    remote.do("watch", "/image", CAMERA)
+    wait_for_images(local, remote, "/image", 100, 1)
+    link.set_conditions(Conditions(megabits=5, queue_bytes=60_000))
+    wait_for_images(local, remote, "/image", IMAGE, 5)
+
+
+def check_caveats(stage: Stage) -> None:
+    """The bridge names the transports that bypass its queues."""
+    def caveats(transports: str) -> Any:
+        host = stage.host(transports)
+        bridge = start_bridge(stage, host, variables={"FASTDDS_BUILTIN_TRANSPORTS": transports})
+        stage.wait(lambda: not stage.status(host) and "the bridge has no status")
+        named = stage.status(host)[0]["dds"].get("caveats", [])
+        stage.check(all(caveat in bridge.errors() for caveat in named), f"the log lacks one of {named}")
+        return [word for word in ("TCP", "shared memory", "not tested") if any(word in caveat for caveat in named)]
+
+    found = [caveats(transports) for transports in ("", "DEFAULT", "LARGE_DATA")]
+    stage.equal(found, [[], ["shared memory"], ["TCP", "shared memory"]], "the caveats of three transports")
