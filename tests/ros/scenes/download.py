@@ -1,4 +1,4 @@
-"""A TCP transfer that competes for a link. The arguments are `serve` or `fetch`, the server's address, and the seconds."""
+"""A TCP transfer that competes for a link. Arguments: `serve` or `fetch`, the address of the server, and seconds."""
 import socket
 import sys
 import time

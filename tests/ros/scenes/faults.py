@@ -10,7 +10,7 @@ from .stage import Stage
 @case("link-down")
 def link_down(stage: Stage) -> None:
     hosts = [stage.host("a"), stage.host("b")]
-    link = stage.link(*hosts)
+    link = stage.link(hosts[0], hosts[1])
     stage.join(link)
     load, waits = Load(stage, hosts), []
     for outage in range(stage.options.outages):
