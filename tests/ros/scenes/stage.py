@@ -111,10 +111,10 @@ class Stage(Trial):
         variables.update(SHOAL_DIR="/dev/shm", ROS_DOMAIN_ID=str(self.domain),
                          ROS_LOG_DIR=os.path.join(self.options.logs, "ros"),
                          RMW_IMPLEMENTATION=library.stem.removeprefix("lib"), PATIENCE=str(self.options.patience))
-        folders = {"PYTHONPATH": Path(__file__).parents[1]}
+        folders = [("PYTHONPATH", Path(__file__).parents[3] / "python"), ("PYTHONPATH", Path(__file__).parents[1])]
         if host.foreign:
-            folders.update(LD_LIBRARY_PATH=library.parent, AMENT_PREFIX_PATH=library.parents[1])
-        for name, folder in folders.items():
+            folders += [("LD_LIBRARY_PATH", library.parent), ("AMENT_PREFIX_PATH", library.parents[1])]
+        for name, folder in folders:
             variables[name] = ":".join(filter(None, [variables.get(name), str(folder)]))
         return variables
 
