@@ -20,8 +20,11 @@ use super::space::full;
 use crate::format::{count, distinct, list, rate, span, things};
 use nothing::nothing;
 use serde_json::{json, Value};
-use shoal_rmw::Place;
+use shoal_registry::Reliability;
+use shoal_rmw::{remote_identity, Place};
 use std::collections::HashSet;
+
+const UNCONFIRMED: &str = ". Beyond the bridge, only a best-effort subscription itself can tell what the network loses";
 
 /// The causes of findings that only say that something is missing.
 const UNEXPLAINED: [&str; 3] = ["nobody", "no-server", "no-node"];
@@ -254,7 +257,11 @@ fn all_is_well(topic: &Topic<'_>) -> String {
     } else {
         format!("{} so far", count(total as usize, "message"))
     };
-    format!("{to} {verb} what {from} {} on {name}: {amount}{when}", publish(senders.len()))
+    let is_unconfirmed = |end: &Endpoint<'_>| {
+        remote_identity(end.detail).is_some() && end.detail.qos.reliability == Reliability::BestEffort
+    };
+    let doubt = if nodes.iter().any(is_unconfirmed) { UNCONFIRMED } else { "" };
+    format!("{to} {verb} what {from} {} on {name}: {amount}{when}{doubt}", publish(senders.len()))
 }
 
 fn publish(nodes: usize) -> &'static str {

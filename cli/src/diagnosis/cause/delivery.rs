@@ -190,6 +190,10 @@ impl<'a> ReaderAndSenders<'a> {
         if let Some(finding) = held_by_run(self.reader, &what) {
             return Some(finding);
         }
+        if remote_identity(self.reader.detail).is_some() {
+            let advice = "check the network, and the bridge's log. If they are fine, check that the node spins";
+            return Some(wrong(format!("{what}. It is behind a bridge"), advice.to_owned()).cause("stuck"));
+        }
         let advice = format!("spin the node, and let no callback block it.{}", how_to_inspect(self.reader));
         Some(wrong(what, advice).cause("stuck"))
     }

@@ -5,6 +5,7 @@ use crate::diagnosis::observe::{full_name, Domain, Endpoint, Host, TF_LISTENER};
 use crate::diagnosis::role::Role;
 use crate::diagnosis::usual::is_usual;
 use crate::format::{count, distinct, span};
+use shoal_bridge_core::member::ZENOH_NODE;
 use shoal_registry::{Detail, Kind};
 use shoal_shm::futex::Deadline;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,7 +45,8 @@ impl Ended {
             let node = node_of(detail, home);
             let runs = home.snapshot.nodes().any(|live| Some(live.slot) == detail.node);
             let is_restarted = !runs && has_successor(host, home, &node, detail);
-            let is_watcher = detail.kind != Kind::Publisher && Role::of_name(&node) != Role::Node;
+            let is_tool = Role::of_name(&node) != Role::Node || node.contains(ZENOH_NODE);
+            let is_watcher = detail.kind != Kind::Publisher && is_tool;
             if !is_restarted && !is_watcher && !node.contains(TF_LISTENER) {
                 all.push(Ended { node, ago, died, runs });
             }
