@@ -10,7 +10,7 @@ from .network import Host, Link
 from .router import Conditions
 from .stage import Stage
 
-MAP = 2_000_000
+MAP = 4_000_000
 IMAGE = 100_000
 CAMERA = {"depth": 5}
 
@@ -63,7 +63,7 @@ def check_logger(local: Agent, remote: Agent, link: Link) -> None:
 
 def check_map(local: Agent, remote: Agent, link: Link) -> None:
     """A map passes a short queue, and its retransmissions do not flood the router."""
-    link.set_conditions(Conditions(megabits=20))
+    link.set_conditions(Conditions(megabits=20, queue_bytes=60_000))
     local.do("publish_bytes", "/map", MAP, LATCHED)
     local.host.count_sent_bytes()
     remote.do("watch", "/map", LATCHED)

@@ -7,6 +7,8 @@ use super::sys;
 use crate::entity::ParticipantId;
 use crate::error::{Error, Result};
 use crate::send_queue::PIECE;
+use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::ffi::c_void;
 
 type Object = *const c_void;
@@ -27,6 +29,9 @@ const IGNORE_3: &str = "_ZN8eprosima7fastdds3dds17DomainParticipant18ignore_part
 /// heartbeats only while a message is unacknowledged.
 const HEARTBEAT_NANOS: u32 = 40_000_000;
 
+/// A datagram of this size is one IP packet, also inside WireGuard.
+const PACKET: usize = 1380;
+
 /// The entity ID of a participant itself.
 const PARTICIPANT_ENTITY: [u8; 4] = [0, 0, 1, 0xc1];
 
@@ -45,20 +50,35 @@ fn check(code: u32) -> Result<()> {
 
 /// Sets the defaults of all writers. Call this before a participant exists: a default in the user's XML profiles is
 /// loaded later, and replaces this one.
-///
-/// A writer cuts its messages into fragments that fit a [`PIECE`]. It adds no heartbeats to them: a reader would ask for
-/// all fragments that are still on their way, and the retransmissions would flood a router.
 pub(crate) fn set_writer_defaults() -> Result<()> {
+    load_writer_profile(r#"profile_name="shoal_bridge" is_default_profile="true""#, PIECE)
+}
+
+/// Makes the next writers of a topic send fragments that fit one packet. A latched message is repeated until it has
+/// arrived. After a heartbeat a reader asks for up to 256 fragments, so longer ones would flood a slow router.
+pub(super) fn use_short_fragments(topic: &str) -> Result<()> {
+    static LOADED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut loaded = LOADED.lock();
+    if !loaded.insert(topic.to_owned()) {
+        return Ok(());
+    }
+    let name = topic.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;");
+    load_writer_profile(&format!(r#"profile_name="{name}""#), PACKET)
+}
+
+/// A writer cuts its messages into datagrams of this size. It adds no heartbeats to them: a reader would ask for all
+/// fragments that are still on their way, and the retransmissions would flood a router.
+fn load_writer_profile(attributes: &str, datagram_size: usize) -> Result<()> {
     // SAFETY: the function is not called.
     let is_version_2 = unsafe { function::<unsafe extern "C" fn()>(IGNORE_2) }.is_ok();
     let period = if is_version_2 { "heartbeatPeriod" } else { "heartbeat_period" };
     let profile = format!(
         r#"<profiles xmlns="http://www.eprosima.com">
-        <data_writer profile_name="shoal_bridge" is_default_profile="true">
+        <data_writer {attributes}>
           <times><{period}><sec>0</sec><nanosec>{HEARTBEAT_NANOS}</nanosec></{period}></times>
           <qos><disable_heartbeat_piggyback>true</disable_heartbeat_piggyback></qos>
           <propertiesPolicy><properties>
-            <property><name>fastdds.max_message_size</name><value>{PIECE}</value></property>
+            <property><name>fastdds.max_message_size</name><value>{datagram_size}</value></property>
           </properties></propertiesPolicy>
         </data_writer></profiles>"#
     );

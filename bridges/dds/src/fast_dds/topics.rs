@@ -3,6 +3,7 @@
 use super::interposition::sockets::{self, ACKNOWLEDGEMENTS};
 use super::interposition::type_support;
 use super::listener::Listener;
+use super::native::use_short_fragments;
 use super::participant::DdsNode;
 use super::plugin::{c_string, Handle};
 use super::{is_own, qos, sys};
@@ -16,7 +17,7 @@ use crate::writer::{Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::{now, Time};
-use shoal_rmw::{History, KeyFields};
+use shoal_rmw::{Durability, History, KeyFields};
 use std::ffi::c_void;
 use std::net::IpAddr;
 use std::ptr::{from_mut, from_ref, null_mut};
@@ -43,6 +44,11 @@ pub(crate) struct DdsWriter {
 impl DdsWriter {
     pub(crate) fn new(node: &Arc<DdsNode>, endpoint: &Endpoint) -> Result<Self> {
         let (rmw, name, qos) = (&node.plugin.0, c_string(&endpoint.name)?, qos::to_rmw(endpoint));
+        if endpoint.qos.durability == Durability::TransientLocal && !node.setup.has_writer_profile {
+            if let Err(reason) = use_short_fragments(&endpoint.name) {
+                log::warn!("a large message of {:?} may flood a slow link: {reason}", endpoint.name);
+            }
+        }
         let keys = keys::of(&endpoint.type_name);
         let ty = type_support::message(&endpoint.type_name, endpoint.type_hash, keys.is_some());
         // SAFETY: the node is valid, the type support is never freed, and the plugin copies the other arguments.

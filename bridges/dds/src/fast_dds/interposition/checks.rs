@@ -24,7 +24,7 @@ pub(crate) struct Setup {
     pub(crate) is_secured: bool,
     pub(crate) has_tcp: bool,
     pub(crate) has_shared_memory: bool,
-    has_writer_profile: bool,
+    pub(crate) has_writer_profile: bool,
     receive_buffer: usize,
 }
 
