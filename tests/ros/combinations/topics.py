@@ -112,6 +112,9 @@ class TopicRun:
         sent: list[int] = []
         with self.source.lasting_publisher():
             self.world.repeat(greet, has_arrived, "no short message reaches the reader")
+            if not self.combination.has_lasting_publisher and self.combination.place == "dds":
+                # A DDS bridge sends a history before it shows the reader. The next publisher could end before that.
+                self.world.wait(lambda: not self.source.node.call("is_matched") and "the source sees no reader")
 
     def _trouble(self) -> None:
         combination = self.combination
