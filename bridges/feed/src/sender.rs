@@ -25,6 +25,10 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 /// The pause during a dropout in which the questions are datagrams. The first one that arrives resumes the feed.
 const DETOUR_PAUSE: Duration = Duration::from_millis(80);
 
+/// During a detour, no message is added to a frame with so many bytes. A frame that is too long for a datagram would
+/// wait in TCP, and be overtaken.
+const DETOUR_BATCH: usize = 400;
+
 /// At most this many messages of one publisher are read before the other publishers get their turn.
 const MAX_MESSAGES_PER_TURN: usize = 256;
 
@@ -407,6 +411,7 @@ impl FeedSender {
         if let Some(work) = self.work.as_mut().filter(|work| work.consumers > 0) {
             self.cursor.sequence = work.queue.floor(stream.head());
         }
+        let enough = if step.path.link.has_detour { DETOUR_BATCH } else { BATCH / 2 };
         for _ in 0..MAX_MESSAGES_PER_TURN {
             if let Some(end) = self.cursor.end(stream) {
                 batch.is_firm = true;
@@ -416,7 +421,7 @@ impl FeedSender {
             if self.cursor.sequence >= stream.head() || !self.window.has_room(now, step.path) {
                 return Ok(None);
             }
-            if budget.spent_until(now).is_some() || batch.payload.len() >= BATCH / 2 {
+            if budget.spent_until(now).is_some() || batch.payload.len() >= enough {
                 return Ok(budget.spent_until(now).or(Some(now)));
             }
             let before = batch.payload.len();
