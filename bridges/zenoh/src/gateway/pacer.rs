@@ -6,7 +6,8 @@
 //! is halved when one takes [`QUEUEING`] longer. No rate is assumed, and the peer needs to know nothing of this.
 //!
 //! The delay may also come from another transfer, to which the bridge would then leave the whole link. So if a halving
-//! does not help, the bulk drains, and the next piece shows the round trip without it. That counts as idle from then on.
+//! does not help, the bulk drains, and the next piece shows the round trip without it. That counts as idle from then on,
+//! and if it has grown, the halving is undone.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -54,6 +55,8 @@ pub(super) struct Pacer {
     has_halved: bool,
     /// The delay has not become short since the last halving.
     is_still_slow: bool,
+    /// The next round trip after a drain shows whether the last halving was needed.
+    doubts_halving: bool,
     /// Earlier writes are no evidence for the allowance: they came before a halving, or all at once after a drain.
     judged_from: Instant,
     /// The least round trip since the link has last carried no bulk.
@@ -74,6 +77,7 @@ impl Pacer {
             allowance: SMALLEST_ALLOWANCE,
             has_halved: false,
             is_still_slow: false,
+            doubts_halving: false,
             judged_from: now,
             round_trip: None,
             first_piece: None,
@@ -110,7 +114,11 @@ impl Pacer {
         let is_on_time = now - self.last_observed < self.pause(self.last_observed) + LATE;
         let observed_before = std::mem::replace(&mut self.last_observed, now);
         if let Some((at, _)) = self.first_piece.take_if(|(_, start)| *start < acknowledged).filter(|_| is_on_time) {
-            self.round_trip = Some(observed_before - at);
+            let idle = observed_before - at;
+            if std::mem::take(&mut self.doubts_halving) && self.queueing(idle) > Some(QUEUEING / 2) {
+                self.allowance *= 2;
+            }
+            self.round_trip = Some(idle);
         }
         for write in self.writes.drain(..count).collect::<Vec<_>>() {
             let took = now - write.at;
@@ -136,6 +144,7 @@ impl Pacer {
         {
             if std::mem::take(&mut self.is_still_slow) {
                 self.is_draining = true;
+                self.doubts_halving = true;
             } else {
                 self.allowance = SMALLEST_ALLOWANCE.max(self.allowance / 2);
                 self.has_halved = true;
@@ -202,7 +211,7 @@ mod tests {
         // That transfer fills the queue within three seconds, and then empties most of it.
         let round_trip = |elapsed: Duration| Duration::from_millis(50 + elapsed.as_millis() as u64 % 3000 / 20);
         let (used, _) = saturate(10e6 / 8.0, round_trip, Duration::ZERO);
-        assert!(used > 0.3, "{used}");
+        assert!(used > 0.4, "{used}");
     }
 
     #[test]
