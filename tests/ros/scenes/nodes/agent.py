@@ -3,7 +3,6 @@ import ctypes
 import os
 from typing import Any
 
-import shoal
 from rclpy.callback_groups import ReentrantCallbackGroup
 from rclpy.duration import Duration
 from rclpy.event_handler import SubscriptionEventCallbacks
@@ -72,6 +71,8 @@ class Agent:
             self.node.destroy_publisher(publisher)
 
     def is_acknowledged(self, topic: str) -> bool:
+        # Only a node on rmw_shoal can import this package.
+        import shoal
         _, late = shoal.flush(self.publishers[topic], 0.1)
         return not late
 
