@@ -77,12 +77,12 @@ def check_blind_viewer(local: Agent, remote: Agent, link: Link) -> None:
     stage = local.stage
     connect(local, remote, "/state", {})
     send(local, remote, "/state", 1)
-    local.expect(True, "is_acknowledged", "/state")
+    local.expect(True, "is_flushed", "/state")
     link.cut()
     local.do("publish", "/state", 2)
-    stage.check(not local.do("is_acknowledged", "/state"), "a message counts as acknowledged while the link is cut")
+    stage.check(not local.do("is_flushed", "/state"), "a message counts as acknowledged while the link is cut")
     link.mend()
-    local.expect(True, "is_acknowledged", "/state")
+    local.expect(True, "is_flushed", "/state")
     stage.equal(dropped(stage, local.host, "/state"), 0, "the lost messages of a topic that is complete")
 
     remote.do("watch", "/depth", CAMERA)

@@ -3,6 +3,7 @@ import ctypes
 import os
 from typing import Any
 
+import shoal
 from rclpy.callback_groups import ReentrantCallbackGroup
 from rclpy.duration import Duration
 from rclpy.event_handler import SubscriptionEventCallbacks
@@ -71,10 +72,14 @@ class Agent:
             self.node.destroy_publisher(publisher)
 
     def is_acknowledged(self, topic: str) -> bool:
-        # Only a node on rmw_shoal can import this package.
-        import shoal
+        return bool(self.publishers[topic].wait_for_all_acked(Duration(seconds=0.1)))
+
+    def is_flushed(self, topic: str) -> bool:
         _, late = shoal.flush(self.publishers[topic], 0.1)
         return not late
+
+    def publishers_of(self, topic: str) -> int:
+        return int(self.node.count_publishers(topic))
 
     def keep_asserting(self, topic: str, on: bool) -> None:
         if on:
@@ -120,9 +125,6 @@ class Agent:
 
     def matched(self, topic: str) -> int:
         return int(self.publishers[topic].get_subscription_count())
-
-    def publishers_of(self, topic: str) -> int:
-        return int(self.node.count_publishers(topic))
 
     def serve(self, name: str) -> None:
         """Offers a service that doubles a number."""
