@@ -6,6 +6,9 @@
 //! The two bridges number a publisher's messages differently. So each records the last message of each publisher in a
 //! common file. If the other bridge begins with the same message, it publishes the message under the recorded number,
 //! and the subscriptions that have the message skip it. If a record is missing, they get the message twice.
+//!
+//! A bridge writes the record before it publishes. If it dies in between, no subscription has the recorded number, so
+//! each takes the other bridge's copy. If both bridges write at once, one record is lost, which costs a duplicate.
 
 use crate::files::{self, Record};
 use crate::local::graph::is_bridge_node;
@@ -82,7 +85,13 @@ pub struct Handover {
 impl Handover {
     /// `context` is that of the bridge.
     pub fn new(context: &Arc<Context>, own: Carrier) -> Self {
-        let file = files::open_or_create(context, FILE).ok().map(|(file, _)| Arc::new(file));
+        let file = match files::open_or_create(context, FILE) {
+            Ok((file, _)) => Some(Arc::new(file)),
+            Err(reason) => {
+                log::warn!("a message may arrive twice when a topic moves between Zenoh and DDS: {FILE}: {reason}");
+                None
+            }
+        };
         let context = context.clone();
         Self { context, own, file, others: Vec::new(), has_others: Arc::default(), announced: BTreeSet::new() }
     }

@@ -192,8 +192,9 @@ fn report_handovers(direction: &str, shown: &Imports, left: &Imports) {
     let topics: BTreeSet<_> = topics.collect();
     if let Some(first) = topics.first() {
         log::warn!(
-            "{} topics of another robot, such as {first:?}, move from {direction}. Messages that were on their way may be \
-             lost without being counted, and a history of several messages arrives again",
+            "{} topics of another robot, such as {first:?}, move from {direction}. Messages that were on their way, \
+             or were published while a link was down, may be lost without being counted. Latched messages may arrive \
+             again",
             topics.len()
         );
     }
