@@ -162,14 +162,14 @@ impl Topic {
 
     /// Sets the writers that get no stand-in, and drops their messages.
     pub(super) fn ignore(&mut self, writers: HashMap<Guid, Ignored>) {
+        let early = self.take_early(|early| writers.contains_key(&early.info.writer));
         self.ignored = writers;
         self.overflow.retain(|(writer, _), _| !self.ignored.contains_key(writer));
         for (_, stand_in) in self.stand_ins.iter_mut().filter(|(writer, _)| self.ignored.contains_key(writer)) {
             // The next stand-in must not count the messages in between as lost.
             stand_in.choose_carriers(&[]);
         }
-        let ignored = self.ignored.clone();
-        for Early { arrived, reader, info, message } in self.take_early(|it| ignored.contains_key(&it.info.writer)) {
+        for Early { arrived, reader, info, message } in early {
             self.receive(arrived, reader, info, message);
         }
     }
