@@ -24,6 +24,7 @@ def behind_a_router(stage: Stage) -> None:
     start_bridge(stage, robot)
     local, remote = Agent(stage, robot, "robot"), Agent(stage, laptop, "laptop")
     check_logger(local, remote, link)
+    check_best_effort_viewer(local, remote)
     check_map(local, remote, link)
     check_blind_viewer(local, remote, link)
     check_overload(local, remote, link)
@@ -33,6 +34,26 @@ def behind_a_router(stage: Stage) -> None:
 
 def dropped(stage: Stage, host: Host, topic: str) -> int:
     return sum(it["dropped"] for status in stage.status(host) for it in status["topics"] if it["name"] == topic)
+
+
+def why(local: Agent, topic: str) -> str:
+    """The answer of `shoal why`, in one line."""
+    variables = local.stage.variables(local.host)
+    line = local.host.inside(variables["SHOAL_PROGRAM"], "why", topic)
+    done = subprocess.run(line, env=variables, stdout=subprocess.PIPE, timeout=PATIENCE, text=True, check=False)
+    return " ".join(done.stdout.split())
+
+
+def check_best_effort_viewer(local: Agent, remote: Agent) -> None:
+    """`shoal why` says that it cannot see what a best-effort reader loses."""
+    remote.do("watch", "/scan", {"reliable": False})
+    wait_for_images(local, remote, "/scan", 100, 1)
+
+    def missing() -> str:
+        local.do("publish_bytes", "/scan", 100, CAMERA)
+        answer = why(local, "/scan")
+        return "" if "only a best-effort subscription itself can tell" in answer else f"`shoal why` answers {answer}"
+    local.stage.wait(missing)
 
 
 def check_logger(local: Agent, remote: Agent, link: Link) -> None:
@@ -92,9 +113,7 @@ def check_blind_viewer(local: Agent, remote: Agent, link: Link) -> None:
 
     def missing() -> str:
         local.do("publish_bytes", "/depth", 20_000)
-        line = local.host.inside(stage.variables(local.host)["SHOAL_PROGRAM"], "why", "/depth")
-        answer = subprocess.run(line, env=stage.variables(local.host), stdout=subprocess.PIPE, timeout=PATIENCE,
-                                text=True, check=False).stdout
+        answer = why(local, "/depth")
         return "" if "lost messages" in answer and not answer.startswith("Yes") else f"`shoal why` answers {answer}"
     for _ in range(10):
         local.do("publish_bytes", "/depth", 20_000)
