@@ -118,3 +118,49 @@ fn the_way_of_a_sample_is_as_described() {
         }
     }
 }
+
+/// The numbers of a list such as `4–7, 9`.
+fn numbers(list: &str) -> impl Iterator<Item = usize> + '_ {
+    list.split(", ").flat_map(|item| {
+        let (first, last) = item.split_once('–').unwrap_or((item, item));
+        let number = |text: &str| text.parse::<usize>().unwrap_or_else(|_| panic!("'{item}' is no number or range"));
+        number(first)..=number(last)
+    })
+}
+
+/// The words of the registry's header that its code accesses.
+fn used_header_words() -> BTreeSet<usize> {
+    const BITMAP_WORDS: usize = 64;
+    let code = text_of(Path::new("registry/src/layout/header.rs"));
+    let value = |name: &str| -> usize {
+        let constant = code.split(&format!("const {name}: usize = ")).nth(1).and_then(|rest| rest.split(';').next());
+        constant.unwrap_or(name).parse().unwrap_or_else(|_| panic!("this test cannot evaluate the index {name}"))
+    };
+    let indices = code.split("self.0[").skip(1).filter_map(|rest| rest.split(']').next());
+    // `count` is an argument. The constants that are passed for it are used as indices, too.
+    let words = indices.filter(|index| *index != "count").flat_map(|index| match index.split_once("..") {
+        Some((start, end)) => {
+            assert_eq!(end, format!("{start} + MAX_CONTEXTS / 64"), "this test knows only ranges that are bitmaps");
+            value(start)..value(start) + BITMAP_WORDS
+        }
+        None => value(index)..value(index) + 1,
+    });
+    words.collect()
+}
+
+/// A new feature takes its word from the list of free words, so a mistake there would damage running domains.
+#[test]
+fn each_word_of_the_header_is_described_if_the_code_uses_it_and_free_otherwise() {
+    const HEADER_WORDS: usize = 512;
+    let (page, used) = (text_of(Path::new("docs/internals/formats.md")), used_header_words());
+    let section = page.split("\n### Header\n").nth(1).and_then(|rest| rest.split("\n#").next()).expect("the section");
+    let cells = section.lines().filter_map(|row| row.strip_prefix("| ")?.split(" |").next());
+    let described: BTreeSet<_> = cells.skip(1).flat_map(numbers).collect();
+    assert_eq!(described, used, "the table of the header in formats.md, and the words that header.rs uses");
+
+    let list = page.split("\n| header | words ").nth(1).and_then(|rest| rest.split(" |").next()).expect("the list");
+    let free: BTreeSet<_> = numbers(list).collect();
+    let wrong: Vec<_> = (0..HEADER_WORDS).filter(|word| free.contains(word) == used.contains(word)).collect();
+    assert!(wrong.is_empty(), "formats.md offers these words although they are used, or omits them: {wrong:?}");
+    assert!(free.iter().all(|word| *word < HEADER_WORDS), "formats.md offers words beyond the header");
+}

@@ -84,7 +84,7 @@ fn container(root: &Path) -> Option<Finding> {
     inside.then(|| {
         note(
             format!("this is a container: its nodes see those of other containers only if all share {}", root.display()),
-            "mount the same volume there in all containers (see docker/compose.yaml), or for /dev/shm use --ipc=container:NAME; without SHOAL_GROUP the users have to be the same on the host, whatever their numbers are inside",
+            "mount the same volume there in all containers (see docs/deploy/containers.md), or for /dev/shm use --ipc=container:NAME; without SHOAL_GROUP the users have to be the same on the host, whatever their numbers are inside",
         )
     })
 }
