@@ -9,11 +9,12 @@ const DEFAULT_LENGTH: usize = 128;
 #[derive(clap::Args)]
 #[group(id = "contents")]
 pub struct Options {
-    /// Print only this field, such as pose.position or ranges[0]. May be repeated
+    /// Print only this field, such as pose.position or ranges[0]. May be repeated. Without --json or --truncate-length,
+    /// a single string is printed whole and without quotes
     #[allow(rustdoc::broken_intra_doc_links, reason = "this text is the help of the option")]
     #[arg(long, value_name = "FIELD")]
     field: Vec<FieldPath>,
-    /// Cut arrays and strings after this length (default: 128, and no limit with --json)
+    /// Cut arrays and strings after this length, and mark the cut with ... (default: 128, and no limit with --json)
     #[arg(long, short = 'l', value_name = "LENGTH")]
     truncate_length: Option<usize>,
     /// Print arrays and strings in full

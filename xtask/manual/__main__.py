@@ -64,7 +64,7 @@ def write_source(source: Path, shoal: Path) -> None:
     for page in listed_pages():
         write(source / place(page), convert(page, source).encode())
     references = [
-        ("shoal --help", "shoal-help", commands.reference(shoal)),
+        ("shoal --help", "shoal-help", commands.reference(shoal, ROOT)),
         ("C API", "c-api", headers.reference(sorted(ROOT.glob("ffi/include/*.h")))),
         ("C++ API", "cpp-api", headers.reference(sorted(ROOT.glob("ffi/include/*.hpp")))),
         ("Python API", "python-api", python_api.reference(ROOT / "python/shoal")),

@@ -6,9 +6,9 @@ from pathlib import Path
 
 from .markdown import code, heading
 
-# The bridges are separate programs, which the site does not need to be built.
-BRIDGES = ("See the options of the [Zenoh bridge](zenoh-bridge-semantics.md#options) "
-           "and of the [DDS bridge](../deploy/dds-bridge.md#options).")
+# The bridges are separate programs, which take long to build. So their options are read from these structs.
+BRIDGE_OPTIONS = {"bridges/core/src/program.rs": "Cli", "bridges/core/src/settings.rs": "Settings"}
+OPTION = re.compile(r"(?P<help>(?: +/// .*\n)+)(?P<attributes>(?: +#\[.*\n)+) +(?:pub )?(?P<field>\w+):")
 
 
 def help_text(shoal: Path, *command: str) -> str:
@@ -16,10 +16,20 @@ def help_text(shoal: Path, *command: str) -> str:
     return subprocess.check_output([shoal, *command, "--help"], env={}, encoding="utf-8")
 
 
-def reference(shoal: Path) -> Iterator[str]:
+def bridge_options(root: Path) -> Iterator[str]:
+    """The lines that list the options of both bridges."""
+    for file, struct in BRIDGE_OPTIONS.items():
+        fields = (root / file).read_text("utf-8").split(f"struct {struct} {{\n")[1].split("\n}\n")[0]
+        for option in OPTION.finditer(fields):
+            values = re.findall(r'value_name = "(.+?)"', option["attributes"])
+            yield " ".join(["--" + option["field"].replace("_", "-"), *(f"<{value}>" for value in values)])
+            yield from (line.replace("/// ", "") for line in option["help"].splitlines())
+
+
+def reference(shoal: Path, root: Path) -> Iterator[str]:
     overview = help_text(shoal)
     yield code("text", overview)
     listing = overview.split("Commands:\n")[1].split("\n\n")[0]
     for command in re.findall(r"^  (?!help\b)(\S+)", listing, re.MULTILINE):
         yield heading(2, f"shoal {command}")
-        yield BRIDGES if command == "bridge" else code("text", help_text(shoal, command))
+        yield code("text", "\n".join(bridge_options(root)) if command == "bridge" else help_text(shoal, command))

@@ -43,7 +43,11 @@ pub trait Program: Sized {
 }
 
 #[derive(Parser)]
-#[command(name = "shoal bridge", version, after_help = "It ends with Ctrl-C, SIGTERM or SIGHUP.")]
+#[command(name = "shoal bridge", version)]
+#[command(
+    after_help = "Options that take an address, a rule, a topic or a quota can be repeated. The bridge ends with \
+    Ctrl-C, SIGTERM or SIGHUP."
+)]
 struct Cli {
     /// The domain ID on this computer
     #[arg(long, short, env = "ROS_DOMAIN_ID", default_value = "0", value_parser = shoal_rmw::domain_id)]
@@ -51,7 +55,8 @@ struct Cli {
     /// The directory that holds all domains (default: SHOAL_DIR, or /dev/shm)
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// A TOML file with the options below, such as: connect = ["laptop:7447"]
+    /// A TOML file with the options below, such as: connect = ["laptop:7447"]. It cannot have --dds, --status, --json
+    /// or --quiet. Relative paths start at its folder. The command line overrides the file, and adds to its lists
     #[arg(long, short, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]

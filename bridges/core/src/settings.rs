@@ -52,8 +52,9 @@ pub struct Settings {
     /// Also connect DDS with the networks of this domain's other bridges. Give this to only one bridge between two networks
     #[arg(long)]
     pub forward: bool,
-    /// Where others may connect, such as 0.0.0.0:7447 for all networks of this computer (default: 127.0.0.1:7447,
-    /// unless --connect is given)
+    /// Where others may connect, such as 0.0.0.0:7447 for all networks of this computer, or `[fd00::5]:7447`. If the
+    /// computer does not have the address yet, the bridge keeps trying (default: 127.0.0.1:7447, unless --connect is
+    /// given)
     #[arg(long, value_name = "HOST:PORT")]
     pub listen: Vec<Text<Address>>,
     /// Connect to a bridge, or to a Zenoh router such as rmw_zenohd
@@ -76,7 +77,8 @@ pub struct Settings {
     /// What other bridges call this one (default: the name of this computer)
     #[arg(long, value_name = "BRIDGE")]
     pub name: Option<Text<BridgeName>>,
-    /// How long a lost link may take to come back before its streams are broken (default: 30)
+    /// How long a lost link may take to come back before its streams are broken and its calls are given up (default:
+    /// 30)
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true)]
     pub patience: Option<Seconds>,
     /// After how long a silent link counts as lost (default: 10)

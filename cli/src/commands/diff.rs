@@ -24,14 +24,17 @@ pub struct Options {
     /// Leave out these topics
     #[arg(long, value_name = "TOPIC", num_args = 1..)]
     exclude_topics: Vec<String>,
-    /// Compare a topic of the first bag with another topic of the second bag, as in /pose:=/pose_new
+    /// Compare a topic of the first bag with another topic of the second bag, as in /pose:=/pose_new. The other two
+    /// topics with these names are left out, so both bags may be the same one
     #[arg(long, short = 'm', value_name = "FIRST:=SECOND", num_args = 1.., value_parser = Remap::new)]
     remap: Vec<Remap>,
-    /// Do not compare this field, such as header.stamp, /odom:twist, or '*.stamp' for any depth. May be repeated
+    /// Do not compare this field, such as header.stamp, /odom:twist, or '*.stamp' for any depth. Write no indices:
+    /// poses.header applies to all elements. May be repeated
     #[arg(long, value_name = "[TOPIC:]FIELD")]
     ignore: Vec<FieldPattern>,
-    /// Floats that differ by at most this much count as equal. With a field, as in pose.position=0.01: all numbers and
-    /// times in that field. May be repeated
+    /// Floats that differ by at most this much count as equal. With a field as for --ignore, as in pose.position=0.01:
+    /// all floats, integers and times (in seconds) in that field. The innermost field with a tolerance counts. May be
+    /// repeated
     #[arg(long, value_name = "[[TOPIC:]FIELD=]NUMBER")]
     tolerance: Vec<Tolerance>,
     /// Compare the log times, too

@@ -35,13 +35,13 @@ pub struct Options {
     topic: String,
     #[arg(hide = true)]
     message_type: Option<String>,
-    /// Print one message and end
+    /// Print one message and end. Of a publisher's latched messages, that is the oldest
     #[arg(long)]
     once: bool,
     /// End with status 1 when no message has come for this many seconds
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     timeout: Option<Duration>,
-    /// Print a line of JSON for each message
+    /// Print a line of JSON for each message. NaN and infinity become the strings "nan", "inf" and "-inf"
     #[arg(long)]
     json: bool,
     /// Leave out the messages that were latched before the start

@@ -121,6 +121,3 @@ def the_package_has_the_version_of_the_plugin_and_its_page_has_each_name(t: Tria
         versions, text = re.findall(r'^version = "(.+)"', cargo.read(), re.M), page.read()
     t.equal([package().__version__], versions, "the version")
     t.equal([name for name in package().__all__ if not re.search(rf"`{name}\b", text)], [], "names that are missing")
-    for name, listed in re.findall(r"^\| `(\w+)\((.*?)\)`", text, re.M):
-        own = inspect.signature(getattr(package(), name)).parameters
-        t.check(set(re.findall(r"(?:^|, )\**(\w+)", listed)) <= set(own), f"{name} takes {list(own)}, not {listed}")

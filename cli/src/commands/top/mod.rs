@@ -35,6 +35,8 @@ use std::time::Duration;
 use view::{Sort, Table, View};
 
 #[derive(clap::Args)]
+#[command(after_help = "Keys: tab switches between topics and nodes, s changes the order, / filters, a is --all, the \
+    arrows and page keys scroll, and q quits.")]
 pub struct Options {
     /// The same as --filter
     #[arg(value_name = "TEXT", conflicts_with_all = ["filter", "json"])]
@@ -57,7 +59,7 @@ pub struct Options {
     /// Show only topics and nodes with this text in a name
     #[arg(long, value_name = "TEXT", default_value = "")]
     filter: String,
-    /// Show also what every node has, and services that nobody calls
+    /// Show also idle services, and the idle topics that every node has
     #[arg(long)]
     all: bool,
 }

@@ -19,7 +19,7 @@ pub enum Sort {
     Size,
     /// The names, from A to Z
     Name,
-    /// The nodes whose processes use the most CPU time
+    /// The nodes whose processes use the most CPU time. Topics are sorted by name
     Cpu,
 }
 
