@@ -38,6 +38,11 @@ INCIDENTAL = re.compile(r"GID:|Goal accepted with ID|waiting for service|.*WARN.
 
 @case("answers")
 def same_as_on_one_host(stage: Stage) -> None:
+    """A node uses the topics, services, action, parameters and graph of another host, in both directions.
+
+    The answers have to be those of one host, with QoS and type hashes. A reply of 64 MiB arrives, and a latched map of
+    50 MB arrives once. With --ros2, ten `ros2` commands do the same. With --rmw, one host runs on that RMW.
+    """
     a, b = stage.host("a", foreign=bool(stage.options.rmw)), stage.host("b")
     link = stage.link(a, b)
     stage.join(link)

@@ -46,6 +46,7 @@ def visit(stage: Stage, robot: Host, number: int) -> None:
 
 @case("churn", long=True)
 def peers_come_and_go(stage: Stage) -> None:
+    """A new computer uses a robot every 8 s, and then stops, is killed or loses its link."""
     robot = stage.host("robot")
     stage.bridge(robot, flags=[f"--listen=0.0.0.0:{PORT}", f"--link-timeout={PERIOD / 2}", f"--patience={PERIOD / 2}"])
     stage.node(robot, "churn.stay")

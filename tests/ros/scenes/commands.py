@@ -9,6 +9,11 @@ from .stage import Stage
 
 @case("goals")
 def goals(stage: Stage) -> None:
+    """Every second goal is canceled, while either bridge is killed or the link is cut.
+
+    No goal may run twice, and each gets its result. After a kill, a goal that has not run may get STATUS_UNKNOWN.
+    Requests that the client's bridge had not recorded need a warning, and a new server in the client's graph.
+    """
     robot, laptop = stage.host("robot"), stage.host("laptop")
     link = stage.link(robot, laptop)
     starts = [lambda: stage.bridge(robot, listen=link), lambda: stage.bridge(laptop, connect=link)]

@@ -89,7 +89,11 @@ def connect(publisher: Agent, subscriber: Agent, topic: str, qos: dict[str, Any]
 
 @case("dds-answers")
 def same_answers(stage: Stage) -> None:
-    """A visitor gets the same answers from a robot across the bridge as on the robot's own RMW."""
+    """A visitor gets the same answers from a robot across the bridge as on the robot's own RMW.
+
+    That holds in both directions, for topics, a service with a long reply, an action, parameters and the graph. A
+    latched map of 50 MB reaches each of two subscriptions once.
+    """
     robot, laptop, link = robot_and_laptop(stage)
     start_bridge(stage, robot)
     for node in [stage.node(host, "robot.serve", f"/on_{host.name}", answers.MAP) for host in (robot, laptop)]:
@@ -136,7 +140,10 @@ def compare_commands(stage: Stage, home: Host, away: Host) -> None:
 
 @case("dds-faults")
 def faults(stage: Stage) -> None:
-    """Kills the bridge and cuts the link. Latched values change meanwhile, and commands of depth 1 are replaced."""
+    """Kills the bridge and cuts the link, once for longer than the lease of Fast DDS.
+
+    After each fault, calls and topics work again, latched values are current, and no replaced command arrives.
+    """
     robot, laptop, link = robot_and_laptop(stage)
     bridge = start_bridge(stage, robot)
     agents = [Agent(stage, host, host.name) for host in (robot, laptop)]
@@ -335,7 +342,10 @@ def crossed(stage: Stage, host: Host) -> list[str]:
 
 @case("dds-bridges")
 def several_bridges(stage: Stage) -> None:
-    """Two robots with a DDS bridge each, two bridges on one robot, and Zenoh bridges between the same two robots."""
+    """Two robots with a DDS bridge each, two bridges on one robot, and Zenoh bridges between the same two robots.
+
+    Each message and call has to arrive once.
+    """
     hosts = [stage.host("a"), stage.host("b")]
     # This bridge starts before its host has a network, as at boot.
     first = start_bridge(stage, hosts[0])

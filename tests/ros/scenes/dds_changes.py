@@ -15,6 +15,11 @@ MAX_AGE = 0.5
 
 @case("dds-changes")
 def endpoints_come_and_go(stage: Stage) -> None:
+    """A respawned server answers a call, and a topic changes its type.
+
+    A map crosses once for three subscriptions, a deep subscription loses nothing next to a shallow one, and `max-age`
+    holds for latched messages.
+    """
     robot, laptop, link = robot_and_laptop(stage)
     start_bridge(stage, robot, ["--topic", f"/command,max-age={MAX_AGE}"])
     local, remote = Agent(stage, robot, "robot"), Agent(stage, laptop, "laptop")

@@ -33,6 +33,10 @@ def usage(pid: int) -> Usage:
 
 @case("dds-churn", long=True)
 def peers_come_and_go(stage: Stage) -> None:
+    """A new participant comes every 2 s, reads, publishes, calls, and leaves or is killed.
+
+    The bridge's threads and descriptors have to stay flat.
+    """
     robot, laptop, _ = robot_and_laptop(stage)
     start_bridge(stage, robot)
     local = Agent(stage, robot, "robot")

@@ -18,6 +18,12 @@ FIXED_GUID = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Pro
 
 @case("dds-commands")
 def commands(stage: Stage) -> None:
+    """A volatile subscription gets no old latched message across two restarts of the bridge, and no older backlog.
+
+    A new address works next to a peer, and a device with fixed GUIDs is heard after its restart. The requests of
+    clients that leave at once arrive, and none is executed twice. Commands arrive while an image of the same node fills
+    a link of 1 Mbit/s.
+    """
     robot, base_host, _ = robot_and_laptop(stage)
     local, base = Agent(stage, robot, "robot"), Agent(stage, base_host, "base")
     check_old_command(local, base)

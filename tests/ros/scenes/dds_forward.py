@@ -9,7 +9,10 @@ from .stage import Stage
 
 @case("dds-forward")
 def forward(stage: Stage) -> None:
-    """With --forward, the robot connects the laptop on DDS with a console that it reaches over Zenoh."""
+    """With --forward, the robot connects the laptop on DDS with a console that it reaches over Zenoh.
+
+    Latched messages and calls cross. No message returns to DDS, and no late joiner gets an outdated value.
+    """
     robot, laptop, _ = robot_and_laptop(stage)
     console = stage.host("console")
     stage.join(stage.link(robot, console))

@@ -27,6 +27,14 @@ def both_directions(stage: Stage, robot: Host, laptop: Host) -> list[Orders]:
 
 @case("dds-goals")
 def goals(stage: Stage) -> None:
+    """Every second goal is canceled, and no goal may run twice.
+
+    After an outage within the lease, each goal has its result. Otherwise a local client gets each result, or
+    STATUS_UNKNOWN for a goal that has not run. A request that a killed bridge had not recorded needs a warning, and a
+    new server in the graph. A client on DDS gets each result, a rejection for a goal that has not run, or
+    STATUS_UNKNOWN. If that goal has run, the bridge has to log a lost request. In each direction, one more goal runs
+    throughout each fault and gets its result.
+    """
     robot, laptop, link = robot_and_laptop(stage)
     bridge = start_bridge(stage, robot)
     both = outward, inward = both_directions(stage, robot, laptop)

@@ -10,6 +10,10 @@ from .stage import Stage
 
 @case("dds-handover")
 def handover(stage: Stage) -> None:
+    """A filtered Zenoh link takes nothing from DDS, and DDS takes over from a stopped and from a killed Zenoh bridge.
+
+    A latched message arrives once.
+    """
     hosts = [stage.host("a"), stage.host("b")]
     link = running_link(stage, *hosts)
     for host in hosts:

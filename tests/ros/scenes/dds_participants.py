@@ -20,6 +20,11 @@ INTERFACES = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Pro
 
 @case("dds-participants")
 def several_and_replaced(stage: Stage) -> None:
+    """42 nodes are in three participants, and each appears once.
+
+    The participants are replaced for a new interface without a restart of the bridge. Topics and calls work again, and
+    no old latched message reaches a volatile subscription.
+    """
     robot, base_host, _ = robot_and_laptop(stage)
     profile = Path(stage.options.logs, "interfaces.xml")
     profile.write_text(INTERFACES)

@@ -17,6 +17,11 @@ CAMERA = {"depth": 5}
 
 @case("dds-router")
 def behind_a_router(stage: Stage) -> None:
+    """Best-effort commands do not wait for a reliable logger, and a map passes a short queue without a flood.
+
+    Unacknowledged messages do not count as delivered, and `shoal why` reports them. Images arrive from a camera that is
+    too fast. The status names TCP and shared memory.
+    """
     stage.options.rmw = stage.options.dds_rmw
     stage.domain = DOMAIN
     robot, laptop = stage.host("robot"), stage.host("laptop", foreign=True)

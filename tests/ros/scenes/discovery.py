@@ -25,6 +25,10 @@ class Row(NamedTuple):
 
 @case("discovery", cores=ALONE)
 def grows_with_what_is_shared(stage: Stage) -> None:
+    """Prints time, bytes, memory and the bytes of an idle minute, with and without --allow.
+
+    Three topics have to cost less than twice as much among many nodes as alone.
+    """
     many = stage.options.nodes
     assert many >= 5 * FEW, f"--nodes has to be at least {5 * FEW}"
     stage.report(COLUMNS.format("shared", "nodes", "seconds", "link bytes", "CPU s", "memory MB", "/dev/shm MB",

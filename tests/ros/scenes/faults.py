@@ -9,6 +9,12 @@ from .stage import Stage
 
 @case("link-down")
 def link_down(stage: Stage) -> None:
+    """The link drops everything for a while, again and again.
+
+    While links and bridges fail, each host publishes four topics at 100 Hz. Reliable and latched topics have to be
+    complete, once and in order, and late joiners have to get the history. The status has to count what best effort has
+    lost.
+    """
     hosts = [stage.host("a"), stage.host("b")]
     link = stage.link(hosts[0], hosts[1])
     stage.join(link)
@@ -30,7 +36,10 @@ def link_down(stage: Stage) -> None:
 
 @case("killed")
 def killed(stage: Stage) -> None:
-    """Kills the bridge that listens, then the one that connects, then both."""
+    """Kills the bridge that listens, then the one that connects, then both.
+
+    The topics have to be as complete as in `link_down`. The counts of the status end with their bridge.
+    """
     a, b = stage.host("a"), stage.host("b")
     link = stage.link(a, b)
     starts = {"a": lambda: stage.bridge(a, listen=link), "b": lambda: stage.bridge(b, connect=link)}

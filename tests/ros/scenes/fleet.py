@@ -20,7 +20,7 @@ GROWTH, SLACK = 1.2, 8e6
 
 @case("crowded", cores=ALONE)
 def crowded(stage: Stage) -> None:
-    """Two hosts with many nodes."""
+    """Two hosts with many nodes. No bridge may be replaced or grow. At full size, each topic is current within 5 s."""
     a, b = stage.host("a"), stage.host("b")
     link = stage.link(a, b)
     stage.join(link)

@@ -8,8 +8,10 @@ MEGABITS = 8
 
 @case("slow-history")
 def does_not_hold_live_data(stage: Stage) -> None:
-    """Counts the bytes that the link carries during one round trip. If a live message had to wait behind the history,
-    these would be nearly all of it."""
+    """Less than half of the history may pass during any round trip of a live message.
+
+    If a live message had to wait behind the history, nearly all of it would pass.
+    """
     a, b = stage.host("a"), stage.host("b")
     link = stage.link(a, b)
     link.limit(MEGABITS)

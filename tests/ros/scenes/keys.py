@@ -215,6 +215,7 @@ def require_keys() -> None:
 
 @case("dds-keys")
 def as_on_fast_dds(stage: Stage) -> None:
+    """Topics with keys give the same results on rmw_shoal as on Fast DDS, and cross in both directions."""
     require_keys()
     robot, laptop, _ = dds.robot_and_laptop(stage)
     talker, listener = Agent(stage, robot, "talker"), Agent(stage, robot, "listener")
@@ -242,6 +243,7 @@ def as_on_fast_dds(stage: Stage) -> None:
 
 @case("keys")
 def across_zenoh(stage: Stage) -> None:
+    """Late joiners and a slow subscription on another host get the newest messages of each key."""
     require_keys()
     robot, console = stage.host("robot"), stage.host("console")
     stage.join(stage.link(robot, console))

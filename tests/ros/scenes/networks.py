@@ -161,6 +161,13 @@ def measure(stage: Stage, network: Network) -> dict[str, Result]:
 
 @case("networks", cores=ALONE)
 def random_networks(stage: Stage) -> None:
+    """Teleoperation with a camera on random networks.
+
+    A network has 3 to 30 Mbit/s behind a router or on the robot, a queue of 30 to 300 ms, a round trip of 2 to 60 ms
+    and up to 2 % loss. It may have dropouts, a competing download and a second path. The longest gap in the commands
+    may be 0.3 s longer than on plain Fast DDS. At least 0.9 times its images have to arrive, in at most 1.5 times its
+    bytes for each.
+    """
     stage.options.rmw = stage.options.dds_rmw
     stage.domain = DOMAIN
     numbers = range(stage.options.first_network, stage.options.first_network + stage.options.networks)

@@ -22,6 +22,10 @@ StartBridges = Callable[[Link, Link], None]
 
 @case("slow-link", cores=ALONE)
 def across_zenoh(stage: Stage) -> None:
+    """Commands at 50 Hz have to be complete next to a camera that saturates a link of 1 or 5 Mbit/s.
+
+    Their p99 age is at most 150 ms on that link, and twice that of plain Fast DDS on another link.
+    """
     def start(radio: Link, cable: Link) -> None:
         robot = radio.ends[0]
         stage.bridge(robot, listen=radio, flags=[f"--listen={stage.address(cable, robot)}"])
@@ -33,6 +37,7 @@ def across_zenoh(stage: Stage) -> None:
 
 @case("dds-slow-link", cores=ALONE)
 def across_dds(stage: Stage) -> None:
+    """As `across_zenoh`, with the DDS bridge."""
     def start(radio: Link, _: Link) -> None:
         start_bridge(stage, radio.ends[0])
     beside_a_camera(stage, start)

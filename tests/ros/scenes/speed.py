@@ -41,6 +41,7 @@ LINKS = [("no limit", 0, 0.0, ROWS), ("100 Mbit/s, 10 ms", 100, 0.010, ROWS),
 
 @case("speed", cores=ALONE)
 def beside_the_other_rmw(stage: Stage) -> None:
+    """Measures native nodes on each of `LINKS`. No message may be lost, and with --rmw each target has to be met."""
     stage.report(f"{'link':19}{'':32}{'bridges':>10}" + (f"{'other RMW':>11}{'ratio':>7}" if stage.options.rmw else ""))
     for name, megabits, round_trip, rows in LINKS:
         sides = [False, True] if stage.options.rmw else [False]
