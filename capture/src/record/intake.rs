@@ -33,6 +33,7 @@ pub(super) struct Intake {
     /// The bytes that each publisher may keep for the recorder. `None`: no limit.
     buffer: Option<u64>,
     is_black_box: bool,
+    is_for_lock_step: bool,
     // Dropped last, because the subscriptions belong to the node.
     node: Arc<Node>,
 }
@@ -51,6 +52,7 @@ impl Intake {
             // In lock-step the recorder cannot take anything before its turn, so a limit would lose parts of a burst.
             buffer: (!options.ends_with_lock_step).then_some(options.buffer),
             is_black_box: options.black_box.is_some(),
+            is_for_lock_step: options.ends_with_lock_step,
             node: node.clone(),
         })
     }
@@ -80,7 +82,8 @@ impl Intake {
                 return self.add_trouble(&key.name, Error::TooManyTopics, on_event);
             };
             let tap = Tap::new(&self.node, &key.name, key.type_info(), tap);
-            self.topics.insert(index, RecordedTopic::new(key.clone(), tap, channel, self.buffer));
+            self.topics
+                .insert(index, RecordedTopic::new(key.clone(), tap, channel, self.buffer, self.is_for_lock_step));
             if !is_defined {
                 if let Some(text) = warning {
                     on_event(Event::Warning(text));

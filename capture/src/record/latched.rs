@@ -7,6 +7,7 @@
 use crate::file::chunk::{Chunk, Stamp};
 use shoal_rmw::{Gid, Key, MAX_KEYS};
 use std::collections::{HashMap, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The most departed publishers whose messages are kept, per topic.
@@ -25,7 +26,7 @@ pub(super) struct Latched {
     pub(super) depth: usize,
     /// The wall-clock time at which the message's lifespan ends.
     pub(super) expires: u64,
-    /// Counts the latched messages of the topic in the order of their arrival.
+    /// Counts the latched messages of the topic in the order of their arrival, unless they were sorted by content.
     pub(super) number: u64,
     pub(super) stamp: Stamp,
     pub(super) data: Arc<[u8]>,
@@ -105,6 +106,26 @@ impl LatchedHistory {
         self.publishers.retain(|(gid, history)| living.contains(gid) || is_waiting(history));
     }
 
+    /// Renumbers the messages with these numbers, so that their order does not depend on which publisher was first. The
+    /// messages of one sender keep their order.
+    ///
+    /// Node names would not do: tf2's `static_transform_publisher` has a random one, and a publisher that has left has
+    /// none. Messages are compared from their ends, because a stamp at the start may differ between runs.
+    pub(super) fn sort_by_content(&mut self, numbers: Range<u64>) {
+        fn backwards<'a>(messages: &'a [&mut Latched]) -> impl Iterator<Item = &'a u8> {
+            messages.iter().flat_map(|message| message.data.iter()).rev()
+        }
+        let sender = |message: &Latched| message.stamp.sender.map(|sender| sender.id);
+        let all = self.publishers.iter_mut().flat_map(|(_, history)| history.by_key.values_mut().flatten());
+        let mut messages: Vec<_> = all.filter(|message| numbers.contains(&message.number)).collect();
+        messages.sort_unstable_by_key(|message| (sender(message), message.number));
+        let mut by_sender: Vec<_> = messages.chunk_by_mut(|one, next| sender(one) == sender(next)).collect();
+        by_sender.sort_by(|one, other| backwards(one).cmp(backwards(other)));
+        for (message, number) in by_sender.into_iter().flatten().zip(numbers) {
+            message.number = number;
+        }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.publishers.is_empty()
     }
@@ -113,7 +134,7 @@ impl LatchedHistory {
         self.publishers.iter().map(|(gid, _)| *gid).collect()
     }
 
-    /// The messages that have not expired at this wall-clock time, in the order of their arrival.
+    /// The messages that have not expired at this wall-clock time, in the order of their numbers.
     pub(super) fn valid_at(&self, time: u64) -> Vec<Latched> {
         let all = self.publishers.iter().flat_map(|(_, history)| history.by_key.values().flatten());
         let mut valid: Vec<Latched> = all.filter(|message| message.expires > time).cloned().collect();

@@ -34,6 +34,9 @@ pub(super) struct RecordedTopic {
     /// How many latched messages have arrived, and how many of the first of them no longer wait to be written.
     latched_count: u64,
     latched_written: u64,
+    /// How many of the first latched messages came before a lock-step run, while the nodes started in any order.
+    /// `None`: the recorder is not for such a run.
+    latched_before_run: Option<u64>,
     /// No later message of this episode gets an earlier log time, so that readers keep the order of the topic.
     last_logged: u64,
     /// The bytes that each publisher may keep for the recorder. `None`: no limit.
@@ -64,7 +67,7 @@ impl Message {
 }
 
 impl RecordedTopic {
-    pub(super) fn new(key: Key, tap: Tap, channel: u16, buffer: Option<u64>) -> RecordedTopic {
+    pub(super) fn new(key: Key, tap: Tap, channel: u16, buffer: Option<u64>, is_for_lock_step: bool) -> RecordedTopic {
         RecordedTopic {
             senders: Senders::new(&key.type_name),
             history_count: 0,
@@ -78,6 +81,7 @@ impl RecordedTopic {
             earlier: EarlierLatched::default(),
             latched_count: 0,
             latched_written: 0,
+            latched_before_run: is_for_lock_step.then_some(0),
             last_logged: 0,
             buffer,
             largest: 0,
@@ -159,6 +163,9 @@ impl RecordedTopic {
                 latched.write(&mut output.chunk, message.stamp.received);
             }
             self.add_latched(latched, output, is_written);
+            if let (Some(count), None) = (&mut self.latched_before_run, message.episode) {
+                *count = self.latched_count;
+            }
         }
         if is_written {
             self.last_logged = message.stamp.received;
@@ -197,6 +204,9 @@ impl RecordedTopic {
         let first = std::mem::replace(&mut self.latched_written, self.latched_count);
         if first == self.latched_count {
             return;
+        }
+        if let Some(count) = self.latched_before_run {
+            self.latched.sort_by_content(first..count);
         }
         self.last_logged = self.last_logged.max(logged);
         for message in self.latched.valid_at(wall_time()).iter().filter(|message| message.number >= first) {

@@ -1,6 +1,6 @@
 //! The clock, the end and the services of `shoal play --lock-step`, and what `why`, `top` and `doctor` know of a run.
 
-use super::robot::{clock, number, publish, Robot};
+use super::robot::{clock, latched, number, publish, Robot};
 use super::services::call;
 use super::short_memory::{node, spin};
 use super::written::{self, five, Mode, Sent};
@@ -8,6 +8,7 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 use shoal_rmw::{wait, Node, Publisher, Qos, StepState, Subscription, TypeInfo, Waitable};
 use shoal_test_support::until;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,6 +64,30 @@ fn a_gap_of_years_is_skipped_in_lock_step_and_reported_in_any_playback() {
     assert_eq!(times, [0, later, later + 100]);
     assert!(said.contains("a gap of 19676 days, and /clock jumps over it"), "{said}");
     robot.start(&["play", "x.mcap"]).hear("--start-offset 1700000000 skips the gap");
+}
+
+/// Records a run in which each of these publishers has latched its numbers beforehand. Returns the recorded numbers.
+fn recorded_histories(histories: [Range<u64>; 3], recorder_is_first: bool) -> Vec<u64> {
+    let robot = robot_with(&five("/a"));
+    let record = || robot.record_on_command(&["--lock-step", "/static"]);
+    let recorder = recorder_is_first.then(record);
+    let _publishers = histories.map(|numbers| {
+        let publisher = robot.publisher("/static", latched(2));
+        publish(&publisher, numbers);
+        publisher
+    });
+    let mut recorder = recorder.unwrap_or_else(record);
+    robot.says(&["play", "x.mcap", "--lock-step", "--clock", "--wait-for", "shoal_record"]);
+    assert!(recorder.0.wait().success());
+    Robot::new().played("/static", &[robot.bag().to_str().expect("UTF-8")])
+}
+
+#[test]
+fn latched_messages_from_before_a_run_are_recorded_in_one_order_whichever_publisher_was_first() {
+    let expected = [1, 2, 10, 255, 256];
+    assert_eq!(recorded_histories([1..3, 10..11, 254..257], false), expected);
+    assert_eq!(recorded_histories([254..257, 10..11, 1..3], false), expected);
+    assert_eq!(recorded_histories([10..11, 254..257, 1..3], true), expected);
 }
 
 #[test]
