@@ -73,6 +73,7 @@ pub use shoal_registry::{
 pub use shoal_shm::background;
 pub use shoal_shm::futex::Deadline;
 pub use shoal_shm::lock::ForkSafe;
+pub use shoal_shm::procfs;
 pub use shoal_shm::ring::Payload;
 pub use shoal_shm::sync::{Mutex, MutexGuard};
 pub use shoal_shm::wait::{ArmError, Interrupt, Outcome, Trigger};

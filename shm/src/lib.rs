@@ -14,6 +14,7 @@
 //! | [`sync`] | atomics, locks and threads of std, or of loom when the protocols are model-checked |
 //! | [`crash`] | named points at which a test may kill the process |
 //! | [`background`] | threads that the plugin starts for itself |
+//! | [`procfs`] | reading the text files of `/proc` |
 //! | [`segment`] | files of shared memory, and their mappings |
 //! | [`lock`] | file locks that tell who is alive |
 //! | [`futex`] | sleeping on a word of shared memory |
@@ -50,6 +51,7 @@ pub mod futex;
 pub mod hazard;
 pub mod lock;
 pub mod offer;
+pub mod procfs;
 pub mod responses;
 pub mod ring;
 pub mod segment;

@@ -5,6 +5,7 @@
 
 use nix::sys::signal::{kill, Signal};
 use nix::unistd::{getppid, Pid};
+use shoal_rmw::procfs;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::io::{self, Read, Write};
@@ -202,14 +203,14 @@ fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
 
 /// The CPU time of a process.
 fn cpu_ticks(pid: u32) -> Option<u64> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    let stat = procfs::read(format!("/proc/{pid}/stat")).ok()?;
     stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<u64>().ok()).sum()
 }
 
 /// Whether a thread of a process can run. On an overloaded computer, a worker that does not hang may get little CPU time.
 fn wants_cpu(pid: u32) -> bool {
     let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-    let mut stats = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok());
+    let mut stats = threads.filter_map(|thread| procfs::read(thread.path().join("stat")).ok());
     stats.any(|stat| stat.rsplit_once(") ").is_some_and(|(_, fields)| fields.starts_with('R')))
 }
 
@@ -238,5 +239,15 @@ mod tests {
         let waiting = Process::start(Command::new("sleep").arg("600"));
         until("its sleep", || !wants_cpu(waiting.id()));
         assert!(wants_cpu(std::process::id()));
+    }
+
+    #[test]
+    fn a_worker_whose_name_ends_inside_a_letter_is_seen_to_compute() {
+        let script = r"printf 'bridge\303' > /proc/$$/comm; while :; do :; done";
+        let worker = Process::start(Command::new("sh").args(["-c", script]));
+        let name = format!("/proc/{}/comm", worker.id());
+        until("its new name", || std::fs::read(&name).is_ok_and(|name| name.starts_with(b"bridge\xc3")));
+        assert!(cpu_ticks(worker.id()).is_some());
+        until("it computes", || wants_cpu(worker.id()));
     }
 }

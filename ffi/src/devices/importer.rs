@@ -10,7 +10,7 @@ use std::thread::Builder;
 use std::time::Duration;
 
 use shoal_message::devices::{Descriptor, Process};
-use shoal_rmw::{background, Gid};
+use shoal_rmw::{background, procfs, Gid};
 
 use super::backend::{Backend, Endpoint, Imported};
 
@@ -129,7 +129,7 @@ pub fn this_process() -> Process {
 
 /// Whether a signal or a debugger has stopped a process. False if that is unknown.
 fn is_stopped(process: Process) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{}/stat", process.pid)).unwrap_or_default();
+    let stat = procfs::read(format!("/proc/{}/stat", process.pid)).unwrap_or_default();
     process.namespace == this_process().namespace
         && stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['T', 't']))
 }

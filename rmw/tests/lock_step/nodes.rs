@@ -56,6 +56,10 @@ fn run_node() {
         "exit" => relay.spin(None, |_| std::process::exit(1)),
         "deadlock" => relay.deadlock(),
         "events" => relay.run_events_executor(),
+        "cut name" => {
+            std::fs::write("/proc/thread-self/comm", "контроллер").expect("the kernel keeps seven and a half letters");
+            relay.run_events_executor();
+        }
         "guard" => relay.pass_on_in_another_thread(),
         "caller" => relay.call_and_block(),
         "server" => relay.serve(),

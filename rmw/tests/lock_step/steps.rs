@@ -6,7 +6,7 @@ use shoal_rmw::{wait, Context, LockStep, Outcome, StepError, StepOptions, StepSt
 
 use super::nodes::{start, texts, Player};
 use crate::common::{context, depth, domain, node, send, subscription, take};
-use shoal_test_support::slowed;
+use shoal_test_support::{patience, slowed};
 
 const STEP_TIMEOUT: Duration = Duration::from_millis(1500);
 
@@ -57,6 +57,16 @@ fn a_step_includes_the_work_of_every_kind_of_executor() {
     }
     drop(run);
     player.reaches("free", &["a", "b", "c", "d", "e"]);
+}
+
+#[test]
+fn the_name_of_a_thread_may_end_inside_a_letter() {
+    let domain = domain();
+    let _node = start(domain, "a", "cut name");
+    let player = Player::new(domain);
+    let mut run = player.begin(&["a"], with_timeout(patience())).expect("the run begins");
+    player.step(&mut run, "1").expect("a step");
+    assert_eq!(texts(&player.middle), ["1a"]);
 }
 
 /// Sends two messages in one step to a slow loop `a` and to a relay `b`. The loop's turn has to include both.

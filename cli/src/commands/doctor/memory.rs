@@ -1,12 +1,13 @@
 //! Reads the memory limit of this process's control groups. Shared memory counts for the process that writes it.
 
+use shoal_shm::procfs;
 use std::fs::read_to_string;
 use std::path::Path;
 
 /// The lowest limit, in bytes, of this process's control group and its parents. `system` is the root directory.
 pub fn limit(system: &Path) -> Option<u64> {
-    let groups = read_to_string(system.join("proc/self/cgroup")).ok()?;
-    let mounts = read_to_string(system.join("proc/self/mountinfo")).ok()?;
+    let groups = procfs::read(system.join("proc/self/cgroup")).ok()?;
+    let mounts = procfs::read(system.join("proc/self/mountinfo")).ok()?;
     groups.lines().filter_map(|group| limit_of(system, group, &mounts)).min()
 }
 
@@ -81,5 +82,14 @@ mod tests {
             ("sys/fs/cgroup/user.slice/memory.max", "max\n"),
         ]);
         assert_eq!(limit(system.root()), None);
+    }
+
+    #[test]
+    fn a_mount_point_that_is_not_utf_8_does_not_hide_the_limit() {
+        let system = System::new(&[("proc/self/cgroup", "0::/\n"), ("sys/fs/cgroup/memory.max", "4096\n")]);
+        let mounts =
+            b"29 24 8:1 / /media/cl\xe9 rw - vfat /dev/sda1 rw\n30 24 0:26 / /sys/fs/cgroup rw - cgroup2 none rw\n";
+        std::fs::write(system.root().join("proc/self/mountinfo"), mounts).expect("written");
+        assert_eq!(limit(system.root()), Some(4096));
     }
 }

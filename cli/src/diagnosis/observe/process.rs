@@ -2,8 +2,11 @@
 
 use nix::time::ClockId;
 use nix::unistd::Pid;
+use shoal_shm::procfs;
 use std::collections::HashMap;
-use std::fs::{read_dir, read_to_string};
+use std::ffi::OsStr;
+use std::fs::read_dir;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -57,8 +60,7 @@ impl Process {
 
     /// The environment with which the process was started. `None` if it cannot be read.
     pub fn variables(&self) -> Option<HashMap<String, String>> {
-        let all = std::fs::read(format!("/proc/{}/environ", self.pid)).ok()?;
-        let all = String::from_utf8_lossy(&all);
+        let all = procfs::read(format!("/proc/{}/environ", self.pid)).ok()?;
         let entries = all.split('\0').filter_map(|entry| entry.split_once('='));
         Some(entries.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
@@ -83,8 +85,7 @@ impl Process {
 
     /// Reads the name and state of the process again. False: the process has ended.
     pub fn update(&mut self) -> bool {
-        let Ok(status) = std::fs::read(format!("/proc/{}/status", self.pid)) else { return false };
-        let status = String::from_utf8_lossy(&status);
+        let Ok(status) = procfs::read(format!("/proc/{}/status", self.pid)) else { return false };
         let field =
             |name: &str| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim).unwrap_or_default();
         self.own_pid = field("NSpid:").split_whitespace().last().and_then(|pid| pid.parse().ok()).unwrap_or(self.pid);
@@ -115,7 +116,7 @@ pub fn all() -> Vec<Process> {
 
 fn read_process(pid: u32, path: &Path) -> Option<Process> {
     let mut process = Process { pid, own_pid: pid, ..Process::default() };
-    for line in read_to_string(path.join("maps")).ok()?.lines() {
+    for line in std::fs::read(path.join("maps")).ok()?.split(|byte| *byte == b'\n') {
         add_mapping(&mut process, line);
     }
     if process.plugin.is_none() && process.others.is_empty() && process.registries.is_empty() {
@@ -124,12 +125,14 @@ fn read_process(pid: u32, path: &Path) -> Option<Process> {
     process.update().then_some(process)
 }
 
-/// Reads a line of `maps`: `addresses mode offset device inode path`. The path may contain blanks.
-fn add_mapping(process: &mut Process, line: &str) {
-    let Some(path) = line.find('/').map(|at| Path::new(line[at..].trim_end_matches(" (deleted)"))) else { return };
+/// Reads a line of `maps`: `addresses mode offset device inode path`. The path may have blanks, and need not be UTF-8.
+fn add_mapping(process: &mut Process, line: &[u8]) {
+    let Some(start) = line.iter().position(|byte| *byte == b'/') else { return };
+    let (columns, path) = line.split_at(start);
+    let path = Path::new(OsStr::from_bytes(path.strip_suffix(b" (deleted)").unwrap_or(path)));
     let Some(name) = path.file_name().and_then(|name| name.to_str()) else { return };
     if name == "registry" {
-        let file = file_id(line).filter(|file| !process.is_in(*file));
+        let file = file_id(columns).filter(|file| !process.is_in(*file));
         process.registries.extend(file.map(|file| (file, path.to_owned())));
     } else if name.starts_with("librmw_shoal.") {
         process.plugin = Some(path.to_owned());
@@ -138,8 +141,8 @@ fn add_mapping(process: &mut Process, line: &str) {
     }
 }
 
-fn file_id(line: &str) -> Option<FileId> {
-    let mut words = line.split_whitespace().skip(3);
+fn file_id(columns: &[u8]) -> Option<FileId> {
+    let mut words = std::str::from_utf8(columns).ok()?.split_whitespace().skip(3);
     let (major, minor) = words.next()?.split_once(':')?;
     let number = |text| u64::from_str_radix(text, 16).ok();
     let device = nix::sys::stat::makedev(number(major)?, number(minor)?);
@@ -156,8 +159,7 @@ fn middleware(library: &str) -> Option<String> {
 
 /// Whether this is the process that answers `ros2 node list` and `ros2 topic list`.
 pub fn is_ros2_daemon(process: &Process) -> bool {
-    let line = std::fs::read(format!("/proc/{}/cmdline", process.pid)).unwrap_or_default();
-    String::from_utf8_lossy(&line).contains("ros2cli.daemon")
+    procfs::read(format!("/proc/{}/cmdline", process.pid)).is_ok_and(|line| line.contains("ros2cli.daemon"))
 }
 
 #[cfg(test)]
@@ -174,13 +176,23 @@ mod tests {
             "7f10-7f20 r--p 00000000 08:01 14 /opt/ros/jazzy/lib/librmw_fastrtps_shared_cpp.so",
             "7f30-7f40 rw-p 00000000 00:00 0 ",
         ] {
-            add_mapping(&mut process, line);
+            add_mapping(&mut process, line.as_bytes());
         }
         assert_eq!(process.others, ["rmw_fastrtps_cpp"]);
         assert!(process.is_foreign());
-        add_mapping(&mut process, "7f50-7f60 rw-s 00000000 00:1c 99 /dev/shm/my dir/shoal-0/5/registry (deleted)");
+        add_mapping(&mut process, b"7f50-7f60 rw-s 00000000 00:1c 99 /dev/shm/my dir/shoal-0/5/registry (deleted)");
         let registry = FileId { device: nix::sys::stat::makedev(0, 0x1c), inode: 99 };
         assert!(process.is(7, registry) && !process.is(8, registry) && !process.is_foreign());
         assert_eq!(process.domains().collect::<Vec<_>>(), [Path::new("/dev/shm/my dir/shoal-0/5/registry")]);
+    }
+
+    #[test]
+    fn the_paths_of_mapped_files_need_not_be_utf_8() {
+        let folder = shoal_test_support::TempDir::on_disk();
+        let plugin = b"/home/andr\xe9/librmw_shoal.so";
+        let maps = [b"7f00-7f10 r--p 00000000 08:01 12 ".as_slice(), plugin, b"\n"].concat();
+        std::fs::write(folder.join("maps"), maps).expect("written");
+        let process = read_process(std::process::id(), &folder).expect("a ROS process");
+        assert_eq!(process.plugin.expect("the plugin").as_os_str().as_encoded_bytes(), plugin);
     }
 }

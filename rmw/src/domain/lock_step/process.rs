@@ -3,8 +3,10 @@
 //! Events executors and multi-threaded executors run callbacks in threads that do not return to a wait of the
 //! middleware. Only the kernel knows when those threads are done.
 
-use std::fs::{read_dir, read_link, read_to_string};
+use std::fs::{read_dir, read_link};
 use std::sync::atomic::{AtomicU32, Ordering};
+
+use shoal_shm::procfs;
 
 /// The number of a thread in `/proc`. It differs from `gettid` where `/proc` belongs to another PID namespace.
 pub(super) type ThreadId = u32;
@@ -39,7 +41,7 @@ pub(super) struct Sighting {
 /// condition variable with a timeout: that is the thread with which ROS flushes the log file of every process.
 pub(super) fn user_threads(early: &[ThreadId]) -> Vec<Sighting> {
     let sighting = |id: ThreadId| {
-        let status = read_to_string(path(id, "status")).ok()?;
+        let status = procfs::read(path(id, "status")).ok()?;
         let name = field(&status, "Name:")?;
         let sleep = sleep_of(id);
         let may_flush_logs = early.contains(&id) && matches!(sleep, None | Some(Sleep::ForThreadOrTimeout));
@@ -77,7 +79,7 @@ pub(super) fn all_asleep() -> Option<Vec<(ThreadId, Sleep)>> {
 
 /// How often each other thread has left the CPU. `None`: a thread does not sleep, or `/proc` cannot be read.
 fn switch_counts() -> Option<Vec<(ThreadId, u64)>> {
-    let count = |id| Some((id, switches_if_asleep(&read_to_string(path(id, "status")).ok()?)?));
+    let count = |id| Some((id, switches_if_asleep(&procfs::read(path(id, "status")).ok()?)?));
     other_threads()?.into_iter().map(count).collect()
 }
 
@@ -104,7 +106,7 @@ fn switches_if_asleep(status: &str) -> Option<u64> {
 
 /// `None`: the thread runs.
 fn sleep_of(id: ThreadId) -> Option<Sleep> {
-    read_to_string(path(id, "syscall")).map_or(Some(Sleep::Unknown), |call| sleep_in(&call))
+    procfs::read(path(id, "syscall")).map_or(Some(Sleep::Unknown), |call| sleep_in(&call))
 }
 
 /// Parses a line with the number of a system call and its arguments, such as `202 0x55d0 0x189 0x0 0x0 …`.
@@ -152,7 +154,7 @@ mod tests {
         for (id, sleep) in expected {
             until("the thread sleeps as expected", || sleep_of(id) == Some(sleep));
         }
-        let own = read_to_string(path(this_thread(), "status")).expect("the own status");
+        let own = procfs::read(path(this_thread(), "status")).expect("the own status");
         assert_eq!((switches_if_asleep(&own), sleep_in("running")), (None, None));
     }
 }

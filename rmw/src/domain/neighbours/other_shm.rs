@@ -55,8 +55,8 @@ impl Mounts {
 
 /// The domains and mounts of all contexts on this network.
 fn advertised() -> Vec<(u64, Mounts)> {
-    let sockets = std::fs::read("/proc/net/unix").unwrap_or_default();
-    String::from_utf8_lossy(&sockets).lines().filter_map(parse).collect()
+    let sockets = shoal_shm::procfs::read("/proc/net/unix").unwrap_or_default();
+    sockets.lines().filter_map(parse).collect()
 }
 
 /// Whether a context of any user is in `domain`, and has the `/dev/shm` of this process or one that it has replaced.

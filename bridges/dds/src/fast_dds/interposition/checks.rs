@@ -33,7 +33,7 @@ impl Setup {
     pub(crate) fn find(has_security_folder: bool) -> Self {
         let settings = fast_dds_settings();
         let has_setting = |words: &[&str]| words.iter().any(|word| settings.contains(word));
-        let maps = std::fs::read_to_string("/proc/self/maps").unwrap_or_default();
+        let maps = shoal_rmw::procfs::read("/proc/self/maps").unwrap_or_default();
         let mut files = maps.lines().filter_map(|line| line.rsplit('/').next());
         let library = files.find(|file| file.starts_with("libfastrtps") || file.starts_with("libfastdds"));
         Self {
