@@ -53,6 +53,7 @@ fn run_node() {
         }),
         "poll" => relay.spin(Some(Duration::ZERO), |message| relay.pass_on(message)),
         "hang" => relay.spin(None, |_| std::thread::sleep(Duration::MAX)),
+        "long callback" => relay.spin(None, |_| std::thread::sleep(Duration::from_millis(1200))),
         "exit" => relay.spin(None, |_| std::process::exit(1)),
         "deadlock" => relay.deadlock(),
         "events" => relay.run_events_executor(),

@@ -196,7 +196,21 @@ fn a_node_that_publishes_outside_the_steps_is_named() {
         warnings = run.take_warnings();
         !warnings.is_empty()
     });
+    // On a busy machine any step may be long.
+    warnings.retain(|warning| !warning.contains("has kept the other nodes waiting"));
     assert!(warnings.len() == 1 && warnings[0].starts_with("/a publishes /middle outside the steps"), "{warnings:?}");
+}
+
+#[test]
+fn a_node_whose_long_callback_holds_up_heartbeats_is_named() {
+    let domain = domain();
+    let _nodes = [start(domain, "a", "wall timer"), start(domain, "b", "join"), start(domain, "c", "long callback")];
+    let player = Player::new(domain);
+    let mut run = player.begin(&["a", "b", "c"], StepOptions::default()).expect("the run begins");
+    shoal_test_support::until("the warning", || {
+        player.step(&mut run, "x").expect("a step");
+        run.take_warnings().iter().any(|warning| warning.starts_with("/c has kept the other nodes waiting"))
+    });
 }
 
 #[test]

@@ -11,10 +11,11 @@ use shoal_shm::turn::{Turn, TurnEnd};
 use super::error::{Result, StepError};
 use super::losses::{Loss, Losses};
 use super::members::Member;
+use super::round::Round;
 use super::schedule::CHECK_PERIOD;
 use super::startup::Startup;
 use super::turn::{run_turn, StepTimer, MAX_GAP};
-use super::warnings::{Warnings, USE_SIM};
+use super::warnings::Warnings;
 use crate::domain::context::Context;
 
 /// The sleep between two attempts while no context takes its messages.
@@ -57,6 +58,7 @@ pub struct LockStep {
     first_turn: Turn,
     members: Vec<Member>,
     losses: Losses,
+    round: Round,
     /// The value of the graph's change counter when `members` was read.
     generation: Option<u64>,
     /// When [`audit`](Self::audit) last ran. `None`: the first step has not begun.
@@ -86,6 +88,7 @@ impl LockStep {
             first_turn: Turn::first(run, registry.context_index()),
             members: Vec::new(),
             losses: Losses::default(),
+            round: Round::default(),
             generation: None,
             audited: None,
             reviewed: None,
@@ -313,6 +316,7 @@ impl LockStep {
                 is_stuck &= self.members[index].doorbells_due(&registry, false) != 0;
             }
         }
+        self.warnings.check_round(&mut self.round, &self.members);
         if has_given && is_stuck {
             self.wait_for_unread();
         }
@@ -347,7 +351,9 @@ impl LockStep {
         self.check_outputs(index);
         let (registry, member) = (self.context.registry(), &mut self.members[index]);
         let turn = member.last_turn.map_or(self.first_turn, |(last, _)| last.next());
+        let before = timer.spent();
         let Some(end) = run_turn(registry, member, turn, doorbells, timer)? else { return Err(self.remove(index)) };
+        self.round.add_turn(member.id, timer.spent() - before);
         member.last_turn = Some((turn, end));
         for output in &mut member.outputs {
             output.has_moved(registry);
@@ -367,11 +373,7 @@ impl LockStep {
             }
             let output = &self.members[index].outputs[at];
             if self.members.iter().any(|member| member.takes_part() && member.subscribes_to(&output.name)) {
-                self.warnings.add(format!(
-                    "{} publishes {} outside the steps, for example from a wall timer or a thread of its own; results \
-                     that depend on it may differ between runs; {USE_SIM}",
-                    output.node, output.name
-                ));
+                self.warnings.add_free_output(output);
             }
         }
     }

@@ -31,7 +31,8 @@
 //! Files of a context, lowest first: `process` (what the kernel reports of its threads), `view` (what it needs of the
 //! registry), `countdown` (finds wall timers), `thread`, `schedule` (which thread runs next), `gate` (where threads wait
 //! for that). Files of the player: `error`, `members` (the contexts as the player sees them), `startup` (the wait for
-//! them), `losses` (what they have not received), `warnings`, `turn`, `driver`.
+//! them), `losses` (what they have not received), `round` (how long they wait for their turns), `warnings`, `turn`,
+//! `driver`.
 
 pub(crate) mod countdown;
 pub(crate) mod driver;
@@ -40,6 +41,7 @@ pub(crate) mod gate;
 mod losses;
 mod members;
 mod process;
+mod round;
 mod schedule;
 mod startup;
 pub(crate) mod thread;

@@ -28,6 +28,11 @@ impl<'a> StepTimer<'a> {
         StepTimer { timeout, spent: Duration::ZERO, counted: Instant::now(), is_stopped }
     }
 
+    /// The time up to the last [`check`](Self::check).
+    pub(super) fn spent(&self) -> Duration {
+        self.spent
+    }
+
     /// Fails with `error` after the timeout.
     pub(super) fn check(&mut self, error: impl FnOnce(Duration) -> StepError) -> Result<()> {
         self.spent += std::mem::replace(&mut self.counted, Instant::now()).elapsed().min(MAX_GAP);

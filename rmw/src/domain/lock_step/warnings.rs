@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use shoal_registry::{Kind, Registry};
 use shoal_shm::turn::Concern;
 
-use super::members::{has_published, Member};
+use super::members::{has_published, Member, Output};
+use super::round::Round;
 use super::view::CLOCK;
 
 /// The advice for everything that a middleware cannot control.
-pub(super) const USE_SIM: &str = "`shoal sim` controls that, and lock-step does not";
+const USE_SIM: &str = "`shoal sim` controls that, and lock-step does not";
 
 /// What each concern means, after the name of the node.
 const CONCERNS: [(Concern, &str); 4] = [
@@ -41,6 +42,11 @@ pub(super) struct Warnings {
     new: Vec<String>,
     /// All warnings so far. Each is given once.
     given: BTreeSet<String>,
+    /// A node has published to the run outside the steps, as a node with a heartbeat does.
+    has_free_output: bool,
+    /// The warnings of long rounds, which are given only with such a node. Without one, slow callbacks are common and
+    /// harmless, and a busy computer must not make a test fail that allows no warnings.
+    long_rounds: BTreeSet<String>,
 }
 
 impl Warnings {
@@ -51,7 +57,34 @@ impl Warnings {
     }
 
     pub(super) fn take(&mut self) -> Vec<String> {
+        if self.has_free_output {
+            for text in std::mem::take(&mut self.long_rounds) {
+                self.add(text);
+            }
+        }
         std::mem::take(&mut self.new)
+    }
+
+    /// Warns of a publisher that has published to the run outside the turns of its context.
+    pub(super) fn add_free_output(&mut self, output: &Output) {
+        self.has_free_output = true;
+        self.add(format!(
+            "{} publishes {} outside the steps, for example from a wall timer or a thread of its own; results that \
+             depend on it may differ between runs; {USE_SIM}",
+            output.node, output.name
+        ));
+    }
+
+    /// Ends a round, and warns if it was so long that nodes may have missed heartbeats.
+    pub(super) fn check_round(&mut self, round: &mut Round, members: &[Member]) {
+        let Some((slowest, seconds)) = round.end() else { return };
+        let Some(member) = members.iter().find(|member| member.id == slowest) else { return };
+        self.long_rounds.insert(format!(
+            "{} has kept the other nodes waiting in a step of more than {seconds} s. They got no heartbeats meanwhile, \
+             so a timeout on the wall clock may have expired, and results may be missing. Switch such timeouts off, in \
+             Nav2 with bond_timeout:=0.0, or run the nodes under `shoal sim`",
+            member.name()
+        ));
     }
 
     /// Warns of the nodes whose clocks, timers and threads the run does not control.
