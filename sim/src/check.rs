@@ -2,13 +2,17 @@
 
 use crate::error::{Context, Error};
 use crate::outcome::{Outcome, Reason};
+use crate::plan::{Plan, Purpose, OUTPUT_FILE, TRACE_FILE};
 use crate::run::{Run, Runner};
-use crate::supervisor::Sinks;
 use crate::terminal::say;
+use std::collections::VecDeque;
 use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
-const TRACE_FILE: &str = "schedule.txt";
-const OUTPUT_FILE: &str = "output.txt";
+/// The search for changed files ends after so many entries.
+const MAX_ENTRIES: usize = 200_000;
+const MAX_NAMED_FILES: usize = 5;
 
 struct Finished {
     run: Run,
@@ -17,11 +21,7 @@ struct Finished {
 
 impl Finished {
     fn of(runner: &Runner, is_shown: bool) -> Result<Self, Error> {
-        let mut run = runner.start(runner.options.seed.unwrap_or(0), |folder| Sinks {
-            is_shown,
-            log: Some(folder.join(OUTPUT_FILE)),
-            trace: Some(folder.join(TRACE_FILE)),
-        })?;
+        let mut run = runner.start(Plan::of_options(runner.options, Purpose::Check { is_shown }))?;
         let outcome = runner.wait(&mut run)?;
         say(&outcome);
         Ok(Self { run, outcome })
@@ -41,12 +41,14 @@ pub fn run(runner: &Runner) -> Result<u8, Error> {
     if first.outcome.reason == Reason::Interrupt {
         return Ok(first.outcome.status.max(1));
     }
+    let changed = changed_files(&first);
     let mut second = Finished::of(runner, false)?;
     if let Some(difference) = difference(&first, &second)? {
         first.run.folders.keep();
         second.run.folders.keep();
         let [one, other] = [&first, &second].map(|finished| finished.run.folders.disk.display());
-        say(format_args!("{difference}\nThe schedules and the output are in {one} and {other}"));
+        let cause = likely_cause(&first, &second, &changed);
+        say(format_args!("{difference}\n{cause}\nThe schedules and the output are in {one} and {other}"));
         return Ok(1);
     }
     if let Some(cause) = first.outcome.uncontrolled.iter().chain(&second.outcome.uncontrolled).next() {
@@ -56,6 +58,51 @@ pub fn run(runner: &Runner) -> Result<u8, Error> {
     first.run.folders.keep_results();
     say("the two runs have the same schedule, output and status");
     Ok(first.outcome.status)
+}
+
+/// The files and folders below the working directory that have changed since the run has started.
+fn changed_files(finished: &Finished) -> Vec<PathBuf> {
+    let modified = |path: &Path| path.symlink_metadata().and_then(|file| file.modified()).ok();
+    let start = finished.run.folders.created.unwrap_or(SystemTime::now());
+    let mut changed = Vec::new();
+    let mut queue = VecDeque::from([PathBuf::from(".")]);
+    let mut budget = MAX_ENTRIES;
+    while let Some(folder) = queue.pop_front() {
+        let mut entries: Vec<_> = std::fs::read_dir(folder).into_iter().flatten().flatten().take(budget).collect();
+        budget -= entries.len();
+        entries.sort_by_key(std::fs::DirEntry::file_name);
+        for entry in entries.iter().filter(|entry| !entry.file_name().to_string_lossy().starts_with("shoal-sim-")) {
+            if modified(&entry.path()).is_some_and(|time| time >= start) {
+                changed.push(entry.path());
+            } else if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                queue.push_back(entry.path());
+            }
+        }
+    }
+    changed
+}
+
+fn likely_cause(first: &Finished, second: &Finished, changed: &[PathBuf]) -> String {
+    if let Some(cause) = first.outcome.uncontrolled.iter().chain(&second.outcome.uncontrolled).next() {
+        return format!("The likely cause: {cause}");
+    }
+    let mut others = String::from(
+        "a file that the first run has left elsewhere, such as a cache below ~; a PID, a port that the kernel chose, or \
+         the time of a file",
+    );
+    if first.outcome.has_random_addresses {
+        others += "; an address, since they are random here";
+    }
+    if changed.is_empty() {
+        return format!("The first run has changed nothing in the working directory. Likely causes: {others}");
+    }
+    let names: Vec<_> = changed.iter().take(MAX_NAMED_FILES).map(|path| path.display().to_string()).collect();
+    let more = if changed.len() > names.len() { " and more" } else { "" };
+    format!(
+        "The likely cause: the second run has found {}{more}, which changed during the first. Run the check again, or \
+         let the command write to $TMPDIR. Other causes: {others}",
+        names.join(", ")
+    )
 }
 
 fn difference(first: &Finished, second: &Finished) -> Result<Option<String>, Error> {

@@ -20,6 +20,9 @@ pub enum Error {
     Target { option: String, problem: String },
     #[error("the supervisor of seed {0} was killed, so all processes of its run were killed, too")]
     SupervisorKilled(u64),
+    /// A run on a network of its own has to be repeated on that of the host.
+    #[error("{0}")]
+    NeedsHost(String),
     /// An error of a supervisor, as its parent sees it.
     #[error("{0}")]
     Reported(String),

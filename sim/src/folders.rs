@@ -5,6 +5,7 @@ use crate::error::{Context, Error};
 use crate::terminal;
 use std::fs::{create_dir, remove_dir, remove_dir_all};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 /// Removes the folders when it is dropped.
 pub struct Folders {
@@ -12,6 +13,8 @@ pub struct Folders {
     memory: PathBuf,
     /// A new folder for temporary files.
     pub disk: PathBuf,
+    /// When the folder on the disk was created, by the clock of the files.
+    pub created: Option<SystemTime>,
     is_kept: bool,
 }
 
@@ -22,8 +25,9 @@ fn create_in(parent: &Path) -> Result<PathBuf, Error> {
 
 impl Folders {
     pub fn create(domains: &Path) -> Result<Self, Error> {
-        let mut folders = Self { memory: create_in(domains)?, disk: PathBuf::new(), is_kept: false };
+        let mut folders = Self { memory: create_in(domains)?, disk: PathBuf::new(), created: None, is_kept: false };
         folders.disk = create_in(&std::env::temp_dir())?;
+        folders.created = folders.disk.metadata().and_then(|folder| folder.modified()).ok();
         for folder in [folders.domains(), folders.temporary()] {
             create_dir(&folder).to(format_args!("create {}", folder.display()))?;
         }

@@ -7,8 +7,8 @@
 //! files and the process tree stay with the kernel.
 //!
 //! From the bottom up: `protocol` is shared with the preloaded library; `scheduler` decides who runs, without system
-//! calls; `linux` has the system calls; `supervisor` connects the two; `run` starts a supervisor; `check` and `seeds`
-//! start several.
+//! calls; `linux` has the system calls; `supervisor` connects the two; `run` starts a supervisor with a `plan`;
+//! `check`, `seeds` and `shrink` start several.
 #![deny(unsafe_code)]
 
 mod check;
@@ -16,26 +16,31 @@ mod error;
 mod folders;
 #[allow(unsafe_code)]
 mod linux;
+mod network;
 mod options;
 mod outcome;
+mod plan;
+mod point;
 mod protocol;
 mod run;
 mod scheduler;
 mod seeds;
+mod shrink;
 mod supervisor;
 mod terminal;
 
 pub use options::{Host, Node, Options};
 
 use error::Error;
+use plan::{Plan, Purpose};
 use run::Runner;
 use std::process::ExitCode;
-use supervisor::Sinks;
 
 /// Does what the options ask for, and prints the result. The calling process must have a single thread.
 pub fn run(options: &Options, host: &Host) -> ExitCode {
     let status = Runner::new(options, host).and_then(|runner| match options.seeds {
         Some(count) => seeds::run(&runner, count),
+        None if options.shrink => shrink::run(&runner, options.seed.unwrap_or(0)),
         None if options.check => check::run(&runner),
         None => once(&runner),
     });
@@ -46,8 +51,7 @@ pub fn run(options: &Options, host: &Host) -> ExitCode {
 }
 
 fn once(runner: &Runner) -> Result<u8, Error> {
-    let sinks = Sinks { is_shown: true, log: None, trace: runner.options.trace.clone() };
-    let mut run = runner.start(runner.options.seed.unwrap_or(0), |_| sinks)?;
+    let mut run = runner.start(Plan::of_options(runner.options, Purpose::Single))?;
     let outcome = runner.wait(&mut run)?;
     run.folders.keep_results();
     terminal::say(&outcome);

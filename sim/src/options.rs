@@ -1,6 +1,7 @@
 //! The command line.
 
-use crate::protocol::SECOND;
+use crate::point::Point;
+use crate::protocol::{Action, SECOND};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -11,9 +12,12 @@ pub struct Options {
     /// --seeds, this is the first seed (default: 1)
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<u64>,
+    /// Draw the random numbers that this seed draws, without its delays and its order of threads
+    #[arg(long, value_name = "N", conflicts_with_all = ["seed", "seeds"])]
+    pub(crate) random_seed: Option<u64>,
     /// Search for races: run so many seeds, and print the command that repeats each failure
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
-    #[arg(conflicts_with_all = ["check", "debug", "trace"])]
+    #[arg(conflicts_with_all = ["check", "debug", "trace", "timeline"])]
     pub(crate) seeds: Option<u64>,
     /// How many seeds run at a time (default: the number of CPUs)
     #[arg(long, short, value_name = "N", requires = "seeds")]
@@ -21,16 +25,25 @@ pub struct Options {
     /// Start no more seeds after the first failure
     #[arg(long, requires = "seeds")]
     pub(crate) fail_fast: bool,
+    /// Reduce a failing --seed, or the first failure of --seeds, to the fewest delays that still fail. Explains the
+    /// failure, and prints a command with --delay. This runs the command some dozens of times
+    #[arg(long, conflicts_with_all = ["check", "debug", "trace", "timeline", "random_seed"])]
+    pub(crate) shrink: bool,
     /// Run twice, and name the first difference
-    #[arg(long, conflicts_with_all = ["debug", "trace"])]
+    #[arg(long, conflicts_with_all = ["debug", "trace", "timeline"])]
     pub(crate) check: bool,
+    /// Start a node or a program late, such as listener=1.1s, or delay one of its actions, such as
+    /// listener:take:/scan#3=50ms. The page "Simulation semantics" lists the actions. Can be repeated
+    #[arg(long, value_name = "WHAT=TIME", value_parser = delay)]
+    pub(crate) delay: Vec<Delay>,
     /// Send SIGINT to all processes after so much virtual time, such as 90s
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub(crate) duration: Option<u64>,
     /// Let each callback of a topic or service take so much virtual time, such as /scan=30ms. Can be repeated
     #[arg(long, value_name = "NAME=TIME", value_parser = cost)]
     pub(crate) cost: Vec<Cost>,
-    /// Kill the process of a node, or a program, at a virtual time, such as planner@12s. Can be repeated
+    /// Send SIGKILL to the process of a node at a virtual time, such as planner@12s. If no node has the name, it names a
+    /// program or script, such as planner.py. Can be repeated
     #[arg(long, value_name = "NODE@TIME", value_parser = target)]
     pub(crate) kill: Vec<Target>,
     /// Pause the run at a virtual time, until a debugger has attached to the process of a node or to a program
@@ -39,13 +52,19 @@ pub struct Options {
     /// The longest time for which a seed stalls a thread
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "1s")]
     pub(crate) max_stall: u64,
-    /// The longest time by which a seed delays the start of a program
+    /// The longest time by which a seed delays the start of a program, together with the programs that have started it
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "3s")]
     pub(crate) max_start_delay: u64,
     /// After so much CPU time without a system call, a thread counts as spinning, and the others run beside it
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "10s")]
     pub(crate) spin_limit: u64,
-    /// Write the schedule to a file, with a line for each call
+    /// Which network the command uses (default: own with --seeds, until a seed needs the outside; otherwise host)
+    #[arg(long, value_name = "NETWORK")]
+    pub(crate) network: Option<NetworkChoice>,
+    /// Write the nodes' actions, the turns of the threads and the delays to a JSON file that opens in ui.perfetto.dev
+    #[arg(long, value_name = "FILE")]
+    pub(crate) timeline: Option<PathBuf>,
+    /// Write the schedule to a file, with a line for each call, action and delay
     #[arg(long, value_name = "FILE")]
     pub(crate) trace: Option<PathBuf>,
     /// Print no progress
@@ -54,6 +73,14 @@ pub struct Options {
     /// The script, launch file or test to run, with its arguments
     #[arg(required = true, trailing_var_arg = true, value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
+}
+
+#[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
+pub enum NetworkChoice {
+    /// Only a loopback interface that no other process shares
+    Own,
+    /// The network of this computer
+    Host,
 }
 
 /// What `shoal sim` needs to know of the middleware.
@@ -78,6 +105,12 @@ pub struct Cost {
     pub time: u64,
 }
 
+#[derive(Clone, Debug, PartialEq)]
+pub struct Delay {
+    pub pattern: Point,
+    pub time: u64,
+}
+
 /// A node or a program at a time after the start.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Target {
@@ -86,12 +119,30 @@ pub struct Target {
 }
 
 impl Options {
-    /// The command line that runs one seed with these options.
-    pub(crate) fn repeating(&self, seed: u64) -> String {
+    /// The longest time for which a seed delays an action.
+    pub(crate) fn longest_delay(&self, action: Action) -> u64 {
+        if action == Action::Start {
+            self.max_start_delay.max(self.max_stall)
+        } else {
+            self.max_stall
+        }
+    }
+
+    /// The options that run one seed.
+    pub(crate) fn of_seed(&self, seed: u64) -> Vec<String> {
         let mut words = vec![format!("--seed={seed}")];
         if seed != 0 {
             words.push(format!("--max-stall={}", exact(self.max_stall)));
             words.push(format!("--max-start-delay={}", exact(self.max_start_delay)));
+        }
+        words
+    }
+
+    /// The command line of a single run: `words`, and then those of these options that shape each run.
+    pub(crate) fn command_line(&self, mut words: Vec<String>, needs_own_network: bool) -> String {
+        words.extend(self.delay.iter().map(Delay::to_string));
+        if needs_own_network {
+            words.push("--network=own".into());
         }
         words.extend(self.duration.map(|time| format!("--duration={}", exact(time))));
         words.extend(self.cost.iter().map(|cost| format!("--cost={}={}", cost.name, exact(cost.time))));
@@ -105,8 +156,14 @@ impl Options {
     }
 }
 
+impl std::fmt::Display for Delay {
+    fn fmt(&self, f: &mut std::fmt::Formatter) -> std::fmt::Result {
+        write!(f, "--delay={}={}", self.pattern, exact(self.time))
+    }
+}
+
 fn quoted(word: &str) -> String {
-    if word.starts_with("--") && word.chars().all(|c| c.is_ascii_alphanumeric() || "-=./@_".contains(c)) {
+    if word.starts_with("--") && word.chars().all(|c| c.is_ascii_alphanumeric() || "-=./@_:".contains(c)) {
         return word.into();
     }
     shlex::try_quote(word).unwrap_or_default().into_owned()
@@ -134,6 +191,11 @@ fn cost(text: &str) -> Result<Cost, String> {
         }
         _ => Err("give a topic or service and a time, such as /scan=30ms".into()),
     }
+}
+
+fn delay(text: &str) -> Result<Delay, String> {
+    let (pattern, length) = text.rsplit_once('=').ok_or("give a node or program and a time, such as listener=1.1s")?;
+    Ok(Delay { pattern: Point::parse(pattern)?, time: time(length)? })
 }
 
 fn target(text: &str) -> Result<Target, String> {
@@ -166,12 +228,16 @@ mod tests {
 
     #[test]
     fn the_printed_command_has_the_same_options() {
-        let line = "sim --seeds 9 --cost /a=33ms --kill b@0.1 --duration 1h --max-stall 7us -- sh -c 'echo \"$X\"' ''";
+        let line = "sim --seeds 9 --cost /a=33ms --kill b@0.1 --duration 1h --max-stall 7us \
+                    --delay 'c:take:/a#2=1ms' -- sh -c 'echo \"$X\"' ''";
         let first = Cli::parse_from(shlex::split(line).unwrap()).options;
-        let second = Cli::parse_from(&shlex::split(&first.repeating(4)).unwrap()[1..]).options;
+        let printed = first.command_line(first.of_seed(4), true);
+        let second = Cli::parse_from(&shlex::split(&printed).unwrap()[1..]).options;
+        assert!(second.network == Some(NetworkChoice::Own) && first.delay == second.delay);
         assert_eq!((second.seed, second.seeds), (Some(4), None));
         assert_eq!((first.cost, first.kill, first.command), (second.cost, second.kill, second.command));
         assert_eq!((first.duration, first.max_stall), (second.duration, second.max_stall));
-        assert_eq!(Cli::parse_from(["sim", "true"]).options.repeating(0), "shoal sim --seed=0 -- true");
+        let plain = Cli::parse_from(["sim", "true"]).options;
+        assert_eq!(plain.command_line(plain.of_seed(0), false), "shoal sim --seed=0 -- true");
     }
 }

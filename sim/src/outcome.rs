@@ -3,7 +3,7 @@
 use crate::protocol::{SECOND, START};
 use std::fmt;
 
-/// The exit status if every thread has waited for ever.
+/// The exit status if a node or all threads have waited for ever.
 pub const DEADLOCKED: u8 = 124;
 /// The exit status if `shoal sim` could not do what it was asked to.
 pub const FAILED: u8 = 125;
@@ -35,10 +35,16 @@ pub struct Outcome {
     pub reason: Reason,
     /// The virtual time at the end.
     pub end: u64,
-    /// A hash of every call with its thread and its virtual time.
+    /// A hash of every call and action, with its thread and its virtual time.
     pub schedule: u64,
     /// What the supervisor could not control. If there is anything, the run is not repeatable.
     pub uncontrolled: Vec<String>,
+    /// The deadlocks of single nodes.
+    pub deadlocks: Vec<String>,
+    /// Whether address randomization could not be switched off.
+    pub has_random_addresses: bool,
+    /// Whether the run has had a network of its own, and has used it.
+    pub needs_own_network: bool,
     /// The IDs of all threads, in the order of their creation.
     pub thread_ids: Vec<i32>,
     pub real_seconds: f64,

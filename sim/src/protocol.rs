@@ -21,9 +21,15 @@ pub struct Page {
     pub fuel: AtomicU32,
     /// Set after a call that may have ended another thread's wait for a descriptor.
     pub has_io: AtomicBool,
-    /// Set while the running thread is in a call on one of the `outer` files. Virtual time stands still meanwhile.
+    /// Set after a call that asks whether something has come. A loop without such calls may be computing.
+    pub has_polled: AtomicBool,
+    /// Set after a write to a pseudo terminal, until a reader has waited for the kernel to pass the bytes on.
+    pub has_terminal_output: AtomicBool,
+    /// Set while the running thread waits for the kernel, or for one of the `outer` files. Virtual time stands still
+    /// meanwhile.
     pub is_outside: AtomicBool,
-    pub has_costs: AtomicBool,
+    /// Whether the run depends on something outside. Virtual time is then no faster than real time.
+    pub is_connected: AtomicBool,
     pub allows_debugger: AtomicBool,
     /// The pipes and sockets that the command has inherited.
     pub outer: [FileId; 16],
@@ -37,7 +43,7 @@ pub struct FileId {
 }
 
 /// A request is a call of `sched_getparam` with one of these numbers in place of a PID. Container runtimes allow that
-/// call. Up to three arguments follow, and then a serial number, by which the supervisor recognizes a restarted call.
+/// call. Up to four arguments follow, and then a serial number, by which the supervisor recognizes a restarted call.
 pub mod request {
     /// A program has started. Returns a descriptor of the [`Page`](super::Page).
     pub const HELLO: i32 = -7001;
@@ -49,15 +55,58 @@ pub mod request {
     /// The thread is about to call `execve`.
     pub const EXEC: i32 = -7004;
     pub const EXEC_FAILED: i32 = -7005;
-    /// The thread has taken a message or a request. The argument points to the name. Returns the cost in nanoseconds.
-    pub const TAKEN: i32 = -7006;
-    /// The thread uses a descriptor (the argument) whose data come from outside the run.
+    /// The thread has reached an [`Action`](super::Action) (first argument). The other arguments depend on that action.
+    /// Returns for how many nanoseconds the thread has to sleep because of `--cost`.
+    pub const ACTION: i32 = -7006;
+    /// The thread uses a descriptor (the argument) whose data may come from outside the run.
     pub const OUTSIDE: i32 = -7007;
     /// The thread uses a socket. The arguments point to its own [`Address`](super::Address) and to that of the peer.
-    /// The third argument is the PID of the peer of a Unix socket.
+    /// The third argument is the PID of the peer of a Unix socket. The fourth is 1 if the thread has chosen the peer.
     pub const SOCKET: i32 = -7008;
     /// Returns a descriptor of a directory that is like `/proc`, but has only the processes of the run.
     pub const PROCESSES: i32 = -7009;
+    /// The thread has created an endpoint (first argument) of a node (second argument), by the
+    /// [`Action`](super::Action) in the third argument.
+    pub const ENDPOINT: i32 = -7010;
+    /// The thread is about to connect or send to the [`Address`](super::Address) to which the first argument points.
+    /// The second argument is its size. If the third is 1, the thread is about to bind a socket to that address.
+    pub const ADDRESS: i32 = -7011;
+    /// The thread has filled the buffers of a TCP connection.
+    pub const CONGESTED: i32 = -7012;
+    /// The thread has read the real clock through the vDSO.
+    pub const REAL_CLOCK: i32 = -7013;
+}
+
+/// What a thread does, in the terms of its program. `--delay` names these, and the schedule records them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub enum Action {
+    /// A program starts, without arguments. Or a node is created, with the addresses of its name and its namespace.
+    Start,
+    /// A publisher is created. This and the next three have the node, and the addresses of the name and the QoS.
+    Advertise,
+    Subscribe,
+    /// A service is created.
+    Serve,
+    /// A client is created.
+    Connect,
+    /// This and the next two have the endpoint.
+    Publish,
+    Call,
+    Respond,
+    /// A message has been taken. This and the next two have the endpoint, and the source timestamp or 0.
+    Take,
+    /// A request has been taken.
+    Handle,
+    /// A response has been taken.
+    Receive,
+    /// The callback of a timer is due. This has the period.
+    Timer,
+    /// The thread has created another thread.
+    Spawn,
+    /// A new thread runs. This has 1 for a thread that only serves logging or tracing.
+    Run,
+    /// A sleep has ended.
+    Wake,
 }
 
 /// What ends [`request::IDLE`] before its time.

@@ -6,14 +6,17 @@
 use crate::error::{Context, Error};
 use crate::folders::Folders;
 use crate::linux::{family, interrupts};
+use crate::network::Network;
 use crate::options::{Host, Options};
 use crate::outcome::Outcome;
-use crate::supervisor::{self, Sinks};
+use crate::plan::Plan;
+use crate::supervisor::{self, Setting};
+use crate::terminal::say;
+use nix::errno::Errno;
 use nix::sys::signal::{kill, Signal};
 use nix::sys::wait::{waitpid, WaitPidFlag, WaitStatus};
 use nix::unistd::Pid;
 use std::cell::RefCell;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 const OUTCOME_FILE: &str = "outcome.json";
@@ -21,13 +24,22 @@ const OUTCOME_FILE: &str = "outcome.json";
 pub struct Runner<'a> {
     pub options: &'a Options,
     host: &'a Host,
+    network: RefCell<Network>,
     /// The children that belong to no run: supervisors, and those that this process has had from the start.
     own_children: RefCell<Vec<Pid>>,
 }
 
+/// What a supervisor leaves in [`OUTCOME_FILE`].
+#[derive(serde::Serialize, serde::Deserialize)]
+enum Report {
+    Ended(Outcome),
+    NeedsHost(String),
+    Failed(String),
+}
+
 /// A supervisor.
 pub struct Run {
-    pub seed: u64,
+    pub plan: Plan,
     pub folders: Folders,
     pub started: Instant,
     supervisor: Pid,
@@ -39,18 +51,23 @@ impl<'a> Runner<'a> {
     pub fn new(options: &'a Options, host: &'a Host) -> Result<Self, Error> {
         interrupts::catch().to("handle signals")?;
         family::adopt_orphans().to("adopt orphaned processes")?;
-        Ok(Self { options, host, own_children: RefCell::new(family::children()) })
+        let network = RefCell::new(Network::choose(options)?);
+        Ok(Self { options, host, network, own_children: RefCell::new(family::children()) })
     }
 
-    /// Starts a run. `sinks` gets the run's folder.
-    pub fn start(&self, seed: u64, sinks: impl FnOnce(&Path) -> Sinks) -> Result<Run, Error> {
+    pub fn start(&self, plan: Plan) -> Result<Run, Error> {
         let folders = Folders::create(&self.host.domains)?;
-        let sinks = sinks(&folders.disk);
         let parent = Pid::this();
         let supervisor = family::fork(|| {
             let result = interrupts::follow(parent).to("watch the parent process");
-            let result = result.and_then(|()| supervisor::supervise(self.options, self.host, seed, &folders, &sinks));
-            let text = serde_json::to_vec(&result.map_err(|error| error.to_string())).unwrap_or_default();
+            let network = &self.network.borrow();
+            let setting = Setting { options: self.options, host: self.host, plan: &plan, folders: &folders, network };
+            let report = match result.and_then(|()| supervisor::supervise(setting)) {
+                Ok(outcome) => Report::Ended(outcome),
+                Err(Error::NeedsHost(cause)) => Report::NeedsHost(cause),
+                Err(error) => Report::Failed(error.to_string()),
+            };
+            let text = serde_json::to_vec(&report).unwrap_or_default();
             let is_written = std::fs::write(folders.disk.join(OUTCOME_FILE), text).is_ok();
             if interrupts::is_orphan() {
                 folders.remove();
@@ -59,7 +76,7 @@ impl<'a> Runner<'a> {
         });
         let supervisor = supervisor.to("start a supervisor")?;
         self.own_children.borrow_mut().push(supervisor);
-        Ok(Run { seed, folders, started: Instant::now(), supervisor, interrupts: 0 })
+        Ok(Run { plan, folders, started: Instant::now(), supervisor, interrupts: 0 })
     }
 
     /// Passes interrupts on to the run, and returns its outcome if it has ended.
@@ -75,11 +92,28 @@ impl<'a> Runner<'a> {
         let path = run.folders.disk.join(OUTCOME_FILE);
         let text = std::fs::read(&path).unwrap_or_default();
         let _ = std::fs::remove_file(path);
-        let Ok(result) = serde_json::from_slice::<Result<Outcome, String>>(&text) else {
-            family::kill_descendants(&self.own_children.borrow());
-            return Some(Err(Error::SupervisorKilled(run.seed)));
-        };
-        Some(result.map_err(Error::Reported))
+        match serde_json::from_slice(&text) {
+            Ok(Report::Ended(outcome)) => Some(Ok(outcome)),
+            Ok(Report::Failed(error)) => Some(Err(Error::Reported(error))),
+            Ok(Report::NeedsHost(cause)) => self.repeat_on_host(run, &cause).err().map(Err),
+            Err(_) => {
+                family::kill_descendants(&self.own_children.borrow());
+                Some(Err(Error::SupervisorKilled(run.plan.seed)))
+            }
+        }
+    }
+
+    fn repeat_on_host(&self, run: &mut Run, cause: &str) -> Result<(), Error> {
+        if matches!(*self.network.borrow(), Network::Own { .. }) {
+            say(format_args!(
+                "{cause}, so seed {} starts again on the host's network, which the next seeds use, too. Those that use \
+                 ports of this computer run one at a time. --network=own would keep the outside away",
+                run.plan.seed
+            ));
+            self.network.replace(Network::of_host(self.options)?);
+        }
+        *run = self.start(run.plan.clone())?;
+        Ok(())
     }
 
     /// Sleeps until a supervisor may have ended.
@@ -97,8 +131,8 @@ impl<'a> Runner<'a> {
     }
 
     /// Kills a run, and waits for its supervisor.
-    pub fn abandon(&self, mut run: Run) {
+    pub fn abandon(&self, run: Run) {
         let _ = kill(run.supervisor, interrupts::ORPHANED);
-        let _ = self.wait(&mut run);
+        while waitpid(run.supervisor, None) == Err(Errno::EINTR) {}
     }
 }

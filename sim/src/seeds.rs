@@ -3,13 +3,12 @@
 use crate::error::Error;
 use crate::linux::interrupts;
 use crate::outcome::{Outcome, Reason};
+use crate::plan::{Plan, Purpose, OUTPUT_FILE};
 use crate::run::{Run, Runner};
-use crate::supervisor::Sinks;
+use crate::shrink;
 use crate::terminal::{say, Progress};
 use std::collections::HashSet;
 use std::num::NonZeroUsize;
-
-const OUTPUT_FILE: &str = "output.txt";
 
 /// The files of later failures are removed, so that a thousand failures do not fill the disk.
 const MAX_KEPT_FAILURES: u64 = 20;
@@ -18,6 +17,8 @@ const MAX_KEPT_FAILURES: u64 = 20;
 struct Tally {
     done: u64,
     failed: u64,
+    /// The lowest seed that has failed.
+    first_failure: Option<u64>,
     unrepeatable: u64,
     causes: HashSet<String>,
     command_cpu_seconds: f64,
@@ -34,20 +35,23 @@ impl Tally {
         self.supervisor_cpu_seconds += outcome.supervisor_cpu_seconds;
         self.unrepeatable += u64::from(!outcome.uncontrolled.is_empty());
         for cause in outcome.uncontrolled.iter().filter(|cause| self.causes.insert(cause.to_string())) {
-            say(format_args!("seed {} is not repeatable: {cause}", run.seed));
+            say(format_args!("seed {} is not repeatable: {cause}", outcome.seed));
         }
         if outcome.status == 0 {
             return;
         }
         self.failed += 1;
         let Outcome { seed, schedule, strategy, .. } = outcome;
+        self.first_failure = Some(self.first_failure.unwrap_or(*seed).min(*seed));
         let mut text =
             format!("seed {seed} FAILED: {}, schedule {schedule:016x}\n  strategy: {strategy}", outcome.ending());
+        text.extend(outcome.deadlocks.iter().map(|deadlock| format!("\n  deadlock: {deadlock}")));
         if self.failed <= MAX_KEPT_FAILURES {
             run.folders.keep();
             text += &format!("\n  output: {}", run.folders.disk.join(OUTPUT_FILE).display());
         }
-        say(format_args!("{text}\n  repeat: {}", runner.options.repeating(run.seed)));
+        let repeat = runner.options.command_line(runner.options.of_seed(*seed), outcome.needs_own_network);
+        say(format_args!("{text}\n  repeat: {repeat}"));
     }
 }
 
@@ -58,7 +62,12 @@ pub fn run(runner: &Runner, count: u64) -> Result<u8, Error> {
     for run in running {
         runner.abandon(run);
     }
-    let Tally { done, failed, unrepeatable, command_cpu_seconds, supervisor_cpu_seconds, .. } = result?;
+    let Tally { done, failed, first_failure, unrepeatable, command_cpu_seconds, supervisor_cpu_seconds, .. } = result?;
+    match first_failure.filter(|_| interrupts::count() == 0) {
+        Some(seed) if runner.options.shrink => drop(shrink::run(runner, seed)?),
+        Some(_) => say("add --shrink to a command that repeats a failure, to get its cause"),
+        None => {}
+    }
     let mut text = format!("{failed} of {done} seeds failed");
     if unrepeatable > 0 {
         text += &format!(", {unrepeatable} were NOT REPEATABLE");
@@ -79,15 +88,13 @@ fn run_all(runner: &Runner, count: u64, running: &mut Vec<Run>) -> Result<Tally,
         let is_stopping = interrupts::count() > 0 || (runner.options.fail_fast && tally.failed > 0);
         while running.len() < jobs && !is_stopping {
             let Some(seed) = seeds.next() else { break };
-            let sinks =
-                |folder: &std::path::Path| Sinks { is_shown: false, log: Some(folder.join(OUTPUT_FILE)), trace: None };
-            running.push(runner.start(seed, sinks)?);
+            running.push(runner.start(Plan::of_seed(seed, Purpose::Search))?);
         }
         let Some(oldest) = running.first() else { return Ok(tally) };
         progress.update(|| {
             let Tally { done, failed, .. } = tally;
             let seconds = oldest.started.elapsed().as_secs();
-            format!("{done} of {count} seeds done, {failed} failed; seed {} has run for {seconds} s", oldest.seed)
+            format!("{done} of {count} seeds done, {failed} failed; seed {} has run for {seconds} s", oldest.plan.seed)
         });
         match running.iter_mut().enumerate().find_map(|(index, run)| Some((index, runner.poll(run)?))) {
             Some((index, result)) => tally.add(runner, running.remove(index), &result?),

@@ -1,7 +1,7 @@
 //! The clocks, and sleeping.
 
-use crate::protocol::{from_clock, offset_of_clock, Timespec, SECOND, WALL_OFFSET};
-use crate::supervisor::{now, page, point, sleep_until};
+use crate::protocol::{from_clock, offset_of_clock, Action, Timespec, SECOND, WALL_OFFSET};
+use crate::supervisor::{now, page, point, report, sleep_until};
 use crate::system::{EINTR, EINVAL};
 use core::ffi::c_int;
 use core::sync::atomic::Ordering::Relaxed;
@@ -29,7 +29,7 @@ impl Timeval {
     }
 }
 
-fn read_clock() -> u64 {
+pub fn read_clock() -> u64 {
     point();
     page().now.fetch_add(READING_TIME, Relaxed) + READING_TIME
 }
@@ -74,6 +74,7 @@ pub unsafe extern "C" fn clock_nanosleep(
     let is_absolute = flags & TIMER_ABSTIME != 0;
     let until = if is_absolute { from_clock(clock, time) } else { now().saturating_add(time) };
     if sleep_until(until) {
+        report(Action::Wake, [0; 3]);
         return 0;
     }
     if !is_absolute && !left.is_null() {

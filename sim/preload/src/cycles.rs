@@ -1,14 +1,30 @@
-//! The cycle counter of x86-64, while the constructors of libraries run.
+//! The cycle counter of x86-64, which counts virtual time.
 //!
-//! Some libraries time themselves there, such as Highway, which Nav2's map server loads. What they allocate depends on
-//! the result, and moves the whole heap. The trap cannot stay on, because programs install their own handlers for
-//! SIGSEGV, and because the dynamic loader of the next program reads the counter.
+//! ZeroMQ keeps a reading of the clock until the counter has moved on, and Highway times itself when it is loaded. The
+//! CPU traps each reading with SIGSEGV. So this module keeps that signal unblocked and its own handler installed, and
+//! passes real faults on to the program's handler.
 
-use crate::system::{call, hidden, number, output};
-use core::ffi::{c_char, c_int, c_void};
-use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use crate::clock::read_clock;
+use crate::protocol::request;
+use crate::redirect::{getauxval, redirect};
+use crate::supervisor::ask;
+use crate::system::{call, hidden, input, number, optional, output, to_c, EINVAL, SIGSET_SIZE};
+use core::cell::UnsafeCell;
+use core::ffi::c_int;
+use core::mem::transmute;
+use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+const CYCLES_PER_NANOSECOND: u64 = 3;
 
 const SIGSEGV: c_int = 11;
+const SIGSEGV_BIT: u64 = 1 << (SIGSEGV - 1);
+/// The two signals that glibc keeps for itself.
+const RESERVED_BITS: u64 = 0b11 << 31;
+const SIG_DFL: usize = 0;
+const SIG_IGN: usize = 1;
+const SA_SIGINFO: u32 = 4;
+const SA_RESETHAND: u32 = 1 << 31;
+
 const PR_GET_TSC: usize = 25;
 const PR_SET_TSC: usize = 26;
 const ENABLED: c_int = 1;
@@ -16,12 +32,21 @@ const TRAPPED: c_int = 2;
 
 /// glibc's `struct sigaction`.
 #[repr(C)]
-#[derive(Default)]
+#[derive(Clone, Copy)]
 struct Action {
     handler: usize,
     mask: [u64; 16],
-    flags: c_int,
+    flags: u32,
     restorer: usize,
+}
+
+const DEFAULT: Action = Action { handler: SIG_DFL, mask: [0; 16], flags: 0, restorer: 0 };
+
+/// The beginning of a `siginfo_t`.
+#[repr(C)]
+struct Info {
+    _signal_and_error: [c_int; 2],
+    code: c_int,
 }
 
 /// The beginning of a `ucontext_t`.
@@ -35,120 +60,154 @@ struct Context {
     rip: *const u8,
 }
 
-extern "C" {
-    fn sigaction(signal: c_int, new: *const Action, old: *mut Action) -> c_int;
-    fn sigprocmask(how: c_int, new: *const [u64; 16], old: *mut [u64; 16]) -> c_int;
-}
+struct ProgramAction(UnsafeCell<Action>);
 
-fn mode() -> c_int {
-    let mut mode = ENABLED;
-    // SAFETY: the kernel writes an `int`.
-    unsafe { call(number::PRCTL, [PR_GET_TSC, output(&mut mode)]) };
-    mode
-}
+// SAFETY: one thread runs at a time, and none gives way during an access.
+unsafe impl Sync for ProgramAction {}
 
-fn set_mode(mode: c_int) {
-    // SAFETY: there are no pointers.
-    unsafe { call(number::PRCTL, [PR_SET_TSC, mode as usize]) };
-}
+/// What the program has set for SIGSEGV.
+static PROGRAM_ACTION: ProgramAction = ProgramAction(UnsafeCell::new(DEFAULT));
+/// The function of the C library below `sigaction`.
+static SET_ACTION: AtomicUsize = AtomicUsize::new(0);
 
-fn replace_action(new: Option<&Action>) -> Action {
-    let mut old = Action::default();
-    // SAFETY: both are `struct sigaction`, and each handler has been installed before or is `on_fault`.
-    unsafe { sigaction(SIGSEGV, new.map_or(core::ptr::null(), core::ptr::from_ref), &mut old) };
-    old
-}
-
-unsafe extern "C" fn on_fault(_signal: c_int, info: &[c_int; 3], context: &mut Context) {
-    const SI_KERNEL: c_int = 0x80;
-    static CYCLES: AtomicU64 = AtomicU64::new(0);
-    // SAFETY: with this code the CPU has refused an instruction, so that instruction is readable up to where it differs.
-    let has =
-        |code: &[u8]| info[2] == SI_KERNEL && (0..code.len()).all(|at| unsafe { *context.rip.add(at) } == code[at]);
-    let Some(code) = [&b"\x0f\x31"[..], b"\x0f\x01\xf9"].into_iter().find(|code| has(code)) else {
-        // This is a crash. It happens again, without the handler.
-        replace_action(Some(&Action::default()));
+/// Traps the counter at the start of a program. Its threads and children inherit that.
+pub fn trap() {
+    const SIG_UNBLOCK: usize = 1;
+    // Go blocks signals without the C library.
+    if optional!("crosscall2") != 0 {
         return;
-    };
-    let cycles = CYCLES.fetch_add(100, Relaxed);
+    }
+    SET_ACTION.store(hidden(c"__libc_sigaction"), Relaxed);
+    // SAFETY: each replacement has the contract of its name, and no constructor has started a thread yet.
+    unsafe {
+        let is_guarded = SET_ACTION.load(Relaxed) != 0
+            && redirect(c"pthread_sigmask", set_mask as _)
+            && redirect(c"sigaction", set_action as _);
+        if is_guarded {
+            set_action(SIGSEGV, &DEFAULT, core::ptr::null_mut());
+            call(number::RT_SIGPROCMASK, [SIG_UNBLOCK, input(&SIGSEGV_BIT), 0, SIGSET_SIZE]);
+            call(number::PRCTL, [PR_SET_TSC, TRAPPED as usize]);
+        }
+    }
+}
+
+/// Suspends the trap. The dynamic loader of the next program reads the counter before it has a handler.
+pub fn untrapped<T>(work: impl FnOnce() -> T) -> T {
+    let mut mode = ENABLED;
+    // SAFETY: the only pointer is that to `mode`, where the kernel writes an `int`.
+    unsafe {
+        call(number::PRCTL, [PR_GET_TSC, output(&mut mode)]);
+        call(number::PRCTL, [PR_SET_TSC, ENABLED as usize]);
+        let result = work();
+        call(number::PRCTL, [PR_SET_TSC, mode as usize]);
+        result
+    }
+}
+
+/// `pthread_sigmask`, on which `sigprocmask` is built.
+unsafe extern "C" fn set_mask(how: c_int, new: *const u64, old: *mut u64) -> c_int {
+    // x86-64 never raises SIGSTKFLT, so its bit can remember that the program has blocked SIGSEGV.
+    const SPARE_BIT: u64 = 1 << 15;
+    let copy_bit = |set: u64, from: u64, to: u64| if set & from != 0 { set | to } else { set };
+    // SAFETY: these are the caller's arguments, with a copy of the new set.
+    unsafe {
+        let new = new.as_ref().map(|set| copy_bit(*set, SIGSEGV_BIT, SPARE_BIT) & !(SIGSEGV_BIT | RESERVED_BITS));
+        let error =
+            call(number::RT_SIGPROCMASK, [how as usize, new.as_ref().map_or(0, input), old as usize, SIGSET_SIZE]);
+        if error == 0 && !old.is_null() {
+            *old = copy_bit(*old, SPARE_BIT, SIGSEGV_BIT);
+        }
+        -error as c_int
+    }
+}
+
+fn install(signal: c_int, new: Option<&Action>, old: *mut Action) -> c_int {
+    type Set = extern "C" fn(c_int, Option<&Action>, *mut Action) -> c_int;
+    // SAFETY: `trap` has found the function, which has the signature of `sigaction`.
+    unsafe { transmute::<usize, Set>(SET_ACTION.load(Relaxed))(signal, new, old) }
+}
+
+/// `sigaction`, on which `signal` is built.
+unsafe extern "C" fn set_action(signal: c_int, new: *const Action, old: *mut Action) -> c_int {
+    if !(1..=64).contains(&signal) || RESERVED_BITS >> (signal - 1) & 1 != 0 {
+        return to_c(EINVAL) as c_int;
+    }
+    // SAFETY: the caller passes an action, or null.
+    let mut new = unsafe { new.as_ref() }.copied();
+    if signal != SIGSEGV {
+        if let Some(action) = &mut new {
+            action.mask[0] &= !SIGSEGV_BIT;
+        }
+        return install(signal, new.as_ref(), old);
+    }
+    // SAFETY: the caller passes room for an action, or null. `ProgramAction` explains the access to the cell.
+    unsafe {
+        if !old.is_null() {
+            old.write(*PROGRAM_ACTION.0.get());
+        }
+        let Some(action) = new else { return 0 };
+        *PROGRAM_ACTION.0.get() = action;
+        let flags = (action.flags | SA_SIGINFO) & !SA_RESETHAND;
+        install(
+            SIGSEGV,
+            Some(&Action { handler: on_fault as *const () as usize, flags, ..action }),
+            core::ptr::null_mut(),
+        )
+    }
+}
+
+unsafe extern "C" fn on_fault(_signal: c_int, info: &Info, context: &mut Context) {
+    const SI_KERNEL: c_int = 0x80;
+    const RDTSC: &[u8] = b"\x0f\x31";
+    const RDTSCP: &[u8] = b"\x0f\x01\xf9";
+    // SAFETY: with this code the CPU has refused an instruction, so that instruction is readable up to where it differs.
+    let is_at =
+        |code: &[u8]| info.code == SI_KERNEL && (0..code.len()).all(|at| unsafe { *context.rip.add(at) } == code[at]);
+    let Some(code) = [RDTSC, RDTSCP].into_iter().find(|code| is_at(code)) else { return pass_on(info, context) };
+    let cycles = read_counter(context.rip as usize);
     context.rax = cycles & 0xffff_ffff;
     context.rdx = cycles >> 32;
-    if code.len() == 3 {
+    if code == RDTSCP {
         context.rcx = 0;
     }
     context.rip = context.rip.wrapping_add(code.len());
 }
 
-/// Makes the counter of this thread count its readings. Returns the previous action, unless nothing has changed.
-fn start_trapping() -> Option<Action> {
-    const SA_SIGINFO: c_int = 4;
-    let mut blocked = [0; 16];
-    // SAFETY: `blocked` is a `sigset_t`.
-    unsafe { sigprocmask(0, core::ptr::null(), &mut blocked) };
-    if mode() == TRAPPED || blocked[0] & 1 << (SIGSEGV - 1) != 0 {
-        return None;
+fn read_counter(reader: usize) -> u64 {
+    const AT_SYSINFO_EHDR: core::ffi::c_ulong = 33;
+    const VDSO_SIZE: usize = 8192;
+    // SAFETY: there are no pointers.
+    if reader.wrapping_sub(unsafe { getauxval(AT_SYSINFO_EHDR) } as usize) >= VDSO_SIZE {
+        return read_clock() * CYCLES_PER_NANOSECOND;
     }
-    let previous = replace_action(Some(&Action {
-        handler: on_fault as *const () as usize,
-        flags: SA_SIGINFO,
-        ..Action::default()
-    }));
-    set_mode(TRAPPED);
-    Some(previous)
+    // The kernel's code would compute a wrong time from a virtual counter.
+    ask(request::REAL_CLOCK, []);
+    // SAFETY: each x86-64 has the instruction.
+    untrapped(|| unsafe { core::arch::x86_64::_rdtsc() })
 }
 
-fn stop_trapping(previous: &Action) {
-    set_mode(ENABLED);
-    if replace_action(None).handler == on_fault as *const () as usize {
-        replace_action(Some(previous));
-    }
-}
-
-/// Traps the counter at the start of a program.
-pub fn trap() {
-    start_trapping();
-}
-
-/// Ends [`trap`].
-pub fn release() {
-    stop_trapping(&Action::default());
-}
-
-/// Suspends the trap for a call that starts a thread or a program, which would inherit it.
-pub fn untrapped<T>(work: impl FnOnce() -> T) -> T {
-    let before = mode();
-    set_mode(ENABLED);
-    let result = work();
-    set_mode(before);
-    result
-}
-
-type Open = unsafe extern "C" fn(*const c_char, c_int) -> *mut c_void;
-
-#[no_mangle]
-unsafe extern "C" fn dlopen(path: *const c_char, flags: c_int) -> *mut c_void {
-    static REAL: AtomicUsize = AtomicUsize::new(0);
-    if REAL.load(Relaxed) == 0 {
-        REAL.store(hidden(c"dlopen"), Relaxed);
-    }
-    // SAFETY: the C library has this function, and `path` is null or a C string.
+/// Does for a real fault what the kernel would have done.
+fn pass_on(info: &Info, context: &mut Context) {
+    type Handler = extern "C" fn(c_int, &Info, &mut Context);
+    let was_sent = info.code <= 0;
+    // SAFETY: `ProgramAction` explains the access to the cell. A handler ignores the arguments that it does not have.
     unsafe {
-        let real = core::mem::transmute::<usize, Open>(REAL.load(Relaxed));
-        if !path.is_null() && *path == b'/' as c_char {
-            return open_trapped(real, path, flags);
+        let action = *PROGRAM_ACTION.0.get();
+        match action.handler {
+            SIG_IGN if was_sent => {}
+            // A fault happens again, without the handler.
+            SIG_DFL | SIG_IGN => {
+                install(SIGSEGV, Some(&DEFAULT), core::ptr::null_mut());
+                if was_sent {
+                    call(number::TKILL, [call(number::GETTID, []) as usize, SIGSEGV as usize]);
+                }
+            }
+            handler => {
+                if action.flags & SA_RESETHAND != 0 {
+                    *PROGRAM_ACTION.0.get() = DEFAULT;
+                }
+                transmute::<usize, Handler>(handler)(SIGSEGV, info, context);
+            }
         }
-        // This has to be a tail call: the search for a name depends on the library that calls. A test checks that.
-        real(path, flags)
     }
-}
-
-#[inline(never)]
-unsafe fn open_trapped(real: Open, path: *const c_char, flags: c_int) -> *mut c_void {
-    let previous = start_trapping();
-    // SAFETY: these are the arguments of the caller of `dlopen`.
-    let library = unsafe { real(path, flags) };
-    if let Some(previous) = previous {
-        stop_trapping(&previous);
-    }
-    library
 }

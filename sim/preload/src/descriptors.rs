@@ -1,13 +1,18 @@
 //! Reading and writing one descriptor.
 
 use crate::clock::Timeval;
-use crate::protocol::{event, request, FileId};
-use crate::supervisor::{ask, page, report_io, Wait};
+use crate::protocol::{event, request, FileId, Timespec};
+use crate::sockets::{self, option, SOL_SOCKET};
+use crate::supervisor::{ask, outside, page, report_io, Wait};
 use crate::system::{call, number, output, to_c, EAGAIN};
-use core::ffi::c_int;
+use crate::waits::{Polled, POLLOUT};
+use crate::{tcp, terminals};
+use core::ffi::{c_int, c_uint};
 use core::sync::atomic::Ordering::Relaxed;
 
-pub const SOL_SOCKET: usize = 1;
+const F_GETFL: usize = 3;
+const F_SETFL: usize = 4;
+const O_NONBLOCK: usize = 0o4000;
 
 /// The fields of a `statx` that matter here. Unlike `stat`, it is the same on all architectures.
 #[repr(C)]
@@ -23,7 +28,7 @@ struct Status {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Kind {
+pub enum Kind {
     /// A file, or an invalid descriptor. A call never waits for another thread.
     File,
     Random,
@@ -32,11 +37,29 @@ enum Kind {
     /// Hardware.
     Device,
     Socket,
-    /// A pipe, a pseudo terminal, an eventfd and the like.
+    /// The ends of a pseudo terminal.
+    Master,
+    Slave,
+    /// A pipe, an eventfd and the like.
     Channel,
 }
 
-fn kind_of(descriptor: c_int) -> Kind {
+impl Kind {
+    pub fn is_terminal(self) -> bool {
+        matches!(self, Self::Master | Self::Slave)
+    }
+
+    /// Reports that the thread uses a descriptor of this kind, or waits for it.
+    pub fn report_use(self, descriptor: c_int) {
+        match self {
+            Self::Outer | Self::Device | Self::Slave => drop(ask(request::OUTSIDE, [descriptor as usize])),
+            Self::Socket => sockets::report_use(descriptor),
+            _ => {}
+        }
+    }
+}
+
+pub fn kind_of(descriptor: c_int) -> Kind {
     const AT_EMPTY_PATH: usize = 0x1000;
     const TYPE_AND_INODE: usize = 0x101;
     let mut status = Status::default();
@@ -61,7 +84,8 @@ fn kind_of(descriptor: c_int) -> Kind {
         (CHARACTER_DEVICE, [1, 8 | 9]) => Kind::Random,
         (CHARACTER_DEVICE, [1, _]) => Kind::File,
         _ if page().outer.iter().any(is_this) => Kind::Outer,
-        (CHARACTER_DEVICE, [5 | 136..=143, _]) => Kind::Channel,
+        (CHARACTER_DEVICE, [5, 2]) => Kind::Master,
+        (CHARACTER_DEVICE, [5 | 136..=143, _]) => Kind::Slave,
         (CHARACTER_DEVICE, _) => Kind::Device,
         (SOCKET, _) => Kind::Socket,
         _ => Kind::Channel,
@@ -75,15 +99,17 @@ pub struct Transfer {
     pub is_output: bool,
     /// False for `MSG_DONTWAIT`.
     pub may_wait: bool,
+    /// A socket has its own.
+    pub timeout: Option<Timespec>,
 }
 
 impl Transfer {
     pub fn input(descriptor: c_int) -> Self {
-        Self { descriptor, is_output: false, may_wait: true }
+        Self { descriptor, is_output: false, may_wait: true, timeout: None }
     }
 
     pub fn output(descriptor: c_int) -> Self {
-        Self { descriptor, is_output: true, may_wait: true }
+        Self { is_output: true, ..Self::input(descriptor) }
     }
 
     /// Makes the system call `attempt`, and waits in virtual time where it would sleep.
@@ -92,97 +118,133 @@ impl Transfer {
     }
 
     /// Like [`once`](Self::once), for a call that blocks until it has moved all of `length` bytes. `attempt` gets the
-    /// number of bytes that have been moved.
-    pub fn whole(self, length: usize, mut attempt: impl FnMut(usize) -> isize) -> isize {
+    /// number of bytes that have been moved, and the number that it may move.
+    pub fn whole(self, length: usize, mut attempt: impl FnMut(usize, usize) -> isize) -> isize {
         let kind = kind_of(self.descriptor);
         let mut done = 0;
         loop {
-            let result = self.on(kind, || attempt(done));
+            let rest = length - done;
+            let is_tcp = self.is_output && kind == Kind::Socket && rest > 0 && tcp::is_controlled(self.descriptor);
+            let result = self.on(kind, || {
+                if !is_tcp || page().is_connected.load(Relaxed) {
+                    return attempt(done, rest);
+                }
+                let portion = rest.min(tcp::PORTION);
+                tcp::deliver(self.descriptor, portion, |sent| attempt(done + sent, portion - sent))
+            });
             if result <= 0 {
                 return if done > 0 { done as isize } else { result };
             }
+            if is_tcp {
+                tcp::give_way(result as usize);
+            }
             done += result as usize;
-            if done >= length || !matches!(kind, Kind::Socket | Kind::Channel) {
+            if done >= length || matches!(kind, Kind::File | Kind::Random | Kind::Outer | Kind::Device) {
                 return done as isize;
             }
         }
     }
 
-    fn on(self, kind: Kind, mut attempt: impl FnMut() -> isize) -> isize {
-        if kind == Kind::Device || (kind == Kind::Outer && !self.is_output) {
-            ask(request::OUTSIDE, [self.descriptor as usize, 0, 0]);
+    /// Like [`whole`](Self::whole), for a call with several buffers. `all` makes that call, and `one` moves one buffer.
+    ///
+    /// # Safety
+    /// `parts` must point to `count` `iovec`s, each an address and a length.
+    pub unsafe fn gathered(
+        self,
+        (parts, count): (*const [usize; 2], usize),
+        mut all: impl FnMut() -> isize,
+        mut one: impl FnMut(usize, usize) -> isize,
+    ) -> isize {
+        const MAX_PARTS: usize = 1024;
+        if parts.is_null() || count > MAX_PARTS {
+            return self.once(all);
         }
+        // SAFETY: the caller vouches for the parts.
+        let parts = unsafe { core::slice::from_raw_parts(parts, count) };
+        let total = parts.iter().map(|[_, length]| length).sum();
+        self.whole(total, |mut done, limit| {
+            if limit == total {
+                return all();
+            }
+            for &[buffer, length] in parts {
+                if done < length {
+                    return one(buffer + done, limit.min(length - done));
+                }
+                done -= length;
+            }
+            0
+        })
+    }
+
+    pub fn on(self, kind: Kind, mut attempt: impl FnMut() -> isize) -> isize {
         match kind {
             Kind::File | Kind::Random => attempt(),
-            Kind::Outer if self.is_output => {
-                page().is_outside.store(true, Relaxed);
-                let result = attempt();
-                page().is_outside.store(false, Relaxed);
-                result
+            Kind::Outer if self.is_output => outside(attempt),
+            _ => {
+                kind.report_use(self.descriptor);
+                self.without_sleeping(kind, attempt)
             }
-            _ => self.without_sleeping(kind, attempt),
         }
     }
 
+    pub fn is_blocking(self) -> bool {
+        self.may_wait && control(self.descriptor, F_GETFL, 0) & O_NONBLOCK == 0
+    }
+
     fn without_sleeping(self, kind: Kind, mut attempt: impl FnMut() -> isize) -> isize {
-        const F_GETFL: usize = 3;
-        const F_SETFL: usize = 4;
-        const O_NONBLOCK: usize = 0o4000;
-        // SAFETY: these commands take no pointers.
-        let control =
-            |command, flags| unsafe { call(number::FCNTL, [self.descriptor as usize, command, flags]) as usize };
-        let is_blocking = self.may_wait && control(F_GETFL, 0) & O_NONBLOCK == 0;
-        let timeout = if is_blocking && kind == Kind::Socket { self.socket_timeout() } else { None };
-        let result = timeout.unwrap_or(Wait::blocking(is_blocking, event::IO)).retry(EAGAIN, || {
+        let is_blocking = self.is_blocking();
+        let timeout = if kind == Kind::Socket && is_blocking { self.socket_timeout() } else { self.timeout };
+        let timed = timeout.filter(|_| is_blocking).and_then(|timeout| Wait::for_io(Some(&timeout)));
+        let result = timed.unwrap_or(Wait::blocking(is_blocking, event::IO)).retry(EAGAIN, || {
             if !is_blocking {
                 return attempt();
             }
             // No other thread runs, so none sees the changed flag.
-            let flags = control(F_GETFL, 0);
-            control(F_SETFL, flags | O_NONBLOCK);
+            let flags = control(self.descriptor, F_GETFL, 0);
+            control(self.descriptor, F_SETFL, flags | O_NONBLOCK);
             let result = attempt();
-            control(F_SETFL, flags);
+            control(self.descriptor, F_SETFL, flags);
             result
         });
         if result >= 0 {
             report_io();
         }
+        if result > 0 && self.is_output && kind.is_terminal() {
+            terminals::after_write(self.descriptor, kind);
+        }
         result
     }
 
-    fn socket_timeout(self) -> Option<Wait> {
+    fn socket_timeout(self) -> Option<Timespec> {
         const SO_RCVTIMEO: usize = 20;
         const SO_SNDTIMEO: usize = 21;
-        let option = if self.is_output { SO_SNDTIMEO } else { SO_RCVTIMEO };
-        let mut timeout = Timeval::default();
-        let mut size = size_of::<Timeval>() as u32;
-        let arguments = [self.descriptor as usize, SOL_SOCKET, option, output(&mut timeout), output(&mut size)];
-        // SAFETY: `timeout` has this size.
-        unsafe { call(number::GETSOCKOPT, arguments) };
-        let timeout = timeout.to_timespec();
-        if timeout.total() == Some(0) {
-            return None;
-        }
-        Wait::for_io(Some(&timeout))
+        let name = if self.is_output { SO_SNDTIMEO } else { SO_RCVTIMEO };
+        let timeout = option::<Timeval>(self.descriptor, SOL_SOCKET, name).to_timespec();
+        (timeout.total() != Some(0)).then_some(timeout)
     }
+}
+
+fn control(descriptor: c_int, command: usize, flags: usize) -> usize {
+    // SAFETY: the two commands take no pointers.
+    unsafe { call(number::FCNTL, [descriptor as usize, command, flags]) as usize }
 }
 
 #[no_mangle]
 pub unsafe extern "C" fn read(descriptor: c_int, buffer: usize, length: usize) -> isize {
-    let kind = kind_of(descriptor);
-    // SAFETY: the caller passes a buffer of this length.
-    to_c(Transfer::input(descriptor).on(kind, || unsafe {
-        match kind {
-            Kind::Random => call(number::GETRANDOM, [buffer, length, 0]),
-            _ => call(number::READ, [descriptor as usize, buffer, length]),
-        }
-    }))
+    // SAFETY: this is the rest of the caller's buffer.
+    let attempt = |done| unsafe { call(number::READ, [descriptor as usize, buffer + done, length - done]) };
+    to_c(match kind_of(descriptor) {
+        // SAFETY: the caller passes a buffer of this length.
+        Kind::Random => unsafe { call(number::GETRANDOM, [buffer, length, 0]) },
+        kind if kind.is_terminal() => terminals::read(descriptor, kind, length, attempt),
+        kind => Transfer::input(descriptor).on(kind, || attempt(0)),
+    })
 }
 
 #[no_mangle]
 pub unsafe extern "C" fn write(descriptor: c_int, buffer: usize, length: usize) -> isize {
-    // SAFETY: this is the rest of the caller's buffer.
-    let attempt = |done| unsafe { call(number::WRITE, [descriptor as usize, buffer + done, length - done]) };
+    // SAFETY: this is a part of the caller's buffer.
+    let attempt = |done, count| unsafe { call(number::WRITE, [descriptor as usize, buffer + done, count]) };
     to_c(Transfer::output(descriptor).whole(length, attempt))
 }
 
@@ -197,25 +259,75 @@ unsafe extern "C" fn readv(descriptor: c_int, parts: usize, count: c_int) -> isi
 
 #[no_mangle]
 unsafe extern "C" fn writev(descriptor: c_int, parts: *const [usize; 2], count: c_int) -> isize {
-    let all = match usize::try_from(count) {
-        // SAFETY: the caller passes so many `iovec`s, each an address and a length.
-        Ok(count @ 1..) => unsafe { core::slice::from_raw_parts(parts, count) },
-        _ => &[],
-    };
-    // SAFETY: these are the caller's arguments, or the rest of one of the buffers.
-    let attempt = |mut done| unsafe {
-        if done == 0 {
-            return call(number::WRITEV, [descriptor as usize, parts as usize, count as usize]);
-        }
-        for &[buffer, length] in all {
-            if done < length {
-                return call(number::WRITE, [descriptor as usize, buffer + done, length - done]);
-            }
-            done -= length;
-        }
-        0
-    };
-    to_c(Transfer::output(descriptor).whole(all.iter().map(|[_, length]| length).sum(), attempt))
+    // SAFETY: these are the caller's arguments, or a part of one of the buffers.
+    to_c(unsafe {
+        Transfer::output(descriptor).gathered(
+            (parts, count as usize),
+            || call(number::WRITEV, [descriptor as usize, parts as usize, count as usize]),
+            |buffer, length| call(number::WRITE, [descriptor as usize, buffer, length]),
+        )
+    })
+}
+
+#[no_mangle]
+unsafe extern "C" fn sendfile(to: c_int, from: c_int, offset: usize, length: usize) -> isize {
+    // The length is often far beyond the end of the file.
+    const MAX_LENGTH: usize = 0x7fff_f000;
+    // SAFETY: these are the caller's arguments, with a part of the length.
+    let attempt = |_, count| unsafe { call(number::SENDFILE, [to as usize, from as usize, offset, count]) };
+    to_c(Transfer::output(to).whole(length.min(MAX_LENGTH), attempt))
+}
+
+#[no_mangle]
+unsafe extern "C" fn sendfile64(to: c_int, from: c_int, offset: usize, length: usize) -> isize {
+    // SAFETY: these are the caller's arguments.
+    unsafe { sendfile(to, from, offset, length) }
+}
+
+/// A call that moves data from one descriptor to another, of which one is a pipe. `attempt` gets the flags.
+fn through_pipe(from: c_int, to: c_int, flags: c_uint, attempt: impl Fn(usize) -> isize) -> isize {
+    const SPLICE_F_NONBLOCK: c_uint = 2;
+    let [input, output] = [Transfer::input(from), Transfer::output(to)];
+    let may_wait = flags & SPLICE_F_NONBLOCK == 0;
+    let attempt = || attempt((flags | SPLICE_F_NONBLOCK) as usize);
+    match (kind_of(from), kind_of(to)) {
+        // The flag does not keep a socket from sleeping.
+        (_, Kind::Socket) => Transfer { may_wait, ..output }.on(Kind::Socket, attempt),
+        (Kind::File | Kind::Random, _) => Transfer { may_wait, ..output }.on(Kind::Channel, || await_room(to, attempt)),
+        (kind, _) => Transfer { may_wait, ..input }.on(kind, || await_room(to, attempt)),
+    }
+}
+
+/// The supervisor empties the pipes of the run's output in real time.
+fn await_room(descriptor: c_int, attempt: impl FnOnce() -> isize) -> isize {
+    if kind_of(descriptor) == Kind::Outer {
+        let mut polled = Polled { descriptor, events: POLLOUT, found: 0 };
+        // SAFETY: the only pointer is that to one `pollfd`.
+        outside(|| unsafe { call(number::PPOLL, [output(&mut polled), 1]) });
+    }
+    attempt()
+}
+
+#[no_mangle]
+unsafe extern "C" fn splice(from: c_int, at: usize, to: c_int, to_at: usize, length: usize, flags: c_uint) -> isize {
+    // SAFETY: these are the caller's arguments.
+    let attempt = |flags| unsafe { call(number::SPLICE, [from as usize, at, to as usize, to_at, length, flags]) };
+    to_c(through_pipe(from, to, flags, attempt))
+}
+
+#[no_mangle]
+extern "C" fn tee(from: c_int, to: c_int, length: usize, flags: c_uint) -> isize {
+    // SAFETY: there are no pointers.
+    to_c(through_pipe(from, to, flags, |flags| unsafe {
+        call(number::TEE, [from as usize, to as usize, length, flags])
+    }))
+}
+
+#[no_mangle]
+unsafe extern "C" fn vmsplice(pipe: c_int, parts: usize, count: usize, flags: c_uint) -> isize {
+    // SAFETY: these are the caller's arguments.
+    let attempt = |flags| unsafe { call(number::VMSPLICE, [pipe as usize, parts, count, flags]) };
+    to_c(through_pipe(-1, pipe, flags, attempt))
 }
 
 #[no_mangle]

@@ -18,7 +18,7 @@ unsafe extern "C" fn opendir(path: *const c_char) -> usize {
     // SAFETY: the path is a C string, and the C library has this function.
     unsafe {
         if matches!(CStr::from_ptr(path).to_bytes(), b"/proc" | b"/proc/") {
-            return fdopendir(ask(request::PROCESSES, [0; 3]) as c_int);
+            return fdopendir(ask(request::PROCESSES, []) as c_int);
         }
         transmute::<usize, Open>(hidden(c"opendir"))(path)
     }

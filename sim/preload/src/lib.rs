@@ -4,15 +4,20 @@
 //! the kernel into a loop: try without waiting; if nothing came, report to the supervisor that this thread is idle; try
 //! again when the supervisor answers. A thread that slept in the kernel would wake up out of turn.
 //!
-//! The exported functions replace those of the C library, and have the same contracts. They run in signal handlers,
-//! after `fork` and before the C library is initialized, so they never allocate or lock.
+//! It reports what nodes do (`ros`), and keeps the order of their callbacks independent of addresses (`heap`, `hashes`).
+//!
+//! The exported functions replace those of other libraries, and have the same contracts. Those that may run in signal
+//! handlers, after `fork` or before the C library is initialized never allocate or lock.
 #![no_std]
 
+mod cancellation;
 mod clock;
-mod cost;
 #[cfg(target_arch = "x86_64")]
 mod cycles;
+mod descriptor_set;
 mod descriptors;
+mod hashes;
+mod heap;
 mod isolation;
 mod programs;
 #[allow(dead_code, reason = "the supervisor uses the rest")]
@@ -20,18 +25,19 @@ mod programs;
 mod protocol;
 mod random;
 mod redirect;
+mod ros;
 mod sockets;
 mod start;
 mod supervisor;
 mod system;
+mod tcp;
+mod terminals;
 mod waits;
 
 /// Other CPUs cannot trap their cycle counter.
 #[cfg(not(target_arch = "x86_64"))]
 mod cycles {
     pub fn trap() {}
-
-    pub fn release() {}
 
     pub fn untrapped<T>(work: impl FnOnce() -> T) -> T {
         work()

@@ -1,9 +1,9 @@
 //! Starting threads, processes and programs.
 
-use crate::cycles;
-use crate::protocol::request;
-use crate::supervisor::{ask, point};
-use crate::system::{call, hidden, number, origin, to_c};
+use crate::protocol::{request, Action};
+use crate::supervisor::{ask, report};
+use crate::system::{call, hidden, is_in_library, malloc, number, origin, to_c, EAGAIN};
+use crate::{cancellation, cycles, heap};
 use core::ffi::{c_char, c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicPtr, AtomicUsize, Ordering::Relaxed};
@@ -21,15 +21,57 @@ pub fn prepare() {
     FORK.store(fork.unwrap_or(0), Relaxed);
 }
 
+type ThreadMain = unsafe extern "C" fn(usize) -> usize;
+
+struct NewThread {
+    main: ThreadMain,
+    argument: usize,
+    is_background: bool,
+}
+
+/// Whether a thread only serves logging or tracing. ROS 2 starts such threads in each process, and one of them wakes
+/// every five seconds, also in a deadlock.
+///
+/// # Safety
+/// These must be the arguments of `pthread_create`.
+unsafe fn is_background(main: ThreadMain, argument: usize) -> bool {
+    let mut code = main as usize;
+    if is_in_library(code, b"libstdc++") {
+        // SAFETY: the argument of a `std::thread` begins with the address of a virtual table of its creator.
+        code = unsafe { *(argument as *const usize) };
+    }
+    is_in_library(code, b"spdlog") || is_in_library(code, b"lttng-ust")
+}
+
+unsafe extern "C" fn run_thread(thread: usize) -> usize {
+    // SAFETY: `pthread_create` has allocated and filled this, and has given it up.
+    unsafe {
+        let NewThread { main, argument, is_background } = (thread as *const NewThread).read();
+        report(Action::Run, [is_background.into(), 0, 0]);
+        heap::free(thread);
+        main(argument)
+    }
+}
+
 #[no_mangle]
-unsafe extern "C" fn pthread_create(thread: usize, attributes: usize, function: usize, argument: usize) -> c_int {
-    type Create = unsafe extern "C" fn(usize, usize, usize, usize) -> c_int;
-    let real = hidden(c"pthread_create");
-    // SAFETY: the C library has this function, and these are the caller's arguments.
-    let result =
-        cycles::untrapped(|| unsafe { transmute::<usize, Create>(real)(thread, attributes, function, argument) });
-    point();
-    result
+unsafe extern "C" fn pthread_create(handle: usize, attributes: usize, main: ThreadMain, argument: usize) -> c_int {
+    type Create = unsafe extern "C" fn(usize, usize, ThreadMain, usize) -> c_int;
+    // SAFETY: the C library has this function, these are the caller's arguments, and the allocation has room.
+    unsafe {
+        let thread = malloc(size_of::<NewThread>());
+        if thread == 0 {
+            return -EAGAIN as c_int;
+        }
+        (thread as *mut NewThread).write(NewThread { main, argument, is_background: is_background(main, argument) });
+        let error = transmute::<usize, Create>(hidden(c"pthread_create"))(handle, attributes, run_thread, thread);
+        if error == 0 {
+            cancellation::wrap_handlers();
+            report(Action::Spawn, [0; 3]);
+        } else {
+            heap::free(thread);
+        }
+        error
+    }
 }
 
 /// The parent of a real `vfork` would sleep in the kernel.
@@ -82,13 +124,34 @@ impl Environment {
 
 /// Keeps this library in the next program, also if a script sets `LD_PRELOAD` or clears the environment.
 #[no_mangle]
-pub unsafe extern "C" fn execve(path: usize, arguments: usize, original: *const *const c_char) -> c_int {
+unsafe extern "C" fn execveat(
+    folder: c_int,
+    path: usize,
+    arguments: usize,
+    original: *const *const c_char,
+    flags: c_int,
+) -> c_int {
     let mut copy = Environment { variables: [core::ptr::null(); 1024], preload: [0; 4096] };
     // SAFETY: the caller passes an environment.
     let environment = unsafe { copy.fill(original) }.unwrap_or(original);
-    ask(request::EXEC, [0; 3]);
+    let arguments = [folder as usize, path, arguments, environment as usize, flags as usize];
+    ask(request::EXEC, []);
     // SAFETY: these are the caller's arguments, with an equivalent environment.
-    let error = cycles::untrapped(|| unsafe { call(number::EXECVE, [path, arguments, environment as usize]) });
-    ask(request::EXEC_FAILED, [0; 3]);
+    let error = cycles::untrapped(|| unsafe { call(number::EXECVEAT, arguments) });
+    ask(request::EXEC_FAILED, []);
     to_c(error) as c_int
+}
+
+#[no_mangle]
+pub unsafe extern "C" fn execve(path: usize, arguments: usize, environment: *const *const c_char) -> c_int {
+    const AT_FDCWD: c_int = -100;
+    // SAFETY: these are the caller's arguments.
+    unsafe { execveat(AT_FDCWD, path, arguments, environment, 0) }
+}
+
+#[no_mangle]
+unsafe extern "C" fn fexecve(file: c_int, arguments: usize, environment: *const *const c_char) -> c_int {
+    const AT_EMPTY_PATH: c_int = 0x1000;
+    // SAFETY: these are the caller's arguments.
+    unsafe { execveat(file, c"".as_ptr() as usize, arguments, environment, AT_EMPTY_PATH) }
 }

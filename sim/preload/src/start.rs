@@ -1,11 +1,11 @@
 //! The start of a program.
 
-use crate::protocol::CPUS;
+use crate::protocol::{Action, CPUS};
 use crate::redirect::redirect;
-use crate::supervisor::page;
-use crate::system::{call, hidden, number};
-use crate::{clock, cycles, descriptors, programs, random, sockets, waits};
-use core::ffi::c_int;
+use crate::supervisor::{page, report};
+use crate::system::{call, number};
+use crate::{clock, cycles, descriptors, hashes, heap, programs, random, sockets, waits};
+use core::ffi::{c_char, c_int};
 use core::sync::atomic::Ordering::Relaxed;
 
 /// The library is linked with `-z initfirst`, so this runs before the constructors of all other libraries.
@@ -24,6 +24,8 @@ extern "C" fn start() {
         // SAFETY: there are no pointers.
         unsafe { call(number::PRCTL, [PR_SET_PTRACER, ANY_PROCESS]) };
     }
+    heap::prepare();
+    hashes::prepare();
     programs::prepare();
     let replacements = [
         (c"clock_gettime", clock::clock_gettime as *const ()),
@@ -47,13 +49,11 @@ extern "C" fn start() {
         unsafe { redirect(name, replacement) };
     }
     cycles::trap();
+    report(Action::Start, [0; 3]);
 }
 
-/// Runs after the constructors of all libraries.
+/// AddressSanitizer would refuse to start because this library comes before it.
 #[no_mangle]
-unsafe extern "C" fn __libc_start_main(a: usize, b: usize, c: usize, d: usize, e: usize, f: usize, g: usize) -> c_int {
-    type Start = unsafe extern "C" fn(usize, usize, usize, usize, usize, usize, usize) -> c_int;
-    cycles::release();
-    // SAFETY: the C library has this function, and these are the caller's arguments.
-    unsafe { core::mem::transmute::<usize, Start>(hidden(c"__libc_start_main"))(a, b, c, d, e, f, g) }
+extern "C" fn __asan_default_options() -> *const c_char {
+    c"verify_asan_link_order=0".as_ptr()
 }

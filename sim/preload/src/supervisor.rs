@@ -1,19 +1,16 @@
 //! Requests to the supervisor, and the loop that replaces a sleep in the kernel.
 
-use crate::protocol::{event, request, Page, Timespec, NEVER, RESTARTED};
-use crate::system::{self, call, number, EINTR, ENOSYS};
+use crate::cancellation::{cancellable, pthread_testcancel};
+use crate::protocol::{event, request, Action, Page, Timespec, NEVER, RESTARTED};
+use crate::system::{self, call, number, output, EINTR, ENOSYS};
 use core::sync::atomic::{AtomicPtr, AtomicUsize, Ordering::Relaxed};
 
-#[link(name = "pthread")]
-extern "C" {
-    fn pthread_testcancel();
-}
-
 /// Sends a request, and returns the answer or `EINTR`. Ends the process if the supervisor is gone.
-pub fn ask_once(request: i32, [a, b, c]: [usize; 3]) -> isize {
+fn ask_once<const N: usize>(request: i32, arguments: [usize; N]) -> isize {
     static SERIAL: AtomicUsize = AtomicUsize::new(0);
+    let [a, b, c, d] = core::array::from_fn(|index| arguments.get(index).copied().unwrap_or(0));
     // SAFETY: the kernel refuses a negative PID without using the other arguments, and the supervisor only reads.
-    let answer = unsafe { call(number::SCHED_GETPARAM, [request as usize, a, b, c, SERIAL.fetch_add(1, Relaxed)]) };
+    let answer = unsafe { call(number::SCHED_GETPARAM, [request as usize, a, b, c, d, SERIAL.fetch_add(1, Relaxed)]) };
     if answer == ENOSYS {
         system::kill_self();
     }
@@ -21,7 +18,7 @@ pub fn ask_once(request: i32, [a, b, c]: [usize; 3]) -> isize {
 }
 
 /// Sends a request, and repeats it if a signal interrupts it.
-pub fn ask(request: i32, arguments: [usize; 3]) -> isize {
+pub fn ask<const N: usize>(request: i32, arguments: [usize; N]) -> isize {
     loop {
         let answer = ask_once(request, arguments);
         if answer != EINTR {
@@ -44,7 +41,7 @@ pub fn page() -> &'static Page {
 fn map_page() -> *mut Page {
     const READ_WRITE: usize = 3;
     const SHARED: usize = 1;
-    let descriptor = ask(request::HELLO, [0; 3]) as usize;
+    let descriptor = ask(request::HELLO, []) as usize;
     // SAFETY: the kernel chooses the address, and nothing else knows the descriptor.
     let address = unsafe {
         let address = call(number::MMAP, [0, size_of::<Page>(), READ_WRITE, SHARED, descriptor, 0]);
@@ -66,8 +63,32 @@ pub fn point() {
     let fuel = page().fuel.load(Relaxed).saturating_sub(1);
     page().fuel.store(fuel, Relaxed);
     if fuel == 0 {
-        ask_once(request::POINT, [0; 3]);
+        ask_once(request::POINT, []);
     }
+}
+
+/// Reports an action. The supervisor may delay the thread here.
+pub fn report(action: Action, [a, b, c]: [usize; 3]) {
+    point();
+    let cost = ask(request::ACTION, [action as usize, a, b, c]);
+    if cost > 0 {
+        let until = now() + cost as u64;
+        while !sleep_until(until) {}
+    }
+}
+
+/// Makes a call that may sleep in the kernel, but not for a thread of the run. Virtual time stands still meanwhile.
+pub fn outside<T>(work: impl FnOnce() -> T) -> T {
+    page().is_outside.store(true, Relaxed);
+    let result = work();
+    page().is_outside.store(false, Relaxed);
+    result
+}
+
+/// Gives the kernel real time for work that it does in the background.
+pub fn await_kernel(nanoseconds: u64) {
+    // SAFETY: the only pointer is the timeout.
+    outside(|| unsafe { call(number::PPOLL, [0, 0, output(&mut Timespec::new(nanoseconds))]) });
 }
 
 /// Makes the threads that wait for descriptors try again.
@@ -99,9 +120,12 @@ impl Wait {
 
     /// Calls `attempt` until it returns something other than `nothing`, or the time is up, or a signal interrupts.
     pub fn retry(self, nothing: isize, mut attempt: impl FnMut() -> isize) -> isize {
+        page().has_polled.store(true, Relaxed);
         point();
         let mut is_interrupted = false;
         loop {
+            // SAFETY: each call that waits is a cancellation point, and no frame of this library has a destructor.
+            unsafe { pthread_testcancel() };
             let result = attempt();
             if result != nothing || now() >= self.until {
                 return result;
@@ -109,9 +133,7 @@ impl Wait {
             if is_interrupted {
                 return EINTR;
             }
-            // SAFETY: each call that waits is a cancellation point, and no frame of this library has a destructor.
-            unsafe { pthread_testcancel() };
-            let answer = ask_once(request::IDLE, [self.until as usize, self.event, 0]);
+            let answer = cancellable(|| ask_once(request::IDLE, [self.until as usize, self.event]));
             is_interrupted = answer == EINTR || (answer == RESTARTED && !self.restarts);
             // Only a wait for a child prefers its result to the signal, which is SIGCHLD.
             if is_interrupted && self.event != event::CHILD {

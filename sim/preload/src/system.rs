@@ -19,15 +19,19 @@ macro_rules! numbers {
 }
 
 /// The numbers of the system calls, on x86-64 and on arm64.
+#[allow(dead_code, reason = "some are used only on x86-64")]
 pub mod number {
     numbers! {
         READ = 0, 63; WRITE = 1, 64; CLOSE = 3, 57; MMAP = 9, 222; MPROTECT = 10, 226; READV = 19, 65;
         WRITEV = 20, 66; GETPID = 39, 172; CONNECT = 42, 203; SENDTO = 44, 206; RECVFROM = 45, 207;
         SENDMSG = 46, 211; RECVMSG = 47, 212; SHUTDOWN = 48, 210; BIND = 49, 200; LISTEN = 50, 201;
-        GETSOCKNAME = 51, 204; GETPEERNAME = 52, 205; GETSOCKOPT = 55, 209; EXECVE = 59, 221; WAIT4 = 61, 260;
+        GETSOCKNAME = 51, 204; GETPEERNAME = 52, 205; GETSOCKOPT = 55, 209; WAIT4 = 61, 260;
         FCNTL = 72, 25; FLOCK = 73, 32; FTRUNCATE = 77, 46; RT_SIGTIMEDWAIT = 128, 137; SCHED_GETPARAM = 143, 121;
         PRCTL = 157, 167; TKILL = 200, 130; WAITID = 247, 95; PSELECT6 = 270, 72; PPOLL = 271, 73;
         EPOLL_PWAIT = 281, 22; ACCEPT4 = 288, 242; GETRANDOM = 318, 278; MEMFD_CREATE = 319, 279; STATX = 332, 291;
+        IOCTL = 16, 29; SETSOCKOPT = 54, 208; RT_SIGPROCMASK = 14, 135; GETTID = 186, 178;
+        EPOLL_CTL = 233, 21; SPLICE = 275, 76; TEE = 276, 77; VMSPLICE = 278, 75; SENDFILE = 40, 71;
+        EXECVEAT = 322, 281; RT_SIGACTION = 13, 134;
     }
 }
 
@@ -53,6 +57,23 @@ pub unsafe fn call<const N: usize>(number: usize, arguments: [usize; N]) -> isiz
     result
 }
 
+/// The address of a symbol of the program, or 0. Unlike `dlsym`, this works before the C library is initialized.
+macro_rules! optional {
+    ($name:literal) => {{
+        let address: usize;
+        // SAFETY: this reads an entry of the global offset table.
+        unsafe {
+            #[cfg(target_arch = "x86_64")]
+            core::arch::asm!(concat!(".weak ", $name), concat!("mov {}, [rip + ", $name, "@GOTPCREL]"), out(reg) address);
+            #[cfg(target_arch = "aarch64")]
+            core::arch::asm!(concat!(".weak ", $name), concat!("adrp {0}, :got:", $name),
+                concat!("ldr {0}, [{0}, :got_lo12:", $name, "]"), out(reg) address);
+        }
+        address
+    }};
+}
+pub(crate) use optional;
+
 /// The address of a value that a system call reads.
 pub fn input<T>(value: &T) -> usize {
     core::ptr::from_ref(value) as usize
@@ -76,7 +97,10 @@ pub struct Origin {
 extern "C" {
     fn __errno_location() -> *mut c_int;
     fn dladdr(address: usize, origin: *mut Origin) -> c_int;
-    pub fn dlsym(library: *mut c_void, name: *const c_char) -> usize;
+    fn dlopen(path: *const c_char, flags: c_int) -> *mut c_void;
+    fn dlsym(library: *mut c_void, name: *const c_char) -> usize;
+    fn dlerror() -> *const c_char;
+    pub fn malloc(size: usize) -> usize;
 }
 
 /// Converts the result of a system call to that of a C function: -1 with `errno` for an error.
@@ -93,7 +117,31 @@ pub fn to_c(result: isize) -> isize {
 pub fn hidden(name: &CStr) -> usize {
     const RTLD_NEXT: *mut c_void = usize::MAX as _;
     // SAFETY: the name is a C string. `black_box` prevents a tail call: `dlsym` has to see that this library calls it.
-    core::hint::black_box(unsafe { dlsym(RTLD_NEXT, name.as_ptr()) })
+    let address = core::hint::black_box(unsafe { dlsym(RTLD_NEXT, name.as_ptr()) });
+    if address == 0 {
+        // SAFETY: this only clears the error, which is none of the program's.
+        unsafe { dlerror() };
+    }
+    address
+}
+
+/// Like [`hidden`], but also finds a function of these libraries if they were loaded without making their symbols
+/// global, as Python does.
+pub fn hidden_or_local(name: &CStr, libraries: &[&CStr]) -> usize {
+    const LAZY_IF_LOADED: c_int = 5;
+    let in_library = |library: &&CStr| {
+        // SAFETY: both names are C strings, and nothing is loaded.
+        unsafe { dlopen(library.as_ptr(), LAZY_IF_LOADED).as_mut().map_or(0, |found| dlsym(found, name.as_ptr())) }
+    };
+    core::iter::once(hidden(name)).chain(libraries.iter().map(in_library)).find(|address| *address != 0).unwrap_or(0)
+}
+
+/// Whether an address belongs to a library whose file name contains `part`.
+pub fn is_in_library(address: usize, part: &[u8]) -> bool {
+    // SAFETY: the loader keeps the path of a loaded library.
+    let path = origin(address).map_or(&[][..], |origin| unsafe { CStr::from_ptr(origin.path) }.to_bytes());
+    let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or(path);
+    name.windows(part.len()).any(|window| window == part)
 }
 
 /// The library that contains an address.

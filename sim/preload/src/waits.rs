@@ -1,12 +1,24 @@
 //! Waits for several descriptors, for signals, for children and for file locks.
 
 use crate::clock::Timeval;
+use crate::descriptors::kind_of;
 use crate::protocol::{event, Timespec};
 use crate::supervisor::{now, report_io, Wait};
 use crate::system::{call, input, number, output, to_c, EAGAIN, EINVAL, SIGSET_SIZE};
-use core::ffi::{c_int, c_uint};
+use crate::terminals;
+use core::ffi::{c_int, c_short, c_uint};
 
 const WNOHANG: c_int = 1;
+pub const POLLIN: c_short = 1;
+pub const POLLOUT: c_short = 4;
+
+/// A `pollfd`.
+#[repr(C)]
+pub struct Polled {
+    pub descriptor: c_int,
+    pub events: c_short,
+    pub found: c_short,
+}
 
 fn from_milliseconds(timeout: c_int) -> Option<Timespec> {
     u64::try_from(timeout).ok().map(|milliseconds| Timespec::new(milliseconds * 1_000_000))
@@ -18,10 +30,26 @@ fn with_timeout(timeout: Option<&Timespec>, nothing: isize, mut attempt: impl Fn
     to_c(Wait::for_io(timeout).map_or(EINVAL, retry)) as c_int
 }
 
+/// A wait for a device has to take real time, although nothing has been read yet.
+fn report_awaited(descriptors: impl Iterator<Item = c_int>) {
+    for descriptor in descriptors.filter(|descriptor| *descriptor >= 0) {
+        kind_of(descriptor).report_use(descriptor);
+    }
+}
+
 #[no_mangle]
 pub unsafe extern "C" fn ppoll(descriptors: usize, count: usize, timeout: Option<&Timespec>, mask: usize) -> c_int {
-    // SAFETY: these are the caller's arguments, with another timeout.
-    with_timeout(timeout, 0, |zero| unsafe { call(number::PPOLL, [descriptors, count, zero, mask, SIGSET_SIZE]) })
+    let mut is_reported = false;
+    // SAFETY: these are the caller's arguments, with another timeout. After a success, the descriptors are valid.
+    with_timeout(timeout, 0, |zero| unsafe {
+        let result = call(number::PPOLL, [descriptors, count, zero, mask, SIGSET_SIZE]);
+        if result == 0 && !is_reported {
+            is_reported = true;
+            let all = (0..count).map(|index| &*(descriptors as *const Polled).add(index));
+            report_awaited(all.filter(|polled| polled.events & POLLIN != 0).map(|polled| polled.descriptor));
+        }
+        result
+    })
 }
 
 #[no_mangle]
@@ -43,6 +71,27 @@ extern "C" fn pause() -> c_int {
 }
 
 #[no_mangle]
+unsafe extern "C" fn epoll_ctl(epoll: c_int, operation: c_int, descriptor: c_int, event: *const u32) -> c_int {
+    const EPOLL_CTL_DEL: c_int = 2;
+    // SAFETY: these are the caller's arguments. An event begins with its bits.
+    unsafe {
+        let result = call(number::EPOLL_CTL, [epoll as usize, operation as usize, descriptor as usize, event as usize]);
+        if result == 0 && operation != EPOLL_CTL_DEL {
+            // Another thread may already wait in this epoll.
+            report_io();
+            let kind = kind_of(descriptor);
+            if event.read_unaligned() & POLLIN as u32 != 0 {
+                kind.report_use(descriptor);
+            }
+            if kind.is_terminal() {
+                terminals::IN_EPOLL.insert(descriptor);
+            }
+        }
+        to_c(result) as c_int
+    }
+}
+
+#[no_mangle]
 unsafe extern "C" fn epoll_pwait2(
     epoll: c_int,
     events: usize,
@@ -53,6 +102,7 @@ unsafe extern "C" fn epoll_pwait2(
     // With a timeout of zero, `epoll_pwait` does not deliver the signals that the mask unblocks. `ppoll` does.
     // SAFETY: these are the caller's arguments, with another timeout.
     with_timeout(timeout, 0, |zero| unsafe {
+        terminals::before_epoll();
         match call(number::EPOLL_PWAIT, [epoll as usize, events, count as usize, 0, 0, SIGSET_SIZE]) {
             0 if mask != 0 => call(number::PPOLL, [0, 0, zero, mask, SIGSET_SIZE]),
             result => result,
@@ -90,14 +140,25 @@ unsafe extern "C" fn pselect(
         // SAFETY: the caller's set has a bit for each of `count` descriptors.
         unsafe { set.copy_to(saved.as_mut_ptr(), words) };
     }
+    let readable = &sets[0].1;
+    report_awaited((0..count).filter(|bit| readable[bit / 64] >> (bit % 64) & 1 != 0).map(|bit| bit as c_int));
     let mask = [mask, SIGSET_SIZE];
-    // SAFETY: as above, and these are the caller's arguments with another timeout.
-    with_timeout(timeout, 0, |zero| unsafe {
+    let restore = || {
         for (set, saved) in sets.iter().filter(|(set, _)| !set.is_null()) {
-            set.copy_from(saved.as_ptr(), words);
+            // SAFETY: as above.
+            unsafe { set.copy_from(saved.as_ptr(), words) };
         }
-        call(number::PSELECT6, [count, read as usize, write as usize, except as usize, zero, input(&mask)])
-    })
+    };
+    let result = with_timeout(timeout, 0, |zero| {
+        restore();
+        // SAFETY: these are the caller's arguments, with another timeout.
+        unsafe { call(number::PSELECT6, [count, read as usize, write as usize, except as usize, zero, input(&mask)]) }
+    });
+    // After a signal, a program calls again with the same sets.
+    if result < 0 {
+        restore();
+    }
+    result
 }
 
 #[no_mangle]

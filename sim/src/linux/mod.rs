@@ -5,5 +5,6 @@ pub mod filter;
 pub mod interrupts;
 pub mod launch;
 pub mod listener;
+pub mod namespace;
 pub mod page;
 pub mod procfs;

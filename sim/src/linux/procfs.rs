@@ -5,6 +5,7 @@ use nix::unistd::Pid;
 use std::fs::{read, read_to_string, File};
 use std::io;
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::time::Duration;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -100,6 +101,77 @@ pub fn program(pid: Pid) -> String {
     script.filter(|_| is_interpreter).unwrap_or(program).into()
 }
 
+/// Whether a process has the master of the pseudo terminal with this number.
+pub fn has_terminal_master(pid: Pid, number: &str) -> bool {
+    let line = format!("tty-index:\t{number}");
+    let entries = std::fs::read_dir(format!("/proc/{pid}/fdinfo")).into_iter().flatten().flatten();
+    entries.filter_map(|entry| read_to_string(entry.path()).ok()).any(|info| info.lines().any(|found| found == line))
+}
+
+/// Whether a server has this TCP or UDP port, in the network of a process.
+pub fn is_served(pid: Pid, port: u16) -> bool {
+    const LISTENING: &str = "0A";
+    const UNCONNECTED: &str = "07";
+    let port = format!(":{port:04X}");
+    [("tcp", LISTENING), ("tcp6", LISTENING), ("udp", UNCONNECTED), ("udp6", UNCONNECTED)].iter().any(
+        |(file, state)| {
+            read_to_string(format!("/proc/{pid}/net/{file}")).unwrap_or_default().lines().any(|line| {
+                let fields: Vec<&str> = line.split_whitespace().take(4).collect();
+                matches!(fields[..], [_, own, _, found] if own.ends_with(&port) && found == *state)
+            })
+        },
+    )
+}
+
+/// Whether a server has this abstract Unix socket, in the network of a process.
+pub fn has_abstract_socket(pid: Pid, name: &str) -> bool {
+    let sockets = read(format!("/proc/{pid}/net/unix")).unwrap_or_default();
+    String::from_utf8_lossy(&sockets).lines().any(|line| line.split_once(" @").is_some_and(|(_, found)| found == name))
+}
+
+/// Whether a thread that sleeps in a system call waits for a file system, and not for another thread.
+pub fn waits_for_files(tid: Pid, memory: &ProcessMemory) -> bool {
+    let call = read_to_string(format!("/proc/{tid}/syscall")).unwrap_or_default();
+    let mut fields = call.split(' ');
+    let Some(number) = fields.next().and_then(|number| number.parse().ok()) else { return false };
+    let arguments: Vec<u64> = fields.filter_map(|field| u64::from_str_radix(field.get(2..)?, 16).ok()).collect();
+    let [first, second, ..] = arguments[..] else { return false };
+    let descriptor = format!("/proc/{tid}/fd/{}", first as i32);
+    let is_special = |path: &Path| path.metadata().is_ok_and(|file| !file.is_file() && !file.is_dir());
+    match syscalls::Sysno::new(number).map_or("", |call| call.name()) {
+        "openat" => {
+            let folder = if first as i32 == libc::AT_FDCWD { format!("/proc/{tid}/cwd") } else { descriptor };
+            !is_special(&Path::new(&folder).join(memory.string(second).unwrap_or_default()))
+        }
+        "read" | "write" | "readv" | "writev" | "close" => !is_special(Path::new(&descriptor)),
+        name => FILE_CALLS.iter().any(|part| name.contains(part)),
+    }
+}
+
+/// Parts of the names of the other system calls that work on files.
+const FILE_CALLS: [&str; 20] = [
+    "stat",
+    "access",
+    "getdents",
+    "link",
+    "dir",
+    "rename",
+    "chmod",
+    "chown",
+    "utime",
+    "xattr",
+    "sync",
+    "truncate",
+    "fallocate",
+    "pread",
+    "pwrite",
+    "copy_file",
+    "mmap",
+    "execve",
+    "mknod",
+    "lseek",
+];
+
 /// A mapping with `MAP_SHARED`.
 pub struct SharedMapping {
     pub addresses: std::ops::Range<u64>,
@@ -137,7 +209,11 @@ impl ProcessMemory {
 
     pub fn read<const N: usize>(&self, address: u64) -> Option<[u8; N]> {
         let mut bytes = [0; N];
-        self.0.read_exact_at(&mut bytes, address).ok().map(|()| bytes)
+        self.read_into(address, &mut bytes).map(|()| bytes)
+    }
+
+    pub fn read_into(&self, address: u64, bytes: &mut [u8]) -> Option<()> {
+        self.0.read_exact_at(bytes, address).ok()
     }
 
     pub fn word(&self, address: u64) -> Option<u32> {

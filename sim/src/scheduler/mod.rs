@@ -5,6 +5,7 @@
 //! [`Scheduler::next`] when that thread has given way. If no thread is ready, the answer is the time to which the clock
 //! may jump.
 
+mod load;
 mod strategy;
 #[cfg(test)]
 mod tests;
@@ -12,6 +13,7 @@ mod tests;
 pub use strategy::{Limits, Strategy};
 
 use crate::protocol::{NEVER, SECOND, START};
+use load::Load;
 use strategy::Order;
 
 const MILLISECOND: u64 = SECOND / 1000;
@@ -19,14 +21,6 @@ const MILLISECOND: u64 = SECOND / 1000;
 const MIN_SLEEP: u64 = 50_000;
 /// Programs use timeouts of decades to mean "for ever".
 const HORIZON: u64 = START + 10 * 365 * 86_400 * SECOND;
-/// A thread that has read a clock so often without sleeping is in a busy loop. Creating a node takes 4,000 readings.
-const BUSY_WORK: u32 = 20_000;
-/// A supervised call counts as so many readings.
-const CALL_WORK: u32 = 10;
-/// A busy loop gives way after so many readings of a clock.
-const BUSY_FUEL: u32 = 20;
-/// The longest time that a round of a busy loop takes.
-const MAX_BUSY_PAUSE: u64 = MILLISECOND;
 /// The longest time for which a publisher lets those run whom it has woken.
 const MAX_COURTESY: u64 = 10 * MILLISECOND;
 /// Some events are not reported, such as the `close` inside `fclose`. Waiting threads notice them after this time.
@@ -78,6 +72,15 @@ pub enum Next {
     Idle(u64),
 }
 
+/// A time for which the strategy keeps a thread from running.
+pub struct Disturbance {
+    pub thread: ThreadId,
+    pub start: u64,
+    pub length: u64,
+    /// "stall" or "late start".
+    pub kind: &'static str,
+}
+
 enum State {
     /// The scheduler does not hold the thread.
     Running,
@@ -100,12 +103,24 @@ struct Thread {
     ticket: u64,
     priority: i64,
     is_stopped: bool,
-    /// Calls and readings of a clock since the thread has last slept.
-    work: u32,
-    /// How long the last round of its busy loop took.
-    busy_pause: u64,
+    /// It only serves logging or tracing, so its timeouts end no deadlock.
+    is_background: bool,
+    load: Load,
     /// When its stalls so far no longer count against the limit.
     recovered_at: u64,
+}
+
+impl Thread {
+    fn waits_in_background(&self) -> bool {
+        self.is_background && matches!(self.state, State::Waiting { .. })
+    }
+
+    fn next_time(&self) -> u64 {
+        match self.state {
+            State::Ready { at: time, .. } | State::Waiting { until: time, .. } if !self.is_stopped => time,
+            _ => NEVER,
+        }
+    }
 }
 
 pub struct Scheduler {
@@ -116,11 +131,21 @@ pub struct Scheduler {
     tickets: u64,
     last_sweep: u64,
     has_run_since_sweep: bool,
+    /// The supervisor takes these for the trace.
+    pub disturbances: Vec<Disturbance>,
 }
 
 impl Scheduler {
     pub fn new(strategy: Strategy) -> Self {
-        Self { threads: Vec::new(), strategy, created: 0, tickets: 0, last_sweep: START, has_run_since_sweep: false }
+        Self {
+            threads: Vec::new(),
+            strategy,
+            created: 0,
+            tickets: 0,
+            last_sweep: START,
+            has_run_since_sweep: false,
+            disturbances: Vec::new(),
+        }
     }
 
     /// Adds a running thread.
@@ -135,8 +160,8 @@ impl Scheduler {
             ticket: 0,
             priority,
             is_stopped: false,
-            work: 0,
-            busy_pause: 0,
+            is_background: false,
+            load: Load::default(),
             recovered_at: 0,
         });
         id
@@ -164,7 +189,32 @@ impl Scheduler {
         let recovered_at = self.thread(id).recovered_at.max(at);
         let stall = self.strategy.stall((recovered_at - at) / RECOVERY_FACTOR);
         self.thread(id).recovered_at = recovered_at.saturating_add(stall.saturating_mul(RECOVERY_FACTOR));
-        self.enter(id, State::Ready { at: at + stall, wake, courteous_until: 0 });
+        self.disturb(Disturbance { thread: id, start: at, length: stall, kind: "stall" }, wake);
+    }
+
+    fn disturb(&mut self, disturbance: Disturbance, wake: Wake) {
+        let Disturbance { thread, start, length, .. } = disturbance;
+        self.enter(thread, State::Ready { at: start + length, wake, courteous_until: 0 });
+        if length > 0 {
+            self.disturbances.push(disturbance);
+        }
+    }
+
+    /// Makes a thread ready at exactly this time.
+    pub fn hold(&mut self, id: ThreadId, until: u64) {
+        self.enter(id, State::Ready { at: until, wake: Wake::Turn, courteous_until: 0 });
+    }
+
+    pub fn set_background(&mut self, id: ThreadId) {
+        self.thread(id).is_background = true;
+    }
+
+    pub fn waits_in_background(&self, id: ThreadId) -> bool {
+        self.threads.iter().any(|thread| thread.id == id && thread.waits_in_background())
+    }
+
+    pub fn load(&mut self, id: ThreadId) -> &mut Load {
+        &mut self.thread(id).load
     }
 
     /// Forgets what a thread has waited for, because it runs outside of its turn.
@@ -179,14 +229,7 @@ impl Scheduler {
 
     /// How many scheduling points the thread may pass before it has to call [`preempt`](Self::preempt).
     pub fn fuel(&mut self, id: ThreadId) -> u32 {
-        let until_busy = BUSY_WORK.saturating_sub(self.thread(id).work).max(BUSY_FUEL);
-        until_busy.min(self.strategy.fuel())
-    }
-
-    /// Counts a call, and the fuel that the thread has used before it.
-    pub fn count_work(&mut self, id: ThreadId, fuel: u32) {
-        let thread = self.thread(id);
-        thread.work = thread.work.saturating_add(CALL_WORK + fuel);
+        self.load(id).fuel().min(self.strategy.fuel())
     }
 
     /// A scheduling point. Returns whether the thread has given way.
@@ -203,7 +246,7 @@ impl Scheduler {
 
     /// Makes the thread give way if it is in a busy loop, and returns whether it is.
     pub fn interrupt_busy_loop(&mut self, id: ThreadId, now: u64) -> bool {
-        let is_busy = self.thread(id).work >= BUSY_WORK;
+        let is_busy = self.load(id).is_busy();
         if is_busy {
             self.pause_busy_loop(id, now);
         }
@@ -218,36 +261,42 @@ impl Scheduler {
         }
     }
 
-    /// Lets time pass for a thread that polls. Each round takes longer than the one before.
+    /// Lets time pass for a thread that does not sleep.
     pub fn pause_busy_loop(&mut self, id: ThreadId, now: u64) {
-        let at = now + self.next_busy_pause(id);
+        let at = now + self.load(id).next_pause();
         self.make_ready(id, at, Wake::Turn);
     }
 
-    fn next_busy_pause(&mut self, id: ThreadId) -> u64 {
-        let thread = self.thread(id);
-        thread.busy_pause = (thread.busy_pause * 2).clamp(MAX_BUSY_PAUSE / 64, MAX_BUSY_PAUSE);
-        thread.busy_pause
-    }
-
-    /// Delays a program that has just been loaded.
-    pub fn start_program(&mut self, id: ThreadId, now: u64) {
-        let at = now + self.strategy.start_delay();
-        self.make_ready(id, at, Wake::Turn);
+    /// Delays a program that has just been loaded, and returns by how much. The programs that have started it have
+    /// `used` a part of the limit.
+    pub fn start_program(&mut self, id: ThreadId, now: u64, used: u64) -> u64 {
+        let length = self.strategy.start_delay(used);
+        self.disturb(Disturbance { thread: id, start: now, length, kind: "late start" }, Wake::Turn);
+        length
     }
 
     pub fn wait(&mut self, id: ThreadId, cause: Cause, until: u64, now: u64) {
-        let thread = self.thread(id);
+        let load = self.load(id);
         let until = if until > now {
-            thread.work = 0;
-            thread.busy_pause = 0;
+            *load = Load::default();
             until.max(now + MIN_SLEEP)
-        } else if thread.work >= BUSY_WORK {
-            now + self.next_busy_pause(id)
+        } else if load.is_busy() {
+            now + load.next_pause()
         } else {
             now
         };
         self.enter(id, State::Waiting { cause, until: if until < HORIZON { until } else { NEVER } });
+    }
+
+    /// Whether a thread waits without a timeout.
+    pub fn waits_for_ever(&self, id: ThreadId) -> bool {
+        self.threads.iter().any(|thread| thread.id == id && matches!(thread.state, State::Waiting { until: NEVER, .. }))
+    }
+
+    /// Whether no thread will ever run again by itself, except in the background.
+    pub fn is_stuck(&self) -> bool {
+        !self.has_run_since_sweep
+            && self.threads.iter().all(|thread| thread.waits_in_background() || thread.next_time() == NEVER)
     }
 
     /// What a thread waits for, if it waits.
@@ -298,11 +347,7 @@ impl Scheduler {
             self.release(id);
             return Next::Run(id, wake);
         }
-        let times = self.threads.iter().filter(|thread| !thread.is_stopped).map(|thread| match thread.state {
-            State::Running => NEVER,
-            State::Ready { at: time, .. } | State::Waiting { until: time, .. } => time,
-        });
-        let soonest = times.min().unwrap_or(NEVER);
+        let soonest = self.threads.iter().map(Thread::next_time).min().unwrap_or(NEVER);
         if self.has_run_since_sweep && soonest - self.last_sweep > SWEEP_PERIOD {
             self.has_run_since_sweep = false;
             self.last_sweep = now;

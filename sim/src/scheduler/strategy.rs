@@ -58,8 +58,9 @@ impl Strategy {
         self.delay(self.limits.stall.saturating_sub(used))
     }
 
-    pub fn start_delay(&mut self) -> u64 {
-        self.delay(self.limits.start_delay)
+    /// The programs that have started this one have `used` a part of the limit.
+    pub fn start_delay(&mut self, used: u64) -> u64 {
+        self.delay(self.limits.start_delay.saturating_sub(used))
     }
 
     /// A time up to `limit`. Short times are more likely, so that a run with many delays still gets on.

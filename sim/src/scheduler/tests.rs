@@ -1,3 +1,4 @@
+use super::load::{BUSY_WORK, MAX_PAUSE};
 use super::*;
 use std::collections::HashSet;
 
@@ -76,15 +77,51 @@ fn a_busy_loop_lets_more_and_more_time_pass_until_it_sleeps() {
     let (mut scheduler, [thread]) = with_threads(0);
     assert!(!scheduler.preempt(thread, START));
     let fuel = scheduler.fuel(thread);
-    scheduler.count_work(thread, fuel);
+    scheduler.load(thread).count_readings(fuel, false);
     let pauses = [(); 9].map(|()| {
+        scheduler.load(thread).count_call();
         assert!(scheduler.preempt(thread, START));
         let Next::Idle(until) = scheduler.next(START) else { panic!("the thread runs at once") };
         until - START
     });
-    assert!(pauses.is_sorted() && pauses[0] < pauses[8] && pauses[8] == MAX_BUSY_PAUSE, "{pauses:?}");
+    assert!(pauses.is_sorted() && pauses[0] < pauses[8] && pauses[8] == MAX_PAUSE, "{pauses:?}");
     scheduler.wait(thread, Cause::Time, START + SECOND, START);
-    assert_eq!(scheduler.fuel(thread), BUSY_WORK);
+    assert_eq!(u64::from(scheduler.fuel(thread)), BUSY_WORK);
+}
+
+#[test]
+fn a_loop_that_only_reads_a_clock_is_charged_little_at_first() {
+    let mut load = Load::default();
+    let mut charged_after = |readings| {
+        while load.work < readings {
+            load.count_readings(load.fuel(), false);
+            load.next_pause();
+        }
+        load.charged
+    };
+    assert!(charged_after(200_000) < SECOND / 2);
+    assert!(charged_after(3_000_000) > 60 * SECOND);
+}
+
+#[test]
+fn the_timeout_of_a_background_thread_ends_no_deadlock() {
+    let (mut scheduler, [node, logger]) = with_threads(0);
+    scheduler.wait(node, futex(&[4]), NEVER, START);
+    scheduler.wait(logger, futex(&[8]), START + 5 * SECOND, START);
+    assert!(!scheduler.is_stuck());
+    scheduler.set_background(logger);
+    assert!(scheduler.is_stuck());
+    scheduler.hold(logger, START + SECOND);
+    assert!(!scheduler.is_stuck(), "the node may be waiting for the logger, which has been woken");
+}
+
+#[test]
+fn programs_that_start_each_other_share_the_limit_of_the_delay() {
+    for seed in 1..=50 {
+        let (mut scheduler, [thread]) = with_threads(seed);
+        let total = (0..20).fold(0, |used, _| used + scheduler.start_program(thread, START, used));
+        assert!(total <= LIMITS.start_delay, "seed {seed}");
+    }
 }
 
 #[test]
@@ -114,9 +151,9 @@ fn a_stopped_thread_keeps_its_wake_up() {
 fn turns(seed: u64) -> Vec<(ThreadId, u64)> {
     let (mut scheduler, threads) = with_threads::<3>(seed);
     for thread in &threads {
-        scheduler.start_program(*thread, START);
+        scheduler.start_program(*thread, START, 0);
     }
-    let mut latest = [START + LIMITS.start_delay + LIMITS.stall; 3];
+    let mut latest = [START + LIMITS.start_delay; 3];
     let mut now = START;
     let mut turns = Vec::new();
     while turns.len() < 200 {

@@ -1,28 +1,111 @@
 //! Finds out whether a process talks to something outside the run.
 
 use super::world::World;
+use crate::error::Error;
+use crate::linux::{interrupts, procfs};
+use crate::network::Network;
 use crate::protocol::Address;
 use crate::scheduler::ThreadId;
 use nix::unistd::Pid;
 use std::collections::HashSet;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::time::{Duration, Instant};
 
-#[derive(Default)]
-pub struct Contacts {
+/// The real time in which a member of a multicast group outside the run would show itself. Gazebo sends a heartbeat
+/// each second.
+const MULTICAST_PATIENCE: Duration = Duration::from_millis(1200);
+/// The ports of the `ros2` daemons of all domains. A daemon outside never sees the nodes of a run.
+const DAEMON_PORTS: std::ops::RangeInclusive<u16> = 11511..=11511 + 232;
+
+pub struct Contacts<'a> {
+    network: &'a Network,
     /// The ports of all sockets of the run.
     ports: HashSet<u16>,
+    /// The names of its Unix sockets. A datagram does not show its process.
+    unix_names: HashSet<String>,
+    /// The multicast groups to which the run has sent.
+    groups: HashSet<SocketAddr>,
+    /// The pseudo terminals whose master is in the run: the device, and when it was created.
+    terminals: HashSet<(u64, i64, i64)>,
 }
 
-impl Contacts {
+impl<'a> Contacts<'a> {
+    pub fn new(network: &'a Network) -> Self {
+        Self {
+            network,
+            ports: HashSet::new(),
+            unix_names: HashSet::new(),
+            groups: HashSet::new(),
+            terminals: HashSet::new(),
+        }
+    }
+
+    pub fn needs_own_network(&self) -> bool {
+        matches!(self.network, Network::Own { .. }) && !self.ports.is_empty()
+    }
+
+    /// Acts before a socket gets an address. The arguments are those of
+    /// [`request::ADDRESS`](crate::protocol::request::ADDRESS).
+    pub fn prepare(&mut self, world: &mut World, id: ThreadId, [address, size, is_own]: [u64; 3]) {
+        let mut raw: Address = [0; 128];
+        let size = raw.len().min(size as usize);
+        if world.members.memory(id).read_into(address, &mut raw[..size]).is_none() {
+            return;
+        }
+        let address = internet_address(&raw);
+        match self.network {
+            Network::Own { may_leave: true } if is_own == 0 => {
+                let outside = match address {
+                    Some(peer) => self.is_only_outside(peer).then(|| peer.to_string()),
+                    None => abstract_name(&raw).filter(|name| procfs::has_abstract_socket(Pid::parent(), name)),
+                };
+                if let Some(outside) = outside {
+                    world.failure = Some(Error::NeedsHost(format!("{} talks to {outside}", world.members.program(id))));
+                }
+            }
+            Network::InTurns(turn) if address.is_some_and(|address| self.may_meet_others(address, is_own != 0)) => {
+                while !turn.try_take() && !world.is_aborted() && interrupts::count() == 0 {
+                    interrupts::sleep(Duration::from_millis(10));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether the network of the run lacks a peer that the host may have.
+    fn is_only_outside(&self, peer: SocketAddr) -> bool {
+        let port = peer.port();
+        if !is_local(peer.ip()) {
+            return !peer.ip().is_multicast();
+        }
+        !self.ports.contains(&port) && !DAEMON_PORTS.contains(&port) && procfs::is_served(Pid::parent(), port)
+    }
+
+    /// Whether another run on the host's network could use this address, too.
+    fn may_meet_others(&self, address: SocketAddr, is_own: bool) -> bool {
+        let is_of_others = is_local(address.ip()) && !self.ports.contains(&address.port());
+        address.port() != 0 && (is_own || is_of_others || address.ip().is_multicast())
+    }
+
     /// Checks the peer of a socket. The arguments are those of [`request::SOCKET`](crate::protocol::request::SOCKET).
-    pub fn check_socket(&mut self, world: &mut World, id: ThreadId, [own, peer, peer_pid]: [u64; 3]) {
+    pub fn check_socket(&mut self, world: &mut World, id: ThreadId, [own, peer, peer_pid, is_outgoing]: [u64; 4]) {
         let [own, peer] = [own, peer].map(|address| world.members.memory(id).read(address).unwrap_or([0; 128]));
         self.ports.extend(internet_address(&own).map(|own| own.port()));
+        if family(&own) == libc::AF_UNIX && family(&peer) == libc::AF_UNSPEC {
+            self.unix_names.extend(unix_name(&own));
+        }
         let outside = match (family(&peer), internet_address(&peer)) {
-            (_, Some(peer)) if is_local(peer.ip()) && self.ports.contains(&peer.port()) => return,
-            (_, Some(peer)) if is_local(peer.ip()) => format!("port {} of this computer", peer.port()),
-            (_, Some(peer)) => peer.to_string(),
-            (libc::AF_UNIX, _) if world.members.processes.contains_key(&Pid::from_raw(peer_pid as i32)) => return,
+            (_, Some(_)) if matches!(self.network, Network::Own { .. }) => return,
+            (_, Some(group)) if group.ip().is_multicast() => return self.await_members(world, group),
+            (_, Some(peer)) if !is_local(peer.ip()) => peer.to_string(),
+            (_, Some(peer)) if self.ports.contains(&peer.port()) => return,
+            // A client may try before its server has started.
+            (_, Some(peer)) if is_outgoing != 0 && !procfs::is_served(Pid::this(), peer.port()) => return,
+            (_, Some(peer)) => format!("port {} of this computer", peer.port()),
+            (libc::AF_UNIX, _) if world.members.history.contains(&(peer_pid as i32)) => return,
+            (libc::AF_UNIX, _) if unix_name(&peer).is_some_and(|name| self.unix_names.contains(&name)) => return,
             (libc::AF_UNIX, _) => {
                 format!("the Unix socket {}", unix_name(&peer).or(unix_name(&own)).unwrap_or_default())
             }
@@ -30,28 +113,61 @@ impl Contacts {
             (libc::AF_UNSPEC | libc::AF_NETLINK, _) => return,
             (family, _) => format!("a socket of the address family {family}"),
         };
-        connect(world, id, format_args!("talks to {outside}"));
+        let advice = if internet_address(&peer).is_some() { " (--network=own would keep it away)" } else { "" };
+        world.connect(id, format_args!("talks to {outside}, which is outside the run{advice}"));
+    }
+
+    /// Sending to a group makes no run depend on the outside. An answer does, so one has to be able to come in time.
+    fn await_members(&mut self, world: &mut World, group: SocketAddr) {
+        if !self.groups.insert(group) {
+            return;
+        }
+        let start = Instant::now();
+        while start.elapsed() < MULTICAST_PATIENCE && !world.is_connected() && interrupts::count() == 0 {
+            interrupts::sleep(Duration::from_millis(50));
+        }
+    }
+
+    /// Notes that a thread uses a device, a terminal, or input that the command has inherited.
+    pub fn check_descriptor(&mut self, world: &mut World, id: ThreadId, descriptor: i32) {
+        let link = format!("/proc/{}/fd/{descriptor}", world.members.thread(id).tid);
+        let path = std::fs::read_link(&link).unwrap_or_default();
+        if !path.is_absolute() {
+            world.connect(
+                id,
+                format_args!("reads a pipe or socket (descriptor {descriptor}), which is outside the run"),
+            );
+        } else if !self.is_inner_terminal(world, &link, &path) {
+            world.connect(id, format_args!("uses {}, which is outside the run", path.display()));
+        }
+    }
+
+    fn is_inner_terminal(&mut self, world: &World, link: &str, path: &Path) -> bool {
+        // The command has no controlling terminal, unless the run has made one.
+        if path == Path::new("/dev/tty") {
+            return true;
+        }
+        let Some(number) = path.to_str().and_then(|path| path.strip_prefix("/dev/pts/")) else { return false };
+        let Ok(file) = std::fs::metadata(link) else { return true };
+        let identity = (file.rdev(), file.ctime(), file.ctime_nsec());
+        let is_inner = self.terminals.contains(&identity)
+            || number.ends_with("(deleted)")
+            || world.members.processes.keys().any(|pid| procfs::has_terminal_master(*pid, number));
+        if is_inner {
+            self.terminals.insert(identity);
+        }
+        is_inner
     }
 }
 
-/// Notes that a thread uses a device, or input that the command has inherited.
-pub fn check_descriptor(world: &mut World, id: ThreadId, descriptor: i32) {
-    let path =
-        std::fs::read_link(format!("/proc/{}/fd/{descriptor}", world.members.thread(id).tid)).unwrap_or_default();
-    if path.is_absolute() {
-        connect(world, id, format_args!("uses {}", path.display()));
-    } else {
-        connect(world, id, format_args!("reads a pipe or socket (descriptor {descriptor})"));
-    }
-}
-
-fn connect(world: &mut World, id: ThreadId, what: std::fmt::Arguments) {
-    world.is_connected = true;
-    world.mark(id, format_args!("{what}, which is outside the run. From now on, virtual time passes like real time"));
-}
-
+/// Whether an address is one of this computer, in the network of the run.
 fn is_local(address: IpAddr) -> bool {
-    address.is_loopback() || address.is_unspecified()
+    address.is_loopback() || address.is_unspecified() || (!address.is_multicast() && is_of_interface(address))
+}
+
+fn is_of_interface(address: IpAddr) -> bool {
+    // A socket can be bound to a broadcast address, too, but not connected to one without further ado.
+    UdpSocket::bind((address, 0)).is_ok_and(|socket| socket.connect((address, 9)).is_ok())
 }
 
 fn family(address: &Address) -> i32 {
@@ -69,4 +185,8 @@ fn internet_address(address: &Address) -> Option<SocketAddr> {
 
 fn unix_name(address: &Address) -> Option<String> {
     Some(String::from_utf8_lossy(&address[2..]).trim_matches('\0').to_owned()).filter(|name| !name.is_empty())
+}
+
+fn abstract_name(address: &Address) -> Option<String> {
+    unix_name(address).filter(|_| family(address) == libc::AF_UNIX && address[2] == 0)
 }

@@ -1,22 +1,25 @@
 //! The main loop of a run.
 
 use super::ending::Ending;
-use super::futex;
 use super::members::Stage;
 use super::server::Server;
 use super::staging::Staging;
 use super::watch::{self, Restarts};
 use super::world::World;
+use super::{deadlocks, futex};
 use crate::linux::interrupts;
 use crate::linux::procfs::{self, Activity};
-use crate::outcome::Reason;
-use crate::protocol::NEVER;
+use crate::outcome::{Elapsed, Reason};
+use crate::protocol::{NEVER, SECOND};
 use crate::scheduler::{Next, ThreadId};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 /// How often waiting threads try again while the run depends on something outside.
 const REAL_TIME_STEP: Duration = Duration::from_millis(5);
+
+/// At the end of a run, a node counts as deadlocked if it has been waiting for so long.
+const FINAL_PATIENCE: u64 = SECOND;
 
 pub struct Course<'a> {
     pub world: World,
@@ -25,6 +28,12 @@ pub struct Course<'a> {
     /// The virtual time at which `--duration` ends the run.
     pub limit: u64,
     pub ending: Option<Ending>,
+    /// Whether the processes that outlive the command are killed at once.
+    pub skips_shutdown: bool,
+    /// Whether a node was deadlocked when the run began to end.
+    pub has_deadlocked_node: bool,
+    /// Whether the run has reported that it only waits for its end.
+    pub is_waiting_for_limit: bool,
 }
 
 impl Course<'_> {
@@ -42,21 +51,26 @@ impl Course<'_> {
                 Next::Run(id, wake) => self.server.run_turn(&mut self.world, id, wake),
                 Next::Idle(until) => self.pass_time(until),
             }
+            self.world.record_disturbances();
         }
     }
 
     fn end(&mut self, reason: Reason) {
         if self.ending.is_none() {
-            self.ending = Some(Ending::begin(&mut self.world, reason));
+            self.has_deadlocked_node |= self.server.actions.deadlocks.report(&mut self.world, FINAL_PATIENCE);
+            self.ending = Some(Ending::begin(&self.world, reason));
         }
     }
 
-    /// Returns false if the processes have survived all signals.
+    /// Returns false if the remaining processes have to be killed.
     fn do_what_is_due(&mut self) -> bool {
         self.server.timers.fire(&self.world, &mut self.server.signals);
         if self.ending.is_none() {
             if self.world.command_status.is_some() {
                 self.end(Reason::CommandEnded);
+                if self.skips_shutdown {
+                    return false;
+                }
             } else if interrupts::count() > 0 {
                 self.end(Reason::Interrupt);
             } else if let Err(mistake) = self.staging.perform(&mut self.world, &mut self.server.signals) {
@@ -76,14 +90,35 @@ impl Course<'_> {
         let threads = self.world.members.threads.iter();
         let loose: Vec<ThreadId> =
             threads.filter(|(_, thread)| thread.stage == Stage::Loose).map(|(id, _)| *id).collect();
-        if self.world.is_connected || !loose.is_empty() {
-            self.pass_real_time(until, &loose);
-        } else if until == NEVER {
-            if !self.notice_outside_signals() {
-                self.end(Reason::Deadlock);
-            }
+        if self.ending.is_none() {
+            self.server.actions.deadlocks.watch(&mut self.world);
+        }
+        if self.world.is_connected() || !loose.is_empty() {
+            return self.pass_real_time(until, &loose);
+        }
+        let is_anything_due = self.server.timers.next_expiry().min(self.staging.next_kill()) != NEVER;
+        if self.ending.is_none() && !is_anything_due && self.world.scheduler.is_stuck() && !self.is_waiting_for_limit {
+            return self.handle_standstill();
+        }
+        self.world.page.now.fetch_max(until, Relaxed);
+    }
+
+    /// Every thread waits without a timeout. With `--duration`, that may be how a script waits for its end.
+    fn handle_standstill(&mut self) {
+        if self.notice_outside_signals() {
+            return;
+        }
+        let has_deadlocked_node = self.server.actions.deadlocks.report(&mut self.world, 0);
+        let (now, waits) = (Elapsed(self.world.now()), deadlocks::describe_waits(&self.world));
+        let problem = "every thread waits, and none has a timeout";
+        if has_deadlocked_node || self.limit == NEVER {
+            self.world.journal.say(format_args!("deadlock at {now}: {problem}{waits}"));
+            self.end(Reason::Deadlock);
         } else {
-            self.world.page.now.fetch_max(until, Relaxed);
+            self.world
+                .journal
+                .say(format_args!("nothing happens from {now} to the end of --duration: {problem}{waits}"));
+            self.is_waiting_for_limit = true;
         }
     }
 

@@ -3,9 +3,8 @@
 use super::signals::{Signal, Signals};
 use super::world::World;
 use crate::linux::procfs::Status;
-use crate::outcome::{Elapsed, Reason};
+use crate::outcome::Reason;
 use crate::protocol::{NEVER, SECOND};
-use crate::scheduler::Cause;
 
 /// The virtual time that the processes get after each signal. `ros2 launch` takes up to ten seconds itself.
 const GRACE_SECONDS: u64 = 15;
@@ -21,10 +20,7 @@ pub struct Ending {
 }
 
 impl Ending {
-    pub fn begin(world: &mut World, reason: Reason) -> Self {
-        if reason == Reason::Deadlock {
-            describe_deadlock(world);
-        }
+    pub fn begin(world: &World, reason: Reason) -> Self {
         let pause = if reason == Reason::CommandEnded { DRAIN_TIME } else { 0 };
         Self { reason, next_time: world.now() + pause, signals_sent: 0 }
     }
@@ -59,20 +55,4 @@ impl Ending {
         self.next_time = world.now() + GRACE_SECONDS * SECOND;
         true
     }
-}
-
-fn describe_deadlock(world: &mut World) {
-    let mut text = format!("deadlock at {}: every thread waits, and none has a timeout", Elapsed(world.now()));
-    for pid in world.members.pids() {
-        let wait = |id| match world.scheduler.cause(id) {
-            _ if world.members.threads[&id].is_stopped => "SIGCONT",
-            Some(Cause::Futex { .. }) => "a futex",
-            Some(Cause::Io) => "a descriptor or a signal",
-            Some(Cause::Child) => "a child",
-            _ => "a signal",
-        };
-        let waits: Vec<&str> = world.members.threads_of(pid).map(wait).collect();
-        text += &format!("\n  the threads of {} wait for: {}", world.members.processes[&pid].program, waits.join("; "));
-    }
-    world.journal.say(text);
 }

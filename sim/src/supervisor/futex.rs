@@ -49,6 +49,12 @@ pub fn serve(world: &mut World, id: ThreadId, [address, operation, number, timeo
     }
 }
 
+/// Whether this is a wake-up within a process that finds no waiter, as after each `pthread_once`.
+pub fn wakes_nobody(world: &mut World, id: ThreadId, [address, operation, ..]: [u64; 6]) -> bool {
+    operation as i32 == libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG
+        && world.scheduler.waiters(world.members.futex_key(id, address, true), ALL_BITS).is_empty()
+}
+
 /// `futex_waitv`.
 pub fn serve_vector(world: &mut World, id: ThreadId, [list, count, _, timeout, clock, _]: [u64; 6]) -> Served {
     const ENTRY_SIZE: u64 = 24;

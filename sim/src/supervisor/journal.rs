@@ -1,49 +1,102 @@
-//! What a run leaves for the user: the hash of its schedule, the trace, and warnings.
+//! What a run leaves for the user: the hash of its schedule, the trace, the timeline, and warnings.
 
-use crate::error::{Context, Error};
+use super::members::Members;
+use super::sheet::Sheet;
+use super::timeline::Timeline;
+use crate::error::Error;
 use crate::linux::listener::{name_of, Call};
+use crate::options::exact;
 use crate::outcome::Elapsed;
+use crate::point::{Event, Point};
 use crate::protocol::{event, request};
 use crate::scheduler::ThreadId;
 use crate::terminal;
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::io::{self, BufWriter, Write};
-use std::path::Path;
+use std::io::Write;
 
 /// A thread that opens sockets in a loop must not fill the terminal.
 const MAX_CAUSES: usize = 20;
 
+#[derive(Default)]
 pub struct Journal {
     hash: DefaultHasher,
-    trace: Option<BufWriter<File>>,
-    trace_error: Option<io::Error>,
+    pub trace: Option<Sheet>,
+    pub timeline: Option<Timeline>,
+    /// Gets each event as a line of JSON.
+    pub events: Option<Sheet>,
     /// Where messages go instead of the terminal.
-    log: Option<File>,
+    pub log: Option<File>,
     pub uncontrolled: Vec<String>,
+    /// What may explain a failure.
+    pub hints: BTreeSet<String>,
 }
 
 impl Journal {
-    pub fn new(trace: Option<&Path>, log: Option<File>) -> Result<Self, Error> {
-        let trace = trace.map(|path| File::create(path).to(format_args!("create {}", path.display()))).transpose()?;
-        let trace = trace.map(BufWriter::new);
-        Ok(Self { hash: DefaultHasher::new(), trace, trace_error: None, log, uncontrolled: Vec::new() })
+    fn trace(&mut self, members: &Members, id: ThreadId, time: u64, what: impl FnOnce() -> String) {
+        if let Some(trace) = &mut self.trace {
+            let name = members.name_of(members.threads[&id].pid);
+            trace.line(format_args!("{:.7}: thread {} ({name}): {}", Elapsed(time), id.0, what()));
+        }
     }
 
     /// Adds a call to the schedule. Addresses and PIDs stay out of it.
-    pub fn record(&mut self, now: u64, thread: ThreadId, program: &str, call: &Call) {
+    pub fn record_call(&mut self, members: &Members, id: ThreadId, now: u64, call: &Call) {
         let what = describe(call);
-        (now, thread, what).hash(&mut self.hash);
-        if let Some(trace) = &mut self.trace {
-            let written = writeln!(trace, "{:.7}: thread {} ({program}): {what}", Elapsed(now), thread.0);
-            self.trace_error = written.err().or(self.trace_error.take());
+        (now, id, what).hash(&mut self.hash);
+        self.trace(members, id, now, || what.into());
+    }
+
+    /// Adds an action to the schedule. The time at which a message was sent tells it from all others.
+    pub fn record_event(&mut self, members: &Members, id: ThreadId, event: &Event) {
+        let Point { who, action, what, .. } = &event.point;
+        (event.time, id, action, event.sent_at).hash(&mut self.hash);
+        // A program may put its PID into a name, and may have another name elsewhere.
+        if event.point.is_of_node() {
+            hash_without_long_numbers(who, &mut self.hash);
+            hash_without_long_numbers(what, &mut self.hash);
+        }
+        self.trace(members, id, event.time, || match event.sent_at {
+            Some(sent_at) => format!("{}, sent at {:.7}", event.point.describe(), Elapsed(sent_at)),
+            None => event.point.describe(),
+        });
+        if let Some(timeline) = &mut self.timeline {
+            timeline.add_event(event);
+        }
+    }
+
+    /// Notes an action when it is reached, because the run may end before its delay does.
+    pub fn record_plan(&mut self, event: &Event) {
+        if let Some(events) = &mut self.events {
+            events.line(serde_json::json!(event));
+        }
+    }
+
+    /// Notes a time for which the seed or an option holds a thread.
+    pub fn record_delay(&mut self, members: &Members, id: ThreadId, start: u64, length: u64, kind: &str) {
+        self.trace(members, id, start, || format!("injected {kind} of {}", exact(length)));
+        if let Some(timeline) = &mut self.timeline {
+            timeline.add_delay(members, id, start, length, kind);
+        }
+    }
+
+    pub fn begin_turn(&mut self, members: &Members, id: ThreadId, now: u64) {
+        if let Some(timeline) = &mut self.timeline {
+            timeline.begin_turn(members, id, now);
+        }
+    }
+
+    pub fn end_turn(&mut self, now: u64) {
+        if let Some(timeline) = &mut self.timeline {
+            timeline.end_turn(now);
         }
     }
 
     /// Returns the hash of the schedule.
     pub fn close(&mut self) -> Result<u64, Error> {
-        let flushed = self.trace.as_mut().map_or(Ok(()), Write::flush);
-        self.trace_error.take().map_or(flushed, Err).to("write the trace")?;
+        let sheets = [self.trace.take(), self.events.take(), self.timeline.take().map(Timeline::finish)];
+        sheets.into_iter().flatten().try_for_each(Sheet::close)?;
         Ok(self.hash.finish())
     }
 
@@ -65,6 +118,15 @@ impl Journal {
     }
 }
 
+fn hash_without_long_numbers(name: &str, hash: &mut DefaultHasher) {
+    const MAX_DIGITS: usize = 2;
+    for piece in name.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit()) {
+        if !piece[0].is_ascii_digit() || piece.len() <= MAX_DIGITS {
+            piece.hash(hash);
+        }
+    }
+}
+
 fn describe(call: &Call) -> &'static str {
     match call.request() {
         Some(request::HELLO) => "starts its program",
@@ -74,11 +136,7 @@ fn describe(call: &Call) -> &'static str {
             _ => "sleeps",
         },
         Some(request::POINT) => "passes a scheduling point",
-        Some(request::EXEC) => "calls execve",
-        Some(request::EXEC_FAILED) => "returns from execve",
-        Some(request::TAKEN) => "takes a message",
-        Some(request::PROCESSES) => "lists /proc",
-        Some(_) => "uses a socket or a device",
+        Some(_) => "reports to the supervisor",
         None if call.number == libc::SYS_set_robust_list => "starts",
         None if call.number == libc::SYS_futex => match call.arguments[1] as i32 & libc::FUTEX_CMD_MASK {
             libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => "waits for a futex",

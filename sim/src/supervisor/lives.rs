@@ -1,5 +1,6 @@
 //! The start and the end of threads, processes and programs.
 
+use super::actors::Actor;
 use super::members::{Control, Stage};
 use super::step::{Served, Step, PROCEED};
 use super::watch::{self, Restarts};
@@ -8,12 +9,13 @@ use super::{futex, signals};
 use crate::error::Error;
 use crate::linux::listener::{Answer, Call};
 use crate::linux::page::Library;
-use crate::linux::procfs::{self, ProcessMemory};
+use crate::linux::procfs::{self, Activity, ProcessMemory};
 use crate::protocol::request;
 use crate::scheduler::{ThreadId, Wake};
 use nix::errno::Errno;
 use std::fs::File;
 use std::os::fd::AsFd;
+use std::time::Duration;
 
 /// How long the end of a process is put off while SIGCHLD would break a call of its parent.
 const EXIT_PAUSE: u64 = 100_000;
@@ -22,8 +24,40 @@ pub fn serve_clone(world: &mut World, id: ThreadId, flags: i32) -> Served {
     if flags & libc::CLONE_NEWPID != 0 {
         return refuse_namespace(world, id);
     }
+    if flags & libc::CLONE_UNTRACED != 0 {
+        return await_leak_check(world, id);
+    }
     world.birth = if flags & libc::CLONE_VFORK != 0 { Birth::Spawn } else { Birth::Clone };
     PROCEED
+}
+
+/// LeakSanitizer creates a helper that stops all threads with `ptrace` and reads their memory, while its creator polls.
+/// The two run outside of the schedule, and virtual time stands still.
+fn await_leak_check(world: &mut World, id: ThreadId) -> Served {
+    let thread = world.members.thread(id);
+    let (tid, pid) = (thread.tid, thread.pid);
+    world.answer(id, Answer::Proceed);
+    let mut is_helper_done = false;
+    while !world.members.thread(id).is_in_call() && !world.is_aborted() {
+        let Some(notification) = world.listener.receive(Duration::from_millis(10)) else {
+            if procfs::activity(tid, tid == pid) == Activity::Dead {
+                watch::settle(world, pid, Restarts::ByHandlers);
+                return Ok(Step::Leave);
+            }
+            continue;
+        };
+        let number = notification.call.number;
+        let is_of_helper = world.members.find(notification.tid).is_none();
+        is_helper_done |= is_of_helper && matches!(number, libc::SYS_exit | libc::SYS_exit_group);
+        let is_polling = number == libc::SYS_sched_yield || (number == libc::SYS_futex && !is_helper_done);
+        if is_of_helper || (notification.tid == tid && is_polling) {
+            world.listener.answer(notification.id, Answer::Proceed);
+        } else {
+            world.take(notification);
+        }
+    }
+    watch::settle(world, pid, Restarts::Harmless);
+    Ok(Step::Leave)
 }
 
 /// The supervisor could not tell which process a PID of another namespace means.
@@ -40,6 +74,7 @@ pub fn reload(world: &mut World, id: ThreadId) {
         world.remove(other);
     }
     let process = world.members.process_of(id);
+    process.actor = Actor::default();
     process.program = procfs::program(pid);
     process.mappings = None;
     match ProcessMemory::open(pid) {
@@ -63,7 +98,8 @@ pub fn serve_hello(world: &mut World, id: ThreadId, page: &File) -> Served {
     if world.members.thread(id).pid == world.command {
         return Ok(Step::Go(Answer::Value(descriptor)));
     }
-    world.scheduler.start_program(id, world.now());
+    let used = world.members.process_of(id).lineage.start_delay;
+    world.members.process_of(id).lineage.start_delay += world.scheduler.start_program(id, world.now(), used);
     Ok(Step::Hold(Answer::Value(descriptor)))
 }
 

@@ -1,5 +1,6 @@
 //! The threads and processes of a run.
 
+use super::actors::{Actor, Endeavor};
 use crate::linux::listener::{Answer, Call, Notification};
 use crate::linux::procfs::{self, ProcessMemory, SharedMapping, Status};
 use crate::protocol::request;
@@ -42,6 +43,9 @@ pub struct Thread {
     pub is_stopped: bool,
     /// Whether a signal has taken the thread out of the call before this one.
     pub was_held: bool,
+    /// Counts the threads of its process, from 1.
+    pub number: u32,
+    pub endeavor: Endeavor,
 }
 
 impl Thread {
@@ -73,8 +77,31 @@ pub enum Control {
     None,
 }
 
+/// What a process passes on to its children.
+pub struct Lineage {
+    /// Each process has its own random numbers, so that they do not depend on when the others draw theirs.
+    pub random: fastrand::Rng,
+    for_children: fastrand::Rng,
+    /// By how much the seed has delayed this program and those that have started it.
+    pub start_delay: u64,
+}
+
+impl Lineage {
+    pub fn new(seed: u64, start_delay: u64) -> Self {
+        Self { random: fastrand::Rng::with_seed(!seed), for_children: fastrand::Rng::with_seed(seed), start_delay }
+    }
+
+    pub fn child(&mut self) -> Self {
+        Self::new(self.for_children.u64(..), self.start_delay)
+    }
+}
+
 pub struct Process {
+    /// The first of its threads.
+    pub number: ThreadId,
     pub program: String,
+    pub actor: Actor,
+    pub lineage: Lineage,
     pub control: Control,
     pub memory: ProcessMemory,
     /// `None` if the mappings may have changed.
@@ -96,6 +123,8 @@ impl Members {
     pub fn add(&mut self, id: ThreadId, pid: Pid, notification: Notification) {
         let tid = notification.tid;
         let stage = Stage::Arrived;
+        let actor = &mut self.processes.get_mut(&pid).expect("the process has been added").actor;
+        actor.created_threads += u32::from(tid != pid);
         let thread = Thread {
             tid,
             pid,
@@ -105,6 +134,8 @@ impl Members {
             watched: Vec::new(),
             is_stopped: false,
             was_held: false,
+            number: actor.created_threads + 1,
+            endeavor: Endeavor::default(),
         };
         self.threads.insert(id, thread);
         self.ids.insert(tid, id);
@@ -138,6 +169,12 @@ impl Members {
 
     pub fn program(&self, id: ThreadId) -> &str {
         &self.processes[&self.threads[&id].pid].program
+    }
+
+    /// The first node of a process, or else its program.
+    pub fn name_of(&self, pid: Pid) -> &str {
+        let process = &self.processes[&pid];
+        process.actor.nodes.first().unwrap_or(&process.program)
     }
 
     pub fn threads_of(&self, pid: Pid) -> impl Iterator<Item = ThreadId> + '_ {

@@ -5,18 +5,24 @@
 //! After anything that makes other threads run, such as a `clone`, a signal or an exit, it waits until they have all come
 //! to rest. So real time never decides anything, except where a run is marked as not repeatable.
 
+mod actions;
+mod actors;
 mod contacts;
 mod course;
+mod deadlocks;
+mod delays;
 mod ending;
 mod futex;
 mod journal;
 mod lives;
 mod members;
 mod server;
+mod sheet;
 mod signals;
 mod staging;
 mod step;
 mod streams;
+mod timeline;
 mod timers;
 mod watch;
 mod world;
@@ -25,33 +31,38 @@ use crate::error::{Context, Error};
 use crate::folders::Folders;
 use crate::linux::launch::{launch, Launched};
 use crate::linux::page::{self, Library};
-use crate::linux::{family, interrupts};
+use crate::linux::{family, interrupts, namespace};
+use crate::network::Network;
 use crate::options::{Host, Options};
 use crate::outcome::{Outcome, Reason, DEADLOCKED, FAILED};
+use crate::plan::{Plan, Purpose, EVENTS_FILE, OUTPUT_FILE, TRACE_FILE};
 use crate::protocol::{NEVER, START};
 use crate::scheduler::{Limits, Scheduler, Strategy};
 use crate::terminal::{self, Progress};
 use course::Course;
 use journal::Journal;
+use members::Lineage;
 use nix::sys::resource::{getrlimit, getrusage, setrlimit, Resource, UsageWho};
 use nix::sys::time::TimeValLike;
 use server::Server;
+use sheet::Sheet;
 use staging::Staging;
 use std::ffi::OsString;
 use std::fs::File;
-use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
+use timeline::Timeline;
 use world::{Birth, World};
 
 /// Settings for the command, unless the user has made them.
-const DEFAULT_VARIABLES: [(&str, &str); 4] = [
+const DEFAULT_VARIABLES: [(&str, &str); 5] = [
     // The threads of OpenBLAS and OpenMP would spin.
     ("OPENBLAS_NUM_THREADS", "1"),
     ("OMP_WAIT_POLICY", "passive"),
     // A run must not change what the next run finds.
     ("PYTHONDONTWRITEBYTECODE", "1"),
+    ("MESA_SHADER_CACHE_DISABLE", "true"),
     // Output to a pipe would appear late, and be lost with a killed process.
     ("PYTHONUNBUFFERED", "1"),
 ];
@@ -59,45 +70,70 @@ const DEFAULT_VARIABLES: [(&str, &str); 4] = [
 /// The clock of a seed starts up to so many nanoseconds late.
 const MAX_START_OFFSET: u64 = 400_000;
 
-/// Where a run writes.
-pub struct Sinks {
-    /// Whether the command's output and the supervisor's messages appear on the screen.
-    pub is_shown: bool,
-    /// A file for the command's output.
-    pub log: Option<PathBuf>,
-    pub trace: Option<PathBuf>,
+/// All that a supervisor is given.
+#[derive(Clone, Copy)]
+pub struct Setting<'a> {
+    pub options: &'a Options,
+    pub host: &'a Host,
+    pub plan: &'a Plan,
+    pub folders: &'a Folders,
+    pub network: &'a Network,
+}
+
+impl Setting<'_> {
+    /// The file for the command's output, if the run has one.
+    fn log(&self) -> Result<Option<File>, Error> {
+        if self.plan.purpose == Purpose::Single {
+            return Ok(None);
+        }
+        let path = self.folders.disk.join(OUTPUT_FILE);
+        File::options().create(true).append(true).open(&path).map(Some).to(format_args!("create {}", path.display()))
+    }
+
+    fn journal(&self) -> Result<Journal, Error> {
+        let own = |name| Sheet::create(&self.folders.disk.join(name)).map(Some);
+        let mut journal = Journal::default();
+        match self.plan.purpose {
+            Purpose::Single => {
+                journal.trace = self.options.trace.as_deref().map(Sheet::create).transpose()?;
+                journal.timeline = self.options.timeline.as_deref().map(Sheet::create).transpose()?.map(Timeline::new);
+            }
+            // The log is compared, so it gets only the command's output.
+            Purpose::Check { .. } => journal.trace = own(TRACE_FILE)?,
+            Purpose::Search => journal.log = self.log()?,
+            Purpose::Shrink => {
+                journal.log = self.log()?;
+                journal.events = own(EVENTS_FILE)?;
+            }
+        }
+        Ok(journal)
+    }
 }
 
 /// Runs the command to its end, and leaves none of its processes. This process must have no other children or threads.
-pub fn supervise(
-    options: &Options,
-    host: &Host,
-    seed: u64,
-    folders: &Folders,
-    sinks: &Sinks,
-) -> Result<Outcome, Error> {
+pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
+    let Setting { options, host, plan, folders, network } = setting;
     family::adopt_orphans().to("adopt orphaned processes")?;
+    if matches!(network, Network::Own { .. }) {
+        namespace::enter_network().to("create a network namespace")?;
+    }
     let library = Library::create().to("store the preloaded library")?;
     // Some programs draw the names of their files from the clock. Seeds that run in parallel must get different names.
-    let start = if seed == 0 { START } else { START + fastrand::Rng::with_seed(seed).u64(..MAX_START_OFFSET) };
-    let (page_file, page) = page::create(start).to("create the virtual clock")?;
-    page.has_costs.store(!options.cost.is_empty(), Relaxed);
+    let offset =
+        if plan.random_seed == 0 { 0 } else { fastrand::Rng::with_seed(plan.random_seed).u64(..MAX_START_OFFSET) };
+    let (page_file, page) = page::create(START + offset).to("create the virtual clock")?;
     page.allows_debugger.store(options.debug.is_some(), Relaxed);
-    let open = |path: &PathBuf| {
-        File::options().create(true).append(true).open(path).to(format_args!("create {}", path.display()))
-    };
-    let log = || sinks.log.as_ref().map(open).transpose();
-    // With `--check`, the log is compared, so it gets only the command's output.
-    let journal = Journal::new(sinks.trace.as_deref(), if options.seeds.is_some() { log()? } else { None })?;
+    let journal = setting.journal()?;
 
+    let is_shown = matches!(plan.purpose, Purpose::Single | Purpose::Check { is_shown: true });
     let mut command = command(options, folders, &library);
-    let streams = streams::connect(&mut command, page, sinks.is_shown, log()?).to("create pipes")?;
+    let streams = streams::connect(&mut command, page, is_shown, setting.log()?).to("create pipes")?;
     let Launched { pid, listener, has_random_addresses } = launch(command)?;
     let copiers: Vec<_> = streams.into_iter().map(streams::Stream::forward).collect();
     // The supervisor keeps a file open for each process.
     let _ = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(_, hard)| setrlimit(Resource::RLIMIT_NOFILE, hard, hard));
 
-    let strategy = Strategy::draw(seed, Limits { stall: options.max_stall, start_delay: options.max_start_delay });
+    let strategy = Strategy::draw(plan.seed, Limits { stall: options.max_stall, start_delay: options.max_start_delay });
     let strategy_text = strategy.to_string();
     let mut world = World {
         listener,
@@ -110,24 +146,29 @@ pub fn supervise(
         strays: Vec::new(),
         restarted: Vec::new(),
         changes: 0,
-        is_connected: false,
+        lineage: Lineage::new(plan.random_seed, 0),
         spin_limit: Duration::from_nanos(options.spin_limit),
         command: pid,
         command_status: None,
         failure: None,
-        progress: Progress::new(!options.quiet && options.seeds.is_none()),
+        progress: Progress::new(!options.quiet && !matches!(plan.purpose, Purpose::Search | Purpose::Shrink)),
         started: Instant::now(),
     };
-    if has_random_addresses {
-        let advice = "In Docker, use --security-opt seccomp=unconfined";
-        world.journal.mark_uncontrolled(format!("address randomization cannot be switched off. {advice}"));
+    if has_random_addresses && plan.purpose != (Purpose::Check { is_shown: false }) {
+        world.journal.say(
+            "address randomization cannot be switched off (in Docker, use --security-opt seccomp=unconfined). The order \
+             of callbacks repeats all the same, but a program that prints or sorts addresses may not",
+        );
     }
     let mut course = Course {
         world,
-        server: Server::new(seed, &options.cost, page_file, folders.process_list()),
+        server: Server::new(setting, page_file),
         staging: Staging::new(options, host, folders.domains()),
         limit: options.duration.map_or(NEVER, |duration| START + duration),
         ending: None,
+        skips_shutdown: plan.purpose == Purpose::Shrink,
+        has_deadlocked_node: false,
+        is_waiting_for_limit: false,
     };
     course.run();
     if watch::reap(&mut course.world) {
@@ -139,7 +180,7 @@ pub fn supervise(
         }
         terminal::erase_progress();
     }
-    conclude(course, options, seed, strategy_text)
+    conclude(course, plan.seed, strategy_text, has_random_addresses)
 }
 
 fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
@@ -154,32 +195,42 @@ fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
         .env("SHOAL_DIR", folders.domains())
         .env("TMPDIR", folders.temporary())
         .env("ROS_LOG_DIR", folders.ros_logs());
+    // A program with its own default options would hide those of the library.
+    let mut sanitizer = OsString::from("verify_asan_link_order=0:");
+    sanitizer.push(std::env::var_os("ASAN_OPTIONS").unwrap_or_default());
+    command.env("ASAN_OPTIONS", sanitizer);
     command.envs(DEFAULT_VARIABLES.into_iter().filter(|(name, _)| std::env::var_os(name).is_none()));
     command
 }
 
-fn conclude(course: Course, options: &Options, seed: u64, strategy: String) -> Result<Outcome, Error> {
-    let Course { mut world, server, staging, ending, .. } = course;
+fn conclude(course: Course, seed: u64, strategy: String, has_random_addresses: bool) -> Result<Outcome, Error> {
+    let Course { mut world, server, staging, ending, has_deadlocked_node, .. } = course;
     if let Some(failure) = world.failure.take() {
         return Err(failure);
     }
     let unplanned = if interrupts::count() > 0 { Reason::Interrupt } else { Reason::CommandEnded };
-    let reason = ending.map_or(unplanned, |ending| ending.reason);
+    let command_status = world.command_status.unwrap_or(128 + libc::SIGKILL as u8);
+    let reason = match ending.map_or(unplanned, |ending| ending.reason) {
+        Reason::Duration if has_deadlocked_node => Reason::Deadlock,
+        Reason::CommandEnded if has_deadlocked_node && command_status == 0 => Reason::Deadlock,
+        reason => reason,
+    };
     let mut mistakes = staging.missed();
-    for cost in options.cost.iter().filter(|cost| !server.taken.contains(&cost.name)) {
-        let taken = server.taken.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-        let problem = format!("no node has taken a message or request of that name. Nodes have taken: [{taken}]");
-        mistakes.push(Error::Target { option: format!("--cost {}", cost.name), problem });
-    }
+    mistakes.extend(server.actions.missed());
     for mistake in &mistakes {
         world.journal.say(mistake);
     }
-    let status = match (reason, world.command_status.unwrap_or(128 + libc::SIGKILL as u8)) {
+    let status = match (reason, command_status) {
         (Reason::Deadlock, _) => DEADLOCKED,
         (Reason::Mistake, _) => FAILED,
         (_, 0) if !mistakes.is_empty() => FAILED,
         (_, status) => status,
     };
+    if status != 0 && matches!(reason, Reason::CommandEnded | Reason::Deadlock) {
+        for hint in std::mem::take(&mut world.journal.hints) {
+            world.journal.say(format_args!("if the command fails only here, note that {hint}"));
+        }
+    }
     Ok(Outcome {
         seed,
         strategy,
@@ -188,6 +239,9 @@ fn conclude(course: Course, options: &Options, seed: u64, strategy: String) -> R
         end: world.now(),
         schedule: world.journal.close()?,
         uncontrolled: world.journal.uncontrolled,
+        deadlocks: server.actions.deadlocks.reported.iter().cloned().collect(),
+        has_random_addresses,
+        needs_own_network: server.contacts.needs_own_network(),
         thread_ids: world.members.history,
         real_seconds: world.started.elapsed().as_secs_f64(),
         command_cpu_seconds: cpu_seconds(UsageWho::RUSAGE_CHILDREN),

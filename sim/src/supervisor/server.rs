@@ -1,18 +1,18 @@
 //! Serves the calls of the thread whose turn it is.
 
-use super::contacts::{self, Contacts};
+use super::actions::{self, Actions};
+use super::contacts::Contacts;
 use super::members::{Control, Stage};
 use super::signals::Signals;
 use super::step::{value, Served, Step, PROCEED};
 use super::timers::Timers;
 use super::world::{Birth, World};
-use super::{futex, lives, watch};
+use super::{futex, lives, watch, Setting};
 use crate::linux::listener::{name_of, Answer, Call};
-use crate::options::Cost;
-use crate::protocol::{event, offset_of_clock, request, Timespec, CPUS, RESTARTED};
+use crate::protocol::{event, offset_of_clock, request, Timespec, CPUS, RESTARTED, SECOND};
 use crate::scheduler::{Cause, ThreadId, Wake};
 use nix::errno::Errno;
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::fs::File;
 use std::os::fd::AsFd;
 use std::path::PathBuf;
@@ -21,29 +21,35 @@ use std::sync::atomic::Ordering::Relaxed;
 /// The virtual time that a supervised call takes. So time passes even if no thread ever sleeps.
 const CALL_TIME: u64 = 1000;
 
+/// A loop of quiet calls has to give way, too.
+const MAX_QUIET_CALLS: u32 = 1000;
+/// The run reports a loop that only reads a clock, once it has taken so long.
+const NOTABLE_CHARGE: u64 = SECOND / 2;
+
 pub struct Server<'a> {
     pub signals: Signals,
     pub timers: Timers,
-    /// The topics and services from which something has been taken, if there are costs.
-    pub taken: BTreeSet<String>,
-    contacts: Contacts,
-    costs: &'a [Cost],
-    random: fastrand::Rng,
+    pub actions: Actions<'a>,
+    pub contacts: Contacts<'a>,
     page: File,
     process_list: PathBuf,
+    /// How many quiet calls have come in a row.
+    quiet_calls: u32,
+    /// The programs that have been reported for such a loop.
+    charged: HashSet<String>,
 }
 
 impl<'a> Server<'a> {
-    pub fn new(seed: u64, costs: &'a [Cost], page: File, process_list: PathBuf) -> Self {
+    pub fn new(setting: Setting<'a>, page: File) -> Self {
         Self {
             signals: Signals::default(),
             timers: Timers::default(),
-            taken: BTreeSet::new(),
-            contacts: Contacts::default(),
-            costs,
-            random: fastrand::Rng::with_seed(!seed),
+            actions: Actions::new(setting.options, setting.plan),
+            contacts: Contacts::new(setting.network),
             page,
-            process_list,
+            process_list: setting.folders.process_list(),
+            quiet_calls: 0,
+            charged: HashSet::new(),
         }
     }
 
@@ -51,23 +57,38 @@ impl<'a> Server<'a> {
     pub fn run_turn(&mut self, world: &mut World, id: ThreadId, wake: Wake) {
         let pid = world.members.thread(id).pid;
         world.is_turn_ending = false;
+        world.journal.begin_turn(&world.members, id, world.now());
         let mut answer = match (world.members.thread(id).stage, wake) {
             (Stage::Held(_), Wake::Futex(index)) => Some(Answer::Value(index as i64)),
             (Stage::Held(answer), _) => Some(answer),
             _ => self.serve(world, id),
         };
+        self.quiet_calls = 0;
         while let Some(given) = answer {
-            let is_urgent = world.is_turn_ending || world.birth != Birth::None;
-            let fuel = if is_urgent { 1 } else { world.scheduler.fuel(id) };
-            world.page.fuel.store(fuel, Relaxed);
+            if self.quiet_calls == 0 {
+                let is_urgent = world.is_turn_ending || world.birth != Birth::None;
+                let fuel = if is_urgent { 1 } else { world.scheduler.fuel(id) };
+                world.page.fuel.store(fuel, Relaxed);
+            }
+            let fuel = world.page.fuel.load(Relaxed);
             world.restarted.clear();
             world.answer(id, given);
             if !watch::await_call(world, id) {
-                return futex::recheck(world, pid);
+                futex::recheck(world, pid);
+                break;
             }
-            world.scheduler.count_work(id, fuel.saturating_sub(world.page.fuel.load(Relaxed)));
+            let readings = fuel.saturating_sub(world.page.fuel.load(Relaxed));
+            world.scheduler.load(id).count_readings(readings, world.page.has_polled.swap(false, Relaxed));
+            // The kernel makes these calls, so a loop of them can give way only before.
+            let number = world.members.thread(id).notification.call.number;
+            if matches!(number, libc::SYS_kill | libc::SYS_tgkill)
+                && world.scheduler.interrupt_busy_loop(id, world.now())
+            {
+                break;
+            }
             answer = self.serve(world, id);
         }
+        world.journal.end_turn(world.now());
     }
 
     /// Serves the call at which a thread has arrived. Returns the answer if the thread goes on at once.
@@ -76,8 +97,19 @@ impl<'a> Server<'a> {
         if lives::release_if_unprepared(world, id, &call) {
             return None;
         }
-        let now = world.page.now.fetch_add(CALL_TIME, Relaxed);
-        world.journal.record(now, id, world.members.program(id), &call);
+        if self.quiet_calls < MAX_QUIET_CALLS && is_quiet(world, id, &call) {
+            self.quiet_calls += 1;
+            if call.number == libc::SYS_futex {
+                return Some(Answer::Value(0));
+            }
+        } else {
+            self.quiet_calls = 0;
+            let now = world.page.now.fetch_add(CALL_TIME, Relaxed);
+            world.journal.record_call(&world.members, id, now, &call);
+            if call.request() != Some(request::POINT) {
+                world.scheduler.load(id).count_call();
+            }
+        }
         let served = match call.request() {
             Some(request) => self.serve_request(world, id, request, &call),
             None => self.serve_call(world, id, &call),
@@ -85,6 +117,7 @@ impl<'a> Server<'a> {
         let held = match served.unwrap_or_else(|error| Step::Go(Answer::Error(error))) {
             // The answer to a call that the kernel makes cannot wait: the supervisor has prepared for its effects.
             Step::Go(Answer::Proceed) => return Some(Answer::Proceed),
+            Step::Go(answer) if self.quiet_calls > 0 || call.request() == Some(request::ACTION) => return Some(answer),
             Step::Go(answer) if !world.scheduler.interrupt_busy_loop(id, world.now()) => return Some(answer),
             Step::Go(answer) | Step::Hold(answer) => answer,
             Step::Leave => return None,
@@ -93,8 +126,23 @@ impl<'a> Server<'a> {
         None
     }
 
+    fn report_charge(&mut self, world: &mut World, id: ThreadId) {
+        let load = world.scheduler.load(id);
+        if load.charged < NOTABLE_CHARGE {
+            return;
+        }
+        let readings = load.work;
+        let name = world.members.name_of(world.members.threads[&id].pid);
+        if self.charged.insert(name.to_owned()) {
+            world.journal.say(format_args!(
+                "{name} has read a clock {readings} times without sleeping. That looks like a busy wait, so each further \
+                 reading takes more virtual time. If it computes against a deadline, let it read the clock less often"
+            ));
+        }
+    }
+
     fn serve_request(&mut self, world: &mut World, id: ThreadId, request: i32, call: &Call) -> Served {
-        let [_, a, b, c, ..] = call.arguments;
+        let [_, a, b, c, d, _] = call.arguments;
         match request {
             request::HELLO => return lives::serve_hello(world, id, &self.page),
             request::IDLE => return idle(world, id, call),
@@ -102,13 +150,20 @@ impl<'a> Server<'a> {
                 world.scheduler.make_ready(id, world.now(), Wake::Turn);
                 return Ok(Step::Hold(Answer::Value(0)));
             }
-            request::POINT if world.scheduler.preempt(id, world.now()) => return Ok(Step::Hold(Answer::Value(0))),
+            request::POINT if world.scheduler.preempt(id, world.now()) => {
+                self.report_charge(world, id);
+                return Ok(Step::Hold(Answer::Value(0)));
+            }
             request::POINT => {}
             request::EXEC => world.members.process_of(id).control = Control::Loading,
             request::EXEC_FAILED => world.members.process_of(id).control = Control::Full,
-            request::TAKEN => return self.cost_of(world.members.memory(id).string(a).ok_or(Errno::EFAULT)?),
-            request::OUTSIDE => contacts::check_descriptor(world, id, a as i32),
-            request::SOCKET => self.contacts.check_socket(world, id, [a, b, c]),
+            request::ACTION => return self.actions.serve(world, id, [a, b, c, d]),
+            request::ENDPOINT => drop(actions::add_endpoint(world, id, [a, b, c])),
+            request::CONGESTED => world.connect(id, "has filled a TCP connection, whose capacity the kernel decides"),
+            request::REAL_CLOCK => world.connect(id, "reads the real clock, without the C library"),
+            request::OUTSIDE => self.contacts.check_descriptor(world, id, a as i32),
+            request::ADDRESS => self.contacts.prepare(world, id, [a, b, c]),
+            request::SOCKET => self.contacts.check_socket(world, id, [a, b, c, d]),
             request::PROCESSES => return self.list_processes(world, id),
             _ => return PROCEED,
         }
@@ -133,15 +188,18 @@ impl<'a> Server<'a> {
             }
             libc::SYS_getrandom => {
                 let mut bytes = vec![0; b.min(1 << 25) as usize];
-                self.random.fill(&mut bytes);
-                memory.write(a, &bytes).map_or(Err(Errno::EFAULT), |()| value(bytes.len() as i64))
+                world.members.process_of(id).lineage.random.fill(&mut bytes);
+                world.members.memory(id).write(a, &bytes).map_or(Err(Errno::EFAULT), |()| value(bytes.len() as i64))
             }
             libc::SYS_sched_getaffinity if (b as u32) < 8 => Err(Errno::EINVAL),
             libc::SYS_sched_getaffinity => {
                 memory.write(c, &((1_u64 << CPUS) - 1).to_ne_bytes()).map_or(Err(Errno::EFAULT), |()| value(8))
             }
             // Only the scheduler of the run decides who runs.
-            libc::SYS_sched_setaffinity | libc::SYS_sched_setscheduler => value(0),
+            libc::SYS_sched_setaffinity | libc::SYS_sched_setscheduler | libc::SYS_sched_setparam => {
+                world.hint(id, "has set a priority or an affinity, which has no effect in a run");
+                value(0)
+            }
             libc::SYS_mmap | libc::SYS_shmat => {
                 world.members.process_of(id).mappings = None;
                 PROCEED
@@ -167,12 +225,6 @@ impl<'a> Server<'a> {
         }
     }
 
-    fn cost_of(&mut self, name: String) -> Served {
-        let cost = self.costs.iter().rfind(|cost| cost.name == name).map_or(0, |cost| cost.time);
-        self.taken.insert(name);
-        value(cost as i64)
-    }
-
     fn list_processes(&self, world: &mut World, id: ThreadId) -> Served {
         let _ = std::fs::remove_dir_all(&self.process_list);
         let link = |pid| std::os::unix::fs::symlink(format!("/proc/{pid}"), self.process_list.join(format!("{pid}")));
@@ -181,6 +233,16 @@ impl<'a> Server<'a> {
         let list = filled.and_then(|()| File::open(&self.process_list)).map_err(|_| Errno::EIO)?;
         let notification = world.members.thread(id).notification;
         value(world.listener.give(notification.id, list.as_fd(), true)?)
+    }
+}
+
+/// Whether a call leaves the schedule as it is: it takes no time, and is no scheduling point. How many of these a
+/// program makes depends on its locale, its `PATH` and its user.
+fn is_quiet(world: &mut World, id: ThreadId, call: &Call) -> bool {
+    match call.request() {
+        Some(request) => !matches!(request, request::HELLO | request::IDLE | request::POINT),
+        None if call.number == libc::SYS_futex => futex::wakes_nobody(world, id, call.arguments),
+        None => matches!(call.number, libc::SYS_mmap | libc::SYS_getrandom | libc::SYS_sched_getaffinity),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Waits in real time until threads have come to rest. No decision of the scheduler is made while a thread runs.
 
-use super::members::Stage;
+use super::members::{Control, Stage};
 use super::world::{Birth, World};
 use crate::linux::family::{self, Reaped};
 use crate::linux::interrupts;
@@ -16,6 +16,10 @@ const MIN_PAUSE: Duration = Duration::from_micros(100);
 const MAX_PAUSE: Duration = Duration::from_millis(10);
 /// A thread that is found asleep in the kernel so many times in a row waits for something that is not modelled.
 const MAX_SLEEPING_CHECKS: u32 = 15;
+/// A file system gets this long, before it is suspected of waiting for a thread of the run.
+const FILE_SYSTEM_PATIENCE: Duration = Duration::from_secs(20);
+/// A run that fails names a thread that has used so much CPU time in one piece.
+const NOTABLE_COMPUTATION: Duration = Duration::from_secs(3);
 /// After Ctrl-C, a thread that computes is given this much time to reach its next call.
 const SPIN_LIMIT_AFTER_INTERRUPT: Duration = Duration::from_secs(1);
 
@@ -70,8 +74,15 @@ fn await_birth(world: &mut World) {
         return;
     }
     // A `clone` can fail. Then no thread of the run has a child that the supervisor does not know.
+    let start = Instant::now();
     while world.birth != Birth::None && !world.is_aborted() {
-        if !world.receive(MAX_PAUSE) && !has_unknown_child(world) && !world.receive(Duration::ZERO) {
+        let may_sleep = start.elapsed() < FILE_SYSTEM_PATIENCE;
+        if !world.receive(MAX_PAUSE) && !has_unknown_child(world, may_sleep) && !world.receive(Duration::ZERO) {
+            if !may_sleep {
+                world
+                    .journal
+                    .mark_uncontrolled(format!("a new process has not started within {FILE_SYSTEM_PATIENCE:?}"));
+            }
             break;
         }
         world.show_progress(|_| "; a new process has not started yet".into());
@@ -79,20 +90,30 @@ fn await_birth(world: &mut World) {
     world.birth = Birth::None;
 }
 
-fn has_unknown_child(world: &World) -> bool {
+fn has_unknown_child(world: &World, may_sleep: bool) -> bool {
     let is_unborn = |tid: Pid| {
-        world.members.find(tid).is_none() && matches!(procfs::activity(tid, true), Activity::Busy | Activity::Traced)
+        world.members.find(tid).is_none()
+            && match procfs::activity(tid, true) {
+                Activity::Busy => true,
+                Activity::Sleeping(_) => may_sleep,
+                Activity::Traced => !is_traced_from_inside(world, tid),
+                Activity::Stopped | Activity::Dead => false,
+            }
     };
-    let has_unborn = |pid: Pid| {
-        let is_member = world.members.processes.contains_key(&pid);
-        if is_member {
-            return procfs::threads(pid).into_iter().any(is_unborn);
+    let is_controlled = |pid: Pid| world.members.processes.get(&pid).map(|process| process.control != Control::None);
+    let has_unborn = |pid: Pid| match is_controlled(pid) {
+        Some(is_controlled) => is_controlled && procfs::threads(pid).into_iter().any(is_unborn),
+        None => {
+            let parent = Status::of(pid).pid("PPid");
+            parent.is_some_and(|parent| parent == Pid::this() || is_controlled(parent) == Some(true)) && is_unborn(pid)
         }
-        let parent = Status::of(pid).pid("PPid");
-        parent.is_some_and(|parent| parent == Pid::this() || world.members.processes.contains_key(&parent))
-            && is_unborn(pid)
     };
     procfs::processes().into_iter().any(has_unborn)
+}
+
+/// Whether a debugger that is itself a part of the run has this thread. It goes on only if the debugger gets a turn.
+fn is_traced_from_inside(world: &World, tid: Pid) -> bool {
+    Status::of(tid).pid("TracerPid").is_some_and(|tracer| world.members.find(tracer).is_some())
 }
 
 /// Waits for the first call of the command.
@@ -107,6 +128,7 @@ pub fn await_rest(world: &mut World, id: ThreadId) {
     let mut pause = MIN_PAUSE;
     let mut sleeping_checks = 0;
     let mut computing = None;
+    let mut asleep_since = Instant::now();
     while let Some(thread) = world.members.threads.get(&id).filter(|_| !world.is_aborted()) {
         let tid = thread.tid;
         let activity = procfs::activity(tid, tid == thread.pid);
@@ -116,6 +138,10 @@ pub fn await_rest(world: &mut World, id: ThreadId) {
             _ if thread.stage == Stage::Loose => return,
             Activity::Stopped => return set_stopped(world, id, true),
             Activity::Sleeping(_) if is_held => return set_stopped(world, id, false),
+            Activity::Traced if is_traced_from_inside(world, tid) => {
+                world.connect(id, "runs below a debugger inside the run, unlike with --debug");
+                return world.let_loose(id);
+            }
             _ => {}
         }
         if world.receive(pause) {
@@ -125,8 +151,17 @@ pub fn await_rest(world: &mut World, id: ThreadId) {
         pause = (pause * 2).min(MAX_PAUSE);
         match activity {
             Activity::Sleeping(number) if !world.page.is_outside.load(Relaxed) => {
+                if sleeping_checks == 0 {
+                    asleep_since = Instant::now();
+                }
                 sleeping_checks += 1;
-                if sleeping_checks == MAX_SLEEPING_CHECKS {
+                if sleeping_checks < MAX_SLEEPING_CHECKS {
+                    continue;
+                }
+                let is_patient = asleep_since.elapsed() < FILE_SYSTEM_PATIENCE;
+                let is_awake = procfs::activity(tid, false) != activity || world.page.is_outside.load(Relaxed);
+                let is_excused = is_awake || (is_patient && procfs::waits_for_files(tid, world.members.memory(id)));
+                if !is_excused {
                     world.mark(id, format_args!("waits in {}, which shoal sim does not model", name_of(number)));
                     return world.let_loose(id);
                 }
@@ -156,7 +191,11 @@ fn is_spinning(world: &mut World, id: ThreadId, (since, cpu_time): (Instant, Dur
         return true;
     }
     let limit = world.spin_limit;
-    if since.elapsed() < limit || procfs::cpu_time(world.members.threads[&id].tid).saturating_sub(cpu_time) < limit {
+    let used = procfs::cpu_time(world.members.threads[&id].tid).saturating_sub(cpu_time);
+    if used > NOTABLE_COMPUTATION {
+        world.hint(id, "has computed for seconds without a system call, while no other thread ran and no time passed");
+    }
+    if used < limit {
         return false;
     }
     let advice = "so the other threads run beside it. If it does not spin, raise --spin-limit";

@@ -1,14 +1,15 @@
 //! The state of a run, and the calls that come in.
 
+use super::actors::Actor;
 use super::journal::Journal;
-use super::members::{Control, Members, Process, Stage};
+use super::members::{Control, Lineage, Members, Process, Stage};
 use crate::error::Error;
 use crate::linux::interrupts;
 use crate::linux::listener::{Answer, Listener, Notification};
 use crate::linux::procfs::{self, ProcessMemory, Status};
 use crate::outcome::Elapsed;
 use crate::protocol::{request, Page, SECOND, START};
-use crate::scheduler::{Cause, Scheduler, ThreadId, Wake};
+use crate::scheduler::{Cause, Disturbance, Scheduler, ThreadId, Wake};
 use crate::terminal::Progress;
 use nix::unistd::Pid;
 use std::sync::atomic::Ordering::Relaxed;
@@ -43,8 +44,8 @@ pub struct World {
     pub restarted: Vec<ThreadId>,
     /// Counts the calls and the deaths.
     pub changes: u64,
-    /// Whether the run depends on something outside. Virtual time is then no faster than real time.
-    pub is_connected: bool,
+    /// For the command, and for processes whose parent is unknown.
+    pub lineage: Lineage,
     pub spin_limit: Duration,
     pub command: Pid,
     pub command_status: Option<u8>,
@@ -57,6 +58,24 @@ pub struct World {
 impl World {
     pub fn now(&self) -> u64 {
         self.page.now.load(Relaxed)
+    }
+
+    pub fn is_connected(&self) -> bool {
+        self.page.is_connected.load(Relaxed)
+    }
+
+    /// Names something outside on which the run depends. Virtual time is then no faster than real time.
+    pub fn connect(&mut self, id: ThreadId, what: impl std::fmt::Display) {
+        self.page.is_connected.store(true, Relaxed);
+        self.mark(id, format_args!("{what}. From now on, virtual time passes like real time"));
+    }
+
+    pub fn record_disturbances(&mut self) {
+        for Disturbance { thread, start, length, kind } in std::mem::take(&mut self.scheduler.disturbances) {
+            if self.members.threads.contains_key(&thread) {
+                self.journal.record_delay(&self.members, thread, start, length, kind);
+            }
+        }
     }
 
     /// Whether all processes have to be killed at once.
@@ -76,6 +95,11 @@ impl World {
     /// Names something that a thread does, and that the supervisor cannot control.
     pub fn mark(&mut self, id: ThreadId, what: impl std::fmt::Display) {
         self.journal.mark_uncontrolled(format!("{} {what}", self.members.program(id)));
+    }
+
+    /// Notes something that a thread does, and that has another effect than outside. Only a failure makes it worth a line.
+    pub fn hint(&mut self, id: ThreadId, what: &str) {
+        self.journal.hints.insert(format!("{} {what}", self.members.program(id)));
     }
 
     /// Lets the other threads go on while this one is outside of the schedule.
@@ -134,12 +158,14 @@ impl World {
 
     /// Takes the next call, if one comes in time.
     pub fn receive(&mut self, timeout: Duration) -> bool {
-        let Some(notification) = self.listener.receive(timeout) else { return false };
+        self.listener.receive(timeout).map(|notification| self.take(notification)).is_some()
+    }
+
+    pub fn take(&mut self, notification: Notification) {
         match self.members.find(notification.tid) {
             Some(id) => self.accept(id, notification),
             None => self.welcome(notification),
         }
-        true
     }
 
     fn accept(&mut self, id: ThreadId, notification: Notification) {
@@ -181,24 +207,32 @@ impl World {
             self.listener.answer(notification.id, Answer::Proceed);
             return;
         }
-        if own_control.is_none() {
+        let id = if own_control.is_some() {
+            self.scheduler.add()
+        } else {
             let is_fork = self.birth == Birth::Clone && parent_control == Some(Control::Full);
             let control = if is_fork { Control::Full } else { Control::Loading };
             let program = procfs::program(pid);
-            match ProcessMemory::open(notification.tid) {
-                Ok(memory) => self.members.processes.insert(pid, Process { program, control, memory, mappings: None }),
+            let memory = match ProcessMemory::open(notification.tid) {
+                Ok(memory) => memory,
                 Err(_) if !self.listener.holds(notification.id) => return,
                 Err(source) => {
                     self.failure = Some(Error::Memory { program, source });
                     return;
                 }
             };
+            let known_parent = parent.and_then(|parent| self.members.processes.get_mut(&parent));
+            let lineage = known_parent.map_or(&mut self.lineage, |parent| &mut parent.lineage).child();
+            let number = self.scheduler.add();
+            let process =
+                Process { number, program, actor: Actor::default(), lineage, control, memory, mappings: None };
+            self.members.processes.insert(pid, process);
             self.members.parents.extend(parent.map(|parent| (pid, parent)));
-        }
+            number
+        };
         if is_expected {
             self.birth = Birth::None;
         }
-        let id = self.scheduler.add();
         self.members.add(id, pid, notification);
         self.strays.push(id);
         self.changes += 1;
@@ -209,7 +243,7 @@ impl World {
         self.birth = match (self.birth, call.request(), call.number) {
             (Birth::Spawn, Some(request::EXEC), _) => Birth::Exec,
             (Birth::Exec, Some(request::EXEC_FAILED), _) => Birth::Spawn,
-            (Birth::Spawn, _, libc::SYS_sched_setscheduler) => Birth::Spawn,
+            (Birth::Spawn, _, libc::SYS_sched_setscheduler | libc::SYS_sched_setparam) => Birth::Spawn,
             (Birth::Spawn, _, libc::SYS_exit_group) => Birth::None,
             _ => return false,
         };

@@ -57,6 +57,15 @@ def timers() -> None:
         signal.setitimer(signal.ITIMER_REAL, 1, 1)
         time.sleep(10.5)
     assert signal.setitimer(signal.ITIMER_REAL, 0)[1] == 1 and len(rings) == 11, rings
+    # `select` is repeated with the same sets after a signal.
+    reader, writer = os.pipe()
+    signal.signal(signal.SIGALRM, lambda *_: os.write(writer, b"!"))
+    with takes(3):
+        signal.alarm(3)
+        assert select.select([reader], [], [], 60)[0] == [reader]
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+    os.kill(os.getpid(), signal.SIGUSR1)
+    assert signal.sigpending() == {signal.SIGUSR1} and signal.sigwait([signal.SIGUSR1]) == signal.SIGUSR1
     timer = LIBC.timerfd_create(time.CLOCK_MONOTONIC, 0)
     with takes(2):
         assert LIBC.timerfd_settime(timer, 0, (ctypes.c_long * 4)(2, 0, 2, 0), None) == 0

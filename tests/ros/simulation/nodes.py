@@ -174,6 +174,65 @@ def starts_its_thread_early(node: Node) -> None:
     sys.exit(0 if found[0] else "the worker ran before the constructor had finished")
 
 
+def calls_in_a_callback(node: Node) -> None:
+    node.create_service(Empty, "ping", lambda _, response: response)
+    client = node.create_client(Empty, "ping")
+    node.create_timer(1.0, lambda: client.call(Empty.Request()))
+    rclpy.spin(node)
+
+
+def calls_another_node_in_a_callback(node: Node) -> None:
+    client = node.create_client(Empty, "slow")
+    node.create_subscription(String, "scan", lambda _: client.call(Empty.Request()), 1)
+    rclpy.spin(node)
+
+
+def serves_slowly(node: Node) -> None:
+    def respond(_: Empty.Request, response: Empty.Response) -> Empty.Response:
+        time.sleep(100)
+        return response
+    node.create_service(Empty, "slow", respond)
+    rclpy.spin(node)
+
+
+def calls_patiently(node: Node) -> None:
+    """Is right: another thread takes the response."""
+    client = node.create_client(Empty, "slow")
+    threading.Thread(target=spin_quietly, args=[lambda: rclpy.spin(node)], daemon=True).start()
+    client.wait_for_service()
+    client.call(Empty.Request())
+
+
+def sleeps_on_its_rate(node: Node) -> None:
+    rate = node.create_rate(1)
+    node.create_subscription(String, "scan", lambda _: rate.sleep(), 1)
+    rclpy.spin(node)
+
+
+def ticks(node: Node) -> None:
+    scans = node.create_publisher(String, "scan", 1)
+    node.create_timer(1.0, lambda: scans.publish(String()))
+    rclpy.spin(node)
+
+
+def shares_an_executor(node: Node) -> None:
+    """Publishes the order in which six nodes get one message, and that of a set of objects."""
+    order = node.create_publisher(String, "order", 100)
+    executor = SingleThreadedExecutor()
+    names: list[str] = []
+    for name in "abcdef":
+        other = rclpy.create_node(name)
+        other.create_subscription(String, "go", lambda _, name=name: names.append(name), 1)
+        executor.add_node(other)
+    time.sleep(5)
+    node.create_publisher(String, "go", 1).publish(String())
+    while len(names) < 6:
+        executor.spin_once()
+    numbers = {object(): number for number in range(9)}
+    order.publish(String(data=f"{names} {[numbers[key] for key in set(numbers)]}"))
+    time.sleep(5)
+
+
 def names_its_topics(node: Node) -> None:
     """Has so many topics that the hashes of some names collide. The next argument is a part of each name."""
     for number in range(150):

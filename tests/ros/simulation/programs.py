@@ -1,11 +1,13 @@
 """Programs without ROS: what is modelled, and what is named as not repeatable."""
+import platform
+import shutil
 import socket
 import subprocess
 from pathlib import Path
 
-from support.case import Trial, case
+from support.case import Skip, Trial, case
 
-from .runs import HERE, Run, compiled, environment, finish, leftovers, passes, sim, start
+from .runs import HERE, Run, compiled, environment, finish, is_named, leftovers, passes, sim, start
 
 
 @case()
@@ -117,10 +119,6 @@ def each_run_has_a_new_folder_for_the_logs_of_ros_below_the_usual_one(t: Trial) 
         t.equal(Path(run.output).parent, Path(t.work, variable, usual), f"the folder with {variable}")
 
 
-def is_named(t: Trial, run: Run, cause: str) -> None:
-    t.check(run.status == 0 and cause in run.messages and "NOT REPEATABLE" in run.messages, f"{cause}: {run}")
-
-
 SPINNER = """
 #include <pthread.h>
 #include <unistd.h>
@@ -151,8 +149,115 @@ def check_names_the_first_difference(t: Trial) -> None:
         return sim(t, "--check", "sh", "-c", f"echo >> runs; {script}")
     run = checked("sleep $(wc -l < runs)")
     t.check(run.status == 1 and "the schedules differ at call" in run.messages and "(sleep)" in run.messages, f"{run}")
+    t.check("the second run has found ./runs" in run.messages, f"the likely cause: {run}")
     run = checked("echo same; wc -l < runs")
     t.check(run.status == 1 and "the output differs at line 2" in run.messages, f"{run}")
     run = checked("echo $$ $TMPDIR $SHOAL_DIR; exit 7")
     t.check(run.status == 7 and "the same schedule" in run.messages, f"{run}")
     t.equal(leftovers(t), [], "left in shared memory")
+
+
+CANCELS = """
+#include <pthread.h>
+#include <unistd.h>
+pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+pthread_cond_t never = PTHREAD_COND_INITIALIZER;
+void * waits(void * unused) { pthread_mutex_lock(&lock); for (;;) pthread_cond_wait(&never, &lock); return unused; }
+void * sleeps(void * unused) { for (;;) sleep(1000); return unused; }
+int main(void) {
+  pthread_t threads[2];
+  pthread_create(threads, 0, waits, 0);
+  pthread_create(threads + 1, 0, sleeps, 0);
+  sleep(1);
+  if (setgid(getgid())) return 2;
+  for (int i = 0; i < 2; i++) {
+    void * result;
+    if (pthread_cancel(threads[i]) || pthread_join(threads[i], &result) || result != PTHREAD_CANCELED) return 3;
+  }
+}
+"""
+
+
+@case()
+def glibc_cancels_waiting_threads_and_changes_their_group(t: Trial) -> None:
+    run = passes(t, "--check", compiled(t, CANCELS, "-pthread"))
+    t.check(run.seconds < 2, f"{run}")
+
+
+#: Reads the counter with all signals blocked, as ZeroMQ's threads do, and beside a handler for crashes.
+CYCLES = """
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+#include <x86intrin.h>
+void on_crash(int number) { _exit(number); }
+int main(int count, char ** words) {
+  sigset_t all, before;
+  sigfillset(&all);
+  if (count > 1) signal(SIGSEGV, on_crash);
+  sigprocmask(SIG_BLOCK, &all, &before);
+  unsigned long long start = __rdtsc();
+  sleep(100);
+  printf("%llu\\n", (__rdtsc() - start) / 1000000000);
+  fflush(stdout);
+  sigprocmask(SIG_SETMASK, &before, &all);
+  return sigismember(&all, SIGSEGV) ? *(volatile int *)0 : 1;
+}
+"""
+
+
+@case()
+def the_cycle_counter_counts_virtual_time_and_crashes_stay_crashes(t: Trial) -> None:
+    if platform.machine() != "x86_64":
+        t.note("only x86-64 can trap its counter")
+        return
+    program = compiled(t, CYCLES)
+    for words, status in ([program], 139), ([program, "with-handler"], 11):
+        run = sim(t, *words)
+        t.equal((run.status, run.output), (status, "300\n"), f"{words}")
+
+
+PLANNER = """
+import sys, time
+start = time.monotonic()
+for cell in range(int(sys.argv[1])):
+    if time.monotonic() - start > 5:
+        sys.exit("the deadline has passed")
+"""
+
+
+@case()
+def a_planner_that_checks_its_deadline_finishes_or_is_named(t: Trial) -> None:
+    for seed in 0, 1, 2:
+        passes(t, f"--seed={seed}", "python3", "-c", PLANNER, "160000")
+    run = sim(t, "python3", "-c", PLANNER, "100000000")
+    t.check(run.status == 1 and "That looks like a busy wait" in run.messages, f"{run}")
+
+
+LEAKS = """
+#include <cstdlib>
+#include <thread>
+int main(int count, char **) {
+  std::thread([] { delete new int; }).join();
+  for (int i = 1; i < count * 100 - 100; i++) *(volatile char *)malloc(9) = 0;
+}
+"""
+
+
+@case()
+def a_program_with_the_address_sanitizer_repeats_and_finds_its_leaks(t: Trial) -> None:
+    program = compiled(t, LEAKS, "-fsanitize=address", "-pthread", is_cpp=True)
+    plain = dict(environment(t), LD_PRELOAD="")
+    t.equal(len({passes(t, program, env=plain).schedule for _ in range(10)}), 1, "different schedules")
+    run = sim(t, program, "leak", env=plain)
+    t.check(run.status == 1 and "detected memory leaks" in run.messages, f"{run}")
+
+
+@case()
+def a_debugger_inside_the_run_is_named_and_shows_a_crash(t: Trial) -> None:
+    if not shutil.which("gdb"):
+        raise Skip("gdb is not installed")
+    program = compiled(t, "void crashes(void) { *(volatile int *)0 = 0; }\nint main(void) { crashes(); }", "-g")
+    run = sim(t, "gdb", "-nx", "-batch", "-ex=run", "-ex=backtrace", program, env=dict(environment(t), LD_PRELOAD=""))
+    is_named(t, run, "runs below a debugger")
+    t.check("#0  crashes ()" in run.output, f"{run}")

@@ -11,15 +11,10 @@ from pathlib import Path
 from support import system
 from support.case import Trial, case
 
-from .runs import HERE, ROOT, Run, environment, passes, role, sim
+from .runs import HERE, ROOT, Run, environment, passes, role, script
 
 RUNS = int(os.environ.get("SHOAL_SIM_RUNS", 3))
 BUSY_LOOPS = int(os.environ.get("SHOAL_SIM_BUSY_LOOPS", 0))
-
-
-def script(*roles: str, then: str = "") -> list[str]:
-    """Starts nodes. The run ends with the command `then`, or else with the last node."""
-    return ["sh", "-c", " & ".join([*(role("nodes.py", name) for name in roles), *([then] if then else [])])]
 
 
 @contextlib.contextmanager
@@ -81,34 +76,3 @@ def a_cost_overloads_a_subscriber_and_a_kill_ends_it(t: Trial) -> None:
 def the_schedule_does_not_depend_on_names_that_contain_a_pid(t: Trial) -> None:
     runs = [passes(t, "python3", HERE / "nodes.py", "names_its_topics", f"launch_ros_{pid}") for pid in (1234, 5678)]
     t.equal(runs[0].schedule, runs[1].schedule, "the schedule with another PID")
-
-
-def is_found(t: Trial, symptom: str, *roles: str) -> None:
-    passes(t, *script(*roles))
-    search = sim(t, "--seeds=300", "--fail-fast", "--jobs=1", *script(*roles))
-    assert search.status == 1 and search.repeats(), f"{search}"
-    for words in search.repeats():
-        again = sim(t, *words)
-        t.check(again.status == 1 and symptom in again.messages, f"{words}: {again}")
-        t.equal(again.schedule, search.schedule, "the schedule of the repeated failure")
-        t.note(words[0])
-
-
-@case(limit=1200)
-def seeds_find_a_message_that_is_published_too_early(t: Trial) -> None:
-    is_found(t, "the command was lost", "publishes_once", "needs_the_command")
-
-
-@case(limit=1200)
-def seeds_find_a_scan_before_the_map(t: Trial) -> None:
-    is_found(t, "a scan came before the map", "serves_the_map", "needs_the_map_first")
-
-
-@case(limit=1200)
-def seeds_find_a_timeout_that_is_too_short(t: Trial) -> None:
-    is_found(t, "the call has timed out", "calls_impatiently")
-
-
-@case(limit=1200)
-def seeds_find_a_thread_that_starts_too_early(t: Trial) -> None:
-    is_found(t, "the worker ran before", "starts_its_thread_early")

@@ -4,6 +4,7 @@ import re
 import shlex
 import subprocess
 import sys
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -21,9 +22,9 @@ def environment(t: Trial) -> dict[str, str]:
     return dict(os.environ, PATH=os.pathsep.join(folders), TMPDIR=t.work)
 
 
-def start(t: Trial, *words: str | Path, **options: Any) -> "subprocess.Popen[str]":
+def start(t: Trial, *words: str | Path, prefix: Sequence[str] = (), **options: Any) -> "subprocess.Popen[str]":
     options = {"stdin": subprocess.DEVNULL, "env": environment(t), "preexec_fn": system.die_with_parent, **options}
-    return subprocess.Popen(["shoal", "sim", "--quiet", *words], cwd=t.work, text=True, stdout=subprocess.PIPE,
+    return subprocess.Popen([*prefix, "shoal", "sim", "--quiet", *words], cwd=t.work, text=True, stdout=subprocess.PIPE,
                             stderr=subprocess.PIPE, **options)
 
 
@@ -80,9 +81,19 @@ def role(script: str, name: str) -> str:
     return shlex.join(["python3", str(HERE / script), name])
 
 
-def compiled(t: Trial, source: str, *flags: str, name: str = "program") -> str:
+def script(*roles: str, then: str = "") -> list[str]:
+    """Starts nodes. The run ends with the command `then`, or else with the last node."""
+    return ["sh", "-c", " & ".join([*(role("nodes.py", name) for name in roles), *([then] if then else [])])]
+
+
+def is_named(t: Trial, run: Run, cause: str) -> None:
+    t.check(run.status == 0 and cause in run.messages and "NOT REPEATABLE" in run.messages, f"{cause}: {run}")
+
+
+def compiled(t: Trial, source: str, *flags: str, name: str = "program", is_cpp: bool = False) -> str:
     result = os.path.join(t.work, name)
-    subprocess.run(["gcc", "-xc", "-", "-o", result, *flags], input=source, text=True, check=True,
+    compiler = ["g++", "-xc++"] if is_cpp else ["gcc", "-xc"]
+    subprocess.run([*compiler, "-", "-o", result, *flags], input=source, text=True, check=True,
                    env=dict(os.environ, LD_PRELOAD=""))
     return result
 

@@ -1,0 +1,212 @@
+//! Addresses of C++ objects that do not depend on what else the process has allocated.
+//!
+//! rclcpp keeps its subscriptions, timers and callback groups in maps by address, and so do many other libraries. With
+//! `malloc`, a longer path or another variable moves all later objects, and changes the order of callbacks. Here each
+//! place in the code that calls `new` has its own *pool* for each size. A pool's addresses follow from the position of
+//! that call in its page, which does not depend on where the library is loaded. So they also survive address
+//! randomization.
+//!
+//! The pools of one size share a region. It holds the first object of each pool, then the next two of each, then the
+//! next four, and so on. So small pools share pages. Large objects, and those beyond a pool's capacity, use `malloc`.
+
+use crate::redirect::is_of_libc;
+use crate::system::{call, hidden, hidden_or_local, is_in_library, malloc, number};
+use core::cell::UnsafeCell;
+use core::mem::transmute;
+use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use core::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+
+/// Above a program and its `brk`, and below the other mappings, also with the 39 bits of a Raspberry Pi.
+const BASE: usize = 1 << 37;
+const MIN_SIZE: usize = 16;
+const MAX_SIZE: usize = 4096;
+const SIZES: usize = (MAX_SIZE / MIN_SIZE).ilog2() as usize + 1;
+const POOLS: usize = 4096;
+/// The objects of a pool have the numbers from 1 up to this one, which is excluded.
+const CAPACITY: usize = 4096;
+/// The region of a size begins at so many times that size.
+const REGION: usize = POOLS * CAPACITY;
+/// Memory is mapped in blocks, so that `mlockall` and core dumps do not meet the unused parts.
+const BLOCK: usize = 1 << 17;
+
+#[derive(Clone, Copy)]
+struct Pool {
+    used: usize,
+    /// The object that was deleted last, or 0. It begins with the address of the one before it.
+    deleted: usize,
+}
+
+/// Threads give way only outside of this module, so only a loose thread can find the lock taken. It is a spin lock,
+/// because a futex would be a scheduling point.
+struct Pools {
+    is_locked: AtomicBool,
+    all: UnsafeCell<[[Pool; POOLS]; SIZES]>,
+}
+
+// SAFETY: `with_pool` is the only access to the cell.
+unsafe impl Sync for Pools {}
+
+static POOL_TABLE: Pools =
+    Pools { is_locked: AtomicBool::new(false), all: UnsafeCell::new([[Pool { used: 0, deleted: 0 }; POOLS]; SIZES]) };
+/// A bit for each block that is mapped.
+static MAPPED: [AtomicU64; 2 * MAX_SIZE * REGION / BLOCK / 64] =
+    [const { AtomicU64::new(0) }; 2 * MAX_SIZE * REGION / BLOCK / 64];
+
+fn with_pool<T>(size: usize, index: usize, work: impl FnOnce(&mut Pool) -> T) -> T {
+    while POOL_TABLE.is_locked.swap(true, Acquire) {
+        core::hint::spin_loop();
+    }
+    // SAFETY: this thread holds the lock.
+    let result = work(unsafe { &mut (*POOL_TABLE.all.get())[(size / MIN_SIZE).ilog2() as usize][index] });
+    POOL_TABLE.is_locked.store(false, Release);
+    result
+}
+
+fn is_pooled(address: usize) -> bool {
+    let block = address.wrapping_sub(BASE) / BLOCK;
+    MAPPED.get(block / 64).is_some_and(|bits| bits.load(Relaxed) >> (block % 64) & 1 != 0)
+}
+
+fn map_block_of(address: usize) -> bool {
+    const READ_WRITE: usize = 3;
+    const PRIVATE_ANONYMOUS_FIXED_NOREPLACE: usize = 0x10_0022;
+    let block = (address - BASE) / BLOCK;
+    let start = BASE + block * BLOCK;
+    // SAFETY: the kernel replaces no mapping.
+    let mapped =
+        unsafe { call(number::MMAP, [start, BLOCK, READ_WRITE, PRIVATE_ANONYMOUS_FIXED_NOREPLACE, usize::MAX, 0]) };
+    let is_mapped = mapped as usize == start;
+    MAPPED[block / 64].fetch_or(u64::from(is_mapped) << (block % 64), Relaxed);
+    is_mapped
+}
+
+fn allocate(size: usize, caller: usize) -> Option<usize> {
+    let size = size.next_power_of_two().max(MIN_SIZE);
+    let index = caller % POOLS;
+    with_pool(size, index, |pool| {
+        if pool.deleted != 0 {
+            let address = pool.deleted;
+            // SAFETY: `release` has stored the link there.
+            pool.deleted = unsafe { *(address as *const usize) };
+            return Some(address);
+        }
+        let number = pool.used + 1;
+        let row_length = 1 << number.ilog2();
+        let address = BASE + (REGION + (POOLS + index) * row_length + (number - row_length)) * size;
+        if number == CAPACITY || !(is_pooled(address) || map_block_of(address)) {
+            return None;
+        }
+        pool.used = number;
+        Some(address)
+    })
+}
+
+/// # Safety
+/// The address must come from [`allocate`], and must not be used any more.
+unsafe fn release(address: usize) {
+    let size = 1 << ((address - BASE) / REGION).ilog2();
+    let position = (address - BASE) / size - REGION;
+    let index = (position >> (position / POOLS).ilog2()) - POOLS;
+    with_pool(size, index, |pool| {
+        // SAFETY: the object has room for the link.
+        unsafe { *(address as *mut usize) = pool.deleted };
+        pool.deleted = address;
+    });
+}
+
+// The functions that this module hides. Those of C++ are 0 if the program itself does not use C++.
+static FREE: AtomicUsize = AtomicUsize::new(0);
+static NEW: AtomicUsize = AtomicUsize::new(0);
+static DELETE: AtomicUsize = AtomicUsize::new(0);
+static SIZED_DELETE: AtomicUsize = AtomicUsize::new(0);
+static IS_RESOLVED: AtomicBool = AtomicBool::new(false);
+/// False if the program has chosen its own allocator, or has a sanitizer.
+static USES_POOLS: AtomicBool = AtomicBool::new(false);
+
+pub fn prepare() {
+    FREE.store(hidden(c"free"), Relaxed);
+}
+
+fn resolve() {
+    if IS_RESOLVED.load(Acquire) {
+        return;
+    }
+    let new = hidden(c"_Znwm");
+    NEW.store(new, Relaxed);
+    DELETE.store(hidden(c"_ZdlPv"), Relaxed);
+    SIZED_DELETE.store(hidden(c"_ZdlPvm"), Relaxed);
+    USES_POOLS.store(is_of_libc(FREE.load(Relaxed)) && (new == 0 || is_in_library(new, b"c++")), Relaxed);
+    IS_RESOLVED.store(true, Release);
+}
+
+/// `operator new`. It adds its return address to the arguments.
+#[export_name = "_Znwm"]
+#[unsafe(naked)]
+unsafe extern "C" fn new(size: usize) -> usize {
+    #[cfg(target_arch = "x86_64")]
+    core::arch::naked_asm!("mov rsi, [rsp]", "jmp {}", sym new_for);
+    #[cfg(target_arch = "aarch64")]
+    core::arch::naked_asm!("mov x1, x30", "b {}", sym new_for);
+}
+
+unsafe extern "C" fn new_for(size: usize, caller: usize) -> usize {
+    resolve();
+    // An object with a pointer has such a size. Most strings do not, and so stay out of the pools.
+    let is_object = size <= MAX_SIZE && size % size_of::<usize>() == 0;
+    if is_object && USES_POOLS.load(Relaxed) {
+        if let Some(address) = allocate(size, caller) {
+            return address;
+        }
+    }
+    let mut real = NEW.load(Relaxed);
+    // SAFETY: the caller of `operator new` has loaded a library that defines it. That function throws if memory is short.
+    unsafe {
+        if real == 0 {
+            let address = malloc(size);
+            if address != 0 {
+                return address;
+            }
+            real = hidden_or_local(c"_Znwm", &[c"libstdc++.so.6", c"libc++.so.1"]);
+        }
+        transmute::<usize, unsafe extern "C" fn(usize) -> usize>(real)(size)
+    }
+}
+
+/// # Safety
+/// The address must be that of an allocation, or 0. `real` must be 0, or a function that frees what is not pooled.
+unsafe fn delete_with(real: &AtomicUsize, address: usize, size: usize) {
+    type Delete = unsafe extern "C" fn(usize, usize);
+    // SAFETY: the caller gives the allocation up. A function without the second argument ignores it.
+    unsafe {
+        if is_pooled(address) {
+            return release(address);
+        }
+        // Before `prepare`, the dynamic loader may free a few bytes. They leak.
+        let function =
+            [real, &FREE].into_iter().find_map(|real| transmute::<usize, Option<Delete>>(real.load(Relaxed)));
+        if let Some(function) = function {
+            function(address, size);
+        }
+    }
+}
+
+#[export_name = "_ZdlPv"]
+unsafe extern "C" fn delete(address: usize) {
+    resolve();
+    // SAFETY: this is the caller's argument.
+    unsafe { delete_with(&DELETE, address, 0) }
+}
+
+#[export_name = "_ZdlPvm"]
+unsafe extern "C" fn sized_delete(address: usize, size: usize) {
+    resolve();
+    // SAFETY: these are the caller's arguments.
+    unsafe { delete_with(&SIZED_DELETE, address, size) }
+}
+
+/// A library with its own copy of the C++ library deletes the objects of other libraries through this.
+#[no_mangle]
+pub unsafe extern "C" fn free(address: usize) {
+    // SAFETY: this is the caller's argument.
+    unsafe { delete_with(&FREE, address, 0) }
+}

@@ -1,0 +1,144 @@
+//! Reports what nodes do. These functions stand between rcl and the RMW, and between the client libraries and rcl.
+
+use crate::protocol::{request, Action};
+use crate::supervisor::{ask, page, report};
+use crate::system::{hidden_or_local, output};
+use core::ffi::{c_int, CStr};
+use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+/// All arguments of these functions are pointers, and none has more than seven.
+type Arguments = [usize; 7];
+
+/// A function that this library hides.
+struct Real {
+    name: &'static CStr,
+    address: AtomicUsize,
+}
+
+impl Real {
+    const fn new(name: &'static CStr) -> Self {
+        Self { name, address: AtomicUsize::new(0) }
+    }
+
+    /// Returns `None` if the function is not loaded.
+    ///
+    /// # Safety
+    /// The arguments must be valid for the function.
+    unsafe fn call(&self, [a, b, c, d, e, f, g]: Arguments) -> Option<usize> {
+        type Function = unsafe extern "C" fn(usize, usize, usize, usize, usize, usize, usize) -> usize;
+        if self.address.load(Relaxed) == 0 {
+            let libraries = [c"librcl.so", c"librmw_implementation.so", c"librmw_shoal.so"];
+            self.address.store(hidden_or_local(self.name, &libraries), Relaxed);
+        }
+        // SAFETY: on both architectures, a function ignores the arguments that it does not have.
+        unsafe {
+            Some(core::mem::transmute::<usize, Option<Function>>(self.address.load(Relaxed))?(a, b, c, d, e, f, g))
+        }
+    }
+
+    /// Like [`call`](Self::call), for a function that returns a status.
+    ///
+    /// # Safety
+    /// The arguments must be valid for the function.
+    unsafe fn status(&self, arguments: Arguments) -> usize {
+        const ERROR: usize = 1;
+        // SAFETY: the caller vouches for the arguments.
+        unsafe { self.call(arguments) }.map_or(ERROR, |status| status as c_int as usize)
+    }
+}
+
+unsafe fn create_node(real: &Real, arguments: Arguments) -> usize {
+    let [_, name, namespace, ..] = arguments;
+    if name != 0 {
+        report(Action::Start, [name, namespace, 0]);
+    }
+    // SAFETY: these are the caller's arguments.
+    unsafe { real.call(arguments) }.unwrap_or(0)
+}
+
+unsafe fn create(real: &Real, arguments: Arguments, action: Action) -> usize {
+    let [node, _, name, qos, ..] = arguments;
+    report(action, [node, name, qos]);
+    // SAFETY: these are the caller's arguments.
+    let endpoint = unsafe { real.call(arguments) }.unwrap_or(0);
+    ask(request::ENDPOINT, [endpoint, node, action as usize]);
+    endpoint
+}
+
+unsafe fn send(real: &Real, arguments: Arguments, action: Action) -> usize {
+    report(action, [arguments[0], 0, 0]);
+    // SAFETY: these are the caller's arguments.
+    unsafe { real.status(arguments) }
+}
+
+/// `taken` and `info` are the indices of those arguments.
+unsafe fn take(real: &Real, arguments: Arguments, action: Action, taken: usize, info: Option<usize>) -> usize {
+    page().has_polled.store(true, Relaxed);
+    // SAFETY: these are the caller's arguments. After a successful call, the flag and the info are valid, and each kind
+    // of info begins with the source timestamp.
+    unsafe {
+        let status = real.status(arguments);
+        if status == 0 && *(arguments[taken] as *const bool) {
+            let stamp = info.map_or(0, |info| *(arguments[info] as *const usize));
+            report(action, [arguments[0], stamp, 0]);
+        }
+        status
+    }
+}
+
+unsafe fn wait(real: &Real, arguments: Arguments) -> usize {
+    page().has_polled.store(true, Relaxed);
+    // SAFETY: these are the caller's arguments.
+    unsafe { real.status(arguments) }
+}
+
+unsafe fn call_timer(real: &Real, arguments: Arguments) -> usize {
+    static GET_PERIOD: Real = Real::new(c"rcl_timer_get_period");
+    let mut period = 0_usize;
+    // SAFETY: these are the caller's arguments, of which the first is a timer. A period has 64 bits.
+    unsafe {
+        let status = real.status(arguments);
+        if status == 0 {
+            GET_PERIOD.status([arguments[0], output(&mut period), 0, 0, 0, 0, 0]);
+            report(Action::Timer, [period, 0, 0]);
+        }
+        status
+    }
+}
+
+macro_rules! hooks {
+    ($($function:ident: $hook:ident($($more:expr),*);)*) => {$(
+        #[no_mangle]
+        unsafe extern "C" fn $function(a: usize, b: usize, c: usize, d: usize, e: usize, f: usize, g: usize) -> usize {
+            static REAL: Real = match CStr::from_bytes_with_nul(concat!(stringify!($function), "\0").as_bytes()) {
+                Ok(name) => Real::new(name),
+                Err(_) => unreachable!(),
+            };
+            // SAFETY: these are the caller's arguments.
+            unsafe { $hook(&REAL, [a, b, c, d, e, f, g], $($more),*) }
+        }
+    )*};
+}
+
+hooks! {
+    rmw_create_node: create_node();
+    rmw_create_publisher: create(Action::Advertise);
+    rmw_create_subscription: create(Action::Subscribe);
+    rmw_create_service: create(Action::Serve);
+    rmw_create_client: create(Action::Connect);
+    rmw_publish: send(Action::Publish);
+    rmw_publish_serialized_message: send(Action::Publish);
+    rmw_publish_loaned_message: send(Action::Publish);
+    rmw_send_request: send(Action::Call);
+    rmw_send_response: send(Action::Respond);
+    rmw_take: take(Action::Take, 2, None);
+    rmw_take_with_info: take(Action::Take, 2, Some(3));
+    rmw_take_serialized_message: take(Action::Take, 2, None);
+    rmw_take_serialized_message_with_info: take(Action::Take, 2, Some(3));
+    rmw_take_loaned_message: take(Action::Take, 2, None);
+    rmw_take_loaned_message_with_info: take(Action::Take, 2, Some(3));
+    rmw_take_request: take(Action::Handle, 3, Some(1));
+    rmw_take_response: take(Action::Receive, 3, Some(1));
+    rmw_wait: wait();
+    rcl_timer_call_with_info: call_timer();
+}

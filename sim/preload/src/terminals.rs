@@ -1,0 +1,115 @@
+//! Pseudo terminals between the processes of a run.
+//!
+//! A worker of the kernel moves the bytes from one end to the other, on the real clock. `read` and `poll` wait for that
+//! worker if they find nothing. So a reader reads until nothing is left, and polls before it asks in any other way.
+
+use crate::descriptor_set::DescriptorSet;
+use crate::descriptors::{kind_of, Kind, Transfer};
+use crate::protocol::{Timespec, SECOND};
+use crate::supervisor::{await_kernel, page};
+use crate::system::{call, number, output, to_c, EAGAIN};
+use crate::waits::{Polled, POLLIN};
+use core::ffi::{c_int, c_ulong};
+use core::sync::atomic::Ordering::Relaxed;
+
+/// The real time that the worker gets where no call waits for it.
+const WORKER_TIME: u64 = 2_000_000;
+
+const ISIG: u32 = 1;
+const ICANON: u32 = 2;
+const ECHO: u32 = 8;
+
+/// The kernel's `termios`.
+#[repr(C)]
+#[derive(Default)]
+struct Settings {
+    _other_flags: [u32; 3],
+    local_flags: u32,
+    _discipline_and_keys: [u8; 6],
+    /// `VTIME`, in tenths of a second.
+    time: u8,
+    /// `VMIN`.
+    minimum: u8,
+    _other_keys: [u8; 12],
+}
+
+/// Both ends return the settings of the slave.
+fn settings(descriptor: c_int) -> Settings {
+    const TCGETS: usize = 0x5401;
+    let mut settings = Settings::default();
+    // SAFETY: `settings` is a `termios`.
+    unsafe { call(number::IOCTL, [descriptor as usize, TCGETS, output(&mut settings)]) };
+    settings
+}
+
+fn await_worker(descriptor: c_int) {
+    let mut polled = Polled { descriptor, events: POLLIN, found: 0 };
+    // SAFETY: the pointers are those to one `pollfd` and to a timeout.
+    unsafe { call(number::PPOLL, [output(&mut polled), 1, output(&mut Timespec::default())]) };
+}
+
+/// Follows a write. No call waits for the echo or the signal that a write to the master causes.
+pub fn after_write(descriptor: c_int, kind: Kind) {
+    page().has_terminal_output.store(true, Relaxed);
+    if kind == Kind::Master && settings(descriptor).local_flags & (ECHO | ISIG) != 0 {
+        await_kernel(WORKER_TIME);
+    }
+}
+
+/// Reads as `VMIN` and `VTIME` demand. `attempt` gets the number of bytes that have been read.
+pub fn read(descriptor: c_int, kind: Kind, length: usize, mut attempt: impl FnMut(usize) -> isize) -> isize {
+    let Settings { local_flags, time, minimum, .. } =
+        if kind == Kind::Master { Settings { minimum: 1, ..Settings::default() } } else { settings(descriptor) };
+    let mut transfer = Transfer::input(descriptor);
+    if local_flags & ICANON != 0 {
+        return transfer.on(kind, || attempt(0));
+    }
+    let mut done = 0;
+    loop {
+        if time > 0 && (minimum == 0 || done > 0) {
+            transfer.timeout = Some(Timespec::new(u64::from(time) * SECOND / 10));
+        }
+        let result = transfer.on(kind, || {
+            let first = attempt(done);
+            let mut count = first;
+            while count > 0 {
+                done += count as usize;
+                count = if done < length { attempt(done) } else { 0 };
+            }
+            first
+        });
+        let has_timed_out = result == EAGAIN && transfer.is_blocking();
+        if result <= 0 || done >= length.min(minimum.into()) || !transfer.is_blocking() {
+            return if done > 0 || has_timed_out { done as isize } else { result };
+        }
+    }
+}
+
+/// The descriptors that were terminals when they were added to an epoll.
+pub static IN_EPOLL: DescriptorSet = DescriptorSet::new();
+
+pub fn before_epoll() {
+    for descriptor in IN_EPOLL.members() {
+        await_worker(descriptor);
+    }
+}
+
+#[no_mangle]
+unsafe extern "C" fn ioctl(descriptor: c_int, command: c_ulong, argument: usize) -> c_int {
+    const FIONREAD: u32 = 0x541b;
+    // SAFETY: these are the caller's arguments.
+    let attempt = || unsafe { call(number::IOCTL, [descriptor as usize, command as usize, argument]) };
+    if command as u32 == FIONREAD {
+        let kind = kind_of(descriptor);
+        kind.report_use(descriptor);
+        if kind.is_terminal() {
+            // SAFETY: the call has stored an `int`.
+            let has_bytes = attempt() == 0 && unsafe { *(argument as *const c_int) } > 0;
+            if has_bytes && page().has_terminal_output.swap(false, Relaxed) {
+                await_kernel(WORKER_TIME);
+            }
+            await_worker(descriptor);
+        }
+    }
+    to_c(attempt()) as c_int
+}

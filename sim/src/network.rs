@@ -1,0 +1,58 @@
+//! The network of the runs. Seeds that run in parallel must not meet in ports or multicast groups.
+
+use crate::error::{Context, Error};
+use crate::linux::namespace;
+use crate::options::{NetworkChoice, Options};
+use crate::terminal::say;
+use nix::fcntl::{fcntl, FcntlArg};
+use nix::sys::memfd::{memfd_create, MFdFlags};
+use std::os::fd::OwnedFd;
+
+pub enum Network {
+    /// Each run has a network namespace. If `may_leave`, a run that needs the outside is repeated on the host's network.
+    Own {
+        may_leave: bool,
+    },
+    Host,
+    /// On the host's network, the first run that uses a port of this computer keeps the others from doing so.
+    InTurns(Turn),
+}
+
+impl Network {
+    pub fn choose(options: &Options) -> Result<Self, Error> {
+        let is_search = options.seeds.is_some();
+        let default = if is_search { NetworkChoice::Own } else { NetworkChoice::Host };
+        let choice = options.network.unwrap_or(default);
+        if choice == NetworkChoice::Own {
+            let Err(error) = namespace::try_network() else {
+                return Ok(Self::Own { may_leave: options.network.is_none() });
+            };
+            let cost = if is_search {
+                "Seeds that use ports or multicast run one at a time, and other programs can disturb them"
+            } else {
+                "Other programs can disturb it through ports and multicast"
+            };
+            say(format_args!(
+                "network namespaces are refused here ({error}), so the command uses the host's network. {cost}"
+            ));
+        }
+        Self::of_host(options)
+    }
+
+    pub fn of_host(options: &Options) -> Result<Self, Error> {
+        if options.seeds.is_none() {
+            return Ok(Self::Host);
+        }
+        Ok(Self::InTurns(Turn(memfd_create(c"shoal-sim-network", MFdFlags::MFD_CLOEXEC).to("create a lock")?)))
+    }
+}
+
+/// A lock that each supervisor inherits. It holds the lock from [`try_take`](Self::try_take) until it ends.
+pub struct Turn(OwnedFd);
+
+impl Turn {
+    pub fn try_take(&self) -> bool {
+        let all = libc::flock { l_type: libc::F_WRLCK as _, l_whence: 0, l_start: 0, l_len: 0, l_pid: 0 };
+        fcntl(&self.0, FcntlArg::F_SETLK(&all)).is_ok()
+    }
+}

@@ -1,0 +1,46 @@
+//! What distinguishes the runs of one `shoal sim`.
+
+use crate::options::{Delay, Options};
+use crate::point::Point;
+use std::collections::HashMap;
+
+// The files that a run may leave in its folder.
+pub const OUTPUT_FILE: &str = "output.txt";
+pub const TRACE_FILE: &str = "schedule.txt";
+pub const EVENTS_FILE: &str = "events.json";
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Purpose {
+    /// The user watches it.
+    Single,
+    /// It leaves its output and its trace. The user watches only the first run.
+    Check { is_shown: bool },
+    /// It leaves its output, with the supervisor's messages.
+    Search,
+    /// Like `Search`, and it leaves its events. It ends with the command, so that its output ends with the failure.
+    Shrink,
+}
+
+#[derive(Clone)]
+pub struct Plan {
+    pub purpose: Purpose,
+    /// Decides the disturbances.
+    pub seed: u64,
+    /// Decides the random numbers.
+    pub random_seed: u64,
+    /// In addition to those of the options. These need not occur.
+    pub delays: Vec<Delay>,
+    /// A thread that reaches one of these points before its time is held, at most for as long as a seed could.
+    pub timetable: HashMap<Point, u64>,
+}
+
+impl Plan {
+    pub fn of_seed(seed: u64, purpose: Purpose) -> Self {
+        Self { purpose, seed, random_seed: seed, delays: Vec::new(), timetable: HashMap::new() }
+    }
+
+    pub fn of_options(options: &Options, purpose: Purpose) -> Self {
+        let seed = options.seed.unwrap_or(0);
+        Self { random_seed: options.random_seed.unwrap_or(seed), ..Self::of_seed(seed, purpose) }
+    }
+}

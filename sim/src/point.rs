@@ -1,0 +1,195 @@
+//! Names for the moments of a run, which stay the same when the code or the schedule changes: `WHO[:ACTION[:WHAT]][#N]`.
+
+use crate::protocol::Action;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::fmt;
+
+/// In the order of [`Action`].
+const ACTIONS: [(Action, &str); 15] = [
+    (Action::Start, "start"),
+    (Action::Advertise, "advertise"),
+    (Action::Subscribe, "subscribe"),
+    (Action::Serve, "serve"),
+    (Action::Connect, "connect"),
+    (Action::Publish, "publish"),
+    (Action::Call, "call"),
+    (Action::Respond, "respond"),
+    (Action::Take, "take"),
+    (Action::Handle, "handle"),
+    (Action::Receive, "receive"),
+    (Action::Timer, "timer"),
+    (Action::Spawn, "spawn"),
+    (Action::Run, "run"),
+    (Action::Wake, "wake"),
+];
+
+impl Action {
+    pub fn from_number(number: u64) -> Option<Self> {
+        ACTIONS.get(usize::try_from(number).ok()?).map(|(action, _)| *action)
+    }
+
+    pub fn name(self) -> &'static str {
+        ACTIONS[self as usize].1
+    }
+
+    /// For an action that takes something, the action that has sent it.
+    pub fn sender(self) -> Option<Self> {
+        match self {
+            Self::Take => Some(Self::Publish),
+            Self::Handle => Some(Self::Call),
+            Self::Receive => Some(Self::Respond),
+            _ => None,
+        }
+    }
+
+    /// Whether the action concerns a topic or a service.
+    pub fn has_endpoint(self) -> bool {
+        (Self::Advertise..=Self::Receive).contains(&self)
+    }
+}
+
+impl Serialize for Action {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_u64(*self as u64)
+    }
+}
+
+impl<'de> Deserialize<'de> for Action {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Self::from_number(u64::deserialize(deserializer)?).ok_or(serde::de::Error::custom("no such action"))
+    }
+}
+
+/// One action of a node or a program.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Point {
+    /// The full name of a node, or the name of a program.
+    pub who: String,
+    pub action: Action,
+    /// A topic, a service, the period of a timer, or the number of a thread in its process. In a pattern, empty means any.
+    pub what: String,
+    /// Counts the points that are otherwise equal, from 1. In a pattern, `None` means each.
+    pub number: Option<u32>,
+}
+
+impl Point {
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let (text, number) = match text.rsplit_once('#') {
+            Some((text, number)) => match number.parse() {
+                Ok(number @ 1..) => (text, Some(number)),
+                _ => return Err(format!("'{number}' is not a count from 1 on, as in listener:take:/scan#3")),
+            },
+            None => (text, None),
+        };
+        let mut parts = text.splitn(3, ':');
+        let who = parts.next().filter(|who| !who.is_empty()).ok_or("give a node or a program, such as listener=1s")?;
+        let name = parts.next().unwrap_or("start");
+        let Some(&(action, _)) = ACTIONS.iter().find(|(_, known)| *known == name) else {
+            return Err(format!("'{name}' is not one of the actions {}", ACTIONS.map(|(_, name)| name).join(", ")));
+        };
+        let mut what = parts.next().unwrap_or_default().to_owned();
+        if action.has_endpoint() && !what.is_empty() && !what.starts_with('/') {
+            what.insert(0, '/');
+        }
+        Ok(Self { who: who.into(), action, what, number })
+    }
+
+    pub fn is_of_node(&self) -> bool {
+        self.who.starts_with('/')
+    }
+
+    /// Whether this pattern includes a point. A name without a leading slash stands for a node or for a program.
+    pub fn includes(&self, point: &Self) -> bool {
+        self.action == point.action
+            && (self.who == point.who || point.who.strip_prefix('/') == Some(&self.who))
+            && (self.what.is_empty() || self.what == point.what)
+            && (self.number.is_none() || self.number == point.number)
+    }
+
+    /// What happens at this point, as a sentence.
+    pub fn describe(&self) -> String {
+        let Self { who, what, .. } = self;
+        let nth = self.number.map_or(String::new(), |number| format!(" {number}"));
+        match self.action {
+            Action::Start => match self.number {
+                Some(number @ 2..) => format!("{who} (number {number} of that name) starts"),
+                _ => format!("{who} starts"),
+            },
+            Action::Advertise => format!("{who} creates its publisher of {what}"),
+            Action::Subscribe => format!("{who} subscribes to {what}"),
+            Action::Serve => format!("{who} creates the service {what}"),
+            Action::Connect => format!("{who} creates its client of {what}"),
+            Action::Publish => format!("{who} publishes message{nth} on {what}"),
+            Action::Call => format!("{who} sends request{nth} to {what}"),
+            Action::Respond => format!("{who} sends response{nth} of {what}"),
+            Action::Take => format!("{who} handles message{nth} of {what}"),
+            Action::Handle => format!("{who} handles request{nth} of {what}"),
+            Action::Receive => format!("{who} handles response{nth} of {what}"),
+            Action::Timer => format!("{who} runs callback{nth} of its timer with a period of {what}"),
+            Action::Spawn => format!("{who} goes on after it has created its thread {what}"),
+            Action::Run => format!("thread {what} of {who} starts"),
+            Action::Wake => format!("thread {what} of {who} wakes from sleep{nth}"),
+        }
+    }
+}
+
+impl fmt::Display for Point {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(&self.who)?;
+        if self.action != Action::Start {
+            write!(f, ":{}", self.action.name())?;
+        }
+        if !self.what.is_empty() {
+            write!(f, ":{}", self.what)?;
+        }
+        self.number.map_or(Ok(()), |number| write!(f, "#{number}"))
+    }
+}
+
+/// A point that a run has passed.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Event {
+    pub point: Point,
+    pub time: u64,
+    /// For how long `--delay` or a timetable has held the thread before.
+    pub delay: u64,
+    /// Processes and threads have the numbers that the schedule shows.
+    pub process: u32,
+    pub thread: u32,
+    /// When the message, request or response that has been taken was sent.
+    pub sent_at: Option<u64>,
+    /// Whether the endpoint that is created is transient local.
+    pub is_latched: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn point(text: &str) -> Point {
+        Point::parse(text).unwrap()
+    }
+
+    #[test]
+    fn each_action_has_its_place_in_the_table() {
+        assert!(ACTIONS.iter().enumerate().all(|(index, (action, _))| *action as usize == index));
+    }
+
+    #[test]
+    fn a_point_reads_back_as_it_is_shown() {
+        for text in ["/listener", "planner.py#2", "/a/b:take:/scan#3", "/a:publish", "/a:timer:0.1s#7"] {
+            assert_eq!(point(text).to_string(), text);
+        }
+        for wrong in ["", ":take", "a:tkae:/scan", "a#0", "a#x"] {
+            assert!(Point::parse(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_includes_all_that_it_leaves_open() {
+        let taken = point("/a:take:/scan#3");
+        assert!(["a:take", "/a:take:scan", "a:take:/scan#3"].iter().all(|text| point(text).includes(&taken)));
+        assert!(!["a", "b:take", "a:take:/map", "a:take:/scan#2"].iter().any(|text| point(text).includes(&taken)));
+        assert!(point("a").includes(&point("a#1")) && !point("/a").includes(&point("a#1")));
+    }
+}

@@ -1,0 +1,229 @@
+//! Says in the terms of ROS what a delay has changed, by comparing the failing run with an undisturbed one.
+
+use crate::options::Delay;
+use crate::outcome::Elapsed;
+use crate::point::{Event, Point};
+use crate::protocol::{Action, SECOND};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Each kind of finding has at most so many lines.
+const MAX_OF_A_KIND: usize = 2;
+/// Every node has these, and hardly any test depends on them.
+const NOISE: [&str; 2] = ["/rosout", "/parameter_events"];
+
+pub fn condition(Delay { pattern, time }: &Delay) -> String {
+    format!("{} {} late", pattern.describe(), length(*time))
+}
+
+/// The first and the last lines of an output that the `usual` one does not have, whatever their numbers are.
+pub fn new_lines(output: &str, usual: &str) -> String {
+    const HALF: usize = 4;
+    let pattern = |line: &str| line.replace(|character: char| character.is_ascii_digit(), "");
+    let known: BTreeSet<String> = usual.lines().map(pattern).collect();
+    // The folders of a run have random names.
+    let is_new =
+        |line: &&str| !line.trim().is_empty() && !line.contains("shoal-sim-") && !known.contains(&pattern(line));
+    let mut lines: Vec<&str> = output.lines().filter(is_new).collect();
+    if lines.len() > 2 * HALF {
+        lines.splice(HALF..lines.len() - HALF, ["..."]);
+    }
+    let heading = if lines.is_empty() { "" } else { ". New in it:" };
+    lines.iter().fold(heading.into(), |text, line| text + "\n    " + line)
+}
+
+fn length(time: u64) -> String {
+    if time < SECOND {
+        format!("{} ms", (time as f64 / 1e4).round() / 100.0)
+    } else {
+        format!("{} s", (time as f64 / 1e7).round() / 100.0)
+    }
+}
+
+/// The events of a run, by the action, the topic or service, and the node.
+struct History<'a>(BTreeMap<(Action, &'a str, &'a str), Vec<&'a Event>>);
+
+impl<'a> History<'a> {
+    fn of(events: &'a [Event]) -> Self {
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for event in events.iter().filter(|event| !NOISE.contains(&&*event.point.what)) {
+            groups.entry((event.point.action, &*event.point.what, &*event.point.who)).or_default().push(event);
+        }
+        Self(groups)
+    }
+
+    fn get(&self, action: Action, what: &'a str, who: &'a str) -> &[&'a Event] {
+        self.0.get(&(action, what, who)).map_or(&[], Vec::as_slice)
+    }
+
+    /// The events of all nodes on one topic or service, in the order of time.
+    fn on(&self, action: Action, what: &'a str) -> Vec<&'a Event> {
+        let groups =
+            self.0.range((action, what, "")..).take_while(|((found, name, _), _)| (*found, *name) == (action, what));
+        let mut events: Vec<&Event> = groups.flat_map(|(_, events)| events.iter().copied()).collect();
+        events.sort_by_key(|event| event.time);
+        events
+    }
+
+    /// The first event of each group with this action, in the order of time.
+    fn firsts(&self, action: Action) -> Vec<&'a Event> {
+        let mut firsts: Vec<&Event> =
+            self.0.iter().filter(|(key, _)| key.0 == action).map(|(_, events)| events[0]).collect();
+        firsts.sort_by_key(|event| event.time);
+        firsts
+    }
+
+    /// What was sent before a node had the subscription or service that `created` makes in the other run.
+    fn sent_before(&self, created: &'a Event, sending: Action) -> Vec<&'a Event> {
+        let Point { action, what, who, .. } = &created.point;
+        let since = self.get(*action, what, who).first().map_or(u64::MAX, |event| event.time);
+        self.on(sending, what).into_iter().take_while(|event| event.time < since).collect()
+    }
+
+    /// The call of a client that took longest until its callback: the call, and how long. `None` is for ever.
+    fn slowest_call(&self, what: &'a str, who: &'a str) -> Option<(&'a Event, Option<u64>)> {
+        let responses = self.get(Action::Receive, what, who);
+        let calls = self.get(Action::Call, what, who).iter().enumerate();
+        let times = calls
+            .map(|(index, call)| (*call, responses.get(index).map(|response| response.time.saturating_sub(call.time))));
+        times.rev().max_by_key(|(_, time)| time.unwrap_or(u64::MAX))
+    }
+}
+
+/// The differences that are likely to matter, as sentences.
+pub fn findings(failing: &[Event], end: u64, passing: &[Event]) -> Vec<String> {
+    let happened = &failing[..failing.partition_point(|event| event.time <= end)];
+    let [bad, good] = [happened, passing].map(History::of);
+    let kinds = [
+        sent_too_early(&bad, &good, Action::Subscribe, Action::Publish),
+        sent_too_early(&bad, &good, Action::Serve, Action::Call),
+        slow_calls(&bad, &good, failing),
+        reordered_topics(&bad, &good),
+        dropped_messages(&bad, &good),
+    ];
+    let mut findings: Vec<String> = kinds.into_iter().flat_map(|lines| lines.into_iter().take(MAX_OF_A_KIND)).collect();
+    if findings.is_empty() {
+        findings = overtaking_threads(failing);
+    }
+    if findings.is_empty() {
+        findings.extend(failing.iter().filter(|event| event.delay > 0).map(|event| {
+            let [from, to] = [event.time - event.delay, event.time].map(Elapsed);
+            format!(
+                "{} at {to} instead of {from}. No message is lost or reordered, so look for a timeout",
+                event.point.describe()
+            )
+        }));
+    }
+    findings
+}
+
+fn sent_too_early(bad: &History, good: &History, creating: Action, sending: Action) -> Vec<String> {
+    let mut lines = Vec::new();
+    for created in good.firsts(creating).into_iter().filter(|created| !created.is_latched) {
+        let Point { what, who, .. } = &created.point;
+        let early = bad.sent_before(created, sending);
+        let Some(first) = early.get(good.sent_before(created, sending).len()) else { continue };
+        let (verb, noun) =
+            if sending == Action::Publish { ("published on", "subscription") } else { ("called", "server") };
+        let times = if early.len() > 1 { format!(" ({} times in all)", early.len()) } else { String::new() };
+        let later = bad.get(creating, what, who).first();
+        let later =
+            later.map_or("The run ended before that".into(), |event| format!("That came at {}", Elapsed(event.time)));
+        lines.push((
+            first.time,
+            format!(
+                "{} {verb} {what} at {}{times}, when {who} had no {noun} for it yet. {later}",
+                first.point.who,
+                Elapsed(first.time)
+            ),
+        ));
+    }
+    lines.sort();
+    lines.into_iter().map(|(_, line)| line).collect()
+}
+
+fn slow_calls(bad: &History, good: &History, failing: &[Event]) -> Vec<String> {
+    // A call is slow if it takes a good part of a delay longer than all calls of the other run.
+    let threshold = failing.iter().map(|event| event.delay).filter(|delay| *delay > 0).min().unwrap_or(0) / 2;
+    let mut lines = Vec::new();
+    for first in bad.firsts(Action::Call) {
+        let Point { what, who, .. } = &first.point;
+        let (Some((call, time)), Some((_, Some(usual)))) = (bad.slowest_call(what, who), good.slowest_call(what, who))
+        else {
+            continue;
+        };
+        let result = match time {
+            Some(time) if time > usual + threshold => format!("had the response only after {}", length(time)),
+            Some(_) => continue,
+            None => "never took the response".into(),
+        };
+        lines.push(format!(
+            "{who} called {what} at {}, and {result}. Without the delay, such a call takes at most {}",
+            Elapsed(call.time),
+            length(usual)
+        ));
+    }
+    lines
+}
+
+/// A node has got its first message of one topic before that of another, which otherwise comes first.
+fn reordered_topics(bad: &History, good: &History) -> Vec<String> {
+    let usual = good.firsts(Action::Take);
+    let mut lines = Vec::new();
+    let mut named = BTreeSet::new();
+    for taken in bad.firsts(Action::Take) {
+        let Point { what, who, .. } = &taken.point;
+        let Some(usual_time) = good.get(Action::Take, what, who).first().map(|event| event.time) else { continue };
+        for earlier in usual.iter().filter(|event| event.point.who == *who && event.time < usual_time) {
+            let other = &earlier.point.what;
+            let late = bad.get(Action::Take, other, who).first();
+            if late.is_some_and(|late| late.time < taken.time) || !named.insert((who, other)) {
+                continue;
+            }
+            let source = good.on(Action::Publish, other).first().map(|event| format!(" from {}", event.point.who));
+            lines.push(format!(
+                "{who} got {what} at {}, before any {other}. Without the delay, {other} comes first{}",
+                Elapsed(taken.time),
+                source.unwrap_or_default()
+            ));
+        }
+    }
+    lines
+}
+
+/// A node has skipped messages between its first and its last, which it otherwise does not.
+fn dropped_messages(bad: &History, good: &History) -> Vec<String> {
+    fn skipped<'a>(history: &History<'a>, what: &'a str, who: &'a str) -> Option<usize> {
+        let taken = history.get(Action::Take, what, who);
+        let sent = history.on(Action::Publish, what);
+        let sent_until = |event: &Event| Some(sent.partition_point(|sent| Some(sent.time) <= event.sent_at));
+        (sent_until(taken.last()?)? + 1).checked_sub(sent_until(taken.first()?)? + taken.len())
+    }
+    let line = |first: &Event| {
+        let Point { what, who, .. } = &first.point;
+        let count = skipped(bad, what, who).filter(|count| Some(*count) > skipped(good, what, who))?;
+        Some(format!("{who} lost {count} messages of {what}, because its queue was full"))
+    };
+    bad.firsts(Action::Take).into_iter().filter_map(line).collect()
+}
+
+/// What the other threads of a process have done while one of its threads was delayed.
+fn overtaking_threads(failing: &[Event]) -> Vec<String> {
+    let line = |delayed: &Event| {
+        let during = delayed.time - delayed.delay..delayed.time;
+        let is_overtaking = |event: &&Event| {
+            event.process == delayed.process
+                && event.thread != delayed.thread
+                && during.contains(&event.time)
+                && !NOISE.contains(&&*event.point.what)
+        };
+        let other = failing.iter().filter(is_overtaking).min_by_key(|event| event.point.action == Action::Run)?;
+        Some(format!(
+            "{} only at {}. Another thread of the process overtook it: at {}, {}",
+            delayed.point.describe(),
+            Elapsed(delayed.time),
+            Elapsed(other.time),
+            other.point.describe()
+        ))
+    };
+    failing.iter().filter(|event| event.delay > 0).filter_map(line).collect()
+}

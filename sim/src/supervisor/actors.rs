@@ -1,0 +1,82 @@
+//! The nodes and endpoints of a process, and what its threads are doing.
+
+use super::delays::Hold;
+use crate::linux::procfs::ProcessMemory;
+use crate::point::Event;
+use crate::protocol::Action;
+use nix::unistd::Pid;
+use std::collections::HashMap;
+
+// The offsets of the names in an `rmw_node_t`, and in each kind of endpoint.
+const NAME: u64 = 16;
+const NAMESPACE: u64 = 24;
+
+#[derive(Default)]
+pub struct Actor {
+    /// The oldest comes first.
+    pub nodes: Vec<String>,
+    /// By their addresses. An entry stays until a new endpoint has the address.
+    pub endpoints: HashMap<u64, Endpoint>,
+    pub created_threads: u32,
+}
+
+pub struct Endpoint {
+    pub node: String,
+    pub name: String,
+    /// The action that has created it.
+    pub kind: Action,
+    pub is_used: bool,
+}
+
+/// What a thread is in the middle of.
+#[derive(Default)]
+pub struct Endeavor {
+    /// The action before which it is being delayed.
+    pub hold: Option<Hold>,
+    /// The message, request or timer that it has taken last, unless it has waited for more since.
+    pub callback: Option<Event>,
+    /// Its last request, until the response has been taken.
+    pub call: Option<Event>,
+}
+
+/// The full name of a node, from the addresses of its name and its namespace.
+pub fn full_name(memory: &ProcessMemory, pid: Pid, name: u64, namespace: u64) -> Option<String> {
+    let namespace = memory.string(namespace).unwrap_or_default();
+    Some(stable(&format!("{}/{}", namespace.trim_end_matches('/'), memory.string(name)?), pid))
+}
+
+pub fn node_name(memory: &ProcessMemory, pid: Pid, node: u64) -> Option<String> {
+    full_name(memory, pid, memory.long(node + NAME)?, memory.long(node + NAMESPACE)?)
+}
+
+pub fn endpoint_name(memory: &ProcessMemory, pid: Pid, endpoint: u64) -> Option<String> {
+    Some(stable(&memory.string(memory.long(endpoint + NAME)?)?, pid))
+}
+
+/// Replaces the parts of a name that differ from run to run: the PID in those of `ros2` and `launch`, and the address in
+/// that of tf2's listener.
+pub fn stable(name: &str, pid: Pid) -> String {
+    const MIN_ADDRESS_LENGTH: usize = 10;
+    let pid = pid.to_string();
+    let stable_part = |part: &str| match part.rsplit_once('_') {
+        Some((start @ ("launch_ros" | "_ros2cli" | "_ros2cli_daemon"), end)) if end == pid => format!("{start}_PID"),
+        Some((start, end)) if end.len() >= MIN_ADDRESS_LENGTH && end.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
+            format!("{start}_ID")
+        }
+        _ => part.to_owned(),
+    };
+    name.split('/').map(stable_part).collect::<Vec<_>>().join("/")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_generated_parts_of_names_are_replaced() {
+        let pid = Pid::from_raw(12);
+        assert_eq!(stable("/launch_ros_12/get_parameters", pid), "/launch_ros_PID/get_parameters");
+        assert_eq!(stable("/a/transform_listener_impl_55d0c8a3b2f0", pid), "/a/transform_listener_impl_ID");
+        assert_eq!(stable("/robot_12/camera_face", pid), "/robot_12/camera_face");
+    }
+}

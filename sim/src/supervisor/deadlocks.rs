@@ -1,0 +1,250 @@
+//! Finds the nodes that wait for ever, also while others go on, and describes what all threads wait for.
+//!
+//! A thread is *blocked* if it waits without a timeout for a futex that only its own process can wake. That alone is no
+//! deadlock: idle workers and programs that wait for a signal do the same. So each rule needs one more fact.
+
+use super::members::{Members, Thread};
+use super::world::World;
+use crate::outcome::Elapsed;
+use crate::point::{Event, Point};
+use crate::protocol::{Action, SECOND};
+use crate::scheduler::{Cause, FutexKey, ThreadId};
+use nix::unistd::Pid;
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+/// While the run goes on, a call has to be so old before it is reported.
+const PATIENCE: u64 = 30 * SECOND;
+
+#[derive(Default)]
+struct Service {
+    /// The node, and its process.
+    server: Option<(String, Pid)>,
+    last_handled: u64,
+    /// Requests that have been taken, and not answered.
+    unanswered: u64,
+}
+
+#[derive(Default)]
+pub struct Deadlocks {
+    services: HashMap<String, Service>,
+    next_search: u64,
+    pub reported: BTreeSet<String>,
+}
+
+impl Deadlocks {
+    pub fn observe(&mut self, members: &mut Members, id: ThreadId, event: Event) {
+        let Point { who, action, what, .. } = &event.point;
+        let pid = members.thread(id).pid;
+        match action {
+            Action::Serve => self.services.entry(what.clone()).or_default().server = Some((who.clone(), pid)),
+            Action::Handle => {
+                let service = self.services.entry(what.clone()).or_default();
+                service.last_handled = event.time;
+                service.unanswered += 1;
+            }
+            Action::Respond => {
+                let service = self.services.entry(what.clone()).or_default();
+                service.unanswered = service.unanswered.saturating_sub(1);
+            }
+            Action::Receive => {
+                for thread in members.threads.values_mut().filter(|thread| thread.pid == pid) {
+                    thread.endeavor.call.take_if(|call| call.point.what == *what && call.point.who == *who);
+                }
+            }
+            _ => {}
+        }
+        let endeavor = &mut members.thread(id).endeavor;
+        match action {
+            Action::Call => endeavor.call = Some(event),
+            Action::Take | Action::Handle | Action::Timer => {
+                endeavor.call = None;
+                endeavor.callback = Some(event);
+            }
+            Action::Receive => endeavor.callback = None,
+            _ => {}
+        }
+    }
+
+    /// Reports the deadlocks of single nodes, each once. Call this while no thread is ready.
+    pub fn watch(&mut self, world: &mut World) {
+        if world.now() >= self.next_search {
+            self.next_search = world.now() + PATIENCE / 3;
+            self.report(world, PATIENCE);
+        }
+    }
+
+    /// Reports the deadlocks that have lasted for `age`, and returns whether there are any.
+    pub fn report(&mut self, world: &mut World, age: u64) -> bool {
+        let found = self.find(world, age);
+        for text in found.iter().filter(|text| self.reported.insert(text.to_string())) {
+            world.journal.say(format_args!("deadlock: {text}"));
+        }
+        !found.is_empty()
+    }
+
+    fn find(&self, world: &World, age: u64) -> Vec<String> {
+        let is_old = |event: &&Event| event.time + age <= world.now();
+        let blocked = world.members.threads.iter().filter(|(id, _)| is_blocked(world, **id));
+        let found = blocked.filter_map(|(id, thread)| {
+            let call = thread.endeavor.call.as_ref().filter(is_old);
+            let callback = thread.endeavor.callback.as_ref().filter(is_old);
+            call.and_then(|call| self.stuck_call(world, thread, call))
+                .or_else(|| locked_in_a_circle(world, *id))
+                .or_else(|| stuck_callback(world, thread, callback?))
+        });
+        found.collect()
+    }
+
+    /// A thread waits after a call, and nothing is left that would take the request or the response.
+    fn stuck_call(&self, world: &World, thread: &Thread, call: &Event) -> Option<String> {
+        let Point { who, what, .. } = &call.point;
+        let service = self.services.get(what)?;
+        let (server, server_pid) = service.server.as_ref()?;
+        let problem = if service.last_handled < call.time && is_at_rest(world, *server_pid) {
+            format!("{server} does not take the request")
+        } else if service.last_handled >= call.time && service.unanswered == 0 && is_at_rest(world, thread.pid) {
+            "the response has come, and no executor takes it".into()
+        } else {
+            return None;
+        };
+        let (place, advice) = match &thread.endeavor.callback {
+            Some(callback) => (
+                format!(" in {}", callback_name(&callback.point)),
+                "Call asynchronously, or use another callback group and a multi-threaded executor",
+            ),
+            None => (String::new(), "Spin the node while it waits"),
+        };
+        Some(format!(
+            "{who} has called {what} at {}{place}, and waits for the response, but {problem}. {advice}",
+            Elapsed(call.time)
+        ))
+    }
+}
+
+/// A thread waits in a callback, and no other thread of its process can run or listens to anything.
+fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<String> {
+    let mut others = world.members.threads_of(thread.pid);
+    others.all(|id| world.scheduler.waits_in_background(id) || is_blocked(world, id)).then(|| {
+        format!(
+            "{} has been waiting in {} since {}, for something that only its own executor could do, such as finishing \
+             a future or a Rate",
+            callback.point.who,
+            callback_name(&callback.point),
+            Elapsed(callback.time)
+        )
+    })
+}
+
+/// A thread waits for a mutex whose owner, in the end, waits for this thread. Only the oldest of them is reported.
+fn locked_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
+    let mut circle = vec![id];
+    loop {
+        let owner = owner_of_awaited_mutex(world, *circle.last()?)?;
+        if owner == id {
+            break;
+        }
+        if owner < id || circle.contains(&owner) {
+            return None;
+        }
+        circle.push(owner);
+    }
+    let describe = |id: &ThreadId| {
+        let thread = &world.members.threads[id];
+        let callback = thread.endeavor.callback.as_ref();
+        let place = callback.map_or(String::new(), |callback| format!(" (in {})", callback_name(&callback.point)));
+        format!("thread {}{place}", thread.number)
+    };
+    let name = world.members.name_of(world.members.threads[&id].pid);
+    Some(match &circle[..] {
+        [only] => format!("in {name}, {} waits for a mutex that it holds itself", describe(only)),
+        _ => format!(
+            "in {name}, {} wait for each other's mutexes",
+            Vec::from_iter(circle.iter().map(describe)).join(" and ")
+        ),
+    })
+}
+
+fn owner_of_awaited_mutex(world: &World, id: ThreadId) -> Option<ThreadId> {
+    // A `pthread_mutex_t` has this value while a thread waits for it, and the owner's ID at this offset.
+    const CONTENDED: u32 = 2;
+    const OWNER: u64 = 8;
+    let thread = &world.members.threads[&id];
+    let word = thread.watched.first().filter(|word| is_blocked(world, id) && word.expected == Some(CONTENDED))?;
+    let owner = world.members.find(Pid::from_raw(world.members.memory(id).word(word.address + OWNER)? as i32))?;
+    (world.members.threads[&owner].pid == thread.pid).then_some(owner)
+}
+
+fn callback_name(Point { action, what, .. }: &Point) -> String {
+    if *action == Action::Timer {
+        format!("the callback of its timer with a period of {what}")
+    } else {
+        format!("its callback of {what}")
+    }
+}
+
+fn is_blocked(world: &World, id: ThreadId) -> bool {
+    world.scheduler.waits_for_ever(id)
+        && matches!(world.scheduler.cause(id), Some(Cause::Futex { .. }))
+        && !is_listening(world, id)
+}
+
+/// Whether a thread waits for other processes, as the plugin does for messages.
+fn is_listening(world: &World, id: ThreadId) -> bool {
+    let is_shared = |key: &FutexKey| matches!(key, FutexKey::Shared { .. });
+    matches!(world.scheduler.cause(id), Some(Cause::Futex { keys, .. }) if keys.iter().any(is_shared))
+}
+
+/// Whether a process runs, and is not in the middle of anything that ends by itself.
+fn is_at_rest(world: &World, pid: Pid) -> bool {
+    let is_resting = |id| world.scheduler.waits_in_background(id) || is_blocked(world, id) || is_listening(world, id);
+    world.members.processes.contains_key(&pid) && world.members.threads_of(pid).all(is_resting)
+}
+
+/// A line for each process, and one for each node that has never got a message of a subscription.
+pub fn describe_waits(world: &World) -> String {
+    let mut text = String::new();
+    let endpoints = || world.members.processes.values().flat_map(|process| process.actor.endpoints.values());
+    let published: HashSet<&str> =
+        endpoints().filter(|endpoint| endpoint.kind == Action::Advertise).map(|endpoint| &*endpoint.name).collect();
+    for pid in world.members.pids() {
+        let process = &world.members.processes[&pid];
+        let wait = |id| match world.scheduler.cause(id) {
+            _ if world.members.threads[&id].is_stopped => "SIGCONT".into(),
+            _ if is_listening(world, id) && !process.actor.nodes.is_empty() => "messages".into(),
+            Some(Cause::Futex { .. }) => match &world.members.threads[&id].endeavor.call {
+                Some(call) => format!("the response of {}", call.point.what),
+                None => "another thread".into(),
+            },
+            Some(Cause::Io) => "a descriptor or a signal".into(),
+            Some(Cause::Child) => "a child".into(),
+            _ => "a signal".to_owned(),
+        };
+        let threads = world.members.threads_of(pid).filter(|id| !world.scheduler.waits_in_background(*id));
+        let nodes = if process.actor.nodes.is_empty() {
+            String::new()
+        } else {
+            format!(" ({})", process.actor.nodes.join(", "))
+        };
+        text += &format!(
+            "\n  the threads of {}{nodes} wait for: {}",
+            process.program,
+            Vec::from_iter(threads.map(wait)).join("; ")
+        );
+        let mut silent = BTreeSet::new();
+        for endpoint in process.actor.endpoints.values() {
+            let (node, name) = (&endpoint.node, &endpoint.name);
+            match endpoint.kind {
+                Action::Subscribe if !endpoint.is_used && name != "/parameter_events" => {
+                    let remark = if published.contains(&**name) { "" } else { ", which no node publishes" };
+                    silent.insert(format!("\n    {node} has never got a message on {name}{remark}"));
+                }
+                Action::Connect if !endpoints().any(|other| other.kind == Action::Serve && other.name == *name) => {
+                    silent.insert(format!("\n    {node} has a client of {name}, which no node serves"));
+                }
+                _ => {}
+            }
+        }
+        text.extend(silent);
+    }
+    text
+}
