@@ -39,7 +39,7 @@ pub struct Outcome {
     pub schedule: u64,
     /// What the supervisor could not control. If there is anything, the run is not repeatable.
     pub uncontrolled: Vec<String>,
-    /// The deadlocks of single nodes.
+    /// The reports of deadlocked nodes.
     pub deadlocks: Vec<String>,
     /// Whether address randomization could not be switched off.
     pub has_random_addresses: bool,

@@ -66,7 +66,7 @@ pub mod request {
     /// Returns a descriptor of a directory that is like `/proc`, but has only the processes of the run.
     pub const PROCESSES: i32 = -7009;
     /// The thread has created an endpoint (first argument) of a node (second argument), by the
-    /// [`Action`](super::Action) in the third argument.
+    /// [`Action`](super::Action) in the third argument. Without a node, it destroys the endpoint.
     pub const ENDPOINT: i32 = -7010;
     /// The thread is about to connect or send to the [`Address`](super::Address) to which the first argument points.
     /// The second argument is its size. If the third is 1, the thread is about to bind a socket to that address.

@@ -38,6 +38,9 @@ impl Tally {
             say(format_args!("seed {} is not repeatable: {cause}", outcome.seed));
         }
         if outcome.status == 0 {
+            for deadlock in &outcome.deadlocks {
+                say(format_args!("seed {} has passed despite a {deadlock}", outcome.seed));
+            }
             return;
         }
         self.failed += 1;
@@ -45,7 +48,7 @@ impl Tally {
         self.first_failure = Some(self.first_failure.unwrap_or(*seed).min(*seed));
         let mut text =
             format!("seed {seed} FAILED: {}, schedule {schedule:016x}\n  strategy: {strategy}", outcome.ending());
-        text.extend(outcome.deadlocks.iter().map(|deadlock| format!("\n  deadlock: {deadlock}")));
+        text.extend(outcome.deadlocks.iter().map(|deadlock| format!("\n  {deadlock}")));
         if self.failed <= MAX_KEPT_FAILURES {
             run.folders.keep();
             text += &format!("\n  output: {}", run.folders.disk.join(OUTPUT_FILE).display());

@@ -20,6 +20,7 @@ const SIGSEGV: c_int = 11;
 const SIGSEGV_BIT: u64 = 1 << (SIGSEGV - 1);
 /// The two signals that glibc keeps for itself.
 const RESERVED_BITS: u64 = 0b11 << 31;
+const SIG_UNBLOCK: c_int = 1;
 const SIG_DFL: usize = 0;
 const SIG_IGN: usize = 1;
 const SA_SIGINFO: u32 = 4;
@@ -72,7 +73,6 @@ static SET_ACTION: AtomicUsize = AtomicUsize::new(0);
 
 /// Traps the counter at the start of a program. Its threads and children inherit that.
 pub fn trap() {
-    const SIG_UNBLOCK: usize = 1;
     // Go blocks signals without the C library.
     if optional!("crosscall2") != 0 {
         return;
@@ -85,7 +85,7 @@ pub fn trap() {
             && redirect(c"sigaction", set_action as _);
         if is_guarded {
             set_action(SIGSEGV, &DEFAULT, core::ptr::null_mut());
-            call(number::RT_SIGPROCMASK, [SIG_UNBLOCK, input(&SIGSEGV_BIT), 0, SIGSET_SIZE]);
+            call(number::RT_SIGPROCMASK, [SIG_UNBLOCK as usize, input(&SIGSEGV_BIT), 0, SIGSET_SIZE]);
             call(number::PRCTL, [PR_SET_TSC, TRAPPED as usize]);
         }
     }
@@ -108,10 +108,11 @@ pub fn untrapped<T>(work: impl FnOnce() -> T) -> T {
 unsafe extern "C" fn set_mask(how: c_int, new: *const u64, old: *mut u64) -> c_int {
     // x86-64 never raises SIGSTKFLT, so its bit can remember that the program has blocked SIGSEGV.
     const SPARE_BIT: u64 = 1 << 15;
+    let never_blocked = if how == SIG_UNBLOCK { 0 } else { SIGSEGV_BIT | RESERVED_BITS };
     let copy_bit = |set: u64, from: u64, to: u64| if set & from != 0 { set | to } else { set };
     // SAFETY: these are the caller's arguments, with a copy of the new set.
     unsafe {
-        let new = new.as_ref().map(|set| copy_bit(*set, SIGSEGV_BIT, SPARE_BIT) & !(SIGSEGV_BIT | RESERVED_BITS));
+        let new = new.as_ref().map(|set| copy_bit(*set, SIGSEGV_BIT, SPARE_BIT) & !never_blocked);
         let error =
             call(number::RT_SIGPROCMASK, [how as usize, new.as_ref().map_or(0, input), old as usize, SIGSET_SIZE]);
         if error == 0 && !old.is_null() {

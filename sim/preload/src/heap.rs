@@ -12,6 +12,7 @@
 use crate::redirect::is_of_libc;
 use crate::system::{call, hidden, hidden_or_local, is_in_library, malloc, number};
 use core::cell::UnsafeCell;
+use core::ffi::CStr;
 use core::mem::transmute;
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use core::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
@@ -29,10 +30,17 @@ const REGION: usize = POOLS * CAPACITY;
 /// Memory is mapped in blocks, so that `mlockall` and core dumps do not meet the unused parts.
 const BLOCK: usize = 1 << 17;
 
+/// Marks a deleted object, so that a second `delete` aborts as it does in glibc.
+const DELETED: usize = 0xd1e7_ed0b_1ec7_5e1f;
+
+extern "C" {
+    fn abort() -> !;
+}
+
 #[derive(Clone, Copy)]
 struct Pool {
     used: usize,
-    /// The object that was deleted last, or 0. It begins with the address of the one before it.
+    /// The object that was deleted last, or 0. It begins with the address of the one before it, and [`DELETED`].
     deleted: usize,
 }
 
@@ -87,7 +95,7 @@ fn allocate(size: usize, caller: usize) -> Option<usize> {
         if pool.deleted != 0 {
             let address = pool.deleted;
             // SAFETY: `release` has stored the link there.
-            pool.deleted = unsafe { *(address as *const usize) };
+            [pool.deleted, _] = unsafe { (address as *mut [usize; 2]).replace([0; 2]) };
             return Some(address);
         }
         let number = pool.used + 1;
@@ -104,39 +112,60 @@ fn allocate(size: usize, caller: usize) -> Option<usize> {
 /// # Safety
 /// The address must come from [`allocate`], and must not be used any more.
 unsafe fn release(address: usize) {
-    let size = 1 << ((address - BASE) / REGION).ilog2();
+    const MESSAGE: &[u8] = b"operator delete: double free detected\n";
+    let size = size_of_pooled(address);
     let position = (address - BASE) / size - REGION;
     let index = (position >> (position / POOLS).ilog2()) - POOLS;
-    with_pool(size, index, |pool| {
-        // SAFETY: the object has room for the link.
-        unsafe { *(address as *mut usize) = pool.deleted };
-        pool.deleted = address;
-    });
+    // SAFETY: each object has room for two words.
+    unsafe {
+        let words = &mut *(address as *mut [usize; 2]);
+        if words[1] == DELETED {
+            call(number::WRITE, [2, MESSAGE.as_ptr() as usize, MESSAGE.len()]);
+            abort();
+        }
+        with_pool(size, index, |pool| *words = [core::mem::replace(&mut pool.deleted, address), DELETED]);
+    }
 }
 
-// The functions that this module hides. Those of C++ are 0 if the program itself does not use C++.
-static FREE: AtomicUsize = AtomicUsize::new(0);
-static NEW: AtomicUsize = AtomicUsize::new(0);
-static DELETE: AtomicUsize = AtomicUsize::new(0);
-static SIZED_DELETE: AtomicUsize = AtomicUsize::new(0);
+fn size_of_pooled(address: usize) -> usize {
+    1 << ((address - BASE) / REGION).ilog2()
+}
+
+/// The operators that this module hides. A library that Python loads may have its own, and those must not be mixed with
+/// the ones here. So this has each form without an alignment.
+const OPERATORS: [&CStr; 8] =
+    [c"_Znwm", c"_Znam", c"_ZnwmRKSt9nothrow_t", c"_ZnamRKSt9nothrow_t", c"_ZdlPv", c"_ZdlPvm", c"_ZdaPv", c"_ZdaPvm"];
+/// Their addresses, or 0 if the program itself does not use C++.
+static HIDDEN: [AtomicUsize; OPERATORS.len()] = [const { AtomicUsize::new(0) }; OPERATORS.len()];
 static IS_RESOLVED: AtomicBool = AtomicBool::new(false);
 /// False if the program has chosen its own allocator, or has a sanitizer.
 static USES_POOLS: AtomicBool = AtomicBool::new(false);
+static FREE: AtomicUsize = AtomicUsize::new(0);
+static REALLOC: AtomicUsize = AtomicUsize::new(0);
+
+type Operator = unsafe extern "C" fn(usize, usize) -> usize;
 
 pub fn prepare() {
     FREE.store(hidden(c"free"), Relaxed);
+    REALLOC.store(hidden(c"realloc"), Relaxed);
 }
 
-fn resolve() {
-    if IS_RESOLVED.load(Acquire) {
-        return;
+fn function(address: &AtomicUsize) -> Option<Operator> {
+    // SAFETY: each of these functions has at most two arguments, and ignores a further one.
+    unsafe { transmute::<usize, Option<Operator>>(address.load(Relaxed)) }
+}
+
+/// The hidden function with this index in [`OPERATORS`].
+fn operator(index: usize) -> Option<Operator> {
+    if !IS_RESOLVED.load(Acquire) {
+        for (name, address) in OPERATORS.iter().zip(&HIDDEN) {
+            address.store(hidden(name), Relaxed);
+        }
+        let new = HIDDEN[0].load(Relaxed);
+        USES_POOLS.store(is_of_libc(FREE.load(Relaxed)) && (new == 0 || is_in_library(new, b"c++")), Relaxed);
+        IS_RESOLVED.store(true, Release);
     }
-    let new = hidden(c"_Znwm");
-    NEW.store(new, Relaxed);
-    DELETE.store(hidden(c"_ZdlPv"), Relaxed);
-    SIZED_DELETE.store(hidden(c"_ZdlPvm"), Relaxed);
-    USES_POOLS.store(is_of_libc(FREE.load(Relaxed)) && (new == 0 || is_in_library(new, b"c++")), Relaxed);
-    IS_RESOLVED.store(true, Release);
+    function(&HIDDEN[index])
 }
 
 /// `operator new`. It adds its return address to the arguments.
@@ -150,7 +179,7 @@ unsafe extern "C" fn new(size: usize) -> usize {
 }
 
 unsafe extern "C" fn new_for(size: usize, caller: usize) -> usize {
-    resolve();
+    let real = operator(0);
     // An object with a pointer has such a size. Most strings do not, and so stay out of the pools.
     let is_object = size <= MAX_SIZE && size % size_of::<usize>() == 0;
     if is_object && USES_POOLS.load(Relaxed) {
@@ -158,55 +187,85 @@ unsafe extern "C" fn new_for(size: usize, caller: usize) -> usize {
             return address;
         }
     }
-    let mut real = NEW.load(Relaxed);
+    // SAFETY: this is the caller's argument.
+    unsafe { real.map_or_else(|| malloc_or_throw(size), |real| real(size, 0)) }
+}
+
+unsafe fn malloc_or_throw(size: usize) -> usize {
     // SAFETY: the caller of `operator new` has loaded a library that defines it. That function throws if memory is short.
     unsafe {
-        if real == 0 {
-            let address = malloc(size);
-            if address != 0 {
-                return address;
+        match malloc(size) {
+            0 => transmute::<usize, Operator>(hidden_or_local(c"_Znwm", &[c"libstdc++.so.6", c"libc++.so.1"]))(size, 0),
+            address => address,
+        }
+    }
+}
+
+/// The other forms of `new` go to the C++ library, or else to a function with one argument.
+macro_rules! other_news {
+    ($($function:ident, $index:literal, $fallback:ident;)*) => {$(
+        #[no_mangle]
+        unsafe extern "C" fn $function(size: usize, tag: usize) -> usize {
+            // SAFETY: these are the caller's arguments.
+            unsafe { operator($index).map_or_else(|| $fallback(size), |real| real(size, tag)) }
+        }
+    )*};
+}
+
+other_news! {
+    _Znam, 1, malloc_or_throw;
+    _ZnwmRKSt9nothrow_t, 2, malloc;
+    _ZnamRKSt9nothrow_t, 3, malloc;
+}
+
+macro_rules! deletes {
+    ($($function:ident, $index:literal;)*) => {$(
+        #[no_mangle]
+        unsafe extern "C" fn $function(address: usize, size: usize) {
+            // SAFETY: these are the caller's arguments.
+            unsafe {
+                match operator($index) {
+                    Some(real) if !is_pooled(address) => _ = real(address, size),
+                    _ => free(address),
+                }
             }
-            real = hidden_or_local(c"_Znwm", &[c"libstdc++.so.6", c"libc++.so.1"]);
         }
-        transmute::<usize, unsafe extern "C" fn(usize) -> usize>(real)(size)
-    }
+    )*};
 }
 
-/// # Safety
-/// The address must be that of an allocation, or 0. `real` must be 0, or a function that frees what is not pooled.
-unsafe fn delete_with(real: &AtomicUsize, address: usize, size: usize) {
-    type Delete = unsafe extern "C" fn(usize, usize);
-    // SAFETY: the caller gives the allocation up. A function without the second argument ignores it.
-    unsafe {
-        if is_pooled(address) {
-            return release(address);
-        }
-        // Before `prepare`, the dynamic loader may free a few bytes. They leak.
-        let function =
-            [real, &FREE].into_iter().find_map(|real| transmute::<usize, Option<Delete>>(real.load(Relaxed)));
-        if let Some(function) = function {
-            function(address, size);
-        }
-    }
-}
-
-#[export_name = "_ZdlPv"]
-unsafe extern "C" fn delete(address: usize) {
-    resolve();
-    // SAFETY: this is the caller's argument.
-    unsafe { delete_with(&DELETE, address, 0) }
-}
-
-#[export_name = "_ZdlPvm"]
-unsafe extern "C" fn sized_delete(address: usize, size: usize) {
-    resolve();
-    // SAFETY: these are the caller's arguments.
-    unsafe { delete_with(&SIZED_DELETE, address, size) }
+deletes! {
+    _ZdlPv, 4;
+    _ZdlPvm, 5;
+    _ZdaPv, 6;
+    _ZdaPvm, 7;
 }
 
 /// A library with its own copy of the C++ library deletes the objects of other libraries through this.
 #[no_mangle]
 pub unsafe extern "C" fn free(address: usize) {
-    // SAFETY: this is the caller's argument.
-    unsafe { delete_with(&FREE, address, 0) }
+    // SAFETY: the caller gives the allocation up. Before `prepare`, the dynamic loader may free a few bytes, which leak.
+    unsafe {
+        if is_pooled(address) {
+            release(address);
+        } else if let Some(real) = function(&FREE) {
+            real(address, 0);
+        }
+    }
+}
+
+/// C++ does not allow this for memory from `new`, but with glibc it works.
+#[no_mangle]
+unsafe extern "C" fn realloc(address: usize, size: usize) -> usize {
+    // SAFETY: these are the caller's arguments, and both allocations have the bytes that are copied.
+    unsafe {
+        if !is_pooled(address) {
+            return function(&REALLOC).map_or(0, |real| real(address, size));
+        }
+        let moved = malloc(size);
+        if moved != 0 {
+            (moved as *mut u8).copy_from(address as *const u8, size.min(size_of_pooled(address)));
+            release(address);
+        }
+        moved
+    }
 }

@@ -155,3 +155,15 @@ unsafe extern "C" fn fexecve(file: c_int, arguments: usize, environment: *const 
     // SAFETY: these are the caller's arguments.
     unsafe { execveat(file, c"".as_ptr() as usize, arguments, environment, AT_EMPTY_PATH) }
 }
+
+#[no_mangle]
+unsafe extern "C" fn syscall(which: usize, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> isize {
+    // SAFETY: these are the caller's arguments.
+    unsafe {
+        match which {
+            number::EXECVE => execve(a, b, c as _) as isize,
+            number::EXECVEAT => execveat(a as c_int, b, c, d as _, e as c_int) as isize,
+            _ => to_c(call(which, [a, b, c, d, e, f])),
+        }
+    }
+}

@@ -20,20 +20,23 @@ impl Real {
         Self { name, address: AtomicUsize::new(0) }
     }
 
+    /// 0 if the function is not loaded.
+    fn address(&self) -> usize {
+        if self.address.load(Relaxed) == 0 {
+            let libraries = [c"librcl.so", c"librmw_implementation.so", c"librmw_shoal.so"];
+            self.address.store(hidden_or_local(self.name, &libraries), Relaxed);
+        }
+        self.address.load(Relaxed)
+    }
+
     /// Returns `None` if the function is not loaded.
     ///
     /// # Safety
     /// The arguments must be valid for the function.
     unsafe fn call(&self, [a, b, c, d, e, f, g]: Arguments) -> Option<usize> {
         type Function = unsafe extern "C" fn(usize, usize, usize, usize, usize, usize, usize) -> usize;
-        if self.address.load(Relaxed) == 0 {
-            let libraries = [c"librcl.so", c"librmw_implementation.so", c"librmw_shoal.so"];
-            self.address.store(hidden_or_local(self.name, &libraries), Relaxed);
-        }
         // SAFETY: on both architectures, a function ignores the arguments that it does not have.
-        unsafe {
-            Some(core::mem::transmute::<usize, Option<Function>>(self.address.load(Relaxed))?(a, b, c, d, e, f, g))
-        }
+        unsafe { Some(core::mem::transmute::<usize, Option<Function>>(self.address())?(a, b, c, d, e, f, g)) }
     }
 
     /// Like [`call`](Self::call), for a function that returns a status.
@@ -63,6 +66,12 @@ unsafe fn create(real: &Real, arguments: Arguments, action: Action) -> usize {
     let endpoint = unsafe { real.call(arguments) }.unwrap_or(0);
     ask(request::ENDPOINT, [endpoint, node, action as usize]);
     endpoint
+}
+
+unsafe fn destroy(real: &Real, arguments: Arguments) -> usize {
+    ask(request::ENDPOINT, [arguments[1]]);
+    // SAFETY: these are the caller's arguments.
+    unsafe { real.status(arguments) }
 }
 
 unsafe fn send(real: &Real, arguments: Arguments, action: Action) -> usize {
@@ -106,6 +115,19 @@ unsafe fn call_timer(real: &Real, arguments: Arguments) -> usize {
     }
 }
 
+/// From Jazzy on, `rcl_timer_call` calls the function with the info, and the linker decides whether through its hook.
+unsafe fn call_timer_without_info(real: &Real, arguments: Arguments) -> usize {
+    static WITH_INFO: Real = Real::new(c"rcl_timer_call_with_info");
+    let mut times = [0_i64; 2];
+    // SAFETY: the first argument is a timer, and `times` is an `rcl_timer_call_info_t`.
+    unsafe {
+        if WITH_INFO.address() == 0 {
+            return call_timer(real, arguments);
+        }
+        call_timer(&WITH_INFO, [arguments[0], output(&mut times), 0, 0, 0, 0, 0])
+    }
+}
+
 macro_rules! hooks {
     ($($function:ident: $hook:ident($($more:expr),*);)*) => {$(
         #[no_mangle]
@@ -126,6 +148,10 @@ hooks! {
     rmw_create_subscription: create(Action::Subscribe);
     rmw_create_service: create(Action::Serve);
     rmw_create_client: create(Action::Connect);
+    rmw_destroy_publisher: destroy();
+    rmw_destroy_subscription: destroy();
+    rmw_destroy_service: destroy();
+    rmw_destroy_client: destroy();
     rmw_publish: send(Action::Publish);
     rmw_publish_serialized_message: send(Action::Publish);
     rmw_publish_loaned_message: send(Action::Publish);
@@ -140,5 +166,6 @@ hooks! {
     rmw_take_request: take(Action::Handle, 3, Some(1));
     rmw_take_response: take(Action::Receive, 3, Some(1));
     rmw_wait: wait();
+    rcl_timer_call: call_timer_without_info();
     rcl_timer_call_with_info: call_timer();
 }

@@ -21,10 +21,13 @@ pub fn try_network() -> Result<(), Errno> {
 
 /// Moves this process, which must have a single thread, to a new network. It keeps its user.
 pub fn enter_network() -> io::Result<()> {
-    if unshare(CloneFlags::CLONE_NEWNET).is_ok() {
-        return start_loopback();
-    }
     let (user, group) = (geteuid(), getegid());
+    match unshare(CloneFlags::CLONE_NEWNET) {
+        Ok(()) => return start_loopback(),
+        // In a user namespace, root would lose its rights to the files of other users.
+        Err(error) if user.is_root() => return Err(error.into()),
+        Err(_) => {}
+    }
     unshare(CloneFlags::CLONE_NEWUSER | CloneFlags::CLONE_NEWNET)?;
     std::fs::write("/proc/self/setgroups", "deny")?;
     std::fs::write("/proc/self/uid_map", format!("{user} {user} 1"))?;
@@ -53,6 +56,10 @@ fn start_loopback() -> io::Result<()> {
         route.rt_flags = libc::RTF_UP;
         route.rt_dev = interface.ifr_name.as_mut_ptr();
         Errno::result(libc::ioctl(socket.as_raw_fd(), libc::SIOCADDRT as _, &route))?;
+        // With AI_ADDRCONFIG, `getaddrinfo` finds nothing while 127.0.0.1 is the only address.
+        interface.ifr_name[2..4].copy_from_slice(&[b':' as _, b'1' as _]);
+        interface.ifr_ifru.ifru_addr = address([127, 0, 0, 2]);
+        Errno::result(libc::ioctl(socket.as_raw_fd(), libc::SIOCSIFADDR as _, &interface))?;
     }
     Ok(())
 }

@@ -86,10 +86,11 @@ impl<'a> Actions<'a> {
     }
 }
 
-/// [`request::ENDPOINT`](crate::protocol::request::ENDPOINT).
-pub fn add_endpoint(world: &mut World, id: ThreadId, [address, node, kind]: [u64; 3]) -> Option<()> {
+/// [`request::ENDPOINT`](crate::protocol::request::ENDPOINT). Returns `None` if the endpoint does not exist.
+pub fn note_endpoint(world: &mut World, id: ThreadId, [address, node, kind]: [u64; 3]) -> Option<()> {
     let pid = world.members.thread(id).pid;
     let process = world.members.process_of(id);
+    process.actor.endpoints.remove(&address);
     let endpoint = Endpoint {
         node: actors::node_name(&process.memory, pid, node)?,
         name: actors::endpoint_name(&process.memory, pid, address)?,

@@ -15,9 +15,17 @@ const NAMESPACE: u64 = 24;
 pub struct Actor {
     /// The oldest comes first.
     pub nodes: Vec<String>,
-    /// By their addresses. An entry stays until a new endpoint has the address.
+    /// By their addresses.
     pub endpoints: HashMap<u64, Endpoint>,
     pub created_threads: u32,
+}
+
+impl Actor {
+    /// The node that has such an endpoint.
+    pub fn owner_of(&self, kind: Action, name: &str) -> Option<&str> {
+        let endpoints = self.endpoints.values().filter(|endpoint| endpoint.kind == kind && endpoint.name == name);
+        endpoints.map(|endpoint| endpoint.node.as_str()).min()
+    }
 }
 
 pub struct Endpoint {

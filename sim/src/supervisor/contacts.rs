@@ -56,13 +56,15 @@ impl<'a> Contacts<'a> {
         }
         let address = internet_address(&raw);
         match self.network {
-            Network::Own { may_leave: true } if is_own == 0 => {
+            Network::Own { may_leave: true } => {
                 let outside = match address {
-                    Some(peer) => self.is_only_outside(peer).then(|| peer.to_string()),
-                    None => abstract_name(&raw).filter(|name| procfs::has_abstract_socket(Pid::parent(), name)),
+                    Some(address) => self.is_only_outside(address, is_own != 0).then(|| address.to_string()),
+                    None => abstract_name(&raw)
+                        .filter(|name| is_own == 0 && procfs::has_abstract_socket(Pid::parent(), name)),
                 };
                 if let Some(outside) = outside {
-                    world.failure = Some(Error::NeedsHost(format!("{} talks to {outside}", world.members.program(id))));
+                    world.failure =
+                        Some(Error::NeedsHost(format!("{} needs the address {outside}", world.members.program(id))));
                 }
             }
             Network::InTurns(turn) if address.is_some_and(|address| self.may_meet_others(address, is_own != 0)) => {
@@ -74,13 +76,16 @@ impl<'a> Contacts<'a> {
         }
     }
 
-    /// Whether the network of the run lacks a peer that the host may have.
-    fn is_only_outside(&self, peer: SocketAddr) -> bool {
-        let port = peer.port();
-        if !is_local(peer.ip()) {
-            return !peer.ip().is_multicast();
+    /// Whether the network of the run lacks an address or a server that the host may have.
+    fn is_only_outside(&self, address: SocketAddr, is_own: bool) -> bool {
+        let port = address.port();
+        if !is_local(address.ip()) {
+            return !address.ip().is_multicast();
         }
-        !self.ports.contains(&port) && !DAEMON_PORTS.contains(&port) && procfs::is_served(Pid::parent(), port)
+        !is_own
+            && !self.ports.contains(&port)
+            && !DAEMON_PORTS.contains(&port)
+            && procfs::is_served(Pid::parent(), port)
     }
 
     /// Whether another run on the host's network could use this address, too.

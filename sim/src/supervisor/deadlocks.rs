@@ -15,10 +15,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 /// While the run goes on, a call has to be so old before it is reported.
 const PATIENCE: u64 = 30 * SECOND;
 
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 struct Service {
-    /// The node, and its process.
-    server: Option<(String, Pid)>,
     last_handled: u64,
     /// Requests that have been taken, and not answered.
     unanswered: u64,
@@ -36,7 +34,6 @@ impl Deadlocks {
         let Point { who, action, what, .. } = &event.point;
         let pid = members.thread(id).pid;
         match action {
-            Action::Serve => self.services.entry(what.clone()).or_default().server = Some((who.clone(), pid)),
             Action::Handle => {
                 let service = self.services.entry(what.clone()).or_default();
                 service.last_handled = event.time;
@@ -73,34 +70,38 @@ impl Deadlocks {
         }
     }
 
-    /// Reports the deadlocks that have lasted for `age`, and returns whether there are any.
+    /// Reports the deadlocks that have lasted for `age`, and returns whether one of them is certain.
     pub fn report(&mut self, world: &mut World, age: u64) -> bool {
-        let found = self.find(world, age);
-        for text in found.iter().filter(|text| self.reported.insert(text.to_string())) {
-            world.journal.say(format_args!("deadlock: {text}"));
-        }
-        !found.is_empty()
-    }
-
-    fn find(&self, world: &World, age: u64) -> Vec<String> {
         let is_old = |event: &&Event| event.time + age <= world.now();
-        let blocked = world.members.threads.iter().filter(|(id, _)| is_blocked(world, **id));
-        let found = blocked.filter_map(|(id, thread)| {
+        let mut is_certain = false;
+        let mut found = Vec::new();
+        for (id, thread) in world.members.threads.iter().filter(|(id, _)| is_blocked(world, **id)) {
             let call = thread.endeavor.call.as_ref().filter(is_old);
             let callback = thread.endeavor.callback.as_ref().filter(is_old);
-            call.and_then(|call| self.stuck_call(world, thread, call))
-                .or_else(|| locked_in_a_circle(world, *id))
-                .or_else(|| stuck_callback(world, thread, callback?))
-        });
-        found.collect()
+            let stuck_call = call.and_then(|call| self.stuck_call(world, thread, call));
+            if let Some(text) = stuck_call.or_else(|| locked_in_a_circle(world, *id)) {
+                is_certain = true;
+                found.push(format!("deadlock: {text}"));
+            } else if let Some(text) = callback.and_then(|callback| stuck_callback(world, thread, callback)) {
+                found.push(format!("likely deadlock: {text}"));
+            }
+        }
+        for text in found {
+            if self.reported.insert(text.clone()) {
+                world.journal.say(text);
+            }
+        }
+        is_certain
     }
 
     /// A thread waits after a call, and nothing is left that would take the request or the response.
     fn stuck_call(&self, world: &World, thread: &Thread, call: &Event) -> Option<String> {
         let Point { who, what, .. } = &call.point;
-        let service = self.services.get(what)?;
-        let (server, server_pid) = service.server.as_ref()?;
-        let problem = if service.last_handled < call.time && is_at_rest(world, *server_pid) {
+        world.members.processes[&thread.pid].actor.owner_of(Action::Connect, what)?;
+        let server_in = |pid| Some((world.members.processes[&pid].actor.owner_of(Action::Serve, what)?, pid));
+        let (server, server_pid) = world.members.pids().into_iter().find_map(server_in)?;
+        let service = self.services.get(what).copied().unwrap_or_default();
+        let problem = if service.last_handled < call.time && is_at_rest(world, server_pid) {
             format!("{server} does not take the request")
         } else if service.last_handled >= call.time && service.unanswered == 0 && is_at_rest(world, thread.pid) {
             "the response has come, and no executor takes it".into()
@@ -121,7 +122,8 @@ impl Deadlocks {
     }
 }
 
-/// A thread waits in a callback, and no other thread of its process can run or listens to anything.
+/// A thread waits in a callback, and no other thread of its process can run or listens to anything. The
+/// callback may also have returned to a program that spins no more.
 fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<String> {
     let mut others = world.members.threads_of(thread.pid);
     others.all(|id| world.scheduler.waits_in_background(id) || is_blocked(world, id)).then(|| {
@@ -156,6 +158,8 @@ fn locked_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
     };
     let name = world.members.name_of(world.members.threads[&id].pid);
     Some(match &circle[..] {
+        // Some programs let another thread unlock a mutex.
+        [_] if !is_at_rest(world, world.members.threads[&id].pid) => return None,
         [only] => format!("in {name}, {} waits for a mutex that it holds itself", describe(only)),
         _ => format!(
             "in {name}, {} wait for each other's mutexes",
@@ -194,10 +198,15 @@ fn is_listening(world: &World, id: ThreadId) -> bool {
     matches!(world.scheduler.cause(id), Some(Cause::Futex { keys, .. }) if keys.iter().any(is_shared))
 }
 
-/// Whether a process runs, and is not in the middle of anything that ends by itself.
+/// Whether a process is not in the middle of anything that ends by itself. A wait for messages with a timeout may be
+/// nested in a callback, so it counts as rest only beside a thread that is stuck after a call.
 fn is_at_rest(world: &World, pid: Pid) -> bool {
-    let is_resting = |id| world.scheduler.waits_in_background(id) || is_blocked(world, id) || is_listening(world, id);
-    world.members.processes.contains_key(&pid) && world.members.threads_of(pid).all(is_resting)
+    let is_calling = |id| world.members.threads[&id].endeavor.call.is_some();
+    let has_stuck_caller = world.members.threads_of(pid).any(|id| is_blocked(world, id) && is_calling(id));
+    let is_idle = |id| world.scheduler.waits_for_ever(id) || (has_stuck_caller && !is_calling(id));
+    world.members.threads_of(pid).all(|id| {
+        world.scheduler.waits_in_background(id) || is_blocked(world, id) || (is_listening(world, id) && is_idle(id))
+    })
 }
 
 /// A line for each process, and one for each node that has never got a message of a subscription.

@@ -52,6 +52,7 @@ pub fn serve(world: &mut World, id: ThreadId, [address, operation, number, timeo
 /// Whether this is a wake-up within a process that finds no waiter, as after each `pthread_once`.
 pub fn wakes_nobody(world: &mut World, id: ThreadId, [address, operation, ..]: [u64; 6]) -> bool {
     operation as i32 == libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG
+        && !world.members.thread(id).was_held
         && world.scheduler.waiters(world.members.futex_key(id, address, true), ALL_BITS).is_empty()
 }
 
@@ -90,6 +91,9 @@ fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, Watched)>, bits: 
             return after_point(world, id, Answer::Error(Errno::EAGAIN));
         }
     }
+    if words.iter().any(|(key, _)| matches!(key, FutexKey::Shared { .. })) {
+        world.members.thread(id).endeavor.callback = None;
+    }
     let (keys, watched) = words.into_iter().unzip();
     world.members.thread(id).watched = watched;
     world.scheduler.wait(id, Cause::Futex { keys, bits }, until, world.now());
@@ -99,7 +103,10 @@ fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, Watched)>, bits: 
 fn wake(world: &mut World, id: ThreadId, key: FutexKey, bits: u32, count: u32) -> Served {
     let woken = world.scheduler.wake_futex(key, bits, count.max(1) as usize, world.now());
     let answer = Answer::Value(woken as i64);
-    if woken > 0 && matches!(key, FutexKey::Shared { .. }) {
+    // rclpy's signal handler wakes a thread, which crashes if the main thread ends the interpreter first. `recheck` may
+    // have woken that thread already.
+    let is_in_handler = world.members.thread(id).was_held;
+    if is_in_handler || (woken > 0 && matches!(key, FutexKey::Shared { .. })) {
         world.scheduler.defer_to_woken(id, world.now());
         return Ok(Step::Hold(answer));
     }

@@ -158,7 +158,7 @@ impl<'a> Server<'a> {
             request::EXEC => world.members.process_of(id).control = Control::Loading,
             request::EXEC_FAILED => world.members.process_of(id).control = Control::Full,
             request::ACTION => return self.actions.serve(world, id, [a, b, c, d]),
-            request::ENDPOINT => drop(actions::add_endpoint(world, id, [a, b, c])),
+            request::ENDPOINT => drop(actions::note_endpoint(world, id, [a, b, c])),
             request::CONGESTED => world.connect(id, "has filled a TCP connection, whose capacity the kernel decides"),
             request::REAL_CLOCK => world.connect(id, "reads the real clock, without the C library"),
             request::OUTSIDE => self.contacts.check_descriptor(world, id, a as i32),

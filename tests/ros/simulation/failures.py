@@ -77,6 +77,7 @@ def a_delay_holds_what_it_names_or_is_a_mistake(t: Trial) -> None:
         t.check(run.status == status and text in run.messages, f"{delay}: {run}")
 
 
+ENDING = "trap 'exit 0' INT; wait"
 MUTEXES = """
 #include <pthread.h>
 #include <unistd.h>
@@ -99,16 +100,16 @@ def a_deadlocked_node_is_named_and_fails_the_run(t: Trial) -> None:
     silence = "/counts_scans has never got a message on /scan, which no node publishes"
     t.check(run.status == 124 and silence in run.messages, f"{run}")
     # Here another node goes on, and the script would end with 0.
-    ending = "trap 'exit 0' INT; wait"
     for command, text in [
-        (script("ticks", "calls_in_a_callback", then=ending), "/calls_in_a_callback does not take the request"),
-        (script("ticks", "serves_slowly", "calls_another_node_in_a_callback", then=ending), "no executor takes it"),
-        (script("ticks", "sleeps_on_its_rate", then=ending), "/sleeps_on_its_rate has been waiting in its callback"),
-        (script("ticks", then=f"{compiled(t, MUTEXES, '-pthread')} & {ending}"), "wait for each other's mutexes"),
+        (script("ticks", "calls_in_a_callback", then=ENDING), "/calls_in_a_callback does not take the request"),
+        (script("ticks", "serves_slowly", "calls_another_node_in_a_callback", then=ENDING), "no executor takes it"),
+        (script("ticks", then=f"{compiled(t, MUTEXES, '-pthread')} & {ENDING}"), "wait for each other's mutexes"),
     ]:
         run = sim(t, "--duration=3min", *command)
         t.check(run.status == 124 and text in run.messages, f"{text}: {run}")
-    run = sim(t, "--seeds=2", "--duration=1min", *script("calls_in_a_callback", then=ending))
+    run = sim(t, "--duration=3min", *script("ticks", "sleeps_on_its_rate", then=ENDING))
+    t.check("likely deadlock: /sleeps_on_its_rate has been waiting in its callback of /scan" in run.messages, f"{run}")
+    run = sim(t, "--seeds=2", "--duration=1min", *script("calls_in_a_callback", then=ENDING))
     t.check("2 of 2 seeds failed" in run.messages and "/ping" in run.messages, f"{run}")
 
 
@@ -116,7 +117,9 @@ def a_deadlocked_node_is_named_and_fails_the_run(t: Trial) -> None:
 def a_slow_service_and_an_idle_node_are_no_deadlock(t: Trial) -> None:
     for words in [
         script("serves_slowly", "calls_patiently"),
-        ["--duration=1min", *script("counts_scans", then="trap 'exit 0' INT; wait")],
+        ["--duration=1min", "python3", str(HERE / "nodes.py"), "stops_spinning"],
+        ["--duration=50s", *script("serves_slowly", "serves_between_calls", "calls_the_front", then=ENDING)],
+        ["--duration=1min", *script("counts_scans", then=ENDING)],
     ]:
         run = passes(t, *words)
         t.check("deadlock" not in run.messages, f"{run}")

@@ -48,7 +48,8 @@ def private_network() -> list[str]:
     """A prefix that makes the host of a run a namespace, so that fixed ports are free and multicast stays inside."""
     if os.geteuid() != 0 or not shutil.which("ip"):
         raise Skip("needs root and ip")
-    setup = 'ip link set lo up multicast on && ip route add 224.0.0.0/4 dev lo && exec "$@"'
+    setup = 'ip link set lo up multicast on && ip address add 127.0.0.2 dev lo'
+    setup += ' && ip route add 224.0.0.0/4 dev lo && exec "$@"'
     return ["unshare", "--net", "sh", "-c", setup, "sh"]
 
 
@@ -163,3 +164,5 @@ def a_map_by_address_has_the_same_order_with_other_variables(t: Trial) -> None:
     runs.append(passes(t, program, prefix=like_docker(t)))
     t.equal(len({run.output for run in runs}), 1, "different orders")
     t.check(runs[0].output.endswith("thrown\n"), f"{runs[0]}")
+    run = sim(t, compiled(t, "int main() { long * volatile a = new long; delete a; delete a; }", is_cpp=True))
+    t.check(run.status == 134 and "double free" in run.messages, f"{run}")

@@ -108,6 +108,7 @@ def discovers() -> None:
 
 
 def keeps_its_port() -> None:
+    assert socket.getaddrinfo("127.0.0.1", PORT, socket.AF_INET, flags=socket.AI_ADDRCONFIG)
     with socket.create_server(("127.0.0.1", PORT)):
         sum(range(15_000_000))
 

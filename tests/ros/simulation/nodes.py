@@ -203,10 +203,32 @@ def calls_patiently(node: Node) -> None:
     client.call(Empty.Request())
 
 
+def serves_between_calls(node: Node) -> None:
+    """Is right, but slow: its own service has to wait while it waits for another."""
+    node.create_service(Empty, "front", lambda _, response: response)
+    helper = rclpy.create_node("helper")
+    client = helper.create_client(Empty, "slow")
+    client.wait_for_service()
+    rclpy.spin_until_future_complete(helper, client.call_async(Empty.Request()), timeout_sec=200)
+    rclpy.spin(node)
+
+
+def calls_the_front(node: Node) -> None:
+    client = node.create_client(Empty, "front")
+    threading.Thread(target=spin_quietly, args=[lambda: rclpy.spin(node)], daemon=True).start()
+    client.wait_for_service()
+    client.call(Empty.Request())
+
+
 def sleeps_on_its_rate(node: Node) -> None:
     rate = node.create_rate(1)
     node.create_subscription(String, "scan", lambda _: rate.sleep(), 1)
     rclpy.spin(node)
+
+
+def stops_spinning(node: Node) -> None:
+    rclpy.spin_once(node, timeout_sec=1)
+    threading.Event().wait()
 
 
 def ticks(node: Node) -> None:
