@@ -41,7 +41,7 @@ pub use entities::events::Event;
 pub use entities::extensions::attachments::read_endpoint_note;
 pub use entities::extensions::deaths::Deaths;
 pub use entities::extensions::recorder::{journaled_topics, FirstMessages, FoundPublisher};
-pub use entities::extensions::relay::{Relay, StandIn};
+pub use entities::extensions::relay::{AsProxy, Relay};
 pub use entities::extensions::relayed_queue::RelayedQueue;
 pub use entities::extensions::stream::Stream;
 pub use entities::extensions::stream_reader::StreamReader;

@@ -1,7 +1,7 @@
 //! The evictor's side of [offers](crate::offer): reading the offers of a context, and freeing one of its blocks.
 
 use crate::crash_point;
-use crate::offer::{self, entry_at, Entry, Full, Offer, MAX_FILES};
+use crate::offer::{self, entry_at, Entry, EvictableBlock, Full, MAX_FILES};
 use crate::ring::{self, ChunkRef};
 use crate::segment::{DomainDir, Segment};
 
@@ -29,13 +29,13 @@ impl Offers {
     }
 
     /// The blocks that are offered or claimed, each with the number of its entry.
-    pub fn read(&self) -> impl Iterator<Item = (usize, Offer)> + '_ {
+    pub fn read(&self) -> impl Iterator<Item = (usize, EvictableBlock)> + '_ {
         let entries = (0..).map_while(|number| self.entry(number)).enumerate();
         entries.filter_map(|(number, entry)| Some((number, entry.read::<Full>()?)))
     }
 
     /// The id by which a hazard names the block of an offer.
-    pub fn chunk_id(&self, offer: &Offer) -> Option<u64> {
+    pub fn chunk_id(&self, offer: &EvictableBlock) -> Option<u64> {
         ChunkRef::pack(offer.block.segment, offer.block.offset).map(|chunk| chunk.id(self.index))
     }
 
@@ -48,7 +48,7 @@ impl Offers {
         &self,
         dir: &DomainDir,
         number: usize,
-        offer: &Offer,
+        offer: &EvictableBlock,
         evictor: u32,
         is_held: impl Fn(u64) -> bool,
     ) -> bool {
@@ -59,7 +59,7 @@ impl Offers {
         &self,
         dir: &DomainDir,
         number: usize,
-        offer: &Offer,
+        offer: &EvictableBlock,
         evictor: u32,
         is_held: impl Fn(u64) -> bool,
     ) -> Option<()> {

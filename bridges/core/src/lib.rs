@@ -1,8 +1,7 @@
 //! The parts of a bridge that do not depend on its network protocol.
 //!
 //! A bridge connects a *domain* in shared memory with a *network*. It shows the nodes and endpoints of each side on the
-//! other side. The object that represents a remote node or endpoint in the domain is called a *proxy*, or a
-//! *stand-in*.
+//! other side. The object that represents a remote node or endpoint in the domain is called a *proxy*.
 //!
 //! - `names`, `rule`, `rules`, `view`: which nodes and endpoints cross, and under which names
 //! - `time`, `transit`, `policy`: rate limits, and the age of messages

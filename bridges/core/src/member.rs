@@ -34,7 +34,7 @@ impl Stop {
 
 /// The bridge's context and node in the domain, and the handles that wake its loop.
 pub struct Member {
-    /// The context that owns all stand-ins.
+    /// The context that owns all proxies.
     pub context: Arc<Context>,
     /// The identity of this domain on this computer.
     pub site: Site,

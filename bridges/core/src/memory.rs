@@ -1,6 +1,6 @@
 //! How much shared memory the publishers of each peer hold.
 //!
-//! Only the messages that a stand-in publisher has to keep are counted: its last message, or its history if it is
+//! Only the messages that a proxy publisher has to keep are counted: its last message, or its history if it is
 //! latched. Messages that it keeps for slow subscriptions are not counted, because it drops them when memory is short.
 
 use crate::rejections::{Excess, Rejections};
@@ -74,7 +74,7 @@ pub struct Room {
     pub is_short: bool,
 }
 
-/// The memory that one stand-in publisher holds.
+/// The memory that one proxy publisher holds.
 pub struct Account {
     memory: Arc<MemoryQuotas>,
     peer: String,

@@ -8,7 +8,7 @@ use std::time::Duration;
 pub(crate) const WRITER_DISCOVERY: Duration = Duration::from_millis(200);
 
 /// A participant announces a new endpoint's node shortly after the endpoint itself. The endpoint waits this long for
-/// that, and then gets its stand-in without its node.
+/// that, and then gets its proxy without its node.
 pub(crate) const ANNOUNCEMENT_DELAY: Duration = Duration::from_secs(2);
 
 /// When the bridge has found a peer again, the interrupted calls wait this long for the peer to find the bridge.
@@ -61,7 +61,7 @@ pub(crate) fn peer_name(participant: ParticipantId) -> String {
     format!("the DDS participant {participant}")
 }
 
-/// Why a writer has no stand-in.
+/// Why a writer has no proxy.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Ignored {
     Refused,

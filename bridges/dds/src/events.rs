@@ -13,9 +13,9 @@ pub(crate) enum Event {
     Matched(Gid),
     /// A DDS client calls the mirror of this local service.
     DdsRequest(Gid, RequestId, Payload),
-    /// The stand-in of this DDS client has responses.
+    /// The proxy of this DDS client has responses.
     LocalResponses(Guid),
-    /// The stand-ins of the DDS services with this name have requests.
+    /// The proxies of the DDS services with this name have requests.
     LocalRequests(Arc<str>),
     /// A DDS service answers the request with this number, which the mirror of this local client has sent.
     DdsResponse(Gid, i64, Payload),

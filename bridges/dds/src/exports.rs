@@ -44,7 +44,7 @@ pub(crate) struct Exports {
     pub(crate) hidden: HashSet<Gid>,
     /// The hashes that the crossing endpoints use.
     pub(crate) hashes: TypeHashes,
-    /// How many slots of the registry the stand-ins may use.
+    /// How many slots of the registry the proxies may use.
     pub(crate) slots: usize,
     /// What other bridges show in the domain, if another robot's DDS bridge is in reach.
     pub(crate) shown: HashSet<Key>,
@@ -74,7 +74,7 @@ impl Exports {
             if matches!(kind, Kind::Service | Kind::Client) {
                 qos.depth = qos.depth.max(CALL_DEPTH);
             } else if kind == Kind::Publisher {
-                // The stand-in of another DDS bridge keeps no history, but a DDS writer needs a depth.
+                // The proxy of another DDS bridge keeps no history, but a DDS writer needs a depth.
                 qos.depth = qos.depth.max(1);
             }
             let endpoint = Endpoint { kind, name: view.to_network(kind, &name), type_name, type_hash, qos };

@@ -1,4 +1,4 @@
-//! Decides which nodes and endpoints on DDS get a stand-in in the domain.
+//! Decides which nodes and endpoints on DDS get a proxy in the domain.
 
 use crate::announcement::AnnouncedNode;
 use crate::discovery::{is_ros_name, Graph};
@@ -25,7 +25,7 @@ const BARE_NODE: &str = "_CREATED_BY_BARE_DDS_APP_";
 const TWO_VENDORS: &str =
     "both Fast DDS and Cyclone DDS offer it, and only one of them can read the requests. Rename one of the services";
 
-/// Identifies the stand-in of a node.
+/// Identifies the proxy of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct NodeKey {
     pub(crate) participant: ParticipantId,
@@ -34,7 +34,7 @@ pub(crate) struct NodeKey {
     pub(crate) name: String,
     /// Counts the earlier nodes of the participant with the same name.
     twin: usize,
-    /// The stand-in counts as a local node, so that other bridges forward it.
+    /// The proxy counts as a local node, so that other bridges forward it.
     pub(crate) is_forwarded: bool,
 }
 
@@ -235,7 +235,7 @@ impl Imports {
         troubles
     }
 
-    /// The node for the last messages or requests of an endpoint that has left before it got a stand-in. `None`: another
+    /// The node for the last messages or requests of an endpoint that has left before it got a proxy. `None`: another
     /// bridge has passed them on.
     pub(crate) fn fallback_node(
         &self,

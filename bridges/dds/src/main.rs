@@ -1,6 +1,6 @@
 //! The program `shoal-bridge-dds`, which `shoal bridge --dds` starts. It connects a domain in shared memory with DDS.
 //!
-//! Each local node and endpoint gets a *mirror* on DDS, and each node and endpoint on DDS gets a *stand-in* in the
+//! Each local node and endpoint gets a *mirror* on DDS, and each node and endpoint on DDS gets a *proxy* in the
 //! domain. A module imports only from the modules that come earlier in this list.
 //! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `losses`, `deviations`: plain data
 //! - `send_queue`: the order in which datagrams leave
@@ -11,10 +11,10 @@
 //! - `outward`, `inward`: topics, to DDS and from DDS
 //! - `owed`, `sent`: what the bridge records about calls for its successor
 //! - `requests`, `calls`, `callers`: services, called from DDS and called from the domain
-//! - `exports`, `imports`: which mirrors and which stand-ins should exist
+//! - `exports`, `imports`: which mirrors and which proxies should exist
 //! - `interrupted`: the calls and messages that a restart of the bridge may have cost
 //! - `participants`, `nodes`: the bridge's DDS participants, and which of them has each node
-//! - `routes`, `mirrors`, `stand_ins`, `session`: create and remove them
+//! - `routes`, `mirrors`, `proxies`, `session`: create and remove them
 //! - `bridge`: the main loop
 //! - `on_humble`: replaces all of these on ROS 2 Humble
 //!
@@ -60,7 +60,7 @@ cfg_if::cfg_if! {
         mod send_queue;
         mod sent;
         mod session;
-        mod stand_ins;
+        mod proxies;
         #[cfg(test)]
         mod testing;
         mod views;

@@ -1,8 +1,8 @@
 //! Forwards the requests of DDS clients to local services.
 //!
-//! Each local service has a DDS service as its mirror, and each DDS client has a stand-in client in the domain. A request
+//! Each local service has a DDS service as its mirror, and each DDS client has a proxy client in the domain. A request
 //! names either the reader or the writer of its client, and DDS does not say which reader belongs to which writer. So any
-//! stand-in of the same participant and service sends the request.
+//! proxy of the same participant and service sends the request.
 
 use crate::entity::{peer_name, Guid, ParticipantId, RequestId};
 use crate::error::Result;
@@ -24,7 +24,7 @@ use std::time::Duration;
 /// If a request has waited for this long and its client is not in the graph, the client has left.
 const UNDISCOVERED: Duration = Duration::from_millis(500);
 
-/// The stand-in of a client that has left stays for this long, so that a busy service still finds it in the graph.
+/// The proxy of a client that has left stays for this long, so that a busy service still finds it in the graph.
 const TEMPORARY: Duration = Duration::from_secs(5);
 
 struct Mirror {
@@ -51,17 +51,17 @@ pub(crate) struct Requests {
     mirrors: HashMap<Gid, Mirror>,
     /// The mirrors of services that have left, while their last responses wait for a link.
     leaving: Vec<Box<dyn Responder>>,
-    /// The local services of each name. A stand-in's request reaches all of them, so only the first mirror forwards.
+    /// The local services of each name. A proxy's request reaches all of them, so only the first mirror forwards.
     by_name: HashMap<String, Vec<Gid>>,
-    stand_ins: HashMap<Guid, ProxyClient<Reply>>,
-    /// The stand-ins of each participant for each service.
+    proxies: HashMap<Guid, ProxyClient<Reply>>,
+    /// The proxies of each participant for each service.
     by_sender: HashMap<(ParticipantId, String), Vec<Guid>>,
-    /// The stand-ins of clients that were never discovered, each with its service and its end.
+    /// The proxies of clients that were never discovered, each with its service and its end.
     temporary: Vec<(Guid, String, Time)>,
     temporary_count: u32,
-    /// The stand-ins of clients that have left with open calls, each with its end.
+    /// The proxies of clients that have left with open calls, each with its end.
     departed: Vec<(ProxyClient<Reply>, Time)>,
-    /// The requests that wait for the stand-in of their client, or for shared memory.
+    /// The requests that wait for the proxy of their client, or for shared memory.
     waiting: EarlyRequests<Request>,
     /// The senders of these requests, and since when.
     waiting_senders: HashMap<(ParticipantId, String), Time>,
@@ -87,7 +87,7 @@ impl Requests {
             mirrors: HashMap::new(),
             leaving: Vec::new(),
             by_name: HashMap::new(),
-            stand_ins: HashMap::new(),
+            proxies: HashMap::new(),
             by_sender: HashMap::new(),
             temporary: Vec::new(),
             temporary_count: 0,
@@ -110,7 +110,7 @@ impl Requests {
     pub(crate) fn remove_service(&mut self, now: Time, gid: &Gid) {
         let Some(name) = self.mirrors.get(gid).map(|mirror| mirror.endpoint.name.clone()) else { return };
         // A local service may leave right after its last response.
-        let waiting = self.stand_ins.iter().filter(|(_, it)| it.service() == name && it.is_waiting());
+        let waiting = self.proxies.iter().filter(|(_, it)| it.service() == name && it.is_waiting());
         let waiting: Vec<_> = waiting.map(|(guid, _)| *guid).collect();
         for guid in &waiting {
             self.forward_responses(now, *guid);
@@ -118,18 +118,18 @@ impl Requests {
         self.leaving.extend(self.mirrors.remove(gid).map(|mirror| mirror.responder).filter(|it| it.is_sending()));
         unlist(&mut self.by_name, &name, gid);
         if !self.by_name.contains_key(&name) {
-            self.owed.interrupt(now, |client| self.stand_ins.get(&client).is_some_and(|it| it.service() == name));
-            for stand_in in self.stand_ins.values_mut().filter(|it| it.service() == name) {
-                stand_in.give_up();
+            self.owed.interrupt(now, |client| self.proxies.get(&client).is_some_and(|it| it.service() == name));
+            for proxy in self.proxies.values_mut().filter(|it| it.service() == name) {
+                proxy.give_up();
             }
         }
     }
 
     /// `endpoint` has the name in the domain.
     pub(crate) fn add_client(&mut self, guid: Guid, node: &Arc<Node>, endpoint: &Endpoint) -> Result<()> {
-        let stand_in = ProxyClient::new(node, endpoint)?;
-        stand_in.client().on_new_response(self.inbox.callback(move || Event::LocalResponses(guid)))?;
-        self.stand_ins.insert(guid, stand_in);
+        let proxy = ProxyClient::new(node, endpoint)?;
+        proxy.client().on_new_response(self.inbox.callback(move || Event::LocalResponses(guid)))?;
+        self.proxies.insert(guid, proxy);
         self.by_sender.entry((guid.participant(), endpoint.name.clone())).or_default().push(guid);
         self.send_waiting();
         Ok(())
@@ -139,18 +139,18 @@ impl Requests {
         self.owed.interrupt(now, |client| client == guid);
         let sender = (guid.participant(), name.to_owned());
         unlist(&mut self.by_sender, &sender, &guid);
-        let Some(removed) = self.stand_ins.remove(&guid).filter(ProxyClient::is_waiting) else { return };
-        // The stand-in may have sent the requests of another client of its participant. So it is kept for those.
+        let Some(removed) = self.proxies.remove(&guid).filter(ProxyClient::is_waiting) else { return };
+        // The proxy may have sent the requests of another client of its participant. So it is kept for those.
         let Some(heir) = self.by_sender.get(&sender).and_then(|others| others.first().copied()) else {
             return self.departed.push((removed, now + TEMPORARY));
         };
         if removed.client().on_new_response(self.inbox.callback(move || Event::LocalResponses(heir))).is_ok() {
-            self.stand_ins.insert(heir, removed);
+            self.proxies.insert(heir, removed);
             self.forward_responses(now, heir);
         }
     }
 
-    /// The participants whose requests have no stand-in to send them, each with the client that it needs.
+    /// The participants whose requests have no proxy to send them, each with the client that it needs.
     pub(crate) fn undiscovered_clients(&self, now: Time) -> Vec<(ParticipantId, Endpoint)> {
         let overdue = self.waiting_senders.iter().filter(|(_, since)| now - **since >= UNDISCOVERED);
         let undiscovered = overdue.map(|(sender, _)| sender).filter(|sender| !self.by_sender.contains_key(sender));
@@ -197,9 +197,9 @@ impl Requests {
     fn send(&mut self, arrived: Time, request: Request) {
         let sender = request.sender();
         let guid = self.by_sender.get(&sender).and_then(|all| all.first());
-        let stand_in = guid.and_then(|guid| self.stand_ins.get_mut(guid));
-        let stand_in = stand_in.filter(|_| !self.waiting_senders.contains_key(&sender));
-        if stand_in.is_none_or(|stand_in| stand_in.send(&request.body.outgoing(None), request.reply).is_err()) {
+        let proxy = guid.and_then(|guid| self.proxies.get_mut(guid));
+        let proxy = proxy.filter(|_| !self.waiting_senders.contains_key(&sender));
+        if proxy.is_none_or(|proxy| proxy.send(&request.body.outgoing(None), request.reply).is_err()) {
             self.waiting_senders.entry(sender).or_insert(arrived);
             self.waiting.push(arrived, request);
         }
@@ -212,28 +212,28 @@ impl Requests {
         }
     }
 
-    /// Forwards the responses that the stand-in of a DDS client has received.
+    /// Forwards the responses that the proxy of a DDS client has received.
     pub(crate) fn forward_responses(&mut self, now: Time, guid: Guid) {
-        while let Some(response) = self.stand_ins.get_mut(&guid).and_then(ProxyClient::take_response) {
+        while let Some(response) = self.proxies.get_mut(&guid).and_then(ProxyClient::take_response) {
             self.respond(now, guid, response.reply, Payload(response.bytes));
         }
     }
 
-    fn respond(&mut self, now: Time, stand_in: Guid, reply: Reply, mut response: Payload) {
-        let Some(service) = self.stand_ins.get(&stand_in).map(ProxyClient::service) else { return };
+    fn respond(&mut self, now: Time, proxy: Guid, reply: Reply, mut response: Payload) {
+        let Some(service) = self.proxies.get(&proxy).map(ProxyClient::service) else { return };
         self.owed.note_response(now, reply.id, &response.0);
         if let Some(header) = reply.cyclone_header {
             response.insert_cyclone_header(header);
         }
         let mirror = first_mirror(&self.by_name, &self.mirrors, service);
         if let Some(Err(reason)) = mirror.map(|mirror| mirror.responder.respond(reply.id, &mut response)) {
-            log::warn!("a response of {service:?} to {} is lost: {reason}", peer_name(stand_in.participant()));
+            log::warn!("a response of {service:?} to {} is lost: {reason}", peer_name(proxy.participant()));
         }
     }
 
     /// `passed` returns the last request of a client that has arrived or will never arrive.
     pub(crate) fn find_missed(&mut self, now: Time, passed: impl Fn(&Guid) -> Option<u64>) {
-        for (client, _) in self.stand_ins.iter().filter(|(_, it)| action::service_of(it.service()).is_some()) {
+        for (client, _) in self.proxies.iter().filter(|(_, it)| action::service_of(it.service()).is_some()) {
             if let Some(last) = passed(client) {
                 self.owed.note_passed(now, *client, last as i64);
             }
@@ -263,11 +263,10 @@ impl Requests {
 
     /// `has_other_way`: whether a client of this service may get the response to a missed request in another way.
     pub(crate) fn continue_interrupted(&mut self, now: Time, has_other_way: impl Fn(Guid, &str) -> bool) {
-        let is_reachable =
-            |client| self.stand_ins.get(&client).is_some_and(|it| self.by_name.contains_key(it.service()));
+        let is_reachable = |client| self.proxies.get(&client).is_some_and(|it| self.by_name.contains_key(it.service()));
         for (reply, step) in self.owed.take_due(now, is_reachable) {
             let client = reply.id.client;
-            let service = self.stand_ins[&client].service().to_owned();
+            let service = self.proxies[&client].service().to_owned();
             match step {
                 Step::Request(body) => self.send(now, Request { service, reply, body: Payload(body) }),
                 Step::Accept => self.respond(now, client, reply, Payload(presume_accepted(&service))),
@@ -353,7 +352,7 @@ mod tests {
         let (local, remote) = nodes();
         let (service, responses) = (service(&local, "/t"), Responses::default());
         let mut requests = with_two_requests(&remote, &responses);
-        requests.add_client(CLIENT, &remote, &endpoint(Kind::Client, Qos::DEFAULT)).expect("a stand-in");
+        requests.add_client(CLIENT, &remote, &endpoint(Kind::Client, Qos::DEFAULT)).expect("a proxy");
         assert_eq!(echo(&service), 2);
         requests.forward_responses(at(0), CLIENT);
         assert_eq!(*responses.borrow(), [(7, vec![7]), (8, vec![8])]);
@@ -366,12 +365,12 @@ mod tests {
         let mut requests = with_two_requests(&remote, &Responses::default());
         assert!(requests.undiscovered_clients(at(1)).is_empty());
         for (participant, client) in requests.undiscovered_clients(at(1000)) {
-            requests.add_temporary_client(at(1000), participant, &remote, &client).expect("a stand-in");
+            requests.add_temporary_client(at(1000), participant, &remote, &client).expect("a proxy");
         }
         requests.expire(at(1000) + TEMPORARY);
         let executed: Vec<_> = std::iter::from_fn(|| request(&service)).map(|(body, _)| body).collect();
         assert_eq!(executed, [[7], [8]]);
         requests.expire(at(60_000));
-        assert!(requests.stand_ins.is_empty() && requests.by_sender.is_empty() && requests.departed.is_empty());
+        assert!(requests.proxies.is_empty() && requests.by_sender.is_empty() && requests.departed.is_empty());
     }
 }

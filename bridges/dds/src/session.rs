@@ -1,4 +1,4 @@
-//! The bridge's presence on DDS. It keeps the mirrors and stand-ins in step with the two graphs, and passes on calls.
+//! The bridge's presence on DDS. It keeps the mirrors and proxies in step with the two graphs, and passes on calls.
 
 use crate::callers::new_caller;
 use crate::calls::Calls;
@@ -19,9 +19,9 @@ use crate::mirrors::Mirrors;
 use crate::outward::Outward;
 use crate::owed::Owed;
 use crate::participants::Participants;
+use crate::proxies::Proxies;
 use crate::requests::Requests;
 use crate::routes::Routes;
-use crate::stand_ins::StandIns;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::member::Member;
 use shoal_bridge_core::memory::MemoryQuotas;
@@ -68,7 +68,7 @@ pub(crate) struct Session {
     startup: Option<Startup>,
     routes: Routes,
     mirrors: Mirrors,
-    stand_ins: StandIns,
+    proxies: Proxies,
     graph: Graph,
     exports: Exports,
     humble_peers: HashSet<ParticipantId>,
@@ -131,7 +131,7 @@ impl Session {
                 ),
             },
             mirrors: Mirrors::new(participants, inbox.clone()),
-            stand_ins: StandIns::new(&member.context, options.view.clone(), options.dds.forward),
+            proxies: Proxies::new(&member.context, options.view.clone(), options.dds.forward),
             graph: Graph::empty(),
             exports: Exports::default(),
             humble_peers: HashSet::new(),
@@ -215,8 +215,8 @@ impl Session {
     /// Retries what has failed, and drops what has outlived its time. Call this each second.
     pub(crate) fn tick(&mut self) {
         self.ledger.note_running(now());
-        self.stand_ins.retry(&mut self.routes);
-        self.stand_ins.deliver_last_requests(now(), &self.graph, &self.exports, &mut self.routes);
+        self.proxies.retry(&mut self.routes);
+        self.proxies.deliver_last_requests(now(), &self.graph, &self.exports, &mut self.routes);
         let Routes { outward, inward, requests, calls } = &mut self.routes;
         outward.expire(now());
         inward.expire(now());
@@ -225,15 +225,15 @@ impl Session {
         requests.find_missed(now(), |client| ACKNOWLEDGEMENTS.lock().take_passed(client));
         // Another bridge repeats its requests itself, and a server on DDS may have got the request.
         requests.continue_interrupted(now(), |client, service| {
-            self.stand_ins.imports.bridges.contains_key(&client.participant()) || calls.service(service).is_some()
+            self.proxies.imports.bridges.contains_key(&client.participant()) || calls.service(service).is_some()
         });
         self.resume_after_rediscovery();
         self.announce_reachable();
     }
 
     fn announce_reachable(&mut self) {
-        let keys = self.stand_ins.imports.keys_behind(|peer| ACKNOWLEDGEMENTS.lock().is_heard(now(), peer));
-        self.stand_ins.handover.announce(keys);
+        let keys = self.proxies.imports.keys_behind(|peer| ACKNOWLEDGEMENTS.lock().is_heard(now(), peer));
+        self.proxies.handover.announce(keys);
     }
 
     /// Handles the interruptions that the graph does not show, because a lease has ended only at the peer.
@@ -241,7 +241,7 @@ impl Session {
         let present = self.graph.participants();
         ACKNOWLEDGEMENTS.lock().expire(now(), &present);
         let peers = ACKNOWLEDGEMENTS.lock().take_rediscovering();
-        let imports = self.stand_ins.imports.endpoints.iter();
+        let imports = self.proxies.imports.endpoints.iter();
         for (_, Import { endpoint, .. }) in imports.filter(|(guid, _)| peers.contains(&guid.participant())) {
             let Some(loss) = loss_of(endpoint, self.mirrors.exports()) else { continue };
             losses::warn(now(), &endpoint.name, loss);
@@ -257,13 +257,13 @@ impl Session {
             self.graph = graph;
         }
         let entries = member.entries()?;
-        self.stand_ins.handover.follow(&entries);
+        self.proxies.handover.follow(&entries);
         let dds_sites = bridges(&self.graph).into_values().collect();
         self.exports = Exports::of(&entries, options, member.context.id(), &dds_sites);
         self.routes.outward.hide(std::mem::take(&mut self.exports.hidden));
         self.warn_of_humble(options);
-        // Stand-ins come first: a new reader gets latched messages at once, and their stand-in needs the reader's hash.
-        let (graph, exports, before) = (&self.graph, &self.exports, &self.stand_ins.imports);
+        // Proxies come first: a new reader gets latched messages at once, and their proxy needs the reader's hash.
+        let (graph, exports, before) = (&self.graph, &self.exports, &self.proxies.imports);
         let start = now();
         let imports = Imports::of(&Situation { now: start, options, site: member.site, graph, exports, before });
         for (participant, excess) in imports.excesses.difference(&before.excesses) {
@@ -275,14 +275,14 @@ impl Session {
         for (name, trouble) in imports.troubles().into_iter().filter(|(name, _)| !known.contains_key(name)) {
             log::warn!("{name:?}: {trouble}");
         }
-        self.stand_ins.update(imports, &mut self.routes);
-        self.stand_ins.deliver_last_messages(&self.graph, &self.exports, &mut self.routes);
+        self.proxies.update(imports, &mut self.routes);
+        self.proxies.deliver_last_messages(&self.graph, &self.exports, &mut self.routes);
         self.announce_reachable();
-        let in_use = self.stand_ins.imports.endpoints.values().map(|import| &*import.endpoint.name).collect();
+        let in_use = self.proxies.imports.endpoints.values().map(|import| &*import.endpoint.name).collect();
         let unfinished = self.mirrors.update(std::mem::take(&mut self.exports.wanted), &in_use, &mut self.routes);
         self.mirror_departed_clients(&entries, options);
-        self.stand_ins.replace_outdated(&mut self.routes);
-        let Imports { unannounced, handovers, .. } = &self.stand_ins.imports;
+        self.proxies.replace_outdated(&mut self.routes);
+        let Imports { unannounced, handovers, .. } = &self.proxies.imports;
         let waits = unannounced.values().map(|since| *since + ANNOUNCEMENT_DELAY).chain(handovers.values().copied());
         Ok(least([unfinished, waits.filter(|end| *end > start).min(), self.mirrors.participants.graph_due()]))
     }
@@ -297,7 +297,7 @@ impl Session {
                 continue;
             }
             let Some(guid) = calls.service(&name) else { continue };
-            let Some(service) = self.stand_ins.imports.endpoints.get(&guid).map(|it| &it.endpoint) else { continue };
+            let Some(service) = self.proxies.imports.endpoints.get(&guid).map(|it| &it.endpoint) else { continue };
             let client = Endpoint {
                 kind: Kind::Client,
                 name: options.view.to_network(Kind::Client, &name),
@@ -365,7 +365,7 @@ impl Session {
     }
 
     pub(crate) fn refusals(&self) -> impl Iterator<Item = &Refusal> {
-        self.exports.refused.iter().chain(&self.stand_ins.imports.refused)
+        self.exports.refused.iter().chain(&self.proxies.imports.refused)
     }
 
     /// How many other participants there are on DDS.
@@ -376,7 +376,7 @@ impl Session {
     pub(crate) fn status(&mut self, options: &Options, caveats: Vec<String>) -> Status {
         let mut troubles = losses::recent(now());
         troubles.extend(self.mirrors.troubles());
-        troubles.extend(self.stand_ins.imports.troubles().into_iter().map(|(name, text)| (name.into(), text.into())));
+        troubles.extend(self.proxies.imports.troubles().into_iter().map(|(name, text)| (name.into(), text.into())));
         Status {
             dds: Some(DdsStatus {
                 participants: self.participants(),
@@ -387,7 +387,7 @@ impl Session {
             }),
             not_namespaced: self.exports.not_namespaced.clone(),
             rejections: self.rejections.all(),
-            remote_nodes: self.stand_ins.node_count(),
+            remote_nodes: self.proxies.node_count(),
             ..Status::new(options, &mut self.routes.inward.counters, &mut self.routes.outward.counters)
         }
     }

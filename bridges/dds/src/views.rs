@@ -1,6 +1,6 @@
 //! Merges the graphs that the bridge's participants see.
 //!
-//! A local node takes a stand-in for the promise that messages get through. So a new endpoint enters the merged graph
+//! A local node takes a proxy for the promise that messages get through. So a new endpoint enters the merged graph
 //! when all participants know it, and leaves when none does. A participant that keeps missing a peer is *blind*.
 
 use crate::discovery::Graph;

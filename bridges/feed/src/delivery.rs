@@ -12,7 +12,7 @@ use std::time::Duration;
 /// At most this many gaps in the sequence numbers are remembered, to translate the progress of slow subscriptions.
 const JUMPS: usize = 4096;
 
-/// The stream that a stand-in publishes. A different stream needs a new stand-in.
+/// The stream that a proxy publishes. A different stream needs a new proxy.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Purpose {
     /// Identifies the original stream, so that subscriptions recognize duplicates. See [`Relayed::origin`].
@@ -39,7 +39,7 @@ pub(crate) struct Arrival<'a, P> {
     pub(crate) expires: bool,
 }
 
-/// What one stand-in has published.
+/// What one proxy has published.
 #[derive(Default)]
 pub(crate) struct Delivery {
     pub(crate) purpose: Purpose,
@@ -50,10 +50,10 @@ pub(crate) struct Delivery {
     last_dropped: u64,
     /// The dropped messages that no result of `deliver` has included yet.
     unreported: u64,
-    /// Translates sequence numbers. Each pair has a number of the stand-in, and the offset to the remote publisher's
+    /// Translates sequence numbers. Each pair has a number of the proxy, and the offset to the remote publisher's
     /// numbers from there on.
     jumps: VecDeque<(u64, u64)>,
-    /// The items of a work queue that are not acknowledged: the stand-in's number, and the publisher's.
+    /// The items of a work queue that are not acknowledged: the proxy's number, and the publisher's.
     open: Vec<(u64, u64)>,
     /// A lossless subscription has lost a message, so the stream has to end as broken.
     has_hole: bool,
@@ -71,7 +71,7 @@ impl Delivery {
         let sequence = entry.position.sequence;
         let before = sequence.saturating_sub(matches!(entry.item, Item::Message { .. }).into());
         if dropped > 0 {
-            // These losses are counted first, so that the stand-in knows which ones are part of the history.
+            // These losses are counted first, so that the proxy knows which ones are part of the history.
             let uncounted = self.after(self.last_dropped, dropped, before);
             self.unreported = self.unreported.saturating_add(self.count_lost(sink, uncounted, before, false));
             self.last_dropped = before;
@@ -125,7 +125,7 @@ impl Delivery {
         count.min(last.saturating_sub(known))
     }
 
-    /// Counts lost messages, of which none is later than `last`. Returns how many of them no earlier stand-in has
+    /// Counts lost messages, of which none is later than `last`. Returns how many of them no earlier proxy has
     /// published or counted.
     fn count_lost(&self, sink: &mut impl Sink, count: u64, last: u64, is_history: bool) -> u64 {
         let Tally { sequence, at } = self.earlier;
@@ -151,7 +151,7 @@ impl Delivery {
     fn note_numbers(&mut self, own: u64, original: u64) {
         let larger = original.wrapping_sub(own);
         if own == 1 {
-            // The stand-in may have replaced its publisher, whose numbers start at 1 again, so the old offsets are
+            // The proxy may have replaced its publisher, whose numbers start at 1 again, so the old offsets are
             // invalid.
             self.jumps.clear();
         }

@@ -24,7 +24,7 @@ pub struct LocalSubscription {
     pub wish: Option<Demand>,
 }
 
-/// How far earlier stand-ins of a stream have come.
+/// How far earlier proxies of a stream have come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     /// They have published the messages up to this one, or have counted them as lost.
@@ -33,23 +33,23 @@ pub struct Tally {
     pub at: Time,
 }
 
-/// The *stand-in*: the local publisher that represents a remote publisher.
+/// The *proxy*: the local publisher that represents a remote publisher.
 pub trait Sink {
     /// What carries the messages of a frame.
     type Payload: Clone;
 
     /// The bytes of a payload.
     fn length(payload: &Self::Payload) -> usize;
-    /// Replaces the stand-in with a new publisher that has sent nothing, which drops its latched messages.
+    /// Replaces the proxy with a new publisher that has sent nothing, which drops its latched messages.
     fn renew(&mut self);
     /// Records that a volatile subscription has joined others, for which older messages may still come.
     fn note_newcomer(&mut self) {}
-    /// Prepares for the first message. With a `lease` (how long a consumer's claim of a message lasts), the stand-in
+    /// Prepares for the first message. With a `lease` (how long a consumer's claim of a message lasts), the proxy
     /// becomes a work queue. Returns false if that fails.
     fn prepare(&mut self, lease: Option<Duration>) -> bool;
     /// A number that changes with each call of [`renew`](Self::renew).
     fn identity(&self) -> u32;
-    /// Publishes these bytes of the payload, which are `age` old, and returns the stand-in's sequence number for them.
+    /// Publishes these bytes of the payload, which are `age` old, and returns the proxy's sequence number for them.
     fn publish(
         &mut self,
         payload: &Self::Payload,
@@ -71,7 +71,7 @@ pub trait Sink {
     fn was_alive(&mut self, age: Duration);
     /// The reliable subscriptions that have not taken everything, each with the last message that it has taken.
     fn behind(&self) -> Vec<(Gid, u64)>;
-    /// Whether an item of the stand-in's work queue is acknowledged.
+    /// Whether an item of the proxy's work queue is acknowledged.
     fn is_acknowledged(&self, item: u64) -> bool;
 }
 

@@ -52,7 +52,7 @@ pub struct ReceiveLimits {
 pub struct FeedReceiver<S: Sink> {
     round: u32,
     due: Option<Time>,
-    /// The stand-in. `None`: the remote publisher has left.
+    /// The proxy. `None`: the remote publisher has left.
     sink: Option<S>,
     qos: Qos,
     limits: ReceiveLimits,
@@ -119,7 +119,7 @@ impl<S: Sink> FeedReceiver<S> {
         let before = std::mem::replace(&mut self.readers, readers);
         let goes_on = self.readers.iter().any(|reader| before.iter().any(|known| known.id == reader.id));
         if !goes_on {
-            // None of the earlier subscriptions is left. Drop the stand-in's latched messages, which become outdated:
+            // None of the earlier subscriptions is left. Drop the proxy's latched messages, which become outdated:
             // the bridge gets no newer ones while the topic has no local subscription.
             self.renew(Purpose::default());
         }
@@ -136,7 +136,7 @@ impl<S: Sink> FeedReceiver<S> {
         true
     }
 
-    /// Tells a receiver that has accepted an offer, and has no entry yet, how far earlier stand-ins of the offered
+    /// Tells a receiver that has accepted an offer, and has no entry yet, how far earlier proxies of the offered
     /// stream have come. It then counts no loss that they have counted, and none of a message that they have published.
     pub fn resume(&mut self, earlier: Tally) {
         self.delivery.earlier = earlier;
@@ -167,7 +167,7 @@ impl<S: Sink> FeedReceiver<S> {
         }
     }
 
-    /// Returns the answer to an offer. `None`: no subscription matches, or the stand-in could not become a work queue.
+    /// Returns the answer to an offer. `None`: no subscription matches, or the proxy could not become a work queue.
     pub fn accept(&mut self, now: Time, round: u32, offer: &Offer, is_extended: bool) -> Option<Transmit> {
         let is_repeated = std::mem::replace(&mut self.round, round) == round;
         if self.readers.is_empty() {
@@ -356,7 +356,7 @@ impl<S: Sink> FeedReceiver<S> {
         self.delivery.position.is_some()
     }
 
-    /// Stops accepting entries. Returns the stand-in, unless the publisher has left.
+    /// Stops accepting entries. Returns the proxy, unless the publisher has left.
     pub fn end(&mut self) -> Option<S> {
         self.state = State::Idle;
         self.sink.take()

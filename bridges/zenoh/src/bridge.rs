@@ -46,7 +46,7 @@ use zenoh::{Session, Wait};
 /// of the bridge's time, but is never postponed for longer than [`TICK`].
 const SHARE: u32 = 10;
 
-/// How often the bridge writes its status, and removes the stand-ins of entities that have left the network.
+/// How often the bridge writes its status, and removes the proxies of entities that have left the network.
 const TICK: Duration = Duration::from_secs(1);
 
 /// How long a bridge that is stopping waits for a busy link to send its last messages.
@@ -79,7 +79,7 @@ struct Network {
     /// Events that wait until Zenoh has computed its routes. `since` is the time at which the wait began.
     postponed: Vec<Event>,
     since: Option<Instant>,
-    /// When to check the stand-ins again. Some wait for another bridge of this domain to create them, or for their
+    /// When to check the proxies again. Some wait for another bridge of this domain to create them, or for their
     /// messages to be sent before they are replaced.
     deferred: Option<Instant>,
 }
@@ -313,7 +313,7 @@ impl Bridge {
         Ok(())
     }
 
-    /// Reads the graph of the domain, and updates the tokens and the stand-ins.
+    /// Reads the graph of the domain, and updates the tokens and the proxies.
     fn sync_graph(&mut self) -> Result<()> {
         let begun = Instant::now();
         self.is_due = false;

@@ -1,7 +1,7 @@
 //! `/clock`: the time of the bag, for nodes with `use_sim_time`.
 
 use super::options::ClockOptions;
-use super::publishers::Offer;
+use super::publishers::PlayedTopic;
 use crate::topic::types;
 use shoal_rmw::{Node, Qos, Result, CDR_LITTLE_ENDIAN};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ pub(super) const TOPIC: &str = "/clock";
 
 /// Publishes the bag's time on `/clock`.
 pub(super) struct Clock {
-    pub(super) offer: Offer,
+    pub(super) offer: PlayedTopic,
     /// The period of `/clock`, and when its next message is due. `None`: `/clock` is published before bag messages.
     period: Option<(Duration, Instant)>,
 }
@@ -34,7 +34,7 @@ impl Clock {
             ClockOptions::Rate(rate) => Some((Duration::from_secs_f64(1.0 / rate), Instant::now())),
             _ => None,
         };
-        Ok(Clock { offer: Offer::new(node, TOPIC.into(), &ty.name, ty.hash, qos)?, period })
+        Ok(Clock { offer: PlayedTopic::new(node, TOPIC.into(), &ty.name, ty.hash, qos)?, period })
     }
 
     /// The time between two periodic messages. `None`: `/clock` is published before bag messages.

@@ -1,6 +1,6 @@
 //! Which subscriptions have not got all that the player has published.
 
-use super::publishers::Offer;
+use super::publishers::PlayedTopic;
 use super::report::Undelivered;
 use crate::topic::types;
 use shoal_rmw::{graph, Context, Gid, History, Kind, Result};
@@ -27,7 +27,7 @@ impl Delivery {
     }
 
     /// The matched reliable subscriptions that have lost messages of `offers`, or have not taken all of them yet.
-    pub(super) fn undelivered(&self, context: &Context, offers: &[Option<Offer>]) -> Result<Vec<Undelivered>> {
+    pub(super) fn undelivered(&self, context: &Context, offers: &[Option<PlayedTopic>]) -> Result<Vec<Undelivered>> {
         let until = Instant::now() + GRACE;
         for offer in offers.iter().flatten() {
             offer.wait_for_acked(Some(until), &|| false)?;
@@ -76,7 +76,7 @@ impl Delivery {
 }
 
 /// A warning for each node that has got nothing of a played topic, because it subscribes with another type or version.
-pub(super) fn unmatched(context: &Context, offers: &[Option<Offer>]) -> Result<BTreeSet<String>> {
+pub(super) fn unmatched(context: &Context, offers: &[Option<PlayedTopic>]) -> Result<BTreeSet<String>> {
     let mut warnings = BTreeSet::new();
     for offer in offers.iter().flatten().filter(|offer| offer.bytes > 0) {
         let name = &offer.name;

@@ -7,7 +7,7 @@ use super::error::{PlayError, Result};
 use super::lock_step::Stepper;
 use super::options::PlayOptions;
 use super::position::{Message, Position};
-use super::publishers::Offer;
+use super::publishers::PlayedTopic;
 use super::reader::Prefetcher;
 use super::report::{PlayEnd, PlayEvent, PlayProgress, PlayReport};
 use super::services::{self, PlayerHandle};
@@ -37,7 +37,7 @@ pub struct Player {
     /// The log times of the bag's first and last message.
     times: (u64, u64),
     /// The publishers, by topic index. `None`: the topic is not played.
-    offers: Vec<Option<Offer>>,
+    offers: Vec<Option<PlayedTopic>>,
     /// A cache of the type hashes that are installed on this machine.
     installed: HashMap<String, Option<TypeHash>>,
     clock: Option<Clock>,
@@ -108,7 +108,7 @@ impl Player {
         let delivery = Delivery::begin(self.node.context())?;
         let mut end = self.play(tell);
         self.stepper = None;
-        if end == PlayEnd::Finished && self.offers.iter().flatten().any(Offer::has_gap) {
+        if end == PlayEnd::Finished && self.offers.iter().flatten().any(PlayedTopic::has_gap) {
             end = PlayEnd::Incomplete;
         }
         // The prefetching thread is not joined, because it may be blocked on a slow disk. It ends by itself.
@@ -121,14 +121,14 @@ impl Player {
         }
         if end == PlayEnd::Finished {
             let clock = self.clock.iter().map(|clock| &clock.offer);
-            self.offers.iter().flatten().chain(clock).try_for_each(Offer::finish)?;
+            self.offers.iter().flatten().chain(clock).try_for_each(PlayedTopic::finish)?;
         }
         Ok(PlayReport { undelivered, ..self.report(end, behind) })
     }
 
     /// Whether any subscription reads what is played.
     pub fn has_readers(&self) -> bool {
-        self.offers.iter().flatten().any(Offer::has_readers)
+        self.offers.iter().flatten().any(PlayedTopic::has_readers)
     }
 
     fn play(&mut self, tell: Tell<'_>) -> PlayEnd {
@@ -245,14 +245,14 @@ impl Player {
         }
     }
 
-    fn offer(&mut self, topic: &Topic, tell: Tell<'_>) -> Option<Offer> {
+    fn offer(&mut self, topic: &Topic, tell: Tell<'_>) -> Option<PlayedTopic> {
         let (name, type_name) = (self.options.name_of(&topic.name), &topic.type_name);
         if name == clock::TOPIC && self.clock.is_some() {
             tell(PlayEvent::Note(format!("{name} of the bag is not played: --clock publishes another one")));
             return None;
         }
         let installed = *self.installed.entry(type_name.clone()).or_insert_with(|| types::installed(type_name));
-        match Offer::of_bag(&self.node, topic, name, installed) {
+        match PlayedTopic::of_bag(&self.node, topic, name, installed) {
             Ok((mut offer, note)) => {
                 offer.moves_clock = self.options.clock.as_ref().is_some_and(|clock| clock.follows(&topic.name));
                 tell(PlayEvent::Offered { topic: name.to_owned(), type_name: type_name.clone() });
@@ -263,7 +263,7 @@ impl Player {
             }
             Err(error) => {
                 tell(PlayEvent::Note(format!("{name} is not played: {error}")));
-                Some(Offer::refused(name.to_owned(), error))
+                Some(PlayedTopic::refused(name.to_owned(), error))
             }
         }
     }
@@ -279,7 +279,7 @@ impl Player {
         if let Some(pace) = &mut at.pace {
             if at.requests.steps > 0 {
                 pace.skip_to(message.time, now);
-            } else if waited > HELD_UP && self.offer_of(&message).is_some_and(Offer::keeps_all) {
+            } else if waited > HELD_UP && self.offer_of(&message).is_some_and(PlayedTopic::keeps_all) {
                 pace.hold(waited);
             }
         }
@@ -288,7 +288,7 @@ impl Player {
         }
     }
 
-    fn offer_of(&self, message: &Message) -> Option<&Offer> {
+    fn offer_of(&self, message: &Message) -> Option<&PlayedTopic> {
         self.offers.get(message.topic?)?.as_ref()
     }
 

@@ -25,7 +25,7 @@ const MAX_STALL: Duration = Duration::from_secs(10);
 const MAX_PUBLISHERS: usize = 256;
 
 /// A topic that is played.
-pub(super) struct Offer {
+pub(super) struct PlayedTopic {
     pub(super) name: String,
     /// Empty if the first publisher could not be created.
     pub(super) publishers: Vec<Arc<Publisher>>,
@@ -44,15 +44,21 @@ pub(super) struct Offer {
     pub(super) moves_clock: bool,
 }
 
-impl Offer {
-    pub(super) fn new(node: &Arc<Node>, name: String, type_name: &str, hash: TypeHash, qos: Qos) -> Result<Offer> {
+impl PlayedTopic {
+    pub(super) fn new(
+        node: &Arc<Node>,
+        name: String,
+        type_name: &str,
+        hash: TypeHash,
+        qos: Qos,
+    ) -> Result<PlayedTopic> {
         let ty = TypeInfo { name: type_name.to_owned(), hash, fixed_size: None, loanable_size: None };
         let publisher = Publisher::new(node, &name, ty, qos)?;
-        Ok(Offer::with(name, Some(publisher), String::new()))
+        Ok(PlayedTopic::with(name, Some(publisher), String::new()))
     }
 
-    fn with(name: String, publisher: Option<Arc<Publisher>>, reason: String) -> Offer {
-        Offer {
+    fn with(name: String, publisher: Option<Arc<Publisher>>, reason: String) -> PlayedTopic {
+        PlayedTopic {
             name,
             publishers: publisher.into_iter().collect(),
             by_sender: HashMap::new(),
@@ -66,8 +72,8 @@ impl Offer {
     }
 
     /// A topic whose publisher could not be created. Its messages are counted as unsent.
-    pub(super) fn refused(name: String, reason: Error) -> Offer {
-        Offer::with(name, None, reason.to_string())
+    pub(super) fn refused(name: String, reason: Error) -> PlayedTopic {
+        PlayedTopic::with(name, None, reason.to_string())
     }
 
     /// Creates the publisher of a bag topic under `name`. `installed` is the type's hash on this machine. Also returns
@@ -77,7 +83,7 @@ impl Offer {
         topic: &Topic,
         name: &str,
         installed: Option<TypeHash>,
-    ) -> Result<(Offer, Option<String>)> {
+    ) -> Result<(PlayedTopic, Option<String>)> {
         let (hash, mut note) = versions::choose(node.context(), topic, name, installed)?;
         if !is_valid(name) {
             let text = format!("no node can subscribe to '{name}', which is not a valid ROS name");
@@ -91,7 +97,7 @@ impl Offer {
             node.context().describe_keys(keys)?;
         }
         let topic = Topic { keys, ..topic.clone() };
-        let mut offer = Offer::with(name.to_owned(), Some(create(node, name, &topic, &ty, None)?), String::new());
+        let mut offer = PlayedTopic::with(name.to_owned(), Some(create(node, name, &topic, &ty, None)?), String::new());
         let has_recorded_qos = topic.overridden.is_none() && !topic.has_edited_profiles;
         if has_recorded_qos || topic.offer().durability == Durability::TransientLocal {
             offer.template = Some((topic, ty));

@@ -39,7 +39,7 @@ pub fn resolve(profile: &sys::rmw_qos_profile_t) -> Result<Qos, Failure> {
 pub fn to_profile(qos: &Qos) -> sys::rmw_qos_profile_t {
     sys::rmw_qos_profile_t {
         history: match qos.history {
-            // Only the stand-in for a latched DDS publisher has no depth. DDS does not announce the history policy.
+            // Only the proxy for a latched DDS publisher has no depth. DDS does not announce the history policy.
             History::KeepLast if qos.depth == 0 => sys::RMW_QOS_POLICY_HISTORY_UNKNOWN,
             History::KeepLast => sys::RMW_QOS_POLICY_HISTORY_KEEP_LAST,
             History::KeepAll => sys::RMW_QOS_POLICY_HISTORY_KEEP_ALL,

@@ -8,10 +8,10 @@ use std::rc::Rc;
 
 use shoal_registry::{Registry, SlotId};
 use shoal_shm::eviction::Offers;
-use shoal_shm::offer::{Offer, Route};
+use shoal_shm::offer::{EvictableBlock, Route};
 
-use crate::domain::interest::{Interest, Interests};
 use crate::domain::peers::Peers;
+use crate::domain::sample_needs::{SampleNeed, SampleNeeds};
 use crate::values::clock::mono_ns;
 use crate::values::space::Usage;
 
@@ -19,7 +19,7 @@ use crate::values::space::Usage;
 struct Candidate {
     offers: Rc<Offers>,
     entry: usize,
-    offer: Offer,
+    offer: EvictableBlock,
 }
 
 /// The unread samples of one route, oldest first.
@@ -27,7 +27,7 @@ struct Candidate {
 struct Queue {
     samples: VecDeque<Candidate>,
     bytes: u64,
-    /// The samples are [`Interest::Left`], and go only after those of all other queues.
+    /// The samples are [`SampleNeed::Left`], and go only after those of all other queues.
     goes_last: bool,
 }
 
@@ -54,20 +54,20 @@ impl<'a> Evictable<'a> {
         all.retain(|candidate| candidate.offer.used_at <= latest);
         all.sort_by_key(|Candidate { offer, .. }| (offer.used_at, offer.sample.map(|sample| sample.sequence)));
         let mut found = Self { registry, unneeded: Vec::new(), unread: HashMap::new(), busy: 0, promised: 0 };
-        let mut interests = Interests::new(registry, peers);
+        let mut interests = SampleNeeds::new(registry, peers);
         for candidate in all {
             found.add(candidate, &mut interests);
         }
         found
     }
 
-    fn add(&mut self, candidate: Candidate, interests: &mut Interests<'_>) {
-        let Offer { len, sample, used_at, .. } = candidate.offer;
+    fn add(&mut self, candidate: Candidate, interests: &mut SampleNeeds<'_>) {
+        let EvictableBlock { len, sample, used_at, .. } = candidate.offer;
         let evictor = candidate.offer.evictor();
         // A dead evictor has made the decision already.
         let interest =
-            sample.filter(|_| evictor.is_none()).map_or(Interest::None, |sample| interests.of(&sample, used_at));
-        if interest == Interest::Promised {
+            sample.filter(|_| evictor.is_none()).map_or(SampleNeed::None, |sample| interests.of(&sample, used_at));
+        if interest == SampleNeed::Promised {
             // The copies in a key table count as pinned, because only their owner can drop them.
             if sample.is_some_and(|sample| sample.route.addressee != sample.route.sender) {
                 self.promised = self.promised.saturating_add(len);
@@ -78,9 +78,9 @@ impl<'a> Evictable<'a> {
             candidate.offers.chunk_id(&candidate.offer).is_some_and(|id| self.registry.hazard_held_by_any(id));
         if is_held || evictor.is_some_and(|evictor| self.registry.is_evictor_alive(evictor)) {
             self.busy = self.busy.saturating_add(len);
-        } else if let Some(sample) = sample.filter(|_| interest != Interest::None) {
+        } else if let Some(sample) = sample.filter(|_| interest != SampleNeed::None) {
             let queue = self.unread.entry(sample.route).or_default();
-            queue.goes_last |= interest == Interest::Left;
+            queue.goes_last |= interest == SampleNeed::Left;
             queue.bytes = queue.bytes.saturating_add(len);
             queue.samples.push_back(candidate);
         } else {

@@ -19,7 +19,7 @@ use crate::reading::response_reader::{Inbox, ResponseReader};
 use crate::values::error::Result;
 use crate::values::message::{Outgoing, ServiceInfo, Sink, TypeInfo};
 use crate::writing::data_writer::DataWriter;
-use crate::writing::readers::Offer;
+use crate::writing::readers::WriterInfo;
 
 /// Sends the requests of one service, and takes the responses to them.
 pub struct Client {
@@ -46,7 +46,7 @@ impl Client {
         let context = node.context();
         context.registry().publish(entered.slot);
         let gid = gid(context.registry().context_id(), Kind::Client, entered.endpoint);
-        let offer = Offer { slot: entered.slot, channel: entered.channel, qos, readers: Kind::Service };
+        let offer = WriterInfo { slot: entered.slot, channel: entered.channel, qos, readers: Kind::Service };
         let reader = ResponseReader::new(entered.slot, entered.channel, gid, unread_per_peer(&qos));
         let inbox = Arc::new(Inbox::new(context.clone(), reader));
         let (on_new, data_writer) =

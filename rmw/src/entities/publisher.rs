@@ -20,7 +20,7 @@ use crate::values::loanable::Loanable;
 use crate::values::message::{Outgoing, Stamp, TypeInfo};
 use crate::writing::data_writer::DataWriter;
 use crate::writing::lent::Lent;
-use crate::writing::readers::Offer;
+use crate::writing::readers::WriterInfo;
 
 /// Sends the samples of one topic.
 pub struct Publisher {
@@ -50,7 +50,7 @@ impl Publisher {
         }
         let entered = enter(node, Entry { kind: Kind::Publisher, name: topic, ty: &ty, qos: &qos, flags: 0 })?;
         let context = node.context();
-        let offer = Offer { slot: entered.slot, channel: entered.channel, qos, readers: Kind::Subscription };
+        let offer = WriterInfo { slot: entered.slot, channel: entered.channel, qos, readers: Kind::Subscription };
         let gid = gid(context.registry().context_id(), Kind::Publisher, entered.endpoint);
         let data_writer = DataWriter::new(context, offer, ty.fixed_size);
         journal.map_or(Ok(()), |options| data_writer.begin_journal(&options))?;

@@ -14,7 +14,7 @@ use crate::domain::callbacks::Countable;
 use crate::domain::context::Context;
 use crate::domain::lock_step::countdown::TimedWait;
 use crate::domain::lock_step::gate::{Gate, Passed, Scope, Waiter};
-use crate::domain::lock_step::thread::Interest;
+use crate::domain::lock_step::thread::Awaited;
 use crate::entities::events::status::EventKind;
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::waitable::{collect_ready, Waitable};
@@ -105,9 +105,9 @@ impl Waiter for GatedWait<'_> {
         self.timed?.end()
     }
 
-    fn interest(&self) -> Interest {
+    fn interest(&self) -> Awaited {
         let is_poll = self.deadline().is_some_and(|at| at <= Instant::now());
-        let mut interest = Interest { timed: self.timed, is_poll, ..Interest::default() };
+        let mut interest = Awaited { timed: self.timed, is_poll, ..Awaited::default() };
         let generation = self.context.registry().graph_generation();
         for item in self.items {
             match (item, self.endpoint(item)) {

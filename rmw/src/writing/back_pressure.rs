@@ -14,7 +14,7 @@ use shoal_shm::work_cell::Table;
 
 use crate::domain::context::Context;
 use crate::values::error::{Error, Result};
-use crate::writing::readers::{Offer, Readers};
+use crate::writing::readers::{Readers, WriterInfo};
 
 /// How long a publish waits for room before it fails (the default of `max_blocking_time` in DDS).
 const MAX_BLOCKING: Duration = Duration::from_millis(100);
@@ -28,7 +28,7 @@ pub(crate) const BLOCKED_SWEEP_PERIOD: Duration = Duration::from_millis(20);
 /// What a publish needs to wait until one more sample may be in flight.
 pub(crate) struct BackPressure<'a> {
     pub(crate) context: &'a Context,
-    pub(crate) offer: &'a Offer,
+    pub(crate) offer: &'a WriterInfo,
     pub(crate) hot: &'a HotCell,
     /// The number of the newest sample in the ring.
     pub(crate) head: u64,

@@ -21,7 +21,7 @@ use crate::values::clock::mono_ns;
 use crate::values::error;
 use crate::values::space::{self, MIN_QUEUE_BYTES, STEP};
 use crate::writing::allowance::{Allowance, Growth};
-use crate::writing::readers::{Offer, Readers};
+use crate::writing::readers::{Readers, WriterInfo};
 use crate::writing::sample::{Prepared, Scratch};
 
 /// A data writer does not wait for its readers while it uses at most this many bytes, however small its share is,
@@ -57,7 +57,7 @@ impl Budget {
 /// the last commit, so a reader that is not in the list needs no sample that is in the ring, except history.
 pub(crate) struct RingMemory<'a> {
     pub(crate) context: &'a Context,
-    pub(crate) offer: &'a Offer,
+    pub(crate) offer: &'a WriterInfo,
     pub(crate) facts: WriterFacts,
     /// In a work queue, all items up to this one are acknowledged.
     pub(crate) acknowledged: u64,

@@ -33,14 +33,14 @@ use crate::writing::budget::{Budget, RingMemory};
 use crate::writing::early::FirstSamples;
 use crate::writing::key_table::KeyTable;
 use crate::writing::lent::{Lent, PublisherLoans};
-use crate::writing::readers::{Offer, Readers};
+use crate::writing::readers::{Readers, WriterInfo};
 use crate::writing::sample::{no_memory, stride_for, Prepared, Sample, Scratch};
 use mode::{Mode, ModeRules};
 
 /// Owns a ring in this context's memory, and a slot in the registry.
 pub(crate) struct DataWriter {
     context: Arc<Context>,
-    offer: Offer,
+    offer: WriterInfo,
     state: Mutex<WriterState>,
 }
 
@@ -122,7 +122,7 @@ enum Content<'a> {
 
 impl DataWriter {
     /// `fixed_size` is the size of all messages of the type, if they have the same.
-    pub(crate) fn new(context: &Arc<Context>, offer: Offer, fixed_size: Option<usize>) -> Self {
+    pub(crate) fn new(context: &Arc<Context>, offer: WriterInfo, fixed_size: Option<usize>) -> Self {
         let is_latched = offer.readers == Kind::Subscription && offer.qos.durability == Durability::TransientLocal;
         let history = if is_latched { kept(offer.qos.history, offer.qos.depth) } else { 0 };
         let state = WriterState {

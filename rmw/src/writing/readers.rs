@@ -29,7 +29,7 @@ const UNFILTERED_SHARE: u64 = 32;
 const UNFILTERED_BYTES: (u64, u64) = (8 << 20, 256 << 20);
 
 /// A data writer as its readers see it.
-pub(crate) struct Offer {
+pub(crate) struct WriterInfo {
     pub(crate) slot: SlotId,
     pub(crate) channel: Channel,
     pub(crate) qos: Qos,
@@ -37,7 +37,7 @@ pub(crate) struct Offer {
     pub(crate) readers: Kind,
 }
 
-impl Offer {
+impl WriterInfo {
     /// This data writer's bit in the marks of its readers.
     pub(crate) fn bit(&self) -> u64 {
         class_bit(self.slot)
@@ -86,12 +86,12 @@ pub(crate) struct MatchedReader {
 impl MatchedReader {
     /// The last sample that the reader's user has consumed. `None`: the reader is gone. A reader that has acknowledged
     /// nothing needs all samples since it joined.
-    pub(crate) fn done(&mut self, context: &Context, offer: &Offer) -> Option<u64> {
+    pub(crate) fn done(&mut self, context: &Context, offer: &WriterInfo) -> Option<u64> {
         self.acknowledged(context, offer.slot.word())
     }
 
     /// Like [`done`](Self::done), but also after the samples that the reader's filter has dealt with.
-    fn released(&mut self, context: &Context, offer: &Offer) -> Option<u64> {
+    fn released(&mut self, context: &Context, offer: &WriterInfo) -> Option<u64> {
         self.acknowledged(context, released_key(offer.slot, context.registry().hot(self.slot.index)?))
     }
 
@@ -103,7 +103,7 @@ impl MatchedReader {
 
     /// Counts the samples that have to stay for a reader with a filter of this depth, including the next one.
     #[cold]
-    fn count_unfiltered(&mut self, context: &Context, offer: &Offer, depth: u32, ring: &Writer, share: u64) {
+    fn count_unfiltered(&mut self, context: &Context, offer: &WriterInfo, depth: u32, ring: &Writer, share: u64) {
         let released = self.acknowledged(context, arrived_key(offer.slot)).unwrap_or(u64::MAX);
         self.facts.unread = ring.head().saturating_sub(released) + 1;
         if ring.kept_bytes() > (share / UNFILTERED_SHARE).clamp(UNFILTERED_BYTES.0, UNFILTERED_BYTES.1) {
@@ -137,7 +137,7 @@ pub(crate) struct Readers {
 
 impl Readers {
     /// Scans the registry again if the readers of the topic have changed since the last scan.
-    pub(crate) fn refresh_if_moved(&mut self, registry: &Registry, offer: &Offer) {
+    pub(crate) fn refresh_if_moved(&mut self, registry: &Registry, offer: &WriterInfo) {
         // The generation is read first, so that the next call sees a change that happens during the scan.
         let now = registry.readers_generation(offer.channel.topic);
         self.refresh(registry, offer, now);
@@ -145,7 +145,7 @@ impl Readers {
 
     /// After the commit of sample `head`: finds the readers that the sample must reach. A reader that registers later
     /// finds the new head itself.
-    pub(crate) fn refresh_after_commit(&mut self, registry: &Registry, offer: &Offer, head: u64) {
+    pub(crate) fn refresh_after_commit(&mut self, registry: &Registry, offer: &WriterInfo, head: u64) {
         let now = registry.readers_after_commit(offer.channel.topic);
         self.refresh(registry, offer, now);
         self.checked_after = head;
@@ -153,12 +153,12 @@ impl Readers {
 
     /// Marks and wakes all matched readers. Call this after committing sample `head`, and after ending a session or the
     /// whole stream of samples at `head`.
-    pub(crate) fn notify(&mut self, registry: &Registry, offer: &Offer, head: u64) {
+    pub(crate) fn notify(&mut self, registry: &Registry, offer: &WriterInfo, head: u64) {
         self.refresh_after_commit(registry, offer, head);
         self.announce(registry, offer.bit());
     }
 
-    fn refresh(&mut self, registry: &Registry, offer: &Offer, now: u64) {
+    fn refresh(&mut self, registry: &Registry, offer: &WriterInfo, now: u64) {
         if self.generation != Some(now) {
             // At generation 0 the topic never had a reader, so skip the scan. A scan for each of many publishers would
             // take quadratic time.
@@ -170,7 +170,7 @@ impl Readers {
     }
 
     #[cold]
-    fn refresh_slow(&mut self, registry: &Registry, offer: &Offer) {
+    fn refresh_slow(&mut self, registry: &Registry, offer: &WriterInfo) {
         std::mem::swap(&mut self.list, &mut self.earlier);
         self.earlier.sort_unstable_by_key(|reader| reader.slot.index);
         let Channel { topic, match_key } = offer.channel;
@@ -189,7 +189,7 @@ impl Readers {
     }
 
     /// The entry of a matched reader. A reader that was in the list before keeps its start and its mappings.
-    fn reader(&mut self, registry: &Registry, offer: &Offer, found: &Found<'_>) -> MatchedReader {
+    fn reader(&mut self, registry: &Registry, offer: &WriterInfo, found: &Found<'_>) -> MatchedReader {
         let (requested, context_id) = (found.hot.qos(), found.hot.ctx_id());
         let is_latched = [offer.qos.durability, requested.durability()] == [Durability::TransientLocal; 2];
         let mut needs_key_history = is_latched && self.checked_after > 0 && !requested.is_remote();
@@ -248,7 +248,7 @@ impl Readers {
     /// How many samples have to stay for other computers, including the sample of `size` bytes that is about to follow
     /// `head`.
     #[inline]
-    pub(crate) fn backlog(&mut self, context: &Context, offer: &Offer, head: u64, size: usize) -> u32 {
+    pub(crate) fn backlog(&mut self, context: &Context, offer: &WriterInfo, head: u64, size: usize) -> u32 {
         if self.backlog.is_none() {
             return 0;
         }
@@ -257,7 +257,7 @@ impl Readers {
 
     #[cold]
     #[inline(never)]
-    fn add_to_backlog(&mut self, context: &Context, offer: &Offer, head: u64, size: usize) -> u32 {
+    fn add_to_backlog(&mut self, context: &Context, offer: &WriterInfo, head: u64, size: usize) -> u32 {
         let Some(backlog) = &mut self.backlog else { return 0 };
         let arrived = self.list.iter_mut().filter(|reader| reader.remote.is_some()).map(|reader| {
             let table = context.registry().hot(reader.slot.index)?.ack_table();
@@ -310,7 +310,7 @@ impl Readers {
 
     /// A sample up to which every reliable KEEP_ALL reader has read. The readers' tables are read only if the last
     /// result was below `enough`.
-    pub(crate) fn least_read(&mut self, context: &Context, offer: &Offer, enough: u64) -> u64 {
+    pub(crate) fn least_read(&mut self, context: &Context, offer: &WriterInfo, enough: u64) -> u64 {
         if self.known_read < enough {
             let lossless = self.list.iter_mut().filter(|reader| reader.lossless);
             self.known_read = lossless.filter_map(|reader| reader.released(context, offer)).min().unwrap_or(u64::MAX);
@@ -352,7 +352,7 @@ impl Readers {
     /// Checks the readers that want the publisher to wait. Returns the lowest sequence number that one of them has to
     /// reach to have room for sample `head` + 1, or `None` if all have room. A reader that the publisher has stopped
     /// waiting for counts again once it has room.
-    pub(crate) fn held_back_by(&mut self, context: &Context, offer: &Offer, head: u64) -> Option<u64> {
+    pub(crate) fn held_back_by(&mut self, context: &Context, offer: &WriterInfo, head: u64) -> Option<u64> {
         let registry = context.registry();
         let mut wanted = None;
         for reader in self.list.iter_mut().filter(|reader| reader.waited_for) {
@@ -372,7 +372,7 @@ impl Readers {
 
     /// Waits no longer for the readers that are behind now. Such a reader is disconnected from the publisher at its
     /// next take or wait.
-    pub(crate) fn give_up(&mut self, context: &Context, offer: &Offer, head: u64) {
+    pub(crate) fn give_up(&mut self, context: &Context, offer: &WriterInfo, head: u64) {
         self.given_up = self.list.iter().filter(|reader| reader.waited_for).map(|reader| reader.slot).collect();
         // This call removes the readers that have room from `given_up`.
         self.held_back_by(context, offer, head);
@@ -393,7 +393,7 @@ impl Readers {
     pub(crate) fn wanted(
         &mut self,
         context: &Context,
-        offer: &Offer,
+        offer: &WriterInfo,
         facts: &WriterFacts,
         ring: &Writer,
         share: u64,
@@ -463,7 +463,7 @@ impl Readers {
     /// Whether this chunk is still being read: by a matched reader, a reader whose context has left, or the publisher's
     /// own user. New readers are found first, because a reader that is not in the list yet may already be reading
     /// history.
-    pub(crate) fn hold(&mut self, registry: &Registry, offer: &Offer, chunk: u64) -> bool {
+    pub(crate) fn hold(&mut self, registry: &Registry, offer: &WriterInfo, chunk: u64) -> bool {
         self.refresh_if_moved(registry, offer);
         let mut checked = None;
         let by_reader = self.list.iter().any(|reader| {
@@ -481,7 +481,7 @@ impl Readers {
 }
 
 /// Whether the data writer's samples reach this reader.
-fn is_matched(registry: &Registry, offer: &Offer, found: &Found<'_>) -> bool {
+fn is_matched(registry: &Registry, offer: &WriterInfo, found: &Found<'_>) -> bool {
     let is_own = found.hot.ctx_id() == registry.context_id();
     matches!(found.state, SlotState::Joining | SlotState::Live)
         && !(is_own && ignores_local(registry, found.slot))

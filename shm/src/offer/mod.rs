@@ -149,7 +149,7 @@ pub struct Sample {
 
 /// An entry as an evictor has read it. Another process wrote it, so nothing in it is trusted.
 #[derive(Clone, Copy, Debug)]
-pub struct Offer {
+pub struct EvictableBlock {
     state: State,
     /// Where the block starts.
     pub block: Location,
@@ -161,7 +161,7 @@ pub struct Offer {
     pub sample: Option<Sample>,
 }
 
-impl Offer {
+impl EvictableBlock {
     /// The evictor that has claimed the block, and has not finished.
     pub fn evictor(&self) -> Option<u32> {
         matches!(self.state.tag(), CLAIMED_SAMPLE | CLAIMED_SPARE).then(|| self.state.evictor())
@@ -282,7 +282,7 @@ impl Entry<'_> {
 impl Entry<'_> {
     /// The offer, if the block is offered or claimed. The words may belong to different offers, but then
     /// [`claim`](Self::claim) fails.
-    pub(crate) fn read<S: Strength>(self) -> Option<Offer> {
+    pub(crate) fn read<S: Strength>(self) -> Option<EvictableBlock> {
         let state = self.state::<S>();
         let sample = match state.tag() {
             SAMPLE | CLAIMED_SAMPLE => Some(Sample {
@@ -294,18 +294,18 @@ impl Entry<'_> {
             _ => return None,
         };
         let block = Location::of_word(self.load(BLOCK));
-        Some(Offer { state, block, len: self.load(LEN), used_at: self.load(USED_AT), sample })
+        Some(EvictableBlock { state, block, len: self.load(LEN), used_at: self.load(USED_AT), sample })
     }
 
     /// Takes the block, if the entry has not changed since `offer` was read. If the offer names an evictor, that
     /// evictor's process must be dead.
-    pub(crate) fn claim<S: Strength>(self, offer: &Offer, evictor: u32) -> bool {
+    pub(crate) fn claim<S: Strength>(self, offer: &EvictableBlock, evictor: u32) -> bool {
         let tag = if offer.sample.is_some() { CLAIMED_SAMPLE } else { CLAIMED_SPARE };
         self.change(offer.state, offer.state.with(tag, evictor), S::TAKEN)
     }
 
     /// Ends a claim. The sample is retired by now.
-    pub(crate) fn finish<S: Strength>(self, offer: &Offer, is_empty: bool) {
+    pub(crate) fn finish<S: Strength>(self, offer: &EvictableBlock, is_empty: bool) {
         let state = if is_empty {
             offer.state.next(EMPTY)
         } else if offer.evictor().is_some() {

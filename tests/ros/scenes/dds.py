@@ -363,7 +363,7 @@ def several_bridges(stage: Stage) -> None:
         for one, other in ((a, b), (b, a)):
             one.expect(["/a", "/b"], "nodes")
             one.expect(1, "matched", f"/{one.name}/numbers")
-            # The subscription's stand-in may still be that of a bridge which is going.
+            # The subscription's proxy may still be that of a bridge which is going.
             repeat_until_received(one, other, f"/{one.name}/numbers", -number)
             one.do("publish", f"/{one.name}/numbers", *range(number, number + 50))
             other.until(lambda got: number + 49 in got[0], "received", f"/{one.name}/numbers")

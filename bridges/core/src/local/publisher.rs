@@ -158,7 +158,7 @@ impl ProxyPublisher {
             self.is_history_limited = true;
         }
         if self.is_history_limited {
-            self.publisher.stand_in().limit_history(room.messages as u32);
+            self.publisher.as_proxy().limit_history(room.messages as u32);
         }
         Some(room)
     }
@@ -260,7 +260,7 @@ impl ProxyPublisher {
 
     /// Whether a matched subscription has a content filter.
     pub fn has_filtered_subscription(&self) -> bool {
-        self.publisher.stand_in().any_subscription(|requested| requested.has_filter())
+        self.publisher.as_proxy().any_subscription(|requested| requested.has_filter())
     }
 
     /// Whether messages wait for [`retry`](Self::retry).
@@ -298,7 +298,7 @@ impl ProxyPublisher {
     pub fn count_lost(&mut self, count: u64) -> Traffic {
         if count > 0 {
             // This fails only after the bridge has left the domain.
-            let _ = self.publisher.stand_in().count_lost(count);
+            let _ = self.publisher.as_proxy().count_lost(count);
             let older = self.gaps.note_lost(count);
             self.show_older_losses(older);
         }
@@ -310,7 +310,7 @@ impl ProxyPublisher {
     pub fn count_lost_history(&mut self, count: u64, counted_ago: Option<Duration>) -> Traffic {
         if count > 0 {
             // This fails only after the bridge has left the domain.
-            let _ = self.publisher.stand_in().count_lost_history(count, counted_ago);
+            let _ = self.publisher.as_proxy().count_lost_history(count, counted_ago);
             let older = self.gaps.note_lost(count);
             self.show_older_losses(older);
         }
@@ -328,14 +328,14 @@ impl ProxyPublisher {
 
     fn show_older_losses(&self, count: Option<u64>) {
         if let Some(count) = count {
-            self.publisher.stand_in().set_lost_before_history(count);
+            self.publisher.as_proxy().set_lost_before_history(count);
         }
     }
 
     /// Records that the remote publisher was alive `age` ago.
     pub fn was_alive(&self, age: Duration) {
         // This fails only after the bridge has left the domain.
-        let _ = self.publisher.stand_in().was_alive(age);
+        let _ = self.publisher.as_proxy().was_alive(age);
     }
 
     /// The reliable subscriptions that have not taken everything, each with the last message that it has taken.
@@ -343,7 +343,7 @@ impl ProxyPublisher {
         if self.endpoint.qos.reliability != Reliability::Reliable {
             return Vec::new();
         }
-        self.publisher.stand_in().behind().unwrap_or_default()
+        self.publisher.as_proxy().behind().unwrap_or_default()
     }
 
     /// Whether a publish has just timed out, and would probably block and time out again. Such waits are avoided,

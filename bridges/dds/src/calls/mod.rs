@@ -1,6 +1,6 @@
 //! Forwards the requests of local clients to DDS services.
 //!
-//! Each local client has a mirror on DDS, and each DDS service has a stand-in service in the domain. A request is written
+//! Each local client has a mirror on DDS, and each DDS service has a proxy service in the domain. A request is written
 //! once, and DDS repeats it until the service has it. So it is executed at most once. When the lease of the
 //! service or the bridge itself has ended meanwhile, the call continues according to its [`Recovery`].
 
@@ -163,8 +163,8 @@ impl Calls {
         self.open.add(now, name, guid, node, endpoint, on_request)?;
         let waiting = self.open.services.unsent_calls().filter(|call| *call.group == *name);
         for call in waiting.filter(|_| is_first) {
-            if let Some(stand_in) = self.open.services.forwarder(name) {
-                stand_in.take_over(call.info.client);
+            if let Some(proxy) = self.open.services.forwarder(name) {
+                proxy.take_over(call.info.client);
             }
             self.returned.insert(call.group.clone(), now);
         }
@@ -208,7 +208,7 @@ impl Calls {
         self.doubted.extend(goals.map(|call| (call.id(), now + SECOND_TRY)));
     }
 
-    /// Takes the requests that the stand-ins with this name have received.
+    /// Takes the requests that the proxies with this name have received.
     pub(crate) fn take_requests(&mut self, now: Time, name: &str) {
         if self.open.take_requests(now, name) && action::service_of(name).is_some() {
             // If the bridge dies before this, the next one finds the request only if it is still its client's last.
@@ -238,8 +238,8 @@ impl Calls {
     pub(crate) fn send_requests(&mut self, now: Time) -> Option<Time> {
         let mut due = None;
         let mut own_responses = Vec::new();
-        self.open.services.send(now, |stand_ins, call| {
-            let has_service = stand_ins.forwarder(&call.group).is_some();
+        self.open.services.send(now, |proxies, call| {
+            let has_service = proxies.forwarder(&call.group).is_some();
             let Some(mirror) = self.mirrors.get_mut(&call.info.client).filter(|_| has_service) else {
                 return Attempt::Later;
             };

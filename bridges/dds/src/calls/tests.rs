@@ -33,15 +33,13 @@ fn start(remote: &Node, ledger: Ledger) -> Calls {
 
 fn offer(calls: &mut Calls, now: Time, remote: &Arc<Node>, name: &str) {
     let service = Endpoint { name: name.into(), ..endpoint(Kind::Service, Qos::DEFAULT) };
-    calls.add_service(now, Guid([0; 16]), remote, &service).expect("a stand-in");
+    calls.add_service(now, Guid([0; 16]), remote, &service).expect("a proxy");
 }
 
 fn calls_with_services(remote: &Arc<Node>, count: u8) -> Calls {
     let mut calls = start(remote, ledger(remote));
     for number in 0..count {
-        calls
-            .add_service(at(0), Guid([number; 16]), remote, &endpoint(Kind::Service, Qos::DEFAULT))
-            .expect("a stand-in");
+        calls.add_service(at(0), Guid([number; 16]), remote, &endpoint(Kind::Service, Qos::DEFAULT)).expect("a proxy");
     }
     calls
 }
@@ -150,7 +148,7 @@ fn a_remaining_server_has_time_to_reject_a_goal_when_another_one_leaves() {
     let (mut calls, client) = (start(&remote, ledger(&remote)), client(&local, NAME));
     let service = Endpoint { name: NAME.into(), ..endpoint(Kind::Service, Qos::DEFAULT) };
     for number in 0..2 {
-        calls.add_service(at(0), Guid([number; 16]), &remote, &service).expect("a stand-in");
+        calls.add_service(at(0), Guid([number; 16]), &remote, &service).expect("a proxy");
     }
     calls.add_client(client.gid(), Box::new(FakeCaller(Sent::default(), at(0))));
     let [rejected, unanswered] = [1, 2].map(|goal| client.send(&Bytes(vec![goal])).expect("sent"));

@@ -38,7 +38,7 @@ pub(super) struct Carriers {
     live_from: Option<u64>,
     /// The first message that the volatile carrier has received.
     pub(super) first_volatile: Option<u64>,
-    /// The stand-in keeps a history, so the volatile carrier must not overtake the reliable latched ones.
+    /// The proxy keeps a history, so the volatile carrier must not overtake the reliable latched ones.
     keeps_history: bool,
     /// The last message that was published, and the last one that volatile subscriptions could take.
     pub(super) last: u64,
@@ -60,7 +60,7 @@ impl Carriers {
     ///
     /// Only the oldest volatile reader carries: a newer one starts at the writer's latest message, and would skip those
     /// that are still on their way. All latched readers carry: DDS sends a history only to new readers, so an old one
-    /// may have nothing for a new stand-in.
+    /// may have nothing for a new proxy.
     pub(super) fn choose(&mut self, readers: &[(Gid, Qos)]) {
         let [(volatile, is_volatile_reliable), (latched, is_latched_reliable)] = [false, true].map(|latched| {
             let of_kind = readers.iter().filter(|(_, qos)| is_latched(qos) == latched);

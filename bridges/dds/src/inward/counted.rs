@@ -1,7 +1,7 @@
-//! Decides which subscriptions count a message that the stand-in cannot publish.
+//! Decides which subscriptions count a message that the proxy cannot publish.
 //!
-//! A latched writer sends its history to each new stand-in and to each late joiner. A subscription recognizes a message
-//! that it has taken, but not a loss that it has counted. And a stand-in has only one [`Affected::JoinedAfter`] time for
+//! A latched writer sends its history to each new proxy and to each late joiner. A subscription recognizes a message
+//! that it has taken, but not a loss that it has counted. And a proxy has only one [`Affected::JoinedAfter`] time for
 //! all its lost history. So a new message counts for all subscriptions wherever that is correct.
 
 use super::carriers::Delivery;
@@ -12,7 +12,7 @@ use shoal_bridge_core::time::{now, Time};
 const MAX_AHEAD: usize = 4096;
 
 pub(super) struct Counted {
-    /// The last message of the earlier stand-ins, and a time whose subscriptions have got or counted all up to it.
+    /// The last message of the earlier proxies, and a time whose subscriptions have got or counted all up to it.
     earlier: Option<(u64, Time)>,
     /// When the newest latched subscription got its reader, and when the one before it did.
     pub(super) newest_join: Time,
@@ -57,7 +57,7 @@ impl Counted {
         }
     }
 
-    /// How many of the `count` messages directly before `sequence` an earlier stand-in has had, and who lacks them.
+    /// How many of the `count` messages directly before `sequence` an earlier proxy has had, and who lacks them.
     pub(super) fn repeated_before(&self, sequence: u64, count: u64) -> (u64, Affected) {
         let (last, time) = self.earlier.unwrap_or_default();
         (count.saturating_sub(sequence.saturating_sub(last).saturating_sub(1)), Affected::JoinedAfter(time))

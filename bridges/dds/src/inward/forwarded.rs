@@ -1,6 +1,6 @@
-//! What the stand-in of a latched writer needs with `--forward`.
+//! What the proxy of a latched writer needs with `--forward`.
 //!
-//! Another bridge passes on each message that it reads from a stand-in. So this stand-in publishes each message once,
+//! Another bridge passes on each message that it reads from a proxy. So this proxy publishes each message once,
 //! and keeps a history itself. It also has to know then whether a message is for volatile subscriptions. Only a volatile
 //! DDS reader shows that, by receiving the message too.
 //!
@@ -12,7 +12,7 @@ use shoal_bridge_core::time::Time;
 use shoal_rmw::Relayed;
 use std::time::Duration;
 
-/// DDS does not announce how many messages a writer keeps. The stand-in keeps as many as fit into these limits.
+/// DDS does not announce how many messages a writer keeps. The proxy keeps as many as fit into these limits.
 pub(super) const MAX_DEPTH: u32 = 100;
 const MAX_BYTES: usize = 128 << 20;
 
@@ -22,7 +22,7 @@ const MAX_BYTES_OF_FULL_WRITER: usize = 8 << 20;
 /// A message is history if the volatile reader has not received it this long after a latched reader.
 const LONGEST_LAG: Duration = Duration::from_millis(100);
 
-/// The history depth of a stand-in whose first message has this number and this length.
+/// The history depth of a proxy whose first message has this number and this length.
 pub(super) fn depth_for(sequence: u64, length: usize) -> u32 {
     let bytes = if sequence == 1 { MAX_BYTES } else { MAX_BYTES_OF_FULL_WRITER };
     ((bytes / length.max(1)) as u32).clamp(1, MAX_DEPTH)
@@ -32,7 +32,7 @@ pub(super) fn depth_for(sequence: u64, length: usize) -> u32 {
 pub(super) struct Forwarded {
     /// The messages of which it is not known yet whether they are history, and when each arrived.
     undecided: Vec<(Time, Relayed, Payload)>,
-    /// The number of the first message that the stand-in has got.
+    /// The number of the first message that the proxy has got.
     first: Option<u64>,
 }
 
@@ -44,7 +44,7 @@ impl Forwarded {
         is_first
     }
 
-    /// Whether a late joiner misses this message, if the stand-in keeps `depth` messages up to the number `last`.
+    /// Whether a late joiner misses this message, if the proxy keeps `depth` messages up to the number `last`.
     pub(super) fn lacks(&self, sequence: u64, last: u64, depth: u32) -> bool {
         self.first.is_some_and(|first| sequence < first) || sequence + u64::from(depth) <= last
     }

@@ -30,7 +30,7 @@ struct Record {
     last_live: u64,
 }
 
-/// The record outlasts the stand-in and the bridge.
+/// The record outlasts the proxy and the bridge.
 pub(super) struct Incarnation {
     writer: Guid,
     is_latched: bool,
@@ -39,7 +39,7 @@ pub(super) struct Incarnation {
 }
 
 impl Incarnation {
-    /// A volatile writer repeats no message, so each of its stand-ins may have a new origin. `unique` ensures that.
+    /// A volatile writer repeats no message, so each of its proxies may have a new origin. `unique` ensures that.
     pub(super) fn new(writer: Guid, is_latched: bool, ledger: &Ledger, unique: u64) -> Self {
         let section = if is_latched { Section::LatchedWriters } else { Section::VolatileWriters };
         let entry = ledger.entry(section, &writer.0);
@@ -57,8 +57,8 @@ impl Incarnation {
         Self { writer, is_latched, record, entry }
     }
 
-    /// How many messages before this one a subscription has wanted, although no stand-in of the writer has got them.
-    /// Call this for the first message of a stand-in, before that message is [observed](Self::observe).
+    /// How many messages before this one a subscription has wanted, although no proxy of the writer has got them.
+    /// Call this for the first message of a proxy, before that message is [observed](Self::observe).
     pub(super) fn missed_before(&self, sequence: u64) -> u64 {
         if self.record.is_wanted {
             sequence.saturating_sub(self.record.last).saturating_sub(1)
@@ -67,7 +67,7 @@ impl Incarnation {
         }
     }
 
-    /// The last message that the volatile subscriptions of an earlier stand-in have got, if they want more.
+    /// The last message that the volatile subscriptions of an earlier proxy have got, if they want more.
     pub(super) fn last_live(&self) -> Option<u64> {
         Some(self.record.last_live).filter(|last| *last > 0 && self.record.is_wanted)
     }

@@ -1,6 +1,6 @@
 //! Topics from DDS to the domain.
 //!
-//! Each local subscription has a DDS reader as its mirror, and each DDS writer has a publisher as its stand-in. The threads
+//! Each local subscription has a DDS reader as its mirror, and each DDS writer has a publisher as its proxy. The threads
 //! of Fast DDS publish into the domain themselves. They hold the lock of a reader while they lock a topic, so the main
 //! loop never calls into DDS while it has locked a topic.
 //!
@@ -11,14 +11,14 @@
 //! - `counted`: decides which subscriptions count a loss
 //! - `incarnation`: notices that a writer has restarted under the same GUID
 //! - `forwarded`: the history of a latched writer that other bridges pass on
-//! - `stand_in`: publishes the messages of one writer
-//! - `topic`: the stand-ins of one topic, and the messages that wait for a stand-in
+//! - `proxy`: publishes the messages of one writer
+//! - `topic`: the proxies of one topic, and the messages that wait for a proxy
 
 mod carriers;
 mod counted;
 mod forwarded;
 mod incarnation;
-mod stand_in;
+mod proxy;
 #[cfg(test)]
 mod tests;
 mod topic;
@@ -32,6 +32,7 @@ use carriers::is_latched;
 use forwarded::MAX_DEPTH;
 use incarnation::Incarnation;
 use parking_lot::Mutex;
+use proxy::{Admission, Proxy};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::LastMessage;
 use shoal_bridge_core::local::leases::Leases;
@@ -40,7 +41,6 @@ use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{kept, qos_compatible, Durability, Gid, History, Kind, Liveliness, Node, Qos, Reliability};
-use stand_in::{Admission, StandIn};
 use std::collections::HashMap;
 use std::sync::Arc;
 use topic::Topic;
@@ -217,18 +217,18 @@ impl Inward {
             last_message,
         };
         let incarnation = Incarnation::new(guid, is_latched(qos), &self.ledger, now.0);
-        let stand_in = StandIn::new(node, endpoint, incarnation, admission)?;
+        let proxy = Proxy::new(node, endpoint, incarnation, admission)?;
         self.leases.add((guid, name.clone()), qos);
-        if stand_in.keeps_history() {
+        if proxy.keeps_history() {
             self.add_companion_if_needed(name, qos);
         }
-        self.topic(name).lock().add_stand_in(now, guid, stand_in);
+        self.topic(name).lock().add_proxy(now, guid, proxy);
         Ok(())
     }
 
     pub(crate) fn remove_writer(&mut self, guid: Guid, topic: &str) {
         self.leases.remove(&(guid, topic.to_owned()));
-        self.change(topic, |topic| drop(topic.stand_ins.remove(&guid)));
+        self.change(topic, |topic| drop(topic.proxies.remove(&guid)));
         self.review_companion(topic);
     }
 
@@ -242,26 +242,26 @@ impl Inward {
         }
     }
 
-    /// Sets the writers that get no stand-in, by the names of their topics in the domain. Their messages are dropped.
+    /// Sets the writers that get no proxy, by the names of their topics in the domain. Their messages are dropped.
     pub(crate) fn ignore(&mut self, mut writers: HashMap<String, HashMap<Guid, Ignored>>) {
         for (name, topic) in &self.topics {
             topic.lock().ignore(writers.remove(name).unwrap_or_default());
         }
     }
 
-    /// Drops the messages that wait for the stand-in of a writer.
+    /// Drops the messages that wait for the proxy of a writer.
     pub(crate) fn discard_waiting(&mut self, writer: Guid, topic: &str) {
         self.change(topic, |topic| drop(topic.take_early(|early| early.info.writer == writer)));
     }
 
-    /// Publishes the messages that have waited for room, and drops those that have waited too long for a stand-in.
+    /// Publishes the messages that have waited for room, and drops those that have waited too long for a proxy.
     pub(crate) fn expire(&mut self, now: Time) {
         for topic in self.topics.values() {
             topic.lock().expire(now);
         }
     }
 
-    /// The writers whose messages have been waiting for a stand-in since before `time`. Each is described with the type
+    /// The writers whose messages have been waiting for a proxy since before `time`. Each is described with the type
     /// and the QoS of the subscriptions that it has matched.
     pub(crate) fn waiting_writers(&self, time: Time) -> Vec<(Guid, Endpoint)> {
         let waiting = self.topics.values().flat_map(|topic| topic.lock().waiting_writers(time));
@@ -271,16 +271,16 @@ impl Inward {
             .collect()
     }
 
-    /// The writers whose stand-ins have to be replaced, because they keep a latched message that may be outdated.
+    /// The writers whose proxies have to be replaced, because they keep a latched message that may be outdated.
     pub(crate) fn outdated_writers(&self) -> Vec<Guid> {
         self.topics.values().flat_map(|topic| topic.lock().outdated_writers()).collect()
     }
 
-    /// Renews the leases of the stand-ins whose writers are alive, and returns when the next renewal is due.
+    /// Renews the leases of the proxies whose writers are alive, and returns when the next renewal is due.
     pub(crate) fn renew_leases(&mut self, now: Time) -> Option<Time> {
         self.leases.poll(now, |(writer, name), lease| {
             let Some(topic) = self.topics.get(name) else { return };
-            let Some(qos) = topic.lock().stand_ins.get(writer).map(|stand_in| *stand_in.qos()) else { return };
+            let Some(qos) = topic.lock().proxies.get(writer).map(|proxy| *proxy.qos()) else { return };
             let watches = |Mirror { endpoint, .. }: &&Mirror| {
                 endpoint.name == *name
                     && span(endpoint.qos.lease).is_some()
@@ -290,14 +290,14 @@ impl Inward {
             let watcher = self.mirrors.values().filter(watches).min_by_key(|mirror| mirror.endpoint.qos.lease);
             let counts = watcher.map(|mirror| mirror.reader.writer_liveliness());
             let mut topic = topic.lock();
-            let Some(stand_in) = topic.stand_ins.get_mut(writer) else { return };
+            let Some(proxy) = topic.proxies.get_mut(writer) else { return };
             if counts.map_or(qos.liveliness == Liveliness::Automatic, |it| it.alive > 0 && it.not_alive == 0) {
-                // DDS has already waited for one lease when it reports a loss, so the stand-in gets only half a lease more.
-                stand_in.proxy.was_alive(lease / 2);
+                // DDS has already waited for one lease when it reports a loss, so the proxy gets only half a lease more.
+                proxy.local.was_alive(lease / 2);
             } else if counts.is_some_and(|counts| counts.alive > 0) {
-                stand_in.report(now, Deviation::SharedLiveliness);
-            } else if counts.is_none() && !stand_in.carriers.is_empty() {
-                stand_in.report(now, Deviation::UnseenAssertions);
+                proxy.report(now, Deviation::SharedLiveliness);
+            } else if counts.is_none() && !proxy.carriers.is_empty() {
+                proxy.report(now, Deviation::UnseenAssertions);
             }
         })
     }

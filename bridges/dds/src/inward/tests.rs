@@ -54,7 +54,7 @@ impl Bridge {
         self.millis += 1;
         self.inward.remove_writer(WRITER, "/t");
         let writer = endpoint(Kind::Publisher, *self.subscription.qos());
-        self.inward.add_writer(at(self.millis), WRITER, &self.remote, &writer, false, None).expect("a stand-in");
+        self.inward.add_writer(at(self.millis), WRITER, &self.remote, &writer, false, None).expect("a proxy");
     }
 
     fn receive_one(&mut self, sequence: u64, source_timestamp: i64, message: Payload) {
@@ -81,7 +81,7 @@ impl Bridge {
     fn has_reported(&mut self, millis: u64, deviation: Deviation) -> bool {
         self.inward.expire(at(millis));
         self.inward.renew_leases(at(millis));
-        self.inward.topic("/t").lock().stand_ins[&WRITER].deviations.is_recent(at(millis), deviation)
+        self.inward.topic("/t").lock().proxies[&WRITER].deviations.is_recent(at(millis), deviation)
     }
 
     /// The lost messages by the subscription's event, and by the status.
@@ -153,7 +153,7 @@ fn what_was_published_while_no_subscription_existed_is_not_lost() {
 }
 
 #[test]
-fn early_messages_that_find_no_room_or_no_stand_in_are_counted() {
+fn early_messages_that_find_no_room_or_no_proxy_are_counted() {
     let mut bridge = Bridge::new(depth(1));
     for sequence in 1..=MAX_EARLY as u64 + 3 {
         bridge.receive_one(sequence, 1, payload(0));
@@ -174,7 +174,7 @@ fn a_forwarded_history_is_kept_for_late_joiners_and_reaches_no_volatile_subscrip
     let mut inward = new_inward(&ledger(&remote), depth(10));
     inward.topic("/t").lock().add_reader(LATCHED_READER, latched(10));
     let node = Node::new_forwarded(remote.context(), "forwarded", "/").expect("a node");
-    inward.add_writer(at(0), WRITER, &node, &endpoint(Kind::Publisher, latched(10)), true, None).expect("a stand-in");
+    inward.add_writer(at(0), WRITER, &node, &endpoint(Kind::Publisher, latched(10)), true, None).expect("a proxy");
     for (reader, number) in
         [(LATCHED_READER, 1), (LATCHED_READER, 2), (LATCHED_READER, 3), (READER, 3), (LATCHED_READER, 4), (READER, 4)]
     {
@@ -189,7 +189,7 @@ fn a_forwarded_history_is_kept_for_late_joiners_and_reaches_no_volatile_subscrip
 fn a_latched_reader_that_is_served_first_costs_a_volatile_subscription_no_message() {
     let (mut bridge, visitor) = (Bridge::new(depth(10)), Gid([2; 16]));
     let writer = endpoint(Kind::Publisher, latched(10));
-    bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a stand-in");
+    bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
     bridge.inward.topic("/t").lock().add_reader(visitor, latched(10));
     assert_eq!(bridge.receive(&[(1, 1)]), [1]);
     for number in 2..=11_u8 {
@@ -227,7 +227,7 @@ fn the_old_message_of_a_rare_key_in_a_forwarded_history_is_not_lost() {
     let mut inward = new_inward(&ledger(&remote), latched(1));
     let node = Node::new_forwarded(remote.context(), "forwarded", "/").expect("a node");
     let writer = Endpoint { type_hash: keys.model().hash(), ..endpoint(Kind::Publisher, latched(1)) };
-    inward.add_writer(at(0), KEYED_WRITER, &node, &writer, true, None).expect("a stand-in");
+    inward.add_writer(at(0), KEYED_WRITER, &node, &writer, true, None).expect("a proxy");
     let topic = inward.topic("/t");
     let receive_history = |reader: Gid| {
         for key in [1_u8, 200] {
@@ -245,10 +245,10 @@ fn the_old_message_of_a_rare_key_in_a_forwarded_history_is_not_lost() {
 fn a_volatile_subscription_counts_what_only_a_latched_one_has_got_after_a_restart() {
     let (mut bridge, visitor) = (Bridge::new(depth(10)), Gid([2; 16]));
     let writer = endpoint(Kind::Publisher, latched(10));
-    bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a stand-in");
+    bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
     assert_eq!(bridge.receive(&[(1, 1)]), [1]);
     bridge.inward = new_inward(&bridge.ledger, depth(10));
-    bridge.inward.add_writer(at(1), WRITER, &bridge.remote, &writer, false, None).expect("a stand-in");
+    bridge.inward.add_writer(at(1), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
     bridge.inward.topic("/t").lock().add_reader(visitor, latched(2));
     for number in [4, 5] {
         let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
@@ -296,7 +296,7 @@ fn a_history_that_may_replace_unread_messages_of_a_volatile_subscription_is_repo
         let topic = bridge.inward.topic("/t");
         topic.lock().add_reader(bridge.subscription.gid(), depth(1));
         let writer = endpoint(Kind::Publisher, latched(1));
-        bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a stand-in");
+        bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
         bridge.receive_one(1, 1, payload(1));
         if !is_unread {
             assert_eq!(bridge.receive(&[]), [1]);
@@ -351,7 +351,7 @@ fn assertions_that_no_subscription_with_a_lease_would_show_are_reported() {
     for liveliness in [Liveliness::Automatic, Liveliness::ManualByTopic] {
         let mut bridge = Bridge::new(depth(1));
         let writer = endpoint(Kind::Publisher, Qos { liveliness, lease: 1_000_000_000, ..depth(1) });
-        bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a stand-in");
+        bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
         assert_eq!(bridge.has_reported(1, Deviation::UnseenAssertions), liveliness != Liveliness::Automatic);
     }
 }
@@ -372,7 +372,7 @@ fn the_message_of_a_writer_that_has_left_unseen_reaches_subscriptions_of_each_qo
         topic.lock().receive(at(0), reader, info, payload(1));
     }
     let (_, qos) = topic.lock().waiting_writers(at(1))[&WRITER];
-    inward.add_writer(at(1), WRITER, &remote, &endpoint(Kind::Publisher, qos), false, None).expect("a stand-in");
+    inward.add_writer(at(1), WRITER, &remote, &endpoint(Kind::Publisher, qos), false, None).expect("a proxy");
     inward.remove_writer(WRITER, "/t");
     for subscription in &subscriptions {
         assert_eq!(take_all(subscription).concat(), [1]);
@@ -488,7 +488,7 @@ fn as_many_messages_wait_for_memory_as_the_deepest_subscription_keeps() {
             let topic = bridge.inward.topic("/t");
             topic.lock().add_reader(READER, reader);
             let writer = endpoint(Kind::Publisher, writer);
-            bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a stand-in");
+            bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
             let filler = domain_root().join("filler");
             assert!(std::fs::write(&filler, vec![0; 32 << 20]).is_err(), "the file system is full");
             for number in 1..=22 {
@@ -497,7 +497,7 @@ fn as_many_messages_wait_for_memory_as_the_deepest_subscription_keeps() {
                 bridge.receive_one(number.into(), number.into(), message);
             }
             std::fs::remove_file(filler).expect("it is there");
-            topic.lock().stand_ins.get_mut(&WRITER).expect("a stand-in").retry(at(1));
+            topic.lock().proxies.get_mut(&WRITER).expect("a proxy").retry(at(1));
             let numbers: Vec<_> = take_all(&bridge.subscription).iter().map(|body| body[0]).collect();
             assert_eq!((numbers, bridge.lost()), ((3..=22).collect(), [2, 2]));
         }
@@ -509,7 +509,7 @@ fn a_best_effort_subscription_keeps_its_messages_while_the_writer_discovers_a_re
     const RELIABLE: Gid = Gid([2; 16]);
     let mut bridge = Bridge::new(Qos { reliability: Reliability::BestEffort, ..depth(10) });
     let writer = endpoint(Kind::Publisher, depth(10));
-    bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a stand-in");
+    bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
     let topic = bridge.inward.topic("/t");
     topic.lock().add_reader(RELIABLE, depth(10));
     let logger = subscription(&bridge.local, "/t", depth(10));

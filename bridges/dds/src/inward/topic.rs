@@ -1,7 +1,7 @@
 //! The state of one topic that the main loop shares with the threads of Fast DDS.
 
 use super::carriers::is_latched;
-use super::stand_in::StandIn;
+use super::proxy::Proxy;
 use crate::entity::{Guid, Ignored, SampleInfo};
 use crate::losses::Losses;
 use crate::payload::Payload;
@@ -12,13 +12,13 @@ use shoal_rmw::{Gid, Qos};
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
-/// Limits for the messages that arrive before their writer has a stand-in: their number, their bytes and their age. A
+/// Limits for the messages that arrive before their writer has a proxy: their number, their bytes and their age. A
 /// single message may be larger.
 pub(super) const MAX_EARLY: usize = 16_384;
 const MAX_EARLY_BYTES: usize = 256 << 20;
 const LONGEST_EARLY: Duration = Duration::from_secs(30);
 
-/// A history of this many bytes is large: it is not fetched again for a late joiner, if the stand-ins can repeat it.
+/// A history of this many bytes is large: it is not fetched again for a late joiner, if the proxies can repeat it.
 const LARGE_HISTORY: usize = 1 << 20;
 
 const TOO_EARLY: &str = "they have arrived long before the bridge could show their DDS publisher";
@@ -33,10 +33,10 @@ pub(super) struct Early {
 pub(super) struct Topic {
     name: String,
     counter: Counter,
-    pub(super) stand_ins: HashMap<Guid, StandIn>,
+    pub(super) proxies: HashMap<Guid, Proxy>,
     /// The local subscriptions, oldest first.
     readers: Vec<(Gid, Qos)>,
-    /// The writers that get no stand-in.
+    /// The writers that get no proxy.
     ignored: HashMap<Guid, Ignored>,
     /// For each reader, the newest message of each writer that is left to Zenoh. Zenoh may fail before it delivers that.
     spare: HashMap<(Guid, Gid), Early>,
@@ -52,7 +52,7 @@ impl Topic {
         Self {
             name: name.to_owned(),
             counter,
-            stand_ins: HashMap::new(),
+            proxies: HashMap::new(),
             readers: Vec::new(),
             ignored: HashMap::new(),
             spare: HashMap::new(),
@@ -64,68 +64,68 @@ impl Topic {
     }
 
     pub(super) fn is_unused(&self) -> bool {
-        self.stand_ins.is_empty() && self.readers.is_empty()
+        self.proxies.is_empty() && self.readers.is_empty()
     }
 
     pub(super) fn add_reader(&mut self, reader: Gid, qos: Qos) {
         self.readers.push((reader, qos));
-        for stand_in in self.stand_ins.values_mut() {
-            stand_in.add_reader(reader, &qos);
-            stand_in.choose_carriers(&self.readers);
+        for proxy in self.proxies.values_mut() {
+            proxy.add_reader(reader, &qos);
+            proxy.choose_carriers(&self.readers);
         }
     }
 
-    /// Publishes the history again for a latched subscription, if the history is large and the stand-ins know all of
+    /// Publishes the history again for a latched subscription, if the history is large and the proxies know all of
     /// it. Returns whether they have.
     pub(super) fn repeat_large_history(&mut self, now: Time, joiner: &Qos) -> bool {
-        let matching: Vec<_> = self.stand_ins.values_mut().filter(|stand_in| stand_in.matches(joiner)).collect();
-        let bytes: Option<usize> = matching.iter().map(|stand_in| stand_in.known_history(joiner)).sum();
+        let matching: Vec<_> = self.proxies.values_mut().filter(|proxy| proxy.matches(joiner)).collect();
+        let bytes: Option<usize> = matching.iter().map(|proxy| proxy.known_history(joiner)).sum();
         if !self.early.is_empty() || bytes.is_none_or(|bytes| bytes < LARGE_HISTORY) {
             return false;
         }
-        for stand_in in matching {
-            stand_in.repeat_history(now);
+        for proxy in matching {
+            proxy.repeat_history(now);
         }
         true
     }
 
     pub(super) fn remove_reader(&mut self, reader: &Gid) {
         self.readers.retain(|(gid, _)| gid != reader);
-        for stand_in in self.stand_ins.values_mut() {
-            stand_in.choose_carriers(&self.readers);
+        for proxy in self.proxies.values_mut() {
+            proxy.choose_carriers(&self.readers);
         }
     }
 
-    /// Adds a stand-in, and publishes the messages that have waited for it.
-    pub(super) fn add_stand_in(&mut self, now: Time, writer: Guid, mut stand_in: StandIn) {
-        stand_in.choose_carriers(&self.readers);
+    /// Adds a proxy, and publishes the messages that have waited for it.
+    pub(super) fn add_proxy(&mut self, now: Time, writer: Guid, mut proxy: Proxy) {
+        proxy.choose_carriers(&self.readers);
         let overflows = self.overflow.iter().filter(|((other, _), _)| *other == writer);
-        stand_in.count_lost(now, overflows.map(|(_, count)| *count).max().unwrap_or(0), TOO_EARLY);
+        proxy.count_lost(now, overflows.map(|(_, count)| *count).max().unwrap_or(0), TOO_EARLY);
         self.overflow.retain(|(other, _), _| *other != writer);
         for (reader, qos) in &self.readers {
             let spare = self.spare.remove(&(writer, *reader));
             if let Some(spare) = spare.filter(|spare| is_latched(qos) || now - spare.arrived < OVERLAP / 2) {
-                stand_in.receive(now, *reader, spare.info, spare.message);
+                proxy.receive(now, *reader, spare.info, spare.message);
             }
         }
         for Early { reader, info, message, .. } in self.take_early(|early| early.info.writer == writer) {
-            stand_in.receive(now, reader, info, message);
+            proxy.receive(now, reader, info, message);
         }
-        self.stand_ins.insert(writer, stand_in);
+        self.proxies.insert(writer, proxy);
     }
 
-    /// The QoS of a writer whose stand-in keeps a history.
+    /// The QoS of a writer whose proxy keeps a history.
     pub(super) fn forwarded_qos(&self) -> Option<Qos> {
-        self.stand_ins.values().find(|stand_in| stand_in.keeps_history()).map(|stand_in| *stand_in.qos())
+        self.proxies.values().find(|proxy| proxy.keeps_history()).map(|proxy| *proxy.qos())
     }
 
     pub(super) fn outdated_writers(&self) -> Vec<Guid> {
-        self.stand_ins.iter().filter(|(_, stand_in)| stand_in.is_outdated()).map(|(writer, _)| *writer).collect()
+        self.proxies.iter().filter(|(_, proxy)| proxy.is_outdated()).map(|(writer, _)| *writer).collect()
     }
 
     pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
-        if let Some(stand_in) = self.stand_ins.get_mut(&info.writer) {
-            return stand_in.receive(now, reader, info, message);
+        if let Some(proxy) = self.proxies.get_mut(&info.writer) {
+            return proxy.receive(now, reader, info, message);
         }
         if let Some(why) = self.ignored.get(&info.writer) {
             if *why == Ignored::LeftToZenoh {
@@ -160,24 +160,24 @@ impl Topic {
         writers
     }
 
-    /// Sets the writers that get no stand-in, and drops their messages.
+    /// Sets the writers that get no proxy, and drops their messages.
     pub(super) fn ignore(&mut self, writers: HashMap<Guid, Ignored>) {
         let early = self.take_early(|early| writers.contains_key(&early.info.writer));
         self.ignored = writers;
         self.overflow.retain(|(writer, _), _| !self.ignored.contains_key(writer));
-        for (_, stand_in) in self.stand_ins.iter_mut().filter(|(writer, _)| self.ignored.contains_key(writer)) {
-            // The next stand-in must not count the messages in between as lost.
-            stand_in.choose_carriers(&[]);
+        for (_, proxy) in self.proxies.iter_mut().filter(|(writer, _)| self.ignored.contains_key(writer)) {
+            // The next proxy must not count the messages in between as lost.
+            proxy.choose_carriers(&[]);
         }
         for Early { arrived, reader, info, message } in early {
             self.receive(arrived, reader, info, message);
         }
     }
 
-    /// Publishes the messages that have waited for room, and drops those that have waited too long for a stand-in.
+    /// Publishes the messages that have waited for room, and drops those that have waited too long for a proxy.
     pub(super) fn expire(&mut self, now: Time) {
-        for stand_in in self.stand_ins.values_mut() {
-            stand_in.retry(now);
+        for proxy in self.proxies.values_mut() {
+            proxy.retry(now);
         }
         let has_reader = |reader: &Gid| self.readers.iter().any(|(gid, _)| gid == reader);
         self.spare.retain(|(writer, reader), _| self.ignored.contains_key(writer) && has_reader(reader));

@@ -23,7 +23,7 @@ pub(super) struct Backlog {
     /// When the last message was reserved, and for whom.
     last: Option<(Time, Audience)>,
     matches: VecDeque<Time>,
-    /// When a message was last reserved whose publisher may have had a matched reader without a stand-in.
+    /// When a message was last reserved whose publisher may have had a matched reader without a proxy.
     doubted: Option<Time>,
 }
 
@@ -63,7 +63,7 @@ impl Backlog {
         writer.reserve_next(audience);
     }
 
-    /// Call this when a reader has got its stand-in, which is a while after it has matched the writer.
+    /// Call this when a reader has got its proxy, which is a while after it has matched the writer.
     pub(super) fn add_reader(&mut self, writer: &dyn Writer, reader: Guid, relay: &Relay) {
         if let Some((_, audience)) = &mut self.last {
             audience.add(reader, is_latched(relay));

@@ -41,7 +41,7 @@ struct Entry {
     last_sending: Time,
     /// A journal's writer stays for all of [`LINGER`], so that the next publisher can continue with it.
     position: Option<JournalPosition>,
-    /// When the history ends for new readers. A reader that had matched the publisher has its stand-in by then.
+    /// When the history ends for new readers. A reader that had matched the publisher has its proxy by then.
     closes_at: Option<Time>,
 }
 
@@ -50,7 +50,7 @@ pub(super) struct Departed {
     entries: Vec<Entry>,
     /// When a reader has last matched or left a writer whose history should have ended.
     last_match: Option<Time>,
-    /// A latched reader has got its stand-in since the last [`expire`](Self::expire).
+    /// A latched reader has got its proxy since the last [`expire`](Self::expire).
     pub(super) has_new_reader: bool,
 }
 

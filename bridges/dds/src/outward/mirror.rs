@@ -64,7 +64,7 @@ pub(super) struct Mirrors {
     /// `None`: the writer could not be created.
     writers: Mutex<HashMap<Gid, Option<Arc<Mirror>>>>,
     hidden: Mutex<HashSet<Gid>>,
-    /// The context of this bridge, whose ID is the first half of each stand-in's GID.
+    /// The context of this bridge, whose ID is the first half of each proxy's GID.
     own_context: u64,
 }
 
@@ -89,7 +89,7 @@ impl Mirrors {
     pub(super) fn find(&self, gid: &Gid) -> Lookup {
         match self.writers.lock().get(gid) {
             Some(mirror) => mirror.clone().map_or(Lookup::Failed, Lookup::Mirrored),
-            // With `--forward`, relays match the stand-ins of DDS writers, whose messages are on DDS already.
+            // With `--forward`, relays match the proxies of DDS writers, whose messages are on DDS already.
             None if gid.0.starts_with(&self.own_context.to_le_bytes()) => Lookup::Hidden,
             None if self.hidden.lock().contains(gid) => Lookup::Hidden,
             None => Lookup::Unknown,

@@ -1,6 +1,6 @@
 //! Topics from the domain to DDS.
 //!
-//! Each local publisher has a DDS writer as its mirror, and each DDS reader has a relay as its stand-in. The bridge reads
+//! Each local publisher has a DDS writer as its mirror, and each DDS reader has a relay as its proxy. The bridge reads
 //! a message through one of the matching relays and writes it once, and DDS delivers it to all readers. A volatile topic
 //! without DDS readers has no relay, and costs nothing.
 //!
@@ -121,16 +121,16 @@ impl Outward {
         }
     }
 
-    /// Sends a publisher's messages from now on, because its writer has matched a reader that may have no stand-in yet.
+    /// Sends a publisher's messages from now on, because its writer has matched a reader that may have no proxy yet.
     pub(crate) fn expect_reader(&mut self, now: Time, gid: Gid, topic: &str) {
         let Lookup::Mirrored(mirror) = self.mirrors.find(&gid) else { return };
         if !is_latched(&mirror.endpoint) {
-            // Without a watcher, the messages cross as soon as the reader has its stand-in.
+            // Without a watcher, the messages cross as soon as the reader has its proxy.
             let _ = self.watch(gid, &in_domain(&mirror.endpoint, topic), Some(now + 2 * ANNOUNCEMENT_DELAY));
         }
     }
 
-    /// Stops watching the publishers whose readers have had enough time to get their stand-ins.
+    /// Stops watching the publishers whose readers have had enough time to get their proxies.
     pub(crate) fn expire(&mut self, now: Time) {
         for (gid, publisher) in self.watchers.expired(now) {
             self.unwatch(&gid, &publisher);

@@ -161,7 +161,7 @@ impl Publication {
         }
     }
 
-    /// The DDS readers whose stand-ins match the publisher.
+    /// The DDS readers whose proxies match the publisher.
     pub(super) fn dds_readers(&self) -> impl Iterator<Item = &Guid> {
         self.publisher.join_points.keys().filter_map(ReaderId::guid)
     }

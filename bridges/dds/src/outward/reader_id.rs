@@ -5,7 +5,7 @@ use crate::entity::Guid;
 /// Identifies a relay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum ReaderId {
-    /// The stand-in of a DDS reader.
+    /// The proxy of a DDS reader.
     Dds(Guid),
     /// A hidden relay: see [`watchers`](super::watchers).
     Watcher(u64),

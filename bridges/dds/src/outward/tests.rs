@@ -194,7 +194,7 @@ fn the_writer_of_a_replaced_participant_gets_the_history_of_each_key_and_nothing
 }
 
 #[test]
-fn a_reader_that_has_matched_gets_messages_before_it_has_a_stand_in() {
+fn a_reader_that_has_matched_gets_messages_before_it_has_a_proxy() {
     let mut running = Running::new(depth(10));
     running.add_writer();
     send_all(&running.publisher, [1]);
@@ -459,7 +459,7 @@ fn the_history_of_an_ended_publisher_is_only_for_the_readers_of_its_time() {
     // This ends the publisher of `/t`.
     stepped.publisher = publisher(&stepped.local, "/other", depth(1));
     stepped.step(1, &[]);
-    assert_eq!(stepped.network.lock().last_readers, None, "a matched reader may have no stand-in yet");
+    assert_eq!(stepped.network.lock().last_readers, None, "a matched reader may have no proxy yet");
     stepped.step(1 + ANNOUNCEMENT_DELAY.as_millis() as u64, &[]);
     assert_eq!(stepped.network.lock().last_readers, Some(vec![READER]));
 }

@@ -3,7 +3,7 @@
 //! - A latched publisher is always watched, so that its writer has the history before a reader matches. DDS then gives
 //!   that history only to the readers that ask for it. Written later, it would reach all readers as new messages.
 //! - A publisher is watched for a while when its writer has matched a reader. That reader already expects messages, but
-//!   gets its stand-in only after its node was announced.
+//!   gets its proxy only after its node was announced.
 
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::Time;

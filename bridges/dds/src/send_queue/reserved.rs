@@ -11,7 +11,7 @@ use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// A reservation ends, because a reader that never gets a stand-in would ask forever. The other readers have their GAPs
+/// A reservation ends, because a reader that never gets a proxy would ask forever. The other readers have their GAPs
 /// by then, or have lost their leases.
 pub(super) const RESERVATION_TIME: Duration = Duration::from_secs(40);
 

@@ -117,14 +117,14 @@ pub(super) struct Subscription {
     pub(super) end: Option<bool>,
 }
 
-pub(super) struct StandIn {
+pub(super) struct Proxy {
     pub(super) subscription: Rc<RefCell<Subscription>>,
     pub(super) published: u64,
-    /// The last message that this stand-in has published.
+    /// The last message that this proxy has published.
     pub(super) last: u64,
 }
 
-impl Sink for StandIn {
+impl Sink for Proxy {
     type Payload = Vec<u8>;
 
     fn length(payload: &Vec<u8>) -> usize {
@@ -157,7 +157,7 @@ impl Sink for StandIn {
         }
         let sequence: u64 = u32::from_le_bytes(*message[HEADER..].first_chunk().expect("a number")).into();
         assert_eq!(u64::from(relayed.sequence), sequence, "the entry is not that of its bytes");
-        assert!(std::mem::replace(&mut self.last, sequence) < sequence, "one stand-in has published {sequence} twice");
+        assert!(std::mem::replace(&mut self.last, sequence) < sequence, "one proxy has published {sequence} twice");
         let subscription = &mut *self.subscription.borrow_mut();
         let known = subscription.known.entry(relayed.origin).or_default();
         if relayed.sequence > *known {

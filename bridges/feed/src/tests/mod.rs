@@ -3,7 +3,7 @@
 //! A seed chooses the QoS, the links and the faults: loss, delay, reordering, outages, restarts of either side, and frames
 //! with wrong numbers. No clock is read, so a seed always gives the same run. `SHOAL_TEST_SCALE=5` makes 10,000 runs.
 //!
-//! - `domain`: the publisher, and a subscription with its stand-in
+//! - `domain`: the publisher, and a subscription with its proxy
 //! - `network`: one direction of a link
 //! - `allowance`: how late a long message may arrive
 //! - `filters`: subscriptions with content filters

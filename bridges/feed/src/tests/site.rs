@@ -1,7 +1,7 @@
 //! The two ends of the feed to one site, and what has to hold for the subscription there.
 
 use super::allowance::Allowance;
-use super::domain::{Publisher, StandIn, Subscription};
+use super::domain::{Proxy, Publisher, Subscription};
 use super::millis;
 use super::network::{LinkFaults, Wire};
 use crate::ends::{LocalSubscription, Tally, Transmit};
@@ -55,7 +55,7 @@ pub(super) struct Site {
     sender: FeedSender,
     join_points: JoinPoints<u64>,
     path: Path,
-    receiver: FeedReceiver<StandIn>,
+    receiver: FeedReceiver<Proxy>,
     readers: Vec<LocalSubscription>,
     /// What a real bridge keeps in a file for its successor.
     tally: Tally,
@@ -79,13 +79,9 @@ fn sender(qos: Qos, days: u64, rng: &mut Rng) -> FeedSender {
     FeedSender::new(Offer { token: String::new(), origin: 1, lease: None }, qos, days, rng.u32(..))
 }
 
-fn receiver(
-    qos: Qos,
-    readers: &[LocalSubscription],
-    subscription: &Rc<RefCell<Subscription>>,
-) -> FeedReceiver<StandIn> {
-    let stand_in = StandIn { subscription: subscription.clone(), published: 0, last: 0 };
-    let mut receiver = FeedReceiver::new(stand_in, qos, ReceiveLimits { longest: 1 << 20, max_age: None });
+fn receiver(qos: Qos, readers: &[LocalSubscription], subscription: &Rc<RefCell<Subscription>>) -> FeedReceiver<Proxy> {
+    let proxy = Proxy { subscription: subscription.clone(), published: 0, last: 0 };
+    let mut receiver = FeedReceiver::new(proxy, qos, ReceiveLimits { longest: 1 << 20, max_age: None });
     receiver.follow(readers);
     receiver
 }

@@ -1,7 +1,7 @@
-//! Creates and removes the stand-ins of remote nodes and endpoints. To *show* an entity is to create its stand-in.
+//! Creates and removes the proxies of remote nodes and endpoints. To *show* an entity is to create its proxy.
 
 use super::{Bridge, TICK};
-use crate::domain::stand_in::{RemovalCause, StandIn};
+use crate::domain::proxy::{Proxy, RemovalCause};
 use crate::error::{Error, Result};
 use crate::format::frame::{self, FrameBody, Id, Site};
 use crate::format::token::{self, EndpointToken, Token};
@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The withdrawal of a token can overtake the publisher's last messages, or the news that the link is lost. So the
-/// stand-in of an endpoint stays for this long after its token is withdrawn.
+/// proxy of an endpoint stays for this long after its token is withdrawn.
 const LINGER: Duration = Duration::from_secs(1);
 
 /// After a remote bridge has appeared, the next of its tokens may take this long to arrive, or as long as the link
@@ -89,8 +89,8 @@ impl Bridge {
     }
 
     /// Handles the answer to the probe that follows the withdrawal of a token. The link works, so the subscription,
-    /// service or client was deleted. Its stand-in is removed at once: otherwise a publisher or client would mistake
-    /// the stand-in for a new endpoint, and send too early.
+    /// service or client was deleted. Its proxy is removed at once: otherwise a publisher or client would mistake
+    /// the proxy for a new endpoint, and send too early.
     pub(super) fn confirm_gone(&mut self, site: Site, id: Id) {
         let Some(key) = self.network.probed.remove(&id) else { return };
         if self.network.absent.get(&key).is_some_and(|since| !self.may_return(site, *since)) {
@@ -120,7 +120,7 @@ impl Bridge {
         self.network.absent.remove(key);
     }
 
-    /// Removes the stand-ins whose tokens have been absent for long enough.
+    /// Removes the proxies whose tokens have been absent for long enough.
     pub(super) fn expire(&mut self) {
         self.network.on_dds = self.handover.reachable_by_others();
         for (key, since) in self.network.absent.clone() {
@@ -192,7 +192,7 @@ impl Bridge {
     }
 
     /// Shows the entities that another bridge no longer shows, and hides the entities that another bridge shows. Also
-    /// recreates the stand-in of a ROS 2 Humble endpoint, which has no type hash, when the domain knows its type hash,
+    /// recreates the proxy of a ROS 2 Humble endpoint, which has no type hash, when the domain knows its type hash,
     /// and an `rmw_zenoh_cpp` subscription when a local publisher that does not offer its QoS appears or leaves.
     pub(super) fn settle(&mut self) {
         let mut changed = Vec::new();
@@ -318,10 +318,9 @@ impl Bridge {
         let (counter, max_age) =
             (self.arrived.of(&endpoint.name), Policy::of(&self.options.topics, &endpoint.name, bridge).max_age);
         let account = Account::new(&self.memory, &peer, &endpoint.qos);
-        let mut stand_in = StandIn::new(ProxyPublisher::new(node, endpoint.endpoint(), account, max_age)?);
+        let mut proxy = Proxy::new(ProxyPublisher::new(node, endpoint.endpoint(), account, max_age)?);
         let is_latched = history(&endpoint.qos) > 0;
-        stand_in.last_message =
-            entity.handover_key().and_then(|key| self.handover.last_message(now(), key, is_latched));
+        proxy.last_message = entity.handover_key().and_then(|key| self.handover.last_message(now(), key, is_latched));
         if endpoint.qos.liveliness == Liveliness::Automatic {
             self.leases.add(key.to_owned(), &endpoint.qos);
         }
@@ -333,11 +332,11 @@ impl Bridge {
                 ));
             }
             let limits = ReceiveLimits { longest: self.options.link.quotas.message as u64, max_age };
-            self.feeds.add((site, entity), FeedReceiver::new(stand_in, endpoint.qos, limits), counter, &self.exports);
+            self.feeds.add((site, entity), FeedReceiver::new(proxy, endpoint.qos, limits), counter, &self.exports);
         } else {
-            let (stand_in, is_strict) = (Arc::new(stand_in.into()), max_age.is_some());
+            let (proxy, is_strict) = (Arc::new(proxy.into()), max_age.is_some());
             let max_age = least([max_age, span(endpoint.qos.lifespan)]);
-            let target = Target { stand_in, counter, max_age, is_strict, tallies: self.feeds.tallies.clone() };
+            let target = Target { proxy, counter, max_age, is_strict, tallies: self.feeds.tallies.clone() };
             if target.max_age.is_some() {
                 self.outbox.links.warn_once(format!(
                     "{:?} has a lifespan or max-age, but rmw_zenoh_cpp does not report its clock. The bridge estimates \

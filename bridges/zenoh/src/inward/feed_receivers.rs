@@ -4,7 +4,7 @@
 //! bridge's main loop. That loop gets all other frames, and sends all answers to the sending bridges.
 
 use super::tallies::{stream_id, StreamId, Tallies};
-use crate::domain::stand_in::{RemovalCause, StandIn};
+use crate::domain::proxy::{Proxy, RemovalCause};
 use crate::error::{link, Result};
 use crate::format::frame::{Extension, Frame, FrameBody, Id, Site};
 use crate::link::outbox::{Outbox, Priorities};
@@ -31,7 +31,7 @@ struct Feed {
     /// The Zenoh key of the topic.
     key: String,
     counter: Counter,
-    receiver: FeedReceiver<StandIn>,
+    receiver: FeedReceiver<Proxy>,
     /// The stream of the last offer.
     stream: Option<StreamId>,
 }
@@ -106,7 +106,7 @@ impl FeedReceivers {
     pub(crate) fn add(
         &mut self,
         (site, publisher): (Site, &Entity),
-        receiver: FeedReceiver<StandIn>,
+        receiver: FeedReceiver<Proxy>,
         counter: Counter,
         exports: &Exports,
     ) {
@@ -118,9 +118,9 @@ impl FeedReceivers {
     pub(crate) fn remove(&mut self, id: Id, cause: RemovalCause) {
         self.with(id, |Feed { receiver, .. }| {
             let is_broken = cause == RemovalCause::CutOff || cause == RemovalCause::Left && receiver.has_begun();
-            if let Some(mut stand_in) = receiver.end() {
+            if let Some(mut proxy) = receiver.end() {
                 if is_broken {
-                    stand_in.break_off();
+                    proxy.break_off();
                 }
             }
         });

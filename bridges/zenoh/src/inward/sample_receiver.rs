@@ -1,12 +1,12 @@
 //! Receives one topic from publishers that run on `rmw_zenoh_cpp`. Each of them announces itself with a liveliness
-//! token, and gets a stand-in.
+//! token, and gets a proxy.
 //!
 //! Zenoh's threads publish into the domain themselves, so no message waits for the loop of the bridge.
 
 use super::order::{Next, Order};
 use super::tallies::{stream_id, StreamId, Tallies};
 use crate::domain::message::Arrived;
-use crate::domain::stand_in::StandIn;
+use crate::domain::proxy::Proxy;
 use crate::format::attachment::Attachment;
 use crate::format::history;
 use crate::format::names::buffer_key;
@@ -48,7 +48,7 @@ struct Message {
 /// Where the messages of a publisher on the network go.
 #[derive(Clone)]
 pub(crate) struct Target {
-    pub(crate) stand_in: Arc<Mutex<StandIn>>,
+    pub(crate) proxy: Arc<Mutex<Proxy>>,
     pub(crate) counter: Counter,
     /// Messages that are older than this are dropped.
     pub(crate) max_age: Option<Duration>,
@@ -67,9 +67,9 @@ struct RemotePublisher {
     /// The key under which the publisher answers queries for its history, once a message has revealed that key.
     place: Option<String>,
     stream: StreamId,
-    /// How far the earlier stand-ins have come.
+    /// How far the earlier proxies have come.
     earlier: Option<Tally>,
-    /// The last message that this stand-in has got.
+    /// The last message that this proxy has got.
     last: Option<u64>,
 }
 
@@ -103,7 +103,7 @@ impl RemotePublisher {
         self.place = self.place.take().or_else(|| place_of(key, message));
     }
 
-    /// Reports what was published between the last message of the earlier stand-ins and the first ones of this one.
+    /// Reports what was published between the last message of the earlier proxies and the first ones of this one.
     fn report_interruption(&self, next: &[Next<Message>]) {
         let (Some(earlier), Some(first)) = (self.earlier, next.first()) else { return };
         let lost = (first.sequence.max(1) as u64 - 1).saturating_sub(earlier.sequence);
@@ -112,32 +112,32 @@ impl RemotePublisher {
         if missed == 0 {
             return;
         }
-        let proxy = &mut self.target.stand_in.lock().proxy;
-        self.target.counter.add(proxy.count_lost(lost));
+        let local = &mut self.target.proxy.lock().local;
+        self.target.counter.add(local.count_lost(lost));
         log::warn!(
             "{:?}: {missed} messages were published while no bridge ran, or during a long outage. {lost} are lost, and \
              {latched} reach only transient-local subscriptions",
-            proxy.endpoint().name
+            local.endpoint().name
         );
     }
 
     fn publish(&mut self, next: Vec<Next<Message>>, inbox: &Inbox) {
-        let Target { stand_in, counter, max_age, is_strict, tallies } = &self.target;
+        let Target { proxy, counter, max_age, is_strict, tallies } = &self.target;
         if self.last.is_none() {
             self.earlier = tallies.lock().get(self.stream);
             self.report_interruption(&next);
         }
-        let mut stand_in = stand_in.lock();
-        let proxy = &mut stand_in.proxy;
-        let was_waiting = proxy.has_waiting();
+        let mut proxy = proxy.lock();
+        let local = &mut proxy.local;
+        let was_waiting = local.has_waiting();
         let Tally { sequence: known, at } = self.earlier.unwrap_or_default();
         let mut repeated = 0;
         for sequence in next.iter().map(|next| next.sequence.max(1) as u64) {
             repeated += self.last.map_or(0, |last| known.min(sequence - 1).saturating_sub(last));
             self.last = Some(sequence);
         }
-        counter.add(proxy.give_up(repeated, Affected::JoinedAfter(at)));
-        counter.add(proxy.count_lost(self.order.take_missing().saturating_sub(repeated)));
+        counter.add(local.give_up(repeated, Affected::JoinedAfter(at)));
+        counter.add(local.count_lost(self.order.take_missing().saturating_sub(repeated)));
         for Next { sequence, is_history, message: Message { source_timestamp, payload } } in next {
             let relayed = Relayed { origin: self.origin, sequence: sequence as u32, is_history, source_timestamp };
             let is_late = |max_age| match (is_history, *is_strict) {
@@ -148,20 +148,20 @@ impl RemotePublisher {
             let is_late = max_age.is_some_and(is_late);
             let affected = affected(self.earlier, sequence as u64, is_history);
             counter.add(match Arrived::new(&payload, Some(relayed)) {
-                Some(message) if !is_late => proxy.publish_or_keep(now(), &message, affected),
-                _ => proxy.give_up(1, affected),
+                Some(message) if !is_late => local.publish_or_keep(now(), &message, affected),
+                _ => local.give_up(1, affected),
             });
         }
-        if proxy.has_waiting() && !was_waiting {
+        if local.has_waiting() && !was_waiting {
             inbox.send(Event::NoRoom);
         }
-        drop(stand_in);
+        drop(proxy);
         self.note_tally();
     }
 
     /// Records that the present subscriptions have got or counted everything but the messages that wait for room.
     fn note_tally(&self) {
-        let waiting = self.target.stand_in.lock().proxy.waiting_count();
+        let waiting = self.target.proxy.lock().local.waiting_count();
         self.note_tally_without(waiting as u64);
     }
 
@@ -181,7 +181,7 @@ struct State {
     early_bytes: usize,
     /// How many queries for latched messages are under way.
     asking: usize,
-    /// For publishers that have no stand-in now: the Zenoh key under which each answers queries for its history.
+    /// For publishers that have no proxy now: the Zenoh key under which each answers queries for its history.
     missed: HashMap<Gid, String>,
 }
 
@@ -238,7 +238,7 @@ impl SampleReceiver {
 
     /// From now on the messages of this publisher go to the domain.
     pub(super) fn add(&mut self, session: &Session, gid: Gid, target: &Target) {
-        let (latched, key) = (memory::history(&target.stand_in.lock().proxy.endpoint().qos) as usize, &self.shared.key);
+        let (latched, key) = (memory::history(&target.proxy.lock().local.endpoint().qos) as usize, &self.shared.key);
         if latched > 0 && self.sources.is_none() {
             let sources = self.watch_sources(session);
             self.sources =
@@ -277,9 +277,9 @@ impl SampleReceiver {
         // The publisher's last messages may still wait for the history of another publisher.
         let held = stream.order.release();
         stream.publish(held, &self.shared.inbox);
-        // The stand-in counts the waiting messages as lost when it ends.
+        // The proxy counts the waiting messages as lost when it ends.
         stream.note_tally_without(0);
-        // Remember the key of the history, because the publisher may get a new stand-in.
+        // Remember the key of the history, because the publisher may get a new proxy.
         if let Some(place) = stream.place {
             state.miss(*gid, place);
         }

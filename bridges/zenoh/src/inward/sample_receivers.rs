@@ -2,7 +2,7 @@
 
 use super::sample_receiver::{stream_of, SampleReceiver, Target};
 use super::tallies::StreamId;
-use crate::domain::stand_in::RemovalCause;
+use crate::domain::proxy::RemovalCause;
 use crate::link::outbox::Outbox;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::Inbox;
@@ -39,7 +39,7 @@ impl SampleReceivers {
             outbox.links.warn_once(format!(
                 "a publisher on rmw_zenoh_cpp has joined {:?}, which only bridges have sent so far. So its first \
                  volatile messages may be lost. If they matter, publish them two seconds later",
-                target.stand_in.lock().proxy.endpoint().name
+                target.proxy.lock().local.endpoint().name
             ));
         }
         let topic = self.topics.entry(key.to_owned()).or_default();
@@ -55,14 +55,14 @@ impl SampleReceivers {
             receiver.remove(gid);
         }
         if let (Some(target), RemovalCause::CutOff) = (topic.publishers.remove(gid), cause) {
-            target.stand_in.lock().break_off();
+            target.proxy.lock().break_off();
         }
     }
 
     /// Renews the liveliness of a publisher whose Zenoh liveliness token is still present.
     pub(crate) fn is_present(&mut self, key: &str, gid: &Gid) {
         if let Some(target) = self.topics.get_mut(key).and_then(|topic| topic.publishers.get_mut(gid)) {
-            target.stand_in.lock().was_alive(Duration::ZERO);
+            target.proxy.lock().was_alive(Duration::ZERO);
         }
     }
 
@@ -106,9 +106,9 @@ impl SampleReceivers {
     pub(crate) fn retry(&mut self, now: Time) -> Option<Time> {
         if self.retry_at.take_if(|at| *at <= now).is_some() {
             for target in self.topics.values().flat_map(|topic| topic.publishers.values()) {
-                let proxy = &mut target.stand_in.lock().proxy;
-                target.counter.add(proxy.retry(now));
-                if proxy.has_waiting() {
+                let local = &mut target.proxy.lock().local;
+                target.counter.add(local.retry(now));
+                if local.has_waiting() {
                     self.retry_at = Some(now + RETRY);
                 }
             }
@@ -151,9 +151,9 @@ impl Topic {
     fn close(&mut self) {
         self.receiver = None;
         for target in self.publishers.values() {
-            let mut stand_in = target.stand_in.lock();
-            if stand_in.proxy.endpoint().qos.durability == Durability::TransientLocal {
-                stand_in.renew();
+            let mut proxy = target.proxy.lock();
+            if proxy.local.endpoint().qos.durability == Durability::TransientLocal {
+                proxy.renew();
             }
         }
     }

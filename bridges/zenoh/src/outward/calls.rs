@@ -3,7 +3,7 @@
 
 use super::attempts::{Attempts, QueryNumber};
 use super::query::{self, warn_of_no_response};
-use crate::domain::stand_in::RemovalCause;
+use crate::domain::proxy::RemovalCause;
 use crate::error::Result;
 use crate::format::attachment::Attachment;
 use crate::format::call::{CallHeader, GET_RESULT, LONGEST_CALL};

@@ -1,7 +1,7 @@
 //! What the bridge knows about the nodes and endpoints on both sides.
 //!
 //! Each node and endpoint of one side appears on the other side, and a topic crosses while it has a subscription there.
-//! The stand-ins are marked as remote and are never exported, so any number of bridges makes no loop.
+//! The proxies are marked as remote and are never exported, so any number of bridges makes no loop.
 //!
 //! - `inbox`: the events that other threads send to the main loop
 //! - `tokens`: applies the rules and the namespace to liveliness tokens

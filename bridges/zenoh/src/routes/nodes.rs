@@ -1,4 +1,4 @@
-//! The network's nodes, as the domain sees them. A bridge *shows* a remote node by creating a stand-in.
+//! The network's nodes, as the domain sees them. A bridge *shows* a remote node by creating a proxy.
 //!
 //! Two bridges of one domain discover the same remote nodes. Only one bridge shows each node, and the other takes over
 //! when the first has left. If both showed the node, messages could overtake each other, and subscriptions would
@@ -26,7 +26,7 @@ fn identity(node: &NodeToken) -> u64 {
 /// The remote nodes that this bridge shows, and the remote nodes that other bridges show.
 #[derive(Default)]
 pub(crate) struct Nodes {
-    /// The stand-in nodes of this bridge. A node exists as long as one of its entities refers to it.
+    /// The proxy nodes of this bridge. A node exists as long as one of its entities refers to it.
     shown: HashMap<NodeToken, Weak<Node>>,
     /// The identities of the nodes in `shown`.
     own: HashSet<u64>,
@@ -73,7 +73,7 @@ impl Nodes {
         self.shown.values().filter(|node| node.strong_count() > 0).count()
     }
 
-    /// Returns the stand-in for a remote node, and creates it if necessary.
+    /// Returns the proxy for a remote node, and creates it if necessary.
     pub(crate) fn get(&mut self, context: &Arc<Context>, node: &NodeToken) -> Result<Arc<Node>> {
         if let Some(shown) = self.shown.get(node).and_then(Weak::upgrade) {
             return Ok(shown);

@@ -49,7 +49,7 @@ fn a_stopped_passive_recorder_holds_up_no_publisher_and_counts_its_losses() {
     until("the first message", || robot.run(&["info", "bag"]).1.contains("/t "));
     recorder.freeze();
     publish(&proxy, 1..SENT);
-    assert_eq!(proxy.stand_in().behind().expect("a list"), []);
+    assert_eq!(proxy.as_proxy().behind().expect("a list"), []);
     recorder.signal(Signal::SIGCONT);
     recorder.stop();
     let lost = SENT - numbers(&files(&robot.bag())[0], "/t").len() as u64;

@@ -12,7 +12,7 @@ use shoal_shm::turn::{Turn, TurnEnd};
 
 use super::process::{all_asleep, other_threads, this_thread, user_threads, ThreadId};
 use super::schedule::{Next, Schedule, CHECK_PERIOD};
-use super::thread::Interest;
+use super::thread::Awaited;
 use crate::domain::adaptive_spin::{self, SlowWait};
 
 /// How often a context inspects its threads during a long run. The player asks for one more inspection at the end.
@@ -36,7 +36,7 @@ pub(crate) trait Waiter {
     fn doorbell(&self) -> DoorbellId;
     /// When the wait times out.
     fn deadline(&self) -> Option<Instant>;
-    fn interest(&self) -> Interest;
+    fn interest(&self) -> Awaited;
     /// Whether the thread has to leave the gate at once, for example after a shutdown.
     fn must_leave(&self) -> bool;
     /// Reports and consumes what is ready within the scope.

@@ -19,7 +19,7 @@ pub(super) const MAX_POLLS: u8 = 2;
 
 /// What a thread waits for.
 #[derive(Default)]
-pub(crate) struct Interest {
+pub(crate) struct Awaited {
     /// Subscriptions, services and clients. Subscriptions come with their queue, which then keeps all messages.
     pub(crate) endpoints: Vec<(SlotId, Option<Weak<dyn QueueDepth>>)>,
     /// The user's guard conditions.
@@ -34,7 +34,7 @@ pub(crate) struct Interest {
     pub(crate) calls_back: bool,
 }
 
-impl Interest {
+impl Awaited {
     pub(super) fn slots(&self) -> impl Iterator<Item = SlotId> + '_ {
         self.endpoints.iter().map(|(slot, _)| *slot)
     }
@@ -59,7 +59,7 @@ pub(super) struct Thread {
     pub(super) id: ThreadId,
     pub(super) doorbell: Option<DoorbellId>,
     pub(super) activity: Activity,
-    pub(super) interest: Interest,
+    pub(super) interest: Awaited,
     /// The thread took its first message without having waited in the gate, as the threads of an events executor do.
     is_worker: bool,
     /// The thread has sent a request since its last wait, and may sleep until another thread has taken the response.
@@ -77,7 +77,7 @@ impl Thread {
             id,
             doorbell: None,
             activity: Activity::Away,
-            interest: Interest::default(),
+            interest: Awaited::default(),
             is_worker,
             has_sent_request: false,
             only_polls: true,
@@ -88,7 +88,7 @@ impl Thread {
 
     pub(super) fn become_busy(&mut self) {
         self.activity = Activity::Busy;
-        self.interest = Interest::default();
+        self.interest = Awaited::default();
     }
 
     pub(super) fn has_signal(&self, view: &impl View) -> bool {

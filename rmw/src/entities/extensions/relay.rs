@@ -133,16 +133,16 @@ impl Relay {
 
 /// A local publisher that represents a publisher on another computer.
 #[derive(Clone, Copy)]
-pub struct StandIn<'a>(&'a Publisher);
+pub struct AsProxy<'a>(&'a Publisher);
 
 impl Publisher {
     /// The functions with which a bridge makes this publisher represent a publisher on another computer.
-    pub fn stand_in(&self) -> StandIn<'_> {
-        StandIn(self)
+    pub fn as_proxy(&self) -> AsProxy<'_> {
+        AsProxy(self)
     }
 }
 
-impl StandIn<'_> {
+impl AsProxy<'_> {
     /// Tells subscriptions that the publisher's [stream](crate::StreamWriter) has broken off, as the death of the
     /// process would, unless the stream is finished. Drop the publisher after this.
     ///

@@ -17,7 +17,7 @@ use crate::entities::subscription::{Subscription, SubscriptionOptions};
 use crate::values::journal_options::JournalOptions;
 use crate::values::message::{Encapsulation, Outgoing, TypeInfo, CDR_LITTLE_ENDIAN};
 use crate::writing::data_writer::DataWriter;
-use crate::writing::readers::Offer;
+use crate::writing::readers::WriterInfo;
 use crate::{ContextOptions, Discovery};
 use shoal_registry::TypeHash;
 
@@ -55,7 +55,7 @@ fn a_head_that_always_runs_away_holds_no_reader() {
     let context = node.context();
     let qos = Qos { depth: 5, ..Qos::default() };
     let (slot, channel, readers) = (slot(&node, Kind::Publisher, &qos), channel(), Kind::Subscription);
-    let data_writer = DataWriter::new(context, Offer { slot, channel, qos, readers }, None);
+    let data_writer = DataWriter::new(context, WriterInfo { slot, channel, qos, readers }, None);
     let data_reader = joined(&node, qos, 5);
     let head = data_writer.hot().expect("a cell").head();
     head.store(1, Ordering::Relaxed);

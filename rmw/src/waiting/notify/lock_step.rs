@@ -10,7 +10,7 @@ use super::notifier::Notifier;
 use super::state::{first_key, Due};
 use crate::domain::callbacks::{CallbackKind, Key};
 use crate::domain::lock_step::gate::{Passed, Scope, Waiter};
-use crate::domain::lock_step::thread::Interest;
+use crate::domain::lock_step::thread::Awaited;
 
 /// Waits for the next call that the gate allows, and begins it. `None`: the run is over, the callbacks have changed, or
 /// the notifier stops.
@@ -58,12 +58,12 @@ impl Waiter for GatedCalls<'_> {
         None
     }
 
-    fn interest(&self) -> Interest {
+    fn interest(&self) -> Awaited {
         let state = self.notifier.state.lock();
         let entries =
             state.entries.values().filter(|entry| entry.kind == CallbackKind::Messages && entry.callback.is_some());
         let endpoints = entries.map(|entry| (entry.slot, entry.source.queue_depth())).collect();
-        Interest { endpoints, calls_back: true, ..Interest::default() }
+        Awaited { endpoints, calls_back: true, ..Awaited::default() }
     }
 
     fn must_leave(&self) -> bool {

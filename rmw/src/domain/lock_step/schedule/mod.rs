@@ -23,7 +23,7 @@ use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::turn::{Concern, Concerns, Turn, TurnEnd};
 
 use super::process::{Sighting, Sleep, ThreadId};
-use super::thread::{Activity, Interest, Thread, MAX_POLLS};
+use super::thread::{Activity, Awaited, Thread, MAX_POLLS};
 use super::view::{Rank, View};
 use crate::domain::callbacks::QueueDepth;
 
@@ -156,7 +156,7 @@ impl Schedule {
     }
 
     /// A thread enters the gate.
-    pub(super) fn arrive(&mut self, view: &impl View, id: ThreadId, doorbell: DoorbellId, interest: Interest) {
+    pub(super) fn arrive(&mut self, view: &impl View, id: ThreadId, doorbell: DoorbellId, interest: Awaited) {
         self.learn_endpoints(view, &interest);
         // An executor may move to another thread. The earlier thread then does not come back.
         let is_replaced = |other: &Thread| other.interest.slots().any(|slot| interest.has(slot));
@@ -186,7 +186,7 @@ impl Schedule {
         self.changes += 1;
     }
 
-    fn learn_endpoints(&mut self, view: &impl View, interest: &Interest) {
+    fn learn_endpoints(&mut self, view: &impl View, interest: &Awaited) {
         for (slot, queue) in &interest.endpoints {
             if !self.endpoints.contains_key(slot) {
                 self.endpoints.retain(|known, _| view.exists(*known));
@@ -299,7 +299,7 @@ impl Schedule {
     }
 
     /// The chosen thread has found nothing to report, and waits on.
-    pub(super) fn decline(&mut self, id: ThreadId, endpoint: Option<SlotId>, interest: Interest) {
+    pub(super) fn decline(&mut self, id: ThreadId, endpoint: Option<SlotId>, interest: Awaited) {
         self.declined.extend(endpoint);
         self.thread(id, false).interest = interest;
         self.chosen = None;

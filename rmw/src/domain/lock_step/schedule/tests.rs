@@ -52,12 +52,12 @@ impl View for Table {
     }
 }
 
-fn waits_for(indices: &[u32]) -> Interest {
-    Interest { endpoints: indices.iter().map(|index| (slot(*index), None)).collect(), ..Interest::default() }
+fn waits_for(indices: &[u32]) -> Awaited {
+    Awaited { endpoints: indices.iter().map(|index| (slot(*index), None)).collect(), ..Awaited::default() }
 }
 
-fn polls(indices: &[u32]) -> Interest {
-    Interest { is_poll: true, ..waits_for(indices) }
+fn polls(indices: &[u32]) -> Awaited {
+    Awaited { is_poll: true, ..waits_for(indices) }
 }
 
 struct Scene {
@@ -93,7 +93,7 @@ impl Scene {
         self.table.unread.borrow_mut().extend(unread);
     }
 
-    fn arrive(&mut self, id: ThreadId, interest: Interest) {
+    fn arrive(&mut self, id: ThreadId, interest: Awaited) {
         self.schedule.arrive(&self.table, id, DoorbellId::CALLBACKS, interest);
     }
 
@@ -151,12 +151,12 @@ fn the_clock_comes_first_and_then_the_names_in_whichever_thread() {
 fn a_guard_condition_and_a_change_of_the_graph_come_before_messages() {
     let trigger = std::sync::Arc::new(Trigger::default());
     trigger.pull();
-    let guarded = Interest { triggers: vec![trigger], ..Interest::default() };
-    for interest in [guarded, Interest { graph: Some(7), ..Interest::default() }] {
+    let guarded = Awaited { triggers: vec![trigger], ..Awaited::default() };
+    for interest in [guarded, Awaited { graph: Some(7), ..Awaited::default() }] {
         let mut scene = Scene::with(&[&[CLOCK]], &[CLOCK]);
         scene.arrive(2, interest);
         scene.run(2, None);
-        scene.arrive(2, Interest::default());
+        scene.arrive(2, Awaited::default());
         scene.run(1, Some(CLOCK));
     }
 }

@@ -1,9 +1,9 @@
 //! The publisher that represents one DDS writer in the domain.
 //!
-//! DDS does not announce how many messages a latched writer keeps. So the stand-in has no history in the domain. The
-//! writer sends its history to the reader of each late joiner, and the stand-in publishes that history again. The other
+//! DDS does not announce how many messages a latched writer keeps. So the proxy has no history in the domain. The
+//! writer sends its history to the reader of each late joiner, and the proxy publishes that history again. The other
 //! subscriptions recognize those messages by their numbers, and skip them. Where the newest message is all that a late
-//! joiner would get, the stand-in can repeat that message without the writer.
+//! joiner would get, the proxy can repeat that message without the writer.
 
 use super::carriers::{is_latched, Carriers, Delivery};
 use super::counted::Counted;
@@ -45,25 +45,25 @@ pub(super) struct Admission {
     /// The writer's participant, as the quotas name it.
     pub(super) peer: String,
     pub(super) max_age: Option<Duration>,
-    /// The stand-in counts as a local publisher, so that other bridges forward it. It repeats no message.
+    /// The proxy counts as a local publisher, so that other bridges forward it. It repeats no message.
     pub(super) is_forwarded: bool,
     /// `None`: no Zenoh bridge could carry this writer.
     pub(super) last_message: Option<LastMessage>,
 }
 
 impl Admission {
-    fn proxy(&self, node: &Arc<Node>, writer: &Endpoint, depth: u32) -> Result<ProxyPublisher> {
+    fn local(&self, node: &Arc<Node>, writer: &Endpoint, depth: u32) -> Result<ProxyPublisher> {
         let account = Account::new(&self.memory, &self.peer, &Qos { depth: depth.max(1), ..writer.qos });
         let endpoint = Endpoint { qos: Qos { depth, ..writer.qos }, ..writer.clone() };
         Ok(ProxyPublisher::new(node, endpoint, account, self.max_age)?)
     }
 }
 
-pub(super) struct StandIn {
+pub(super) struct Proxy {
     node: Arc<Node>,
     /// `None`: the writer is volatile, or is not forwarded.
     forwarded: Option<Forwarded>,
-    pub(super) proxy: ProxyPublisher,
+    pub(super) local: ProxyPublisher,
     admission: Admission,
     transit: Transit,
     incarnation: Incarnation,
@@ -72,7 +72,7 @@ pub(super) struct StandIn {
     newest: Option<(Relayed, Payload)>,
     has_received: bool,
     counted: Counted,
-    /// Up to which message the volatile subscriptions of an earlier stand-in have got or counted everything. `None`: they
+    /// Up to which message the volatile subscriptions of an earlier proxy have got or counted everything. `None`: they
     /// have got a message from this one.
     resumes_after: Option<u64>,
     /// The losses of volatile subscriptions that are not in their lost event yet.
@@ -97,7 +97,7 @@ pub(super) struct StandIn {
     pub(super) deviations: Deviations,
 }
 
-impl StandIn {
+impl Proxy {
     pub(super) fn new(
         node: &Arc<Node>,
         writer: &Endpoint,
@@ -114,7 +114,7 @@ impl StandIn {
             node: node.clone(),
             carriers: Carriers::new(forwarded.is_some()),
             forwarded,
-            proxy: admission.proxy(node, writer, depth)?,
+            local: admission.local(node, writer, depth)?,
             admission,
             transit: Transit::default(),
             resumes_after: incarnation.last_live(),
@@ -138,7 +138,7 @@ impl StandIn {
     }
 
     pub(super) fn qos(&self) -> &Qos {
-        self.proxy.publisher().qos()
+        self.local.publisher().qos()
     }
 
     pub(super) fn matches(&self, reader: &Qos) -> bool {
@@ -160,7 +160,7 @@ impl StandIn {
         let had_volatile = self.carriers.has_volatile();
         self.carriers.choose(&matching);
         self.deepest = matching.iter().map(|(_, qos)| qos.depth).max().unwrap_or(0);
-        self.proxy.set_deepest_subscription(self.deepest);
+        self.local.set_deepest_subscription(self.deepest);
         let volatile = matching.iter().filter(|(_, qos)| !is_latched(qos));
         self.volatile_subscriptions = volatile.map(|(gid, _)| *gid).collect();
         let latched = matching.iter().filter(|(_, qos)| is_latched(qos));
@@ -177,7 +177,7 @@ impl StandIn {
         if had_carriers && self.carriers.is_empty() {
             self.incarnation.set_unwanted();
             self.counted.forget_messages();
-            // The stand-in will not learn of newer messages.
+            // The proxy will not learn of newer messages.
             self.newest = None;
         }
     }
@@ -186,7 +186,7 @@ impl StandIn {
         self.forwarded.is_some()
     }
 
-    /// Whether the stand-in keeps a message for late joiners, but no longer learns of newer ones.
+    /// Whether the proxy keeps a message for late joiners, but no longer learns of newer ones.
     pub(super) fn is_outdated(&self) -> bool {
         self.forwarded.is_some() && self.carriers.last > 0 && self.carriers.is_empty()
     }
@@ -194,22 +194,22 @@ impl StandIn {
     /// The bytes of the history that the writer would send to a late joiner. `None`: only the writer knows that history.
     pub(super) fn known_history(&self, joiner: &Qos) -> Option<usize> {
         let (_, message) = self.newest.as_ref().filter(|_| span(self.qos().lifespan).is_none())?;
-        let wants_only_newest = kept(joiner.history, joiner.depth) == 1 && !self.proxy.is_keyed();
+        let wants_only_newest = kept(joiner.history, joiner.depth) == 1 && !self.local.is_keyed();
         // A filter may reject the newest message, and accept an older one.
-        let is_enough = self.carriers.last == 1 || wants_only_newest && !self.proxy.has_filtered_subscription();
+        let is_enough = self.carriers.last == 1 || wants_only_newest && !self.local.has_filtered_subscription();
         is_enough.then_some(message.0.len())
     }
 
     /// Publishes the [known history](Self::known_history) for a late joiner.
     pub(super) fn repeat_history(&mut self, now: Time) {
         // A message that still waits for room is the newest one, and the late joiner will get it.
-        if self.proxy.has_waiting() {
+        if self.local.has_waiting() {
             return;
         }
         self.check_volatile_queues(now, false);
         if let Some((relayed, message)) = &self.newest {
             let history = message.outgoing(Some(Relayed { is_history: true, ..*relayed }));
-            self.proxy.publish_or_keep(now, &history, Affected::JoinedAfter(self.counted.newest_join));
+            self.local.publish_or_keep(now, &history, Affected::JoinedAfter(self.counted.newest_join));
         }
     }
 
@@ -246,7 +246,7 @@ impl StandIn {
         if let Some(delivery) = delivery.filter(|it| !it.is_live || !self.counted.is_ahead(sequence)) {
             self.deliver(now, reader, info, delivery, message);
         }
-        if self.proxy.has_waiting() {
+        if self.local.has_waiting() {
             // If the bridge dies now, no subscription has got or counted the messages that wait.
             self.incarnation.set_counted_at(Time::default());
         } else if sequence == self.incarnation.last() {
@@ -269,8 +269,8 @@ impl StandIn {
         let has_replaced = info.writer.has_key() && self.qos().reliability == Reliability::Reliable;
         let lost = if has_replaced { 0 } else { lost };
         let (repeated, affected) = self.counted.repeated_before(sequence, lost);
-        let mut undelivered = self.proxy.give_up(repeated, affected);
-        undelivered += self.proxy.count_lost(lost - repeated);
+        let mut undelivered = self.local.give_up(repeated, affected);
+        undelivered += self.local.count_lost(lost - repeated);
         self.count(now, undelivered, UNDELIVERED);
         let is_late = self.admission.max_age.is_some_and(|max_age| {
             if is_new {
@@ -296,8 +296,8 @@ impl StandIn {
             self.check_volatile_queues(now, is_live);
             self.check_latched_queues(now, reader, sequence, is_new);
             let affected = self.counted.affected(sequence, delivery, self.carriers.has_volatile());
-            let traffic = self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
-            if affected == Affected::All && !is_live && traffic.messages == 0 && !self.proxy.has_waiting() {
+            let traffic = self.local.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
+            if affected == Affected::All && !is_live && traffic.messages == 0 && !self.local.has_waiting() {
                 self.counted.note_ahead(sequence);
             }
             traffic
@@ -310,7 +310,7 @@ impl StandIn {
 
     fn check_lifespan(&mut self, now: Time, source_timestamp: i64) {
         let Some(lifespan) = span(self.qos().lifespan) else { return };
-        if self.proxy.endpoint().name != LOG_TOPIC && self.transit.is_old(now, wall(), source_timestamp, lifespan / 4) {
+        if self.local.endpoint().name != LOG_TOPIC && self.transit.is_old(now, wall(), source_timestamp, lifespan / 4) {
             self.report(now, Deviation::LongerLocalLifespan);
         }
     }
@@ -340,14 +340,14 @@ impl StandIn {
             let origin = self.incarnation.origin();
             let relayed = Relayed { origin, sequence: sequence as u32, is_history: false, source_timestamp };
             // After a failure, these subscriptions get the reliable carrier's copy.
-            let _ = self.proxy.publish(now, &message.outgoing(Some(relayed.ahead())));
+            let _ = self.local.publish(now, &message.outgoing(Some(relayed.ahead())));
         }
     }
 
     /// Call this before a message is published. Volatile subscriptions skip a history, but it counts against their depth.
     fn check_volatile_queues(&mut self, now: Time, is_live: bool) {
         if self.was_live && !is_live {
-            let lags = self.proxy.publisher().stream().lag().unwrap_or_default();
+            let lags = self.local.publisher().stream().lag().unwrap_or_default();
             if lags.iter().any(|lag| lag.messages != Some(0) && self.volatile_subscriptions.contains(&lag.gid)) {
                 self.report(now, Deviation::HistoryInQueue);
             }
@@ -364,7 +364,7 @@ impl StandIn {
         let repeated = (last - sequence).saturating_add(1);
         let loses = |depth: u64, unread: u64| repeated < depth.min(unread) && unread > depth - repeated;
         let unread = |gid: Gid| {
-            let lags = self.proxy.publisher().stream().lag().unwrap_or_default();
+            let lags = self.local.publisher().stream().lag().unwrap_or_default();
             lags.iter().find(|lag| lag.gid == gid).map_or(0, |lag| lag.messages.unwrap_or(last))
         };
         let mut others = self.latched_subscriptions.iter().filter(|(gid, _)| *gid != joiner);
@@ -374,10 +374,10 @@ impl StandIn {
     }
 
     pub(super) fn report(&mut self, now: Time, deviation: Deviation) {
-        self.deviations.report(now, &self.proxy.endpoint().name, deviation);
+        self.deviations.report(now, &self.local.endpoint().name, deviation);
     }
 
-    /// Counts what was published between the previous stand-in's last message and this one.
+    /// Counts what was published between the previous proxy's last message and this one.
     fn count_interruption(&mut self, now: Time, sequence: u64, is_volatile: bool) {
         if !self.has_received {
             self.has_received = true;
@@ -396,7 +396,7 @@ impl StandIn {
     /// The lost event reaches all subscriptions. So these losses wait while there are latched ones, which have the messages.
     fn show_volatile_losses(&mut self) {
         if !self.carriers.has_latched() {
-            self.proxy.count_lost(std::mem::take(&mut self.volatile_losses));
+            self.local.count_lost(std::mem::take(&mut self.volatile_losses));
         }
     }
 
@@ -405,12 +405,12 @@ impl StandIn {
         let Some(forwarded) = &mut self.forwarded else { return };
         let depth = depth_for(sequence, message.0.len());
         if forwarded.note_message(sequence) && depth != MAX_DEPTH {
-            match self.admission.proxy(&self.node, self.proxy.endpoint(), depth) {
+            match self.admission.local(&self.node, self.local.endpoint(), depth) {
                 Ok(shallower) => {
-                    self.proxy = shallower;
-                    self.proxy.set_deepest_subscription(self.deepest);
+                    self.local = shallower;
+                    self.local.set_deepest_subscription(self.deepest);
                 }
-                Err(reason) => log::warn!("{:?} keeps a long history: {reason}", self.proxy.endpoint().name),
+                Err(reason) => log::warn!("{:?} keeps a long history: {reason}", self.local.endpoint().name),
             }
         }
         let first_live = self.carriers.first_volatile;
@@ -421,13 +421,13 @@ impl StandIn {
         self.publish_all(now, vec![(relayed, message)]);
     }
 
-    /// Counts a message that DDS has sent to a late joiner's reader, if the forwarded stand-in does not have it.
+    /// Counts a message that DDS has sent to a late joiner's reader, if the forwarded proxy does not have it.
     fn count_missing_history(&mut self, now: Time, sequence: u64, is_live: bool) {
         // The depth counts for each key, so the number of a message does not show whether it was replaced.
-        let depth = if self.proxy.is_keyed() { u32::MAX } else { self.qos().depth };
+        let depth = if self.local.is_keyed() { u32::MAX } else { self.qos().depth };
         let lacks = |forwarded: &Forwarded| forwarded.lacks(sequence, self.carriers.last, depth);
         if !is_live && self.forwarded.as_ref().is_some_and(lacks) {
-            let traffic = self.proxy.give_up(1, self.counted.late_joiner());
+            let traffic = self.local.give_up(1, self.counted.late_joiner());
             self.count(now, traffic, "a late joiner has missed them, because a forwarded history is incomplete");
         }
     }
@@ -436,7 +436,7 @@ impl StandIn {
         for (relayed, message) in messages {
             let delivery = Delivery { is_new: true, is_live: !relayed.is_history, lost: 0 };
             let affected = self.counted.affected(relayed.sequence.into(), delivery, true);
-            let traffic = self.proxy.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
+            let traffic = self.local.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
             self.count(now, traffic, UNPUBLISHED);
         }
     }
@@ -444,19 +444,19 @@ impl StandIn {
     /// Reports messages that will never be published: in the log, in the status, and to the subscriptions.
     pub(super) fn count_lost(&mut self, now: Time, count: u64, reason: &str) {
         if count > 0 {
-            let traffic = self.proxy.count_lost(count);
+            let traffic = self.local.count_lost(count);
             self.count(now, traffic, reason);
         }
     }
 
     fn count(&mut self, now: Time, traffic: Traffic, reason: &str) {
         self.admission.counter.add(traffic);
-        self.losses.report(now, &self.proxy.endpoint().name, traffic.dropped, reason);
+        self.losses.report(now, &self.local.endpoint().name, traffic.dropped, reason);
     }
 
     /// Publishes the messages that have waited for shared memory, or for a KEEP_ALL subscription.
     pub(super) fn retry(&mut self, now: Time) {
-        let traffic = self.proxy.retry(now);
+        let traffic = self.local.retry(now);
         self.count(now, traffic, UNPUBLISHED);
         let history = self.forwarded.as_mut().map(|forwarded| forwarded.expire(now));
         self.publish_all(now, history.unwrap_or_default());

@@ -1,4 +1,4 @@
-//! Creates and removes the stand-ins in the domain, until they match the graph on DDS.
+//! Creates and removes the proxies in the domain, until they match the graph on DDS.
 
 use crate::discovery::Graph;
 use crate::entity::Guid;
@@ -15,7 +15,7 @@ use shoal_rmw::{Context, Kind, Node};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-pub(crate) struct StandIns {
+pub(crate) struct Proxies {
     context: Arc<Context>,
     view: View,
     /// The option `--forward` is set.
@@ -27,7 +27,7 @@ pub(crate) struct StandIns {
     failed: HashSet<Guid>,
 }
 
-impl StandIns {
+impl Proxies {
     pub(crate) fn new(context: &Arc<Context>, view: View, forwards: bool) -> Self {
         Self {
             context: context.clone(),
@@ -74,7 +74,7 @@ impl StandIns {
         self.imports = imports;
     }
 
-    /// Tries again to create the stand-ins that have failed.
+    /// Tries again to create the proxies that have failed.
     pub(crate) fn retry(&mut self, routes: &mut Routes) {
         for guid in self.failed.clone() {
             if let Some(import) = self.imports.endpoints.get(&guid).cloned() {
@@ -83,7 +83,7 @@ impl StandIns {
         }
     }
 
-    /// Replaces the stand-ins that keep a latched message which may be outdated.
+    /// Replaces the proxies that keep a latched message which may be outdated.
     pub(crate) fn replace_outdated(&mut self, routes: &mut Routes) {
         for writer in routes.inward.outdated_writers() {
             let Some(import) = self.imports.endpoints.get(&writer).cloned() else { continue };
@@ -92,7 +92,7 @@ impl StandIns {
         }
     }
 
-    /// Publishes the messages of writers that have left again before they got a stand-in.
+    /// Publishes the messages of writers that have left again before they got a proxy.
     pub(crate) fn deliver_last_messages(&self, graph: &Graph, exports: &Exports, routes: &mut Routes) {
         for (writer, endpoint) in routes.inward.waiting_writers(graph.read_at) {
             if graph.endpoints.iter().any(|(guid, _)| *guid == writer) {
@@ -113,7 +113,7 @@ impl StandIns {
         }
     }
 
-    /// Sends the requests of clients that have left again before they got a stand-in.
+    /// Sends the requests of clients that have left again before they got a proxy.
     pub(crate) fn deliver_last_requests(&self, now: Time, graph: &Graph, exports: &Exports, routes: &mut Routes) {
         for (participant, client) in routes.requests.undiscovered_clients(now) {
             let dds_name = self.view.to_network(Kind::Client, &client.name);
@@ -185,7 +185,7 @@ impl StandIns {
     }
 }
 
-/// Logs the publishers that have stand-ins in `shown`, and are left to Zenoh in `left`.
+/// Logs the publishers that have proxies in `shown`, and are left to Zenoh in `left`.
 fn report_handovers(direction: &str, shown: &Imports, left: &Imports) {
     let moved = left.left_to_zenoh.keys().filter_map(|guid| shown.endpoints.get(guid));
     let topics = moved.filter(|import| import.endpoint.kind == Kind::Publisher).map(|import| &import.endpoint.name);

@@ -1,4 +1,4 @@
-//! The stand-in publisher, which publishes the messages of a remote publisher in the domain.
+//! The proxy publisher, which publishes the messages of a remote publisher in the domain.
 
 use super::message::Arrived;
 use shoal_bridge_core::handover::LastMessage;
@@ -11,56 +11,56 @@ use std::ops::Range;
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
 
-/// How many unacknowledged items a stand-in's work queue may have. The sending bridge sends only one unacknowledged
+/// How many unacknowledged items a proxy's work queue may have. The sending bridge sends only one unacknowledged
 /// item per consumer, so this is rarely reached.
 const ITEMS: usize = 4096;
 
-/// Why the stand-in of a remote entity is removed.
+/// Why the proxy of a remote entity is removed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RemovalCause {
     /// The remote entity was deleted, as far as the bridge knows.
     Left,
     /// The entity's link or computer is gone, or this bridge is stopping.
     CutOff,
-    /// Another stand-in is going to represent the entity.
+    /// Another proxy is going to represent the entity.
     Replaced,
 }
 
 /// A proxy publisher at the end of a feed.
-pub(crate) struct StandIn {
-    pub(crate) proxy: ProxyPublisher,
+pub(crate) struct Proxy {
+    pub(crate) local: ProxyPublisher,
     /// When a volatile subscription has last joined others.
     newest_join: Option<Time>,
     /// `None`: no DDS bridge could carry this publisher.
     pub(crate) last_message: Option<LastMessage>,
 }
 
-impl StandIn {
-    pub(crate) fn new(proxy: ProxyPublisher) -> Self {
-        Self { proxy, newest_join: None, last_message: None }
+impl Proxy {
+    pub(crate) fn new(local: ProxyPublisher) -> Self {
+        Self { local, newest_join: None, last_message: None }
     }
 
     /// The age that a message gets in the domain. A lifespan needs the true age, and so does a volatile subscription
     /// that has to skip the message. A deadline would be missed early, because it also counts from the send time.
     fn age_in_domain(&mut self, age: Duration, is_history: bool) -> Duration {
-        let Qos { lifespan, deadline, .. } = *self.proxy.publisher().qos();
+        let Qos { lifespan, deadline, .. } = *self.local.publisher().qos();
         let precedes_newcomer =
             !is_history && self.newest_join.is_some_and(|joined| now() - joined + NOTABLE_WAIT < age);
         let has_lifespan = span(lifespan).is_some()
-            || self.proxy.publisher().stand_in().any_subscription(|requested| requested.has_lifespan());
+            || self.local.publisher().as_proxy().any_subscription(|requested| requested.has_lifespan());
         if span(deadline).is_none() && (precedes_newcomer || has_lifespan) {
             return age;
         }
         if precedes_newcomer {
             self.newest_join = None;
-            log::warn!("{:?}: {BACKLOG_WARNING}", self.proxy.endpoint().name);
+            log::warn!("{:?}: {BACKLOG_WARNING}", self.local.endpoint().name);
         }
         Duration::ZERO
     }
 }
 
 /// The errors that these methods ignore occur only after the bridge has left the domain, or after the stream has ended.
-impl Sink for StandIn {
+impl Sink for Proxy {
     type Payload = ZBytes;
 
     fn length(payload: &ZBytes) -> usize {
@@ -68,7 +68,7 @@ impl Sink for StandIn {
     }
 
     fn renew(&mut self) {
-        self.proxy.renew();
+        self.local.renew();
     }
 
     fn note_newcomer(&mut self) {
@@ -78,17 +78,17 @@ impl Sink for StandIn {
     fn prepare(&mut self, lease: Option<Duration>) -> bool {
         if lease.is_some() {
             // A work queue cannot have a lifespan.
-            self.proxy.remove_max_age();
+            self.local.remove_max_age();
         }
         // This call makes subscriptions report their progress from the first message on.
         self.behind();
-        let made = lease.map_or(Ok(()), |lease| self.proxy.publisher().stream().make_queue(ITEMS, lease));
-        made.inspect_err(|reason| log::warn!("cannot share the work of {:?}: {reason}", self.proxy.endpoint().name))
+        let made = lease.map_or(Ok(()), |lease| self.local.publisher().stream().make_queue(ITEMS, lease));
+        made.inspect_err(|reason| log::warn!("cannot share the work of {:?}: {reason}", self.local.endpoint().name))
             .is_ok()
     }
 
     fn identity(&self) -> u32 {
-        xxhash_rust::xxh3::xxh3_64(&self.proxy.publisher().gid().0) as u32
+        xxhash_rust::xxh3::xxh3_64(&self.local.publisher().gid().0) as u32
     }
 
     fn publish(
@@ -101,42 +101,42 @@ impl Sink for StandIn {
         let age = self.age_in_domain(age, relayed.is_history);
         let Some(message) = Arrived::part(payload, at.start, at.len(), None) else {
             // The sender or a hub has left the bytes out, because the message exceeds a quota.
-            self.proxy.report_too_long(at.len());
+            self.local.report_too_long(at.len());
             return Err(Unpublished::Refused);
         };
         let relayed = self.last_message.as_mut().map_or(relayed, |last| last.note(now(), relayed, || message.hash()));
-        self.proxy.publish(now(), &message.with_origin(relayed, age))
+        self.local.publish(now(), &message.with_origin(relayed, age))
     }
 
     fn count_lost(&mut self, count: u64) {
-        self.proxy.count_lost(count);
+        self.local.count_lost(count);
     }
 
     fn count_lost_history(&mut self, count: u64, counted_at: Option<Time>) {
-        self.proxy.count_lost_history(count, counted_at.map(|at| now() - at));
+        self.local.count_lost_history(count, counted_at.map(|at| now() - at));
     }
 
     fn end_day(&mut self) {
-        let _ = self.proxy.publisher().stream().end_of_day();
+        let _ = self.local.publisher().stream().end_of_day();
     }
 
     fn finish(&mut self) {
-        let _ = self.proxy.publisher().stream().finish();
+        let _ = self.local.publisher().stream().finish();
     }
 
     fn break_off(&mut self) {
-        let _ = self.proxy.publisher().stand_in().break_off();
+        let _ = self.local.publisher().as_proxy().break_off();
     }
 
     fn was_alive(&mut self, age: Duration) {
-        self.proxy.was_alive(age);
+        self.local.was_alive(age);
     }
 
     fn behind(&self) -> Vec<(Gid, u64)> {
-        self.proxy.behind()
+        self.local.behind()
     }
 
     fn is_acknowledged(&self, item: u64) -> bool {
-        self.proxy.publisher().stand_in().is_acknowledged(item)
+        self.local.publisher().as_proxy().is_acknowledged(item)
     }
 }

@@ -18,7 +18,7 @@ use crate::values::clock::{mono_ns, RECORDER_PATIENCE};
 
 /// How much a sample is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Interest {
+pub(super) enum SampleNeed {
     /// Every reader has read the sample, or is gone.
     None,
     /// A reader may not have read the sample, and would count it as lost. That reader may still have to join.
@@ -54,32 +54,32 @@ impl Wanted {
 
 /// Answers for samples whose offers were read before this value was created. Their writers had marked all readers by
 /// then.
-pub(super) struct Interests<'a> {
+pub(super) struct SampleNeeds<'a> {
     registry: &'a Registry,
     peers: &'a Peers,
     known: HashMap<Route, Wanted>,
 }
 
-impl<'a> Interests<'a> {
+impl<'a> SampleNeeds<'a> {
     pub(super) fn new(registry: &'a Registry, peers: &'a Peers) -> Self {
         Self { registry, peers, known: HashMap::new() }
     }
 
-    pub(super) fn of(&mut self, sample: &Sample, sent_at: u64) -> Interest {
+    pub(super) fn of(&mut self, sample: &Sample, sent_at: u64) -> SampleNeed {
         let wanted = self.known.get(&sample.route).copied().unwrap_or_else(|| self.find(sample.route));
         self.known.insert(sample.route, wanted);
         let age = mono_ns().saturating_sub(sent_at);
         let newer = wanted.head.saturating_sub(sample.sequence);
         if age >= wanted.lifespan {
-            Interest::None
+            SampleNeed::None
         } else if newer < wanted.kept.promised {
-            Interest::Promised
+            SampleNeed::Promised
         } else if newer < wanted.kept.left {
-            Interest::Left
+            SampleNeed::Left
         } else if newer < wanted.kept.wanted || (wanted.awaits_recorder && age < RECORDER_PATIENCE) {
-            Interest::Unread
+            SampleNeed::Unread
         } else {
-            Interest::None
+            SampleNeed::None
         }
     }
 
