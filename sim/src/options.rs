@@ -174,7 +174,7 @@ pub fn exact(nanoseconds: u64) -> String {
     format!("{}s", nanoseconds as f64 / SECOND as f64)
 }
 
-fn time(text: &str) -> Result<u64, String> {
+pub fn time(text: &str) -> Result<u64, String> {
     const YEAR: f64 = 365.0 * 86400e9;
     let time = shoal_rmw::parse_seconds(text)? * 1e9;
     if (0.0..=YEAR).contains(&time) {

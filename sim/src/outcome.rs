@@ -41,6 +41,8 @@ pub struct Outcome {
     pub uncontrolled: Vec<String>,
     /// The reports of deadlocked nodes.
     pub deadlocks: Vec<String>,
+    /// Whether every thread has come to wait without a timeout.
+    pub has_stood_still: bool,
     /// Whether address randomization could not be switched off.
     pub has_random_addresses: bool,
     /// Whether the run has had a network of its own, and has used it.

@@ -1,11 +1,12 @@
 //! Names for the moments of a run, which stay the same when the code or the schedule changes: `WHO[:ACTION[:WHAT]][#N]`.
 
+use crate::options::{exact, time};
 use crate::protocol::Action;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
 /// In the order of [`Action`].
-const ACTIONS: [(Action, &str); 15] = [
+const ACTIONS: [(Action, &str); 16] = [
     (Action::Start, "start"),
     (Action::Advertise, "advertise"),
     (Action::Subscribe, "subscribe"),
@@ -13,6 +14,7 @@ const ACTIONS: [(Action, &str); 15] = [
     (Action::Connect, "connect"),
     (Action::Publish, "publish"),
     (Action::Call, "call"),
+    (Action::Called, "called"),
     (Action::Respond, "respond"),
     (Action::Take, "take"),
     (Action::Handle, "handle"),
@@ -91,6 +93,9 @@ impl Point {
         if action.has_endpoint() && !what.is_empty() && !what.starts_with('/') {
             what.insert(0, '/');
         }
+        if action == Action::Timer && !what.is_empty() {
+            what = exact(time(&what)?);
+        }
         Ok(Self { who: who.into(), action, what, number })
     }
 
@@ -121,12 +126,13 @@ impl Point {
             Action::Connect => format!("{who} creates its client of {what}"),
             Action::Publish => format!("{who} publishes message{nth} on {what}"),
             Action::Call => format!("{who} sends request{nth} to {what}"),
+            Action::Called => format!("{who} continues after request{nth} to {what}"),
             Action::Respond => format!("{who} sends response{nth} of {what}"),
             Action::Take => format!("{who} handles message{nth} of {what}"),
             Action::Handle => format!("{who} handles request{nth} of {what}"),
             Action::Receive => format!("{who} handles response{nth} of {what}"),
             Action::Timer => format!("{who} runs callback{nth} of its timer with a period of {what}"),
-            Action::Spawn => format!("{who} goes on after it has created its thread {what}"),
+            Action::Spawn => format!("{who} continues after creating its thread {what}"),
             Action::Run => format!("thread {what} of {who} starts"),
             Action::Wake => format!("thread {what} of {who} wakes from sleep{nth}"),
         }
@@ -180,6 +186,7 @@ mod tests {
         for text in ["/listener", "planner.py#2", "/a/b:take:/scan#3", "/a:publish", "/a:timer:0.1s#7"] {
             assert_eq!(point(text).to_string(), text);
         }
+        assert_eq!(point("a:timer:100ms"), point("a:timer:0.1s"));
         for wrong in ["", ":take", "a:tkae:/scan", "a#0", "a#x"] {
             assert!(Point::parse(wrong).is_err(), "{wrong}");
         }

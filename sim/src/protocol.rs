@@ -89,9 +89,11 @@ pub enum Action {
     Serve,
     /// A client is created.
     Connect,
-    /// This and the next two have the endpoint.
+    /// This and the next three have the endpoint.
     Publish,
     Call,
+    /// A request has been sent.
+    Called,
     Respond,
     /// A message has been taken. This and the next two have the endpoint, and the source timestamp or 0.
     Take,

@@ -19,6 +19,8 @@ struct Tally {
     failed: u64,
     /// The lowest seed that has failed.
     first_failure: Option<u64>,
+    /// The seeds that have passed, although they have only waited for `--duration`.
+    stood_still: u64,
     unrepeatable: u64,
     causes: HashSet<String>,
     command_cpu_seconds: f64,
@@ -38,6 +40,14 @@ impl Tally {
             say(format_args!("seed {} is not repeatable: {cause}", outcome.seed));
         }
         if outcome.status == 0 {
+            self.stood_still += u64::from(outcome.has_stood_still);
+            if outcome.has_stood_still && self.stood_still == 1 {
+                say(format_args!(
+                    "seed {} has passed, but only --duration has ended it: every thread was waiting without a timeout. \
+                     If the command should end by itself, that is a hang. Without --duration, it fails",
+                    outcome.seed
+                ));
+            }
             for deadlock in &outcome.deadlocks {
                 say(format_args!("seed {} has passed despite a {deadlock}", outcome.seed));
             }
@@ -65,13 +75,17 @@ pub fn run(runner: &Runner, count: u64) -> Result<u8, Error> {
     for run in running {
         runner.abandon(run);
     }
-    let Tally { done, failed, first_failure, unrepeatable, command_cpu_seconds, supervisor_cpu_seconds, .. } = result?;
-    match first_failure.filter(|_| interrupts::count() == 0) {
+    let tally = result?;
+    let Tally { done, failed, stood_still, unrepeatable, command_cpu_seconds, supervisor_cpu_seconds, .. } = tally;
+    match tally.first_failure.filter(|_| interrupts::count() == 0) {
         Some(seed) if runner.options.shrink => drop(shrink::run(runner, seed)?),
         Some(_) => say("add --shrink to a command that repeats a failure, to get its cause"),
         None => {}
     }
     let mut text = format!("{failed} of {done} seeds failed");
+    if stood_still > 0 {
+        text += &format!(", {stood_still} stood still until --duration");
+    }
     if unrepeatable > 0 {
         text += &format!(", {unrepeatable} were NOT REPEATABLE");
     }

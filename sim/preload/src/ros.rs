@@ -80,6 +80,14 @@ unsafe fn send(real: &Real, arguments: Arguments, action: Action) -> usize {
     unsafe { real.status(arguments) }
 }
 
+/// A client notes its request only after it has sent it, so another thread may get the response before that.
+unsafe fn call(real: &Real, arguments: Arguments) -> usize {
+    // SAFETY: these are the caller's arguments.
+    let status = unsafe { send(real, arguments, Action::Call) };
+    report(Action::Called, [arguments[0], 0, 0]);
+    status
+}
+
 /// `taken` and `info` are the indices of those arguments.
 unsafe fn take(real: &Real, arguments: Arguments, action: Action, taken: usize, info: Option<usize>) -> usize {
     page().has_polled.store(true, Relaxed);
@@ -155,7 +163,7 @@ hooks! {
     rmw_publish: send(Action::Publish);
     rmw_publish_serialized_message: send(Action::Publish);
     rmw_publish_loaned_message: send(Action::Publish);
-    rmw_send_request: send(Action::Call);
+    rmw_send_request: call();
     rmw_send_response: send(Action::Respond);
     rmw_take: take(Action::Take, 2, None);
     rmw_take_with_info: take(Action::Take, 2, Some(3));

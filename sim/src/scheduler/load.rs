@@ -19,7 +19,7 @@ pub(super) const MAX_PAUSE: u64 = MILLISECOND;
 const WORK_PER_NANOSECOND: u64 = 50;
 
 /// What a thread has done since it has last slept.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 pub struct Load {
     /// Calls and readings of a clock.
     pub work: u64,

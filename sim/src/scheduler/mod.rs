@@ -106,6 +106,8 @@ struct Thread {
     /// It only serves logging or tracing, so its timeouts end no deadlock.
     is_background: bool,
     load: Load,
+    /// Its load before its latest sleep.
+    earlier_load: Load,
     /// When its stalls so far no longer count against the limit.
     recovered_at: u64,
 }
@@ -162,6 +164,7 @@ impl Scheduler {
             is_stopped: false,
             is_background: false,
             load: Load::default(),
+            earlier_load: Load::default(),
             recovered_at: 0,
         });
         id
@@ -276,9 +279,9 @@ impl Scheduler {
     }
 
     pub fn wait(&mut self, id: ThreadId, cause: Cause, until: u64, now: u64) {
-        let load = self.load(id);
+        let Thread { load, earlier_load, .. } = self.thread(id);
         let until = if until > now {
-            *load = Load::default();
+            *earlier_load = std::mem::take(load);
             until.max(now + MIN_SLEEP)
         } else if load.is_busy() {
             now + load.next_pause()
@@ -328,6 +331,14 @@ impl Scheduler {
             self.make_ready(id, now, Wake::Futex(index));
         }
         waiters.len()
+    }
+
+    /// Threads that only wake each other, as those of a multi-threaded executor can, form one busy loop. So a thread that
+    /// `waker` is about to wake keeps its load, up to that of the waker.
+    pub fn share_load(&mut self, waker: ThreadId, woken: ThreadId) {
+        let limit = *self.load(waker);
+        let thread = self.thread(woken);
+        thread.load = if thread.earlier_load.work <= limit.work { thread.earlier_load } else { limit };
     }
 
     /// Lets the threads that wait for [`Cause::Io`] or [`Cause::Child`] try again.

@@ -195,3 +195,21 @@ fn the_stalls_of_a_busy_thread_do_not_add_up_to_a_standstill() {
         assert!(now - START < LIMITS.stall * 12 / 10, "seed {seed} has taken {} ns", now - START);
     }
 }
+
+#[test]
+fn threads_that_only_wake_each_other_become_busy_but_the_worker_of_a_timer_does_not() {
+    let works_until_busy = |is_waker_sleeping: bool| {
+        let (mut scheduler, [waker, worker]) = with_threads(0);
+        (0..1000).any(|_| {
+            for (running, other) in [(waker, worker), (worker, waker)] {
+                scheduler.load(running).count_readings(100, false);
+                if !(is_waker_sleeping && other == waker) {
+                    scheduler.share_load(running, other);
+                }
+                scheduler.wait(running, futex(&[4]), NEVER, START);
+            }
+            scheduler.load(waker).is_busy() || scheduler.thread(worker).earlier_load.is_busy()
+        })
+    };
+    assert!(works_until_busy(false) && !works_until_busy(true));
+}

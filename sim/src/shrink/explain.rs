@@ -9,10 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Each kind of finding has at most so many lines.
 const MAX_OF_A_KIND: usize = 2;
 /// Every node has these, and hardly any test depends on them.
-const NOISE: [&str; 2] = ["/rosout", "/parameter_events"];
+pub const NOISE: [&str; 2] = ["/rosout", "/parameter_events"];
 
 pub fn condition(Delay { pattern, time }: &Delay) -> String {
-    format!("{} {} late", pattern.describe(), length(*time))
+    // A comma keeps a number at the end of the sentence apart from the time.
+    let action = pattern.describe();
+    let comma = if action.ends_with(|last: char| last.is_ascii_digit()) { "," } else { "" };
+    format!("{action}{comma} {} late", length(*time))
 }
 
 /// The first and the last lines of an output that the `usual` one does not have, whatever their numbers are.
@@ -72,6 +75,11 @@ impl<'a> History<'a> {
         firsts
     }
 
+    /// The node that has first sent what an event takes.
+    fn first_sender(&self, taken: &'a Event) -> Option<&'a str> {
+        Some(&self.on(taken.point.action.sender()?, &taken.point.what).first()?.point.who)
+    }
+
     /// What was sent before a node had the subscription or service that `created` makes in the other run.
     fn sent_before(&self, created: &'a Event, sending: Action) -> Vec<&'a Event> {
         let Point { action, what, who, .. } = &created.point;
@@ -101,6 +109,10 @@ pub fn findings(failing: &[Event], end: u64, passing: &[Event]) -> Vec<String> {
         dropped_messages(&bad, &good),
     ];
     let mut findings: Vec<String> = kinds.into_iter().flat_map(|lines| lines.into_iter().take(MAX_OF_A_KIND)).collect();
+    if findings.is_empty() {
+        findings = never_received(&bad, &good, failing);
+        findings.truncate(MAX_OF_A_KIND);
+    }
     if findings.is_empty() {
         findings = overtaking_threads(failing);
     }
@@ -167,7 +179,7 @@ fn slow_calls(bad: &History, good: &History, failing: &[Event]) -> Vec<String> {
 
 /// A node has got its first message of one topic before that of another, which otherwise comes first.
 fn reordered_topics(bad: &History, good: &History) -> Vec<String> {
-    let usual = good.firsts(Action::Take);
+    let usual = [good.firsts(Action::Take), good.firsts(Action::Handle)].concat();
     let mut lines = Vec::new();
     let mut named = BTreeSet::new();
     for taken in bad.firsts(Action::Take) {
@@ -175,11 +187,11 @@ fn reordered_topics(bad: &History, good: &History) -> Vec<String> {
         let Some(usual_time) = good.get(Action::Take, what, who).first().map(|event| event.time) else { continue };
         for earlier in usual.iter().filter(|event| event.point.who == *who && event.time < usual_time) {
             let other = &earlier.point.what;
-            let late = bad.get(Action::Take, other, who).first();
+            let late = bad.get(earlier.point.action, other, who).first();
             if late.is_some_and(|late| late.time < taken.time) || !named.insert((who, other)) {
                 continue;
             }
-            let source = good.on(Action::Publish, other).first().map(|event| format!(" from {}", event.point.who));
+            let source = good.first_sender(earlier).map(|sender| format!(" from {sender}"));
             lines.push(format!(
                 "{who} got {what} at {}, before any {other}. Without the delay, {other} comes first{}",
                 Elapsed(taken.time),
@@ -206,6 +218,22 @@ fn dropped_messages(bad: &History, good: &History) -> Vec<String> {
     bad.firsts(Action::Take).into_iter().filter_map(line).collect()
 }
 
+/// A node has got nothing from a delayed node, on a topic on which it otherwise does.
+fn never_received(bad: &History, good: &History, failing: &[Event]) -> Vec<String> {
+    let is_delayed = |node: &&str| failing.iter().any(|event| event.delay > 0 && event.point.who == *node);
+    let line = |usual: &Event| {
+        let Point { what, who, .. } = &usual.point;
+        let sender = good.first_sender(usual).filter(is_delayed)?;
+        bad.get(Action::Take, what, who).is_empty().then(|| {
+            format!(
+                "{who} got no {what} before the end. Without the delay, the first comes from {sender} at {}",
+                Elapsed(usual.time)
+            )
+        })
+    };
+    good.firsts(Action::Take).into_iter().filter_map(line).collect()
+}
+
 /// What the other threads of a process have done while one of its threads was delayed.
 fn overtaking_threads(failing: &[Event]) -> Vec<String> {
     let line = |delayed: &Event| {
@@ -215,6 +243,8 @@ fn overtaking_threads(failing: &[Event]) -> Vec<String> {
                 && event.thread != delayed.thread
                 && during.contains(&event.time)
                 && !NOISE.contains(&&*event.point.what)
+                // The threads of ROS 2 itself start while the first node is created.
+                && (event.point.action != Action::Run || delayed.point.action != Action::Start)
         };
         let other = failing.iter().filter(is_overtaking).min_by_key(|event| event.point.action == Action::Run)?;
         Some(format!(

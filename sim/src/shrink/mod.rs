@@ -103,9 +103,10 @@ impl Shrinker<'_> {
         self.fails(Plan { delays: delays.to_vec(), ..self.base.clone() })
     }
 
-    fn report(&mut self, failure: Trial) -> Result<String, Error> {
+    fn report(&mut self, mut failure: Trial) -> Result<String, Error> {
         let seed = self.seed;
         let events = failure.events()?;
+        let mut new_lines = String::new();
         // A command without the seed's random numbers is simpler, and survives more changes.
         for random_seed in if seed == 0 { vec![0] } else { vec![0, seed] } {
             self.base.random_seed = random_seed;
@@ -114,6 +115,7 @@ impl Shrinker<'_> {
                 let cause = if random_seed == 0 { "also without the seed" } else { "because of its random numbers" };
                 return Ok(self.conclude(&format!("fails without any delay, {cause}"), &[], plain, ""));
             }
+            new_lines = explain::new_lines(&failure.output(), &plain.output());
             let usual = plain.events()?;
             let end = failure.outcome.end;
             let mut found = self.find_delays(&timetable::of(&events, end, &usual))?;
@@ -130,11 +132,13 @@ impl Shrinker<'_> {
                 return Ok(self.conclude(&text, &delays, trial, &plain.output()));
             }
         }
+        failure.run.folders.keep();
         Ok(format!(
             "seed {seed} fails, but no {MAX_DELAYS} delays of single actions repeat that ({} runs). It needs many stalls \
              together, or an order of threads between their actions. Try another failing seed, or repeat this one with \
-             --timeline or --debug",
-            self.runs
+             --timeline or --debug. Its output is in {}{new_lines}",
+            self.runs,
+            failure.run.folders.disk.join(OUTPUT_FILE).display()
         ))
     }
 
@@ -181,9 +185,23 @@ impl Shrinker<'_> {
         if delays.len() > MAX_DELAYS {
             return Ok(None);
         }
+        let delays = self.prefer_starts(delays)?;
         let delays = self.merge(delays)?;
         let delays = self.round(delays)?;
         Ok(self.fails_with(&delays)?.map(|trial| (delays, trial)))
+    }
+
+    /// A delay in what each node does when it is created, such as declaring parameters, is better named as a late start.
+    fn prefer_starts(&mut self, delays: Vec<Delay>) -> Result<Vec<Delay>, Error> {
+        let as_start = |delay: &Delay| {
+            let Point { who, action, what, .. } = &delay.pattern;
+            let is_of_every_node =
+                explain::NOISE.contains(&&**what) || (*action == Action::Serve && what.starts_with(who));
+            let start = Point { who: who.clone(), action: Action::Start, what: String::new(), number: None };
+            Delay { pattern: if is_of_every_node { start } else { delay.pattern.clone() }, time: delay.time }
+        };
+        let starts: Vec<Delay> = delays.iter().map(as_start).collect();
+        Ok(if starts != delays && self.fails_with(&starts)?.is_some() { starts } else { delays })
     }
 
     /// Several delays that add up can often be replaced by a longer one.

@@ -120,7 +120,13 @@ fn identify(world: &mut World, id: ThreadId, [action, a, b, c]: [u64; 4]) -> Opt
             is_latched = memory.word(c + DURABILITY) == Some(TRANSIENT_LOCAL);
             (actors::node_name(memory, pid, a)?, actors::stable(&memory.string(b)?, pid))
         }
-        Action::Publish | Action::Call | Action::Respond | Action::Take | Action::Handle | Action::Receive => {
+        Action::Publish
+        | Action::Call
+        | Action::Called
+        | Action::Respond
+        | Action::Take
+        | Action::Handle
+        | Action::Receive => {
             sent_at = b.checked_sub(WALL_OFFSET);
             match process.actor.endpoints.get_mut(&a) {
                 Some(endpoint) => {

@@ -32,8 +32,6 @@ pub struct Course<'a> {
     pub skips_shutdown: bool,
     /// Whether a node was deadlocked when the run began to end.
     pub has_deadlocked_node: bool,
-    /// Whether the run has reported that it only waits for its end.
-    pub is_waiting_for_limit: bool,
 }
 
 impl Course<'_> {
@@ -97,7 +95,8 @@ impl Course<'_> {
             return self.pass_real_time(until, &loose);
         }
         let is_anything_due = self.server.timers.next_expiry().min(self.staging.next_kill()) != NEVER;
-        if self.ending.is_none() && !is_anything_due && self.world.scheduler.is_stuck() && !self.is_waiting_for_limit {
+        let is_known = self.server.actions.deadlocks.is_at_a_standstill;
+        if self.ending.is_none() && !is_anything_due && !is_known && self.world.scheduler.is_stuck() {
             return self.handle_standstill();
         }
         self.world.page.now.fetch_max(until, Relaxed);
@@ -108,6 +107,7 @@ impl Course<'_> {
         if self.notice_outside_signals() {
             return;
         }
+        self.server.actions.deadlocks.is_at_a_standstill = true;
         let has_deadlocked_node = self.server.actions.deadlocks.report(&mut self.world, 0);
         let (now, waits) = (Elapsed(self.world.now()), deadlocks::describe_waits(&self.world));
         let problem = "every thread waits, and none has a timeout";
@@ -118,7 +118,6 @@ impl Course<'_> {
             self.world
                 .journal
                 .say(format_args!("nothing happens from {now} to the end of --duration: {problem}{waits}"));
-            self.is_waiting_for_limit = true;
         }
     }
 

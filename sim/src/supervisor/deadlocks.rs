@@ -10,10 +10,12 @@ use crate::point::{Event, Point};
 use crate::protocol::{Action, SECOND};
 use crate::scheduler::{Cause, FutexKey, ThreadId};
 use nix::unistd::Pid;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// While the run goes on, a call has to be so old before it is reported.
 const PATIENCE: u64 = 30 * SECOND;
+/// A callback's call is a likely deadlock if its own process has left it waiting for so long.
+const SUSPICIOUS_AGE: u64 = 5 * SECOND;
 
 #[derive(Clone, Copy, Default)]
 struct Service {
@@ -22,10 +24,28 @@ struct Service {
     unanswered: u64,
 }
 
+/// The latest request of a client, until the client takes a response.
+struct OpenCall {
+    time: u64,
+    pid: Pid,
+    thread: ThreadId,
+    /// The callback that has sent it.
+    callback: Option<Point>,
+}
+
+enum Finding {
+    Certain(String),
+    Likely(String),
+}
+
 #[derive(Default)]
 pub struct Deadlocks {
+    /// By the node and the service.
+    calls: BTreeMap<(String, String), OpenCall>,
     services: HashMap<String, Service>,
     next_search: u64,
+    /// Whether every thread of the run has come to wait without a timeout.
+    pub is_at_a_standstill: bool,
     pub reported: BTreeSet<String>,
 }
 
@@ -43,7 +63,13 @@ impl Deadlocks {
                 let service = self.services.entry(what.clone()).or_default();
                 service.unanswered = service.unanswered.saturating_sub(1);
             }
+            Action::Call => {
+                let callback = members.thread(id).endeavor.callback.as_ref().map(|callback| callback.point.clone());
+                self.calls
+                    .insert((who.clone(), what.clone()), OpenCall { time: event.time, pid, thread: id, callback });
+            }
             Action::Receive => {
+                self.calls.remove(&(who.clone(), what.clone()));
                 for thread in members.threads.values_mut().filter(|thread| thread.pid == pid) {
                     thread.endeavor.call.take_if(|call| call.point.what == *what && call.point.who == *who);
                 }
@@ -72,21 +98,28 @@ impl Deadlocks {
 
     /// Reports the deadlocks that have lasted for `age`, and returns whether one of them is certain.
     pub fn report(&mut self, world: &mut World, age: u64) -> bool {
-        let is_old = |event: &&Event| event.time + age <= world.now();
-        let mut is_certain = false;
-        let mut found = Vec::new();
-        for (id, thread) in world.members.threads.iter().filter(|(id, _)| is_blocked(world, **id)) {
-            let call = thread.endeavor.call.as_ref().filter(is_old);
-            let callback = thread.endeavor.callback.as_ref().filter(is_old);
-            let stuck_call = call.and_then(|call| self.stuck_call(world, thread, call));
-            if let Some(text) = stuck_call.or_else(|| locked_in_a_circle(world, *id)) {
-                is_certain = true;
-                found.push(format!("deadlock: {text}"));
-            } else if let Some(text) = callback.and_then(|callback| stuck_callback(world, thread, callback)) {
-                found.push(format!("likely deadlock: {text}"));
+        let is_old = |time: u64| time + age <= world.now();
+        let calls = self.calls.iter().filter(|(_, call)| is_old(call.time));
+        let mut findings = Vec::new();
+        let mut callers = Vec::new();
+        for ((who, what), call) in calls {
+            if let Some(finding) = self.stuck_call(world, who, what, call) {
+                findings.push(finding);
+                callers.push(call.thread);
             }
         }
-        for text in found {
+        let blocked = world.members.threads.iter().filter(|(id, _)| is_blocked(world, **id) && !callers.contains(id));
+        for (id, thread) in blocked {
+            let callback = thread.endeavor.callback.as_ref().filter(|callback| is_old(callback.time));
+            let in_callback = || Some(Finding::Likely(stuck_callback(world, thread, callback?)?));
+            findings.extend(locked_in_a_circle(world, *id).map(Finding::Certain).or_else(in_callback));
+        }
+        let is_certain = findings.iter().any(|finding| matches!(finding, Finding::Certain(_)));
+        for finding in findings {
+            let text = match finding {
+                Finding::Certain(text) => format!("deadlock: {text}"),
+                Finding::Likely(text) => format!("likely deadlock: {text}"),
+            };
             if self.reported.insert(text.clone()) {
                 world.journal.say(text);
             }
@@ -94,31 +127,39 @@ impl Deadlocks {
         is_certain
     }
 
-    /// A thread waits after a call, and nothing is left that would take the request or the response.
-    fn stuck_call(&self, world: &World, thread: &Thread, call: &Event) -> Option<String> {
-        let Point { who, what, .. } = &call.point;
-        world.members.processes[&thread.pid].actor.owner_of(Action::Connect, what)?;
+    /// Nothing takes the request or the response of a call.
+    fn stuck_call(&self, world: &World, who: &str, what: &str, call: &OpenCall) -> Option<Finding> {
+        world.members.processes.get(&call.pid)?.actor.owner_of(Action::Connect, what)?;
         let server_in = |pid| Some((world.members.processes[&pid].actor.owner_of(Action::Serve, what)?, pid));
         let (server, server_pid) = world.members.pids().into_iter().find_map(server_in)?;
         let service = self.services.get(what).copied().unwrap_or_default();
-        let problem = if service.last_handled < call.time && is_at_rest(world, server_pid) {
-            format!("{server} does not take the request")
-        } else if service.last_handled >= call.time && service.unanswered == 0 && is_at_rest(world, thread.pid) {
-            "the response has come, and no executor takes it".into()
+        let (taker, problem) = if service.last_handled < call.time {
+            (server_pid, format!("{server} does not take the request"))
+        } else if service.unanswered == 0 {
+            (call.pid, "the response has come, and no executor takes it".into())
         } else {
             return None;
         };
-        let (place, advice) = match &thread.endeavor.callback {
+        let (place, advice) = match &call.callback {
             Some(callback) => (
-                format!(" in {}", callback_name(&callback.point)),
-                "Call asynchronously, or use another callback group and a multi-threaded executor",
+                format!(" in {}", callback_name(callback)),
+                "Let the callback return, or use another callback group and a multi-threaded executor",
             ),
             None => (String::new(), "Spin the node while it waits"),
         };
-        Some(format!(
-            "{who} has called {what} at {}{place}, and waits for the response, but {problem}. {advice}",
-            Elapsed(call.time)
-        ))
+        let text = format!("{who} has called {what} at {}{place}, but {problem}. {advice}", Elapsed(call.time));
+
+        let caller = world.members.threads.get(&call.thread);
+        let is_waiting = is_blocked(world, call.thread) && caller.is_some_and(|caller| caller.endeavor.call.is_some());
+        let blocks_itself = call.callback.is_some() && taker == call.pid;
+        let age = world.now() - call.time;
+        let is_certain = (is_waiting && is_at_rest(world, taker))
+            || (is_waiting && blocks_itself && age >= PATIENCE)
+            || (call.callback.is_some() && self.is_at_a_standstill);
+        if is_certain {
+            return Some(Finding::Certain(text));
+        }
+        (blocks_itself && age >= SUSPICIOUS_AGE).then_some(Finding::Likely(text))
     }
 }
 
@@ -228,23 +269,24 @@ pub fn describe_waits(world: &World) -> String {
             Some(Cause::Child) => "a child".into(),
             _ => "a signal".to_owned(),
         };
-        let threads = world.members.threads_of(pid).filter(|id| !world.scheduler.waits_in_background(*id));
+        let mut waits = BTreeMap::<String, Vec<String>>::new();
+        for id in world.members.threads_of(pid).filter(|id| !world.scheduler.waits_in_background(*id)) {
+            waits.entry(wait(id)).or_default().push(world.members.threads[&id].number.to_string());
+        }
+        let waits = waits.iter().map(|(what, numbers)| format!("{what} (thread {})", numbers.join(", ")));
         let nodes = if process.actor.nodes.is_empty() {
             String::new()
         } else {
             format!(" ({})", process.actor.nodes.join(", "))
         };
-        text += &format!(
-            "\n  the threads of {}{nodes} wait for: {}",
-            process.program,
-            Vec::from_iter(threads.map(wait)).join("; ")
-        );
+        text +=
+            &format!("\n  the threads of {}{nodes} wait for: {}", process.program, Vec::from_iter(waits).join("; "));
         let mut silent = BTreeSet::new();
         for endpoint in process.actor.endpoints.values() {
             let (node, name) = (&endpoint.node, &endpoint.name);
             match endpoint.kind {
                 Action::Subscribe if !endpoint.is_used && name != "/parameter_events" => {
-                    let remark = if published.contains(&**name) { "" } else { ", which no node publishes" };
+                    let remark = if published.contains(&**name) { "" } else { ", which has no publisher now" };
                     silent.insert(format!("\n    {node} has never got a message on {name}{remark}"));
                 }
                 Action::Connect if !endpoints().any(|other| other.kind == Action::Serve && other.name == *name) => {

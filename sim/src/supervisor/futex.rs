@@ -101,7 +101,13 @@ fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, Watched)>, bits: 
 }
 
 fn wake(world: &mut World, id: ThreadId, key: FutexKey, bits: u32, count: u32) -> Served {
-    let woken = world.scheduler.wake_futex(key, bits, count.max(1) as usize, world.now());
+    let count = count.max(1) as usize;
+    if matches!(key, FutexKey::Private { .. }) {
+        for (waiter, _) in world.scheduler.waiters(key, bits).into_iter().take(count) {
+            world.scheduler.share_load(id, waiter);
+        }
+    }
+    let woken = world.scheduler.wake_futex(key, bits, count, world.now());
     let answer = Answer::Value(woken as i64);
     // rclpy's signal handler wakes a thread, which crashes if the main thread ends the interpreter first. `recheck` may
     // have woken that thread already.

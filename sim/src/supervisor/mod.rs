@@ -168,7 +168,6 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         ending: None,
         skips_shutdown: plan.purpose == Purpose::Shrink,
         has_deadlocked_node: false,
-        is_waiting_for_limit: false,
     };
     course.run();
     if watch::reap(&mut course.world) {
@@ -240,6 +239,7 @@ fn conclude(course: Course, seed: u64, strategy: String, has_random_addresses: b
         schedule: world.journal.close()?,
         uncontrolled: world.journal.uncontrolled,
         deadlocks: server.actions.deadlocks.reported.iter().cloned().collect(),
+        has_stood_still: server.actions.deadlocks.is_at_a_standstill,
         has_random_addresses,
         needs_own_network: server.contacts.needs_own_network(),
         thread_ids: world.members.history,

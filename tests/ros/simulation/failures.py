@@ -97,7 +97,7 @@ def a_deadlocked_node_is_named_and_fails_the_run(t: Trial) -> None:
     run = sim(t, *script("calls_in_a_callback"))
     t.check(run.status == 124 and "/calls_in_a_callback has called /ping at 1.0" in run.messages, f"{run}")
     run = sim(t, *script("counts_scans"))
-    silence = "/counts_scans has never got a message on /scan, which no node publishes"
+    silence = "/counts_scans has never got a message on /scan, which has no publisher now"
     t.check(run.status == 124 and silence in run.messages, f"{run}")
     # Here another node goes on, and the script would end with 0.
     for command, text in [
@@ -109,6 +109,10 @@ def a_deadlocked_node_is_named_and_fails_the_run(t: Trial) -> None:
         t.check(run.status == 124 and text in run.messages, f"{text}: {run}")
     run = sim(t, "--duration=3min", *script("ticks", "sleeps_on_its_rate", then=ENDING))
     t.check("likely deadlock: /sleeps_on_its_rate has been waiting in its callback of /scan" in run.messages, f"{run}")
+    run = sim(t, "--duration=3min", *script("awaits_in_a_callback", then=ENDING))
+    t.check(run.status == 124 and "/awaits_in_a_callback has called /ping" in run.messages, f"{run}")
+    run = sim(t, "--seeds=2", "--duration=1min", *script("counts_scans", then=ENDING))
+    t.check(run.status == 0 and "2 stood still until --duration" in run.messages, f"{run}")
     run = sim(t, "--seeds=2", "--duration=1min", *script("calls_in_a_callback", then=ENDING))
     t.check("2 of 2 seeds failed" in run.messages and "/ping" in run.messages, f"{run}")
 

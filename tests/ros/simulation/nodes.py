@@ -181,6 +181,16 @@ def calls_in_a_callback(node: Node) -> None:
     rclpy.spin(node)
 
 
+def awaits_in_a_callback(node: Node) -> None:
+    async def call() -> None:
+        timer.cancel()
+        await client.call_async(Empty.Request())
+    node.create_service(Empty, "ping", lambda _, response: response)
+    client = node.create_client(Empty, "ping")
+    timer = node.create_timer(1.0, call)
+    rclpy.spin(node)
+
+
 def calls_another_node_in_a_callback(node: Node) -> None:
     client = node.create_client(Empty, "slow")
     node.create_subscription(String, "scan", lambda _: client.call(Empty.Request()), 1)
