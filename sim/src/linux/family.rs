@@ -76,3 +76,12 @@ pub fn send_signal(pid: Pid, tid: Option<Pid>, signal: i32) {
         }
     };
 }
+
+/// Sends a signal as a POSIX timer does. `flock -w` ignores any other.
+pub fn send_timer_signal(pid: Pid, signal: i32, value: u64) {
+    // A `siginfo_t`: the signal and the error, the code, the ID and the overruns, and the value.
+    let mut info = [0_u64; 16];
+    info[..4].copy_from_slice(&[signal as u64, u64::from(libc::SI_TIMER as u32), 0, value]);
+    // SAFETY: `info` has the size of a `siginfo_t`.
+    unsafe { libc::syscall(libc::SYS_rt_sigqueueinfo, pid.as_raw(), signal, &info) };
+}

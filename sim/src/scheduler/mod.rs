@@ -20,7 +20,7 @@ const MILLISECOND: u64 = SECOND / 1000;
 /// The shortest sleep, like the timer slack of Linux.
 const MIN_SLEEP: u64 = 50_000;
 /// Programs use timeouts of decades to mean "for ever".
-const HORIZON: u64 = START + 10 * 365 * 86_400 * SECOND;
+pub const HORIZON: u64 = START + 10 * 365 * 86_400 * SECOND;
 /// The longest time for which a publisher lets those run whom it has woken.
 const MAX_COURTESY: u64 = 10 * MILLISECOND;
 /// Some events are not reported, such as the `close` inside `fclose`. Waiting threads notice them after this time.

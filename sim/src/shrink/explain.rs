@@ -185,7 +185,9 @@ fn reordered_topics(bad: &History, good: &History) -> Vec<String> {
     for taken in bad.firsts(Action::Take) {
         let Point { what, who, .. } = &taken.point;
         let Some(usual_time) = good.get(Action::Take, what, who).first().map(|event| event.time) else { continue };
-        for earlier in usual.iter().filter(|event| event.point.who == *who && event.time < usual_time) {
+        // The order of an action's status and feedback only follows from how its goal has ended.
+        let is_earlier = |event: &&&Event| event.time < usual_time && !event.point.what.contains("/_action/");
+        for earlier in usual.iter().filter(|event| event.point.who == *who).filter(is_earlier) {
             let other = &earlier.point.what;
             let late = bad.get(earlier.point.action, other, who).first();
             if late.is_some_and(|late| late.time < taken.time) || !named.insert((who, other)) {

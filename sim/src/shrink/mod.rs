@@ -25,6 +25,8 @@ use std::io::BufReader;
 const MAX_RUNS: u32 = 200;
 /// A failure that needs more delays than this is not explained by them.
 const MAX_DELAYS: usize = 8;
+/// So many programs and nodes are started late, one at a time, if no timetable fails.
+const MAX_LATE_STARTS: usize = 30;
 
 /// A run that has ended.
 struct Trial {
@@ -122,6 +124,9 @@ impl Shrinker<'_> {
             if found.is_none() {
                 found = self.find_delays(&timetable::of(&timetable::sent_on_arrival(&events, end), end, &usual))?;
             }
+            if found.is_none() {
+                found = self.find_late_start(&usual)?;
+            }
             if let Some((delays, trial)) = found {
                 let conditions = Vec::from_iter(delays.iter().map(explain::condition)).join(", and ");
                 let findings = explain::findings(&trial.events()?, trial.outcome.end, &usual);
@@ -189,6 +194,19 @@ impl Shrinker<'_> {
         let delays = self.merge(delays)?;
         let delays = self.round(delays)?;
         Ok(self.fails_with(&delays)?.map(|trial| (delays, trial)))
+    }
+
+    /// Tries one late start after the other. A timetable confuses programs of the same name whose order the seed has changed.
+    fn find_late_start(&mut self, usual: &[Event]) -> Result<Option<(Vec<Delay>, Trial)>, Error> {
+        let time = self.runner.options.max_start_delay;
+        for start in usual.iter().filter(|event| event.point.action == Action::Start).take(MAX_LATE_STARTS) {
+            let delays = vec![Delay { pattern: pattern_of(&start.point, usual), time }];
+            if time > 0 && self.fails_with(&delays)?.is_some() {
+                let delays = self.round(delays)?;
+                return Ok(self.fails_with(&delays)?.map(|trial| (delays, trial)));
+            }
+        }
+        Ok(None)
     }
 
     /// A delay in what each node does when it is created, such as declaring parameters, is better named as a late start.

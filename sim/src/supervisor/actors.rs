@@ -2,8 +2,8 @@
 
 use super::delays::Hold;
 use crate::linux::procfs::ProcessMemory;
-use crate::point::Event;
-use crate::protocol::Action;
+use crate::point::{Event, Point};
+use crate::protocol::{Action, SECOND};
 use nix::unistd::Pid;
 use std::collections::HashMap;
 
@@ -43,8 +43,30 @@ pub struct Endeavor {
     pub hold: Option<Hold>,
     /// The message, request or timer that it has taken last, unless it has waited for more since.
     pub callback: Option<Event>,
-    /// Its last request, until the response has been taken.
-    pub call: Option<Event>,
+    /// Its last request, until the response has been taken, or the thread has turned to something else.
+    pub call: Option<OpenCall>,
+}
+
+pub struct OpenCall {
+    pub point: Point,
+    pub time: u64,
+    /// The callback that has sent the request.
+    pub callback: Option<Point>,
+}
+
+impl Endeavor {
+    /// Notes a wait of the thread. `is_listening` if it waits for other processes, as the plugin does for messages.
+    pub fn note_wait(&mut self, is_listening: bool, timeout: Option<u64>) {
+        // Python waits for its interpreter's lock for 5 ms at a time.
+        const MAX_LOCK_TIMEOUT: u64 = SECOND / 100;
+        if is_listening {
+            self.callback = None;
+        }
+        // A thread with a timeout can give up its call.
+        if timeout.is_some_and(|timeout| is_listening || timeout > MAX_LOCK_TIMEOUT) {
+            self.call = None;
+        }
+    }
 }
 
 /// The full name of a node, from the addresses of its name and its namespace.

@@ -3,6 +3,7 @@
 //! A thread is *blocked* if it waits without a timeout for a futex that only its own process can wake. That alone is no
 //! deadlock: idle workers and programs that wait for a signal do the same. So each rule needs one more fact.
 
+use super::actors::OpenCall;
 use super::members::{Members, Thread};
 use super::world::World;
 use crate::outcome::Elapsed;
@@ -24,15 +25,6 @@ struct Service {
     unanswered: u64,
 }
 
-/// The latest request of a client, until the client takes a response.
-struct OpenCall {
-    time: u64,
-    pid: Pid,
-    thread: ThreadId,
-    /// The callback that has sent it.
-    callback: Option<Point>,
-}
-
 enum Finding {
     Certain(String),
     Likely(String),
@@ -40,8 +32,6 @@ enum Finding {
 
 #[derive(Default)]
 pub struct Deadlocks {
-    /// By the node and the service.
-    calls: BTreeMap<(String, String), OpenCall>,
     services: HashMap<String, Service>,
     next_search: u64,
     /// Whether every thread of the run has come to wait without a timeout.
@@ -63,13 +53,7 @@ impl Deadlocks {
                 let service = self.services.entry(what.clone()).or_default();
                 service.unanswered = service.unanswered.saturating_sub(1);
             }
-            Action::Call => {
-                let callback = members.thread(id).endeavor.callback.as_ref().map(|callback| callback.point.clone());
-                self.calls
-                    .insert((who.clone(), what.clone()), OpenCall { time: event.time, pid, thread: id, callback });
-            }
             Action::Receive => {
-                self.calls.remove(&(who.clone(), what.clone()));
                 for thread in members.threads.values_mut().filter(|thread| thread.pid == pid) {
                     thread.endeavor.call.take_if(|call| call.point.what == *what && call.point.who == *who);
                 }
@@ -78,12 +62,16 @@ impl Deadlocks {
         }
         let endeavor = &mut members.thread(id).endeavor;
         match action {
-            Action::Call => endeavor.call = Some(event),
+            Action::Call => {
+                let callback = endeavor.callback.as_ref().map(|callback| callback.point.clone());
+                endeavor.call = Some(OpenCall { point: event.point, time: event.time, callback });
+            }
             Action::Take | Action::Handle | Action::Timer => {
                 endeavor.call = None;
                 endeavor.callback = Some(event);
             }
             Action::Receive => endeavor.callback = None,
+            Action::Wake => endeavor.call = None,
             _ => {}
         }
     }
@@ -99,21 +87,14 @@ impl Deadlocks {
     /// Reports the deadlocks that have lasted for `age`, and returns whether one of them is certain.
     pub fn report(&mut self, world: &mut World, age: u64) -> bool {
         let is_old = |time: u64| time + age <= world.now();
-        let calls = self.calls.iter().filter(|(_, call)| is_old(call.time));
-        let mut findings = Vec::new();
-        let mut callers = Vec::new();
-        for ((who, what), call) in calls {
-            if let Some(finding) = self.stuck_call(world, who, what, call) {
-                findings.push(finding);
-                callers.push(call.thread);
-            }
-        }
-        let blocked = world.members.threads.iter().filter(|(id, _)| is_blocked(world, **id) && !callers.contains(id));
-        for (id, thread) in blocked {
+        let finding_of = |(id, thread): (&ThreadId, &Thread)| {
+            let call = thread.endeavor.call.as_ref().filter(|call| is_old(call.time));
             let callback = thread.endeavor.callback.as_ref().filter(|callback| is_old(callback.time));
-            let in_callback = || Some(Finding::Likely(stuck_callback(world, thread, callback?)?));
-            findings.extend(locked_in_a_circle(world, *id).map(Finding::Certain).or_else(in_callback));
-        }
+            call.and_then(|call| self.stuck_call(world, *id, call))
+                .or_else(|| locked_in_a_circle(world, *id).map(Finding::Certain))
+                .or_else(|| stuck_callback(world, thread, callback?).map(Finding::Likely))
+        };
+        let findings: Vec<Finding> = world.members.threads.iter().filter_map(finding_of).collect();
         let is_certain = findings.iter().any(|finding| matches!(finding, Finding::Certain(_)));
         for finding in findings {
             let text = match finding {
@@ -128,15 +109,17 @@ impl Deadlocks {
     }
 
     /// Nothing takes the request or the response of a call.
-    fn stuck_call(&self, world: &World, who: &str, what: &str, call: &OpenCall) -> Option<Finding> {
-        world.members.processes.get(&call.pid)?.actor.owner_of(Action::Connect, what)?;
+    fn stuck_call(&self, world: &World, id: ThreadId, call: &OpenCall) -> Option<Finding> {
+        let Point { who, what, .. } = &call.point;
+        let own_pid = world.members.threads[&id].pid;
+        world.members.processes[&own_pid].actor.owner_of(Action::Connect, what)?;
         let server_in = |pid| Some((world.members.processes[&pid].actor.owner_of(Action::Serve, what)?, pid));
         let (server, server_pid) = world.members.pids().into_iter().find_map(server_in)?;
         let service = self.services.get(what).copied().unwrap_or_default();
         let (taker, problem) = if service.last_handled < call.time {
             (server_pid, format!("{server} does not take the request"))
         } else if service.unanswered == 0 {
-            (call.pid, "the response has come, and no executor takes it".into())
+            (own_pid, "the response has come, and no executor takes it".into())
         } else {
             return None;
         };
@@ -149,9 +132,8 @@ impl Deadlocks {
         };
         let text = format!("{who} has called {what} at {}{place}, but {problem}. {advice}", Elapsed(call.time));
 
-        let caller = world.members.threads.get(&call.thread);
-        let is_waiting = is_blocked(world, call.thread) && caller.is_some_and(|caller| caller.endeavor.call.is_some());
-        let blocks_itself = call.callback.is_some() && taker == call.pid;
+        let is_waiting = is_blocked(world, id);
+        let blocks_itself = call.callback.is_some() && taker == own_pid;
         let age = world.now() - call.time;
         let is_certain = (is_waiting && is_at_rest(world, taker))
             || (is_waiting && blocks_itself && age >= PATIENCE)
@@ -166,8 +148,8 @@ impl Deadlocks {
 /// A thread waits in a callback, and no other thread of its process can run or listens to anything. The
 /// callback may also have returned to a program that spins no more.
 fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<String> {
-    let mut others = world.members.threads_of(thread.pid);
-    others.all(|id| world.scheduler.waits_in_background(id) || is_blocked(world, id)).then(|| {
+    let mut threads = world.members.threads_of(thread.pid);
+    threads.all(|id| world.scheduler.waits_in_background(id) || is_blocked(world, id)).then(|| {
         format!(
             "{} has been waiting in {} since {}, for something that only its own executor could do, such as finishing \
              a future or a Rate",

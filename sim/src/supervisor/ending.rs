@@ -49,7 +49,7 @@ impl Ending {
             if number == libc::SIGINT {
                 signals.interrupted.insert(pid);
             }
-            signals.queue(Signal { pid, tid: None, number });
+            signals.queue(Signal::new(pid, number));
         }
         self.signals_sent += 1;
         self.next_time = world.now() + GRACE_SECONDS * SECOND;

@@ -5,7 +5,7 @@ use super::step::{value, Served, Step};
 use super::world::World;
 use crate::linux::listener::Answer;
 use crate::protocol::{from_clock, NEVER};
-use crate::scheduler::{Cause, FutexKey, ThreadId, Wake};
+use crate::scheduler::{Cause, FutexKey, ThreadId, Wake, HORIZON};
 use libc::{CLOCK_MONOTONIC, CLOCK_REALTIME};
 use nix::errno::Errno;
 use nix::unistd::Pid;
@@ -91,9 +91,9 @@ fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, Watched)>, bits: 
             return after_point(world, id, Answer::Error(Errno::EAGAIN));
         }
     }
-    if words.iter().any(|(key, _)| matches!(key, FutexKey::Shared { .. })) {
-        world.members.thread(id).endeavor.callback = None;
-    }
+    let is_listening = words.iter().any(|(key, _)| matches!(key, FutexKey::Shared { .. }));
+    let timeout = (until < HORIZON).then(|| until.saturating_sub(world.now()));
+    world.members.thread(id).endeavor.note_wait(is_listening, timeout);
     let (keys, watched) = words.into_iter().unzip();
     world.members.thread(id).watched = watched;
     world.scheduler.wait(id, Cause::Futex { keys, bits }, until, world.now());

@@ -18,6 +18,14 @@ pub struct Signal {
     pub pid: Pid,
     pub tid: Option<Pid>,
     pub number: i32,
+    /// The `sigev_value`, if a POSIX timer sends the signal.
+    pub timer_value: Option<u64>,
+}
+
+impl Signal {
+    pub fn new(pid: Pid, number: i32) -> Self {
+        Self { pid, tid: None, number, timer_value: None }
+    }
 }
 
 #[derive(Default)]
@@ -25,7 +33,7 @@ pub struct Signals {
     queue: Vec<Signal>,
     /// Since when no signal of the queue could be sent.
     waiting_since: Option<u64>,
-    /// The processes that have got SIGINT from the end of the run, and not yet from another process. Without a terminal,
+    /// The processes that have got SIGINT from the end of the run. Without a terminal,
     /// `ros2 launch` passes its own SIGINT on to the nodes, and a second one would cut their shutdown short.
     pub interrupted: HashSet<Pid>,
 }
@@ -56,9 +64,12 @@ impl Signals {
             return false;
         };
         self.waiting_since = None;
-        let Signal { pid, tid, number } = self.queue.remove(index);
+        let Signal { pid, tid, number, timer_value } = self.queue.remove(index);
         prepare_for_handlers(world);
-        family::send_signal(pid, tid, number);
+        match timer_value {
+            Some(value) => family::send_timer_signal(pid, number, value),
+            None => family::send_signal(pid, tid, number),
+        }
         watch::settle(world, pid, if number == libc::SIGCONT { Restarts::Harmless } else { Restarts::ByHandlers });
         futex::recheck(world, pid);
         true
@@ -104,10 +115,10 @@ impl Signals {
             return outside(world, id, target);
         }
         for pid in targets {
-            if number == libc::SIGINT && pid != own && self.interrupted.remove(&pid) {
+            if number == libc::SIGINT && pid != own && self.interrupted.contains(&pid) {
                 continue;
             }
-            self.queue(Signal { pid, tid: None, number });
+            self.queue(Signal::new(pid, number));
         }
         let_signal_arrive(world)
     }
@@ -121,7 +132,7 @@ impl Signals {
         if !world.members.processes.contains_key(&pid) {
             return outside(world, id, pid.as_raw());
         }
-        self.queue(Signal { pid, tid: Some(tid), number });
+        self.queue(Signal { tid: Some(tid), ..Signal::new(pid, number) });
         let_signal_arrive(world)
     }
 }

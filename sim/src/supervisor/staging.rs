@@ -56,7 +56,7 @@ impl<'a> Staging<'a> {
             let Some(target) = self.kills.pop() else { break };
             let pid = self.find(world, Act::Kill, target)?;
             world.journal.say(format_args!("killing {} at {}", target.name, Elapsed(world.now())));
-            signals.queue(Signal { pid, tid: None, number: libc::SIGKILL });
+            signals.queue(Signal::new(pid, libc::SIGKILL));
         }
         Ok(())
     }

@@ -133,7 +133,7 @@ impl Timers {
     fn alarm_of(&mut self, pid: Pid) -> &mut Timer {
         let name = Name::Alarm(pid);
         if self.find(name).is_err() {
-            self.add(name, libc::CLOCK_MONOTONIC, Action::Signal(Signal { pid, tid: None, number: libc::SIGALRM }));
+            self.add(name, libc::CLOCK_MONOTONIC, Action::Signal(Signal::new(pid, libc::SIGALRM)));
         }
         self.find(name).expect("the timer has been added")
     }
@@ -151,7 +151,6 @@ impl Timers {
         let memory = world.members.memory(id);
         let field = |offset| memory.word(event + offset).map(|field| field as i32).ok_or(Errno::EFAULT);
         let [number, kind] = if event == 0 { [libc::SIGALRM, libc::SIGEV_SIGNAL] } else { [field(8)?, field(12)?] };
-        // The signal would have to carry a value, which only the kernel's own timers can send.
         if kind != libc::SIGEV_SIGNAL {
             world.mark(
                 id,
@@ -160,8 +159,10 @@ impl Timers {
             return Err(Errno::ENOTSUP);
         }
         self.last_id += 1;
+        let timer_value = if event == 0 { Some(self.last_id.into()) } else { memory.long(event) };
+        let signal = Signal { timer_value, ..Signal::new(pid, number) };
         memory.write(result, &self.last_id.to_ne_bytes()).ok_or(Errno::EFAULT)?;
-        self.add(Name::Posix(pid, self.last_id), clock, Action::Signal(Signal { pid, tid: None, number }));
+        self.add(Name::Posix(pid, self.last_id), clock, Action::Signal(signal));
         value(0)
     }
 

@@ -108,6 +108,9 @@ def sockets_and_locks() -> None:
         fcntl.flock(first, fcntl.LOCK_EX)
         threading.Timer(4, fcntl.flock, [first, fcntl.LOCK_UN]).start()
         fcntl.flock(second, fcntl.LOCK_EX)
+    with tempfile.NamedTemporaryFile() as file, takes(6):
+        fcntl.flock(file, fcntl.LOCK_EX)
+        assert subprocess.run(["flock", "-w", "6", file.name, "true"]).returncode == 1
 
 
 def uuid_from(function: str) -> uuid.UUID:

@@ -52,6 +52,8 @@ except KeyboardInterrupt:
 @case()
 def a_launched_node_is_interrupted_only_once_at_the_end(t: Trial) -> None:
     t.equal(passes(t, "--duration=5s", "python3", "-c", LAUNCHER).output, "closed\n", "the output")
+    # `timeout` signals its child, and then its group.
+    t.equal(passes(t, "--duration=5s", "timeout", "1000", "python3", "-c", LAUNCHER).output, "closed\n", "with timeout")
 
 
 #: Prints the PIDs of the supervisor, of the shell and of a daemon, and runs for ever.

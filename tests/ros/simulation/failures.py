@@ -66,6 +66,16 @@ def shrinking_names_a_failure_that_needs_no_delay(t: Trial) -> None:
 
 
 @case()
+def a_race_between_programs_of_one_name_shrinks_to_a_late_start(t: Trial) -> None:
+    race = ["sh", "-c", 'sh -c ": > $TMPDIR/ready" & sleep 0.5; sh -c "rm $TMPDIR/ready"']
+    repeats = sim(t, "--seeds=60", *race).repeats()
+    t.check(len(repeats) > 1, "the seeds have not found the race")
+    for words in repeats:
+        run = sim(t, "--shrink", *words)
+        t.equal(sim(t, *shlex.split(run.find(r"test: shoal sim (.*)"))).status, 1, f"the status after {run}")
+
+
+@case()
 def a_delay_holds_what_it_names_or_is_a_mistake(t: Trial) -> None:
     def scans(*options: str) -> int:
         return passes(t, *options, *script("counts_scans", "fast_scanner")).output.count("scan")
@@ -121,6 +131,7 @@ def a_deadlocked_node_is_named_and_fails_the_run(t: Trial) -> None:
 def a_slow_service_and_an_idle_node_are_no_deadlock(t: Trial) -> None:
     for words in [
         script("serves_slowly", "calls_patiently"),
+        ["--duration=5min", *script("serves_slowly", "gives_up_a_call", then=ENDING)],
         ["--duration=1min", "python3", str(HERE / "nodes.py"), "stops_spinning"],
         ["--duration=50s", *script("serves_slowly", "serves_between_calls", "calls_the_front", then=ENDING)],
         ["--duration=1min", *script("counts_scans", then=ENDING)],

@@ -230,6 +230,19 @@ def calls_the_front(node: Node) -> None:
     client.call(Empty.Request())
 
 
+def gives_up_a_call(node: Node) -> None:
+    """Is right: nothing takes the late response, because nothing needs it."""
+    helper = rclpy.create_node("helper")
+    client = helper.create_client(Empty, "slow")
+    executor = SingleThreadedExecutor()
+
+    def call() -> None:
+        timer.cancel()
+        rclpy.spin_until_future_complete(helper, client.call_async(Empty.Request()), executor, timeout_sec=1)
+    timer = node.create_timer(1.0, call)
+    rclpy.spin(node)
+
+
 def sleeps_on_its_rate(node: Node) -> None:
     rate = node.create_rate(1)
     node.create_subscription(String, "scan", lambda _: rate.sleep(), 1)
