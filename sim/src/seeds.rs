@@ -78,7 +78,7 @@ pub fn run(runner: &Runner, count: u64) -> Result<u8, Error> {
     let tally = result?;
     let Tally { done, failed, stood_still, unrepeatable, command_cpu_seconds, supervisor_cpu_seconds, .. } = tally;
     match tally.first_failure.filter(|_| interrupts::count() == 0) {
-        Some(seed) if runner.options.shrink => drop(shrink::run(runner, seed)?),
+        Some(seed) if runner.options.shrink => shrink::run(runner, seed).map_or_else(say, drop),
         Some(_) => say("add --shrink to a command that repeats a failure, to get its cause"),
         None => {}
     }
