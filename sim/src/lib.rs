@@ -28,6 +28,7 @@ mod seeds;
 mod shrink;
 mod supervisor;
 mod terminal;
+mod times;
 
 pub use options::{Host, Node, Options};
 

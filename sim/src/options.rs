@@ -2,6 +2,7 @@
 
 use crate::point::Point;
 use crate::protocol::{Action, SECOND};
+use crate::times::{exact, time};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -167,21 +168,6 @@ fn quoted(word: &str) -> String {
         return word.into();
     }
     shlex::try_quote(word).unwrap_or_default().into_owned()
-}
-
-/// A time as [`time`] reads it.
-pub fn exact(nanoseconds: u64) -> String {
-    format!("{}s", nanoseconds as f64 / SECOND as f64)
-}
-
-pub fn time(text: &str) -> Result<u64, String> {
-    const YEAR: f64 = 365.0 * 86400e9;
-    let time = shoal_rmw::parse_seconds(text)? * 1e9;
-    if (0.0..=YEAR).contains(&time) {
-        Ok(time.round() as u64)
-    } else {
-        Err(format!("'{text}' is not between zero and a year"))
-    }
 }
 
 fn cost(text: &str) -> Result<Cost, String> {

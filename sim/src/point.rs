@@ -1,7 +1,7 @@
 //! Names for the moments of a run, which stay the same when the code or the schedule changes: `WHO[:ACTION[:WHAT]][#N]`.
 
-use crate::options::{exact, time};
 use crate::protocol::Action;
+use crate::times::{exact, time};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 

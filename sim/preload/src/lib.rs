@@ -19,6 +19,8 @@ mod descriptors;
 mod hashes;
 mod heap;
 mod isolation;
+mod kinds;
+mod peers;
 mod programs;
 #[allow(dead_code, reason = "the supervisor uses the rest")]
 #[path = "../../src/protocol.rs"]
@@ -32,6 +34,7 @@ mod supervisor;
 mod system;
 mod tcp;
 mod terminals;
+mod transfer;
 mod waits;
 
 /// Other CPUs cannot trap their cycle counter.

@@ -1,7 +1,7 @@
 //! System calls without the C library, whose functions this library replaces.
 
 use core::arch::asm;
-use core::ffi::{c_char, c_int, c_void, CStr};
+use core::ffi::{c_char, c_int, c_short, c_void, CStr};
 
 pub const EINTR: isize = -4;
 pub const EAGAIN: isize = -11;
@@ -11,6 +11,17 @@ pub const EINPROGRESS: isize = -115;
 
 /// The size of the kernel's signal sets.
 pub const SIGSET_SIZE: usize = 8;
+
+pub const POLLIN: c_short = 1;
+pub const POLLOUT: c_short = 4;
+
+/// A `pollfd`.
+#[repr(C)]
+pub struct Polled {
+    pub descriptor: c_int,
+    pub events: c_short,
+    pub found: c_short,
+}
 
 macro_rules! numbers {
     ($($name:ident = $x86_64:literal, $arm64:literal;)*) => {

@@ -4,11 +4,10 @@
 //! worker if they find nothing. So a reader reads until nothing is left, and polls before it asks in any other way.
 
 use crate::descriptor_set::DescriptorSet;
-use crate::descriptors::{kind_of, Kind, Transfer};
-use crate::protocol::{Timespec, SECOND};
+use crate::kinds::{kind_of, Kind};
+use crate::protocol::Timespec;
 use crate::supervisor::{await_kernel, page};
-use crate::system::{call, number, output, to_c, EAGAIN};
-use crate::waits::{Polled, POLLIN};
+use crate::system::{call, number, output, to_c, Polled, POLLIN};
 use core::ffi::{c_int, c_ulong};
 use core::sync::atomic::Ordering::Relaxed;
 
@@ -26,9 +25,7 @@ struct Settings {
     _other_flags: [u32; 3],
     local_flags: u32,
     _discipline_and_keys: [u8; 6],
-    /// `VTIME`, in tenths of a second.
     time: u8,
-    /// `VMIN`.
     minimum: u8,
     _other_keys: [u8; 12],
 }
@@ -56,33 +53,13 @@ pub fn after_write(descriptor: c_int, kind: Kind) {
     }
 }
 
-/// Reads as `VMIN` and `VTIME` demand. `attempt` gets the number of bytes that have been read.
-pub fn read(descriptor: c_int, kind: Kind, length: usize, mut attempt: impl FnMut(usize) -> isize) -> isize {
-    let Settings { local_flags, time, minimum, .. } =
-        if kind == Kind::Master { Settings { minimum: 1, ..Settings::default() } } else { settings(descriptor) };
-    let mut transfer = Transfer::input(descriptor);
-    if local_flags & ICANON != 0 {
-        return transfer.on(kind, || attempt(0));
+/// Whether a `read` returns lines, `VMIN`, and `VTIME` in tenths of a second.
+pub fn reading_rules(descriptor: c_int, kind: Kind) -> (bool, u8, u8) {
+    if kind == Kind::Master {
+        return (false, 1, 0);
     }
-    let mut done = 0;
-    loop {
-        if time > 0 && (minimum == 0 || done > 0) {
-            transfer.timeout = Some(Timespec::new(u64::from(time) * SECOND / 10));
-        }
-        let result = transfer.on(kind, || {
-            let first = attempt(done);
-            let mut count = first;
-            while count > 0 {
-                done += count as usize;
-                count = if done < length { attempt(done) } else { 0 };
-            }
-            first
-        });
-        let has_timed_out = result == EAGAIN && transfer.is_blocking();
-        if result <= 0 || done >= length.min(minimum.into()) || !transfer.is_blocking() {
-            return if done > 0 || has_timed_out { done as isize } else { result };
-        }
-    }
+    let Settings { local_flags, minimum, time, .. } = settings(descriptor);
+    (local_flags & ICANON != 0, minimum, time)
 }
 
 /// The descriptors that were terminals when they were added to an epoll.

@@ -1,24 +1,14 @@
 //! Waits for several descriptors, for signals, for children and for file locks.
 
 use crate::clock::Timeval;
-use crate::descriptors::kind_of;
+use crate::kinds::kind_of;
 use crate::protocol::{event, Timespec};
 use crate::supervisor::{now, report_io, Wait};
-use crate::system::{call, input, number, output, to_c, EAGAIN, EINVAL, SIGSET_SIZE};
+use crate::system::{call, input, number, output, to_c, Polled, EAGAIN, EINVAL, POLLIN, SIGSET_SIZE};
 use crate::terminals;
-use core::ffi::{c_int, c_short, c_uint};
+use core::ffi::{c_int, c_uint};
 
 const WNOHANG: c_int = 1;
-pub const POLLIN: c_short = 1;
-pub const POLLOUT: c_short = 4;
-
-/// A `pollfd`.
-#[repr(C)]
-pub struct Polled {
-    pub descriptor: c_int,
-    pub events: c_short,
-    pub found: c_short,
-}
 
 fn from_milliseconds(timeout: c_int) -> Option<Timespec> {
     u64::try_from(timeout).ok().map(|milliseconds| Timespec::new(milliseconds * 1_000_000))

@@ -4,7 +4,7 @@
 //! deadline at each step, which then must not come. A loop that asks for messages, descriptors or futexes counts as
 //! polling, and its rounds soon take long. A loop that only reads a clock could be either, so it slows down gradually.
 
-use super::MILLISECOND;
+use crate::protocol::SECOND;
 
 /// A thread that has read a clock so often without sleeping is busy. Creating a node takes 4,000 readings.
 pub(super) const BUSY_WORK: u64 = 20_000;
@@ -13,7 +13,7 @@ const CALL_WORK: u64 = 10;
 /// A busy thread gives way after so many readings.
 const BUSY_FUEL: u64 = 20;
 /// The longest time that a round of a busy loop takes.
-pub(super) const MAX_PAUSE: u64 = MILLISECOND;
+pub(super) const MAX_PAUSE: u64 = SECOND / 1000;
 /// Without polling, a reading takes one more nanosecond after each so many readings. The first 200,000 take 0.4 s
 /// together, and the first million 10 s.
 const WORK_PER_NANOSECOND: u64 = 50;

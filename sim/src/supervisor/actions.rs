@@ -7,11 +7,12 @@ use super::members::Stage;
 use super::step::{value, Served, Step};
 use super::world::World;
 use crate::error::Error;
-use crate::options::{exact, Cost, Options};
+use crate::options::{Cost, Options};
 use crate::plan::Plan;
 use crate::point::{Event, Point};
 use crate::protocol::{Action, WALL_OFFSET};
 use crate::scheduler::ThreadId;
+use crate::times::exact;
 use std::collections::BTreeSet;
 
 pub struct Actions<'a> {

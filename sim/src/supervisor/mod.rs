@@ -17,6 +17,7 @@ mod journal;
 mod lives;
 mod members;
 mod server;
+mod setting;
 mod sheet;
 mod signals;
 mod staging;
@@ -27,32 +28,30 @@ mod timers;
 mod watch;
 mod world;
 
+pub use setting::Setting;
+
 use crate::error::{Context, Error};
 use crate::folders::Folders;
 use crate::linux::launch::{launch, Launched};
 use crate::linux::page::{self, Library};
 use crate::linux::{family, interrupts, namespace};
 use crate::network::Network;
-use crate::options::{Host, Options};
+use crate::options::Options;
 use crate::outcome::{Outcome, Reason, DEADLOCKED, FAILED};
-use crate::plan::{Plan, Purpose, EVENTS_FILE, OUTPUT_FILE, TRACE_FILE};
+use crate::plan::Purpose;
 use crate::protocol::{NEVER, START};
 use crate::scheduler::{Limits, Scheduler, Strategy};
 use crate::terminal::{self, Progress};
 use course::Course;
-use journal::Journal;
 use members::Lineage;
 use nix::sys::resource::{getrlimit, getrusage, setrlimit, Resource, UsageWho};
 use nix::sys::time::TimeValLike;
 use server::Server;
-use sheet::Sheet;
 use staging::Staging;
 use std::ffi::OsString;
-use std::fs::File;
 use std::process::Command;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
-use timeline::Timeline;
 use world::{Birth, World};
 
 /// Settings for the command, unless the user has made them.
@@ -69,46 +68,6 @@ const DEFAULT_VARIABLES: [(&str, &str); 5] = [
 
 /// The clock of a seed starts up to so many nanoseconds late.
 const MAX_START_OFFSET: u64 = 400_000;
-
-/// All that a supervisor is given.
-#[derive(Clone, Copy)]
-pub struct Setting<'a> {
-    pub options: &'a Options,
-    pub host: &'a Host,
-    pub plan: &'a Plan,
-    pub folders: &'a Folders,
-    pub network: &'a Network,
-}
-
-impl Setting<'_> {
-    /// The file for the command's output, if the run has one.
-    fn log(&self) -> Result<Option<File>, Error> {
-        if self.plan.purpose == Purpose::Single {
-            return Ok(None);
-        }
-        let path = self.folders.disk.join(OUTPUT_FILE);
-        File::options().create(true).append(true).open(&path).map(Some).to(format_args!("create {}", path.display()))
-    }
-
-    fn journal(&self) -> Result<Journal, Error> {
-        let own = |name| Sheet::create(&self.folders.disk.join(name)).map(Some);
-        let mut journal = Journal::default();
-        match self.plan.purpose {
-            Purpose::Single => {
-                journal.trace = self.options.trace.as_deref().map(Sheet::create).transpose()?;
-                journal.timeline = self.options.timeline.as_deref().map(Sheet::create).transpose()?.map(Timeline::new);
-            }
-            // The log is compared, so it gets only the command's output.
-            Purpose::Check { .. } => journal.trace = own(TRACE_FILE)?,
-            Purpose::Search => journal.log = self.log()?,
-            Purpose::Shrink => {
-                journal.log = self.log()?;
-                journal.events = own(EVENTS_FILE)?;
-            }
-        }
-        Ok(journal)
-    }
-}
 
 /// Runs the command to its end, and leaves none of its processes. This process must have no other children or threads.
 pub fn supervise(setting: Setting) -> Result<Outcome, Error> {

@@ -3,11 +3,12 @@
 use super::actions::{self, Actions};
 use super::contacts::Contacts;
 use super::members::{Control, Stage};
+use super::setting::Setting;
 use super::signals::Signals;
 use super::step::{value, Served, Step, PROCEED};
 use super::timers::Timers;
 use super::world::{Birth, World};
-use super::{futex, lives, watch, Setting};
+use super::{futex, lives, watch};
 use crate::linux::listener::{name_of, Answer, Call};
 use crate::protocol::{event, offset_of_clock, request, Timespec, CPUS, RESTARTED, SECOND};
 use crate::scheduler::{Cause, ThreadId, Wake};

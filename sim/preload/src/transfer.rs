@@ -1,0 +1,152 @@
+//! Makes a call on a descriptor wait in virtual time.
+
+use crate::clock::Timeval;
+use crate::kinds::{kind_of, Kind};
+use crate::peers::{option, SOL_SOCKET};
+use crate::protocol::{event, Timespec};
+use crate::supervisor::{outside, page, report_io, Wait};
+use crate::system::{call, number, EAGAIN};
+use crate::{tcp, terminals};
+use core::ffi::c_int;
+use core::sync::atomic::Ordering::Relaxed;
+
+const F_GETFL: usize = 3;
+const F_SETFL: usize = 4;
+const O_NONBLOCK: usize = 0o4000;
+
+/// A call that moves data through a descriptor, or accepts a connection.
+#[derive(Clone, Copy)]
+pub struct Transfer {
+    pub descriptor: c_int,
+    pub is_output: bool,
+    /// False for `MSG_DONTWAIT`.
+    pub may_wait: bool,
+    /// A socket has its own.
+    pub timeout: Option<Timespec>,
+}
+
+impl Transfer {
+    pub fn input(descriptor: c_int) -> Self {
+        Self { descriptor, is_output: false, may_wait: true, timeout: None }
+    }
+
+    pub fn output(descriptor: c_int) -> Self {
+        Self { is_output: true, ..Self::input(descriptor) }
+    }
+
+    /// Makes the system call `attempt`, and waits in virtual time where it would sleep.
+    pub fn once(self, attempt: impl FnMut() -> isize) -> isize {
+        self.on(kind_of(self.descriptor), attempt)
+    }
+
+    /// Like [`once`](Self::once), for a call that blocks until it has moved all of `length` bytes. `attempt` gets the
+    /// number of bytes that have been moved, and the number that it may move.
+    pub fn whole(self, length: usize, mut attempt: impl FnMut(usize, usize) -> isize) -> isize {
+        let kind = kind_of(self.descriptor);
+        let mut done = 0;
+        loop {
+            let rest = length - done;
+            let is_tcp = self.is_output && kind == Kind::Socket && rest > 0 && tcp::is_controlled(self.descriptor);
+            let result = self.on(kind, || {
+                if !is_tcp || page().is_connected.load(Relaxed) {
+                    return attempt(done, rest);
+                }
+                let portion = rest.min(tcp::PORTION);
+                tcp::deliver(self.descriptor, portion, |sent| attempt(done + sent, portion - sent))
+            });
+            if result <= 0 {
+                return if done > 0 { done as isize } else { result };
+            }
+            if is_tcp {
+                tcp::give_way(result as usize);
+            }
+            done += result as usize;
+            if done >= length || matches!(kind, Kind::File | Kind::Random | Kind::Outer | Kind::Device) {
+                return done as isize;
+            }
+        }
+    }
+
+    /// Like [`whole`](Self::whole), for a call with several buffers. `all` makes that call, and `one` moves one buffer.
+    ///
+    /// # Safety
+    /// `parts` must point to `count` `iovec`s, each an address and a length.
+    pub unsafe fn gathered(
+        self,
+        (parts, count): (*const [usize; 2], usize),
+        mut all: impl FnMut() -> isize,
+        mut one: impl FnMut(usize, usize) -> isize,
+    ) -> isize {
+        const MAX_PARTS: usize = 1024;
+        if parts.is_null() || count > MAX_PARTS {
+            return self.once(all);
+        }
+        // SAFETY: the caller vouches for the parts.
+        let parts = unsafe { core::slice::from_raw_parts(parts, count) };
+        let total = parts.iter().map(|[_, length]| length).sum();
+        self.whole(total, |mut done, limit| {
+            if limit == total {
+                return all();
+            }
+            for &[buffer, length] in parts {
+                if done < length {
+                    return one(buffer + done, limit.min(length - done));
+                }
+                done -= length;
+            }
+            0
+        })
+    }
+
+    pub fn on(self, kind: Kind, mut attempt: impl FnMut() -> isize) -> isize {
+        match kind {
+            Kind::File | Kind::Random => attempt(),
+            Kind::Outer if self.is_output => outside(attempt),
+            _ => {
+                kind.report_use(self.descriptor);
+                self.without_sleeping(kind, attempt)
+            }
+        }
+    }
+
+    pub fn is_blocking(self) -> bool {
+        self.may_wait && control(self.descriptor, F_GETFL, 0) & O_NONBLOCK == 0
+    }
+
+    fn without_sleeping(self, kind: Kind, mut attempt: impl FnMut() -> isize) -> isize {
+        let is_blocking = self.is_blocking();
+        let timeout = if kind == Kind::Socket && is_blocking { self.socket_timeout() } else { self.timeout };
+        let timed = timeout.filter(|_| is_blocking).and_then(|timeout| Wait::for_io(Some(&timeout)));
+        let result = timed.unwrap_or(Wait::blocking(is_blocking, event::IO)).retry(EAGAIN, || {
+            if !is_blocking {
+                return attempt();
+            }
+            // No other thread runs, so none sees the changed flag.
+            let flags = control(self.descriptor, F_GETFL, 0);
+            control(self.descriptor, F_SETFL, flags | O_NONBLOCK);
+            let result = attempt();
+            control(self.descriptor, F_SETFL, flags);
+            result
+        });
+        if result >= 0 {
+            report_io();
+        }
+        if result > 0 && self.is_output && kind.is_terminal() {
+            terminals::after_write(self.descriptor, kind);
+        }
+        result
+    }
+
+    fn socket_timeout(self) -> Option<Timespec> {
+        const SO_RCVTIMEO: usize = 20;
+        const SO_SNDTIMEO: usize = 21;
+        let name = if self.is_output { SO_SNDTIMEO } else { SO_RCVTIMEO };
+        let timeout = option::<Timeval>(self.descriptor, SOL_SOCKET, name).to_timespec();
+        (timeout.total() != Some(0)).then_some(timeout)
+    }
+}
+
+fn control(descriptor: c_int, command: usize, flags: usize) -> usize {
+    // SAFETY: the two commands take no pointers.
+    unsafe { call(number::FCNTL, [descriptor as usize, command, flags]) as usize }
+}

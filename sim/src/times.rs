@@ -1,0 +1,18 @@
+//! Times on the command line, in nanoseconds.
+
+use crate::protocol::SECOND;
+
+/// A time as [`time`] reads it.
+pub fn exact(nanoseconds: u64) -> String {
+    format!("{}s", nanoseconds as f64 / SECOND as f64)
+}
+
+pub fn time(text: &str) -> Result<u64, String> {
+    const YEAR: f64 = 365.0 * 86400e9;
+    let time = shoal_rmw::parse_seconds(text)? * 1e9;
+    if (0.0..=YEAR).contains(&time) {
+        Ok(time.round() as u64)
+    } else {
+        Err(format!("'{text}' is not between zero and a year"))
+    }
+}
