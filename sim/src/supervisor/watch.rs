@@ -244,8 +244,20 @@ pub fn reap(world: &mut World) -> bool {
         match family::reap() {
             Reaped::Child(pid, status) if pid == world.command => world.command_status = Some(status),
             Reaped::Child(..) => {}
+            Reaped::AllAlive if is_status_held_back(world) => interrupts::sleep(MAX_PAUSE),
             Reaped::AllAlive => return true,
             Reaped::NoChildren => return false,
         }
     }
+}
+
+/// Whether the command has ended, and a debugger outside the run has not passed its status on yet.
+fn is_status_held_back(world: &World) -> bool {
+    let command = world.command;
+    world.command_status.is_none()
+        && !world.members.processes.contains_key(&command)
+        && !world.is_aborted()
+        && procfs::activity(command, true) == Activity::Dead
+        && procfs::threads(command).len() == 1
+        && !is_traced_from_inside(world, command)
 }

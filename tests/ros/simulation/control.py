@@ -108,12 +108,15 @@ def gdb_attaches_at_a_virtual_time_and_leaves_the_schedule_as_it_is(t: Trial) ->
     if not shutil.which("gdb"):
         raise Skip("gdb is not installed")
     program = compiled(t, TICKER, "-g", "-pthread", name="ticker")
-    process = start(t, "--debug=ticker@4.5s", program)
-    assert process.stderr
-    command = process.stderr.readline().split(": ")[-1].split()
-    steps = ["break tick", "continue", "continue", "next", "detach"]
-    gdb = subprocess.run([*command, "-batch", "-nx", *(f"-ex={step}" for step in steps)], text=True,
-                         capture_output=True, env=dict(os.environ, LD_PRELOAD=""))
-    t.check("tick (number=4)" in gdb.stdout and "tick (number=5)" in gdb.stdout, gdb.stdout + gdb.stderr)
-    debugged, plain = finish(process), passes(t, program)
-    t.equal((debugged.output, debugged.schedule), (plain.output, plain.schedule), "with a debugger")
+    plain = passes(t, program)
+    for last_steps in ["detach"], ["delete", "continue"]:
+        process = start(t, "--debug=ticker@4.5s", program)
+        assert process.stderr
+        command = process.stderr.readline().split(": ")[-1].split()
+        steps = ["break tick", "continue", "continue", "next", *last_steps]
+        gdb = subprocess.run([*command, "-batch", "-nx", *(f"-ex={step}" for step in steps)], text=True,
+                             capture_output=True, env=dict(os.environ, LD_PRELOAD=""))
+        t.check("tick (number=4)" in gdb.stdout and "tick (number=5)" in gdb.stdout, gdb.stdout + gdb.stderr)
+        debugged = finish(process)
+        result = (debugged.status, debugged.output, debugged.schedule)
+        t.equal(result, (0, plain.output, plain.schedule), f"with a debugger that ends with {last_steps}")
