@@ -168,14 +168,17 @@ fn operator(index: usize) -> Option<Operator> {
     function(&HIDDEN[index])
 }
 
-/// `operator new`. It adds its return address to the arguments.
+/// `operator new`. It adds its return address to the arguments. Not each build of Rust 1.88 has naked functions.
 #[export_name = "_Znwm"]
-#[unsafe(naked)]
 unsafe extern "C" fn new(size: usize) -> usize {
-    #[cfg(target_arch = "x86_64")]
-    core::arch::naked_asm!("mov rsi, [rsp]", "jmp {}", sym new_for);
-    #[cfg(target_arch = "aarch64")]
-    core::arch::naked_asm!("mov x1, x30", "b {}", sym new_for);
+    // SAFETY: sim/build.rs optimizes this library, so a function that uses no stack has no prologue. The jump is then a
+    // tail call. Each test with C++ depends on that.
+    unsafe {
+        #[cfg(target_arch = "x86_64")]
+        core::arch::asm!("mov rsi, [rsp]", "jmp {}", sym new_for, in("rdi") size, options(noreturn, nostack));
+        #[cfg(target_arch = "aarch64")]
+        core::arch::asm!("mov x1, x30", "b {}", sym new_for, in("x0") size, options(noreturn, nostack));
+    }
 }
 
 unsafe extern "C" fn new_for(size: usize, caller: usize) -> usize {
