@@ -23,7 +23,8 @@ pub fn of(failing: &[Event], end: u64, usual: &[Event]) -> Vec<Event> {
 }
 
 /// Moves each message, request and response to the time at which it was first taken. A stall inside the sender's call,
-/// or of the receiver before it takes, then becomes a delay of the sender. A call that nobody has taken moves to the `end`.
+/// or of the receiver before it takes, then becomes a delay of the sender. A request or response that was never
+/// taken moves to the `end`.
 pub fn sent_on_arrival(events: &[Event], end: u64) -> Vec<Event> {
     let mut senders: HashMap<(Action, &str), Vec<usize>> = HashMap::new();
     let mut arrivals = HashMap::new();
