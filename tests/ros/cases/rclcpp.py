@@ -102,6 +102,12 @@ def rclcpp_and_rclpy_share_topics_services_actions_parameters_and_images(t: Tria
         t.check(done.returncode == 0, f"status {done.returncode}: {done.stdout}")
 
 
+@case(limit=600)
+def rclcpp_graph_listener_and_executor_survive_an_interruption(t: Trial) -> None:
+    done = run(build(t, "interrupt", "test_msgs__rosidl_typesupport_cpp"))
+    t.check(done.returncode == 0, f"status {done.returncode}: {done.stdout}")
+
+
 def interrupt(t: Trial, kind: str, process: Any) -> None:
     """Presses Ctrl-C at some moment after the program has said that it is busy. It has to end without a complaint."""
     lines = (line.strip() for line in process.stdout if not line.startswith("[INFO]"))
