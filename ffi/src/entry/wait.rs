@@ -54,6 +54,7 @@ fn wait(
     let arrays = Arrays::new(subscriptions, guards, services, clients, events)?;
     match wait_in(InterruptMode::Once, set, arrays, timeout)? {
         Outcome::Ready => Ok(()),
+        Outcome::Interrupted if may_be_graph_listener(arrays, timeout) => Ok(()),
         // No entry is ready. shoal_wait_outcome() reports why the wait ended.
         Outcome::TimedOut
         | Outcome::Interrupted
@@ -62,6 +63,16 @@ fn wait(
         | Outcome::EndOfDay
         | Outcome::Shed => Err(Failure::timed_out()),
     }
+}
+
+/// Whether a wait looks like that of rclcpp's graph listener, which aborts the process after a time-out.
+#[cold]
+fn may_be_graph_listener(arrays: Arrays<'_>, timeout: In<sys::rmw_time_t>) -> bool {
+    if !arrays.has_only_guards() || duration(timeout).is_some() {
+        return false;
+    }
+    // SAFETY: the name ends with NUL. This loads nothing, but keeps the library loaded from now on.
+    !unsafe { libc::dlopen(c"librclcpp.so".as_ptr(), libc::RTLD_LAZY | libc::RTLD_NOLOAD) }.is_null()
 }
 
 /// The temporary lists of a wait. They are empty between waits but keep their capacity, so a wait allocates only if it

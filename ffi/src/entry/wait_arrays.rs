@@ -16,6 +16,7 @@ use crate::sys;
 type Entry = Cell<*mut c_void>;
 
 /// All arrays of a wait. The *position* of an entry counts through the arrays, in this order.
+#[derive(Clone, Copy)]
 pub(super) struct Arrays<'call> {
     subscriptions: &'call [Entry],
     guards: &'call [Entry],
@@ -49,6 +50,10 @@ impl<'call> Arrays<'call> {
 
     pub(super) fn len(&self) -> usize {
         self.all().iter().map(|array| array.len()).sum()
+    }
+
+    pub(super) fn has_only_guards(&self) -> bool {
+        self.guards.len() == self.len()
     }
 
     /// The first context of an endpoint or of a user's guard condition that was not shut down.
