@@ -1,5 +1,6 @@
 """Endpoints come and go while `shoal bridge --dds` serves others of the same name."""
 import time
+from pathlib import Path
 
 from support.case import case
 
@@ -11,6 +12,11 @@ MAP = 2_000_000
 
 #: The age limit of commands, in seconds.
 MAX_AGE = 0.5
+
+SHORT_LEASE = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Profiles">
+<participant profile_name="short" is_default_profile="true"><rtps><builtin><discovery_config>
+<leaseDuration><sec>6</sec></leaseDuration><leaseAnnouncement><sec>1</sec></leaseAnnouncement>
+</discovery_config></builtin></rtps></participant></profiles>"""
 
 
 @case("dds-changes")
@@ -32,6 +38,27 @@ def endpoints_come_and_go(stage: Stage) -> None:
     check_filter(local, remote)
     check_filter(remote, local)
     stage.note("a respawned server, a changed type, a map for three subscriptions, two depths, an old command, filters")
+
+
+@case("dds-last-message")
+def last_message(stage: Stage) -> None:
+    """The bridge logs the last message of an ended publisher as lost if its reader's lease ends, and only then."""
+    robot, laptop, link = robot_and_laptop(stage)
+    profile = Path(stage.options.logs, "lease.xml")
+    profile.write_text(SHORT_LEASE)
+    bridge = start_bridge(stage, robot)
+    local = Agent(stage, robot, "robot")
+    remote = Agent(stage, laptop, "laptop", {"FASTRTPS_DEFAULT_PROFILES_FILE": str(profile)})
+    for topic in ("/delivered", "/lost"):
+        connect(local, remote, topic, {})
+        send(local, remote, topic, 1)
+    local.expect(True, "is_flushed", "/delivered")
+    link.cut()
+    local.do("publish", "/lost", 2)
+    for topic in ("/delivered", "/lost"):
+        local.do("unadvertise", topic)
+    stage.wait(lambda: '"/lost": the last messages' not in bridge.errors() and "the bridge does not log the loss")
+    stage.check("/delivered" not in bridge.errors(), "the bridge has logged a topic that lost nothing")
 
 
 def check_respawned_server(server: Agent, client: Agent) -> None:

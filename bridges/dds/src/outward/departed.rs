@@ -16,7 +16,7 @@ pub(super) const LINGER: Duration = Duration::from_secs(30);
 const SHORTEST_LINGER: Duration = Duration::from_millis(200);
 
 /// Fast DDS counts a message as acknowledged when the lease of its reader ends. A writer that has waited this long may
-/// have waited for that.
+/// have waited for that, also if the bridge sees no acknowledgements.
 const SUSPECT_WAIT: Duration = Duration::from_secs(10);
 
 /// A stalled reader keeps at most this many writers of one topic.
@@ -43,6 +43,32 @@ struct Entry {
     position: Option<JournalPosition>,
     /// When the history ends for new readers. A reader that had matched the publisher has its proxy by then.
     closes_at: Option<Time>,
+    /// The readers whose acknowledgement of the last message the bridge has not seen yet.
+    awaited: Vec<Guid>,
+    /// When DDS has last waited for an acknowledgement.
+    last_waiting: Time,
+}
+
+impl Entry {
+    /// Reads the acknowledgements, and returns whether DDS has all that it waits for.
+    fn review(&mut self, now: Time) -> bool {
+        let mut writer = self.mirror.writer.lock();
+        let is_acknowledged = writer.is_acknowledged();
+        if !is_acknowledged {
+            self.last_waiting = now;
+        }
+        if writer.is_sending() {
+            self.last_sending = now;
+        }
+        writer.review_deliveries(now, &self.awaited);
+        self.awaited.retain(|reader| writer.unacknowledged(reader) != Some(0));
+        is_acknowledged
+    }
+
+    /// Whether a reader seems to have left without the last message. DDS reports that just after it stops waiting.
+    fn has_lost_reader(&self) -> bool {
+        !self.awaited.is_empty() && self.mirror.writer.lock().last_match().is_some_and(|matched| matched > self.ended)
+    }
 }
 
 #[derive(Default)]
@@ -55,9 +81,13 @@ pub(super) struct Departed {
 }
 
 impl Departed {
-    pub(super) fn add(&mut self, now: Time, mirror: Arc<Mirror>, position: Option<JournalPosition>) {
+    /// `readers` are the DDS readers of the publisher that has left.
+    pub(super) fn add(&mut self, now: Time, mirror: Arc<Mirror>, readers: &[Guid], position: Option<JournalPosition>) {
         let closes_at = (position.is_none() && is_latched(&mirror.endpoint)).then(|| now + ANNOUNCEMENT_DELAY);
-        self.entries.push(Entry { mirror, ended: now, last_sending: now, position, closes_at });
+        let is_followed = |reader: &Guid| mirror.writer.lock().unacknowledged(reader).is_some();
+        let awaited = readers.iter().copied().filter(is_followed).collect();
+        let entry = Entry { mirror, ended: now, last_sending: now, position, closes_at, awaited, last_waiting: now };
+        self.entries.push(entry);
     }
 
     /// A history ends with its publisher. So the writers that are due stay only for the current `readers`.
@@ -100,26 +130,37 @@ impl Departed {
         }
     }
 
+    /// Drops all writers, because the topic's last reader has left.
+    pub(super) fn give_up(&mut self, now: Time, topic: &str) {
+        let may_have_lost = |mut entry: Entry| {
+            entry.review(now);
+            !entry.awaited.is_empty() || entry.last_waiting >= entry.last_sending + SUSPECT_WAIT
+        };
+        if self.entries.drain(..).any(may_have_lost) {
+            losses::warn(now, topic, UNACKNOWLEDGED);
+        }
+    }
+
     /// Drops the writers that are done. `topic` is the name in the domain.
     pub(super) fn expire(&mut self, now: Time, topic: &str) {
         self.report_late_reader(now, topic);
         let mut surplus = self.entries.len().saturating_sub(MAX_WRITERS);
         let mut has_given_up = false;
-        self.entries.retain_mut(|Entry { mirror, last_sending, position, .. }| {
-            let writer = mirror.writer.lock();
-            if writer.is_sending() {
-                *last_sending = now;
-            }
-            let idle = now - *last_sending;
-            let is_overdue = idle >= LINGER || (surplus > 0 && now - mirror.created >= 10 * SHORTEST_LINGER);
+        self.entries.retain_mut(|entry| {
+            let is_acknowledged = entry.review(now);
+            let idle = now - entry.last_sending;
+            let is_overdue = idle >= LINGER || (surplus > 0 && now - entry.mirror.created >= 10 * SHORTEST_LINGER);
             surplus = surplus.saturating_sub(1);
             if is_overdue {
-                has_given_up |= !writer.is_acknowledged();
+                has_given_up |= !is_acknowledged || entry.has_lost_reader();
                 return false;
             }
-            let stays = idle < SHORTEST_LINGER || position.is_some() || !writer.is_acknowledged();
-            has_given_up |= !stays && idle >= SUSPECT_WAIT;
-            stays
+            let may_lose_reader = !entry.awaited.is_empty() && now - entry.last_waiting < SHORTEST_LINGER;
+            if idle < SHORTEST_LINGER || entry.position.is_some() || !is_acknowledged || may_lose_reader {
+                return true;
+            }
+            has_given_up |= idle >= SUSPECT_WAIT || entry.has_lost_reader();
+            false
         });
         if has_given_up {
             losses::warn(now, topic, UNACKNOWLEDGED);

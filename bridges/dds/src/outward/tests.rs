@@ -33,6 +33,8 @@ struct Network {
     route: Route,
     is_congested: bool,
     is_unacknowledged: bool,
+    /// DDS has stopped waiting for the reader.
+    has_lease_ended: bool,
     /// The name of the thread that has written last.
     thread: Option<String>,
 }
@@ -104,7 +106,8 @@ impl Writer for Recorder {
     }
 
     fn is_acknowledged(&self) -> bool {
-        !self.lock().is_unacknowledged
+        let network = self.lock();
+        !network.is_unacknowledged || network.has_lease_ended
     }
 }
 
@@ -367,7 +370,7 @@ fn the_writer_of_an_ended_publisher_stays_until_its_messages_are_acknowledged() 
         if is_new {
             let mirror =
                 Mirror::new(&factory(&network), endpoint(Kind::Publisher, depth(1)), &Policy::default(), at(millis));
-            departed.add(at(millis), mirror.expect("a writer"), None);
+            departed.add(at(millis), mirror.expect("a writer"), &[READER], None);
         }
         departed.expire(at(millis), "/ended");
         (!departed.is_empty(), crate::losses::recent(at(millis)).contains_key("/ended"))
@@ -512,12 +515,48 @@ fn a_latched_reader_that_matches_the_writer_of_an_ended_publisher_is_reported() 
     let network = Recorder::default();
     let mut departed = departed::Departed::default();
     let mirror = Mirror::new(&factory(&network), endpoint(Kind::Publisher, latched(1)), &Policy::default(), ended);
-    departed.add(ended, mirror.expect("a writer"), None);
+    departed.add(ended, mirror.expect("a writer"), &[READER], None);
     for matched in [at(0), at(AFTER_OTHER_TESTS + 1)] {
         network.lock().last_match = Some(matched);
         departed.has_new_reader = true;
         departed.expire(at(AFTER_OTHER_TESTS + 2), "/late");
         assert_eq!(crate::losses::recent(ended).contains_key("/late"), matched > ended);
+    }
+}
+
+#[test]
+fn a_reader_that_leaves_without_the_last_message_of_an_ended_publisher_is_reported() {
+    let journal = Some(departed::JournalPosition { journal: 1, sequence: 1 });
+    for (topic, is_lost, position) in [("/left", true, None), ("/journal", true, journal), ("/done", false, None)] {
+        let later = |millis| at(AFTER_OTHER_TESTS + millis);
+        let network = Recorder::default();
+        let mut departed = departed::Departed::default();
+        let mirror = Mirror::new(&factory(&network), endpoint(Kind::Publisher, depth(1)), &Policy::default(), later(0));
+        network.lock().is_unacknowledged = true;
+        departed.add(later(0), mirror.expect("a writer"), &[READER], position);
+        departed.expire(later(3000), topic);
+        *network.lock() = Network { is_unacknowledged: is_lost, has_lease_ended: true, ..Network::default() };
+        departed.expire(later(3020), topic);
+        network.lock().last_match = Some(later(3021));
+        departed.expire(later(if position.is_some() { 30_000 } else { 3300 }), topic);
+        assert!(departed.is_empty(), "{topic}");
+        assert_eq!(crate::losses::recent(later(0)).contains_key(topic), is_lost, "{topic}");
+    }
+}
+
+#[test]
+fn the_last_reader_of_a_topic_that_leaves_without_the_last_message_is_reported() {
+    for is_lost in [false, true] {
+        let mut stepped = Stepped::new(READER, depth(1));
+        stepped.network.lock().is_unacknowledged = is_lost;
+        stepped.step(AFTER_OTHER_TESTS, &[1]);
+        // This ends the publisher of `/t`.
+        stepped.publisher = publisher(&stepped.local, "/other", depth(1));
+        stepped.step(AFTER_OTHER_TESTS + 1, &[]);
+        drop(stepped.handle);
+        stepped.topic.update(at(AFTER_OTHER_TESTS + 2)).expect("updated");
+        let losses = crate::losses::recent(at(AFTER_OTHER_TESTS));
+        assert_eq!(losses.get("/t").is_some_and(|text| text.contains("the last messages")), is_lost);
     }
 }
 

@@ -177,7 +177,11 @@ impl Topic {
             crosses
         });
         // A writer that was just found may have come with a watcher, whose history has to be written first.
-        self.apply_changes()
+        self.apply_changes()?;
+        if self.has_ended {
+            self.departed.give_up(now, &self.shared.topic);
+        }
+        Ok(())
     }
 
     fn apply_changes(&mut self) -> Result<()> {
@@ -278,7 +282,8 @@ impl Topic {
             let sequence = publication.cursor.sequence;
             let journal = publication.publisher.progress.journal.filter(|_| publication.dds_readers().next().is_some());
             if let Some(mirror) = publication.mirror.take().filter(|_| publication.has_written) {
-                self.departed.add(now, mirror, journal.map(|journal| JournalPosition { journal, sequence }));
+                let readers: Vec<Guid> = publication.dds_readers().copied().collect();
+                self.departed.add(now, mirror, &readers, journal.map(|journal| JournalPosition { journal, sequence }));
                 self.retired.retain(|_, since| now - *since < LINGER);
                 self.retired.insert(*gid, now);
             }
