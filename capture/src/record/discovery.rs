@@ -190,20 +190,17 @@ impl Discovery {
         let Key { name, type_name, hash } = key.clone();
         let definition = self.definitions.with_hash(&type_name, &hash);
         let type_hash = types::text(&hash);
-        let has_other_version = definition.is_none() && self.definitions.of(&type_name).is_some();
-        let mut warning = has_other_version.then(|| {
+        let warning = definition.is_none().then(|| {
+            let cause = if self.definitions.of(&type_name).is_some() {
+                format!("its publisher has another version of {type_name} (type hash {type_hash}) than this shell")
+            } else {
+                format!("{type_name} is not installed here")
+            };
             format!(
-                "{name} is recorded without a definition: its publisher has another version of {type_name} (type hash \
-                 {type_hash}) than this shell; source the publisher's workspace before recording"
+                "{name} is recorded without a definition, so other tools cannot decode it: {cause}; source the \
+                 publisher's workspace before recording"
             )
         });
-        // A black box runs unattended and quietly, and its recordings cannot be repeated.
-        if self.span.is_some() && definition.is_none() && !has_other_version {
-            warning = Some(format!(
-                "{name} is recorded without a definition, so other tools cannot decode it: {type_name} is not \
-                 installed here; source the publisher's workspace before recording"
-            ));
-        }
         NewTopic {
             topic: Topic { name, type_name, type_hash, profiles: profile::list(profiles), definition },
             tap,

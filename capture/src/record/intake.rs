@@ -89,7 +89,7 @@ impl Intake {
                     on_event(Event::Warning(text));
                 }
             }
-            joined = Some(Event::Joined { topic: key.name.clone(), type_name: key.type_name.clone(), is_defined });
+            joined = Some(Event::Joined { topic: key.name.clone(), type_name: key.type_name.clone() });
         }
         let Ok(index) = self.find(&key) else { return };
         self.topics[index].senders.update(&publishers);

@@ -63,9 +63,6 @@ pub enum Event {
         topic: String,
         /// The message type.
         type_name: String,
-        /// Whether the bag has the definition of the type. Without it, only programs that know the type can decode the
-        /// messages.
-        is_defined: bool,
     },
     /// A topic cannot be recorded, at least for now. The other topics are not affected.
     Trouble {

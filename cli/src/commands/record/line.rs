@@ -29,10 +29,7 @@ impl Reporter {
             }
             Event::Saved { path, reason } => self.print(&format!("saved {} because {reason}", path.display())),
             _ if self.quiet => {}
-            Event::Joined { topic, type_name, is_defined } => {
-                let note = if *is_defined { "" } else { ", whose definition is not installed here" };
-                self.print(&format!("records {topic} ({type_name}{note})"));
-            }
+            Event::Joined { topic, type_name } => self.print(&format!("records {topic} ({type_name})")),
             Event::File(path) => self.print(&format!("writes to {}", path.display())),
             Event::Snapshot(path, messages) => {
                 self.print(&format!("wrote {} to {}", count(*messages as usize, "message"), path.display()));

@@ -196,12 +196,14 @@ fn a_failed_black_box_gives_no_advice_for_an_empty_recording() {
 }
 
 #[test]
-fn a_quiet_black_box_warns_of_a_type_without_a_definition() {
-    let robot = Robot::new();
-    let _publisher = robot.publisher("/t", Qos::default());
-    let mut recorder = robot.record(&["--black-box", "10", "--quiet"]);
-    recorder.hear("/t is recorded without a definition");
-    recorder.stop();
+fn a_quiet_recorder_warns_of_a_type_without_a_definition() {
+    for options in [&["--black-box", "10", "--quiet"][..], &["/t", "--quiet"]] {
+        let robot = Robot::new();
+        let _publisher = robot.publisher("/t", Qos::default());
+        let mut recorder = robot.record(options);
+        recorder.hear("/t is recorded without a definition");
+        recorder.stop();
+    }
 }
 
 #[test]

@@ -207,7 +207,8 @@ fn options_of_ros2_bag_choose_what_is_recorded() {
             .says(&[&["record", "-q", "-o", "bag", "--commands"][..], &line.split(' ').collect::<Vec<_>>()].concat());
         let mut found: Vec<_> = messages(&files(&robot.bag())[0]).iter().map(|message| message.number).collect();
         found.sort_unstable();
-        assert_eq!((&found[..], &*said), (expected, ""), "{line}");
+        assert_eq!(found, expected, "{line}");
+        assert!(said.lines().all(|line| line.contains("test/msg/Number is not installed")), "{line}: {said}");
         std::fs::remove_dir_all(robot.bag()).expect("it is there");
     }
 }
