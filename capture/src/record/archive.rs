@@ -4,7 +4,7 @@
 //! A bag that was saved in memory is copied to a hidden folder, synced, renamed, and only then removed from memory. If
 //! the recorder is killed on the way, the next recorder finds the bag in memory and begins again.
 
-use super::cause::REPETITION_PERIOD;
+use super::cause::{Cause, REPETITION_PERIOD};
 use super::output::free_space;
 use super::report::{Event, OnEvent};
 use super::saved;
@@ -103,8 +103,15 @@ impl Worker {
 
     fn hold(&mut self, job: Job) {
         if let Some(index) = self.waiting.iter().position(|earlier| earlier.may_wait) {
-            if let Err(error) = discard(&self.waiting.remove(index).bag) {
+            let earlier = self.waiting.remove(index);
+            if let Err(error) = discard(&earlier.bag) {
                 self.tell(Event::Warning(error.to_string()));
+            } else if Cause::parse(&earlier.reason) != Cause::parse(&job.reason) {
+                let (path, reason) = (earlier.bag.display(), earlier.reason);
+                self.tell(Event::Warning(format!(
+                    "{path}, which was saved because {reason}, is given up: only the newest repeated death waits in \
+                     memory"
+                )));
             }
         }
         self.waiting.push(job);
@@ -185,4 +192,25 @@ fn sync(bag: &Path) -> Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_test_support::TempDir;
+
+    #[test]
+    fn a_waiting_bag_that_makes_room_for_another_node_is_reported() {
+        let memory = TempDir::in_tmpfs();
+        let (events, reports) = channel();
+        let mut worker = Worker { folder: PathBuf::new(), limit: 3, min_free: 0, waiting: Vec::new(), events };
+        for (name, reason) in [("1", "/camera died"), ("2", "/camera died"), ("3", "/planner died")] {
+            let bag = memory.path().join(name);
+            std::fs::create_dir(&bag).expect("a folder");
+            worker.hold(Job { bag, reason: reason.into(), may_wait: true });
+        }
+        let reports: Vec<Event> = reports.try_iter().collect();
+        let expected = "/2, which was saved because /camera died, is given up";
+        assert!(matches!(&reports[..], [Event::Warning(text)] if text.contains(expected)), "{reports:?}");
+    }
 }
