@@ -237,11 +237,8 @@ pub fn status(context: &Context) -> Result<Vec<Status>> {
 
 impl std::fmt::Display for Status {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        writeln!(
-            f,
-            "bridge {} (process {}): shows {} nodes of other computers",
-            self.name, self.pid, self.remote_nodes
-        )?;
+        let nodes = if self.remote_nodes == 1 { "node of another computer" } else { "nodes of other computers" };
+        writeln!(f, "bridge {} (process {}): shows {} {nodes}", self.name, self.pid, self.remote_nodes)?;
         if let silence @ SILENCE.. = wall() - self.time {
             writeln!(f, "  has reported nothing for {silence:.0} s: it is stopped, or hangs. Its last status:")?;
         }

@@ -7,7 +7,7 @@ pub fn qos(q: &Qos) -> String {
     let mut words = vec![reliability(q).to_owned(), durability(q).to_owned(), history(q)];
     for (name, ns) in [("deadline", q.deadline), ("lifespan", q.lifespan), ("lease", q.lease)] {
         if ns != Qos::INFINITE {
-            words.push(format!("{name}({}ms)", ns / 1_000_000));
+            words.push(format!("{name}({}ms)", ns as f64 / 1e6));
         }
     }
     if q.liveliness != Liveliness::Automatic {
@@ -63,5 +63,7 @@ mod tests {
         assert_eq!(qos(&Qos::default()), "reliable volatile keep_last(10)");
         let odd = Qos { history: History::KeepAll, deadline: 5_000_000, ..Qos::default() };
         assert_eq!(qos(&odd), "reliable volatile keep_all deadline(5ms)");
+        let fast = Qos { deadline: 500_000, ..Qos::default() };
+        assert_eq!(qos(&fast), "reliable volatile keep_last(10) deadline(0.5ms)");
     }
 }

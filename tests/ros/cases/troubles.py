@@ -170,7 +170,8 @@ def shoal_names_a_full_file_system(t: Any) -> None:
     system.fill(ballast)
     words = [f"{t.shm} is full", "nodes cannot publish", "do not belong to ROS nodes", "make it larger"]
     t.note(check_opening(t, ["doctor"], ["wrong", *words]))
-    check_opening(t, ["why", "/chatter"], ["No: ", *words])
+    for name in ("/chatter", "/talker"):
+        check_opening(t, ["why", name], ["No: ", *words])
     os.unlink(ballast)
 
 

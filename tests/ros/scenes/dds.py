@@ -87,6 +87,14 @@ def connect(publisher: Agent, subscriber: Agent, topic: str, qos: dict[str, Any]
     publisher.until(lambda count: count > 0, "matched", topic)
 
 
+def why(local: Agent, topic: str) -> str:
+    """The answer of `shoal why`, in one line."""
+    variables = local.stage.variables(local.host)
+    line = local.host.inside(variables["SHOAL_PROGRAM"], "why", topic)
+    done = subprocess.run(line, env=variables, stdout=subprocess.PIPE, timeout=PATIENCE, text=True, check=False)
+    return " ".join(done.stdout.split())
+
+
 @case("dds-answers")
 def same_answers(stage: Stage) -> None:
     """A visitor gets the same answers from a robot across the bridge as on the robot's own RMW.
@@ -323,14 +331,20 @@ def check_one_copy(one: Agent, other: Agent, link: Link) -> None:
 
 
 def check_stopped_reader(local: Agent, remote: Agent, viewer: Agent) -> None:
-    """A stopped KEEP_ALL reader blocks neither its publisher nor another topic, and then gets every message."""
+    """A stopped KEEP_ALL reader blocks neither its publisher nor another topic, and then gets every message.
+
+    `shoal why` names the reader, and does not claim that it has never taken a message.
+    """
     connect(local, viewer, "/log", {"keep_all": True})
     connect(local, remote, "/other", {})
     send(local, viewer, "/log", 0)
+    local.expect(True, "is_flushed", "/log")
     viewer.program.signal(signal.SIGSTOP)
     # The history of a Fast DDS writer is full with 5,000 messages.
     local.do("publish", "/log", *range(1, 5500))
     send(local, remote, "/other", 1)
+    stuck = f"/{viewer.name} takes nothing from /log, although messages wait"
+    local.stage.wait(lambda: stuck not in (said := why(local, "/log")) and f"`shoal why` says {said}")
     viewer.program.signal(signal.SIGCONT)
     viewer.until(lambda received: received == [list(range(5500))], "received", "/log")
     viewer.program.finish()

@@ -1,11 +1,9 @@
 """`shoal bridge --dds` behind a router with a slow or lossy link, which the robot's sockets do not show."""
-import subprocess
 from typing import Any
 
 from support.case import case
-from support.timing import PATIENCE
 
-from .dds import DOMAIN, LATCHED, Agent, connect, send, start_bridge
+from .dds import DOMAIN, LATCHED, Agent, connect, send, start_bridge, why
 from .network import Host, Link
 from .router import Conditions
 from .stage import Stage
@@ -39,14 +37,6 @@ def behind_a_router(stage: Stage) -> None:
 
 def dropped(stage: Stage, host: Host, topic: str) -> int:
     return sum(it["dropped"] for status in stage.status(host) for it in status["topics"] if it["name"] == topic)
-
-
-def why(local: Agent, topic: str) -> str:
-    """The answer of `shoal why`, in one line."""
-    variables = local.stage.variables(local.host)
-    line = local.host.inside(variables["SHOAL_PROGRAM"], "why", topic)
-    done = subprocess.run(line, env=variables, stdout=subprocess.PIPE, timeout=PATIENCE, text=True, check=False)
-    return " ".join(done.stdout.split())
 
 
 def check_best_effort_viewer(local: Agent, remote: Agent) -> None:

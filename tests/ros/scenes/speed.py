@@ -29,7 +29,7 @@ ROWS = [Row("round trip of 64 B, median µs", 64), Row("round trip of 64 KiB, me
         Row("round trip of 1 MiB, median µs", 1 << 20), Row("64 B, messages/s", 64, 500),
         Row("64 KiB, messages/s", 64 << 10, 8), Row("1 MiB, messages/s", 1 << 20, 1)]
 
-#: A sender is at most five batches ahead, so these depths lose nothing unless the link holds messages back.
+#: A sender is at most four batches ahead, so these depths lose nothing unless the link holds messages back.
 SHALLOW_ROWS = [Row("round trip of 64 B, depth 1, µs", 64, depth=1),
                 Row("round trip of 64 KiB, depth 1", 64 << 10, depth=1),
                 Row("64 B, depth 10, messages/s", 64, 2, 10), Row("64 KiB, depth 10, messages/s", 64 << 10, 2, 10)]

@@ -91,12 +91,12 @@ impl Copying {
                  message: see docs/guides/zero-copy.md."
             }
             (Copying::Memory, _) => {
-                "It asks for zero-copy, but copies, because held messages fill the publisher's share of /dev/shm: \
-                 keep fewer messages, or enlarge /dev/shm."
+                "It asks for zero-copy, but copies, because held messages or the history fill the publisher's share \
+                 of /dev/shm: keep fewer messages, or enlarge /dev/shm."
             }
             (Copying::Held, _) => {
-                "It asks for zero-copy, but copied its last message: its context holds 56 messages already, or the \
-                 message has no aligned array of 4096 bytes in this computer's byte order."
+                "It asks for zero-copy, but copied its last message. Its context may hold 56 messages already, or the \
+                 message may have no aligned array of 4096 bytes: docs/reference/zero-copy-semantics.md has all causes."
             }
             (Copying::IntraProcess, _) => {
                 "It makes zero-copy messages, but publishes copies of them. rclcpp does that with \

@@ -34,7 +34,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let question = Question::new(&host, place.domain(), &options.name, options.node.as_deref());
     let node = NodeReport::of(&question);
     let answer = match &node {
-        Some(node) => Answer::about(node.node, &node.name, &node.topics),
+        Some(node) => Answer::about(node.node, &node.name, &node.topics, &host, &found),
         None => Answer::to(&question, &found),
     };
     let answer = answer.with_removed(removed::of_domain(&found, &host, place.domain()));

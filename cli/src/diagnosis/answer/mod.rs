@@ -14,7 +14,7 @@ use super::cause::survey::{sender_finding, troubles};
 use super::cause::topic::{Topic, TopicKind};
 use super::cause::{action, apart, ended, lifecycle, network, process, quiet, rivals, upstream};
 use super::finding::{joined, Finding, Level};
-use super::observe::Endpoint;
+use super::observe::{Endpoint, Host};
 use super::role::Role;
 use super::space::full;
 use crate::format::{count, distinct, list, rate, span, things};
@@ -79,11 +79,12 @@ impl Answer {
     }
 
     /// The answer for a node: whether something is wrong on one of `topics`, which are narrowed to that node.
-    pub fn about(node: Endpoint<'_>, name: &str, topics: &[Topic<'_>]) -> Answer {
+    pub fn about(node: Endpoint<'_>, name: &str, topics: &[Topic<'_>], host: &Host, place: &Place) -> Answer {
         let mut findings: Vec<Finding> = topics.iter().flat_map(Topic::losses).collect();
         let has_losses = !findings.is_empty();
         findings.extend(joined(topics.iter().flat_map(|topic| troubles(topic, false)).collect()));
         findings.extend(process::stopped(node, name));
+        findings.extend(full(&place.root, host));
         let inputs = topics.first().map(|topic| upstream::of_inputs(topic.host, topic.home, name)).unwrap_or_default();
         let is_fed = topics.iter().any(|topic| has_traffic(topic, name));
         let mut remarks = ended::restarts(node.domain, |other| other == name);

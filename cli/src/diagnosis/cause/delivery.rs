@@ -182,11 +182,14 @@ impl<'a> ReaderAndSenders<'a> {
             return None;
         }
         let (node, name) = (self.reader.node(), self.name());
-        let since = match received.stats.newest_taken {
-            0 => format!("since it started {} ago", span(idle)),
-            _ => format!("for {}", span(idle)),
+        let what = if received.stats.newest_taken > 0 {
+            format!("{node} has taken nothing from {name} for {}, although messages wait", span(idle))
+        } else if received.since_start.taken > 0 {
+            // A bridge counts the messages that a remote reader has taken, but does not record when.
+            format!("{node} takes nothing from {name}, although messages wait")
+        } else {
+            format!("{node} has taken nothing from {name} since it started {} ago, although messages wait", span(idle))
         };
-        let what = format!("{node} has taken nothing from {name} {since}, although messages wait");
         if let Some(finding) = held_by_run(self.reader, &what) {
             return Some(finding);
         }
