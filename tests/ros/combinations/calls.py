@@ -6,7 +6,7 @@ from .bystander import Bystander
 from .choices import BYTES
 from .model import Duty, Fault, Ledger, Phase, Promise
 from .node import Node
-from .verdicts import ARRIVE, DO_NOT_ARRIVE, Verdicts
+from .verdicts import ARRIVE, ARRIVE_WITH_GAPS, DO_NOT_ARRIVE, Verdicts
 from .world import World
 
 NAME = "/work"
@@ -44,7 +44,8 @@ class CallRun:
         self._settle()
         if self.combination.size != "over-quota":
             host = self.world.robot if self.combination.reader_is_on_dds else self.world.reader_host
-            self.verdicts.expect(host, ARRIVE, "the last call was answered")
+            allowed = ARRIVE_WITH_GAPS if self.world.is_logged(NAME, "was lost") else ARRIVE
+            self.verdicts.expect(host, allowed, "the last call was answered")
         self.servers[-1].kill()
         self.verdicts.expect(self.world.source_host, DO_NOT_ARRIVE, "the server was killed")
 

@@ -213,17 +213,25 @@ class TopicRun:
             return
         arrived = {number for number, _ in self.reader.arrivals()}
         owed = [number for number, promise in self.ledger.promises.items() if promise.duty is not Duty.FORBIDDEN]
+        # Until its lease ends, a killed DDS node is a reader that takes nothing.
+        has_killed_reader = model.is_latched(combination) or combination.trouble == "killed-reader"
+        node = ["/reader"] if combination.reader_is_on_dds and has_killed_reader else []
         if combination.size == "over-quota" and max(owed) not in arrived:
             # The network may lose a best-effort message before any bridge sees its size.
             if combination.reliability == "reliable":
+                # A bridge forwards no losses, so only its own host knows of them.
+                host = world.robot if combination.is_forwarded else host
                 self.verdicts.expect(host, ("yes-but", "partly", "no"), "the last message has exceeded the quota")
         elif arrived.issuperset(owed):
             # The killed nodes of a trouble or a visit are worth a remark.
             is_plain = combination.trouble == "none" and not model.is_latched(combination) and not combination.bridges
-            allowed = ("yes",) if is_plain else ARRIVE
-            self._check_counts(self.verdicts.expect(host, allowed, "every message has arrived"))
+            allowed: tuple[str, ...] = ("yes",) if is_plain else ARRIVE
+            if world.is_logged(TOPIC, "exceeds its quota"):
+                # A visitor or a tool has lost a part of the history.
+                allowed = ARRIVE_WITH_GAPS
+            self._check_counts(self.verdicts.expect(host, allowed, "every message has arrived", *node))
         else:
-            self._check_counts(self.verdicts.expect(host, ARRIVE_WITH_GAPS, "messages arrive again"))
+            self._check_counts(self.verdicts.expect(host, ARRIVE_WITH_GAPS, "messages arrive again", *node))
 
     def _check_counts(self, answer: Any) -> None:
         if not self.combination.reader_is_on_dds:
