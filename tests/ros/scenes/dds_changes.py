@@ -42,7 +42,7 @@ def endpoints_come_and_go(stage: Stage) -> None:
 
 @case("dds-last-message")
 def last_message(stage: Stage) -> None:
-    """The bridge logs the last message of an ended publisher as lost if its reader's lease ends, and only then."""
+    """The bridge logs the last message of an ended publisher as lost if its reader's lease ends before it arrives."""
     robot, laptop, link = robot_and_laptop(stage)
     profile = Path(stage.options.logs, "lease.xml")
     profile.write_text(SHORT_LEASE)
