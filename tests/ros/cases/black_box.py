@@ -5,6 +5,7 @@ import mmap
 import os
 import shutil
 import signal
+import statistics
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,8 +13,10 @@ from typing import Any
 
 from std_msgs.msg import String
 from support import ros, shoal
-from support.case import Trial, case
+from support.case import IS_LONG, Trial, case
 from support.process import Me
+from support.target import at_most
+from support.timing import slowed
 
 from cases.captures import read
 from cases.waiting import plugin_only
@@ -22,7 +25,7 @@ from cases.waiting import plugin_only
 TOPICS = {"/imu": (500, 0), "/camera": (30, 50_000)}
 
 #: The most that a killed black box should lack, in seconds.
-TARGET = 0.05
+TARGET = at_most(slowed(0.05))
 
 #: For how many messages of a topic the time of sending is kept.
 MAX_MESSAGES = 1 << 20
@@ -54,17 +57,18 @@ class Crash:
     sent_at: dict[str, Any]
 
 
-def crash(t: Trial, box: Path, copy: Path) -> Crash:
-    """Runs a robot with a black box, and kills all of its processes at a random moment."""
-    sent_at = {topic: memoryview(mmap.mmap(-1, 8 * MAX_MESSAGES)).cast("d") for topic in TOPICS}
-    sensors = [t.fork(sensor, topic, sent_at[topic]) for topic in TOPICS]
+def crash(t: Trial, box: Path, copy: Path, topics: list[str], *, span: int, files: int, delay: float) -> Crash:
+    """Runs a robot with a black box of `span` seconds. Kills all of its processes `delay` seconds after the recorder
+    has begun so many further files."""
+    sent_at = {topic: memoryview(mmap.mmap(-1, 8 * MAX_MESSAGES)).cast("d") for topic in topics}
+    sensors = [t.fork(sensor, topic, sent_at[topic]) for topic in topics]
     for one in sensors:
         one.expect()
-    # Files of a quarter of a second, so that many kills meet the beginning or the removal of one.
-    recorder = shoal.Recorder("--black-box", "1", "-o", str(box), "--exclude-topics", "/rosout", "/parameter_events")
-    recorder.hear("records /", 2 * len(TOPICS))
-    recorder.hear("writes to", 2)
-    time.sleep(t.random.random() * 1.5)
+    recorder = shoal.Recorder(f"--black-box={span}", "-o", str(box), "--exclude-topics", "/rosout", "/parameter_events")
+    recorder.hear("records /", 2 * len(topics))
+    for _ in range(files):
+        recorder.hear("writes to")
+    time.sleep(delay)
     recorder.process.kill()
     killed_at = time.monotonic()
     for one in sensors:
@@ -79,7 +83,7 @@ def crash(t: Trial, box: Path, copy: Path) -> Crash:
 def lack(t: Trial, one: Crash, messages: list[list[Any]], reader: str) -> float:
     """Checks what a reader has found. Returns how long before the kill the oldest missing message was sent."""
     longest = 0.0
-    for topic in TOPICS:
+    for topic in one.sent_at:
         what = f"{reader}, {one.bag.name}, {topic}"
         latched = {content["data"] for name, _, content in messages if name == f"{topic}/description"}
         t.equal(latched, {topic}, f"{what}: the latched message")
@@ -88,6 +92,14 @@ def lack(t: Trial, one: Crash, messages: list[list[Any]], reader: str) -> float:
             t.equal(numbers, list(range(numbers[0], numbers[-1] + 1)), what)
             longest = max(longest, one.killed_at - (one.sent_at[topic][numbers[-1] + 1] or one.killed_at))
     return longest
+
+
+def judge_lacks(t: Trial, lacks: list[float]) -> None:
+    """A short run judges only the median, because a disk that other tests keep busy can stall a recorder."""
+    median = statistics.median(lacks)
+    t.target(median, TARGET, f"{len(lacks)} kills; lacks {median:.3f} s in the median")
+    if IS_LONG:
+        t.target(max(lacks), TARGET, f"{max(lacks):.3f} s at most")
 
 
 def files_of(bag: Path) -> dict[str, bytes]:
@@ -100,11 +112,13 @@ def a_black_box_that_is_killed_with_its_robot_opens_without_a_repair(t: Trial) -
     box = Path(t.work, "box")
     lacks: list[float] = []
     before = None
-    rounds = t.rounds(4, 2)
+    rounds = t.rounds(4, 3)
     while numbers := list(itertools.islice(rounds, BATCH_SIZE)):
         crashes = []
         for number in numbers:
-            crashes.append(crash(t, box, Path(t.work, f"crash{number}")))
+            copy = Path(t.work, f"crash{number}")
+            # Files of a quarter of a second, so that many kills meet the beginning or the removal of one.
+            crashes.append(crash(t, box, copy, list(TOPICS), span=1, files=2, delay=t.random.uniform(0, 1.5)))
             if before:
                 t.check(files_of(max(box.glob("*_crash*"))) == before, f"restart {number} has changed the last crash")
             before = files_of(crashes[-1].bag)
@@ -113,10 +127,18 @@ def a_black_box_that_is_killed_with_its_robot_opens_without_a_repair(t: Trial) -
             lacks.append(max(lack(t, one, bags[index], reader) for reader, bags in found.items()))
             shutil.rmtree(one.bag)
     t.check(any(box.glob("0001_*_crash")), f"the first crash is gone: {os.listdir(box)}")
-    lacks.sort()
-    median = lacks[len(lacks) // 2]
-    t.note(f"{len(lacks)} kills; lacks {median * 1000:.0f} ms in the median")
-    t.target(lacks[-1] <= TARGET, f"{lacks[-1] * 1000:.0f} ms at most, target {TARGET * 1000:.0f} ms")
+    judge_lacks(t, lacks)
+
+
+@case(timed=True, interop=True, cores=0.2)
+def a_black_box_with_little_traffic_lacks_only_its_last_moment(t: Trial) -> None:
+    """No new file and no full chunk causes a flush here. With the flush interval of an ordinary recorder, the bags
+    would lack more than even a short run allows."""
+    plugin_only()
+    crashes = [crash(t, Path(t.work, "box"), Path(t.work, f"crash{number}"), ["/imu"], span=60, files=0, delay=1.6)
+               for number in range(3)]
+    bags = read("mcap", *(str(one.bag) for one in crashes))
+    judge_lacks(t, [lack(t, one, messages, "mcap") for one, messages in zip(crashes, bags)])
 
 
 @case()

@@ -9,6 +9,7 @@ from support import ros
 from support.case import case
 from support.event_callbacks import PublisherEventCallbacks, SubscriptionEventCallbacks
 from support.ros import Int32, String
+from support.target import at_most
 from support.timing import slowed, wait
 
 COUNTED = ("total_count", "total_count_change")
@@ -123,7 +124,7 @@ def a_killed_publisher_is_noticed_by_who_sleeps(t):
         t.equal(sorted(plain(told)), [("liveliness", 0, 1, -1, 1), ("matched", 1, 0, 0, -1)], f"round {k}")
         slowest = max([slowest] + [at - killed for _, at, *_ in told])
         r.kill()
-    t.target(slowest < 2, f"noticed at most {slowest * 1e3:.0f} ms after the kill")
+    t.target(slowest, at_most(slowed(2)), f"the kill is noticed within {slowest:.3f} s")
 
 
 @case(timed=True, cores=0.2)
@@ -150,7 +151,8 @@ def silence_is_told_as_missed_deadlines_and_lost_liveliness(t):
         total, periods = missed[-1][0], (time.monotonic() - start) / period
         t.equal(sum(change for _, change in missed), total, f"the sum of the changes that the {side} is told")
         t.check(total <= periods, f"the {side} is told of {total} deadlines after only {periods:.1f} periods")
-        t.target(total > periods - 1, f"the {side} is told of {total} deadlines after {periods:.1f} periods")
+        lag = periods - total
+        t.target(lag, at_most(1), f"the {side}'s count of {total} deadlines lags by {lag:.1f} periods")
     wait(lambda: len(of(told_to_subscription(), "liveliness")) < 2 and f"no lost liveliness in {seen}")
     wait(lambda: not of(p.ask(0), "liveliness") and "the publisher is not told of its silence")
     t.equal(of(seen, "sample"), [(0,)], "samples")

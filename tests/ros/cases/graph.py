@@ -7,9 +7,10 @@ import time
 import rclpy
 
 from support import ros, system
-from support.case import case, scaled
+from support.case import Trial, case, scaled
 from support.ros import BasicTypes, EmptySrv, Inbox, Int32, SingleThreadedExecutor, String
-from support.timing import PATIENCE
+from support.target import at_most
+from support.timing import PATIENCE, slowed
 
 
 @case(cores=1.5)
@@ -94,6 +95,15 @@ def every_one_of_many_light_nodes_is_listed_before_and_after_kills(t):
     t.note(f"{count} processes listed exactly {first:.2f} s after the last start; after {count - count // 2} kills and {count // 2} starts {second:.2f} s")
 
 
+def judge_kill(t: Trial, seconds: float) -> None:
+    """Another RMW notices a kill only when a lease ends, so it has no target."""
+    figure = f"SIGKILL seen after {seconds:.3f} s"
+    if ros.is_shoal():
+        t.target(seconds, at_most(slowed(3)), figure)
+    else:
+        t.note(figure)
+
+
 @case(timed=True)
 def killed_nodes_vanish_from_old_and_new_observers(t):
     def node(me, name):
@@ -126,7 +136,8 @@ def killed_nodes_vanish_from_old_and_new_observers(t):
     t.check(ok, f"after ten kills: {saw}")
     ok, _, saw = t.fork(observer, name="fresh").ask(sorted(names[15:]))
     t.check(ok, f"a fresh observer: {saw}")
-    t.target(killed < 3 or not ros.is_shoal(), f"gone after {clean * 1e3:.0f} ms (clean end) and {killed * 1e3:.0f} ms (SIGKILL)")
+    t.note(f"a clean end seen after {clean:.3f} s")
+    judge_kill(t, killed)
 
 
 class GraphWait:
@@ -196,7 +207,8 @@ def a_graph_wait_wakes_for_every_change_and_for_a_kill(t):
     c.kill()
     woke, killed = w.expect()
     t.check(woke, "SIGKILL of the other process did not end the wait")
-    t.target(worst < 1, f"10 changes, slowest {worst * 1e3:.0f} ms; SIGKILL seen after {killed * 1e3:.0f} ms")
+    t.target(worst, at_most(slowed(1)), f"10 changes, slowest {worst:.3f} s")
+    judge_kill(t, killed)
 
 
 @case()

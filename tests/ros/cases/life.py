@@ -11,7 +11,8 @@ from support import ros, system
 from support.process import ProcessError
 from support.case import IS_LONG, Skip, case, scaled
 from support.ros import EmptySrv, Inbox, Int32, String
-from support.timing import PATIENCE
+from support.target import at_most
+from support.timing import PATIENCE, slowed
 
 
 @case(timed=True)
@@ -47,7 +48,7 @@ def a_process_killed_anywhere_never_blocks_the_next(t):
         worst = max(worst, time.monotonic() - start)
         for v in victims:
             v.kill()
-    t.target(worst < 3, f"{k + 1} rounds, slowest {worst:.2f} s")
+    t.target(worst, at_most(slowed(3)), f"{k + 1} rounds, slowest {worst:.2f} s")
 
 
 @case()

@@ -17,6 +17,8 @@ from support.case import IS_LONG, case
 from support.process import Me
 from support.ros import EmptySrv, Inbox, Int32, String, UInt8MultiArray
 from support.shoal import check_opening, run
+from support.target import at_least, at_most
+from support.timing import slowed
 
 from cases.in_place import Gallery
 from cases.waiting import package
@@ -105,7 +107,9 @@ def shoal_names_a_slow_detector(t: Any) -> None:
     takes = re.search(r"it takes ([\d.]+) of ([\d.]+) messages", said)
     assert takes and 0 < float(takes[1]) < float(takes[2]), f"wrong rates: {said}"
     check_opening(t, ["doctor"], ["wrong", *words])
-    t.target(4 <= float(takes[1]) <= 8 and 11 <= float(takes[2]) <= 18, said)
+    for what, rate, lowest, highest in (("taken", float(takes[1]), 4, 8), ("sent", float(takes[2]), 11, 18)):
+        for target in (at_least(lowest / slowed(1)), at_most(highest)):
+            t.target(rate, target, f"{what} at {rate:g} Hz")
 
 
 @case(cores=0.2)
@@ -402,7 +406,8 @@ def shoal_shows_the_age_rate_and_cpu_time_that_a_node_measures_itself(t: Any) ->
         ("CPU", cpu, 100 * (takes[-1][2] - takes[0][2]) / (takes[-1][0] - takes[0][0]), 0.2),
     ]:
         t.check(0.5 < shown / own < 2, f"top shows the {what} {shown:.3f}, and the node measures {own:.3f}")
-        t.target(abs(shown / own - 1) <= tolerance, f"{what} {shown:.3f} (the node: {own:.3f})")
+        error = abs(shown / own - 1)
+        t.target(error, at_most(slowed(tolerance)), f"{what} {shown:.3f} for {own:.3f}, relative error {error:.3f}")
     t.check(image["senders"][0]["jitter_ns"] > 0, "there is no jitter")
     check_opening(t, ["why", "/image"], ["old when it takes them", "set depth=1"])
 

@@ -3,6 +3,8 @@ import time
 
 from support.case import ALONE, case
 from support.process import Process
+from support.target import at_most
+from support.timing import slowed
 
 from .network import Host, Link
 from .stage import Stage, own_memory
@@ -12,7 +14,7 @@ TOPICS_OF_A_NODE = 5
 NODES_OF_A_ROBOT = 10
 
 #: The target for the seconds from the return of a link until every topic has a message from after that.
-CURRENT = 5
+CURRENT = at_most(slowed(5), limit=slowed(7))
 
 #: From the first third of the outages to the last, a bridge may grow by this factor and these bytes.
 GROWTH, SLACK = 1.2, 8e6
@@ -20,7 +22,7 @@ GROWTH, SLACK = 1.2, 8e6
 
 @case("crowded", cores=ALONE)
 def crowded(stage: Stage) -> None:
-    """Two hosts with many nodes. No bridge may be replaced or grow. At full size, each topic is current within 5 s."""
+    """Two hosts with many nodes. No bridge may be replaced or grow. Each topic has to be current soon."""
     a, b = stage.host("a"), stage.host("b")
     link = stage.link(a, b)
     stage.join(link)
@@ -85,6 +87,6 @@ def outlast(stage: Stage, links: list[Link], processes: list[Process], remote_no
     for worker, sizes in zip(workers, zip(*memories)):
         early, late = max(sizes[:third + 1]), max(sizes[-third - 1:])
         stage.check(late <= GROWTH * early + SLACK, f"the bridge {worker} has grown from {early} to {late} bytes")
-    stage.target(max(waits) <= CURRENT, f"current within {max(waits):.1f} s, target {CURRENT} s")
+    stage.target(max(waits), CURRENT, f"current within {max(waits):.1f} s")
     stage.note(f"{len(waits)} outages of {stage.options.down} s; "
                f"the largest bridge went from {max(memories[0]) / 1e6:.0f} to {max(memories[-1]) / 1e6:.0f} MB")

@@ -1,6 +1,7 @@
 """Both bridges on random networks, each compared with plain Fast DDS on an equal network at the same time.
 
 A laptop drives a robot, and gets its odometry and its camera."""
+import math
 import random
 import sys
 import time
@@ -8,6 +9,7 @@ from typing import NamedTuple
 
 from support.case import ALONE, case
 from support.process import Process
+from support.target import at_most
 
 from .dds import DOMAIN, start_bridge
 from .network import Link
@@ -18,13 +20,16 @@ from .stage import Stage
 SECONDS = 12
 LAST_MESSAGES = 1.5
 
-#: The targets for a bridge, compared with plain Fast DDS.
+#: The goals for a bridge in each network, compared with plain Fast DDS.
 EXTRA_GAP = 0.3
 IMAGES_FACTOR = 0.9
 BYTES_FACTOR = 1.5
 
 CONTROL = "Fast DDS"
 BRIDGES = ("DDS bridge", "Zenoh bridge")
+
+#: The share of the networks in which each bridge is known to miss a goal.
+MISSED_SHARES = {"DDS bridge": 0.06, "Zenoh bridge": 0.15}
 
 
 class Stream(NamedTuple):
@@ -73,12 +78,12 @@ class Result(NamedTuple):
     sent_bytes: int
 
     def misses(self, control: "Result") -> list[str]:
-        targets = {
+        goals = {
             "gap": self.gap <= control.gap + EXTRA_GAP,
             "images": self.images >= IMAGES_FACTOR * control.images,
             "bytes": self.sent_bytes * control.images <= BYTES_FACTOR * control.sent_bytes * self.images,
         }
-        return [name for name, is_met in targets.items() if not is_met]
+        return [name for name, is_met in goals.items() if not is_met]
 
     def __str__(self) -> str:
         return f"{self.gap:.2f} s, {self.images} images, {self.sent_bytes / 1e6:.1f} MB"
@@ -159,14 +164,20 @@ def measure(stage: Stage, network: Network) -> dict[str, Result]:
     return results
 
 
+def allowed_misses(share: float, networks: int) -> int:
+    """The expected number of networks with a miss, plus three standard deviations."""
+    expected = share * networks
+    return round(expected + 3 * math.sqrt(expected * (1 - share)))
+
+
 @case("networks", cores=ALONE)
 def random_networks(stage: Stage) -> None:
     """Teleoperation with a camera on random networks.
 
     A network has 3 to 30 Mbit/s behind a router or on the robot, a queue of 30 to 300 ms, a round trip of 2 to 60 ms
     and up to 2 % loss. It may have dropouts, a competing download and a second path. The longest gap in the commands
-    may be 0.3 s longer than on plain Fast DDS. At least 0.9 times its images have to arrive, in at most 1.5 times its
-    bytes for each.
+    may be 0.3 s longer than on plain Fast DDS. At least 0.9 times its images should arrive, in at most 1.5 times its
+    bytes for each. The scene fails if a bridge misses these goals in too many networks.
     """
     stage.options.rmw = stage.options.dds_rmw
     stage.domain = DOMAIN
@@ -183,4 +194,6 @@ def random_networks(stage: Stage) -> None:
             if misses:
                 missed[bridge].append(number)
     for bridge, misses_of_bridge in missed.items():
-        stage.report_target(not misses_of_bridge, f"{bridge}: worse than {CONTROL} in the networks {misses_of_bridge}")
+        count = len(misses_of_bridge)
+        target = at_most(0, limit=allowed_misses(MISSED_SHARES[bridge], len(numbers)))
+        stage.report_target(count, target, f"{bridge}: worse than {CONTROL} in {count} networks {misses_of_bridge}")

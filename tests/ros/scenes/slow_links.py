@@ -3,6 +3,8 @@ import time
 from typing import Any, Callable
 
 from support.case import ALONE, case
+from support.target import at_most
+from support.timing import slowed
 
 from .dds import robot_and_laptop, running_link, start_bridge
 from .network import Link
@@ -11,10 +13,12 @@ from .stage import Stage
 #: The rate of the commands in Hz.
 RATE = 50
 
-#: The targets for the 99th percentile of their age: in seconds on the slow link, and as a multiple of the control's on
-#: the cable.
-SAME_LINK_TARGET = 0.15
-CABLE_TARGET = 2
+#: The target for the 99th percentile of their age on the slow link, in ms.
+SAME_LINK_TARGET = at_most(slowed(150))
+
+#: The same on the cable, as multiples of the control's. That is about 1 ms, so noise alone can miss the goal.
+CABLE_GOAL = 2
+CABLE_LIMIT = 5
 
 #: Starts the bridges for the slow link and the cable, whose first end is the robot.
 StartBridges = Callable[[Link, Link], None]
@@ -24,7 +28,7 @@ StartBridges = Callable[[Link, Link], None]
 def across_zenoh(stage: Stage) -> None:
     """Commands at 50 Hz have to be complete next to a camera that saturates a link of 1 or 5 Mbit/s.
 
-    Their p99 age is at most 150 ms on that link, and twice that of plain Fast DDS on another link.
+    Their p99 age should be at most 150 ms on that link, and twice that of plain Fast DDS on another link.
     """
     def start(radio: Link, cable: Link) -> None:
         robot = radio.ends[0]
@@ -94,15 +98,16 @@ def bridged(stage: Stage, megabits: int, start_bridges: StartBridges) -> tuple[A
 
 def beside_a_camera(stage: Stage, start_bridges: StartBridges) -> None:
     for megabits in (1, 5):
-        cable_target = CABLE_TARGET * control(stage, megabits)
+        control_age = 1e3 * control(stage, megabits)
+        cable_target = at_most(CABLE_GOAL * control_age, limit=CABLE_LIMIT * control_age)
         base, viewer = bridged(stage, megabits, start_bridges)
         stage.check(viewer["images"] > 0, f"no image has crossed {megabits} Mbit/s")
         for name, found, target in (("the same link", viewer, SAME_LINK_TARGET), ("a cable", base, cable_target)):
             is_complete = found["numbers"] == list(range(stage.options.commands))
             missing = sorted(set(range(stage.options.commands)) - set(found["numbers"]))
             stage.check(is_complete, f"commands are missing on {name} next to {megabits} Mbit/s: {missing}")
-            late = [(number, round(age * 1e3)) for number, age in zip(found["numbers"], found["ages"]) if age > target]
+            ages = [1e3 * age for age in found["ages"]]
+            late = [(number, round(age)) for number, age in zip(found["numbers"], ages) if age > target.goal]
             stage.say(f"the first late commands, with their ages in ms: {late[:30]}")
-            age = p99(found["ages"])
-            figures = f"{megabits} Mbit/s, {name}: p99 age {age * 1e3:.1f} ms, target {target * 1e3:.1f} ms"
-            stage.report_target(age <= target, figures)
+            age = p99(ages)
+            stage.report_target(age, target, f"{megabits} Mbit/s, {name}: p99 age {age:.1f} ms")

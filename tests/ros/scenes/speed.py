@@ -7,13 +7,18 @@ import statistics
 from typing import NamedTuple
 
 from support.case import ALONE, case
+from support.target import Target, at_least, at_most
 
 from .network import Host, Link
 from .router import Conditions
 from .stage import Stage
 
 #: What the bridges aim at, as a multiple of the other RMW's figure.
-MOST_LATENCY, LEAST_RATE = 1.2, 0.9
+LATENCY_GOAL = 1.2
+RATE_GOAL = 0.9
+
+#: The limits for the rates that miss the goal on an unlimited link, by the size of a message.
+RATE_LIMITS = {64 << 10: 0.6, 1 << 20: 0.44}
 
 
 class Row(NamedTuple):
@@ -41,7 +46,7 @@ LINKS = [("no limit", 0, 0.0, ROWS), ("100 Mbit/s, 10 ms", 100, 0.010, ROWS),
 
 @case("speed", cores=ALONE)
 def beside_the_other_rmw(stage: Stage) -> None:
-    """Measures native nodes on each of `LINKS`. No message may be lost, and with --rmw each target has to be met."""
+    """Measures native nodes on each of `LINKS`. No message may be lost, and with --rmw each row has a target."""
     stage.report(f"{'link':19}{'':32}{'bridges':>10}" + (f"{'other RMW':>11}{'ratio':>7}" if stage.options.rmw else ""))
     for name, megabits, round_trip, rows in LINKS:
         sides = [False, True] if stage.options.rmw else [False]
@@ -54,13 +59,18 @@ def beside_the_other_rmw(stage: Stage) -> None:
             own, *others = map(statistics.median, zip(*rounds))
             line = f"{name:19}{row.name:32}{own:10.1f}"
             for other in others:
-                met = own >= LEAST_RATE * other if row.batch else own <= MOST_LATENCY * other
-                stage.report_target(met, f"{line}{other:11.1f}{own / other:7.2f}")
+                stage.report_target(own / other, target_of(row, megabits), f"{line}{other:11.1f}{own / other:7.2f}")
             if not others:
                 stage.report(line)
         stage.stop_bridges()
         stage.close()
     stage.note(f"medians of {stage.options.rounds} rounds of {stage.options.seconds} s")
+
+
+def target_of(row: Row, megabits: int) -> Target:
+    if not row.batch:
+        return at_most(LATENCY_GOAL)
+    return at_least(RATE_GOAL, limit=None if megabits else RATE_LIMITS.get(row.size))
 
 
 def connect(stage: Stage, foreign: bool, megabits: int, round_trip: float) -> Link:

@@ -12,6 +12,7 @@ from typing import Any, Callable, Sequence
 
 from support.case import Trial
 from support.process import Process
+from support.target import Target
 from support.timing import PATIENCE, wait
 
 from . import network
@@ -72,10 +73,9 @@ class Stage(Trial):
             self.say(f"wrong: {otherwise}")
         return super().check(holds, otherwise)
 
-    def report_target(self, is_met: bool, line: str) -> None:
-        """Reports a measurement. A missed target fails the scene."""
-        self.report(f"{line}  {'met' if is_met else 'MISSED'}")
-        self.check(is_met, f"a target is missed: {' '.join(line.split())}")
+    def report_target(self, value: float, target: Target, figure: str) -> None:
+        """Like `target`, but the result goes into the table."""
+        self.report(self._judge(value, target, figure))
 
     def wait(self, missing: Callable[[], Any]) -> float:
         """Waits until the function names nothing that is missing, and returns the seconds that this took."""

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 from . import system
 from .janitor import temporary_folder
 from .process import Process
+from .target import Target
 from .timing import PATIENCE
 
 #: Whether the cases have their full sizes, as with `cargo xtask test --long`.
@@ -22,6 +23,9 @@ IS_LONG = bool(os.environ.get("SHOAL_TEST_LONG"))
 
 #: The factor for the numbers of rounds.
 SCALE = float(os.environ.get("SHOAL_TEST_SCALE") or (1 if IS_LONG else 0.1))
+
+#: A short run shares the machine and may have unoptimized programs, so the limit of a target is so many times looser.
+SHORT_RUN_MARGIN = 10
 
 #: The cores of a case that measures times. It runs beside no other test, and only in a long run.
 ALONE = math.inf
@@ -81,11 +85,11 @@ class Trial:
     def equal(self, got: Any, want: Any, what: str) -> Any:
         return self.check(got == want, f"{what}: {brief(got)}, want {brief(want)}")
 
-    def target(self, is_met: Any, figure: str) -> None:
-        """Judges a time or a rate of a `timed` case in a long run. Other runs share the machine, and only note it."""
-        self.note(figure)
-        if IS_LONG:
-            self.check(is_met, f"a target is missed: {figure}")
+    def target(self, value: float, target: Target, figure: str) -> None:
+        """Judges a measured value, and notes the result. `figure` states the value in the unit of the target.
+
+        The target for a time should be `slowed`."""
+        self.note(self._judge(value, target, figure))
 
     def note(self, text: str) -> None:
         """Adds to the last line of a case that holds."""
@@ -110,6 +114,14 @@ class Trial:
     def close(self) -> None:
         for process in self.processes:
             process.close()
+
+    def _judge(self, value: float, target: Target, figure: str) -> str:
+        """Checks the limit, and returns the figure with its goal and its limit."""
+        if not IS_LONG:
+            target = target.loosened(SHORT_RUN_MARGIN)
+        line = f"{figure} ({target.describe(value)})"
+        self.check(target.allows(value), f"beyond its limit: {' '.join(line.split())}")
+        return line
 
     def _log(self, name: str) -> Path:
         return Path(self.work, f"{len(self.processes)}-{name}")
