@@ -1,5 +1,6 @@
 """The test's side of a role of `roles.py`."""
 import collections
+import ctypes
 import json
 import os
 import socket
@@ -8,6 +9,17 @@ from typing import Any
 
 from support.process import Channel, Process, readable
 from support.timing import wait
+
+#: The number of the system call, on x86-64 and on arm64.
+PIDFD_OPEN = 434
+
+
+def pidfd_open(pid: int) -> int:
+    """A Python that was built for old kernels lacks `os.pidfd_open`."""
+    descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(PIDFD_OPEN, pid, 0)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), f"cannot watch process {pid}")
+    return descriptor
 
 
 class Node(Process):
@@ -20,7 +32,7 @@ class Node(Process):
         channel.write_line(json.dumps(order))
         _, pid = json.loads(channel.read_line(patience))
         # Only the zygote could learn the exit status. A node never ends by itself unless it fails.
-        ended = os.pidfd_open(pid)
+        ended = pidfd_open(pid)
         super().__init__(pid, lambda: 1 if readable(ended, 0) else None, channel, Path(order["log"]), patience)
         self.reports: dict[str, list[Any]] = collections.defaultdict(list)
         self.next("returned")
