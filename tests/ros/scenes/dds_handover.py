@@ -1,43 +1,159 @@
 """Two robots talk through their DDS bridges, while Zenoh bridges between them come and go."""
 import itertools
+import time
 
 from support.case import case
+from support.expected_failures import EXPECTED_FAILURES
 from support.process import Process
 
-from .dds import LATCHED, Agent, connect, repeat_until_received, running_link, send, start_bridge
-from .stage import Stage
+from .dds import LATCHED, Agent, connect, running_link, send, start_bridge
+from .dds_proxies import endpoints
+from .network import Link
+from .stage import PORT, Stage
+
+#: The title in the list of expected failures.
+LOSSY_HANDOVER = "a handover between the bridges loses or repeats messages"
+
+#: DDS has to take over from a silent Zenoh link within this many seconds, which is half of `--link-timeout`.
+LONGEST_SILENCE = 5
+
+
+class Flow:
+    """A topic from one robot to the other, on which each number is published once."""
+
+    def __init__(self, publisher: Agent, subscriber: Agent, topic: str) -> None:
+        self.stage = publisher.stage
+        self.publisher = publisher
+        self.subscriber = subscriber
+        self.topic = topic
+        self.published = 0
+        #: What the subscription had counted as lost after the last handover.
+        self.lost = 0
+        #: The numbers that were published outside the handovers.
+        self.settled: list[int] = []
+        #: The numbers that were published during the current handover.
+        self.in_transit: list[int] = []
+        connect(publisher, subscriber, topic, {})
+        self.send()
+
+    def send(self) -> None:
+        """Publishes one message, which has to arrive."""
+        number = self._publish()
+        self.settled.append(number)
+        self.stage.wait(lambda: number not in self._received() and f"message {number} of {self.topic} is missing")
+
+    def publish_until_received(self) -> None:
+        """Keeps publishing during a handover, until one of these messages has arrived."""
+        before = self.published
+
+        def missing() -> str:
+            self.in_transit.append(self._publish())
+            return "" if max(self._received()) > before else f"nothing arrives on {self.topic}"
+        self.stage.wait(missing)
+
+    def follow_handover(self, to_dds: bool) -> list[str]:
+        """Keeps publishing until only the new bridge carries the topic. The next message has to arrive.
+
+        Returns the failures of the messages in transit."""
+        before = self._crossed(to_dds)
+
+        def missing() -> str:
+            self.publish_until_received()
+            if self._crossed(to_dds) <= before + 2:
+                return f"{self.topic} does not cross {'DDS' if to_dds else 'Zenoh'}"
+            peers = [self.publisher.do("matched", self.topic), self.subscriber.do("publishers_of", self.topic)]
+            return "" if peers == [1, 1] else f"the two ends of {self.topic} have {peers} peers"
+        self.stage.wait(missing)
+        self.send()
+        return self._judge_handover()
+
+    def check_outside_handovers(self) -> None:
+        received = [number for number in self._received() if number in self.settled]
+        self.stage.equal(received, self.settled, f"the messages of {self.topic} outside the handovers")
+
+    def _judge_handover(self) -> list[str]:
+        """Each message in transit has to arrive once, or to be counted as lost."""
+        received = self._received()
+        copies = [received.count(number) for number in self.in_transit]
+        self.in_transit.clear()
+        [subscription] = endpoints(self.subscriber, self.topic, "subscription", ["why", self.topic])
+        counted = subscription["lost"] - self.lost
+        self.lost += counted
+        failures = []
+        if (uncounted := copies.count(0) - counted) > 0:
+            failures.append(f"during a handover, {uncounted} messages of {self.topic} were lost and not counted")
+        if repeated := sum(count > 1 for count in copies):
+            failures.append(f"during a handover, {repeated} messages of {self.topic} were repeated")
+        return failures
+
+    def _publish(self) -> int:
+        self.published += 1
+        self.publisher.do("publish", self.topic, self.published)
+        return self.published
+
+    def _received(self) -> list[int]:
+        return self.subscriber.do("received", self.topic)[0]
+
+    def _crossed(self, by_dds: bool) -> int:
+        statuses = [status for status in self.stage.status(self.subscriber.host) if ("dds" in status) == by_dds]
+        topics = [topic for status in statuses for topic in status["topics"]]
+        return sum(topic["messages"] for topic in topics if topic["name"] == self.topic)
+
+
+def excuse_races(stage: Stage, failures: list[str]) -> None:
+    """For a handover in which only chance decides whether a message is in transit."""
+    for failure in failures:
+        stage.say(failure)
+        stage.check(EXPECTED_FAILURES.excuse(LOSSY_HANDOVER), failure)
+
+
+def robots_on_dds(stage: Stage) -> tuple[Agent, Agent, Link]:
+    hosts = [stage.host("a"), stage.host("b")]
+    link = running_link(stage, *hosts)
+    for host in hosts:
+        start_bridge(stage, host)
+    a, b = (Agent(stage, host, host.name) for host in hosts)
+    return a, b, link
+
+
+@case("dds-silent-zenoh")
+def silent_zenoh(stage: Stage) -> None:
+    """When only the Zenoh link goes silent, DDS takes over soon. Each message arrives once, or is counted as lost."""
+    a, b, link = robots_on_dds(stage)
+    pose = Flow(a, b, "/pose")
+    stage.join(link)
+    excuse_races(stage, pose.follow_handover(to_dds=False))
+    # The clock starts before the last packet, so that a busy machine cannot shorten the measured time.
+    start = time.monotonic()
+    pose.send()
+    chain = f"chain input {{ type filter hook input priority 0 ; th sport {PORT} drop ; th dport {PORT} drop ; }}"
+    for host in link.ends:
+        host.configure(f"nft table ip zenoh {{ {chain} ; }}")
+    pose.publish_until_received()
+    silence = time.monotonic() - start
+    stage.check(silence < LONGEST_SILENCE, f"nothing has arrived for {silence:.0f} s, although DDS works")
+    stage.wrong += pose.follow_handover(to_dds=True)
+    pose.check_outside_handovers()
+    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-silent-zenoh", stage.wrong)
+    stage.note(f"DDS has taken over after {silence:.1f} s")
 
 
 @case("dds-handover")
 def handover(stage: Stage) -> None:
     """A filtered Zenoh link takes nothing from DDS, and DDS takes over from a stopped and from a killed Zenoh bridge.
 
-    A latched message arrives once.
+    Each message arrives once, also a latched one. A message in transit may be counted as lost instead.
     """
-    hosts = [stage.host("a"), stage.host("b")]
-    link = running_link(stage, *hosts)
-    for host in hosts:
-        start_bridge(stage, host)
-    a, b = (Agent(stage, host, host.name) for host in hosts)
+    a, b, link = robots_on_dds(stage)
     numbers = itertools.count(1)
     a.do("serve", "/double")
-    for topic, qos in (("/pose", {}), ("/battery", {}), ("/mission", LATCHED)):
-        connect(a, b, topic, qos)
+    pose, battery = Flow(a, b, "/pose"), Flow(a, b, "/battery")
+    connect(a, b, "/mission", LATCHED)
     send(a, b, "/mission", 7)
 
-    def crossed(is_dds: bool) -> int:
-        statuses = [status for status in stage.status(hosts[1]) if ("dds" in status) == is_dds]
-        return sum(topic["messages"] for status in statuses for topic in status["topics"] if topic["name"] == "/pose")
-
-    def check_carried(by_dds: bool) -> None:
-        before = crossed(by_dds)
-
-        def missing() -> str:
-            a.do("publish", "/pose", next(numbers))
-            return "" if crossed(by_dds) > before + 2 else f"/pose does not cross {'DDS' if by_dds else 'Zenoh'}"
-        stage.wait(missing)
-        for topic in ("/pose", "/battery"):
-            repeat_until_received(a, b, topic, next(numbers))
+    def check_handover(moving: list[Flow], to_dds: bool) -> None:
+        for flow in moving:
+            excuse_races(stage, flow.follow_handover(to_dds))
         # Both bridges show an endpoint for a moment, so each try has its own number.
         stage.wait(lambda: not b.do("call", "/double", next(numbers), 2) and "/double does not answer")
         b.expect(1, "publishers_of", "/mission")
@@ -50,18 +166,20 @@ def handover(stage: Stage) -> None:
     # The patience outlasts the scene, so DDS has to take over without it.
     patience = ["--patience", "3600"]
     filtered = stage.join(link, [*patience, "--allow", "/battery"])
-    stage.wait(lambda: not all(status["remote_nodes"] for status in stage.status(hosts[1])) and "Zenoh shows no node")
-    check_carried(by_dds=True)
+    check_handover([battery], to_dds=False)
+    pose.send()
     for bridge in filtered:
         stop(bridge)
     for ending, end in ((0, stop), (1, stage.kill_bridge)):
         bridges = stage.join(link, patience)
-        check_carried(by_dds=False)
+        check_handover([pose, battery], to_dds=False)
         end(bridges[ending])
-        check_carried(by_dds=True)
+        check_handover([pose, battery], to_dds=True)
         stop(bridges[1 - ending])
     b.do("subscribe", "/mission", LATCHED)
     b.until(lambda received: bool(received[1]), "received", "/mission")
-    send(a, b, "/pose", next(numbers))
+    pose.send()
     stage.equal(b.do("received", "/mission"), [[7], [7]], "the missions of an early and a late subscription")
+    for flow in (pose, battery):
+        flow.check_outside_handovers()
     stage.note("a filtered link takes nothing away; DDS takes over from a stopped and a killed bridge; one history")

@@ -1,0 +1,93 @@
+"""When and how often the DDS bridge shows a new DDS endpoint in the domain."""
+import contextlib
+import json
+import os
+import signal
+import subprocess
+from typing import Any, Sequence
+
+from support import system
+from support.case import case
+from support.expected_failures import EXPECTED_FAILURES
+from support.timing import PATIENCE, slowed, wait
+
+from .dds import LATCHED, Agent, connect, robot_and_laptop, start_bridge
+from .stage import Stage
+
+#: Drops the messages in which ROS announces the node of an endpoint. The discovery of DDS itself uses even ports, and
+#: acknowledgements are shorter.
+DROP_ANNOUNCEMENTS = "udp dport & 1 == 1 udp length > 200 drop"
+
+#: The bridge waits two seconds for an announcement. On a busy machine, one round may take longer.
+ROUNDS = 5
+
+
+def endpoints(local: Agent, name: str, kind: str, command: Sequence[str] = ("ls",)) -> list[Any]:
+    """What a command of `shoal` lists on the agent's host."""
+    variables = local.stage.variables(local.host)
+    line = local.host.inside(variables["SHOAL_PROGRAM"], *command, "--json")
+    done = subprocess.run(line, env=variables, stdout=subprocess.PIPE, timeout=PATIENCE, check=False)
+    listed = json.loads(done.stdout)["endpoints"]
+    return [endpoint for endpoint in listed if endpoint["name"] == name and endpoint["kind"] == kind]
+
+
+@case("dds-new-reader")
+def new_reader(stage: Stage) -> None:
+    """A DDS reader that has got a history also gets the next publisher's message, if its node is announced late."""
+    robot, laptop, _ = robot_and_laptop(stage)
+    start_bridge(stage, robot)
+    local, remote = Agent(stage, robot, "local"), Agent(stage, laptop, "remote")
+    connect(local, remote, "/ready", {})
+    stage.wait(lambda: not stage.workers() and "the bridge has no status")
+    [worker] = stage.workers()
+    chain = f"chain input {{ type filter hook input priority 0 ; {DROP_ANNOUNCEMENTS} ; }}"
+    robot.configure(f"nft table ip announcements {{ {chain} ; }}")
+    has_arrived = all(gets_next_message(local, remote, f"/state{number}", worker) for number in range(ROUNDS))
+    stage.check(has_arrived, "a reader that has got a history misses the message of the next publisher")
+    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-new-reader", stage.wrong)
+
+
+def gets_next_message(local: Agent, remote: Agent, topic: str, worker: int) -> bool:
+    def publish_and_end(number: int) -> None:
+        """The bridge is stopped meanwhile, so it never sees the publisher alive."""
+        os.kill(worker, signal.SIGSTOP)
+        system.wait_for_state(worker, "T")
+        local.do("advertise", topic, LATCHED)
+        local.do("publish", topic, number)
+        local.do("unadvertise", topic)
+        os.kill(worker, signal.SIGCONT)
+
+    def received() -> list[int]:
+        return remote.do("received", topic)[0]
+
+    local.do("advertise", topic, LATCHED)
+    local.do("publish", topic, 1)
+    remote.do("subscribe", topic, LATCHED | {"depth": 10})
+    remote.expect([[1]], "received", topic)
+    local.do("unadvertise", topic)
+    publish_and_end(2)
+    # The same steps have to work once the domain shows the reader.
+    local.stage.wait(lambda: not endpoints(local, topic, "subscription") and "the domain does not show the reader")
+    publish_and_end(3)
+    local.stage.wait(lambda: 3 not in received() and "a reader that the domain shows misses a message")
+    # The messages of two publishers have no order.
+    with contextlib.suppress(TimeoutError):
+        wait(lambda: 2 not in received(), slowed(2))
+    return 2 in received()
+
+
+@case("dds-service-once")
+def service_once(stage: Stage) -> None:
+    """A DDS service that is there before its first client stays one endpoint in the domain."""
+    robot, laptop, _ = robot_and_laptop(stage)
+    start_bridge(stage, robot)
+    local, remote = Agent(stage, robot, "local"), Agent(stage, laptop, "remote")
+    remote.do("serve", "/double")
+    local.expect(1, "servers", "/double")
+    shown = endpoints(local, "/double", "service")
+    local.expect(8, "call", "/double", 4, 5)
+    shown += endpoints(local, "/double", "service")
+    count = len({endpoint["gid"] for endpoint in shown})
+    first = "without" if shown[0]["hash"].startswith("RIHS00") else "with"
+    stage.check(count == 1, f"the domain has shown the service {count} times, first {first} a type hash")
+    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-service-once", stage.wrong)
