@@ -4,9 +4,8 @@ Without --count and --seed, it runs combinations in which every pair of choices 
 random combination (default: 1). `cargo xtask combinations` builds the programs and runs this suite.
 
 The case `comparison` runs programs on Fast DDS and on the plugin instead: `cargo xtask combinations --compare`. It
-takes --count, --seed, --jobs and --verbose."""
+takes --sample, --count, --seed, --jobs and --verbose."""
 import argparse
-import itertools
 import multiprocessing.connection
 import os
 import shutil
@@ -23,11 +22,12 @@ from combinations import choices, planted
 from combinations.calls import CallRun
 from combinations.choices import Combination
 from combinations.comparison import judging
-from combinations.topics import TopicRun
+from combinations.topics import FORWARDED_LOSS, FORWARDED_YES, TopicRun
 from combinations.world import World
 from scenes import network
 from support import system
 from support.case import IS_LONG, Suite, Trial, case
+from support.expected_failures import EXPECTED_FAILURES
 from support.timing import slowed
 
 HERE = Path(__file__).resolve().parent
@@ -44,6 +44,22 @@ ON_GPU = ("source=gpu,place=robot,reader=plain,durability=volatile,depth=10|1,si
 LOST_HISTORY = ("place=robot,reader=plain|echo,trouble=restarted-bridge,size=over-quota,"
                 "durability=latched,depth=all,reliability=reliable,joins=late")
 
+#: Combinations that force one situation, by their names. They always ask `shoal why`, and can be expected failures.
+FORCED = {
+    "forwarded-loss": "source=dds,place=zenoh,size=over-quota,reliability=reliable",
+    "best-effort-quota": "source=zenoh,place=robot,size=over-quota,reliability=best-effort",
+}
+
+#: The other choices of those combinations.
+FORCED_DEFAULTS = "trouble=none,reader=plain,durability=volatile,depth=10,joins=early,memory=ample"
+
+#: A combination waits most of the time, so this many share one core.
+JOBS_PER_CORE = 3
+
+#: The sizes of --sample.
+SAMPLED_COMBINATIONS = 28
+SAMPLED_PROGRAMS = 15
+
 #: One in so many of the combinations that cover the pairs checks the verdicts of `shoal why`.
 ASKING_PAIRS = 5
 
@@ -59,7 +75,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.epilog = f"The choices are {names}."
     parser.add_argument("--count", type=int, help="run this many random combinations")
     parser.add_argument("--only", default="", help="fix some choices: source=dds,size=8B|2kB")
-    parser.add_argument("--waiting", action="store_true", help="also run the combinations of waiting.txt")
+    parser.add_argument("--sample", action="store_true", help="run a small sample, which is the same each time")
     parser.add_argument("--jobs", type=int, help="how many run at a time")
     parser.add_argument("--patience", type=slowed, default="60", help="the seconds after which a message is missing")
     parser.add_argument("--verbose", action="store_true", help="print a line for each combination")
@@ -68,39 +84,39 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         parser.add_argument(f"--{program}", help=argparse.SUPPRESS)
 
 
-SUITE = Suite(limit=7200 if IS_LONG else 1800, add_options=add_options)
+SUITE = Suite(limit=7200 if IS_LONG else 1800, cores=1, add_options=add_options)
+
+
+def is_chosen_by_user(options: argparse.Namespace) -> bool:
+    is_chosen = bool(options.count or options.seed is not None or options.only)
+    if is_chosen and options.sample:
+        sys.exit("--sample is a fixed choice: leave out --count, --seed and --only")
+    return is_chosen
+
+
+def chosen_seeds(options: argparse.Namespace) -> range:
+    first = 1 if options.seed is None else options.seed
+    return range(first, first + (options.count or 1))
 
 
 def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
-    """The combinations to run, and a remark on those that are left out."""
-    waiting = choices.WaitingList()
-    only = choices.parse(options.only)
-    if options.count is None and options.seed is None and not only:
-        if options.waiting:
-            waiting.patterns.clear()
-        chosen, left = choices.cover_pairs(waiting)
-        tasks = [(f"pairs-{index}", combination) for index, combination in enumerate(chosen, 1)]
-        tasks += [(f"gap-{index}", choices.draw(index, choices.parse(GAP_RACE))) for index in range(8)]
-        tasks += [(f"gpu-{index}", choices.draw(index, choices.parse(ON_GPU))) for index in range(1, 5)]
-        for source in ("dds", "zenoh"):
-            tasks.append((f"lost-history-{source}", choices.draw(1, choices.parse(f"source={source},{LOST_HISTORY}"))))
-        if IS_LONG:
-            more = {f"seed-{seed}": choices.draw(seed, {}) for seed in range(1, 1001)}
-            tasks += [task for task in more.items() if task[1] not in waiting]
-        return tasks, f"they cover every pair of choices but {len(left)} that wait"
-    tasks = []
-    first = 1 if options.seed is None else options.seed
-    for seed in itertools.count(first):
-        combination = choices.draw(seed, only)
-        # A single combination is run even if it waits: the user has asked for it.
-        if options.waiting or options.count is None or combination not in waiting:
-            tasks.append((f"seed-{seed}", combination))
-        drawn = seed - first + 1
-        if len(tasks) == (options.count or 1):
-            break
-        if drawn > choices.ATTEMPTS and not tasks:
-            raise ValueError("all these combinations are in waiting.txt: add --waiting")
-    return tasks, f"seeds {first} to {seed}, of which {drawn - len(tasks)} wait"
+    """The combinations to run, and a remark on how they were chosen."""
+    if is_chosen_by_user(options):
+        seeds, only = chosen_seeds(options), choices.parse(options.only)
+        return [(f"seed-{seed}", choices.draw(seed, only)) for seed in seeds], f"seeds {seeds[0]} to {seeds[-1]}"
+    tasks = [(name, choices.draw(1, choices.parse(f"{FORCED_DEFAULTS},{fixed}"))) for name, fixed in FORCED.items()]
+    pairs = choices.cover_pairs()
+    chosen = choices.sample(pairs, SAMPLED_COMBINATIONS) if options.sample else pairs
+    tasks += [(f"pairs-{pairs.index(combination) + 1}", combination) for combination in chosen]
+    if options.sample:
+        return tasks, "they cover every value of every choice"
+    tasks += [(f"gap-{index}", choices.draw(index, choices.parse(GAP_RACE))) for index in range(8)]
+    tasks += [(f"gpu-{index}", choices.draw(index, choices.parse(ON_GPU))) for index in range(1, 5)]
+    for source in ("dds", "zenoh"):
+        tasks.append((f"lost-history-{source}", choices.draw(1, choices.parse(f"source={source},{LOST_HISTORY}"))))
+    if IS_LONG:
+        tasks += [(f"seed-{seed}", choices.draw(seed, {})) for seed in range(1, 1001)]
+    return tasks, "they cover every pair of choices"
 
 
 def start_zygotes(folder: Path) -> list[subprocess.Popen[bytes]]:
@@ -123,9 +139,9 @@ def run(task: Task, options: argparse.Namespace) -> str:
     network.isolate()
     folder = Path(tempfile.mkdtemp(dir=options.zygotes))
     subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=700", "tmpfs", folder], check=True)
-    # Each question takes a second, so only some of the pairs ask.
-    is_chosen = options.count or options.seed is not None or options.only
-    world = World(combination, options, folder, bool(is_chosen or IS_LONG or combination.lot(ASKING_PAIRS) == 0))
+    # Each question takes a second, so a run of all pairs asks only in some of them.
+    always_asks = IS_LONG or options.sample or is_chosen_by_user(options) or name in FORCED
+    world = World(combination, options, folder, always_asks or combination.lot(ASKING_PAIRS) == 0)
     try:
         world.open()
         if combination.is_call:
@@ -138,11 +154,14 @@ def run(task: Task, options: argparse.Namespace) -> str:
         (folder / "fault.log").write_text(f"{combination}\n{traceback.format_exc()}")
     finally:
         world.close()
-    if world.faults:
+    faults = EXPECTED_FAILURES.judge(f"combinations {name}", world.faults)
+    if FORWARDED_YES in faults and EXPECTED_FAILURES.excuse(FORWARDED_LOSS):
+        faults.remove(FORWARDED_YES)
+    if faults:
         (options.logs / name).mkdir(parents=True, exist_ok=True)
         for log in folder.glob("*.log"):
             shutil.copy(log, options.logs / name)
-    return "; ".join(world.faults)
+    return "; ".join(faults)
 
 
 def run_and_report(task: Task, options: argparse.Namespace) -> None:
@@ -163,11 +182,13 @@ def run_and_report(task: Task, options: argparse.Namespace) -> None:
 def run_all(tasks: list[Task], options: argparse.Namespace) -> int:
     """Runs each task in a process of its own, and returns how many have failed."""
     context = multiprocessing.get_context("fork")
+    # The fixed sets run beside other tests, and keep to the core that the suite declares.
+    cores = len(os.sched_getaffinity(0)) if is_chosen_by_user(options) else SUITE.cores
     waiting = list(reversed(tasks))
     running: dict[Any, Any] = {}
     failed = 0
     while waiting or running:
-        while waiting and len(running) < (options.jobs or 3 * len(os.sched_getaffinity(0))):
+        while waiting and len(running) < (options.jobs or JOBS_PER_CORE * cores):
             process = context.Process(target=run_and_report, args=(waiting.pop(), options))
             process.start()
             running[process.sentinel] = process
@@ -181,6 +202,8 @@ def run_all(tasks: list[Task], options: argparse.Namespace) -> int:
 @case("combinations")
 def the_law_holds(t: Trial) -> None:
     planted.check_the_checker()
+    planted.check_expected_failures()
+    planted.check_listed_cases_exist(list(FORCED))
     options = t.options
     try:
         tasks, remark = choose(options)
@@ -202,9 +225,10 @@ def the_law_holds(t: Trial) -> None:
 @case("comparison", cores=0.5)
 def programs_behave_as_on_fast_dds(t: Trial) -> None:
     options = t.options
-    if options.only or options.waiting:
-        sys.exit("--only and --waiting choose combinations: choose programs with --seed and --count")
-    first = 1 if options.seed is None else options.seed
-    count = options.count or (PROGRAMS if options.seed is None else 1)
+    if options.only:
+        sys.exit("--only chooses combinations: choose programs with --seed and --count")
+    planted.check_the_comparison()
+    count = SAMPLED_PROGRAMS if options.sample else PROGRAMS
+    seeds = chosen_seeds(options) if is_chosen_by_user(options) else range(1, count + 1)
     # A program sleeps nearly all the time.
-    judging.compare_all(t, range(first, first + count), options.jobs or 40, options.verbose)
+    judging.compare_all(t, seeds, options.jobs or 40, options.verbose)

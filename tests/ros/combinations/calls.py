@@ -44,7 +44,8 @@ class CallRun:
         self._settle()
         if self.combination.size != "over-quota":
             host = self.world.robot if self.combination.reader_is_on_dds else self.world.reader_host
-            allowed = ARRIVE_WITH_GAPS if self.world.is_logged(NAME, "was lost") else ARRIVE
+            has_lost_goal = self.world.is_logged(NAME, "a goal of a DDS client was lost", host)
+            allowed = ARRIVE_WITH_GAPS if has_lost_goal else ARRIVE
             self.verdicts.expect(host, allowed, "the last call was answered")
         self.servers[-1].kill()
         self.verdicts.expect(self.world.source_host, DO_NOT_ARRIVE, "the server was killed")

@@ -2,7 +2,6 @@
 import dataclasses
 import itertools
 import random
-from pathlib import Path
 from typing import Iterator
 
 CHOICES = {
@@ -136,18 +135,6 @@ def parse(text: str) -> dict[str, list[str]]:
     return parsed
 
 
-class WaitingList:
-    """The combinations that are known to break the law, from `waiting.txt`."""
-
-    def __init__(self) -> None:
-        lines = Path(__file__).with_name("waiting.txt").read_text().splitlines()
-        self.patterns = [parse(line) for line in lines if line and not line.startswith("#")]
-
-    def __contains__(self, combination: Combination) -> bool:
-        values = vars(combination)
-        return any(all(values[name] in allowed for name, allowed in pattern.items()) for pattern in self.patterns)
-
-
 def weighted(generator: random.Random, values: list[str]) -> str:
     return generator.choices(values, [WEIGHTS.get(value, 3) for value in values])[0]
 
@@ -170,23 +157,34 @@ def draw(seed: int, only: dict[str, list[str]]) -> Combination:
     raise ValueError("these choices cannot be combined: `is_possible` in choices.py has the reasons")
 
 
-def cover_pairs(waiting: WaitingList) -> tuple[list[Combination], list[Pair]]:
-    """Combinations in which every possible pair of choices occurs, and the pairs that occur only in waiting ones."""
+def cover_pairs() -> list[Combination]:
+    """Combinations in which every possible pair of choices occurs."""
     generator = random.Random(0)
     wanted = [((one, a), (other, b)) for one, other in itertools.combinations(CHOICES, 2)
               for a in CHOICES[one] for b in CHOICES[other]]
     uncovered = set(wanted)
-    chosen, left = [], []
+    chosen = []
     for pair in wanted:
         if pair not in uncovered:
             continue
         only = {name: [value] for name, value in pair}
-        ready = (one for one in possible_draws(generator, only) if one not in waiting)
-        candidates = list(itertools.islice(ready, 40))
+        candidates = list(itertools.islice(possible_draws(generator, only), 40))
         if candidates:
             best = max(candidates, key=lambda candidate: len(candidate.pairs() & uncovered))
             chosen.append(best)
             uncovered -= best.pairs()
-        elif any(possible_draws(generator, only)):
-            left.append(pair)
-    return chosen, [pair for pair in left if pair in uncovered]
+    return chosen
+
+
+def sample(combinations: list[Combination], count: int) -> list[Combination]:
+    """`count` of the combinations, with every value of every choice and with many pairs."""
+    values = {(name, value) for name in CHOICES for value in CHOICES[name]}
+    covered: set[Pair] = set()
+    chosen = []
+    for _ in range(count):
+        best = max(combinations, key=lambda one: (len(vars(one).items() & values), len(one.pairs() - covered)))
+        chosen.append(best)
+        values -= vars(best).items()
+        covered |= best.pairs()
+    assert not values, f"a sample of {count} combinations lacks {values}: make it larger"
+    return chosen

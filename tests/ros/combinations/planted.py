@@ -1,4 +1,10 @@
-"""Shows that the checker can fail: it has to find one planted fault of each kind, and to accept a right result."""
+"""Shows that the checks can fail: each has to find one planted fault of each kind, and to accept a right result."""
+from pathlib import Path
+
+from support.expected_failures import EXPECTED_FAILURES, ExpectedFailures
+
+from .comparison import judging, running
+from .comparison.programs import Program, Step
 from .model import Duty, Ledger, Promise, without_repeated_history
 
 DUTIES = [Duty.FORBIDDEN, Duty.OPTIONAL, Duty.LOSSY, Duty.COUNTED, Duty.REQUIRED, Duty.REQUIRED, Duty.LOSSY]
@@ -29,3 +35,42 @@ def check_the_checker() -> None:
     assert lossy.to_count([(2, True), (4, True)]) == [3]
     thrice = [(number, True) for number in (1, 2, 1, 2, 3, 2, 3)]
     assert [number for number, _ in without_repeated_history(thrice, 2)] == [1, 2, 3, 2, 3]
+
+
+def check_the_comparison() -> None:
+    def fault(dds: str, plugin: str) -> str:
+        """Each character is the result of one run."""
+        results = {running.FAST_DDS: iter(dds), running.PLUGIN: iter(plugin)}
+        program = Program({"a": "BasicTypes"}, [Step(0, "a", "assert", "p1", {})])
+        return judging.compare(0, program, lambda _, rmw, pace: [{"result": next(results[rmw])}]).fault
+
+    assert not fault(dds="0", plugin="0")
+    assert not fault(dds="110", plugin="000")
+    assert "differs in 3 of 3 runs" in fault(dds="000", plugin="111")
+    assert "disagrees with itself" in fault(dds="00", plugin="10")
+    assert "disagrees with itself" in fault(dds="000", plugin="110")
+
+
+def check_expected_failures() -> None:
+    reported: list[str] = []
+    expected = ExpectedFailures("[loss]\ncase: lossy\nfailure: [0-9] are lost\nfault: It loses some.", reported.append)
+    assert expected.judge("other", []) == []
+    assert expected.judge("other", ["3 are lost"]) == ["3 are lost"]
+    [absent] = expected.judge("lossy", [])
+    assert "[loss] has not occurred" in absent
+    assert expected.judge("lossy", ["3 are lost twice"]) == ["3 are lost twice", absent]
+    assert not expected.excuse("damage")
+    assert not reported
+    assert expected.judge("lossy", ["3 are lost"]) == []
+    assert expected.judge("lossy", ["3 are lost", "1 is damaged"]) == ["1 is damaged"]
+    assert expected.excuse("loss")
+    assert reported == ["loss"] * 3
+
+
+def check_listed_cases_exist(combinations: list[str]) -> None:
+    """An entry that no case checks would excuse its fault forever."""
+    scenes = "".join(file.read_text(encoding="utf-8") for file in Path(__file__).parents[1].glob("scenes/*.py"))
+    for title, entry in EXPECTED_FAILURES.entries.items():
+        case = entry["case"]
+        exists = case in [f"combinations {name}" for name in combinations] or f'.judge("{case}"' in scenes
+        assert exists, f"the expected failure [{title}] names '{case}', but no such case calls `judge`"

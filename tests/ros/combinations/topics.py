@@ -4,6 +4,9 @@ import itertools
 import time
 from typing import Any
 
+from scenes.network import Host
+from support.expected_failures import EXPECTED_FAILURES
+
 from . import model, payload, readers, troubles
 from .bystander import Bystander
 from .choices import BYTES
@@ -15,6 +18,15 @@ from .world import World
 
 #: A lock-step run waits for a stopped reader, so the reader is resumed after this many seconds.
 STOPPED_RUN_SECONDS = 0.5
+
+#: A best-effort reader of Fast DDS can add this to its count of lost messages when it has missed fragments.
+OVERFLOWED_COUNT = 2**31 - 1
+
+#: Titles in the list of expected failures.
+FORWARDED_LOSS = "a forwarding bridge does not pass on losses"
+NEW_DDS_READER = "a new DDS reader misses a short-lived publisher"
+
+FORWARDED_YES = "messages were lost before the forwarding bridge, but `shoal why` answers yes"
 
 
 class TopicRun:
@@ -112,8 +124,8 @@ class TopicRun:
         sent: list[int] = []
         with self.source.lasting_publisher():
             self.world.repeat(greet, has_arrived, "no short message reaches the reader")
-            if not self.combination.has_lasting_publisher and self.combination.place == "dds":
-                # A DDS bridge sends a history before it shows the reader. The next publisher could end before that.
+            may_miss_reader = not self.combination.has_lasting_publisher and self.combination.place == "dds"
+            if may_miss_reader and not self.source.node.call("is_matched") and EXPECTED_FAILURES.excuse(NEW_DDS_READER):
                 self.world.wait(lambda: not self.source.node.call("is_matched") and "the source sees no reader")
 
     def _trouble(self) -> None:
@@ -181,12 +193,16 @@ class TopicRun:
             arrivals = reader.arrivals()
             if reader is self.reader and self.repeated:
                 arrivals = model.without_repeated_history(arrivals, self.repeated)
+            may_overflow = self.combination.reader_is_on_dds and self.combination.reliability == "best-effort"
+            if may_overflow and lost >= OVERFLOWED_COUNT:
+                lost = len(ledger.to_count(arrivals))
             for fault in ledger.faults(arrivals, lost):
                 raise Fault(f"at the {reader.name}, {fault}")
             owed = ledger.owed(arrivals, lost)
-            is_out_of_reach = self.combination.place == "dds" or self.combination.is_forwarded
-            if owed and ledger.to_count(arrivals) and is_out_of_reach:
-                # DDS does not carry a count of losses to a reader, and no bridge forwards one.
+            # DDS does not carry a count of losses to a reader.
+            is_out_of_reach = self.combination.place == "dds"
+            is_excused = self.combination.is_forwarded and FORWARDED_LOSS in EXPECTED_FAILURES
+            if owed and ledger.to_count(arrivals) and (is_out_of_reach or is_excused):
                 owed = ledger.owed(arrivals, lost + self.world.dropped_by_bridges(TOPIC))
             return owed and f"at the {reader.name}, {owed}"
 
@@ -217,21 +233,48 @@ class TopicRun:
         has_killed_reader = model.is_latched(combination) or combination.trouble == "killed-reader"
         node = ["/reader"] if combination.reader_is_on_dds and has_killed_reader else []
         if combination.size == "over-quota" and max(owed) not in arrived:
-            # The network may lose a best-effort message before any bridge sees its size.
-            if combination.reliability == "reliable":
-                # A bridge forwards no losses, so only its own host knows of them.
-                host = world.robot if combination.is_forwarded else host
-                self.verdicts.expect(host, ("yes-but", "partly", "no"), "the last message has exceeded the quota")
-        elif arrived.issuperset(owed):
+            self._check_verdict_beyond_quota(host)
+        elif self._has_losses():
+            self._check_counts(self._expect_losses(host, ARRIVE_WITH_GAPS, "messages were lost", *node))
+        elif world.is_logged(TOPIC, "exceeds its quota", host):
+            self._check_counts(self.verdicts.expect(host, ARRIVE_WITH_GAPS, "a bridge has refused a message", *node))
+        else:
             # The killed nodes of a trouble or a visit are worth a remark.
             is_plain = combination.trouble == "none" and not model.is_latched(combination) and not combination.bridges
             allowed: tuple[str, ...] = ("yes",) if is_plain else ARRIVE
-            if world.is_logged(TOPIC, "exceeds its quota"):
-                # A visitor or a tool has lost a part of the history.
-                allowed = ARRIVE_WITH_GAPS
-            self._check_counts(self.verdicts.expect(host, allowed, "every message has arrived", *node))
-        else:
-            self._check_counts(self.verdicts.expect(host, ARRIVE_WITH_GAPS, "messages arrive again", *node))
+            if (combination.bridges and not arrived.issuperset(owed)) or world.is_logged(TOPIC, "exceeds its quota"):
+                # A bridge may report a message that the QoS did not promise to this reader.
+                allowed += ("partly",)
+            self._check_counts(self.verdicts.expect(host, allowed, "every promised message has arrived", *node))
+
+    def _has_losses(self) -> bool:
+        """Whether messages are missing that `shoal why` has to know of."""
+        lacks_promised = bool(self.ledger.to_count(self.reader.arrivals()))
+        if self.combination.reader_is_on_dds:
+            # A best-effort DDS reader acknowledges nothing, so the robot cannot know what it has missed.
+            return lacks_promised and self.combination.reliability == "reliable"
+        return lacks_promised or self.reader.lost() > 0
+
+    def _check_verdict_beyond_quota(self, host: Host) -> None:
+        # DDS may lose a fragment of a best-effort message, and no bridge learns the size of that message.
+        may_be_unseen = self.combination.reliability == "best-effort" and "dds" in self.combination.bridges
+        if may_be_unseen and not self._has_losses() and not self.world.is_logged(TOPIC, "exceeds its quota"):
+            return
+        self._expect_losses(host, ARRIVE_WITH_GAPS + DO_NOT_ARRIVE, "the last message has exceeded the quota")
+
+    def _expect_losses(self, host: Host, allowed: tuple[str, ...], truth: str, *node: str) -> Any:
+        """Works like `Verdicts.expect`. A loss that was counted but not forwarded gets a message of its own."""
+        world, combination = self.world, self.combination
+        is_passed_on = not combination.reader_is_on_dds and self.reader.lost() > 0
+        if not combination.is_forwarded or is_passed_on:
+            return self.verdicts.expect(host, allowed, truth, *node)
+        answer = self.verdicts.expect(host, ("yes", *allowed), truth, *node)
+        if answer["verdict"] == "yes":
+            world.wait(lambda: not world.dropped_by_bridges(TOPIC) and f"{truth}, but no bridge counts a loss")
+            if world.is_logged(TOPIC, "exceeds its quota", world.robot):
+                self.verdicts.expect(world.robot, allowed, truth)
+            world.faults.append(FORWARDED_YES)
+        return answer
 
     def _check_counts(self, answer: Any) -> None:
         if not self.combination.reader_is_on_dds:

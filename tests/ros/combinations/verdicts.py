@@ -3,14 +3,18 @@ import json
 from typing import Any
 
 from scenes.network import Host
+from support.expected_failures import EXPECTED_FAILURES
 
 from .model import Fault
 from .world import World
 
 #: The verdicts for messages that reach the robot's nodes now, for those that reach them with gaps, and for none.
 ARRIVE = ("yes", "yes-but")
-ARRIVE_WITH_GAPS = ("yes", "yes-but", "partly")
+ARRIVE_WITH_GAPS = ("yes-but", "partly")
 DO_NOT_ARRIVE = ("no",)
+
+#: The title in the list of expected failures.
+LATE_ACKNOWLEDGEMENTS = "the DDS bridge counts delivered messages as lost"
 
 
 class Verdicts:
@@ -28,9 +32,14 @@ class Verdicts:
         if not self.world.checks_verdicts or host.foreign:
             return None
         answer = self.ask(host, *node)
-        if answer["verdict"] not in allowed:
+        if answer["verdict"] not in allowed and not ("yes" in allowed and is_excused_loss(answer)):
             raise Fault(f"{truth}, but `shoal why` on the {host.name} answers {answer['verdict']}: {answer['answer']}")
         return answer
+
+
+def is_excused_loss(answer: Any) -> bool:
+    has_symptom = answer["verdict"] == "partly" and "before a reliable DDS reader acknowledged" in answer["answer"]
+    return has_symptom and EXPECTED_FAILURES.excuse(LATE_ACKNOWLEDGEMENTS)
 
 
 def endpoint(answer: Any, node: str, kind: str) -> Any:

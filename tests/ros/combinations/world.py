@@ -142,8 +142,10 @@ class World:
                 dropped += sum(topic["dropped"] for topic in status["topics"] if topic["name"] == name)
         return dropped
 
-    def is_logged(self, name: str, words: str) -> bool:
-        return any(name in line and words in line for bridge in self.bridges for line in bridge.errors().splitlines())
+    def is_logged(self, name: str, words: str, host: Host | None = None) -> bool:
+        """Whether a bridge has logged these words about a name: on this host, or by default on any."""
+        logs = [bridge.errors() for bridge, (its_host, _) in self.bridges.items() if host in (None, its_host)]
+        return any(name in line and words in line for log in logs for line in log.splitlines())
 
     def check_bridges(self) -> None:
         for bridge in self.bridges:

@@ -1,10 +1,13 @@
-"""Runs each program on Fast DDS and on the plugin, and reports the differences that repeat and are not listed."""
+"""Runs each program on Fast DDS and on the plugin, and reports the differences that repeat and are not listed.
+
+Only Fast DDS may answer differently when a program is repeated."""
 import collections
+import functools
 import itertools
 import multiprocessing.connection
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -29,11 +32,11 @@ class Verdict(NamedTuple):
     fault: str = ""
     #: The rows of the listed differences that have occurred.
     rows: frozenset[str] = frozenset()
-    #: Whether an unlisted difference has disappeared in a later run.
+    #: Whether an unlisted difference has disappeared because Fast DDS answered differently in a later run.
     is_unsteady: bool = False
 
 
-def run_in_time(program: Program, rmw: str, interpreter: Path, pace: int) -> list[Answer]:
+def run_in_time(interpreter: Path, program: Program, rmw: str, pace: int) -> list[Answer]:
     while pace <= SLOWEST_PACE:
         try:
             return running.run(program, rmw, interpreter, pace)
@@ -42,12 +45,16 @@ def run_in_time(program: Program, rmw: str, interpreter: Path, pace: int) -> lis
     raise TimeoutError(f"a round is late on {rmw}, even at pace {SLOWEST_PACE}")
 
 
-def compare(seed: int, interpreter: Path) -> Verdict:
-    program = programs.draw(seed)
+def compare(seed: int, program: Program, run: Callable[[Program, str, int], list[Answer]]) -> Verdict:
+    """`run` gets a program, an RMW and a pace."""
     unlisted: list[Difference] = []
+    first: list[Answer] = []
     for attempt, pace in enumerate(PACES):
-        dds = run_in_time(listed.for_fast_dds(program), running.FAST_DDS, interpreter, pace)
-        plugin = run_in_time(program, running.PLUGIN, interpreter, pace)
+        dds = run(listed.for_fast_dds(program), running.FAST_DDS, pace)
+        plugin = run(program, running.PLUGIN, pace)
+        first = first or plugin
+        if changes := listed.differences(program, first, plugin):
+            return Verdict(seed, f"the plugin disagrees with itself\n{listing(program, changes, 'first', 'then')}")
         found = listed.differences(program, dds, plugin)
         listed.check_rules_are_narrow(found)
         rows = [listed.row_of(one) for one in found]
@@ -63,7 +70,7 @@ def judge(seed: int, interpreter: Path, delay: float, report: multiprocessing.co
     system.die_with_parent()
     time.sleep(delay)
     try:
-        report.send(compare(seed, interpreter))
+        report.send(compare(seed, programs.draw(seed), functools.partial(run_in_time, interpreter)))
     except Exception as error:
         report.send(Verdict(seed, f"{type(error).__name__}: {error}\n{listing(programs.draw(seed), [])}"))
 
@@ -90,12 +97,12 @@ def judge_all(seeds: range, interpreter: Path, jobs: int) -> Iterator[Verdict]:
             processes.pop(ended).join()
 
 
-def listing(program: Program, differences: list[Difference]) -> str:
+def listing(program: Program, differences: list[Difference], left: str = "Fast DDS", right: str = "plugin") -> str:
     """The program, with both results below each step that differs."""
     lines = [f"  process {name} uses test_msgs/{type_name}" for name, type_name in program.types.items()]
     for index, step in enumerate(program.steps):
         lines.append(f"  at {step.round * programs.ROUND:2}, in {step.process}: {step}")
-        lines += [f"      DIFFERS {one.field}: Fast DDS {shorten(one.dds)}, plugin {shorten(one.plugin)}"
+        lines += [f"      DIFFERS {one.field}: {left} {shorten(one.dds)}, {right} {shorten(one.plugin)}"
                   for one in differences if one.index == index]
     return "\n".join(lines)
 
@@ -129,6 +136,6 @@ def compare_all(t: Trial, seeds: range, jobs: int, is_verbose: bool) -> None:
         print(f"listed, in {counts[row]} programs: {row}")
     failed = sum(bool(verdict.fault) for verdict in verdicts)
     summary = (f"{len(seeds) - failed} of {len(seeds)} programs show no unlisted difference; seeds {seeds[0]} to "
-               f"{seeds[-1]}, of which {sum(verdict.is_unsteady for verdict in verdicts)} had one that did not repeat")
+               f"{seeds[-1]}, of which {sum(verdict.is_unsteady for verdict in verdicts)} varied on Fast DDS")
     t.check(not failed, summary)
     t.note(summary)
