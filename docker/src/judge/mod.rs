@@ -9,7 +9,8 @@
 //! Only a sample that was sent while the test made memory short may be missing. Each reader has to count exactly the
 //! samples that it has missed. The exception is a container that was paused while more processes ended than their budget
 //! allows, and has logged that. Its readers may miss samples of ended processes. Their count may also include samples
-//! that they were free to miss, and what they have taken from ended writers beyond the first [`NOTICES`].
+//! that they were free to miss. A count that includes taken samples is a fault, unless [`OVERCOUNT`] is an expected
+//! failure.
 
 pub mod crossing;
 pub mod droppable;
@@ -22,6 +23,7 @@ use crate::note::{without_cut_record, Event, Record, Span};
 use droppable::Droppable;
 use pair::{ReceiverLog, SenderLog};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::RangeInclusive;
 
 /// When and how the processes of a container ended.
 #[derive(Copy, Clone, Debug)]
@@ -64,6 +66,8 @@ pub struct Verdict {
     pub refused: usize,
     /// How many samples the readers have missed and counted.
     pub dropped: u64,
+    /// The wrong counts that [`OVERCOUNT`] explains.
+    overcounts: Vec<String>,
     /// The containers that have logged [`BEYOND_BUDGET`].
     beyond_budget: BTreeSet<&'static str>,
 }
@@ -105,10 +109,21 @@ const WARNINGS: [&str; 4] =
 /// What a subscription logs when ended publishers were dropped before it had read them.
 const BEYOND_BUDGET: &str = "has lost messages of publishers that have ended";
 
-/// Of how many dropped writers a reader can subtract what it has taken. Of further ones it counts all samples as lost.
+/// The title of a fault in `.ci/expected-failures.txt`.
+const OVERCOUNT: &str = "taken messages of ended publishers count as lost";
+
+/// [`OVERCOUNT`] explains only what a reader has taken from the dropped writers beyond this many.
 const NOTICES: usize = 27;
 
 impl Verdict {
+    /// Returns the title of an expected failure that has occurred. If `list` lacks that title, adds to the faults.
+    pub fn apply_expected_failures(&mut self, list: &str) -> Option<&'static str> {
+        if !list.lines().any(|line| line == format!("[{OVERCOUNT}]")) {
+            self.faults.append(&mut self.overcounts);
+        }
+        (!self.overcounts.is_empty()).then_some(OVERCOUNT)
+    }
+
     pub fn fault(&mut self, what: String) {
         self.faults.push(what);
     }
@@ -236,12 +251,23 @@ impl Verdict {
             }
         }
         let lost = life.lost.get(topic).copied().unwrap_or(0);
-        taken.sort_unstable();
-        let max_surplus = undecided + taken.iter().skip(NOTICES).sum::<u64>();
-        if !(dropped..=dropped + max_surplus).contains(&lost) {
-            self.fault(format!("{} on {topic} has missed {dropped}, but counted {lost} as lost", life.name()));
-        }
+        self.check_count(&format!("{} on {topic}", life.name()), lost, dropped..=dropped + undecided, taken);
         self.dropped += dropped;
+    }
+
+    /// Checks a reader's count of lost samples. `taken` has what it took from each writer that may have been dropped.
+    fn check_count(&mut self, reader: &str, lost: u64, missed: RangeInclusive<u64>, mut taken: Vec<u64>) {
+        if missed.contains(&lost) {
+            return;
+        }
+        let what = format!("{reader} has missed {}, but counted {lost} as lost", missed.start());
+        taken.sort_unstable();
+        let max_surplus: u64 = taken.iter().skip(NOTICES).sum();
+        if lost.checked_sub(*missed.end()).is_some_and(|surplus| surplus <= max_surplus) {
+            self.overcounts.push(what);
+        } else {
+            self.fault(what);
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::crossing::Crossing;
 use super::droppable::Droppable;
 use super::pair::{ReceiverLog, SenderLog};
+use super::{Verdict, NOTICES, OVERCOUNT};
 use crate::containers::CONTAINERS;
 use crate::note::{without_cut_record, Event, Record, Span};
 
@@ -139,4 +140,19 @@ fn the_budget_of_ended_processes_excuses_no_wrong_count_and_no_message_of_a_live
     assert!(is_right(&[1, 2, 3, 4, 5, 6], 0));
     assert!(!is_right(&[1, 2, 3, 4, 5, 6], 1));
     assert!(!is_right(&[1, 2, 3, 4, 6], 1));
+}
+
+#[test]
+fn taken_samples_may_count_as_lost_only_as_far_as_the_expected_failure_explains() {
+    let outcome = |lost, list: &str| {
+        let mut verdict = Verdict::default();
+        verdict.check_count("a reader", lost, 5..=5, vec![1; NOTICES + 2]);
+        (verdict.apply_expected_failures(list), verdict.faults.len())
+    };
+    let list = format!("[{OVERCOUNT}]");
+    assert_eq!(outcome(4, &list), (None, 1));
+    assert_eq!(outcome(5, &list), (None, 0));
+    assert_eq!(outcome(7, &list), (Some(OVERCOUNT), 0));
+    assert_eq!(outcome(8, &list), (None, 1));
+    assert_eq!(outcome(6, "[another fault]"), (None, 1));
 }
