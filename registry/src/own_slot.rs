@@ -77,6 +77,7 @@ impl<'a> OwnSlot<'a> {
 
     /// Reports to observers what an endpoint of this context does with long arrays. Without a change this only reads
     /// one word.
+    #[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
     pub fn tell_arrays(self, used: ArrayUse) {
         if self.hot().is_some_and(|hot| hot.qos().array_use() != used) {
             let with_use = |word: u64| Some(word & !(3 << ARRAYS) | (used as u64) << ARRAYS);

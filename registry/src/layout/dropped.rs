@@ -87,7 +87,10 @@ impl Dropped<'_> {
         let mut lost = 0u64;
         for word in &self.0[NOTICES..] {
             let notice = word.load(Ordering::Relaxed);
-            if let Some(count) = Some(Notice(notice)).filter(|_| notice != 0).and_then(&mut unread) {
+            if notice == 0 {
+                continue;
+            }
+            if let Some(count) = unread(Notice(notice)) {
                 word.store(0, Ordering::Relaxed);
                 lost += count;
             }

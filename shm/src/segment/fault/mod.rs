@@ -192,6 +192,7 @@ fn patch(at: usize) -> bool {
 
 /// Makes the mapping at `at` writable. Returns false if the mapping may not be edited, if it keeps faulting although it
 /// is writable, or if there is no memory.
+#[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
 fn let_edit(at: usize) -> bool {
     let Some((place, entry)) = find(at).filter(|(_, entry)| entry & EDITABLE != 0) else { return false };
     let one_more = |faults| (faults < MOST_WRITE_FAULTS).then_some(faults + 1);
