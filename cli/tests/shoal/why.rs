@@ -168,6 +168,27 @@ fn a_plugin_that_does_not_fit_this_shell_is_named() {
 }
 
 #[test]
+fn a_middleware_that_is_not_installed_is_named_although_no_node_runs() {
+    let root = Root::new();
+    for library in ["librmw_shoal.so", "librmw_other_cpp.so"] {
+        std::fs::write(root.path().join(library), "").expect("written");
+    }
+    // An environment of pip has no distribution.
+    for distribution in ["jazzy", ""] {
+        for (rmw, is_missing) in
+            [("rmw_shoal_cpp", true), ("shoal", true), ("rmw_shoal\r", true), ("rmw_other_cpp", false)]
+        {
+            let mut command = root.command("0", &["doctor", "--json"]);
+            command.env("ROS_DISTRO", distribution).env("RMW_IMPLEMENTATION", rmw).env_remove("LD_PRELOAD");
+            let out = command.env("LD_LIBRARY_PATH", root.path()).output().expect("shoal starts");
+            let findings: Vec<Value> = serde_json::from_slice(&out.stdout).expect("JSON");
+            let advice = findings.iter().find(|f| f["cause"] == "plugin-missing").and_then(|f| f["advice"].as_str());
+            assert_eq!(advice, is_missing.then_some("export RMW_IMPLEMENTATION=rmw_shoal"), "{rmw}: {findings:?}");
+        }
+    }
+}
+
+#[test]
 fn ls_shows_the_robot_first_and_the_usual_in_one_line() {
     let root = Root::new();
     let robot = "lidar; pub /scan best_effort; pub /rosout; pub /parameter_events; srv /lidar/get_parameters";

@@ -7,7 +7,7 @@ use shoal_registry::layout_version;
 use shoal_rmw::Label;
 use std::path::{Path, PathBuf};
 
-const LIBRARY: &str = "librmw_shoal.so";
+const NAME: &str = "rmw_shoal";
 
 /// The environment variables by which ROS programs choose and find their middleware.
 #[derive(Default)]
@@ -31,29 +31,43 @@ impl Shell {
         }
     }
 
-    /// The copy of the plugin that a program would load.
-    fn plugin(&self) -> Option<PathBuf> {
-        let is_it = |path: &PathBuf| path.file_name().is_some_and(|name| name == LIBRARY);
-        let preloaded = self.preload.split([' ', ':']).map(PathBuf::from).find(is_it);
-        preloaded.or_else(|| self.folders.iter().map(|folder| folder.join(LIBRARY)).find(|path| path.exists()))
+    /// The copy of a middleware's library that a program would load.
+    fn library(&self, rmw: &str) -> Option<PathBuf> {
+        let file = format!("lib{rmw}.so");
+        let preloaded = self.preload.split([' ', ':']).map(PathBuf::from).find(|path| path.ends_with(&file));
+        preloaded.or_else(|| self.folders.iter().map(|folder| folder.join(&file)).find(|path| path.exists()))
     }
 }
 
 /// The findings for the plugin of this shell. `is_used`: some nodes of this user run on rmw_shoal.
 pub fn examine(shell: &Shell, is_used: bool) -> Vec<Finding> {
+    let plugin = shell.library(NAME);
+    // A shell that does not find the plugin may not be sourced, which says nothing about other middlewares.
+    let can_judge = |rmw: &str| plugin.is_some() || (shell.distribution.is_some() && rmw.contains("shoal"));
+    if let Some(rmw) = shell.rmw.as_deref().filter(|rmw| can_judge(rmw) && shell.library(rmw).is_none()) {
+        return vec![missing(rmw)];
+    }
     let Some(distribution) = &shell.distribution else { return Vec::new() };
-    let chosen = shell.rmw.as_deref() == Some("rmw_shoal") || !shell.preload.is_empty() && shell.plugin().is_some();
-    let found = match (chosen, shell.plugin()) {
-        (true, Some(path)) => Some(label_of(&path, distribution)),
-        (true, None) => Some(missing()),
-        (false, _) => is_used.then(|| other_middleware(shell.rmw.as_deref())),
-    };
-    found.into_iter().collect()
+    let is_chosen = shell.rmw.as_deref() == Some(NAME) || !shell.preload.is_empty();
+    match plugin {
+        Some(path) if is_chosen => vec![label_of(&path, distribution)],
+        _ if is_used => vec![other_middleware(shell.rmw.as_deref())],
+        _ => Vec::new(),
+    }
 }
 
-fn missing() -> Finding {
-    let what = format!("RMW_IMPLEMENTATION is rmw_shoal, but {LIBRARY} is in no folder of LD_LIBRARY_PATH");
-    let advice = format!("export LD_LIBRARY_PATH=<the folder of {LIBRARY}>:$LD_LIBRARY_PATH");
+fn missing(rmw: &str) -> Finding {
+    let (what, advice) = if rmw == NAME {
+        (
+            format!("RMW_IMPLEMENTATION is {NAME}, but lib{NAME}.so is in no folder of LD_LIBRARY_PATH"),
+            format!("export LD_LIBRARY_PATH=<the folder of lib{NAME}.so>:$LD_LIBRARY_PATH"),
+        )
+    } else {
+        (
+            format!("RMW_IMPLEMENTATION is {rmw:?}, but this shell has no such middleware: no node can start"),
+            format!("export RMW_IMPLEMENTATION={NAME}"),
+        )
+    };
     wrong(what, advice).cause("plugin-missing")
 }
 
