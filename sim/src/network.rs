@@ -33,7 +33,8 @@ impl Network {
                 "Other programs can disturb it through ports and multicast"
             };
             say(format_args!(
-                "network namespaces are refused here ({error}), so the command uses the host's network. {cost}"
+                "network namespaces are refused here ({error}), so the command uses the host's network. {cost}. {}",
+                remedy(|setting| std::fs::read_to_string(format!("/proc/sys/{}", setting.replace('.', "/"))).ok())
             ));
         }
         Self::of_host(options)
@@ -47,6 +48,24 @@ impl Network {
     }
 }
 
+/// The kernel settings that refuse user namespaces: the name, the value that refuses them, and one that allows them.
+const SETTINGS: [(&str, &str, &str); 3] = [
+    ("kernel.apparmor_restrict_unprivileged_userns", "1", "0"),
+    ("kernel.unprivileged_userns_clone", "0", "1"),
+    ("user.max_user_namespaces", "0", "10000"),
+];
+
+/// How to get a network namespace. `read` returns the value of a kernel setting.
+fn remedy(read: impl Fn(&str) -> Option<String>) -> String {
+    const IN_DOCKER: &str = "In Docker, use `--security-opt seccomp=unconfined` and a user other than root";
+    for (name, refusing, allowing) in SETTINGS {
+        if read(name).is_some_and(|value| value.trim() == refusing) {
+            return format!("`sudo sysctl {name}={allowing}` allows them to all users until a reboot. {IN_DOCKER} too");
+        }
+    }
+    IN_DOCKER.to_owned()
+}
+
 /// A lock that each supervisor inherits. It holds the lock from [`try_take`](Self::try_take) until it ends.
 pub struct Turn(OwnedFd);
 
@@ -54,5 +73,18 @@ impl Turn {
     pub fn try_take(&self) -> bool {
         let all = libc::flock { l_type: libc::F_WRLCK as _, l_whence: 0, l_start: 0, l_len: 0, l_pid: 0 };
         fcntl(&self.0, FcntlArg::F_SETLK(&all)).is_ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_remedy_names_only_a_setting_that_refuses_namespaces() {
+        let ubuntu = remedy(|_| Some("1\n".into()));
+        assert!(ubuntu.starts_with("`sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`"), "{ubuntu}");
+        let debian = remedy(|name| (!name.contains("apparmor")).then(|| "1\n".into()));
+        assert!(debian.starts_with("In Docker"), "{debian}");
     }
 }
