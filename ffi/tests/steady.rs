@@ -127,6 +127,26 @@ const WARM_UP: usize = 100;
 /// The lengths of messages: one that fits into a slot, one for a chunk, and one for a chunk of many pages.
 const LENGTHS: [usize; 3] = [40, 3_000, 100_000];
 
+/// A program that reads a bag has no endpoint of the type. So this test has a process without the other tests' endpoints.
+#[test]
+fn serializing_without_an_endpoint_compiles_the_type_only_once() {
+    shoal_test_support::isolated(|| {
+        let support = common::string_type();
+        let mut message = Text::new("abc");
+        // SAFETY: a message of the type, and an array that is initialized and finalized here.
+        unsafe {
+            let mut bytes = sys::rcutils_get_zero_initialized_uint8_array();
+            assert_eq!(sys::rcutils_uint8_array_init(&mut bytes, 0, &sys::rcutils_get_default_allocator()), 0);
+            assert_eq!(sys::rmw_serialize(message.as_ptr(), support, &mut bytes), sys::RMW_RET_OK);
+            let before = ALLOCATIONS.get();
+            assert_eq!(sys::rmw_deserialize(&bytes, support, message.as_mut_ptr()), sys::RMW_RET_OK);
+            assert_eq!(sys::rmw_serialize(message.as_ptr(), support, &mut bytes), sys::RMW_RET_OK);
+            assert_eq!(ALLOCATIONS.get() - before, 0);
+            assert_eq!(sys::rcutils_uint8_array_fini(&mut bytes), 0);
+        }
+    });
+}
+
 #[test]
 fn publishing_to_a_running_receiver_makes_no_system_call() {
     for length in LENGTHS {

@@ -35,6 +35,7 @@ fn serialize(
     message.pointer()?;
     let bytes = Bytes::new(serialized)?;
     let message_type = endpoints::message_type(type_support)?;
+    message_type.keep();
     bytes.write(&Typed::new(&message_type.plan, message)?)
 }
 
@@ -46,5 +47,6 @@ fn deserialize(
     let serialized = Serialized::new(serialized)?;
     message.pointer()?;
     let message_type = endpoints::message_type(type_support)?;
+    message_type.keep();
     Ok(Target::new(&message_type.plan, message)?.fill(serialized.incoming())?)
 }

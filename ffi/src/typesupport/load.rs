@@ -3,9 +3,12 @@
 //!
 //! All endpoints of a process share one compiled type for each introspection type. The cache finds it by the address of
 //! the introspection data and does not keep it alive. So when a type support library was unloaded and another one was
-//! loaded at its address, the cache does not mistake the new type for the old one.
+//! loaded at its address, the cache does not mistake the new type for the old one. A type that is used without an
+//! endpoint is kept, together with its library.
 
 use std::collections::HashMap;
+use std::ffi::c_void;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use shoal_message::cdr::Plan;
@@ -24,6 +27,7 @@ use crate::{distribution, sys};
 type ServiceMembers = sys::rosidl_typesupport_introspection_c__ServiceMembers;
 
 static MESSAGES: ForkSafe<Option<HashMap<usize, Weak<MessageType>>>> = ForkSafe::new(None);
+static KEPT: ForkSafe<Vec<Arc<MessageType>>> = ForkSafe::new(Vec::new());
 
 impl MessageType {
     /// The compiled message type for a type support handle that rcl passes.
@@ -41,6 +45,35 @@ impl MessageType {
             let found = find_introspection(handle)?;
             compiled(found.binding, found.handle.data.cast::<Members>().as_ref(), Some(found.handle))
         }
+    }
+
+    /// Keeps this type compiled until the process ends. It does nothing for introspection data that a program has built
+    /// at run time, and may free.
+    pub fn keep(self: &Arc<Self>) {
+        if !self.is_kept.load(Ordering::Relaxed) && pin_library(std::ptr::from_ref(self.introspection.members()).cast())
+        {
+            // If two threads get here at once, the type has one more owner, which changes nothing.
+            self.is_kept.store(true, Ordering::Relaxed);
+            KEPT.lock().push(self.clone());
+        }
+    }
+}
+
+/// Keeps the library that contains `address` loaded. Returns false if the address is neither in a library nor in the
+/// program itself.
+#[cold]
+fn pin_library(address: *const c_void) -> bool {
+    // SAFETY: zeros are a valid `Dl_info`. `dladdr` accepts any address, and on success it gives the name of a loaded
+    // file. With RTLD_NOLOAD, `dlopen` loads nothing.
+    unsafe {
+        let file_at = |address| {
+            let mut file: libc::Dl_info = std::mem::zeroed();
+            (libc::dladdr(address, &mut file) != 0).then_some(file)
+        };
+        let Some(file) = file_at(address) else { return false };
+        let program = file_at(libc::getauxval(libc::AT_PHDR) as *const c_void);
+        program.is_some_and(|program| program.dli_fbase == file.dli_fbase)
+            || !libc::dlopen(file.dli_fname, libc::RTLD_LAZY | libc::RTLD_NOLOAD | libc::RTLD_NODELETE).is_null()
     }
 }
 
@@ -114,10 +147,17 @@ unsafe fn compile(
     heap::prepare();
     // SAFETY: the members are for the language of `binding`, and a compiled type lives no longer than its library.
     let introspection = unsafe { Introspection::new(binding, members) };
-    Ok(MessageType { name: layout.name, hash, plan, size_of: layout.size_of, introspection })
+    Ok(MessageType {
+        name: layout.name,
+        hash,
+        plan,
+        size_of: layout.size_of,
+        introspection,
+        is_kept: AtomicBool::new(false),
+    })
 }
 
-/// The model of the message or service type with this name and hash, if an endpoint of this process has that type.
+/// The model of the message or service type with this name and hash, if this process has that type compiled.
 pub(crate) fn find_type(name: &str, hash: &TypeHash) -> Option<TypeModel> {
     let loaded: Vec<_> = MESSAGES.lock().iter().flat_map(HashMap::values).filter_map(Weak::upgrade).collect();
     let named = |name: &str| loaded.iter().find(|message| message.name == name);

@@ -47,23 +47,24 @@ impl_handle!(sys::rosidl_service_type_support_t);
 pub(super) unsafe fn find_introspection<T: Handle>(handle: *const T) -> Result<Found<T>, TypeSupportError> {
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
     let given = unsafe { handle.as_ref() }.ok_or(TypeSupportError::NullHandle)?;
+    let identifier = given.identifier();
     // SAFETY: an identifier is a string constant of the library.
-    let got = unsafe { from_pointer(given.identifier()) };
+    let got = if identifier.is_null() { c"(null)" } else { unsafe { CStr::from_ptr(identifier) } };
     let mut details = Vec::new();
-    for binding in bindings(&got) {
+    for binding in bindings(got) {
         // SAFETY: the type support's libraries are loaded. The handle's library keeps the library of the result loaded.
         match unsafe { given.find(binding.identifier).as_ref() } {
             Some(handle) => return Ok(Found { handle, binding }),
             None => details.push(take_error()),
         }
     }
-    Err(TypeSupportError::NoIntrospection { got, details: details.join("; ") })
+    Err(TypeSupportError::NoIntrospection { got: got.to_string_lossy().into_owned(), details: details.join("; ") })
 }
 
 /// The bindings (C and C++) in the order in which to try them. The caller's own language comes first, because asking
 /// for the other one loads another library or fails with an error text.
-fn bindings(given: &str) -> [&'static Binding; 2] {
-    if given.ends_with("_cpp") {
+fn bindings(given: &CStr) -> [&'static Binding; 2] {
+    if given.to_bytes().ends_with(b"_cpp") {
         [&cpp::BINDING, &c::BINDING]
     } else {
         [&c::BINDING, &cpp::BINDING]

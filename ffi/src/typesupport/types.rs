@@ -1,6 +1,7 @@
 //! Message and service types as the rest of the plugin uses them.
 
 use std::ptr::NonNull;
+use std::sync::atomic::AtomicBool;
 use std::sync::Arc;
 
 use shoal_message::cdr::{Layout, Plan};
@@ -22,6 +23,7 @@ pub struct MessageType {
     /// The size of a message in memory, in bytes.
     pub size_of: usize,
     pub(super) introspection: Introspection,
+    pub(super) is_kept: AtomicBool,
 }
 
 /// A lent message of at most this many bytes has all its fields initialized, not only those with default values.

@@ -38,7 +38,10 @@ fn compile(change: impl FnOnce(&mut Member, &mut Members)) -> Result<(), TypeSup
     support.func = Some(find);
     support.data = (&raw const members).cast();
     // SAFETY: all of it outlives the call, and nothing of it is kept.
-    unsafe { MessageType::of(&support) }.map(drop)
+    let compiled = unsafe { MessageType::of(&support) }?;
+    compiled.keep();
+    assert_eq!(std::sync::Arc::strong_count(&compiled), 1, "a type on the stack must not be kept");
+    Ok(())
 }
 
 #[test]
