@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "only_child.h"
 #include "shoal_test.h"
 
 #define FIRST_FILE "bag/bag_0.mcap"
@@ -70,16 +71,6 @@ static void expect_end(shoal_follower_t * follower, shoal_outcome_t end)
   CHECK(shoal_follower_destroy(follower) == RMW_RET_OK);
 }
 
-// The first child of this process.
-static pid_t child(void)
-{
-  FILE * children = fopen("/proc/thread-self/children", "r");
-  int pid = 0;
-  CHECK(children != NULL && fscanf(children, "%d", &pid) == 1 && pid > 1);
-  fclose(children);
-  return pid;
-}
-
 static void pauses(void)
 {
   shoal_recorder_t * recorder = record(NULL);
@@ -119,7 +110,7 @@ static void snapshot(void)
 static void killed(void)
 {
   shoal_recorder_t * recorder = record(NULL);
-  const pid_t pid = child();
+  const pid_t pid = only_child();
   CHECK(kill(pid, SIGSTOP) == 0 && waitpid(pid, NULL, WUNTRACED) == pid);
   CHECK(flush(recorder, &A_MOMENT) == SHOAL_TIMED_OUT && flush(recorder, &NO_TIME) == SHOAL_TIMED_OUT);
   CHECK(kill(pid, SIGCONT) == 0);
@@ -153,7 +144,7 @@ static void * flush_or_kill(void * recorder)
 static void destroy(void)
 {
   shoal_recorder_t * recorder = record(NULL);
-  stopped = child();
+  stopped = only_child();
   CHECK(kill(stopped, SIGSTOP) == 0 && waitpid(stopped, NULL, WUNTRACED) == stopped);
   signal(SIGCHLD, SIG_IGN);
   pthread_t thread;

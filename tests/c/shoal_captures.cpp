@@ -9,6 +9,7 @@
 #include <shoal_captures.hpp>
 #include <thread>
 
+#include "only_child.h"
 #include "shoal_test.h"
 
 using namespace std::chrono_literals;
@@ -44,8 +45,7 @@ static void long_message_in_a_snapshot(const rmw_publisher_t * publisher)
 static void killed_recorder(const rmw_publisher_t * publisher)
 {
   shoal::Recorder recorder("bag", {"/t"});
-  pid_t child = 0;
-  CHECK(std::ifstream("/proc/thread-self/children") >> child && child > 1);
+  const pid_t child = only_child();
   recorder.split();
   shoal::Follower follower("bag/bag_1.mcap");
   CHECK(follower.next(20ms) == SHOAL_TIMED_OUT);
@@ -63,8 +63,7 @@ static void killed_recorder(const rmw_publisher_t * publisher)
 static void close_during_a_flush()
 {
   shoal::Recorder recorder("busy", {"/t"});
-  pid_t child = 0;
-  CHECK(std::ifstream("/proc/thread-self/children") >> child && child > 1);
+  const pid_t child = only_child();
   CHECK(kill(child, SIGSTOP) == 0 && waitpid(child, nullptr, WUNTRACED) == child);
   // One thread waits; the other is refused, and then lets the recorder go on.
   const auto flush_or_close = [&] {

@@ -38,10 +38,8 @@ struct Running {
 impl Running {
     /// Waits until the first process exists, or `unshare` has failed.
     fn new(mut outside: Child) -> Result<Running> {
-        let children = format!("/proc/{0}/task/{0}/children", outside.id());
         loop {
-            let found = at(&children, std::fs::read_to_string(&children))?;
-            if let Ok(first) = found.trim().parse() {
+            if let [first] = shoal_test_support::children_of(outside.id())[..] {
                 return Ok(Running { outside, first: Pid::from_raw(first) });
             }
             if let Some(status) = at("waiting for unshare", outside.try_wait())? {

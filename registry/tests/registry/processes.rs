@@ -4,7 +4,7 @@ use crate::common::*;
 use crate::roles::*;
 use shoal_registry::*;
 use shoal_shm::doorbell::DoorbellId;
-use shoal_test_support::{mount, own_mounts, through, Process, Rng};
+use shoal_test_support::{mount, privileged, through, Process, Rng};
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::atomic::Ordering::SeqCst;
@@ -155,50 +155,51 @@ fn a_forked_child_neither_acts_for_its_parent_nor_keeps_it_alive() {
 
 #[test]
 fn processes_of_another_pid_namespace_live_and_die_alike() {
-    watchdog(60);
-    let root = Root::new();
-    let mut command = through(&["unshare", "--pid", "--fork", "--kill-child=KILL"], &peer_command(&root, "live"));
-    let r = root.join();
-    let peer = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::piped()));
-    if peer.hear().is_none() {
-        println!("skipped: this system does not permit PID namespaces");
-        return;
-    }
-    r.sweep_now();
-    assert_eq!(r.graph().snapshot().len(), 6);
-    // `kill` would also close the peer's input, and the peer might begin to leave in order before it is killed.
-    peer.signal(libc::SIGKILL);
-    // The kernel ends the namespace a moment after `unshare` dies. The watchdog limits the wait.
-    while r.graph().usage().slots > 0 {
+    privileged(|| {
+        watchdog(60);
+        let root = Root::new();
+        let mut command = through(&["unshare", "--pid", "--fork", "--kill-child=KILL"], &peer_command(&root, "live"));
+        let r = root.join();
+        let peer = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::piped()));
+        if peer.hear().is_none() {
+            println!("skipped: this system does not permit PID namespaces");
+            return;
+        }
         r.sweep_now();
-        std::thread::yield_now();
-    }
-    assert_eq!(files(&r).len(), 2);
+        assert_eq!(r.graph().snapshot().len(), 6);
+        // `kill` would also close the peer's input, and the peer might begin to leave in order before it is killed.
+        peer.signal(libc::SIGKILL);
+        // The kernel ends the namespace a moment after `unshare` dies. The watchdog limits the wait.
+        while r.graph().usage().slots > 0 {
+            r.sweep_now();
+            std::thread::yield_now();
+        }
+        assert_eq!(files(&r).len(), 2);
+    });
 }
 
 #[test]
 fn a_full_file_system_is_an_error_that_names_the_bytes() {
-    watchdog(60);
-    let root = Root::new();
-    if own_mounts().and_then(|()| mount("tmpfs", root.path(), 0, "size=256k")).is_err() {
-        println!("skipped: this system does not permit mounting a tmpfs");
-        return;
-    }
-    let r = root.join();
-    let mut n = 0;
-    let e = loop {
-        match r.slots().claim(&registration(Kind::Publisher, "/t", n)) {
-            Ok(_) => n += 1,
-            Err(e) => break e,
-        }
-    };
-    assert!(matches!(e, ClaimError::NoSpace { needed: 70_144, .. }), "{e}");
-    assert_eq!((n % 64, r.graph().snapshot().len()), (0, n as usize));
-    let file = std::fs::File::create(root.path().join("fill")).expect("create");
-    while std::io::Write::write_all(&mut &file, &[1; 4096]).is_ok() {}
-    let other = JoinOptions { domain: "43".into(), ..options(root.path()) };
-    let e = Registry::join(&other).err().expect("no room for another domain");
-    assert!(matches!(e, JoinError::Create(shoal_shm::segment::CreateError::NoSpace { .. })), "{e}");
+    privileged(|| {
+        watchdog(60);
+        let root = Root::new();
+        mount("tmpfs", root.path(), 0, "size=256k").expect("a small file system");
+        let r = root.join();
+        let mut n = 0;
+        let e = loop {
+            match r.slots().claim(&registration(Kind::Publisher, "/t", n)) {
+                Ok(_) => n += 1,
+                Err(e) => break e,
+            }
+        };
+        assert!(matches!(e, ClaimError::NoSpace { needed: 70_144, .. }), "{e}");
+        assert_eq!((n % 64, r.graph().snapshot().len()), (0, n as usize));
+        let file = std::fs::File::create(root.path().join("fill")).expect("create");
+        while std::io::Write::write_all(&mut &file, &[1; 4096]).is_ok() {}
+        let other = JoinOptions { domain: "43".into(), ..options(root.path()) };
+        let e = Registry::join(&other).err().expect("no room for another domain");
+        assert!(matches!(e, JoinError::Create(shoal_shm::segment::CreateError::NoSpace { .. })), "{e}");
+    });
 }
 
 #[test]

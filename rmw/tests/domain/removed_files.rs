@@ -14,7 +14,7 @@ use crate::common::*;
 use crate::memory::shortage::in_small_memory;
 use nix::unistd::{geteuid, seteuid};
 use shoal_rmw::{graph, wait, Context, Waitable};
-use shoal_test_support::{domain_root, isolated, listen, mount, own_mounts, say, Process};
+use shoal_test_support::{domain_root, isolated, listen, mount, own_mounts, privileged, say, Process};
 
 /// The word of a registry with the time of the last sweep for dead processes. A sweep also notices removed files.
 struct LastSweep(File);
@@ -207,14 +207,12 @@ fn both_sides_log_a_second_domain_beside_nodes_whose_directory_was_renamed() {
 
 #[test]
 fn both_sides_log_a_second_domain_beside_nodes_whose_directory_was_mounted_over() {
-    isolated(|| {
+    privileged(|| {
         logged::listen();
         // In two new file systems, the two lock files may have the same inode number.
-        let cover = || mount("tmpfs", domain_root(), 0, "size=16m");
-        match own_mounts().and_then(|()| cover()) {
-            Ok(()) => both_sides_log_a_second_domain(|_| cover().expect("it has worked before")),
-            Err(why) => println!("skipped: no rights for a file system of its own ({why})"),
-        }
+        let cover = || mount("tmpfs", domain_root(), 0, "size=16m").expect("a file system");
+        cover();
+        both_sides_log_a_second_domain(|_| cover());
     });
 }
 

@@ -19,7 +19,7 @@ use shoal_rmw::{
     Node, Offered, Outcome, Publisher, Qos, Result, Service, Status, Stream, Subscription, SubscriptionOptions,
     Waitable,
 };
-use shoal_test_support::{isolated, mount, own_mounts, patience, until};
+use shoal_test_support::{mount, patience, privileged, until};
 
 const ROOT: &str = "/dev/shm";
 const PLENTY: u64 = 256 << 20;
@@ -110,10 +110,7 @@ impl Drop for Space {
 
 /// Runs a test in a process that may mount `/dev/shm` again.
 fn with_own_mounts(test: impl FnOnce()) {
-    isolated(|| {
-        if let Err(why) = own_mounts() {
-            return println!("skipped: no rights for a file system of its own ({why})");
-        }
+    privileged(|| {
         std::env::set_var("SHOAL_DIR", ROOT);
         watchdog();
         test();

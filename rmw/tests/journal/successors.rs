@@ -5,7 +5,7 @@ use std::os::fd::AsRawFd;
 use std::path::Path;
 
 use shoal_rmw::{wait, JournalOptions, Outcome, Waitable};
-use shoal_test_support::{isolated, mount, own_mounts};
+use shoal_test_support::{mount, privileged};
 
 use crate::common::queues::Other;
 use crate::common::*;
@@ -134,24 +134,20 @@ fn a_late_joiner_gets_everything_while_the_kernel_still_cleans_up_after_the_publ
 /// `exec`, and the disk could not be made read-only meanwhile.
 #[test]
 fn a_full_disk_fails_the_publication_and_nothing_of_it_is_sent_or_kept() {
-    isolated(|| {
+    privileged(|| {
         let (domain, at) = (new_domain(), folder().join("small"));
         std::fs::create_dir_all(&at).expect("a folder can be made");
-        match own_mounts().and_then(|()| mount("tmpfs", &at, 0, "size=256k")) {
-            Ok(()) => fill_the_disk(domain, &at),
-            Err(why) => println!("skipped: no rights for a file system of its own ({why})"),
-        }
+        mount("tmpfs", &at, 0, "size=256k").expect("a small file system");
+        fill_the_disk(domain, &at);
     });
 }
 
 #[test]
 fn a_journal_that_has_filled_its_disk_takes_messages_again_once_its_files_have_expired() {
-    isolated(|| {
+    privileged(|| {
         let at = folder().join("aging");
         std::fs::create_dir_all(&at).expect("a folder can be made");
-        if let Err(why) = own_mounts().and_then(|()| mount("tmpfs", &at, 0, "size=256k")) {
-            return println!("skipped: no rights for a file system of its own ({why})");
-        }
+        mount("tmpfs", &at, 0, "size=256k").expect("a small file system");
         let (_context, node) = member(new_domain());
         let publisher = publisher(&node, "/t", latched(1));
         // Each message gets a file of its own, and the limit of bytes is never reached.

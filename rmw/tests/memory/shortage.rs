@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use shoal_rmw::{EventKind, Node, Publisher, Qos, Status, Subscription};
-use shoal_test_support::{domain_root, isolated, listen, mount, own_mounts, say};
+use shoal_test_support::{domain_root, listen, mount, privileged, say};
 
 use crate::common::loans::{borrower, lender, send_loan, take_loan};
 use crate::common::queues::keep_all;
@@ -16,12 +16,10 @@ pub const IMAGE: usize = 3 * MIB / 2;
 
 /// Runs a test with a domain in a small file system.
 pub fn in_small_memory(test: impl FnOnce(usize)) {
-    isolated(|| {
+    privileged(|| {
         let domain = domain();
-        match own_mounts().and_then(|()| mount("tmpfs", domain_root(), 0, &format!("size={SIZE}"))) {
-            Ok(()) => test(domain),
-            Err(why) => println!("skipped: no rights for a file system of its own ({why})"),
-        }
+        mount("tmpfs", domain_root(), 0, &format!("size={SIZE}")).expect("a small file system");
+        test(domain);
     });
 }
 

@@ -34,7 +34,6 @@ def unshare(flags: int) -> None:
 
 def needs_namespaces(t: Trial, flags: int) -> None:
     plugin_only()
-    t.need_namespaces()
     if t.fork(lambda _: libc.unshare(flags), name="trial").result() != 0:
         raise Skip(f"this kernel refuses the namespaces {flags:#x}")
 
@@ -124,6 +123,7 @@ def shoal_as(setting: Setting, *arguments: str) -> str:
 
 @case()
 def a_rootless_container_meets_its_own_user_and_blocks_nobody(t: Trial) -> None:
+    t.need_other_users()
     needs_namespaces(t, CLONE_NEWUSER)
     # Root inside; the host; Podman's keep-id, which has two namespaces; another user's container; the real root; and a
     # container in which the other users' directories seem to be its own.
@@ -139,6 +139,7 @@ def a_rootless_container_meets_its_own_user_and_blocks_nobody(t: Trial) -> None:
 
 @case()
 def rootless_containers_and_the_host_agree_on_a_directory_when_they_start_at_once(t: Trial) -> None:
+    t.need_other_users()
     needs_namespaces(t, CLONE_NEWUSER)
     # What processes leave that are killed between creating their directories and agreeing on one.
     for name in (f"shoal-{USER}", "shoal-ns0"):
@@ -150,6 +151,7 @@ def rootless_containers_and_the_host_agree_on_a_directory_when_they_start_at_onc
 
 @case()
 def a_rootless_container_names_a_group_by_its_number_inside(t: Trial) -> None:
+    t.need_other_users()
     needs_namespaces(t, CLONE_NEWUSER)
     actors = members(t, user(USER, 0, group=0), user(USER, group=USER), user(0, group=USER), user(0, group=0))
     t.equal(heard(actors), [[0, 1, 2]] * 3 + [[3]], "who hears whom")
@@ -182,7 +184,7 @@ def with_clock(me: Me, offset: int) -> None:
     me.hear()
 
 
-@case()
+@case(shm="4g")
 def lifespans_and_time_stamps_hold_across_time_namespaces(t: Trial) -> None:
     needs_namespaces(t, CLONE_NEWTIME)
     begin = time.time_ns()
@@ -205,7 +207,7 @@ def container(*, ipc: bool, shm: bool, **environment: str) -> Setting:
     return enter
 
 
-@case(cores=0.2)
+@case(cores=0.2, shm="4g")
 def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> None:
     needs_namespaces(t, CLONE_NEWNET | CLONE_NEWIPC)
     unshare(CLONE_NEWNET)

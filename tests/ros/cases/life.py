@@ -51,9 +51,8 @@ def a_process_killed_anywhere_never_blocks_the_next(t):
     t.target(worst, at_most(slowed(3)), f"{k + 1} rounds, slowest {worst:.2f} s")
 
 
-@case()
+@case(shm="4g")
 def equal_pids_in_two_pid_namespaces_talk_and_stay(t):
-    t.need_namespaces()
     count = 150
 
     def talker(me):

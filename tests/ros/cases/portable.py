@@ -41,7 +41,7 @@ def random_edits_of_a_zero_copy_message_arrive_as_those_of_an_ordinary_one(t: Tr
     random_edits(t, "rmw_shoal")
 
 
-@case()
+@case(shm="4g")
 def zero_copy_calls_give_the_same_results_on_fast_dds(t: Trial) -> None:
     # Fast DDS sends multicast, so this process leaves the network of the machine.
     if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:

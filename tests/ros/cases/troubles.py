@@ -133,7 +133,7 @@ def shoal_names_another_domain(t: Any) -> None:
 
 @case(cores=0.2)
 def shoal_names_another_user(t: Any) -> None:
-    t.need_namespaces()
+    t.need_other_users()
 
     def other(me: Me) -> None:
         # Python loads modules late, and the other user may not read them. So a first node starts as this user.

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from support.case import Skip
+from support.system import children_of
 from support.timing import PATIENCE, wait
 
 HERE = Path(__file__).resolve().parent
@@ -85,12 +86,12 @@ def boot(files: dict[str, str], mounts: dict[str, Path]) -> Iterator[Machine]:
 
 
 def wait_for_systemd(outer: subprocess.Popen[bytes]) -> Machine:
-    def children() -> list[str]:
+    def children() -> list[int]:
         assert outer.poll() is None, "the container has not booted"
-        return Path(f"/proc/{outer.pid}/task/{outer.pid}/children").read_text().split()
+        return children_of(outer.pid)
 
     until("the container exists", children)
-    machine = Machine(int(children()[0]))
+    machine = Machine(children()[0])
     # Before that, the new process still has the root of this machine.
     until("systemd runs", lambda: children() and Path(f"/proc/{machine.pid}/comm").read_text() == "systemd\n")
     is_booted = "systemctl is-active robot.target"

@@ -30,6 +30,8 @@ SHORT_RUN_MARGIN = 10
 #: The cores of a case that measures times. It runs beside no other test, and only in a long run.
 ALONE = math.inf
 
+NO_NAMESPACES = "this system refuses namespaces to this user, as Docker and Ubuntu's AppArmor do"
+
 #: The function of a case. It gets the trial of its suite.
 Body = Callable[[Any], None]
 
@@ -102,9 +104,11 @@ class Trial:
                 return
             yield number
 
-    def need_namespaces(self) -> None:
+    def need_other_users(self) -> None:
+        if not system.is_root():
+            raise Skip("only root can run processes of other users")
         if self.shm != "/dev/shm":
-            raise Skip("this needs root with CAP_SYS_ADMIN")
+            raise Skip(NO_NAMESPACES)
 
     def need_shared_memory(self, megabytes: int) -> None:
         """Skips a case with large messages where /dev/shm is small. Other tests may need as much at the same time."""
@@ -165,7 +169,7 @@ def case(name: str = "", *, limit: float | None = None, cores: float | None = No
 
     limit: the seconds after which the case counts as hung.
     cores: its CPU time divided by its wall time on an idle machine, or ALONE.
-    shm: the size of a /dev/shm of its own, without which it is skipped.
+    shm: the size of a /dev/shm of its own, without which it is skipped. Such a case may also make namespaces.
     long: only a long run has it.
     timed: it calls `Trial.target`, so in a long run it runs alone.
     interop: it needs the Zenoh bridge, or the bag libraries from PyPI."""
@@ -193,6 +197,8 @@ def brief(value: Any, most: int = 200) -> str:
 
 def run(suite: Suite, chosen: Case, options: argparse.Namespace) -> int:
     """Runs one case in this process, prints the verdict, and returns the exit status."""
+    if chosen.shm:
+        system.restart_with_capabilities()
     # The garbage collector of a forked process would otherwise copy the pages of all modules.
     gc.freeze()
     with temporary_folder("shoal-case-") as work:
@@ -215,7 +221,7 @@ def surround(suite: Suite, chosen: Case, work: str) -> None:
     if (suite.mounts_shm or chosen.shm) and system.own_shm(chosen.shm or "4g"):
         os.environ["SHOAL_DIR"] = "/dev/shm"
     elif chosen.shm:
-        raise Skip("a /dev/shm of its own size needs root with CAP_SYS_ADMIN")
+        raise Skip(NO_NAMESPACES)
     else:
         os.environ["SHOAL_DIR"] = f"/dev/shm/{os.path.basename(work)}"
         os.mkdir(os.environ["SHOAL_DIR"], 0o700)

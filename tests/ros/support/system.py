@@ -1,16 +1,20 @@
 """Linux: namespaces, /proc accounting, /dev/shm."""
+import contextlib
 import ctypes
 import mmap
 import os
 import resource
+import shutil
 import signal
+import subprocess
+import sys
 from pathlib import Path
 
 from .timing import wait
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _CLONE_NEWNS, _CLONE_NEWPID = 0x00020000, 0x20000000
-_MS_REC, _MS_PRIVATE = 16384, 1 << 18
+_MS_REMOUNT, _MS_REC, _MS_PRIVATE = 32, 16384, 1 << 18
 # futex and futex_waitv, as /proc/PID/syscall numbers them.
 _FUTEX_WAITS = {"x86_64": ("202", "449"), "aarch64": ("98", "449")}
 _PR_SET_PDEATHSIG, _PR_SET_CHILD_SUBREAPER = 1, 36
@@ -40,9 +44,19 @@ def _mount(target, kind, flags=0, data=None):
         raise OSError(ctypes.get_errno(), f"mount {kind} on {target}")
 
 
+def restart_with_capabilities() -> None:
+    """Restarts this program in a user namespace, where an ordinary user may mount and make other namespaces. Returns if
+    this process may do that already, or if the system refuses."""
+    wrapper = ["unshare", "--map-current-user", "--keep-caps", "--mount"]
+    if _libc.unshare(_CLONE_NEWNS) == 0 or not shutil.which("unshare"):
+        return
+    if subprocess.run([*wrapper, "unshare", "--mount", "true"], capture_output=True).returncode == 0:
+        os.execvp(wrapper[0], [*wrapper, sys.executable, *sys.orig_argv[1:]])
+
+
 def own_shm(size):
     """An empty /dev/shm of that size (e.g. '64m') for this process and its children. False without the right to."""
-    if not is_root() or _libc.unshare(_CLONE_NEWNS) != 0:
+    if _libc.unshare(_CLONE_NEWNS) != 0:
         return False
     try:
         _mount("/", None, _MS_REC | _MS_PRIVATE)
@@ -53,7 +67,7 @@ def own_shm(size):
 
 
 def resize_shm(size):
-    return os.system(f"mount -o remount,size={size} /dev/shm") == 0
+    _mount("/dev/shm", None, _MS_REMOUNT, f"size={size}")
 
 
 def enter_pid_namespace():
@@ -71,11 +85,20 @@ def enter_pid_namespace():
     _mount("/proc", "proc")
 
 
+def children_of(parent: int) -> list[int]:
+    """Some kernels, such as a Jetson's, lack the file `children` in /proc."""
+    children = []
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError):
+            if b"\nPPid:\t%d\n" % parent in Path("/proc", pid, "status").read_bytes():
+                children.append(int(pid))
+    return children
+
+
 def only_child(pid):
     """The PID (as seen here) of a process's one child."""
-    children = Path(f"/proc/{pid}/task/{pid}/children")
-    wait(lambda: not children.read_text() and f"process {pid} has no child")
-    return int(children.read_text().split()[0])
+    wait(lambda: not children_of(pid) and f"process {pid} has no child")
+    return children_of(pid)[0]
 
 
 def state_of(pid: int) -> str:

@@ -6,13 +6,14 @@
 //! | a time limit | [`watchdog`], [`until`]; [`patience`] for the timeout of a wait that has to succeed |
 //! | another program | [`Process`] to talk with it, [`run`] or [`supervised`] to run it to its end |
 //! | a function of the test program in another process | [`role`] |
-//! | a test that changes its whole process | [`isolated`] |
+//! | a test that changes its whole process | [`isolated`]; [`privileged()`] if it mounts or makes namespaces |
 //! | random numbers | [`Rng::with_seed`], so that a failure can be repeated |
 //!
 //! The folders and processes do not outlive the test process, however it ends: see the module `janitor`.
 
 mod folder;
 mod janitor;
+mod privileged;
 mod process;
 mod role;
 #[cfg(test)]
@@ -22,6 +23,7 @@ mod time_limit;
 pub use fastrand::Rng;
 pub use folder::{domain_root, has_ample_shared_memory, mount, own_mounts, TempDir};
 pub use janitor::supervised;
-pub use process::{run, through, Process};
+pub use privileged::privileged;
+pub use process::{children_of, run, through, Process};
 pub use role::{isolated, isolated_with, listen, parameter, role, say};
 pub use time_limit::{patience, slowdown, slowed, until, watchdog};

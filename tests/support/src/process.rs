@@ -223,3 +223,12 @@ pub fn through(wrapper: &[&str], command: &Command) -> Command {
     }
     outer
 }
+
+/// The children of a process. Some kernels, such as a Jetson's, lack the file `children` in `/proc`.
+pub fn children_of(parent: u32) -> Vec<i32> {
+    let line = format!("\nPPid:\t{parent}\n");
+    let entries = std::fs::read_dir("/proc").expect("/proc is mounted").flatten();
+    let processes = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let status = |pid: &i32| std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    processes.filter(|pid| status(pid).contains(&line)).collect()
+}

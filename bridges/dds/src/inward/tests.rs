@@ -7,7 +7,7 @@ use crate::payload::Payload;
 use crate::testing::{at, endpoint, ledger, nodes, payload};
 use shoal_rmw::{EventKind, Subscription};
 use shoal_test_fixtures::{depth, latched, subscription, take_all};
-use shoal_test_support::{domain_root, isolated, mount, own_mounts};
+use shoal_test_support::{domain_root, mount, privileged};
 
 const WRITER: Guid = Guid([9; 16]);
 const READER: Gid = Gid([1; 16]);
@@ -477,10 +477,8 @@ fn a_volatile_and_a_latched_subscription_count_each_loss_once_across_a_restart()
 
 #[test]
 fn as_many_messages_wait_for_memory_as_the_deepest_subscription_keeps() {
-    isolated(|| {
-        if let Err(why) = own_mounts().and_then(|()| mount("tmpfs", domain_root(), 0, "size=32m")) {
-            return println!("skipped: no rights for a file system of its own ({why})");
-        }
+    privileged(|| {
+        mount("tmpfs", domain_root(), 0, "size=32m").expect("a small file system");
         for (writer, reader) in [(depth(10), depth(20)), (latched(10), latched(20))] {
             let mut bridge = Bridge::new(reader);
             let quotas = MemoryQuotas::new(32 << 20, None, 1 << 20, Arc::default());

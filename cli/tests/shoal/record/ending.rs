@@ -4,7 +4,7 @@ use super::bag::numbers;
 use super::robot::{files, publish, Commanded, Robot};
 use nix::sys::signal::Signal;
 use shoal_rmw::Qos;
-use shoal_test_support::{domain_root, through};
+use shoal_test_support::{domain_root, privileged, through};
 use std::process::Stdio;
 
 #[test]
@@ -77,19 +77,21 @@ fn a_recorder_whose_domain_was_removed_warns_goes_on_and_marks_its_bag() {
 /// `docker stop` does the same. The kernel gives the first process of a namespace only the signals that it catches.
 #[test]
 fn sigterm_closes_the_bag_of_a_recorder_that_has_pid_1() {
-    const ALONE: [&str; 4] = ["unshare", "--pid", "--mount-proc", "--kill-child"];
-    let robot = Robot::new();
-    if !through(&ALONE, &robot.shoal(&["--version"])).output().is_ok_and(|tried| tried.status.success()) {
-        eprintln!("skipped: this process may not make namespaces");
-        return;
-    }
-    let publisher = robot.publisher("/t", Qos::default());
-    let shoal = robot.shoal(&["record", "/t", "-o", "bag", "--flush-interval", "3600"]);
-    let mut recording = Robot::watch(through(&ALONE, &shoal));
-    recording.hear("records /t");
-    publish(&publisher, 0..500);
-    recording.signal_child(Signal::SIGTERM);
-    recording.hear("closed");
-    assert_eq!(recording.wait(), Some(0), "{:#?}", recording.said());
-    assert_eq!(numbers(&files(&robot.bag())[0], "/t"), (0..500).collect::<Vec<_>>());
+    privileged(|| {
+        const ALONE: [&str; 4] = ["unshare", "--pid", "--mount-proc", "--kill-child"];
+        let robot = Robot::new();
+        if !through(&ALONE, &robot.shoal(&["--version"])).output().is_ok_and(|tried| tried.status.success()) {
+            eprintln!("skipped: this process may not make namespaces");
+            return;
+        }
+        let publisher = robot.publisher("/t", Qos::default());
+        let shoal = robot.shoal(&["record", "/t", "-o", "bag", "--flush-interval", "3600"]);
+        let mut recording = Robot::watch(through(&ALONE, &shoal));
+        recording.hear("records /t");
+        publish(&publisher, 0..500);
+        recording.signal_child(Signal::SIGTERM);
+        recording.hear("closed");
+        assert_eq!(recording.wait(), Some(0), "{:#?}", recording.said());
+        assert_eq!(numbers(&files(&robot.bag())[0], "/t"), (0..500).collect::<Vec<_>>());
+    });
 }

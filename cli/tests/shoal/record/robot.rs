@@ -204,8 +204,8 @@ impl Recording {
 
     /// Sends a signal to the one child of the process.
     pub fn signal_child(&self, signal: Signal) {
-        let child = std::fs::read_to_string(format!("/proc/{0}/task/{0}/children", self.0.id()));
-        kill(Pid::from_raw(child.expect("it runs").trim().parse().expect("one child")), signal).expect("it runs");
+        let [child] = shoal_test_support::children_of(self.0.id())[..] else { panic!("it has not exactly one child") };
+        kill(Pid::from_raw(child), signal).expect("it runs");
     }
 
     /// Waits for its end, and returns the exit status.

@@ -6,7 +6,7 @@ use mcap::records::MessageHeader;
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use shoal_rmw::{wait, Context, ContextOptions, Discovery, History, Node, Publisher, Qos, Subscription, Waitable};
-use shoal_test_support::{domain_root, isolated, mount, own_mounts, until, Process};
+use shoal_test_support::{domain_root, mount, privileged, until, Process};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
@@ -16,9 +16,9 @@ const FRAME: usize = 2 << 20;
 
 /// Runs a test with a domain in a file system that holds 16 frames.
 fn in_small_memory(test: impl FnOnce(&Robot)) {
-    isolated(|| match own_mounts().and_then(|()| mount("tmpfs", domain_root(), 0, &format!("size={}", 16 * FRAME))) {
-        Ok(()) => test(&Robot::new()),
-        Err(why) => println!("skipped: no rights for a file system of its own ({why})"),
+    privileged(|| {
+        mount("tmpfs", domain_root(), 0, &format!("size={}", 16 * FRAME)).expect("a small file system");
+        test(&Robot::new());
     });
 }
 
