@@ -1,6 +1,6 @@
-"""The demo: a talker latches samples and is stopped; a listener that starts afterwards reads them all the same.
+"""The demo: a talker publishes latched messages and is frozen. A listener that starts afterwards still gets them.
 
-Every step says what is seen. The exit status is 0 only when all of it was seen. Run it by `cargo xtask demo`."""
+The exit status is 0 only if each step has happened as the text says. Run it with `cargo xtask demo`."""
 import os
 import sys
 import time
@@ -29,7 +29,7 @@ def say(text):
 
 def must_be(what, seen, wanted):
     if seen != wanted:
-        raise AssertionError(f"NOT SEEN: {what}: saw {seen!r}, wanted {wanted!r}")
+        raise AssertionError(f"the demo has failed: {what} should be {wanted!r}, but is {seen!r}")
 
 
 @case()
@@ -38,36 +38,49 @@ def demo(t):
     wanted = os.environ.get("RMW_IMPLEMENTATION") or "rmw_fastrtps_cpp"
     name = line(talker, "running on")
     must_be("rclpy.get_rmw_implementation_identifier()", name, wanted)
-    say(f"1. A talker (process {talker.pid}) runs on {name}: that is what rclpy.get_rmw_implementation_identifier() says.")
-    retained = line(talker, "latched")
-    say(f"2. It publishes 12 words, of which it keeps 5, a point cloud of 3 MB and 4 poses. Kept: {retained}")
+    say(f"\nThis demo runs two ordinary rclpy nodes on {name}, a ROS 2 middleware\n"
+        "that uses shared memory instead of DDS.\n")
+    line(talker, "latched")
+    say("1. A talker publishes on three latched (transient local) topics, like /map:\n"
+        "   12 strings with a history depth of 5, a point cloud of 3 MB, and 4 transforms.\n")
     talker.stop()
-    say("3. It is stopped now (SIGSTOP): it cannot run a single instruction.")
+    say("2. The talker is frozen with SIGSTOP, as if it had hit a breakpoint.\n")
     listener = start(t, "listener")
     join(talker, listener)
-    must_be("exit status of the listener", listener.exit_code(), 0)
-    t.note("All of it was seen.")
+    must_be("the exit status of the listener", listener.exit_code(), 0)
+    say(NEXT_STEPS)
+    t.note("The demo has passed.")
 
 
 def join(talker, listener):
     line(listener, "running on")
-    pulled = line(listener, "pulled")
+    must_be("the history that the listener got", line(listener, "pulled"), WANTED)
     took = line(listener, "within")
-    say(f"4. A listener starts (process {listener.pid}) and reads from the stopped talker, with no wait anywhere: {pulled}")
-    must_be("what the listener pulled", pulled, WANTED)
-    say(f"   From creating the three subscriptions to the last sample it took {took}.")
+    say(f"3. Only now a listener starts. Within {took} of subscribing, it has the last\n"
+        "   5 strings, the point cloud and the 4 transforms.\n"
+        "   On DDS it would get nothing, because the talker's process has to answer\n"
+        "   discovery and send its history. Here the listener reads the talker's memory.\n")
     talker.resume()
     talker.tell("go on")
-    live = line(listener, "live")
-    must_be("the live samples", live, "live 0, live 1, live 2, live 3, live 4")
-    say(f"5. The talker goes on (SIGCONT), and what it publishes now follows, each once: {live}")
+    must_be("the list of new messages", line(listener, "live"), "live 0, live 1, live 2, live 3, live 4")
+    say("4. The talker continues, and publishes 5 more strings. Each arrives once, in order.\n")
     line(listener, "sees the talker")
-    say("6. The listener's graph holds the talker.")
     talker.kill()
     killed = time.monotonic()
     line(listener, "lost the talker")
-    say(f"7. The talker is killed (SIGKILL). The listener's graph lost it {(time.monotonic() - killed) * 1e3:.0f} ms later.")
+    say(f"5. The talker is killed with SIGKILL. {(time.monotonic() - killed) * 1e3:.0f} ms later it has left the list of nodes.\n"
+        "   On DDS it would stay until its lease ends, by default 20 s with Fast DDS.\n")
 
+
+NEXT_STEPS = f"""Try next, in the clone:
+
+  eval "$(cargo xtask env {os.environ.get("ROS_DISTRO", "")})"    # selects rmw_shoal, in this shell only
+  python3 examples/hello.py          # a talker and a listener
+
+To run your own nodes in this way, source your ROS 2 first.
+Read docs/start/installing.md to install rmw_shoal on a robot, and then
+docs/start/tutorial.md for zero-copy images, bags and `shoal why`.
+"""
 
 WANTED = ("word 7, word 8, word 9, word 10, word 11; a whole cloud of 3145728 bytes; "
           "poses base->arm0 base->arm1 base->arm2 base->arm3")
