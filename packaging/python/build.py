@@ -219,7 +219,8 @@ def show(progress: str) -> None:
 
 
 def check(way: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(["sh", ROOT / "packaging/check", "--print-cargo", way], capture_output=True, text=True)
+    command = ["sh", str(ROOT / "packaging/check"), "--print-cargo", f"--python={sys.executable}", way]
+    return subprocess.run(command, capture_output=True, text=True)
 
 
 def has_libclang() -> bool:

@@ -22,6 +22,7 @@ fn main() -> Result<()> {
     let task = env::args().nth(1).unwrap_or_default();
     let way = match task.as_str() {
         "package" => "deb",
+        "demo" => "demo",
         "test" => "test",
         _ => "xtask",
     };
@@ -38,7 +39,8 @@ fn main() -> Result<()> {
         }
     }
     // The tests need a newer cargo than the other tasks.
-    let for_tests = (way == "test").then(|| find_cargo(way)).transpose()?;
+    let is_test = way == "test" || task == "coverage" || env::args_os().any(|argument| argument == "--test");
+    let for_tests = is_test.then(|| find_cargo("bridge")).transpose()?;
     let found = for_tests.filter(|found| found.status.success()).unwrap_or(found);
     let cargo = String::from_utf8(found.stdout).map_err(Error::other)?;
     let cargo = Path::new(cargo.trim_end());
