@@ -21,8 +21,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # The stage `mixed` builds older commits.
-          fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/as-root
         with:
@@ -31,6 +29,59 @@ jobs:
       - uses: actions/upload-pages-artifact@v3
         with:
           path: ${{ runner.temp }}/site
+
+  # The README's commands as a user of Ubuntu runs them: without root, and with the runner's Python and Rust.
+  readme:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: cargo xtask demo
+      - run: cargo xtask test
+
+  full:
+    if: github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The stage `mixed` builds older commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/as-root
+        with:
+          run: .ci/full
+
+  dependencies:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-deny@0.19.0
+      - run: cargo deny --workspace --locked check bans licenses sources
+      # A new advisory must not fail an unrelated change.
+      - if: github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: cargo deny --workspace --locked check advisories
+
+  newest-rust:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: |
+          rustup update stable && rustup default stable
+          cargo xtask ros
+          RUSTFLAGS="-D warnings" cargo check --workspace --all-targets
 
   long:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -170,15 +221,20 @@ jobs:
 
   # There are no wheels for arm64, because PyPI has no ROS 2 for it.
   wheels-and-source:
-    if: github.ref_type == 'tag'
+    if: github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
     # A wheel needs the C library that it was built with, or a newer one.
-    runs-on: ubuntu-22.04
+    container: ubuntu:22.04
     timeout-minutes: 60
     steps:
+      # Without git, the checkout would have no commit to pack.
+      - run: apt-get -q update && apt-get -q install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
       - run: |
+          git config --global --add safe.directory "$PWD"
+          packaging/check --install
           cargo xtask package --source
           python3 -m venv .venv
           for distro in jazzy kilted; do
@@ -197,7 +253,7 @@ jobs:
 
   release:
     if: github.event_name == 'push' && github.ref_type == 'tag'
-    needs: [checks, pairs, wheels-and-source]
+    needs: [checks, full, dependencies, pairs, wheels-and-source]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

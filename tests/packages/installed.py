@@ -33,7 +33,7 @@ def main(prefix: str, has_bridge: bool) -> None:
     assert os.path.exists(os.path.join(prefix, "bin/shoal-bridge")) == has_bridge
     assert b"--humble" in subprocess.check_output(["shoal", "bridge", "--dds", "--help"])
     if has_bridge:
-        assert subprocess.check_output(["shoal", "bridge", "--version"]) == b"the bridge runs\n"
+        assert subprocess.check_output(["shoal", "bridge", "--version"]).startswith(b"shoal bridge ")
     rclpy.init()
     with shoal.Interrupt():
         assert rclpy.get_rmw_implementation_identifier() == "rmw_shoal"

@@ -72,7 +72,7 @@ def use(ros: Environment) -> None:
     """Does what users do, and what they do wrong."""
     ros.works("python", "run.py", "demo", RMW_IMPLEMENTATION="rmw_shoal")
     ros.works("shoal", "ls")
-    must(ros.works("shoal", "bridge", "--version") == "the bridge runs", "the wheel should have the bridge")
+    must(ros.works("shoal", "bridge", "--version").startswith("shoal bridge "), "the wheel should have the bridge")
     must("--humble" in ros.works("shoal", "bridge", "--dds", "--help"), "the wheel should have the DDS bridge")
     start_dds_bridge(ros)
     must((ros.root / "include/rmw_shoal/shoal_captures.hpp").is_file(), "the wheel should have the headers")

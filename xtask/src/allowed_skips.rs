@@ -4,18 +4,13 @@ use crate::counts::{Counts, Skip};
 
 const LIST: &str = include_str!("../../.ci/allowed-skips.txt");
 
-/// Reports each skipped test that the list does not allow. If `strict`, it counts as failed.
-pub fn enforce(counts: &mut Counts, strict: bool) {
+/// Counts each skipped test that the list does not allow as failed.
+pub fn enforce(counts: &mut Counts) {
     let (allowed, others): (Vec<Skip>, Vec<Skip>) = counts.skipped.drain(..).partition(|skip| allows(LIST, skip));
     counts.skipped = allowed;
     for skip in others {
         let line = format!("{} | {} | {}", skip.stage, skip.test, skip.why);
-        if strict {
-            *counts += Counts::failure(format!("skipped, and not in .ci/allowed-skips.txt: {line}"));
-        } else {
-            println!("not tested on this machine, which would fail .ci/run: {line}");
-            counts.skipped.push(skip);
-        }
+        *counts += Counts::failure(format!("skipped, and not in .ci/allowed-skips.txt: {line}"));
     }
 }
 
@@ -52,15 +47,13 @@ mod tests {
     }
 
     #[test]
-    fn a_skip_that_is_not_listed_fails_a_strict_run_only() {
-        for (strict, failed, skipped) in [(true, 1, 1), (false, 0, 2)] {
-            let test = "the_executors_of_rclcpp_in_lock_step_give_the_same_bag";
-            let skips = ["interop", "rclcpp"].map(|stage| skip(stage, test, "this ROS 2 has no rclcpp"));
-            let mut counts = Counts { passed: 1, skipped: skips.into(), ..Counts::default() };
-            enforce(&mut counts, strict);
-            assert_eq!((counts.failed, counts.skipped.len()), (failed, skipped));
-            assert_eq!(counts.close().is_err(), strict);
-        }
+    fn a_skip_that_is_not_listed_fails_a_strict_run() {
+        let test = "the_executors_of_rclcpp_in_lock_step_give_the_same_bag";
+        let skips = ["interop", "rclcpp"].map(|stage| skip(stage, test, "this ROS 2 has no rclcpp"));
+        let mut counts = Counts { passed: 1, skipped: skips.into(), ..Counts::default() };
+        enforce(&mut counts);
+        assert_eq!((counts.failed, counts.skipped.len()), (1, 1));
+        assert!(counts.close().is_err());
     }
 
     #[test]

@@ -2,22 +2,41 @@
 
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::Failure;
-use crate::rust_tests::{self, Crates, TestProgram};
+use crate::rust_tests::{self, TestProgram};
+use crate::test_build::Packages;
 use crate::{interrupt, libclang, paths, plugin};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock};
 
+/// How much of each stage runs.
+#[derive(Copy, Clone, PartialEq, Debug)]
+pub enum Size {
+    /// Like `Short`, but the large stages run only a fixed sample of their tests.
+    Sample,
+    Short,
+    /// The full sizes, with an optimized Zenoh bridge.
+    Long,
+}
+
+/// What a run builds.
+#[derive(Copy, Clone, PartialEq, Debug)]
+pub struct Plan {
+    pub size: Size,
+    pub packages: Packages,
+    /// Whether `shoal` and the DDS bridge are release builds. The plugin always is.
+    pub is_optimized: bool,
+}
+
 /// The ROS 2 of a run of `cargo xtask test`, and the programs that are built for it.
 pub struct Built {
     pub prefix: Prefix,
-    /// Whether the run uses full sizes and optimized programs.
-    pub is_long: bool,
+    pub plan: Plan,
     /// Held during each build that uses target/release.
     release_folder: Mutex<()>,
     /// Held during every other build. So two builds run at a time, which bounds their memory.
     other_build: Mutex<()>,
     test_programs: Once<Vec<TestProgram>>,
-    zenoh_tests: Once<Vec<TestProgram>>,
+    debug_programs: Once<()>,
     zenoh_bridge: Once<PathBuf>,
     plugin: Once<PathBuf>,
     shoal: Once<PathBuf>,
@@ -28,17 +47,22 @@ pub struct Built {
 }
 
 impl Built {
+    /// For a command that runs one suite, on optimized programs.
+    pub fn for_suite(size: Size) -> Result<Built, Failure> {
+        Built::set_up(Plan { size, packages: Packages::All, is_optimized: true })
+    }
+
     /// Installs what every build needs.
-    pub fn set_up(is_long: bool) -> Result<Built, Failure> {
+    pub fn set_up(plan: Plan) -> Result<Built, Failure> {
         let prefix = prefix::find_or_make(None)?;
         libclang::find_or_fetch()?;
         Ok(Built {
             prefix,
-            is_long,
+            plan,
             release_folder: Mutex::new(()),
             other_build: Mutex::new(()),
             test_programs: Once::new(),
-            zenoh_tests: Once::new(),
+            debug_programs: Once::new(),
             zenoh_bridge: Once::new(),
             plugin: Once::new(),
             shoal: Once::new(),
@@ -49,38 +73,78 @@ impl Built {
         })
     }
 
+    /// Whether the run uses the full sizes.
+    pub fn is_long(&self) -> bool {
+        self.plan.size == Size::Long
+    }
+
+    /// Whether the large stages run only a sample of their tests.
+    pub fn is_sample(&self) -> bool {
+        self.plan.size == Size::Sample
+    }
+
+    /// The seed of the stress tests. Only the gate has a fixed one.
+    pub fn seed(&self) -> Option<u64> {
+        self.is_sample().then_some(1)
+    }
+
+    /// Fails if the run has a `sample`, but not one job for each name. A renamed test must not drop out of the gate.
+    pub fn check_sample<T>(&self, jobs: Vec<T>, sample: &[&str]) -> Result<Vec<T>, Failure> {
+        if self.is_sample() && jobs.len() != sample.len() {
+            return Err(Failure::Advice(format!(
+                "each of {sample:?} has to name one test, but they name {}",
+                jobs.len()
+            )));
+        }
+        Ok(jobs)
+    }
+
     /// The plugin (release).
     pub fn plugin(&self) -> Result<&Path, Failure> {
         self.release(&self.plugin, || plugin::build(&self.prefix))
     }
 
-    /// The program `shoal` (release).
+    /// The program `shoal`.
     pub fn shoal(&self) -> Result<&Path, Failure> {
-        self.release(&self.shoal, plugin::build_cli)
+        if self.plan.is_optimized {
+            return self.release(&self.shoal, plugin::build_cli);
+        }
+        Ok(self.shoal.get(|| self.debug_program("shoal"))?)
     }
 
-    /// The program `shoal-bridge-dds` (release).
+    /// The program `shoal-bridge-dds`.
     pub fn dds_bridge(&self) -> Result<&Path, Failure> {
-        self.release(&self.dds_bridge, || plugin::build_dds_bridge(&self.prefix))
+        if self.plan.is_optimized {
+            return self.release(&self.dds_bridge, || plugin::build_dds_bridge(&self.prefix));
+        }
+        Ok(self.dds_bridge.get(|| self.debug_program("shoal-bridge-dds"))?)
     }
 
-    /// The programs with Rust tests. Their build also puts `storm`, `containers` and `scale` into target/debug.
-    pub fn test_programs(&self) -> Result<&[TestProgram], Failure> {
-        Ok(self.test_programs.get(|| self.in_turn(|| rust_tests::build(&self.prefix, Crates::WithoutZenoh)))?)
-    }
-
-    /// The programs with the Rust tests of the Zenoh bridge. Their build also puts `shoal-bridge` into target/debug.
-    pub fn zenoh_tests(&self) -> Result<&[TestProgram], Failure> {
-        Ok(self.zenoh_tests.get(|| self.in_turn(|| rust_tests::build(&self.prefix, Crates::Zenoh)))?)
-    }
-
-    /// The program `shoal-bridge`: the release build in a long run, and otherwise that of its tests.
+    /// The program `shoal-bridge`.
     pub fn zenoh_bridge(&self) -> Result<PathBuf, Failure> {
-        if self.is_long {
+        if self.is_long() {
             return self.release(&self.zenoh_bridge, plugin::build_bridge).map(Path::to_owned);
         }
-        self.zenoh_tests()?;
-        Ok(paths::built("debug/shoal-bridge"))
+        self.debug_program("shoal-bridge")
+    }
+
+    /// A program of the tests' build.
+    pub fn debug_program(&self, name: &str) -> Result<PathBuf, Failure> {
+        assert!(self.plan.packages.programs().contains(&name), "a stage uses {name}, but its needs do not say so");
+        Ok(self.debug_programs()?.join(name))
+    }
+
+    /// The folder with the programs of the tests' build.
+    pub fn debug_programs(&self) -> Result<PathBuf, Failure> {
+        self.debug_programs.get(|| self.in_turn(|| self.plan.packages.build_programs(&self.prefix)))?;
+        Ok(paths::built("debug"))
+    }
+
+    /// The programs with Rust tests.
+    pub fn test_programs(&self) -> Result<&[TestProgram], Failure> {
+        // More stages wait for these.
+        self.debug_programs()?;
+        Ok(self.test_programs.get(|| self.in_turn(|| rust_tests::build(&self.prefix, self.plan.packages)))?)
     }
 
     /// ROS 2 Kilted, from PyPI.

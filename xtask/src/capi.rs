@@ -77,8 +77,7 @@ fn run_groups(prefix: &Prefix, lib: &Path, program: &Program, support: &str, onl
 impl Program {
     /// The names of the program's groups.
     pub fn groups(&self, prefix: &Prefix, lib: &Path) -> Result<Vec<String>, Failure> {
-        let listed = run::output(self.bare(prefix, lib).arg("--list"))
-            .ok_or_else(|| Failure::Advice(format!("{} --list has failed", self.path.display())))?;
+        let listed = run::captured(self.bare(prefix, lib).arg("--list"))?;
         Ok(listed.lines().map(str::to_owned).collect())
     }
 

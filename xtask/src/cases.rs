@@ -10,7 +10,6 @@ use crate::{env, paths, plugin, python as tools};
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// Which cases to run, and on what.
@@ -57,21 +56,21 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
         jobs.push(Job::skip("all other cases", "they are written for Jazzy and newer"));
         return Ok(jobs);
     }
-    matching(on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long), |case| {
+    matching(on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long()), |case| {
         !case.is_interop && !is_chosen(&case.name, WITH_RCLCPP)
     })
 }
 
 /// The stage `interop`: the cases that need the Zenoh bridge or third-party bag libraries.
 pub fn interop_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let mut suite = on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long);
+    let mut suite = on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long());
     suite.command.env("SHOAL_BRIDGE", built.zenoh_bridge()?);
     matching(suite, |case| case.is_interop)
 }
 
 /// The cases whose name contains one of the comma-separated words of `only`.
 pub fn chosen(built: &Built, prefix: &Prefix, lib: &Path, only: &str) -> Result<Vec<Job<'static>>, Failure> {
-    matching(on_plugin(prefix, lib, built.shoal()?).long(built.is_long), |case| is_chosen(&case.name, only))
+    matching(on_plugin(prefix, lib, built.shoal()?).long(built.is_long()), |case| is_chosen(&case.name, only))
 }
 
 fn on_plugin(prefix: &Prefix, lib: &Path, shoal: &Path) -> Suite {
@@ -95,9 +94,6 @@ const READERS: &str = include_str!("../pins/readers.txt");
 
 /// Installs the third-party bag readers, and returns the Python interpreter that has them.
 pub fn readers() -> Result<PathBuf, Failure> {
-    // Several stages ask at the same time.
-    static INSTALLING: Mutex<()> = Mutex::new(());
-    let _installing = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
     let home = paths::target().join("readers");
     tools::ensure_tools(&home, READERS)?;
     Ok(home.join("bin/python"))
@@ -250,9 +246,7 @@ impl Case {
 /// The cases of the script that the command `list` runs.
 pub fn table(mut list: Command) -> Result<Vec<Case>, Failure> {
     // This run caches Python's compiled modules, so the cases do not each have to compile them.
-    let listed = run::output(list.arg("--list").env_remove("PYTHONDONTWRITEBYTECODE")).ok_or_else(|| {
-        Failure::Advice(format!("`{}` has failed: try it in a shell with `cargo xtask env`", run::shown(&list)))
-    })?;
+    let listed = run::captured(list.arg("--list").env_remove("PYTHONDONTWRITEBYTECODE"))?;
     let cases: Option<Vec<Case>> = listed.lines().map(Case::parse).collect();
     cases.ok_or_else(|| {
         Failure::Advice(format!(

@@ -1,10 +1,10 @@
-//! The checks of the Rust code: rustfmt, clippy and rustdoc.
+//! The checks of the Rust code: rustfmt, clippy, rustdoc and the oldest supported compiler.
 
 use crate::counts::Counts;
 use crate::logged::run_one;
 use crate::prefix::Prefix;
 use crate::run::{self, Failure};
-use crate::{paths, plugin};
+use crate::{paths, plugin, toolchain};
 use std::process::Command;
 use std::time::Duration;
 
@@ -16,16 +16,25 @@ pub fn logged(name: &str, command: Command) -> Result<Counts, Failure> {
     run_one(name, command, LIMIT, &paths::target().join("checks").join(format!("{name}.log")))
 }
 
+/// The cargo of the pinned Rust. Each new Rust has new lints, which would fail an unchanged commit.
+fn linters_cargo() -> Result<Command, Failure> {
+    let version = include_str!("../pins/rust-version").trim();
+    Ok(toolchain::cargo(version)?.unwrap_or_else(|| {
+        eprintln!("xtask: Rust {version} cannot be installed, so this check uses your Rust, and may differ from CI");
+        run::cargo()
+    }))
+}
+
 /// Checks that rustfmt would change nothing.
 pub fn format() -> Result<Counts, Failure> {
-    let mut cargo = run::cargo();
+    let mut cargo = linters_cargo()?;
     cargo.args(["fmt", "--all", "--check"]);
     logged("format", cargo)
 }
 
 /// The command that runs clippy on every target of the workspace.
 pub fn clippy(prefix: &Prefix) -> Result<Command, Failure> {
-    let mut cargo = run::cargo();
+    let mut cargo = linters_cargo()?;
     cargo.args(["clippy", "--workspace", "--all-targets", "--keep-going", "--", "-D", "warnings"]);
     plugin::with_prefix(&mut cargo, prefix)?;
     Ok(cargo)
@@ -33,10 +42,25 @@ pub fn clippy(prefix: &Prefix) -> Result<Command, Failure> {
 
 /// Builds the documentation of every crate. A warning, such as a broken link, is an error.
 pub fn documentation(prefix: &Prefix) -> Result<Counts, Failure> {
-    let mut cargo = run::cargo();
+    let mut cargo = linters_cargo()?;
     cargo.args(["doc", "--workspace", "--no-deps", "--keep-going"]).env("RUSTDOCFLAGS", "-D warnings");
     // With `--examples`, cargo selects the same features as for clippy, and does not check the dependencies again.
     cargo.args(["--lib", "--bins", "--examples"]);
     plugin::with_prefix(&mut cargo, prefix)?;
     logged("doc", cargo)
+}
+
+/// Checks that the oldest supported Rust compiles all that users install, except the Zenoh bridge, without a warning.
+pub fn oldest_rust(prefix: &Prefix) -> Result<Counts, Failure> {
+    const VERSION: &str = concat!(env!("CARGO_PKG_RUST_VERSION"), ".0");
+    // xtask is among them, because it builds the Debian package.
+    const PACKAGES: [&str; 4] = ["rmw_shoal", "shoal-cli", "shoal-bridge-dds", "xtask"];
+    let Some(mut cargo) = toolchain::cargo(VERSION)? else {
+        return Ok(Counts::skip("oldest-rust", &format!("rustup cannot install Rust {VERSION}")));
+    };
+    cargo.envs(run::UNOPTIMIZED).env("RUSTFLAGS", "-D warnings");
+    cargo.args(["check", "--locked", "--target-dir"]).arg(paths::target().join("oldest-rust"));
+    cargo.args(PACKAGES.map(|name| format!("--package={name}")));
+    plugin::with_prefix(&mut cargo, prefix)?;
+    logged("oldest-rust", cargo)
 }

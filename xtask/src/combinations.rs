@@ -2,7 +2,7 @@
 //! readers, QoS and trouble (tests/ros/combine.py). With `--compare`, it runs generated programs on Fast DDS and on the
 //! plugin, and compares what they see.
 
-use crate::built::Built;
+use crate::built::{Built, Size};
 use crate::cases::{self, Suite};
 use crate::jobs::Job;
 use crate::run::{self, at, Failure};
@@ -26,7 +26,7 @@ pub struct Choice {
 
 /// Runs the generator in the foreground.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
-    let (built, folder) = (Built::set_up(false)?, choice.programs.as_deref());
+    let (built, folder) = (Built::for_suite(Size::Short)?, choice.programs.as_deref());
     if choice.compare {
         return run::run_as_is(comparison(&built, folder)?.command_for("comparison").args(&choice.options));
     }
@@ -37,10 +37,13 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 
 /// Every pair of choices, and a sample of the comparison. A long run adds random combinations and programs.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let mut suite = suite(built, None)?.long(built.is_long);
-    // The cores that the suite declares are for so many combinations at a time.
-    suite.command.arg("--jobs=3");
-    let mut jobs = comparison(built, None)?.long(built.is_long).jobs("comparison")?;
+    let mut suite = suite(built, None)?.long(built.is_long());
+    let mut comparison = comparison(built, None)?.long(built.is_long());
+    if built.is_sample() {
+        suite.command.arg("--sample");
+        comparison.command.arg("--sample");
+    }
+    let mut jobs = comparison.jobs("comparison")?;
     jobs.extend(suite.jobs("combinations")?);
     Ok(jobs)
 }

@@ -33,31 +33,32 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     counts.close()
 }
 
-/// A run with each engine, as a stage of `cargo xtask test`.
+/// A run with each engine, as a stage of `cargo xtask test`. The gate uses only Docker.
 pub fn jobs(all: &crate::built::Built) -> Result<Vec<Job<'_>>, Failure> {
     if docker::is_there() {
         // If this fails, the job tries again and counts the failure.
         let _ = docker::prepare_base(&all.prefix);
     }
     let bridge = with_networks(Some(all.zenoh_bridge()?));
-    let program = if all.is_long {
+    let program = if all.is_long() {
         all.in_release_folder(|| build_program(&all.prefix))?
     } else {
-        all.test_programs()?;
-        paths::built("debug/containers")
+        all.debug_program("containers")?
     };
     let programs = [program, all.shoal()?.to_owned()];
     let built = Built { prefix: all.prefix.clone(), plugin: all.plugin()?.to_owned(), bridge, programs };
-    let seconds = if all.is_long { 30 } else { 8 };
-    let choice = Choice { seconds, runs: 1, nodes: 17, seed: None, base: None, image: None, one_host: false };
+    let seconds = if all.is_long() { 30 } else { 8 };
+    let choice = Choice { seconds, runs: 1, nodes: 17, seed: all.seed(), base: None, image: None, one_host: false };
     let mut jobs = Vec::new();
     if built.bridge.is_none() {
         jobs.push(Job::skip("containers on a second host", "the program ip is missing"));
     }
     jobs.push(
         Job::new("containers", move || {
-            let mut counts = in_namespaces(&built, &choice)?;
-            counts += in_docker(&built, &choice)?;
+            let mut counts = in_docker(&built, &choice)?;
+            if !all.is_sample() {
+                counts += in_namespaces(&built, &choice)?;
+            }
             Ok(counts)
         })
         .alone(),

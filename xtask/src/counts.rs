@@ -1,6 +1,7 @@
 //! The result of tests.
 
 use crate::run::Failure;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How many tests passed, failed and were skipped.
 #[derive(Default, Eq, PartialEq, Debug)]
@@ -10,6 +11,8 @@ pub struct Counts {
     pub skipped: Vec<Skip>,
     /// What has failed, and why.
     pub reasons: Vec<String>,
+    /// The faults of .ci/expected-failures.txt that tests have met.
+    pub expected_failures: BTreeSet<String>,
 }
 
 /// A test that cannot run here.
@@ -27,6 +30,7 @@ impl std::ops::AddAssign for Counts {
         self.failed += o.failed;
         self.skipped.extend(o.skipped);
         self.reasons.extend(o.reasons);
+        self.expected_failures.extend(o.expected_failures);
     }
 }
 
@@ -50,8 +54,23 @@ impl Counts {
         Counts { failed: 1, reasons: vec![reason], ..Counts::default() }
     }
 
-    /// Prints the failures again, and the totals. Returns an error if a test failed or none ran.
+    /// One line for each reason for which tests were skipped.
+    fn skips(&self) -> Vec<String> {
+        let mut reasons: BTreeMap<&str, u32> = BTreeMap::new();
+        for skip in &self.skipped {
+            *reasons.entry(&skip.why).or_default() += 1;
+        }
+        reasons.into_iter().map(|(why, tests)| format!("skipped {tests}: {why}")).collect()
+    }
+
+    /// Prints the skips, the failures and the totals. Returns an error if a test failed or none ran.
     pub fn close(self) -> Result<(), Failure> {
+        for line in self.skips() {
+            println!("{line}");
+        }
+        for fault in &self.expected_failures {
+            println!("expected failure: {fault}");
+        }
         for reason in &self.reasons {
             println!("failed: {reason}");
         }
@@ -69,6 +88,14 @@ impl Counts {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tests_that_are_skipped_for_one_reason_share_a_line() {
+        let mut counts = Counts::skip("a", "no root");
+        counts += Counts::skip("b", "no Docker");
+        counts += Counts::skip("c", "no root");
+        assert_eq!(counts.skips(), ["skipped 1: no Docker", "skipped 2: no root"]);
+    }
 
     #[test]
     fn a_run_of_nothing_is_not_a_pass() {

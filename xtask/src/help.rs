@@ -9,7 +9,7 @@ pub const TEMPLATE: &str = "{about-with-newline}\n{usage-heading} {usage}{after-
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Set up and build", &["ros", "env", "build", "package", "demo"]),
     ("Check the source", &["clippy", "lint"]),
-    ("Test", &["test", "cases", "capi", "sim", "mixed", "hosts", "systemd", "arm64"]),
+    ("Test", &["test", "coverage", "cases", "capi", "sim", "mixed", "hosts", "systemd", "arm64"]),
     ("Find memory errors and races", &["sanitize", "asan", "loom", "fuzz"]),
     ("Stress", &["storm", "stops", "soak", "work", "containers", "combinations"]),
     ("Measure", &["bench", "scale", "realtime", "stream", "waits", "record"]),

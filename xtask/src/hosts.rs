@@ -1,12 +1,13 @@
 //! `cargo xtask hosts`: scenes in which bridges connect several hosts (tests/ros/hosts.py).
 
-use crate::built::Built;
+use crate::built::{Built, Size};
 use crate::cases::{self, Case, Suite};
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
 use crate::{bench, needs, paths};
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -44,7 +45,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     if choice.sizes.iter().any(|word| word == "--help" || word == "--list") {
         return run::run_as_is(cases::python(&prefix, None, "run.py").arg("hosts").args(&choice.sizes));
     }
-    let built = Built::set_up(true)?;
+    let built = Built::for_suite(Size::Long)?;
     let is_chosen = |scene: &Case| cases::is_chosen(&scene.name, &choice.only);
     jobs::run_in_turn(scenes(&built, &prefix, [built.plugin()?, built.dds_bridge()?], choice, is_chosen)?)?.close()
 }
@@ -52,16 +53,30 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 /// The scenes with this word need Kilted or newer, so the stage `kilted` runs them.
 const WITH_KEYS: &str = "keys";
 
+/// The scenes of the gate: three ordinary ones, and those that show an expected failure.
+fn sample() -> Vec<&'static str> {
+    let entries = include_str!("../../.ci/expected-failures.txt").lines();
+    let mut scenes: BTreeSet<&str> = entries.filter_map(|line| line.strip_prefix("case: hosts ")).collect();
+    scenes.extend(["answers", "killed", "dds-answers"]);
+    scenes.into_iter().collect()
+}
+
 /// The stage `hosts`. Only a long run has the scenes that measure something or take an hour.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let choice = Choice { short: !built.is_long, ..Choice::default() };
-    let is_chosen = |scene: &Case| (built.is_long || !scene.is_long) && !scene.name.contains(WITH_KEYS);
-    scenes(built, &built.prefix, [built.plugin()?, built.dds_bridge()?], &choice, is_chosen)
+    let choice = Choice { short: !built.is_long(), ..Choice::default() };
+    let is_chosen = |scene: &Case| match built.plan.size {
+        _ if scene.name.contains(WITH_KEYS) => false,
+        Size::Sample => sample().contains(&scene.name.as_str()),
+        Size::Short => !scene.is_long,
+        Size::Long => true,
+    };
+    let jobs = scenes(built, &built.prefix, [built.plugin()?, built.dds_bridge()?], &choice, is_chosen)?;
+    built.check_sample(jobs, &sample())
 }
 
 /// The scenes about topics with keys, on Kilted.
 pub fn jobs_with_keys(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let choice = Choice { short: !built.is_long, ..Choice::default() };
+    let choice = Choice { short: !built.is_long(), ..Choice::default() };
     let programs = [built.kilted_plugin()?, built.kilted_dds_bridge()?];
     scenes(built, built.kilted()?, programs, &choice, |scene| scene.name.contains(WITH_KEYS))
 }

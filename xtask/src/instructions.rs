@@ -60,8 +60,8 @@ fn run(prefix: &Prefix, program: &Path) -> Result<Counts, Failure> {
             None => Counts::failure(format!("callgrind has not counted {what} (profiles: {})", folder.display())),
             Some(count) if count <= limit => Counts::pass(&format!("{what}: {count} instructions, at most {limit}")),
             Some(count) => Counts::failure(format!(
-                "{what}: {count} instructions, but at most {limit} are allowed. Run callgrind_annotate on the profiles \
-                 in {}",
+                "{what}: {count} instructions, but at most {limit} are allowed with the Rust of \
+                 xtask/pins/rust-version. Run callgrind_annotate on the profiles in {}",
                 folder.display()
             )),
         };

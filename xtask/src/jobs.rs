@@ -57,8 +57,8 @@ impl<'a> Job<'a> {
         Job { stage: stage.into(), ..self }
     }
 
-    fn run(self, zero: Instant) -> Done {
-        let start = zero.elapsed();
+    fn run(self) -> Done {
+        let start = Instant::now();
         let mut counts = match (self.work)() {
             Ok(counts) => counts,
             Err(Failure::Interrupted) => Counts::default(),
@@ -67,14 +67,15 @@ impl<'a> Job<'a> {
         for skip in &mut counts.skipped {
             skip.stage.clone_from(&self.stage);
         }
-        Done { stage: self.stage, start, end: zero.elapsed(), counts }
+        Done { stage: self.stage, start, end: Instant::now(), counts }
     }
 }
 
-struct Done {
+/// A job that has ended.
+pub struct Done {
     stage: String,
-    start: Duration,
-    end: Duration,
+    start: Instant,
+    end: Instant,
     counts: Counts,
 }
 
@@ -102,6 +103,11 @@ impl Capacity {
         Ok(Capacity { cores: cores() as f64, jobs })
     }
 
+    /// So many jobs at a time, whatever cores they declare.
+    pub fn of_jobs(jobs: usize) -> Capacity {
+        Capacity { cores: f64::INFINITY, jobs }
+    }
+
     /// How many tests may run at a time, if this many of them keep one core busy.
     pub fn test_threads(self, per_core: usize) -> usize {
         self.jobs.min(per_core * self.cores as usize)
@@ -109,7 +115,8 @@ impl Capacity {
 
     /// Whether `job` may start beside jobs that hold these cores. A job that is larger than the machine runs by itself.
     fn admits(self, job: &Job<'_>, held: &[f64], is_building: bool) -> bool {
-        if job.is_alone && is_building {
+        // A user who allows only one job has no room for a build beside it.
+        if is_building && (job.is_alone || self.jobs == 1) {
             return false;
         }
         held.is_empty() || (held.len() < self.jobs && held.iter().sum::<f64>() + job.cores <= self.cores)
@@ -118,20 +125,21 @@ impl Capacity {
 
 /// Runs the jobs, as many at a time as the machine has cores for. After Ctrl-C it ends the jobs, and then this process.
 pub fn run(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
-    run_all(jobs, Capacity::of_machine()?)
+    run_and_sum_up(jobs, Capacity::of_machine()?)
 }
 
 /// As [`run`], one job after the other.
 pub fn run_in_turn(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
-    run_all(jobs, Capacity { cores: f64::INFINITY, jobs: 1 })
+    run_and_sum_up(jobs, Capacity::of_jobs(1))
 }
 
-/// As [`run`], all jobs at the same time.
-pub fn run_at_once(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
-    run_all(jobs, Capacity { cores: f64::INFINITY, jobs: usize::MAX })
+fn run_and_sum_up(jobs: Vec<Job<'_>>, capacity: Capacity) -> Result<Counts, Failure> {
+    let zero = Instant::now();
+    Ok(sum_up(run_all(jobs, capacity)?, zero))
 }
 
-fn run_all(jobs: Vec<Job<'_>>, capacity: Capacity) -> Result<Counts, Failure> {
+/// As [`run`], without the table of times.
+pub fn run_all(jobs: Vec<Job<'_>>, capacity: Capacity) -> Result<Vec<Done>, Failure> {
     let (sender, receiver) = mpsc::channel();
     let _ = sender.send(jobs);
     drop(sender);
@@ -140,7 +148,6 @@ fn run_all(jobs: Vec<Job<'_>>, capacity: Capacity) -> Result<Counts, Failure> {
 
 /// Starts the first waiting job that fits, again and again.
 fn schedule(built: &Receiver<Vec<Job<'_>>>, capacity: Capacity) -> Vec<Done> {
-    let zero = Instant::now();
     thread::scope(|scope| {
         let mut started: Vec<(ScopedJoinHandle<'_, Done>, f64)> = Vec::new();
         let mut waiting = Vec::new();
@@ -161,28 +168,35 @@ fn schedule(built: &Receiver<Vec<Job<'_>>>, capacity: Capacity) -> Vec<Done> {
             };
             let job = waiting.remove(next);
             let cores = job.cores;
-            started.push((scope.spawn(move || job.run(zero)), cores));
+            started.push((scope.spawn(move || job.run()), cores));
         }
         let ended = started.into_iter().map(|(job, _)| job.join());
         ended.map(|done| done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
     })
 }
 
-/// As [`run`], for jobs that arrive while others run. The builds are complete when all senders are dropped.
-pub fn run_as_built(built: &Receiver<Vec<Job<'_>>>, capacity: Capacity) -> Result<Counts, Failure> {
-    let done = interrupt::after(|| Ok(schedule(built, capacity)))?;
-    for line in times(&done) {
+/// As [`run_all`], for jobs that arrive while others run. The builds are complete when all senders are dropped.
+pub fn run_as_built(built: &Receiver<Vec<Job<'_>>>, capacity: Capacity) -> Result<Vec<Done>, Failure> {
+    interrupt::after(|| Ok(schedule(built, capacity)))
+}
+
+/// Prints the table of times since `zero`, and adds the counts up.
+pub fn sum_up(mut done: Vec<Done>, zero: Instant) -> Counts {
+    done.sort_by_key(|job| job.start);
+    println!();
+    for line in times(&done, zero) {
         println!("{line}");
     }
     let mut counts = Counts::default();
     for job in done {
         counts += job.counts;
     }
-    Ok(counts)
+    counts
 }
 
-/// The lines of a table: when each stage began and ended, and how long its jobs took together.
-fn times(done: &[Done]) -> Vec<String> {
+/// The lines of a table: when each stage began and ended, and for how long it had a running job. `done` is sorted by
+/// the start.
+fn times(done: &[Done], zero: Instant) -> Vec<String> {
     if done.is_empty() {
         return Vec::new();
     }
@@ -196,12 +210,17 @@ fn times(done: &[Done]) -> Vec<String> {
         let jobs = || done.iter().filter(|job| job.stage == stage);
         let tests: u32 =
             jobs().map(|job| job.counts.passed + job.counts.failed + job.counts.skipped.len() as u32).sum();
-        let (start, end) = (jobs().map(|job| job.start).min(), jobs().map(|job| job.end).max());
-        let all = jobs().map(|job| job.end - job.start).sum();
-        let [start, end, all] = [start, end, Some(all)].map(|time| time.unwrap_or_default().as_secs_f64());
-        format!("{stage:28} {tests:6} {start:6.0} s {end:6.0} s {all:8.0} s")
+        let start = jobs().next().map_or(zero, |job| job.start);
+        let mut end = start;
+        let mut running = Duration::ZERO;
+        for job in jobs() {
+            running += job.end.saturating_duration_since(job.start.max(end));
+            end = end.max(job.end);
+        }
+        let [start, end, running] = [start - zero, end - zero, running].map(|time| time.as_secs_f64());
+        format!("{stage:20} {tests:6} {start:6.0} s {end:6.0} s {running:6.0} s")
     };
-    let head = format!("{:28} {:>6} {:>8} {:>8} {:>10}", "stage", "tests", "from", "until", "all jobs");
+    let head = format!("{:20} {:>6} {:>8} {:>8} {:>8}", "stage", "tests", "from", "until", "running");
     std::iter::once(head).chain(stages.into_iter().map(row)).collect()
 }
 
@@ -222,9 +241,9 @@ mod tests {
             })
         };
         let jobs = vec![meets(Ok(Counts::pass("one"))), meets(Err(Failure::Advice("no such program".into())))];
-        let counts = run_all(jobs, Capacity { cores: 2.0, jobs: 9 });
+        let counts = run_and_sum_up(jobs, Capacity { cores: 2.0, jobs: 9 });
         let reasons = vec!["a stage: no such program".into()];
-        assert_eq!(counts.expect("no signal"), Counts { passed: 1, failed: 1, skipped: Vec::new(), reasons });
+        assert_eq!(counts.expect("no signal"), Counts { passed: 1, failed: 1, reasons, ..Counts::default() });
     }
 
     #[test]
@@ -259,13 +278,14 @@ mod tests {
 
     #[test]
     fn a_stage_lasts_from_its_first_start_to_its_last_end() {
+        let zero = Instant::now();
         let done = |stage: &str, start, end| {
-            let [start, end] = [start, end].map(Duration::from_secs);
+            let [start, end] = [start, end].map(|seconds| zero + Duration::from_secs(seconds));
             Done { stage: stage.into(), start, end, counts: Counts { passed: 2, ..Counts::default() } }
         };
-        let lines = times(&[done("a", 1, 9), done("b", 2, 3), done("a", 3, 7)]);
+        let lines = times(&[done("a", 1, 9), done("b", 2, 3), done("a", 3, 7), done("a", 11, 12)], zero);
         let words: Vec<String> =
             lines.iter().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
-        assert_eq!(words[1..], ["a 4 1 s 9 s 12 s", "b 2 2 s 3 s 1 s"]);
+        assert_eq!(words[1..], ["a 6 1 s 12 s 9 s", "b 2 2 s 3 s 1 s"]);
     }
 }

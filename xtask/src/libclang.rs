@@ -23,13 +23,14 @@ pub fn find_or_fetch() -> Result<Option<PathBuf>, Failure> {
 }
 
 fn fetch(home: &Path) -> Result<(), Failure> {
+    let _lock = run::lock(home)?;
     eprintln!("xtask: this machine has no libclang: fetching {WHEEL} from PyPI into {}", home.display());
     let temporary = home.join("temporary");
     let _ = std::fs::remove_dir_all(&temporary);
-    let is_venv = |dir: &PathBuf| dir.join("bin/pip").exists();
-    let venv = children(&paths::ros_home(), |_| true).into_iter().find(is_venv).unwrap_or(temporary.join("venv"));
-    if !is_venv(&venv) {
-        python::make_venv(&python::find()?, &venv)?;
+    let has_pip = |dir: &PathBuf| run::output(python::of(dir).args(["-m", "pip", "--version"])).is_some();
+    let venv = children(&paths::ros_home(), |_| true).into_iter().find(has_pip).unwrap_or(temporary.join("venv"));
+    if !venv.exists() {
+        python::make_venv(&requirements::python()?, &venv)?;
     }
     run::run(python::pip_install(&venv).arg("--target").arg(&temporary).arg(WHEEL))?;
     let lib = temporary.join("clang/native/libclang.so");

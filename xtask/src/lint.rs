@@ -1,5 +1,6 @@
 //! `cargo xtask lint`: ruff, mypy and stubtest for new Python files, clang-format for new C and C++ files.
 
+use crate::counts::Counts;
 use crate::run::{self, Failure};
 use crate::{bundled, paths, python};
 use std::path::{Path, PathBuf};
@@ -29,6 +30,11 @@ const STUBTEST: [&str; 3] =
     ["xtask/check_stubs.py", "--mypy-config-file=.ci/stubtest.ini", "--allowlist=.ci/stubtest-allowed.txt"];
 
 const CLANG_FORMAT: [&str; 3] = ["--dry-run", "--Werror", "--style=file:.ci/clang-format"];
+
+/// The stage `lint`, as one test.
+pub fn count() -> Result<Counts, Failure> {
+    run().map(|()| Counts::pass("lint"))
+}
 
 /// Runs every check, also after one has failed, so that one run shows all that is wrong.
 pub fn run() -> Result<(), Failure> {

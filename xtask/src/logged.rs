@@ -78,6 +78,8 @@ pub fn run_one(name: &str, command: Command, limit: Duration, log: &Path) -> Res
             for why in output.lines().filter_map(|line| line.strip_prefix("skipped: ")) {
                 counts += Counts::skip(name, why);
             }
+            let faults = output.lines().filter_map(|line| line.strip_prefix("expected failure: "));
+            counts.expected_failures.extend(faults.map(str::to_owned));
             counts
         }
         Some(77) => Counts::skip(name, last),

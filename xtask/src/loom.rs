@@ -55,6 +55,10 @@ fn models() -> Command {
     let mut cargo = run::cargo();
     cargo.env("RUSTFLAGS", "--cfg loom").env("RUST_BACKTRACE", "0").stdin(Stdio::null());
     cargo.args(["test", "--release", "--lib", "--no-fail-fast"]);
+    // Of the dependencies, only loom and its coroutines run in the models.
+    for (package, level) in [("'*'", 0), ("loom", 3), ("generator", 3)] {
+        cargo.arg(format!("--config=profile.release.package.{package}.opt-level={level}"));
+    }
     for name in CRATES {
         cargo.args(["--package", name]);
     }

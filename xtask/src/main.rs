@@ -13,9 +13,11 @@ mod combinations;
 mod containers;
 mod counting;
 mod counts;
+mod coverage;
 mod demo;
 mod distro;
 mod env;
+mod fresh;
 mod fuzz;
 mod help;
 mod hosts;
@@ -30,7 +32,6 @@ mod machine;
 mod mixed;
 mod needs;
 mod nextest;
-mod oldest_rust;
 mod package;
 mod paths;
 mod plugin;
@@ -51,6 +52,8 @@ mod stops;
 mod storm;
 mod systemd;
 mod test;
+mod test_build;
+mod toolchain;
 mod wheels;
 
 use clap::{Parser, Subcommand};
@@ -82,8 +85,10 @@ enum Task {
     Package(package::Choice),
     /// Show with rclpy processes what a late listener gets from a talker that is stopped or killed
     Demo { distro: Option<Distro> },
-    /// Run the Rust tests, the C and C++ programs and the rclpy cases. --all and --long run more
+    /// Run the Rust tests, the C and C++ programs and the rclpy cases. --gate, --all and --long run more
     Test(test::Choice),
+    /// Report which lines of shm, registry, rmw and ffi the default tests run
+    Coverage,
     /// Run only the ROS 2 client tests (tests/ros)
     Cases(cases::Choice),
     /// Run only the C and C++ programs (tests/c/rmw), which check every rmw function and its documented errors
@@ -193,6 +198,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Package(choice) => package::run(&choice),
         Task::Demo { distro } => demo::run(distro),
         Task::Test(choice) => test::run(&choice),
+        Task::Coverage => coverage::run(),
         Task::Cases(choice) => cases::run_chosen(&choice),
         Task::Capi(choice) => capi::run_chosen(&choice),
         Task::Asan => run::run_as_is(&mut capi::sanitize::addresses(&prefix::find_or_make(None)?, &[])?),

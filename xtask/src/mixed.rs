@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The released commits whose nodes can share a domain with those of this work tree.
-const RELEASES: [&str; 3] = ["42232c2", "8db5e678", "adb1b2a6"];
+const RELEASES: [&str; 4] = ["42232c2", "8db5e678", "adb1b2a6", "f05d38f3"];
 
 /// The cases in which releases meet: one or two for each protocol between processes, by a part of their names. A release
 /// runs those that it has.
@@ -88,7 +88,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 
 /// Builds all releases, and returns their cases, as a stage of `cargo xtask test`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let length = if built.is_long { Length::Full } else { Length::Short };
+    let length = if built.is_long() { Length::Full } else { Length::Short };
     match obstacle(&built.prefix) {
         Some(why) => Ok(vec![Job::skip("mixed", &why)]),
         None => built.in_turn(|| chosen(&built.prefix, "", length)),
@@ -190,9 +190,7 @@ impl<'a> Mix<'a> {
 
 /// Builds the library that passes each function of the old release on to one of the plugins.
 fn build_switch(old: &Release, folder: &Path) -> Result<PathBuf, Failure> {
-    let mut nm = Command::new("nm");
-    let symbols = run::output(nm.args(["--dynamic", "--defined-only"]).arg(old.plugin()))
-        .ok_or_else(|| Failure::Advice(format!("`{}` has failed: install binutils", run::shown(&nm))))?;
+    let symbols = run::captured(Command::new("nm").args(["--dynamic", "--defined-only"]).arg(old.plugin()))?;
     let names = symbols.lines().filter_map(|line| Some(line.split_once(" T ")?.1)).filter(|name| *name != "rmw_init");
     let lines: Vec<_> = names.map(|name| format!("FUNCTION({name})\n")).collect();
     let (list, switch) = (folder.join("functions.inc"), folder.join("librmw_shoal.so"));

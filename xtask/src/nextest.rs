@@ -2,9 +2,10 @@
 //! `.config/nextest.toml` has the settings.
 
 use crate::counts::Counts;
-use crate::run::{self, Failure};
+use crate::run::{self, at, Failure};
 use crate::{logged, paths};
 use roxmltree::{Document, Node};
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
@@ -19,7 +20,30 @@ pub fn is_installed() -> bool {
     run::output(run::cargo().args(["nextest", "--version"])).is_some()
 }
 
-/// Runs a `cargo nextest run` with the profile of this name, and counts the tests in its report.
+fn description(part: &str) -> PathBuf {
+    paths::target().join(format!("nextest-{part}.json"))
+}
+
+/// Saves what a `cargo nextest list` finds. With that, the tests start while another build locks the target folder.
+pub fn describe_build(mut list: Command) -> Result<(), Failure> {
+    list.args(["--list-type=binaries-only", "--message-format=json"]);
+    let mut metadata = run::cargo();
+    metadata.args(["metadata", "--format-version=1", "--no-deps"]);
+    for (part, mut command) in [("binaries", list), ("cargo", metadata)] {
+        at(description(part), std::fs::write(description(part), run::captured(&mut command)?))?;
+    }
+    Ok(())
+}
+
+/// The command that runs the tests of the [described build](describe_build).
+pub fn command() -> Command {
+    let mut cargo = run::cargo();
+    cargo.args(["nextest", "run", "--binaries-metadata"]).arg(description("binaries"));
+    cargo.arg("--cargo-metadata").arg(description("cargo"));
+    cargo
+}
+
+/// Runs a [`command`] with the profile of this name, and counts the tests in its report.
 pub fn run(profile: &str, mut command: Command) -> Result<Counts, Failure> {
     // Nextest writes below the workspace's own target folder, whatever CARGO_TARGET_DIR names.
     let report = paths::workspace().join("target/nextest").join(profile).join("junit.xml");

@@ -1,6 +1,5 @@
 //! `cargo xtask package`: builds the packages that users install, and tests them.
 
-mod bridge;
 mod colcon;
 mod cross;
 mod deb;
@@ -16,6 +15,7 @@ use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{at, Failure};
+use crate::test_build::Packages;
 use crate::{cases, machine, paths, requirements};
 use deb::Architecture;
 use kind::Package;
@@ -52,7 +52,11 @@ pub struct Choice {
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     if choice.test {
         let prefix = prefix::find_or_make(choice.distro)?;
-        let counts = jobs::run(jobs(&prefix)?)?;
+        // Only the test of the Debian packages needs the Zenoh bridge, and only root runs that test.
+        if machine::can_install() {
+            Packages::All.build_programs(&prefix)?;
+        }
+        let counts = jobs::run(jobs(&prefix, paths::built("debug/shoal-bridge"))?)?;
         return counts.close();
     }
     let out = choice.for_test.clone().unwrap_or_else(paths::packages);
@@ -91,8 +95,9 @@ fn refuse_unsourced(folder: &Path, asked: Option<Distro>) -> Result<(), Failure>
     }
 }
 
-/// Jobs that install the packages as users do, and run the demo on each installation.
-pub fn jobs(prefix: &Prefix) -> Result<Vec<Job<'_>>, Failure> {
+/// Jobs that install the packages as users do, and run the demo on each installation. The packages get this build of
+/// the Zenoh bridge.
+pub fn jobs(prefix: &Prefix, bridge: PathBuf) -> Result<Vec<Job<'_>>, Failure> {
     at(paths::packages(), std::fs::create_dir_all(paths::packages()))?;
     let fetched = tools::find_or_fetch(prefix)?;
     if fetched.is_none() {
@@ -105,7 +110,7 @@ pub fn jobs(prefix: &Prefix) -> Result<Vec<Job<'_>>, Failure> {
     // The second test reuses what the first has compiled.
     let mut jobs = vec![Job::new("packages", move || {
         let mut counts = colcon::test(&robot)?;
-        counts += deb::test(&robot)?;
+        counts += deb::test(&robot, &bridge)?;
         Ok(counts)
     })];
     let cmake = fetched.as_ref().map_or_else(|| "cmake".into(), |tools| tools.join("bin/cmake"));

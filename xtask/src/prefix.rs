@@ -91,7 +91,12 @@ pub fn sourced() -> Vec<PathBuf> {
 /// Whether `cargo run` has added this folder to LD_LIBRARY_PATH. A ROS 2 program does not need such folders.
 fn is_cargos(dir: &Path) -> bool {
     let sysroot = std::env::var_os("CARGO").map(PathBuf::from).and_then(|c| Some(c.parent()?.parent()?.to_owned()));
-    dir.as_os_str().is_empty() || dir.starts_with(paths::target()) || sysroot.is_some_and(|s| dir.starts_with(s))
+    dir.as_os_str().is_empty() || dir.starts_with(paths::target()) || sysroot.is_some_and(|root| is_rusts(dir, &root))
+}
+
+/// The sysroot of a cargo from apt is /usr, which also has the user's own folders.
+fn is_rusts(dir: &Path, sysroot: &Path) -> bool {
+    dir == sysroot.join("lib") || dir.starts_with(sysroot.join("lib/rustlib"))
 }
 
 /// Finds the installed ROS 2, or makes a prefix from wheels. Also makes sure that there are compilers. Without `distro`
@@ -161,6 +166,12 @@ mod tests {
             let folder = folder_with(&["include/rmw/rmw.h", &format!("{lib}/librmw.so")]);
             assert!(is_ros(&folder.join("")), "{lib}");
         }
+    }
+
+    #[test]
+    fn a_cargo_from_apt_does_not_own_the_libraries_in_usr_local() {
+        assert!(is_rusts(Path::new("/usr/lib/rustlib/x86_64-unknown-linux-gnu/lib"), Path::new("/usr")));
+        assert!(!is_rusts(Path::new("/usr/local/cuda/lib64"), Path::new("/usr")));
     }
 
     #[test]

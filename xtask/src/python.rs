@@ -1,100 +1,92 @@
-//! Finds a Python, and makes virtual environments with it.
+//! Virtual environments with pinned packages from PyPI.
 
-use crate::machine;
+use crate::requirements;
 use crate::run::{self, at, Failure};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The minor versions of Python 3 for which the pinned wheels exist.
-const MINORS: std::ops::RangeInclusive<u32> = 10..=14;
+/// The file that a set-up writes last. It is in the folder of the packages, which depends on the version of Python. So
+/// a set-up starts over if it was interrupted, if the pins have changed, or if the system's Python was upgraded.
+const STAMP: &str = "shoal-pins.txt";
 
-/// A Python interpreter of a supported version.
-#[derive(Debug)]
-pub struct Python {
-    /// The command that starts it.
-    pub program: String,
-    /// The minor version: 11 for Python 3.11.
-    pub minor: u32,
+/// Makes a virtual environment in `home` with the packages of `pins`, which also lists all their dependencies. Only the
+/// first call needs the network.
+pub fn ensure_tools(home: &Path, pins: &str) -> Result<(), Failure> {
+    ensure(home, pins, || Ok(()))
 }
 
-/// The first usable one of python3, python3.10 … python3.14. If this machine has no Python at all, root installs it
-/// with apt. Otherwise the error says what to install.
-pub fn find() -> Result<Python, Failure> {
-    if !machine::has("python3") && machine::can_install() {
-        // Ignore a failure: another Python version may be installed, and otherwise the search below reports what is
-        // missing.
-        let _ = machine::install(&["python3", "python3-venv"]);
-    }
-    let names = std::iter::once("python3".to_owned()).chain(MINORS.rev().map(|m| format!("python3.{m}")));
-    let mut refused = Vec::new();
-    for program in names {
-        match version(&program) {
-            Some((3, minor)) if MINORS.contains(&minor) => return Ok(Python { program, minor }),
-            Some((major, minor)) => refused.push(format!("{program} is {major}.{minor}")),
-            None => {}
-        }
-    }
-    let seen = if refused.is_empty() { "none was found".to_owned() } else { refused.join(", ") };
-    Err(Failure::Advice(format!(
-        "the ROS 2 wheels need Python 3.{} to 3.{} ({seen}): install one (Debian, Ubuntu: apt-get install python3 python3-venv)",
-        MINORS.start(),
-        MINORS.end()
-    )))
+/// Like [`ensure_tools`]. `finish` is the last step of the set-up.
+pub fn ensure(home: &Path, pins: &str, finish: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
+    set_up(home, pins, requirements::python, finish)
 }
 
-fn version(program: &str) -> Option<(u32, u32)> {
-    let code = "import sys; print(*sys.version_info[:2])";
-    let text = run::output(Command::new(program).env_remove("LD_PRELOAD").args(["-c", code]))?;
-    let (major, minor) = text.split_once(' ')?;
-    Some((major.parse().ok()?, minor.parse().ok()?))
-}
-
-/// Makes a virtual environment with pip. Debian's python3 cannot do this without the package python3-venv. Root
-/// installs the package; other users get `virtualenv` from PyPI.
-pub fn make_venv(python: &Python, dir: &Path) -> Result<(), Failure> {
-    if try_venv(python, dir) {
+fn set_up(
+    home: &Path,
+    pins: &str,
+    find_python: impl FnOnce() -> Result<String, Failure>,
+    finish: impl FnOnce() -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let _lock = run::lock(home)?;
+    // The programs of an environment contain its path, so they stop working when the clone is moved.
+    let stamp = format!("# {}\n{pins}", home.display());
+    let installed = packages(home).ok().and_then(|folder| std::fs::read_to_string(folder.join(STAMP)).ok());
+    if installed.as_ref() == Some(&stamp) {
         return Ok(());
     }
-    if machine::can_install() {
-        let versioned = format!("python3.{}-venv", python.minor);
-        if (machine::install(&["python3-venv"]).is_ok() && try_venv(python, dir))
-            || (machine::install(&[&versioned]).is_ok() && try_venv(python, dir))
-        {
-            return Ok(());
-        }
+    let python = find_python()?;
+    eprintln!("xtask: installing packages from PyPI into {}, with {python}", home.display());
+    make_venv(&python, home)?;
+    let list = home.join("pins.txt");
+    at(&list, std::fs::write(&list, pins))?;
+    run::run(pip_install(home).arg("-r").arg(&list))?;
+    cache_modules(home)?;
+    finish()?;
+    at(home, std::fs::write(packages(home)?.join(STAMP), stamp))
+}
+
+/// Installs packages that a program of this Python adds to `PYTHONPATH`, and returns their folder.
+pub fn ensure_for(python: &Path, home: &Path, pins: &str) -> Result<PathBuf, Failure> {
+    let base = base_of(python)?;
+    set_up(home, &format!("# {base}\n{pins}"), || Ok(base), || Ok(()))?;
+    packages(home)
+}
+
+/// The Python on which a virtual environment is based.
+fn base_of(python: &Path) -> Result<String, Failure> {
+    run::captured(command(python).args(["-c", "import os, sys; print(os.path.realpath(sys.executable))"]))
+}
+
+/// The folder with the packages of a virtual environment.
+fn packages(venv: &Path) -> Result<PathBuf, Failure> {
+    Ok(run::captured(of(venv).args(["-c", "import sysconfig; print(sysconfig.get_path('purelib'))"]))?.into())
+}
+
+/// Makes an empty virtual environment with pip.
+pub fn make_venv(python: &str, dir: &Path) -> Result<(), Failure> {
+    // After `cargo xtask env`, python3 is that of the environment which is cleared here.
+    let base = base_of(Path::new(python))?;
+    if run::output(command(&base).args(["-c", "import ensurepip"])).is_some() {
+        return run::run(command(&base).args(["-m", "venv", "--clear"]).arg(dir));
     }
-    virtualenv(python, dir).map_err(|e| {
-        Failure::Advice(format!(
-            "{} cannot make a virtual environment ({e}): install its venv module (Debian, Ubuntu: apt-get install python3-venv)",
-            python.program
-        ))
-    })
+    // Debian's Python lacks that module without the package python3-venv.
+    let tools = shoal_test_support::TempDir::on_disk();
+    run::run(command(python).args(["-m", "pip", "install", "--quiet", "virtualenv", "--target"]).arg(tools.path()))?;
+    run::run(command(&base).env("PYTHONPATH", tools.path()).args(["-m", "virtualenv", "--clear"]).arg(dir))
 }
 
-fn try_venv(python: &Python, dir: &Path) -> bool {
-    let mut c = Command::new(&python.program);
-    c.env_remove("LD_PRELOAD").args(["-m", "venv", "--clear"]).arg(dir);
-    run::run(&mut c).is_ok() && dir.join("bin/pip").exists()
-}
-
-fn virtualenv(python: &Python, dir: &Path) -> Result<(), Failure> {
-    let tools = dir.with_extension("virtualenv");
-    let mut pip = Command::new(&python.program);
-    pip.env_remove("LD_PRELOAD").args(["-m", "pip", "install", "--quiet", "--target"]).arg(&tools).arg("virtualenv");
-    run::run(&mut pip)?;
-    let mut make = Command::new(&python.program);
-    make.env_remove("LD_PRELOAD").env("PYTHONPATH", &tools).args(["-m", "virtualenv", "--clear"]).arg(dir);
-    let made = run::run(&mut make);
-    let _ = std::fs::remove_dir_all(&tools);
-    made
-}
-
-/// The Python of a virtual environment, without the plugin and without the start-up hook of the ROS 2 wheels.
+/// The Python of a virtual environment.
 pub fn of(venv: &Path) -> Command {
-    let mut python = Command::new(venv.join("bin/python"));
+    command(venv.join("bin/python"))
+}
+
+/// A Python without the plugin and without the start-up hook of the ROS 2 wheels.
+fn command(program: impl AsRef<std::ffi::OsStr>) -> Command {
+    let mut python = Command::new(program);
     python.env_remove("LD_PRELOAD").env_remove("PYTHONDONTWRITEBYTECODE").env("_ROS_WHEELS_BOOTSTRAP_COMPLETE", "1");
     // pip would take the packages of a sourced ROS 2 for installed ones.
     python.env_remove("PYTHONPATH");
+    // These settings of the user would make pip refuse to install into our folders.
+    python.env("PIP_USER", "0").env("PIP_REQUIRE_VIRTUALENV", "0");
     python
 }
 
@@ -109,26 +101,26 @@ pub fn pip_install(venv: &Path) -> Command {
 
 /// Compiles the installed modules, because the tests write no byte code. It leaves out the packages' own tests, which
 /// would take most of the time.
-pub fn cache_modules(venv: &Path) -> Result<(), Failure> {
+fn cache_modules(venv: &Path) -> Result<(), Failure> {
     const CODE: &str = "import compileall, re, sysconfig
 unused = re.compile('site-packages/.*/(tests?|f2py|distutils)/')
 compileall.compile_dir(sysconfig.get_path('purelib'), quiet=2, rx=unused)";
     run::run(of(venv).args(["-c", CODE]))
 }
 
-/// Makes a virtual environment in `home` with the packages of `pins`, which also lists all their dependencies. The
-/// packages are downloaded from PyPI only the first time, and when the pins change.
-pub fn ensure_tools(home: &Path, pins: &str) -> Result<(), Failure> {
-    // Written last, so that an interrupted set-up starts over.
-    let stamp = home.join("installed.txt");
-    if std::fs::read_to_string(&stamp).is_ok_and(|installed| installed == pins) {
-        return Ok(());
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_set_up_that_has_failed_is_repeated_and_a_complete_one_is_kept() -> Result<(), Failure> {
+        let folder = shoal_test_support::TempDir::on_disk();
+        let home = folder.join("tools");
+        let fails = || Err(Failure::Interrupted);
+        assert!(matches!(ensure(&home, "", fails), Err(Failure::Interrupted)));
+        at(&home, std::fs::write(home.join("half"), ""))?;
+        ensure_tools(&home, "")?;
+        assert!(!home.join("half").exists());
+        ensure(&home, "", fails)
     }
-    eprintln!("xtask: fetching tools from PyPI into {}", home.display());
-    make_venv(&find()?, home)?;
-    let list = home.join("pins.txt");
-    at(&list, std::fs::write(&list, pins))?;
-    run::run(pip_install(home).arg("-r").arg(&list))?;
-    cache_modules(home)?;
-    at(&stamp, std::fs::write(&stamp, pins))
 }

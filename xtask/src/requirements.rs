@@ -20,6 +20,12 @@ pub fn ensure(way: &str) -> Result<(), Failure> {
     run::run(script().args(["--install", way]))
 }
 
+/// A Python for which PyPI has ROS 2: the default one if possible.
+pub fn python() -> Result<String, Failure> {
+    ensure("python")?;
+    run::captured(script().args(["--print-python", "python"]))
+}
+
 /// A machine that lacks something is a PATH with few programs.
 #[cfg(test)]
 mod tests {
@@ -29,8 +35,12 @@ mod tests {
     use std::path::Path;
     use std::process::Output;
 
-    /// Runs the script where PATH has only its own tools and `programs`, and the given variables are set.
     fn check(way: &str, programs: &[&str], variables: &[(&str, &str)]) -> Output {
+        run_script(&["--print-cargo", way], programs, variables)
+    }
+
+    /// Runs the script where PATH has only its own tools and `programs`, and the given variables are set.
+    fn run_script(arguments: &[&str], programs: &[&str], variables: &[(&str, &str)]) -> Output {
         let folder = TempDir::on_disk();
         for tool in ["dirname", "grep", "id", "sed", "sort", "tr"] {
             let found = ["/usr/bin", "/bin"].iter().map(|bin| Path::new(bin).join(tool)).find(|path| path.exists());
@@ -42,7 +52,7 @@ mod tests {
         symlink(paths::workspace().join("tests/packages/uname"), folder.join("uname")).expect("a link");
         let mut script = script();
         script.env_clear().env("PATH", folder.join("")).envs(variables.iter().copied());
-        script.args(["--print-cargo", way]).output().expect("the script")
+        script.args(arguments).output().expect("the script")
     }
 
     #[test]
@@ -88,6 +98,62 @@ mod tests {
     fn the_demo_names_the_compiler_and_python_in_one_command() {
         let checked = check("xtask", &["cc"], &[("CARGO", env!("CARGO"))]);
         assert!(String::from_utf8_lossy(&checked.stderr).contains("apt install g++ python3-venv\n"), "{checked:?}");
+    }
+
+    /// Runs the script where the home folder has these Pythons: their paths and tags. The first is the default one.
+    fn check_pythons(way: &str, pythons: &[(&str, &str)]) -> (Option<String>, String) {
+        let home = TempDir::on_disk();
+        for (path, tag) in pythons {
+            let path = home.join(path);
+            std::fs::create_dir_all(path.parent().expect("a parent")).expect("a folder");
+            symlink(paths::workspace().join("tests/packages/python"), &path).expect("a link");
+            std::fs::write(format!("{}.tag", path.display()), format!("{tag}\n")).expect("a file");
+        }
+        let home = format!("{}", home.display());
+        let arguments = ["--print-python", &format!("--python={home}/{}", pythons[0].0), way];
+        let checked = run_script(&arguments, &["cc", "c++"], &[("HOME", &home), ("CARGO", env!("CARGO"))]);
+        let text = |bytes| String::from_utf8_lossy(bytes).trim_end().replace(&home, "~");
+        (checked.status.success().then(|| text(&checked.stdout)), text(&checked.stderr))
+    }
+
+    #[test]
+    fn xtask_takes_another_python_only_if_pypi_has_no_ros_for_the_default_one() {
+        for other in [".local/bin/python3.12", ".pyenv/versions/3.12.1/bin/python3"] {
+            let chosen = |tag| check_pythons("xtask", &[("python3", tag), (other, "3.12")]).0;
+            for tag in ["3.10", "3.11", "3.12", "3.13", "3.14"] {
+                assert_eq!(chosen(tag).as_deref(), Some("~/python3"));
+            }
+            for tag in ["3.9", "3.15", "3.1", "3.14t", "pypy3.11", ""] {
+                assert_eq!(chosen(tag), Some(format!("~/{other}")), "{tag}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_python_without_ros_is_named_with_the_way_to_another_one() {
+        for way in ["xtask", "test", "pip", "wheel"] {
+            let (chosen, message) = check_pythons(way, &[("python3", "3.15")]);
+            assert!(chosen.is_none() && message.contains("3.10 to 3.14: PyPI has no ROS 2 for ~/python3"), "{message}");
+            assert_eq!(message.matches("uv python install").count(), 1, "{message}");
+        }
+        for way in ["pip", "wheel"] {
+            let (chosen, message) = check_pythons(way, &[("python3", "3.15"), (".local/bin/python3.13", "3.13")]);
+            assert!(chosen.is_none() && message.contains("~/.local/bin/python3.13 -m venv .venv"), "{message}");
+        }
+    }
+
+    #[test]
+    fn a_python_that_cannot_import_the_sourced_rclpy_stops_the_demo_but_not_a_build() {
+        let ros = TempDir::on_disk();
+        for package in ["share/rmw", "share/rclpy"] {
+            std::fs::create_dir_all(ros.join(package)).expect("a folder");
+        }
+        let ros = ros.display().to_string();
+        let variables = [("CARGO", env!("CARGO")), ("LIBCLANG_PATH", "/bin/true"), ("AMENT_PREFIX_PATH", &ros)];
+        assert!(check("demo", &["cc", "c++", "python3"], &variables).status.success());
+        assert!(check("xtask", &["cc", "c++"], &variables).status.success());
+        let checked = check("demo", &["cc", "c++"], &variables);
+        assert!(String::from_utf8_lossy(&checked.stderr).contains("imports the sourced rclpy"), "{checked:?}");
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! Helpers that run other programs, and the error type of all tasks.
 
-use std::path::PathBuf;
+use nix::fcntl::{Flock, FlockArg};
+use std::fs::File;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// Why a task failed.
@@ -12,6 +14,9 @@ pub enum Failure {
     /// A program ran and failed.
     #[error("`{what}` failed ({status})")]
     Status { what: String, status: std::process::ExitStatus },
+    /// A program has failed, and its output was not shown.
+    #[error("`{what}` failed ({status}):\n{output}")]
+    Output { what: String, status: std::process::ExitStatus, output: String },
     /// A file could not be read or written.
     #[error("{}: {source}", path.display())]
     File { path: PathBuf, source: std::io::Error },
@@ -26,6 +31,14 @@ pub enum Failure {
 /// Adds a path to an I/O error.
 pub fn at<T>(path: impl Into<PathBuf>, r: std::io::Result<T>) -> Result<T, Failure> {
     r.map_err(|source| Failure::File { path: path.into(), source })
+}
+
+/// Creates a folder, and waits until no other thread or process sets it up.
+pub fn lock(folder: &Path) -> Result<Flock<File>, Failure> {
+    at(folder, std::fs::create_dir_all(folder))?;
+    let path = folder.with_extension("lock");
+    let file = at(&path, File::create(&path))?;
+    at(&path, Flock::lock(file, FlockArg::LockExclusive).map_err(|(_, error)| error.into()))
 }
 
 /// The command line as a user would type it.
@@ -49,10 +62,19 @@ pub fn run_as_is(c: &mut Command) -> Result<(), Failure> {
     Err(Failure::Status { what: shown(c), status })
 }
 
-/// The output of a command, or None if it cannot be started or fails.
+/// The standard output of a command that has to succeed. If it fails, the error has all that it has printed.
+pub fn captured(c: &mut Command) -> Result<String, Failure> {
+    let out = c.stdin(Stdio::null()).output().map_err(|source| Failure::Start { what: shown(c), source })?;
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
+    if out.status.success() {
+        return Ok(text(&out.stdout));
+    }
+    Err(Failure::Output { what: shown(c), status: out.status, output: text(&[out.stdout, out.stderr].concat()) })
+}
+
+/// The output of a command that asks a question, or None if it cannot be started or fails.
 pub fn output(c: &mut Command) -> Option<String> {
-    let out = c.stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
-    out.status.success().then(|| String::from_utf8_lossy(&out.stdout).trim().to_owned())
+    captured(c).ok()
 }
 
 /// A command for cargo from the same toolchain. It does not preload the plugin, even if the shell does.
@@ -91,4 +113,15 @@ pub fn nightly_cargo(flags: &str) -> Result<(Command, String), Failure> {
     // Remove the variables of the calling cargo, which would select the calling toolchain instead of nightly.
     cargo.env_remove("RUSTUP_TOOLCHAIN").env_remove("CARGO").env("RUSTFLAGS", flags);
     Ok((cargo, host.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_error_of_a_captured_command_has_both_of_its_streams() {
+        let failure = captured(Command::new("sh").args(["-c", "echo what; echo why >&2; false"])).expect_err("false");
+        assert!(failure.to_string().ends_with("(exit status: 1):\nwhat\nwhy"), "{failure}");
+    }
 }

@@ -5,54 +5,18 @@ use crate::jobs::{cores, Capacity, Job};
 use crate::logged::{self, Ended};
 use crate::prefix::Prefix;
 use crate::run::{self, Failure};
-use crate::{counting, nextest, paths, plugin};
+use crate::test_build::{with_ros, Packages, EXTRAS};
+use crate::{counting, nextest, paths};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// The programs that other stages start. They are built together with the tests, so that no crate is compiled twice.
-const PROGRAMS: [&str; 3] = ["--bin=containers", "--bin=scale", "--bin=load_node"];
-
 /// The time limit of a whole test program. Each test has a shorter limit.
 const LIMIT: Duration = Duration::from_secs(1200);
 
-/// The features for a `cargo test` of the workspace with crash points. It also builds the storm.
-pub const FEATURES: &str = "shoal-shm/crash-steps,shoal-rmw/crash-steps,shoal-tests/crash-steps";
-
-/// The packages of the Zenoh bridge.
-const ZENOH: [&str; 2] = ["shoal-bridge", "shoal-bridge-feed"];
-
-/// The two parts of the workspace, which are built and tested separately.
-#[derive(Copy, Clone, PartialEq)]
-pub enum Crates {
-    WithoutZenoh,
-    Zenoh,
-}
-
-impl Crates {
-    /// The name of the stage, and of its profile for nextest.
-    fn name(self) -> &'static str {
-        match self {
-            Crates::WithoutZenoh => "rust",
-            Crates::Zenoh => "zenoh",
-        }
-    }
-
-    /// A command of cargo for these crates.
-    fn cargo(self, words: &[&str], prefix: &Prefix) -> Result<Command, Failure> {
-        let mut cargo = run::cargo();
-        cargo.args(words).stdin(Stdio::null());
-        if self == Crates::Zenoh {
-            cargo.args(ZENOH.map(|name| format!("--package={name}")));
-        } else {
-            cargo.args(["--workspace", "--features", FEATURES]);
-            cargo.args(ZENOH.map(|name| format!("--exclude={name}")));
-        }
-        with_ros(&mut cargo, prefix)?;
-        Ok(cargo)
-    }
-}
+/// The stage with the tests of all packages except the [`EXTRAS`].
+pub const DEFAULT_STAGE: &str = "rust";
 
 /// A program with tests.
 #[derive(Debug, PartialEq)]
@@ -63,13 +27,13 @@ pub struct TestProgram {
     pub package: PathBuf,
 }
 
-/// Builds the tests of these crates, and their [`PROGRAMS`].
-pub fn build(prefix: &Prefix, crates: Crates) -> Result<Vec<TestProgram>, Failure> {
-    let mut cargo = crates.cargo(&["build", "--tests"], prefix)?;
-    if crates == Crates::WithoutZenoh {
-        cargo.args(PROGRAMS);
+/// Builds the tests of these packages.
+pub fn build(prefix: &Prefix, packages: Packages) -> Result<Vec<TestProgram>, Failure> {
+    let programs = built_by(packages.cargo(&["build", "--tests"], prefix)?)?;
+    if nextest::is_installed() {
+        nextest::describe_build(packages.cargo(&["nextest", "list", "--tests"], prefix)?)?;
     }
-    built_by(cargo)
+    Ok(programs)
 }
 
 /// Runs a `cargo build`, and returns the programs with tests that it has built.
@@ -84,9 +48,8 @@ pub fn built_by(mut cargo: Command) -> Result<Vec<TestProgram>, Failure> {
     Ok(programs)
 }
 
-/// The jobs for the `programs` of these crates, and for the examples in their documentation.
-pub fn jobs(prefix: &Prefix, crates: Crates, programs: &[TestProgram]) -> Result<Vec<Job<'static>>, Failure> {
-    let stage = crates.name();
+/// The jobs for those of the `programs` that belong to a stage.
+pub fn jobs(prefix: &Prefix, stage: &'static str, programs: &[TestProgram]) -> Result<Vec<Job<'static>>, Failure> {
     let capacity = Capacity::of_machine()?;
     let threads = |per_core| format!("--test-threads={}", capacity.test_threads(per_core));
     if !shoal_test_support::has_ample_shared_memory() {
@@ -94,10 +57,11 @@ pub fn jobs(prefix: &Prefix, crates: Crates, programs: &[TestProgram]) -> Result
     }
     let mut jobs = Vec::new();
     if nextest::is_installed() {
-        let command = crates.cargo(&["nextest", "run", "--tests", &threads(3)], prefix)?;
+        let mut command = nextest::command();
+        with_ros(command.args([&threads(3), "-E", &filter(stage)]), prefix)?;
         jobs.push(Job::new(stage, move || nextest::run(stage, command)).all_cores());
     } else {
-        for TestProgram { name, path, package } in programs {
+        for TestProgram { name, path, package } in programs.iter().filter(|program| program.stage() == stage) {
             let mut command = Command::new(path);
             command.current_dir(package).env_remove("LD_PRELOAD").args([&threads(2), "--show-output"]);
             with_ros(&mut command, prefix)?;
@@ -106,18 +70,25 @@ pub fn jobs(prefix: &Prefix, crates: Crates, programs: &[TestProgram]) -> Result
             jobs.push(Job::new(stage, move || run(&name, command)).cores(cores() as f64 / 2.0));
         }
     }
-    let mut examples = crates.cargo(&["test", "--doc", "--no-fail-fast"], prefix)?;
-    examples.args(["--", "--show-output"]);
-    jobs.push(Job::new(stage, move || run(&format!("{stage}-documentation"), examples)));
     Ok(jobs)
 }
 
-/// Some tests compare with the installed message definitions, which they find as in a shell with a sourced ROS 2.
-fn with_ros(command: &mut Command, prefix: &Prefix) -> Result<(), Failure> {
-    if prefix.wheels {
-        command.env("AMENT_PREFIX_PATH", &prefix.root);
+/// The expression with which nextest selects the tests of a stage.
+fn filter(stage: &str) -> String {
+    let extras = EXTRAS.iter().filter(|extra| stage == DEFAULT_STAGE || extra.stage == stage);
+    let packages: Vec<String> = extras.map(|extra| format!("package(={})", extra.package)).collect();
+    let packages = packages.join(" or ");
+    if stage == DEFAULT_STAGE {
+        return format!("not ({packages})");
     }
-    plugin::with_prefix(command, prefix)
+    packages
+}
+
+/// Compiles and runs the examples in the documentation.
+pub fn run_examples(prefix: &Prefix, packages: Packages) -> Result<Counts, Failure> {
+    let mut examples = packages.cargo(&["test", "--doc", "--no-fail-fast"], prefix)?;
+    examples.args(["--", "--show-output"]);
+    run("documentation", examples)
 }
 
 fn run(name: &str, command: Command) -> Result<Counts, Failure> {
@@ -142,6 +113,11 @@ pub fn report(name: &str, ended: &Ended, log: &Path) -> Counts {
 }
 
 impl TestProgram {
+    fn stage(&self) -> &'static str {
+        let extra = EXTRAS.iter().find(|extra| self.package == paths::workspace().join(extra.folder));
+        extra.map_or(DEFAULT_STAGE, |extra| extra.stage)
+    }
+
     /// The program that a line of cargo's JSON names, if it has tests.
     fn parse(line: &str) -> Option<TestProgram> {
         let message: Value =

@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+const WORKLOADS: [&str; 6] = ["ring", "star", "latched", "churn", "storm", "mixed"];
+
 /// The options of each workload in the tests, and in a long run.
 const FEW: &str = "--nodes 8 --client native,rclpy --events 3 --rate 2 --seconds 2 --idle 0 --strict";
 const MANY: &str = "--events 3 --strict";
@@ -27,15 +29,12 @@ pub fn run(options: &[OsString]) -> Result<(), Failure> {
 
 /// A job for each workload. A workload fails if a node misses something.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let programs = if built.is_long {
-        built.in_release_folder(|| build(&built.prefix))?
-    } else {
-        built.test_programs()?;
-        paths::built("debug")
-    };
-    let sizes = if built.is_long { MANY } else { FEW };
+    let programs =
+        if built.is_long() { built.in_release_folder(|| build(&built.prefix))? } else { built.debug_programs()? };
+    let sizes = if built.is_long() { MANY } else { FEW };
     let mut jobs = Vec::new();
-    for workload in ["ring", "star", "latched", "churn", "storm", "mixed"] {
+    let workloads: &[&str] = if built.is_sample() { &["mixed"] } else { &WORKLOADS };
+    for &workload in workloads {
         let out = paths::target().join("scale").join(workload);
         let mut scale = command(&built.prefix, built.plugin()?, &programs, &out);
         let job = Job::new("scale", move || {
@@ -43,7 +42,7 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
             scale.env("SHOAL_DIR", domain.path()).args(sizes.split(' ')).args(["--workload", workload]);
             run_one(&format!("scale {workload}"), scale, LIMIT, &out.with_extension("log"))
         });
-        jobs.push(if built.is_long { job.alone() } else { job });
+        jobs.push(if built.is_long() { job.alone() } else { job });
     }
     Ok(jobs)
 }

@@ -1,11 +1,11 @@
 //! `cargo xtask sim`: the cases of `shoal sim` (tests/ros/simulation), and faults that it has to find in the plugin.
 
-use crate::built::Built;
+use crate::built::{Built, Size};
 use crate::cases::Suite;
 use crate::jobs::{self, Job};
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
-use crate::{needs, paths, plugin, python, rust_tests};
+use crate::{needs, paths, plugin, python, test_build};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -31,6 +31,20 @@ pub struct Choice {
 
 const LONG: Choice = Choice { only: String::new(), runs: 100, busy_loops: 2, seeds: 1000, faults: false };
 const SHORT: Choice = Choice { only: String::new(), runs: 3, busy_loops: 0, seeds: 30, faults: false };
+
+/// The cases of the gate.
+const SAMPLE: [&str; 10] = [
+    "the_status_is_that_of_the_command",
+    "a_race_between_programs_of_one_name",
+    "a_deadlocked_node_is_named",
+    "tcp_between_processes",
+    "parallel_seeds_do_not_meet",
+    "waits_of_all_kinds",
+    "a_script_with_jobs_and_signals",
+    "what_cannot_be_controlled",
+    "a_plain_play_reaches_nodes",
+    "no_message_of_a_killed_talker",
+];
 
 /// Faults that need an unlucky schedule: what each does, its file, the correct code, and the faulty code.
 const FAULTS: [[&str; 4]; 2] = [
@@ -63,14 +77,13 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 
 /// The stage `sim`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    built.test_programs()?;
-    chosen(
-        &built.prefix,
-        built.plugin()?,
-        built.shoal()?,
-        &paths::built("debug"),
-        &if built.is_long { LONG } else { SHORT },
-    )
+    let choice = match built.plan.size {
+        Size::Sample => Choice { only: SAMPLE.join(","), ..SHORT },
+        Size::Short => SHORT,
+        Size::Long => LONG,
+    };
+    let jobs = chosen(&built.prefix, built.plugin()?, built.shoal()?, &built.debug_programs()?, &choice)?;
+    built.check_sample(jobs, &SAMPLE)
 }
 
 fn chosen(
@@ -82,17 +95,15 @@ fn chosen(
 ) -> Result<Vec<Job<'static>>, Failure> {
     needs::DEBUGGER.install()?;
     let mut suite = Suite::new("sim", prefix, Some(lib));
-    suite.command.env("SHOAL_PROGRAM", shoal).env("SHOAL_MUJOCO", mujoco()?).env("SHOAL_STRESS", stress);
+    suite.command.env("SHOAL_PROGRAM", shoal).env("SHOAL_MUJOCO", mujoco(prefix)?).env("SHOAL_STRESS", stress);
     let sizes = [("RUNS", choice.runs), ("BUSY_LOOPS", choice.busy_loops), ("SEEDS", choice.seeds)];
     suite.command.envs(sizes.map(|(name, size)| (format!("SHOAL_SIM_{name}"), size.to_string())));
     suite.jobs(&choice.only)
 }
 
 /// Installs MuJoCo, and returns its folder for `PYTHONPATH`.
-fn mujoco() -> Result<PathBuf, Failure> {
-    let home = paths::target().join("mujoco");
-    python::ensure_tools(&home, include_str!("../pins/mujoco.txt"))?;
-    Ok(home.join(format!("lib/python3.{}/site-packages", python::find()?.minor)))
+fn mujoco(prefix: &Prefix) -> Result<PathBuf, Failure> {
+    python::ensure_for(&prefix.python(), &paths::target().join("mujoco"), include_str!("../pins/mujoco.txt"))
 }
 
 /// Builds the stress programs, and returns their folder.
@@ -104,7 +115,7 @@ fn build_stress(workspace: &Path, target: &Path) -> Result<PathBuf, Failure> {
         "--bin=relay",
         "--bin=work",
         "--features",
-        rust_tests::FEATURES,
+        test_build::FEATURES,
     ]);
     run::run_as_is(cargo.arg("--target-dir").arg(target))?;
     Ok(paths::output(target).join("debug"))

@@ -3,7 +3,7 @@
 use crate::built::Built;
 use crate::jobs::Job;
 use crate::run::{self, Failure};
-use crate::{checks, paths, python};
+use crate::{checks, paths, requirements};
 use std::process::Command;
 
 /// Installs mdBook, and returns the job that writes target/site/html.
@@ -17,7 +17,7 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
 
 /// The command that runs a module, with the folder of the site as its first argument.
 fn python_module(name: &str) -> Result<Command, Failure> {
-    let mut command = Command::new(python::find()?.program);
+    let mut command = Command::new(requirements::python()?);
     command.env_remove("LD_PRELOAD").env("PYTHONPATH", paths::workspace().join("xtask"));
     command.args(["-B", "-m", name]).arg(paths::target().join("site"));
     Ok(command)

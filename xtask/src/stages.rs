@@ -1,4 +1,4 @@
-//! The one list of stages. `cargo xtask test` runs it, and so does `.ci/run`.
+//! The one list of stages. `cargo xtask test` runs it, and so do `.ci/run` and `.ci/full`.
 //!
 //! To add a stage, add an entry to [`STAGES`], and a row to the table in CONTRIBUTING.md.
 
@@ -6,14 +6,13 @@ use crate::built::Built;
 use crate::counts::Counts;
 use crate::jobs::Job;
 use crate::needs::{
-    Need, CHECKED_CRATES, DEBUGGER, DOCKER, KILTED, LINTERS, LOOM, MDBOOK, MUJOCO, NETWORKS, OLDEST_RUST, PACKAGING,
-    READERS, RELEASES, RUST_TESTS, SANITIZER, SYSTEMD, VALGRIND, ZENOH,
+    Need, ALL_CRATES, CHECKED_CRATES, DEBIAN, DEBUGGER, DOCKER, KILTED, LINTERS, LINTERS_RUST, LOOM, MDBOOK, MUJOCO,
+    NETWORKS, OLDEST_RUST, OPTIMIZED, PACKAGING, READERS, RELEASES, RUST_TESTS, SANITIZER, SYSTEMD, VALGRIND,
 };
 use crate::prefix::Distro;
 use crate::run::Failure;
-use crate::rust_tests::Crates;
 use crate::{
-    capi, cases, checks, combinations, containers, demo, hosts, instructions, lint, loom, mixed, oldest_rust, package,
+    capi, cases, checks, combinations, containers, demo, fresh, hosts, instructions, lint, loom, mixed, package,
     rust_tests, scale, sim, site, soak, stops, storm, systemd,
 };
 
@@ -21,9 +20,17 @@ use crate::{
 pub struct Stage {
     pub name: &'static str,
     pub set: Set,
+    /// Whether `--gate` leaves the stage out, because it has a long build of its own.
+    pub is_full_only: bool,
     /// What the stage installs and builds, beyond the plugin.
     pub needs: &'static [Need],
     pub work: Work,
+}
+
+impl Stage {
+    const fn full_only(self) -> Stage {
+        Stage { is_full_only: true, ..self }
+    }
 }
 
 /// Which flags of `cargo xtask test` run a stage.
@@ -31,9 +38,9 @@ pub struct Stage {
 pub enum Set {
     /// Runs without a flag. It needs no root, Docker, git history or Zenoh.
     Default,
-    /// `--all`, and at full size `--long`.
+    /// `--gate` and `--all`, and at full size `--long`.
     Tests,
-    /// `--all`.
+    /// `--gate` and `--all`.
     Checks,
     /// `--long`.
     Long,
@@ -43,14 +50,14 @@ pub enum Set {
 
 /// What a stage does. The functions of all stages start together, and [`Built`] lets two of them build at a time.
 pub enum Work {
-    /// A check of the source code, which is complete when the function returns.
+    /// A check that compiles the source code. It runs after the other builds, because no test waits for it.
     Check(fn(&Built) -> Result<Counts, Failure>),
     /// Installs and builds what the stage needs, and returns its tests.
     Tests(fn(&Built) -> Result<Vec<Job<'_>>, Failure>),
 }
 
 const fn check(name: &'static str, needs: &'static [Need], check: fn(&Built) -> Result<Counts, Failure>) -> Stage {
-    Stage { name, set: Set::Checks, needs, work: Work::Check(check) }
+    Stage { name, set: Set::Checks, is_full_only: false, needs, work: Work::Check(check) }
 }
 
 const fn tests(
@@ -59,7 +66,7 @@ const fn tests(
     needs: &'static [Need],
     jobs: fn(&Built) -> Result<Vec<Job<'_>>, Failure>,
 ) -> Stage {
-    Stage { name, set, needs, work: Work::Tests(jobs) }
+    Stage { name, set, is_full_only: false, needs, work: Work::Tests(jobs) }
 }
 
 /// All stages.
@@ -68,29 +75,31 @@ pub const STAGES: &[Stage] = &[
     tests("cases", Set::Default, &[], cases::jobs),
     tests("capi", Set::Default, &[], c_programs),
     tests("demo", Set::Default, &[], demo::jobs),
-    tests("zenoh", Set::Tests, &[ZENOH], |built| rust_tests::jobs(&built.prefix, Crates::Zenoh, built.zenoh_tests()?)),
-    tests("interop", Set::Tests, &[ZENOH, READERS], cases::interop_jobs),
-    tests("combinations", Set::Tests, &[ZENOH, NETWORKS, READERS], combinations::jobs),
+    tests("zenoh", Set::Tests, &[RUST_TESTS, ALL_CRATES], |built| extra_rust(built, "zenoh")),
+    tests("tools", Set::Tests, &[RUST_TESTS, ALL_CRATES], |built| extra_rust(built, "tools")),
+    tests("interop", Set::Tests, &[ALL_CRATES, READERS], cases::interop_jobs),
+    tests("combinations", Set::Tests, &[ALL_CRATES, NETWORKS, READERS], combinations::jobs),
     tests("soak", Set::Tests, &[], soak::jobs),
-    tests("hosts", Set::Tests, &[ZENOH, NETWORKS], hosts::jobs),
-    tests("systemd", Set::Tests, &[ZENOH, SYSTEMD], systemd::jobs),
+    tests("hosts", Set::Tests, &[ALL_CRATES, NETWORKS], hosts::jobs),
+    tests("systemd", Set::Tests, &[ALL_CRATES, SYSTEMD], systemd::jobs),
     tests("sim", Set::Tests, &[RUST_TESTS, DEBUGGER, MUJOCO], sim::jobs),
     tests("storm", Set::Tests, &[RUST_TESTS], storm::jobs),
     tests("stops", Set::Tests, &[], stops::jobs),
-    tests("packages", Set::Tests, &[PACKAGING, KILTED], packages),
-    tests("scale", Set::Tests, &[RUST_TESTS], scale::jobs),
-    tests("mixed", Set::Tests, &[RELEASES, READERS], mixed::jobs),
-    tests("kilted", Set::Tests, &[KILTED, ZENOH, NETWORKS], kilted),
-    tests("containers", Set::Tests, &[RUST_TESTS, ZENOH, DOCKER], containers::jobs),
-    tests("valgrind", Set::Checks, &[VALGRIND], |built| capi::sanitize::jobs(&built.prefix, built.plugin()?, "")),
+    tests("packages", Set::Tests, &[PACKAGING, KILTED, OPTIMIZED, ALL_CRATES], packages).full_only(),
+    tests("scale", Set::Tests, &[RUST_TESTS, ALL_CRATES], scale::jobs),
+    tests("mixed", Set::Tests, &[RELEASES, READERS], mixed::jobs).full_only(),
+    tests("kilted", Set::Tests, &[KILTED, OPTIMIZED, ALL_CRATES, NETWORKS], kilted).full_only(),
+    tests("containers", Set::Tests, &[RUST_TESTS, ALL_CRATES, DOCKER], containers::jobs),
+    tests("valgrind", Set::Checks, &[VALGRIND], valgrind),
     tests("instructions", Set::Checks, &[VALGRIND], instructions::jobs),
     tests("site", Set::Checks, &[MDBOOK], site::jobs),
-    check("format", &[], |_| checks::format()),
-    check("lint", &[LINTERS], |_| lint::run().map(|()| Counts::pass("lint"))),
-    check("clippy", &[CHECKED_CRATES], |built| checks::logged("clippy", checks::clippy(&built.prefix)?)),
-    check("doc", &[CHECKED_CRATES], |built| checks::documentation(&built.prefix)),
-    check("oldest-rust", &[OLDEST_RUST], |built| oldest_rust::check(&built.prefix)),
+    tests("format", Set::Checks, &[LINTERS_RUST], |_| Ok(vec![Job::new("format", checks::format)])),
+    tests("lint", Set::Checks, &[LINTERS], |_| Ok(vec![Job::new("lint", lint::count)])),
+    tests("fresh", Set::Checks, &[DEBIAN], fresh::jobs).full_only(),
     check("loom", &[LOOM], |_| loom::run().map(|()| Counts::pass("loom"))),
+    check("clippy", &[LINTERS_RUST, CHECKED_CRATES], |built| checks::logged("clippy", checks::clippy(&built.prefix)?)),
+    check("doc", &[LINTERS_RUST, CHECKED_CRATES], |built| checks::documentation(&built.prefix)),
+    check("oldest-rust", &[OLDEST_RUST], |built| checks::oldest_rust(&built.prefix)).full_only(),
     tests("asan", Set::Long, &[SANITIZER], capi::sanitize::address_jobs),
     tests("rclcpp", Set::Named, &[READERS], rclcpp),
 ];
@@ -99,7 +108,20 @@ fn rust(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     if built.prefix.distro == Distro::Humble {
         return Ok(vec![Job::skip("rust", "some use what Humble lacks: run `cargo test` in a shell without ROS 2")]);
     }
-    rust_tests::jobs(&built.prefix, Crates::WithoutZenoh, built.test_programs()?)
+    let mut jobs = rust_tests::jobs(&built.prefix, rust_tests::DEFAULT_STAGE, built.test_programs()?)?;
+    // As a job, the examples would hold a core while cargo waits for another build.
+    let examples = built.in_turn(|| rust_tests::run_examples(&built.prefix, built.plan.packages))?;
+    jobs.push(Job::new("rust", || Ok(examples)).cores(0.0));
+    Ok(jobs)
+}
+
+fn extra_rust<'a>(built: &'a Built, stage: &'static str) -> Result<Vec<Job<'a>>, Failure> {
+    rust_tests::jobs(&built.prefix, stage, built.test_programs()?)
+}
+
+fn valgrind(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    let only = if built.is_sample() { "take,loans,services" } else { "" };
+    capi::sanitize::jobs(&built.prefix, built.plugin()?, only)
 }
 
 fn c_programs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
@@ -119,9 +141,9 @@ fn packages(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     built.plugin()?;
     built.shoal()?;
     built.dds_bridge()?;
-    let mut jobs = package::jobs(&built.prefix)?;
+    let mut jobs = package::jobs(&built.prefix, built.zenoh_bridge()?)?;
     if built.prefix.wheels {
-        jobs.push(package::wheel::job(&built.prefix, built.kilted()?));
+        jobs.push(package::wheel::job(&built.prefix, built.kilted()?, built.zenoh_bridge()?));
     }
     Ok(jobs)
 }

@@ -8,7 +8,9 @@ use crate::jobs::Job;
 use crate::plugin;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::Failure;
+use shoal_test_support::slowed;
 use std::path::Path;
+use std::time::Duration;
 
 const RUNS: u32 = 2_000;
 const WITHIN: f64 = 1.0;
@@ -33,10 +35,14 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     suite(&prefix, &plugin::build(&prefix)?, choice.runs, choice.within)?.run()
 }
 
-/// The stage `stops`. A short run checks only that each program exits, not how quickly.
+/// The stage `stops`. A short run shares the machine, so it gives each program ten times as long.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let (runs, within) = if built.is_long { (RUNS, WITHIN) } else { (40, f64::INFINITY) };
-    suite(&built.prefix, built.plugin()?, runs, within)?.long(built.is_long).jobs("")
+    let (runs, within) = if built.is_long() {
+        (RUNS, WITHIN)
+    } else {
+        (40, slowed(Duration::from_secs_f64(10.0 * WITHIN)).as_secs_f64())
+    };
+    suite(&built.prefix, built.plugin()?, runs, within)?.long(built.is_long()).jobs("")
 }
 
 fn suite(prefix: &Prefix, lib: &Path, runs: u32, within: f64) -> Result<Suite, Failure> {

@@ -1,6 +1,6 @@
 //! `cargo xtask storm`, which needs the feature `crash-steps`.
 
-use crate::built::Built;
+use crate::built::{Built, Size};
 use crate::jobs::Job;
 use crate::logged::run_one;
 use crate::paths;
@@ -10,6 +10,7 @@ use std::time::Duration;
 
 /// How many processes the tests kill: enough for each crash point, and done in less than a minute.
 const KILLS_IN_TESTS: u64 = 600;
+const KILLS_IN_GATE: u64 = 200;
 const ALL_KILLS: u64 = 10_000;
 const LIMIT: Duration = Duration::from_secs(3600);
 
@@ -42,10 +43,13 @@ fn with_options<'a>(storm: &'a mut Command, choice: &Choice) -> &'a mut Command 
 
 /// The stage `storm`, with the program that the tests of the workspace have built.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    built.test_programs()?;
-    let kills = if built.is_long { ALL_KILLS } else { KILLS_IN_TESTS };
-    let mut storm = Command::new(paths::built("debug/storm"));
-    with_options(&mut storm, &Choice { kills, seed: None });
+    let kills = match built.plan.size {
+        Size::Sample => KILLS_IN_GATE,
+        Size::Short => KILLS_IN_TESTS,
+        Size::Long => ALL_KILLS,
+    };
+    let mut storm = Command::new(built.debug_program("storm")?);
+    with_options(&mut storm, &Choice { kills, seed: built.seed() });
     let log = paths::target().join("storm.log");
     Ok(vec![Job::new("storm", move || run_one("storm", storm, LIMIT, &log)).all_cores()])
 }

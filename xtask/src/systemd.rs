@@ -1,7 +1,7 @@
 //! `cargo xtask systemd`: runs a robot under a real systemd, with the units that the packages install
 //! (tests/ros/deploy.py).
 
-use crate::built::Built;
+use crate::built::{Built, Size};
 use crate::cases::Suite;
 use crate::jobs::{self, Job};
 use crate::needs;
@@ -19,12 +19,12 @@ pub struct Choice {
 
 /// Builds the plugin and the programs, and runs the test.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
-    jobs::run(with_restarts(&Built::set_up(true)?, choice.restarts)?)?.close()
+    jobs::run(with_restarts(&Built::for_suite(Size::Long)?, choice.restarts)?)?.close()
 }
 
 /// The stage `systemd`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    with_restarts(built, if built.is_long { RESTARTS } else { 2 })
+    with_restarts(built, if built.is_long() { RESTARTS } else { 2 })
 }
 
 fn with_restarts(built: &Built, restarts: u32) -> Result<Vec<Job<'static>>, Failure> {

@@ -1,11 +1,12 @@
 //! `cargo xtask test`: chooses stages, builds them, and runs their tests.
 
-use crate::built::Built;
+use crate::built::{Built, Plan, Size};
 use crate::counts::Counts;
-use crate::jobs::{self, Capacity, Job};
+use crate::jobs::{self, Capacity, Done, Job};
 use crate::run::{self, Failure};
 use crate::stages::{Set, Stage, Work, STAGES};
-use crate::{allowed_skips, needs};
+use crate::test_build::Packages;
+use crate::{allowed_skips, interrupt, needs};
 use clap::builder::PossibleValuesParser;
 use std::process::Command;
 use std::sync::mpsc::{self, Sender};
@@ -24,13 +25,16 @@ pub struct Choice {
     /// Run the default stages, as without this flag
     #[arg(long, conflicts_with_all = ["all", "others", "long"])]
     quick: bool,
-    /// Run all stages of .ci/run: also bridges, containers, packages, older releases, loom and the linters
+    /// Run what .ci/run does: also loom, the linters, containers, and a fixed sample of the large stages
+    #[arg(long, conflicts_with_all = ["quick", "all", "others", "long"])]
+    gate: bool,
+    /// Run what .ci/full does: all tests of those stages, and also packages, older releases and a new Debian
     #[arg(long)]
     all: bool,
     /// Run the stages of --all except the default ones
     #[arg(long, conflicts_with = "all")]
     others: bool,
-    /// Run all tests at full size with release builds of the bridges, and fail if a scene misses its target. Takes hours
+    /// Run all tests at full size with release builds of the bridges, and fail if a figure is beyond its limit. Takes hours
     #[arg(long)]
     long: bool,
     /// Fail if a test is skipped that .ci/allowed-skips.txt does not list, as .ci/run does
@@ -43,16 +47,30 @@ impl Choice {
         if !self.stages.is_empty() {
             return self.stages.iter().any(|name| name == stage.name);
         }
-        if self.ros_only && (stage.name == "zenoh" || stage.needs.contains(&needs::RUST_TESTS)) {
+        if self.ros_only && stage.needs.contains(&needs::RUST_TESTS) {
             return false;
         }
         match stage.set {
             Set::Default => !self.others,
+            Set::Tests | Set::Checks if self.gate => !stage.is_full_only,
             Set::Tests => self.all || self.others || self.long,
             Set::Checks => self.all || self.others,
             Set::Long => self.long,
             Set::Named => false,
         }
+    }
+
+    fn plan(&self) -> Plan {
+        let is_needed = |need| STAGES.iter().any(|stage| self.includes(stage) && stage.needs.contains(need));
+        let size = if self.long {
+            Size::Long
+        } else if self.gate {
+            Size::Sample
+        } else {
+            Size::Short
+        };
+        let packages = if is_needed(&needs::ALL_CRATES) { Packages::All } else { Packages::WithoutExtras };
+        Plan { size, packages, is_optimized: self.long || is_needed(&needs::OPTIMIZED) }
     }
 }
 
@@ -61,38 +79,28 @@ impl Choice {
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let start = Instant::now();
     let capacity = Capacity::of_machine()?;
-    let (stages, left_out): (Vec<&Stage>, Vec<&Stage>) = STAGES.iter().partition(|stage| choice.includes(stage));
+    let stages: Vec<&Stage> = STAGES.iter().filter(|stage| choice.includes(stage)).collect();
     needs::announce_and_install(&stages.iter().flat_map(|stage| stage.needs).chain([&needs::PLUGIN]).collect())?;
-    let built = Built::set_up(choice.long)?;
-    let mut counts = build_and_test(stages, &built, capacity)?;
-    if choice.stages.is_empty() {
-        println!("stages left out: {}", left_out.iter().map(|stage| stage.name).collect::<Vec<_>>().join(", "));
-        println!("`cargo xtask test --help` shows how to run them, and CONTRIBUTING.md what they check");
+    let built = Built::set_up(choice.plan())?;
+    let mut counts = jobs::sum_up(build_and_test(&stages, &built, capacity)?, start);
+    if choice.strict {
+        allowed_skips::enforce(&mut counts);
     }
-    allowed_skips::enforce(&mut counts, choice.strict);
-    println!("{} s to build and test", start.elapsed().as_secs());
+    println!("{} s to build and test. `cargo xtask test --help` lists all stages.", start.elapsed().as_secs());
     counts.close()
 }
 
-/// The default stages are built first. The other stages take much longer to build, so they do that in the CPU time that
-/// the tests leave.
-fn build_and_test(stages: Vec<&'static Stage>, built: &Built, capacity: Capacity) -> Result<Counts, Failure> {
-    let (first, later): (Vec<&Stage>, Vec<&Stage>) = stages.into_iter().partition(|stage| stage.set == Set::Default);
+/// The tests of a stage start as soon as they are built. The other builds use the CPU time that the tests leave.
+fn build_and_test(stages: &[&Stage], built: &Built, capacity: Capacity) -> Result<Vec<Done>, Failure> {
     let (tests, ready) = mpsc::channel();
-    let mut counts = build_all(&first, built, &tests)?;
     std::thread::scope(|scope| {
         let builds = scope.spawn(move || {
             lower_priority();
-            // The checks come last, because no test waits for them.
-            let (checks, later): (Vec<_>, Vec<_>) =
-                later.iter().partition(|stage| matches!(stage.work, Work::Check(_)));
-            let mut counts = build_all(&later, built, &tests)?;
-            counts += build_all(&checks, built, &tests)?;
-            Ok(counts)
+            build_all(stages, built, &tests)
         });
-        counts += jobs::run_as_built(&ready, capacity)?;
-        counts += builds.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
-        Ok(counts)
+        let mut done = jobs::run_as_built(&ready, capacity)?;
+        done.extend(builds.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
+        Ok(done)
     })
 }
 
@@ -104,19 +112,28 @@ fn lower_priority() {
     let _ = run::output(&mut renice);
 }
 
-fn build_all<'a>(stages: &[&Stage], built: &'a Built, tests: &Sender<Vec<Job<'a>>>) -> Result<Counts, Failure> {
-    let builds = stages.iter().map(|stage| match stage.work {
-        Work::Check(check) => Job::new(stage.name, move || built.in_turn(|| check(built))),
-        Work::Tests(build) => Job::new(format!("build for {}", stage.name), move || {
-            let jobs: Vec<Job> = build(built)?.into_iter().map(|job| job.in_stage(stage.name)).collect();
-            if jobs.is_empty() {
-                return Err(Failure::Advice("the stage has no tests".into()));
-            }
-            tests.send(jobs).map_err(|_| Failure::Interrupted)?;
-            Ok(Counts::default())
-        }),
-    });
-    jobs::run_at_once(builds.collect())
+fn build_all<'a>(stages: &[&Stage], built: &'a Built, tests: &Sender<Vec<Job<'a>>>) -> Result<Vec<Done>, Failure> {
+    let mut builds = Vec::new();
+    let mut checks = Vec::new();
+    for stage in stages {
+        match stage.work {
+            Work::Check(check) => checks.push(Job::new(stage.name, move || check(built))),
+            Work::Tests(build) => builds.push(Job::new("builds", move || {
+                let jobs = match build(built) {
+                    Ok(jobs) if !jobs.is_empty() => jobs,
+                    Ok(_) => return Ok(Counts::failure(format!("the stage {} has no tests", stage.name))),
+                    Err(_) if interrupt::has_come() => return Err(Failure::Interrupted),
+                    Err(why) => return Ok(Counts::failure(format!("build for {}: {why}", stage.name))),
+                };
+                let jobs = jobs.into_iter().map(|job| job.in_stage(stage.name)).collect();
+                tests.send(jobs).map_err(|_| Failure::Interrupted)?;
+                Ok(Counts::default())
+            })),
+        }
+    }
+    let mut done = jobs::run_all(builds, Capacity::of_jobs(usize::MAX))?;
+    done.extend(jobs::run_all(checks, Capacity::of_jobs(2))?);
+    Ok(done)
 }
 
 #[cfg(test)]
@@ -149,8 +166,23 @@ mod tests {
     }
 
     #[test]
+    fn only_a_run_that_needs_them_builds_zenoh_and_optimized_programs() -> Result<(), clap::Error> {
+        let plan = |line: &str| Line::try_parse_from(line.split(' ')).map(|line| line.choice.plan());
+        let quick = Plan { size: Size::Short, packages: Packages::WithoutExtras, is_optimized: false };
+        assert_eq!(plan("test")?, quick);
+        assert_eq!(plan("test --gate")?, Plan { size: Size::Sample, packages: Packages::All, ..quick });
+        assert_eq!(plan("test --all")?, Plan { packages: Packages::All, is_optimized: true, ..quick });
+        assert!(chosen("test --gate")?.starts_with(&chosen("test")?));
+        Ok(())
+    }
+
+    #[test]
     fn ci_runs_every_stage_and_allows_only_the_listed_skips() -> Result<(), clap::Error> {
-        let scripts = [include_str!("../../.ci/run"), include_str!("../../.github/workflows/ci.yml")];
+        let scripts = [
+            include_str!("../../.ci/run"),
+            include_str!("../../.ci/full"),
+            include_str!("../../.github/workflows/ci.yml"),
+        ];
         let mut stages = Vec::new();
         for line in scripts.iter().flat_map(|script| script.lines()) {
             let command = line.split_once("cargo xtask ").filter(|_| !line.trim().starts_with('#'));

@@ -9,10 +9,15 @@ inputs:
 runs:
   using: composite
   steps:
+    # The lints and the instruction counts depend on the version of Rust.
+    - shell: bash
+      run: |
+        rustup toolchain install "$(cat xtask/pins/rust-version)" --profile minimal --component clippy,rustfmt
+        rustup default "$(cat xtask/pins/rust-version)"
     - uses: Swatinem/rust-cache@v2
     - uses: taiki-e/install-action@v2
       with:
-        tool: cargo-nextest
+        tool: cargo-nextest@0.9.143
     # The tests of containers, hosts and Debian packages need root.
     - shell: bash
       env:

@@ -36,7 +36,7 @@ pub struct Selection<'a> {
 pub fn list<'a>(tools: &Tools, program: &'a TestProgram) -> Result<Listed<'a>, Failure> {
     let mut qemu = tools.qemu_user();
     qemu.arg(&program.path).arg("--list");
-    let text = run::output(&mut qemu).ok_or_else(|| Failure::Advice(format!("`{}` failed", run::shown(&qemu))))?;
+    let text = run::captured(&mut qemu)?;
     let tests = text.lines().filter_map(|line| line.strip_suffix(": test")).map(String::from).collect();
     Ok(Listed { program, tests })
 }

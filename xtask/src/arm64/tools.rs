@@ -64,6 +64,8 @@ impl Tools {
         cargo.args([verb, "--target", TARGET, "--target-dir"]).arg(settings::home().join("build"));
         cargo.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", &self.gcc);
         cargo.env("CC_aarch64_unknown_linux_gnu", &self.gcc).env("AR_aarch64_unknown_linux_gnu", &self.ar);
+        // Under emulation, the tests take longer than optimizing them does.
+        cargo.args(["--config=profile.dev.opt-level=1", "--config=profile.dev.package.'*'.opt-level=0"]);
         // The programs are loaded into the emulated machine's memory, where debug information would only cost time.
         cargo.env("CARGO_PROFILE_DEV_DEBUG", "false").envs(self.rustc.iter().map(|rustc| ("RUSTC", rustc)));
         cargo

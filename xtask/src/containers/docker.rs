@@ -8,7 +8,7 @@ use crate::run::{self, at, Failure};
 use crate::{interrupt, machine, paths};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 /// Whether Docker is running.
 pub fn is_there() -> bool {
@@ -179,14 +179,7 @@ impl Project {
 
 /// Runs a command, and shows its output if it fails.
 fn quietly(command: &mut Command) -> Result<(), Failure> {
-    let what = run::shown(command);
-    let output =
-        command.stdin(Stdio::null()).output().map_err(|source| Failure::Start { what: what.clone(), source })?;
-    if output.status.success() {
-        return Ok(());
-    }
-    eprint!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    Err(Failure::Status { what, status: output.status })
+    run::captured(command).map(drop)
 }
 
 fn docker(words: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Command {

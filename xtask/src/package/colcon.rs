@@ -1,7 +1,8 @@
 //! Tests the package in a colcon workspace, together with a user package that depends on it.
 
+use super::installed;
+use super::kind::WITH_BRIDGE;
 use super::robot::Robot;
-use super::{bridge, installed};
 use crate::capi::Domain;
 use crate::counts::Counts;
 use crate::logged::run_one;
@@ -28,7 +29,7 @@ pub fn test(robot: &Robot) -> Result<Counts, Failure> {
         verdict("colcon_lists_one_package_for_the_checkout", listed.as_deref() == Some("rmw_shoal\nuses_shoal"));
     let mut colcon = robot.shell()?;
     colcon.current_dir(&workspace.0).args(["colcon", "build", "--event-handlers", "console_direct+"]);
-    colcon.env("CMAKE_EXPORT_COMPILE_COMMANDS", "ON").env(bridge::SWITCH, "OFF");
+    colcon.env("CMAKE_EXPORT_COMPILE_COMMANDS", "ON").env(WITH_BRIDGE, "OFF");
     counts += run_one("colcon_builds_the_package_and_its_user", colcon, BUILD, &log("colcon-build"))?;
     let flags = std::fs::read_to_string(workspace.0.join("build/rmw_shoal/compile_commands.json"));
     counts += verdict("the_c_code_of_the_package_is_optimized", flags.is_ok_and(|flags| flags.contains(" -O")));

@@ -43,8 +43,7 @@ pub fn prefix(native: &Prefix, folder: &Path) -> Result<Prefix, Failure> {
             continue;
         }
         let symbols =
-            run::output(Command::new("nm").args(["-D", "--defined-only", "--format=just-symbols"]).arg(&library));
-        let symbols = symbols.ok_or_else(|| Failure::Advice(format!("nm cannot read {}", library.display())))?;
+            run::captured(Command::new("nm").args(["-D", "--defined-only", "--format=just-symbols"]).arg(&library))?;
         let source = libraries.join(name).with_extension("s");
         let code: String =
             symbols.lines().map(|name| format!(".globl {name}\n.type {name}, %function\n{name}:\n")).collect();

@@ -1,9 +1,9 @@
 //! The Debian packages `ros-<distribution>-rmw-shoal` and `…-rmw-shoal-bridge`. A `CMakeLists.txt` lists the files of
 //! each, and `packaging/debian/package.cmake` has their Debian metadata.
 
-use super::kind::Package;
+use super::kind::{Package, WITH_BRIDGE};
 use super::robot::Robot;
-use super::{bridge, cross, installed, tools};
+use super::{cross, installed, tools};
 use crate::capi::Domain;
 use crate::counts::Counts;
 use crate::logged::run_one;
@@ -97,7 +97,7 @@ pub(super) fn build(
 const LIMIT: Duration = Duration::from_secs(600);
 
 /// Builds the packages as users do, installs them with apt into a clean root, and runs the demo there.
-pub fn test(robot: &Robot) -> Result<Counts, Failure> {
+pub fn test(robot: &Robot, bridge: &Path) -> Result<Counts, Failure> {
     const NAME: &str = "a_debian_package_runs_the_demo";
     if !machine::can_install() {
         return Ok(Counts::skip(NAME, "only root can install packages"));
@@ -106,14 +106,13 @@ pub fn test(robot: &Robot) -> Result<Counts, Failure> {
     let folder = paths::packages().join("test");
     let _ = std::fs::remove_dir_all(&folder);
     at(&folder, std::fs::create_dir_all(&folder))?;
-    // Both packages have the bridge, and apt has to accept that.
-    let bridge = bridge::stand_in("deb")?;
     let mut counts = Counts::default();
+    // Both packages have the bridge, and apt has to accept that.
     for flag in [None, Some("--bridge")] {
         let mut xtask = robot.shell()?;
         // The file of this program may have been replaced by a later build.
         xtask.arg(format!("/proc/{}/exe", std::process::id())).arg("package").args(flag);
-        xtask.arg("--for-test").arg(&folder).env(bridge::SWITCH, &bridge);
+        xtask.arg("--for-test").arg(&folder).env(WITH_BRIDGE, bridge);
         let log = paths::packages().join(format!("deb-build{}.log", flag.unwrap_or_default()));
         counts += run_one("a_debian_package_is_built_without_pypi", xtask, LIMIT, &log)?;
     }

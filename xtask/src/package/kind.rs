@@ -29,3 +29,6 @@ impl Package {
         }
     }
 }
+
+/// The environment variable that CMake and pip read: ON, OFF, or the path of a Zenoh bridge that is built already.
+pub const WITH_BRIDGE: &str = "SHOAL_WITH_BRIDGE";

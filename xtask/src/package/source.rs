@@ -44,8 +44,8 @@ fn export(tar: &Path, tree: &Path) -> Result<(), Failure> {
         git.current_dir(paths::workspace()).args(arguments);
         git
     };
-    let changes = run::output(&mut git(&["status", "--porcelain"])).ok_or_else(|| {
-        Failure::Advice("--source packs the last commit: install git, and run it in a clone of the repository".into())
+    let changes = run::captured(&mut git(&["status", "--porcelain"])).map_err(|why| {
+        Failure::Advice(format!("--source packs the last commit, so it needs git and a clone of the repository: {why}"))
     })?;
     if !changes.is_empty() {
         eprintln!("xtask: the archive has the last commit, without these changes:\n{changes}");

@@ -1,7 +1,6 @@
 //! The wheels `rmw-shoal` and `rmw-shoal-bridge`, for ROS 2 from PyPI. A `pyproject.toml` lists the files of each.
 
-use super::bridge;
-use super::kind::Package;
+use super::kind::{Package, WITH_BRIDGE};
 use crate::bundled::children;
 use crate::cases::Suite;
 use crate::jobs::Job;
@@ -31,16 +30,16 @@ pub(super) fn build(package: Package, prefix: &Prefix, ready: Option<PathBuf>, o
     let mut pip = Command::new(prefix.python());
     pip.env_remove("LD_PRELOAD").args(["-m", "pip", "--quiet", "--disable-pip-version-check", "wheel", "--no-deps"]);
     plugin::with_prefix(&mut pip, prefix)?;
-    pip.envs(ready.map(|ready| (bridge::SWITCH, ready)));
+    pip.envs(ready.map(|ready| (WITH_BRIDGE, ready)));
     run::run(pip.arg("--wheel-dir").arg(out).arg(package.folder()))?;
     wheels().pop().ok_or_else(|| Failure::Advice(format!("pip has left no wheel in {}", out.display())))
 }
 
 /// Installs the wheel of `prefix` and uses it, in a copy of that prefix. Also tries a copy of `other`, which has
 /// another distribution.
-pub fn job<'a>(prefix: &'a Prefix, other: &'a Prefix) -> Job<'a> {
+pub fn job<'a>(prefix: &'a Prefix, other: &'a Prefix, bridge: PathBuf) -> Job<'a> {
     Job::new("packages", || {
-        let wheel = build(Package::Plugin, prefix, Some(bridge::stand_in("wheel")?), &paths::packages())?;
+        let wheel = build(Package::Plugin, prefix, Some(bridge), &paths::packages())?;
         let mut command = Suite::new("wheel", prefix, None).command_for("wheel");
         command.arg("--wheel").arg(wheel).arg("--prefix").arg(&prefix.root).arg("--other").arg(&other.root);
         run_one("wheel", command, LIMIT, &paths::target().join("wheel.log"))
