@@ -80,7 +80,7 @@ pub(crate) fn chunk_header(file: &File, start: u64, end: u64) -> Result<Option<(
         return Ok(None);
     }
     let mut cursor = Cursor::new(bytes);
-    let header = cursor.read_le::<ChunkHeader>();
+    let header = BinReaderExt::read_le::<ChunkHeader>(&mut cursor);
     Ok(header.ok().map(|header| (header, body + cursor.position())))
 }
 

@@ -67,7 +67,7 @@ impl Metadata {
     pub(crate) fn times(&self) -> Option<(u64, u64)> {
         let first: u64 = self.at("starting_time").at("nanoseconds_since_epoch").text().parse().ok()?;
         let length = self.at("duration").at("nanoseconds").text().parse().ok()?;
-        Some((first, first.checked_add(length)?)).filter(|_| self.messages() != Some(0))
+        (self.messages() != Some(0)).then_some((first, first.checked_add(length)?))
     }
 
     pub(crate) fn messages(&self) -> Option<u64> {

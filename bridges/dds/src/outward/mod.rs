@@ -163,7 +163,7 @@ impl Outward {
         let relay = Relay::new(node, name, &endpoint.type_info(), Qos { depth: RELAY_DEPTH, ..endpoint.qos })?;
         let reader = Endpoint { name: dds_name, ..endpoint.clone() };
         let fallback = Box::new(Fallback { factory: self.fallback_writers(name), reader });
-        let fallback = Some(fallback).filter(|_| !self.rules.depend_on_node(name));
+        let fallback = (!self.rules.depend_on_node(name)).then_some(fallback);
         self.topic(name).add(ReaderId::Dds(guid), relay, fallback);
         Ok(())
     }
