@@ -16,14 +16,14 @@ const FLAGS: &str = "-Cinstrument-coverage -Cllvm-args=-runtime-counter-relocati
 const TEST_FILES: &str = "--ignore-filename-regex=/(tests|testing|models)(/|\\.rs)";
 
 /// Prints a line for each crate, and writes the annotated sources. It does so also if a test fails.
-pub fn run() -> Result<(), Failure> {
+pub fn run(stages: &[String]) -> Result<(), Failure> {
     let profdata = llvm_tool("llvm-profdata")?;
     let cov = llvm_tool("llvm-cov")?;
     let home = paths::target().join("coverage");
     let counters = home.join("counters");
     let _ = std::fs::remove_dir_all(&counters);
     let mut tests = Command::new(at("xtask", std::env::current_exe())?);
-    tests.arg("test").env("CARGO_TARGET_DIR", &home).env("RUSTFLAGS", FLAGS);
+    tests.arg("test").args(stages).env("CARGO_TARGET_DIR", &home).env("RUSTFLAGS", FLAGS);
     tests.env("LLVM_PROFILE_FILE", counters.join("%m%c.profraw"));
     tests.env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1").env("SHOAL_TEST_SLOWDOWN", "4");
     let tested = run::run_as_is(&mut tests);

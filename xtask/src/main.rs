@@ -88,7 +88,10 @@ enum Task {
     /// Run the Rust tests, the C and C++ programs and the rclpy cases. --gate, --all and --long run more
     Test(test::Choice),
     /// Report which lines of shm, registry, rmw and ffi the default tests run
-    Coverage,
+    Coverage {
+        /// Run these stages of `test` instead
+        stages: Vec<String>,
+    },
     /// Run only the ROS 2 client tests (tests/ros)
     Cases(cases::Choice),
     /// Run only the C and C++ programs (tests/c/rmw), which check every rmw function and its documented errors
@@ -198,7 +201,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Package(choice) => package::run(&choice),
         Task::Demo { distro } => demo::run(distro),
         Task::Test(choice) => test::run(&choice),
-        Task::Coverage => coverage::run(),
+        Task::Coverage { stages } => coverage::run(&stages),
         Task::Cases(choice) => cases::run_chosen(&choice),
         Task::Capi(choice) => capi::run_chosen(&choice),
         Task::Asan => run::run_as_is(&mut capi::sanitize::addresses(&prefix::find_or_make(None)?, &[])?),
