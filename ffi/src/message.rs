@@ -36,6 +36,19 @@ impl<'a> Typed<'a> {
         Ok(Typed { plan, message: message.pointer()?.cast(), call: PhantomData })
     }
 
+    /// See [`Plan::encode_if_it_fits`].
+    ///
+    /// # Safety
+    /// `out` is not NULL, and only this call uses its `room` bytes. They need not be initialized.
+    #[inline]
+    unsafe fn write_raw(&self, out: *mut u8, room: usize) -> shoal_rmw::Result<usize> {
+        // SAFETY: the caller's promise, and an initialized message of the plan's type (see `new`).
+        let size =
+            unsafe { self.plan.encode_if_it_fits(self.message, std::slice::from_raw_parts_mut(out.cast(), room)) }?;
+        heap::note_message(size);
+        Ok(size)
+    }
+
     /// See [`Plan::for_each_buffer`].
     pub fn for_each_buffer(&self, visit: &mut dyn FnMut(*const u8, usize)) {
         // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
@@ -81,6 +94,12 @@ impl Outgoing for Typed<'_> {
     fn write(&self, out: &mut [u8]) -> shoal_rmw::Result<usize> {
         // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
         Ok(unsafe { self.plan.encode(self.message, out) }?)
+    }
+
+    #[inline]
+    fn write_if_it_fits(&self, out: &mut [u8]) -> shoal_rmw::Result<usize> {
+        // SAFETY: the slice is writable, and stays initialized.
+        unsafe { self.write_raw(out.as_mut_ptr(), out.len()) }
     }
 }
 
@@ -179,6 +198,7 @@ impl<'a> Target<'a> {
 
     /// Removes the zero-copy arrays of an earlier take from the message. Otherwise its sequences and vectors would free
     /// or overwrite shared memory.
+    #[inline(always)]
     fn clear(&self) {
         // SAFETY: an initialized message, which this call may write (see `new`).
         self.before.set(unsafe { in_place::take_out(self.message) });
@@ -263,15 +283,16 @@ impl<'a> Bytes<'a> {
     }
 
     /// Serializes a message into the array.
-    pub fn write(&self, message: &dyn Outgoing) -> Result<(), Failure> {
+    pub fn write(&self, message: &Typed<'_>) -> Result<(), Failure> {
         let size = message.size()?;
         let body = self.prepare(message.encapsulation(), size)?;
-        // SAFETY: there is room for `size` bytes. They are zeroed first, because a slice must be initialized.
-        let body = unsafe {
-            body.write_bytes(0, size);
-            std::slice::from_raw_parts_mut(body, size)
-        };
-        message.write(body)?;
+        // SAFETY: `prepare` has made room for `size` bytes.
+        let written = unsafe { message.write_raw(body, size) }?;
+        if written != size {
+            return Err(Failure::error(format!(
+                "the message changed from {size} to {written} bytes while it was serialized"
+            )));
+        }
         Ok(())
     }
 

@@ -214,6 +214,10 @@ impl<M: Outgoing, F: Fn(Stamp)> Outgoing for Traced<M, F> {
         self.0.write(out)
     }
 
+    fn write_if_it_fits(&self, out: &mut [u8]) -> shoal_rmw::Result<usize> {
+        self.0.write_if_it_fits(out)
+    }
+
     fn stamped(&self, stamp: Stamp) {
         (self.1)(stamp);
     }

@@ -137,7 +137,7 @@ pub use ident::{gid, Kind, Registration, SlotId};
 pub use identity::{Gid, TypeHash};
 pub use intake::Intake;
 pub use interest::Interest;
-pub use layout::{Dropped, Gone, HotCell, Notice, Record, SlotState};
+pub use layout::{Dropped, Gone, HotCell, KnownCell, KnownSlot, Notice, Record, SlotState, SlotWords};
 pub use linger::Lingering;
 pub use lock_step::{PlayerLock, RunView, Turns};
 pub use member::Consumers;

@@ -12,7 +12,6 @@ use crate::hot_qos::{
 use crate::ident::SlotId;
 use crate::interest::Interest;
 use crate::layout::{Dropped, HotCell, Notice, Word};
-use crate::linger::store_sent;
 use crate::registry::Registry;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::ending;
@@ -216,14 +215,6 @@ impl<'a> OwnSlot<'a> {
             // Set the bit before the count changes: readers read the count only if they find the bit.
             hot.flags().fetch_or(DAYS, Ordering::Relaxed);
             ending::end_day(words, day, last);
-        }
-    }
-
-    /// Records when a data writer of this context sent its newest sample, in ns of CLOCK_MONOTONIC.
-    #[inline]
-    pub fn note_sent(self, sent_at: u64) {
-        if let Some(time) = self.registry.map.last_sent(self.slot.index) {
-            store_sent(time, sent_at);
         }
     }
 

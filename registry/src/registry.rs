@@ -8,7 +8,8 @@ use crate::beacon::Beacon;
 use crate::bitmap;
 use crate::error::JoinError;
 use crate::graph::Graph;
-use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, Map};
+use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, KnownSlot, Map, SlotWords};
+use crate::linger::store_sent;
 use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::presence::{Arrival, Entered};
 use crate::removals::Removals;
@@ -159,6 +160,18 @@ impl Registry {
     #[inline]
     pub fn graph(&self) -> Graph<'_> {
         Graph { map: &self.map }
+    }
+
+    /// The words of the slots that the caller has found before.
+    #[inline(always)]
+    pub fn slot_words(&self) -> SlotWords<'_> {
+        self.map.slot_words()
+    }
+
+    /// Records when a data writer of this context sent its newest sample, in ns of CLOCK_MONOTONIC.
+    #[inline(always)]
+    pub fn note_sent(&self, writer: &KnownSlot, sent_at: u64) {
+        store_sent(self.slot_words().last_sent(writer), sent_at);
     }
 
     /// The domain's directory.

@@ -91,10 +91,13 @@ pub use values::message::{MessageInfo, Outgoing, ServiceInfo, Sink, Stamp, TypeI
 pub use values::relayed::Relayed;
 pub use values::size::parse_size;
 pub use values::start::Start;
+pub use waiting::active::Wanted;
+pub use waiting::anchor::{outdate_plans, Anchor};
+pub use waiting::entries::WaitCounts;
 pub use waiting::interrupt_mode::InterruptMode;
 pub use waiting::orphaned::is_interrupted;
+pub use waiting::plan::{PlannedWait, WaitPlan};
 pub use waiting::wait::{wait, wait_in};
-pub use waiting::wait_list::{Entries, IdleNotes, WaitBuffers, WaitList};
 pub use waiting::waitable::Waitable;
 pub use writing::data_writer::flow::{Offered, StreamState};
 pub use writing::data_writer::progress::ReaderLag;

@@ -1,4 +1,4 @@
-//! The stage `instructions`: counts the instructions of a publish, a wait, a take and a callback with callgrind
+//! The stage `instructions`: counts the instructions and atomic operations of one message with callgrind
 //! (tests/c/instructions.c). Unlike a time, a count does not depend on the load of the machine.
 
 use crate::built::Built;
@@ -13,18 +13,40 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-/// What the program counts, and the most instructions that it may take on x86-64. docs/internals/performance.md has
-/// the counts.
-const LIMITS: [(&str, u64); 4] = [
-    ("a publish", 2_150),
-    ("a wait and a take", 3_750),
-    ("a wait with 100 idle items, and a take", 12_900),
-    ("a callback beside 100 idle ones", 14_500),
+/// The workloads, and the most that one round of each may take on x86-64. docs/internals/performance.md has the counts.
+const LIMITS: [(&str, Cost); 9] = [
+    ("64-bytes", Cost { instructions: 3_700, atomics: 30 }),
+    ("700-bytes", Cost { instructions: 5_050, atomics: 34 }),
+    ("two-publishers", Cost { instructions: 3_700, atomics: 30 }),
+    ("latched", Cost { instructions: 3_750, atomics: 30 }),
+    ("call", Cost { instructions: 8_200, atomics: 70 }),
+    ("loan", Cost { instructions: 5_200, atomics: 52 }),
+    ("idle-items", Cost { instructions: 6_700, atomics: 30 }),
+    ("multi-threaded", Cost { instructions: 11_600, atomics: 46 }),
+    ("callbacks", Cost { instructions: 15_000, atomics: 62 }),
 ];
 
-const COUNTED_FUNCTIONS: [&str; 3] = ["rmw_publish", "rmw_wait", "rmw_take_with_info"];
+const COUNTED_FUNCTIONS: [&str; 11] = [
+    "rmw_borrow_loaned_message",
+    "rmw_publish",
+    "rmw_publish_loaned_message",
+    "rmw_return_loaned_message_from_subscription",
+    "rmw_send_request",
+    "rmw_send_response",
+    "rmw_take_loaned_message_with_info",
+    "rmw_take_request",
+    "rmw_take_response",
+    "rmw_take_with_info",
+    "rmw_wait",
+];
 const ROUNDS: u64 = 100;
 const TIME_LIMIT: Duration = Duration::from_secs(300);
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+struct Cost {
+    instructions: u64,
+    atomics: u64,
+}
 
 /// The count, as one job.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
@@ -33,50 +55,62 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     }
     machine::ensure("valgrind", &["valgrind"])?;
     let program = compile_one(&built.prefix, built.plugin()?, "instructions.c")?;
-    Ok(vec![Job::new("instructions", move || run(&built.prefix, &program))])
+    Ok(vec![Job::new("instructions", move || {
+        let mut counts = Counts::default();
+        for (workload, limit) in LIMITS {
+            counts += run(&built.prefix, &program, workload, limit)?;
+        }
+        Ok(counts)
+    })])
 }
 
-fn run(prefix: &Prefix, program: &Path) -> Result<Counts, Failure> {
-    let folder = paths::target().join("instructions");
+fn run(prefix: &Prefix, program: &Path, workload: &str, limit: Cost) -> Result<Counts, Failure> {
+    let folder = paths::target().join("instructions").join(workload);
     let _ = std::fs::remove_dir_all(&folder);
     at(&folder, std::fs::create_dir_all(&folder))?;
-    let mut counts = Counts::default();
-    for scene in ["alone", "idle-items", "callbacks"] {
-        let domain = Domain::new();
-        let mut callgrind = Command::new("valgrind");
-        callgrind.args(["--quiet", "--tool=callgrind", "--collect-atstart=no"]);
-        callgrind.args(COUNTED_FUNCTIONS.map(|name| format!("--toggle-collect={name}")));
-        callgrind.arg(format!("--callgrind-out-file={}/callgrind.%p", folder.display()));
-        callgrind.arg(program).arg(ROUNDS.to_string()).arg(scene);
-        callgrind.envs(env::variables(prefix, None)).env_remove("LD_PRELOAD").env("SHOAL_DIR", domain.path());
-        counts += run_one("instructions", callgrind, TIME_LIMIT, &folder.join(format!("{scene}.log")))?;
-    }
+    let domain = Domain::new();
+    let mut callgrind = Command::new("valgrind");
+    callgrind.args(["--quiet", "--tool=callgrind", "--collect-atstart=no", "--collect-bus=yes"]);
+    callgrind.args(COUNTED_FUNCTIONS.map(|name| format!("--toggle-collect={name}")));
+    callgrind.arg(format!("--callgrind-out-file={}/callgrind.%p", folder.display()));
+    callgrind.arg(program).arg(ROUNDS.to_string()).arg(workload);
+    callgrind.envs(env::variables(prefix, None)).env_remove("LD_PRELOAD").env("SHOAL_DIR", domain.path());
+    let mut counts = run_one(workload, callgrind, TIME_LIMIT, &folder.with_extension("log"))?;
     let mut profiles = Vec::new();
     for entry in at(&folder, std::fs::read_dir(&folder))?.flatten() {
         profiles.push(at(entry.path(), std::fs::read_to_string(entry.path()))?);
     }
-    for (what, limit) in LIMITS {
-        counts += match profiles.iter().filter_map(|profile| count_in(profile, what)).max() {
-            None => Counts::failure(format!("callgrind has not counted {what} (profiles: {})", folder.display())),
-            Some(count) if count <= limit => Counts::pass(&format!("{what}: {count} instructions, at most {limit}")),
-            Some(count) => Counts::failure(format!(
-                "{what}: {count} instructions, but at most {limit} are allowed with the Rust of \
-                 xtask/pins/rust-version. Run callgrind_annotate on the profiles in {}",
-                folder.display()
-            )),
-        };
-    }
+    counts += match cost_of_round(&profiles) {
+        None => Counts::failure(format!("callgrind has not counted both processes (profiles: {})", folder.display())),
+        Some(cost) if cost.instructions <= limit.instructions && cost.atomics <= limit.atomics => {
+            Counts::pass(&format!("{workload}: {} instructions, {} atomic", cost.instructions, cost.atomics))
+        }
+        Some(cost) => Counts::failure(format!(
+            "{workload}: {cost:?}, but the limit is {limit:?} with the Rust of xtask/pins/rust-version. Run \
+             callgrind_annotate on the profiles in {}",
+            folder.display()
+        )),
+    };
     Ok(counts)
 }
 
-/// The instructions of one round. `None` if the profile is not that of `what`, or is empty.
-fn count_in(profile: &str, what: &str) -> Option<u64> {
+/// What one round costs the two processes together.
+fn cost_of_round(profiles: &[String]) -> Option<Cost> {
+    let sender = profiles.iter().find_map(|profile| total_in(profile, "sender"))?;
+    let receiver = profiles.iter().find_map(|profile| total_in(profile, "receiver"))?;
+    let instructions = (sender.instructions + receiver.instructions) / ROUNDS;
+    Some(Cost { instructions, atomics: (sender.atomics + receiver.atomics) / ROUNDS })
+}
+
+/// `None` if the profile is not that of `process`, or is empty.
+fn total_in(profile: &str, process: &str) -> Option<Cost> {
     let value = |name: &str| profile.lines().find_map(|line| line.strip_prefix(name));
-    if value("desc: Trigger: Client Request: ")? != what {
+    if value("desc: Trigger: Client Request: ")? != process {
         return None;
     }
-    let total: u64 = value("summary: ")?.parse().ok()?;
-    (total > 0).then_some(total / ROUNDS)
+    let (instructions, atomics) = value("summary: ")?.split_once(' ')?;
+    let total = Cost { instructions: instructions.parse().ok()?, atomics: atomics.parse().ok()? };
+    (total.instructions > 0).then_some(total)
 }
 
 #[cfg(test)]
@@ -84,10 +118,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_profile_with_the_right_name_and_with_instructions_has_a_count() {
-        let profile = |total: u64| format!("desc: Trigger: Client Request: a publish\nevents: Ir\nsummary: {total}\n");
-        assert_eq!(count_in(&profile(250_000), "a publish"), Some(2_500));
-        assert_eq!(count_in(&profile(250_000), "a wait and a take"), None);
-        assert_eq!(count_in(&profile(0), "a publish"), None);
+    fn a_round_has_a_cost_only_if_both_processes_were_counted() {
+        let profile = |process, total| format!("desc: Trigger: Client Request: {process}\nsummary: {total}\n");
+        let with_sender = |other| cost_of_round(&[profile("sender", "100000 1100"), other]);
+        assert_eq!(with_sender(profile("receiver", "250000 1900")), Some(Cost { instructions: 3_500, atomics: 30 }));
+        assert_eq!(with_sender(profile("receiver", "0 0")), None);
+        assert_eq!(with_sender(profile("sender", "250000 1900")), None);
     }
 }

@@ -57,6 +57,7 @@ exports! {
 }
 
 /// Checks that the output pointer of a loan is NULL, so that no earlier loan is overwritten and lost.
+#[inline(always)]
 fn check_place(place: InOut<*mut c_void>) -> Result<(), Failure> {
     if place.read()?.is_null() {
         Ok(())
@@ -134,11 +135,11 @@ fn publish(
     let data = publisher.handle()?;
     check_loanable(&data.message)?;
     let at = message.pointer()?.cast();
-    if data.late_loans.take_back(at) {
-        return Ok(());
+    let stamped = |stamp| trace::publish(publisher, message.shared(), stamp);
+    match data.publisher.get().and_then(|sender| sender.publish_loan_stamped(at, &stamped)) {
+        Err(error) if !data.late_loans.take_back(at) => Err(error.into()),
+        _ => Ok(()),
     }
-    data.publisher.get()?.publish_loan_stamped(at, &|stamp| trace::publish(publisher, message.shared(), stamp))?;
-    Ok(())
 }
 
 /// Makes a private copy of a sample that cannot be lent from shared memory.
@@ -150,6 +151,7 @@ fn copied(message: &MessageType, sample: Incoming) -> shoal_rmw::Result<Box<[u64
     Ok(words)
 }
 
+#[inline(always)]
 fn take_loan(
     subscription: In<sys::rmw_subscription_t>,
     data: &SubscriptionData,

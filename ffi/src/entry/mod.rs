@@ -24,7 +24,6 @@ mod take;
 mod unsupported;
 mod wait;
 mod wait_arrays;
-mod wait_items;
 
 /// For tests: every exported function.
 #[cfg(feature = "test-hooks")]

@@ -1,14 +1,12 @@
 //! rmw/rmw.h: wait sets.
 
-use std::cell::Cell;
-use std::ffi::c_void;
+use std::cell::RefCell;
 use std::time::Duration;
 
-use shoal_rmw::{InterruptMode, Outcome, WaitBuffers, WaitList};
+use shoal_rmw::{InterruptMode, Outcome, WaitPlan};
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::entry::wait_arrays::Arrays;
-use crate::entry::wait_items::{HeldItems, Item};
 use crate::handle::WaitSetData;
 use crate::sys;
 
@@ -51,7 +49,7 @@ fn wait(
     timeout: In<sys::rmw_time_t>,
 ) -> Result<(), Failure> {
     let set = wait_set.handle()?;
-    let arrays = Arrays::new(subscriptions, guards, services, clients, events)?;
+    let arrays = &Arrays::new(subscriptions, guards, services, clients, events)?;
     match wait_in(InterruptMode::Once, set, arrays, timeout)? {
         Outcome::Ready => Ok(()),
         Outcome::Interrupted if may_be_graph_listener(arrays, timeout) => Ok(()),
@@ -67,7 +65,7 @@ fn wait(
 
 /// Whether a wait looks like that of rclcpp's graph listener, which aborts the process after a time-out.
 #[cold]
-fn may_be_graph_listener(arrays: Arrays<'_>, timeout: In<sys::rmw_time_t>) -> bool {
+fn may_be_graph_listener(arrays: &Arrays<'_>, timeout: In<sys::rmw_time_t>) -> bool {
     if !arrays.has_only_guards() || duration(timeout).is_some() {
         return false;
     }
@@ -75,55 +73,44 @@ fn may_be_graph_listener(arrays: Arrays<'_>, timeout: In<sys::rmw_time_t>) -> bo
     !unsafe { libc::dlopen(c"librclcpp.so".as_ptr(), libc::RTLD_LAZY | libc::RTLD_NOLOAD) }.is_null()
 }
 
-/// The temporary lists of a wait. They are empty between waits but keep their capacity, so a wait allocates only if it
-/// has more entries than any earlier wait of its thread.
-#[derive(Default)]
-struct Lists {
-    items: HeldItems,
-    buffers: WaitBuffers<'static>,
-    /// The positions of the entities that `items` holds, and what their entries are after the wait.
-    results: Vec<(usize, *mut c_void)>,
-}
-
 thread_local! {
-    static LISTS: Cell<Option<Box<Lists>>> = const { Cell::new(None) };
+    static PLAN: RefCell<WaitPlan> = RefCell::default();
 }
 
 /// Waits, sets the entries that are not ready to NULL, and stores in the wait set why the wait ended.
+#[inline(always)]
 pub(super) fn wait_in(
     mode: InterruptMode,
     set: &WaitSetData,
-    arrays: Arrays<'_>,
+    arrays: &Arrays<'_>,
     timeout: In<sys::rmw_time_t>,
 ) -> Result<Outcome, Failure> {
-    // The thread-local lists no longer exist while a thread exits. Such a thread uses new lists.
-    let mut lists = LISTS.try_with(Cell::take).ok().flatten().unwrap_or_default();
-    let Lists { items, buffers, results } = &mut *lists;
-    let count = arrays.len();
-    items.make_room(count);
-    results.reserve(count);
+    let wait = |plan: &mut WaitPlan| wait_with(plan, mode, set, arrays, duration(timeout));
+    match PLAN.try_with(|plan| plan.try_borrow_mut().map(|mut plan| wait(&mut plan))) {
+        Ok(Ok(result)) => result,
+        // The thread is exiting, or is inside another wait.
+        _ => wait(&mut WaitPlan::default()),
+    }
+}
+
+#[inline(never)]
+fn wait_with(
+    plan: &mut WaitPlan,
+    mode: InterruptMode,
+    set: &WaitSetData,
+    arrays: &Arrays<'_>,
+    timeout: Option<Duration>,
+) -> Result<Outcome, Failure> {
     let mut waiting = set.begin()?;
     let context = waiting.context(|| arrays.running_context());
-    let mut list = WaitList::new(mode, context.as_ref(), items, count, std::mem::take(buffers));
-    arrays.add_to(&mut list, items)?;
-    let outcome = list.wait(duration(timeout))?;
-    for (position, is_ready) in list.results() {
-        results.push((position, if is_ready { arrays.entry(position).get() } else { std::ptr::null_mut() }));
-    }
-    *buffers = list.into_buffers();
-    arrays.clear();
-    for (position, entry) in results.drain(..) {
-        let item = items.take(position);
-        if entry.is_null() {
-            continue;
-        }
-        arrays.entry(position).set(entry);
-        if let (Some(Item::Guard(guard)), true) = (item, set.outlasts_triggers) {
-            guard.shared_trigger().outlast_pulls();
-        }
+    let mut wait = plan.begin(mode, context.as_ref(), arrays.counts());
+    arrays.add_to(&mut wait)?;
+    let outcome = wait.wait(timeout)?;
+    arrays.keep_only(wait.ready());
+    if set.outlasts_triggers {
+        wait.outlast_triggers();
     }
     set.ended(outcome);
-    let _ = LISTS.try_with(|place| place.set(Some(lists)));
     Ok(outcome)
 }
 

@@ -4,24 +4,22 @@ use std::cell::Cell;
 use std::ffi::c_void;
 use std::sync::Arc;
 
-use shoal_rmw::{Context, WaitList};
+use shoal_rmw::{Anchor, Context, PlannedWait, WaitCounts, Wanted};
 
 use crate::boundary::{Failure, InOut};
 use crate::entry::event::Source;
-use crate::entry::wait_items::{HeldItems, Wanted};
-use crate::handle::{ClientData, GuardConditionData, PublisherData, ServiceData, SubscriptionData};
+use crate::handle::{ClientData, GuardConditionData, ServiceData, SubscriptionData};
 use crate::sys;
 
 /// The `data` pointer of a handle, or a pointer to an event.
 type Entry = Cell<*mut c_void>;
 
 /// All arrays of a wait. The *position* of an entry counts through the arrays, in this order.
-#[derive(Clone, Copy)]
 pub(super) struct Arrays<'call> {
     subscriptions: &'call [Entry],
-    guards: &'call [Entry],
     services: &'call [Entry],
     clients: &'call [Entry],
+    guards: &'call [Entry],
     events: &'call [Entry],
 }
 
@@ -44,25 +42,23 @@ impl<'call> Arrays<'call> {
     }
 
     #[inline(always)]
-    fn all(&self) -> [&'call [Entry]; 5] {
-        [self.subscriptions, self.guards, self.services, self.clients, self.events]
-    }
-
-    pub(super) fn len(&self) -> usize {
-        self.all().iter().map(|array| array.len()).sum()
+    pub(super) fn counts(&self) -> WaitCounts {
+        let readers = self.subscriptions.len() + self.services.len() + self.clients.len();
+        WaitCounts { readers, guards: self.guards.len(), events: self.events.len() }
     }
 
     pub(super) fn has_only_guards(&self) -> bool {
-        self.guards.len() == self.len()
+        self.counts().readers == 0 && self.events.is_empty()
     }
 
     /// The first context of an endpoint or of a user's guard condition that was not shut down.
     #[cold]
     pub(super) fn running_context(&self) -> Option<Arc<Context>> {
-        let of_subscription = |entry| Some(value::<SubscriptionData>(entry).subscription.get().ok()?.context().clone());
-        let of_guard = |entry| value::<GuardConditionData>(entry).condition().ok()?.ok()?.context();
-        let of_service = |entry| Some(value::<ServiceData>(entry).service.get().ok()?.context().clone());
-        let of_client = |entry| Some(value::<ClientData>(entry).client.get().ok()?.context().clone());
+        let of_subscription =
+            |entry| Some(value::<SubscriptionData>(entry)?.subscription.get().ok()?.context().clone());
+        let of_guard = |entry| value::<GuardConditionData>(entry)?.condition().ok()?.ok()?.context();
+        let of_service = |entry| Some(value::<ServiceData>(entry)?.service.get().ok()?.context().clone());
+        let of_client = |entry| Some(value::<ClientData>(entry)?.client.get().ok()?.context().clone());
         (self.subscriptions.iter().filter_map(of_subscription))
             .chain(self.guards.iter().filter_map(of_guard))
             .chain(self.services.iter().filter_map(of_service))
@@ -70,67 +66,86 @@ impl<'call> Arrays<'call> {
             .find(|context| !context.is_shut_down())
     }
 
-    /// Checks all entries, and adds them to a wait and to its `items`.
+    /// Sets the entries of a wait, and checks those that its plan does not know. The wait reads no handle later, because
+    /// another thread may destroy it.
     #[inline(always)]
-    pub(super) fn add_to(&self, list: &mut WaitList<'_>, items: &HeldItems) -> Result<(), Failure> {
-        for entry in self.subscriptions {
-            let subscription = &value::<SubscriptionData>(entry).subscription;
-            items.set_endpoint(list.next_position(), subscription.anchor.to_ref(), Wanted::Message);
-            list.add_reader(&subscription.notes);
+    pub(super) fn add_to(&self, wait: &mut PlannedWait<'_>) -> Result<(), Failure> {
+        let Arrays { subscriptions, services, clients, guards, events } = *self;
+        wait.set_readers(Wanted::Message, keys(subscriptions), move |index| {
+            look_up::<SubscriptionData>(subscriptions, index, "subscriptions").map(|data| &data.subscription.anchor)
+        })?;
+        wait.set_readers(Wanted::Request, keys(services), move |index| {
+            look_up::<ServiceData>(services, index, "services").map(|data| &data.service.anchor)
+        })?;
+        wait.set_readers(Wanted::Response, keys(clients), move |index| {
+            look_up::<ClientData>(clients, index, "clients").map(|data| &data.client.anchor)
+        })?;
+        if !guards.is_empty() {
+            wait.set_guards(keys(guards), move |index| {
+                look_up::<GuardConditionData>(guards, index, "guard_conditions")?.condition().map(Result::ok)
+            })?;
         }
-        for entry in self.guards {
-            items.set_guard(list.next_position(), value::<GuardConditionData>(entry).condition()?.ok());
-            list.add_active();
-        }
-        for entry in self.services {
-            let service = &value::<ServiceData>(entry).service;
-            items.set_endpoint(list.next_position(), service.anchor.to_ref(), Wanted::Request);
-            list.add_reader(&service.notes);
-        }
-        for entry in self.clients {
-            let client = &value::<ClientData>(entry).client;
-            items.set_endpoint(list.next_position(), client.anchor.to_ref(), Wanted::Response);
-            list.add_reader(&client.notes);
-        }
-        for entry in self.events {
-            let position = list.next_position();
-            match Source::of(value(entry), "events")? {
-                Source::Publisher(PublisherData { publisher, .. }, kind) => {
-                    items.set_endpoint(position, publisher.anchor.to_ref(), Wanted::PublisherEvent(kind));
-                    list.add_event(&publisher.notes, kind);
-                }
-                Source::Subscription(SubscriptionData { subscription, .. }, kind) => {
-                    items.set_endpoint(position, subscription.anchor.to_ref(), Wanted::SubscriptionEvent(kind));
-                    list.add_event(&subscription.notes, kind);
-                }
-            }
+        if !events.is_empty() {
+            let source = move |index| source_of_event(look_up(events, index, "events")?);
+            wait.set_events(events.iter().map(key_of_event), source)?;
         }
         Ok(())
     }
 
-    #[inline]
-    pub(super) fn entry(&self, mut position: usize) -> &'call Entry {
-        for array in self.all() {
-            match array.get(position) {
-                Some(entry) => return entry,
-                None => position -= array.len(),
-            }
+    /// Sets all entries to NULL, except those at the `ready` positions, which ascend.
+    #[inline(always)]
+    pub(super) fn keep_only(&self, mut ready: &[usize]) {
+        let WaitCounts { readers, guards, events } = self.counts();
+        if ready.len() == readers + guards + events {
+            return;
         }
-        unreachable!("a position is less than the number of entries")
-    }
-
-    /// Sets all entries to NULL.
-    #[inline]
-    pub(super) fn clear(&self) {
-        for array in self.all() {
-            for entry in array {
-                entry.set(std::ptr::null_mut());
+        let mut position = 0;
+        for mut rest in [self.subscriptions, self.services, self.clients, self.guards, self.events] {
+            while let Some(gap) = ready.first().map(|next| next - position).filter(|gap| *gap < rest.len()) {
+                clear(&rest[..gap]);
+                rest = &rest[gap + 1..];
+                position += gap + 1;
+                ready = &ready[1..];
             }
+            clear(rest);
+            position += rest.len();
         }
     }
 }
 
-/// Reads the array of an argument of `rmw_wait`. The argument may be NULL, but an entry may not.
+#[inline(always)]
+fn clear(entries: &[Entry]) {
+    for entry in entries {
+        entry.set(std::ptr::null_mut());
+    }
+}
+
+#[inline(always)]
+fn keys(array: &[Entry]) -> &[usize] {
+    // SAFETY: an entry is laid out like an address. No entry is written before the wait has ended.
+    unsafe { std::slice::from_raw_parts(array.as_ptr().cast(), array.len()) }
+}
+
+/// The address of an event is no key: the caller owns the struct, and may initialize it again.
+#[inline(always)]
+fn key_of_event(entry: &Entry) -> (usize, u32) {
+    value::<sys::rmw_event_t>(entry).map_or((0, 0), |event| (event.data.addr(), event.event_type))
+}
+
+#[inline(always)]
+fn source_of_event(event: &sys::rmw_event_t) -> Result<(&Anchor, Wanted), Failure> {
+    Ok(match Source::of(event, "events")? {
+        Source::Publisher(data, kind) => (&data.publisher.anchor, Wanted::PublisherEvent(kind)),
+        Source::Subscription(data, kind) => (&data.subscription.anchor, Wanted::SubscriptionEvent(kind)),
+    })
+}
+
+#[inline(always)]
+fn look_up<'a, D>(array: &'a [Entry], index: usize, name: &str) -> Result<&'a D, Failure> {
+    value(&array[index]).ok_or_else(|| has_null_entry(name, index))
+}
+
+/// Reads the array of an argument of `rmw_wait`. The argument may be NULL.
 #[inline(always)]
 fn entries<'call, T>(
     argument: InOut<'call, T>,
@@ -143,10 +158,7 @@ fn entries<'call, T>(
     }
     // SAFETY: the C struct has the number of its entries, and this call may write the entries.
     let entries = unsafe { std::slice::from_raw_parts_mut(start, count) };
-    match entries.iter().position(|entry| entry.is_null()) {
-        Some(index) => Err(has_null_entry(name, index)),
-        None => Ok(Cell::from_mut(entries).as_slice_of_cells()),
-    }
+    Ok(Cell::from_mut(entries).as_slice_of_cells())
 }
 
 #[cold]
@@ -161,8 +173,8 @@ fn has_null_entry(name: &str, index: usize) -> Failure {
 
 /// The Rust value of an entry of one of the [`Arrays`].
 #[inline(always)]
-fn value<D>(entry: &Entry) -> &D {
+fn value<D>(entry: &Entry) -> Option<&D> {
     // SAFETY: rcl fills each array with the `data` pointers of its kind of handle, and the array of events with the
-    // events themselves. This is called only at the start of a wait, when these objects exist and no entry is NULL.
-    unsafe { &*entry.get().cast_const().cast::<D>() }
+    // events themselves. This is called only at the start of a wait, when these objects exist.
+    unsafe { entry.get().cast_const().cast::<D>().as_ref() }
 }

@@ -14,10 +14,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use shoal_rmw::{
-    Client, Error, ForkSafe, GuardCondition, IdleNotes, Node, Publisher, Result, Service, Stream, Subscription,
+    Anchor, Client, Error, ForkSafe, GuardCondition, Node, Publisher, Result, Service, Stream, Subscription,
 };
 
-use super::anchor::Anchor;
 use super::grace::Grace;
 
 /// An entity that a context can own.
@@ -84,15 +83,13 @@ impl Entities {
 pub struct Entity<T: Endable> {
     entity: Weak<T>,
     owner: Arc<Entities>,
-    /// Lets waits skip the entity while it is idle.
-    pub notes: IdleNotes,
-    /// Lets a wait that has skipped the entity reach it later.
+    /// Lets waits skip the entity while it is idle, and reach it later.
     pub anchor: Anchor,
 }
 
 impl<T: Endable> Entity<T> {
     fn new(entity: Weak<T>, owner: &Arc<Entities>) -> Self {
-        Entity { anchor: Anchor::new(entity.clone()), entity, owner: owner.clone(), notes: IdleNotes::default() }
+        Entity { anchor: Anchor::new(entity.clone()), entity, owner: owner.clone() }
     }
 
     /// The entity, for the duration of a call.

@@ -3,7 +3,6 @@
 //! The plugin allocates each `rmw_*_t` as a box. A field of it (`data`, of a context `impl`) points to a second box
 //! with the Rust value. Every call compares the struct's identifier before it uses any other field.
 
-mod anchor;
 mod c_struct;
 mod captures;
 mod client;
@@ -20,7 +19,6 @@ mod stream;
 mod subscription;
 mod wait_set;
 
-pub use anchor::AnchorRef;
 pub use c_struct::{check_ours, Handle, IDENTIFIER};
 pub use captures::{FollowerData, RecorderData};
 pub use client::ClientData;

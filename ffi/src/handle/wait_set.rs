@@ -3,7 +3,8 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 
-use shoal_rmw::{Context, Mutex, MutexGuard, Outcome};
+use parking_lot::{Mutex, MutexGuard};
+use shoal_rmw::{Context, Outcome};
 
 use super::c_struct::{expose, handle, IDENTIFIER};
 use crate::boundary::Failure;
@@ -12,8 +13,8 @@ use crate::sys;
 
 /// The Rust value that the `data` field of a `rmw_wait_set_t` points to.
 pub struct WaitSetData {
-    /// Locked by the thread that waits. Weak, so that a wait set which outlives its context does not keep that
-    /// context's memory.
+    /// Locked by the thread that waits; no thread blocks on it. Weak, so that a wait set which outlives its context does
+    /// not keep that context's memory.
     context: Mutex<Weak<Context>>,
     /// The [code](Outcome::code) of the last wait's outcome.
     last: AtomicU32,

@@ -37,6 +37,7 @@ fn change<R>(message: *const u8, change: impl FnOnce(&mut MessageState) -> R) ->
 }
 
 /// Changes the state of a tracked message. Stops tracking the message if its state is empty afterwards.
+#[inline(never)]
 fn change_tracked<R>(message: *const u8, change: impl FnOnce(&mut MessageState) -> Option<R>) -> Option<R> {
     let entry = MESSAGES.find(message)?;
     let mut state = entry.value.lock();
@@ -49,6 +50,7 @@ fn change_tracked<R>(message: *const u8, change: impl FnOnce(&mut MessageState) 
     result
 }
 
+#[inline(always)]
 fn inspect<R>(message: *const u8, inspect: impl FnOnce(&MessageState) -> R) -> Option<R> {
     MESSAGES.find(message).map(|entry| inspect(&entry.value.lock()))
 }
@@ -82,7 +84,9 @@ pub fn arrays(message: *const u8) -> Option<Arc<Arrays>> {
 ///
 /// # Safety
 /// The message exists, and nothing else uses it during the call.
+#[inline(always)]
 pub unsafe fn take_out(message: *const u8) -> Option<Arc<Arrays>> {
+    MESSAGES.find(message)?;
     let arrays = change_tracked(message, |state| state.arrays.take())?;
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
     unsafe { arrays.empty() };

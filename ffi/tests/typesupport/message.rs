@@ -138,6 +138,13 @@ impl Message {
             let size = ours.plan.size(self.ptr())?;
             let mut out = vec![0xa5; size];
             assert_eq!(ours.plan.encode(self.ptr(), &mut out)?, size);
+            for room in [0, size / 2, size.saturating_sub(1), size, size + 8] {
+                let mut buffer = vec![std::mem::MaybeUninit::new(0xa5_u8); size + 16];
+                assert_eq!(ours.plan.encode_if_it_fits(self.ptr(), &mut buffer[..room])?, size);
+                let buffer: Vec<u8> = buffer.iter().map(|byte| byte.assume_init()).collect();
+                assert!(buffer[room.min(size)..].iter().all(|byte| *byte == 0xa5), "{size} bytes exceed {room}");
+                assert!(room < size || buffer[..size] == out[..size], "one pass gives another body");
+            }
             Ok([&shoal_rmw::cdr::ENCAPSULATION[..], &out].concat())
         }
     }

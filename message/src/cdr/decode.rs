@@ -5,7 +5,7 @@ use super::access::{BoolVectorFunctions, StringAccess, StringFunctions};
 use super::bulk;
 use super::error::DecodeError;
 use super::place::{CopyAll, Keep, Placed};
-use super::program::{padding, Element, FieldId, Op, Program, Run, Sequence};
+use super::program::{aligned, padding, Element, FieldId, Op, Program, Run, Sequence};
 use super::resize::{resize_raw_string, resize_sequence, resize_to_overwrite};
 use super::Plan;
 
@@ -20,6 +20,7 @@ impl Plan {
     /// # Safety
     /// `body` is readable for `len` bytes. `msg` is a valid, initialised message of the type for which this plan was
     /// compiled. Nobody else uses it during the call.
+    #[inline(always)]
     pub unsafe fn decode(
         &self,
         encapsulation: [u8; 4],
@@ -132,7 +133,7 @@ impl Decoder {
     /// Skips padding and consumes `len` bytes, which are readable at the returned address.
     #[inline]
     fn take(&mut self, align: usize, len: usize, field: FieldId) -> Result<*const u8, Box<Failure>> {
-        let start = self.at + padding(self.at, align);
+        let start = aligned(self.at, align);
         match start.checked_add(len).filter(|end| *end <= self.len) {
             Some(end) => {
                 self.at = end;
@@ -364,6 +365,7 @@ unsafe fn resize_string(
 
 /// # Safety
 /// `at` is a valid sequence object of that kind, with elements of that kind.
+#[inline(always)]
 unsafe fn sequence<const SWAP: bool, K: Keep>(
     decoder: &mut Decoder,
     sequence: &Sequence,

@@ -1,12 +1,13 @@
 //! Encodes messages into bodies. The same code measures a body without writing it.
 
 use std::ffi::c_void;
+use std::mem::MaybeUninit;
 use std::ops::Range;
 
 use super::access::{BufferFunctions, RawSequence, SequenceAccess, Span, StringAccess, REASON};
 use super::bulk;
 use super::error::EncodeError;
-use super::program::{padding, Element, FieldId, Op, Program, Run, Sequence};
+use super::program::{aligned, Element, FieldId, Op, Program, Run, Sequence};
 use super::Plan;
 
 impl Plan {
@@ -46,6 +47,24 @@ impl Plan {
         // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
         unsafe { walk(&self.native, msg, &mut writer) }.map_err(|failure| self.encode_error(*failure))?;
         Ok(writer.at)
+    }
+
+    /// Returns the length of the body, like [`Plan::size`]. If the body fits into `out`, the same pass writes it there.
+    ///
+    /// # Errors
+    /// The message cannot be encoded.
+    ///
+    /// # Safety
+    /// As for [`Plan::size`].
+    #[inline]
+    pub unsafe fn encode_if_it_fits(&self, msg: *const u8, out: &mut [MaybeUninit<u8>]) -> Result<usize, EncodeError> {
+        if let Some(size) = self.fixed_size.filter(|size| *size > out.len()) {
+            return Ok(size);
+        }
+        let mut writer = PrefixWriter { out, counter: Counter(0) };
+        // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
+        unsafe { walk(&self.native, msg, &mut writer) }.map_err(|failure| self.encode_error(*failure))?;
+        Ok(writer.counter.0)
     }
 
     /// The length of this message's body, and where in the body the array is whose elements begin at `first` in memory.
@@ -138,7 +157,7 @@ struct Counter(usize);
 impl Sink for Counter {
     #[inline]
     fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
-        let end = self.0.checked_add(padding(self.0, align)).and_then(|at| at.checked_add(len));
+        let end = aligned(self.0, align).checked_add(len).filter(|end| *end <= isize::MAX as usize);
         let Some(end) = end else { return Err(Cause::TooLong { len }) };
         self.0 = end;
         Ok(std::ptr::null_mut())
@@ -164,6 +183,28 @@ impl Sink for Finder {
     }
 }
 
+/// A sink that writes as long as it has room, and counts all bytes.
+struct PrefixWriter<'a> {
+    out: &'a mut [MaybeUninit<u8>],
+    counter: Counter,
+}
+
+impl Sink for PrefixWriter<'_> {
+    #[inline(always)]
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+        let at = self.counter.0;
+        let start = aligned(at, align);
+        let Some(end) = start.checked_add(len).filter(|end| *end <= self.out.len()) else {
+            return self.counter.room(align, len);
+        };
+        if start != at {
+            self.out[at..start].fill(MaybeUninit::new(0));
+        }
+        self.counter.0 = end;
+        Ok(self.out[start..end].as_mut_ptr().cast())
+    }
+}
+
 struct WithoutDevices(Vec<u8>);
 
 impl Sink for WithoutDevices {
@@ -185,7 +226,7 @@ struct BodyWriter<'a> {
 impl Sink for BodyWriter<'_> {
     #[inline]
     fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
-        let start = self.at + padding(self.at, align);
+        let start = aligned(self.at, align);
         let Some(end) = start.checked_add(len).filter(|end| *end <= self.out.len()) else {
             return Err(Cause::NoRoom {
                 needed: (start - self.at).saturating_add(len),
@@ -240,7 +281,7 @@ fn room<S: Sink>(align: usize, len: usize, field: FieldId, sink: &mut S) -> Resu
 
 /// # Safety
 /// `from` is readable for `run.len` bytes. Nobody writes to them during the call.
-#[inline]
+#[inline(always)]
 unsafe fn copy<S: Sink>(from: *const u8, run: Run, field: FieldId, sink: &mut S) -> Encoded {
     let to = room(run.align, run.len, field, sink)?;
     sink.comes_from(from, run.len);
@@ -269,7 +310,7 @@ unsafe fn bools<S: Sink>(from: *const u8, len: usize, field: FieldId, sink: &mut
 }
 
 /// Writes a 32-bit little-endian number.
-#[inline]
+#[inline(always)]
 fn number<S: Sink>(value: usize, len: usize, field: FieldId, sink: &mut S) -> Encoded {
     let value = u32::try_from(value).map_err(|_| Failure::new(field, Cause::TooLong { len }))?;
     let to = room(4, 4, field, sink)?;
@@ -281,7 +322,7 @@ fn number<S: Sink>(value: usize, len: usize, field: FieldId, sink: &mut S) -> En
 }
 
 /// Checks and writes the count of a sequence.
-#[inline]
+#[inline(always)]
 fn count<S: Sink>(len: usize, bound: usize, field: FieldId, sink: &mut S) -> Encoded {
     if len > bound {
         return Err(Failure::new(field, Cause::OverBound { len, bound }));
@@ -369,6 +410,7 @@ unsafe fn wstring<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, 
 
 /// # Safety
 /// `at` is a sequence object of the kind that `sequence` describes.
+#[inline(always)]
 unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, sink: &mut S) -> Encoded {
     let Sequence { access, bound, element, .. } = sequence;
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.

@@ -33,6 +33,12 @@ pub(super) fn padding(at: usize, align: usize) -> usize {
     at.wrapping_neg() & (align - 1)
 }
 
+/// The position after that padding. `at` is at most `isize::MAX`.
+#[inline]
+pub(super) fn aligned(at: usize, align: usize) -> usize {
+    (at + align - 1) & !(align - 1)
+}
+
 /// One operation. `mem` is its offset in the structure.
 #[derive(Debug)]
 #[repr(u8)]

@@ -91,10 +91,13 @@ impl HotCell {
         &self.0[2]
     }
 
-    /// Stores [`intake`](Self::intake).
+    /// Stores [`intake`](Self::intake). A subscription that polls in vain must not take the cache line from its publishers,
+    /// so an unchanged value is not stored.
     #[inline]
     pub fn tell_intake(&self, now: Intake) {
-        self.intake().store(now.word(), Ordering::Relaxed);
+        if self.intake().load(Ordering::Relaxed) != now.word() {
+            self.intake().store(now.word(), Ordering::Relaxed);
+        }
     }
 
     /// For a publisher or client: the descriptor of its ring, or 0. Only the owner writes this word.
@@ -154,6 +157,7 @@ impl HotCell {
     }
 
     /// The index of the owning context, and the endpoint's number in it.
+    #[inline]
     pub fn owner(&self) -> (u16, u32) {
         let w = self.0[6].load(Ordering::Relaxed);
         (w as u16, (w >> 32) as u32)

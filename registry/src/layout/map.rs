@@ -7,11 +7,12 @@ use super::detail::{CLOSED_AT, DAYS, HISTORY, KEY_TABLE, LAST_SENT};
 use super::dropped::{Dropped, DROPPED};
 use super::header::Header;
 use super::hot::HotCell;
+use super::known::SlotWords;
 use super::record::Record;
 use super::seqlock;
 use super::sizes::{
     file_len, Table, BLOCK, BUCKETS, BUCKETS_AT, BUCKET_LEN, CONTEXTS, COUNTERS, COUNTERS_AT, DETAILS, DIRECTORY,
-    HEADER_LEN, HOT, MAX_CONTEXTS, MAX_SLOTS, SLOT_BATCH,
+    HEADER_LEN, HOT, MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH,
 };
 use super::word::Word;
 use crate::capability::Capabilities;
@@ -22,6 +23,7 @@ use shoal_shm::segment::{has_lost_pages, CreateError, Segment, View};
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::turn::TurnCell;
 use shoal_shm::wait::{enlist, Enlisted};
+use std::ptr::NonNull;
 use std::sync::atomic::AtomicUsize;
 
 /// The mapping of the registry file. Opening it checks that the file contains the first batch of slots. The header says
@@ -30,9 +32,9 @@ use std::sync::atomic::AtomicUsize;
 pub(crate) struct Map {
     memory: RegistryMemory,
     /// The address of the mapping.
-    start: *const u8,
+    start: NonNull<u8>,
     /// How many slots and context entries were found to be reserved and within the file. Entries are never given back,
-    /// so the lookups of each publish, wait and take need no other check. No protocol depends on these atomics.
+    /// so later lookups need no other check. No protocol depends on these atomics.
     known_slots: AtomicUsize,
     known_contexts: AtomicUsize,
 }
@@ -70,10 +72,12 @@ impl Map {
     /// `None` if the file has fewer than `least` bytes, or lacks a part of what comes before the first slot.
     fn over(memory: RegistryMemory, least: usize) -> Option<Map> {
         let len = least.max(file_len(0));
-        let start = match &memory {
-            RegistryMemory::Joined(segment) => segment.bytes_mut_ptr(0, len)?.cast_const(),
-            RegistryMemory::Observed(view) => view.bytes_ptr(0, len)?,
+        let (start, mapped) = match &memory {
+            RegistryMemory::Joined(segment) => (segment.bytes_mut_ptr(0, len)?.cast_const(), segment.len()),
+            RegistryMemory::Observed(view) => (view.bytes_ptr(0, len)?, view.len()),
         };
+        assert!(mapped >= REGISTRY_LEN, "every process maps the longest possible registry");
+        let start = NonNull::new(start.cast_mut())?;
         Some(Map { memory, start, known_slots: AtomicUsize::new(0), known_contexts: AtomicUsize::new(0) })
     }
 
@@ -135,7 +139,7 @@ impl Map {
     unsafe fn known_words(&self, at: usize, n: usize) -> &[AtomicU64] {
         // SAFETY: the words are in the mapping, which is aligned and lives as long as `self`. All processes access them
         // atomically. If the file was truncated since, the handler of faults replaces the missing pages.
-        unsafe { std::slice::from_raw_parts(self.start.add(at).cast(), n) }
+        unsafe { std::slice::from_raw_parts(self.start.add(at).cast().as_ptr(), n) }
     }
 
     /// `n` words from byte `at` on. Empty if the file is too short.
@@ -247,6 +251,12 @@ impl Map {
     #[inline(always)]
     pub(crate) fn hot(&self, index: u32) -> Option<&HotCell> {
         HotCell::of(self.slot_entry(&HOT, index)?)
+    }
+
+    #[inline(always)]
+    pub(crate) fn slot_words(&self) -> SlotWords<'_> {
+        // SAFETY: `over` has checked the length of the mapping, which lives as long as `self`.
+        unsafe { SlotWords::new(self.start) }
     }
 
     /// The words of a detail slot.

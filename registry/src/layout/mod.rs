@@ -11,13 +11,15 @@
 //!
 //! Files, in order of dependency: `sizes` (offsets of all tables), `text` (names in words), `sys` (two system calls),
 //! `word` (the state of a slot), `seqlock` (how a slot is reused while others read it), `header`, `context`, `hot`,
-//! `detail`, `record` and `dropped` (one kind of entry each), `map` (the mapped file, which finds entries by index).
+//! `detail`, `record` and `dropped` (one kind of entry each), `known` (the offsets of one slot), `map` (the mapped
+//! file, which finds entries by index).
 
 mod context;
 mod detail;
 mod dropped;
 mod header;
 mod hot;
+mod known;
 mod map;
 #[cfg(all(test, not(loom)))]
 mod pinned;
@@ -33,6 +35,7 @@ pub(crate) use detail::{pack_detail, DetailWords, MAX_NAME};
 pub use dropped::{Dropped, Notice};
 pub(crate) use header::{Header, Identity};
 pub use hot::HotCell;
+pub use known::{KnownCell, KnownSlot, SlotWords};
 pub(crate) use map::Map;
 pub use record::{Gone, Record};
 pub(crate) use sizes::{

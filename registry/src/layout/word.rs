@@ -101,7 +101,7 @@ impl Word {
     /// Whether others may read the slot: its hot cell and its detail are complete.
     #[inline]
     pub(crate) fn is_readable(self) -> bool {
-        matches!(self.state(), Some(SlotState::Joining | SlotState::Live | SlotState::Closed))
+        (SlotState::Joining as u64..=SlotState::Closed as u64).contains(&(self.0 & 0xf))
     }
 }
 

@@ -16,6 +16,7 @@
 
 use std::cell::Cell;
 use std::ffi::OsStr;
+use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use shoal_shm::futex::Deadline;
@@ -48,9 +49,27 @@ fn is_on(value: &OsStr) -> Result<bool> {
 /// while the other CPUs are idle.
 const TURN_SAVING: Nanos = 100_000;
 
+/// A peer that answers a large message needs about a nanosecond for so many of its bytes: it copies the message out, and
+/// its answer in.
+const BYTES_PER_NANOSECOND: usize = 2;
+
+/// The sizes of the messages after which a poll earns that time too. A shorter copy is within [`SLEEP_COST`], and beside
+/// a longer copy the sleep hardly matters.
+const POLLED_COPIES: RangeInclusive<usize> = 8 << 10..=128 << 10;
+
 thread_local! {
+    /// What the next poll earns because of the last message that this thread has sent.
+    static COPY_TIME: Cell<Nanos> = const { Cell::new(0) };
     static BUDGET: Cell<PollBudget> = const { Cell::new(PollBudget::NEW) };
     static NEVER_POLLS: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Notes that this thread sends a copy of `size` bytes.
+#[inline]
+pub(crate) fn note_copy(size: usize) {
+    if POLLED_COPIES.contains(&size) {
+        COPY_TIME.set((size / BYTES_PER_NANOSECOND) as Nanos);
+    }
 }
 
 fn time_since(start: Deadline) -> Nanos {
@@ -73,7 +92,7 @@ pub(crate) struct SlowWait {
 
 impl SlowWait {
     pub(crate) fn begin_at(start: Deadline) -> Self {
-        Self { start, saving: SLEEP_COST, has_slept: true }
+        Self { start, saving: SLEEP_COST + COPY_TIME.take(), has_slept: true }
     }
 
     /// Begins a wait for a turn of a lock-step run, or for the end of a turn.
@@ -85,7 +104,12 @@ impl SlowWait {
     /// `found` returned true or `end` has come. Otherwise the caller sleeps.
     pub(crate) fn poll(&mut self, end: Option<Deadline>, found: impl FnMut() -> bool) -> bool {
         let poll_time = BUDGET.get().poll_time();
-        if poll_time == 0 || !MAY_POLL.load(Ordering::Relaxed) || NEVER_POLLS.get() {
+        poll_time > 0 && self.poll_for(poll_time, end, found)
+    }
+
+    #[inline(never)]
+    fn poll_for(&mut self, poll_time: Nanos, end: Option<Deadline>, found: impl FnMut() -> bool) -> bool {
+        if !MAY_POLL.load(Ordering::Relaxed) || NEVER_POLLS.get() {
             return false;
         }
         let now = Deadline::now();

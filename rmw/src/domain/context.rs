@@ -166,6 +166,7 @@ impl Context {
             return Err(Error::Forked);
         }
         if self.shut_down.set(()).is_ok() {
+            self.reader_revision.raise();
             self.registry.announce_leave();
             self.callbacks.begin_stop();
             self.registry.doorbell().wake();
@@ -265,10 +266,16 @@ impl Context {
     /// Fails in a forked child, after a shutdown, and if the registry file has lost pages.
     #[inline]
     pub(crate) fn check(&self) -> Result<()> {
-        if self.registry.is_forked() || self.is_shut_down() || !self.registry.is_whole() {
+        if !self.is_usable() {
             return self.check_slow();
         }
         Ok(())
+    }
+
+    /// Whether [`check`](Self::check) would succeed.
+    #[inline(always)]
+    pub(crate) fn is_usable(&self) -> bool {
+        !self.registry.is_forked() && !self.is_shut_down() && self.registry.is_whole()
     }
 
     #[cold]
@@ -384,11 +391,12 @@ impl Context {
         (self.registry.turns().is_in_lock_step() && !self.is_shut_down()).then_some(&*self.gate)
     }
 
-    /// The revision of the notes by which waits [skip idle items](crate::WaitList). It grows when a reader needs more
-    /// than marks, when the graph changes, and when a context leaves whose memory the readers have to unmap.
+    /// The revision of the [plans](crate::WaitPlan) of waits. It grows when a reader needs more than marks, at the
+    /// shutdown, when the graph changes, and when a context leaves whose memory the readers have to unmap.
     #[inline]
     pub(crate) fn note_revision(&self) -> u64 {
-        let of_domain = self.registry.graph().graph_generation().wrapping_add(self.registry.graph().departures());
+        let graph = self.registry.graph();
+        let of_domain = graph.graph_generation().wrapping_add(graph.departures());
         self.reader_revision.get().wrapping_add(of_domain)
     }
 

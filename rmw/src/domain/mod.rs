@@ -6,6 +6,7 @@ pub(crate) mod changed_types;
 pub(crate) mod closed;
 pub(crate) mod context;
 mod counters;
+pub(crate) mod endpoint_lock;
 mod eviction;
 pub mod graph;
 pub(crate) mod keys;

@@ -195,6 +195,7 @@ impl PeerMemory<'_> {
 }
 
 impl Segments for PeerMemory<'_> {
+    #[inline(always)]
     fn words(&self, segment: u16, offset: u64, count: usize) -> Option<&[AtomicU64]> {
         self.view(segment)?.words(usize::try_from(offset).ok()?, count)
     }

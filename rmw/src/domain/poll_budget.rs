@@ -8,7 +8,7 @@
 //! whose sleeps are short gets time for *trials*. A rare long trial lasts for many exchanges with a sleeping peer. One
 //! of the peer's frequent short trials falls into it and succeeds, and then both threads earn.
 //!
-//! Thus polling costs at most what it saves, plus the trials: an eighth of [`SLEEP_COST`] for each sleep.
+//! Thus polling costs at most what it saves, plus the trials: an eighth of a saving for each sleep.
 
 /// A time in nanoseconds. Arithmetic on a `Duration` would be a noticeable part of a wait.
 pub(super) type Nanos = u64;

@@ -4,7 +4,7 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use shoal_registry::{Registry, SlotId, Waker};
+use shoal_registry::{HotCell, Registry, SlotId, Waker};
 use shoal_shm::doorbell::DoorbellId;
 use smallvec::SmallVec;
 
@@ -56,8 +56,8 @@ impl CallsBack<'_> {
 
 /// The mask of doorbells whose threads have to be woken after sending to the endpoint `to`. If the endpoint is in this
 /// context, the mask leaves out the callback thread, and the caller's [`CallsBack`] makes the call instead.
-pub(crate) fn names_to_ring(registry: &Registry, waker: Waker<'_>, to: SlotId) -> u16 {
-    let Some(hot) = waker.graph().hot(to.index) else { return 0 };
+#[inline(always)]
+pub(crate) fn names_to_ring(registry: &Registry, _after_fence: Waker<'_>, to: SlotId, hot: &HotCell) -> u16 {
     let (names, callbacks) = (hot.doorbells(), DoorbellId::CALLBACKS.name());
     let is_ours = names & callbacks != 0 && hot.ctx_id() == registry.context_id() && note_sent(to);
     if is_ours {

@@ -100,6 +100,12 @@ impl GuardCondition {
         }
     }
 
+    /// Whether only the user sets the condition, and wakes the threads of this context with it.
+    #[inline]
+    pub(crate) fn is_users_in(&self, context: &Context) -> bool {
+        matches!(&self.kind, GuardKind::User(home) if home.id.load(Ordering::Relaxed) == context.id())
+    }
+
     /// Returns the context of a user's condition if that is not `waiting`, the context of the waiting thread. If the
     /// condition's context has ended, the condition belongs to `waiting` from now on, and the result is `None`. Call
     /// this before the thread prepares to sleep.

@@ -151,7 +151,7 @@ impl Publisher {
 
     /// What [`tell_arrays`](Self::tell_arrays) has reported last.
     pub fn array_use(&self) -> ArrayUse {
-        self.data_writer.hot().map_or(ArrayUse::None, |hot| hot.qos().array_use())
+        self.data_writer.hot().qos().array_use()
     }
 
     /// Whether this loan of memory from [`lend_room`](Self::lend_room) has not ended yet.
@@ -185,13 +185,18 @@ impl Publisher {
         let _calls = CallsBack(self.data_writer.context());
         let _using = self.data_writer.context().using()?;
         let revived = self.events.assert_liveliness();
-        let sequence = send().inspect_err(|_| {
-            if revived {
-                self.announce_revival();
+        match send() {
+            Ok(sequence) => {
+                self.events.published(revived);
+                Ok(sequence)
             }
-        })?;
-        self.events.published(revived);
-        Ok(sequence)
+            Err(error) => {
+                if revived {
+                    self.announce_revival();
+                }
+                Err(error)
+            }
+        }
     }
 
     pub(crate) fn data_writer(&self) -> &DataWriter {

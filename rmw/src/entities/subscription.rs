@@ -15,10 +15,12 @@ use crate::entities::events::callbacks::EventCallbacks;
 use crate::entities::events::status::EventKind;
 use crate::entities::events::{Event, Events};
 use crate::entities::node::Node;
+use crate::reading::data_reader::extensions::callbacks::BackgroundFilter;
+use crate::reading::data_reader::extensions::streams::ReaderStreams;
 use crate::reading::data_reader::fate::Fates;
 use crate::reading::data_reader::setup::{ReaderSetup, TapScope};
 use crate::reading::data_reader::take::Taken;
-use crate::reading::data_reader::{BackgroundFilter, DataReader};
+use crate::reading::data_reader::DataReader;
 use crate::reading::loan::{Copier, Holder, Loan, SubscriptionLoans};
 use crate::values::error::{Error, Result};
 use crate::values::loanable::Loanable;
@@ -139,7 +141,7 @@ impl Subscription {
             context.registry().slots().publish(entered.slot);
         }
         if limits.is_some_and(|limits| limits.sheds) {
-            data_reader.watch_streams();
+            ReaderStreams(&data_reader).watch();
         }
         let subscription = Arc::new(Self {
             on_new: Watch::new(context, entered.slot, CallbackKind::Messages),

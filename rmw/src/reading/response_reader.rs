@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Gid, HotCell, Kind, Registry, SlotId, SERVICE_DEPTH};
+use shoal_registry::{Gid, Kind, KnownCell, KnownSlot, Registry, SlotId, SERVICE_DEPTH};
 use shoal_shm::responses::find_head;
 use shoal_shm::ring::{self, InlineBuf, SlotMeta};
 use shoal_shm::sync::Mutex;
@@ -11,11 +11,11 @@ use shoal_shm::unread;
 
 use crate::domain::callbacks::{after_refusal, ArrivalCount, ArrivalTotal, Countable, SOON};
 use crate::domain::context::Context;
-use crate::domain::marks::{class_bit, hot_cell};
+use crate::domain::marks::class_bit;
 use crate::domain::matching::Channel;
 use crate::domain::peers::PeerViews;
 use crate::reading::data_reader::sources::bits;
-use crate::reading::hazard::hazard;
+use crate::reading::hazard::LazyHazard;
 use crate::reading::undecodable::Undecodable;
 use crate::values::clock::wall_at;
 use crate::values::error::{Error, Result};
@@ -75,6 +75,7 @@ impl Countable for Inbox {
 pub(crate) struct ResponseReader {
     depth: u64,
     client: SlotId,
+    own_cell: KnownCell,
     channel: Channel,
     gid: Gid,
     generation: Option<u64>,
@@ -94,7 +95,7 @@ pub(crate) struct ResponseReader {
 }
 
 struct KnownService {
-    slot: SlotId,
+    slot: KnownSlot,
     context: u16,
     views: PeerViews,
     /// The position at which this client's entry was last found in the service's table of response rings.
@@ -110,6 +111,7 @@ impl ResponseReader {
         Self {
             depth: depth.into(),
             client,
+            own_cell: KnownCell::new(client.index),
             channel,
             gid,
             generation: None,
@@ -141,10 +143,10 @@ impl ResponseReader {
         self.poll(context);
         let mut misses = 0;
         let outcome = loop {
-            let mut unread = (0..self.services.len()).map(|index| (index, self.unread(context, index)));
-            let Some((index, found)) = unread.find(|(_, found)| !matches!(found, Ok(None))) else { break Ok(None) };
-            found?;
-            match self.read(context, index, sink)? {
+            let unread =
+                (0..self.services.len()).find_map(|index| Some((index, self.unread(context, index).transpose()?)));
+            let Some((index, sequence)) = unread else { break Ok(None) };
+            match self.read(context, index, sequence?, sink)? {
                 Some(Err(Error::Decode(reason))) => {
                     undecodable.note(&reason);
                     count_lost(context, self.client, 1);
@@ -165,7 +167,7 @@ impl ResponseReader {
 
     fn poll(&mut self, context: &Context) {
         let registry = context.registry();
-        let Some(hot) = registry.graph().hot(self.client.index) else { return };
+        let hot = registry.slot_words().cell(self.own_cell);
         let departures = registry.graph().departures();
         if std::mem::replace(&mut self.departures, departures) != departures
             && self.active == 0
@@ -220,7 +222,8 @@ impl ResponseReader {
         self.refused = false;
         for index in 0..self.services.len() {
             let KnownService { slot, watermark, counted, .. } = self.services[index];
-            let head = if self.active & class_bit(slot) == 0 { Ok(Some(watermark)) } else { self.head(context, index) };
+            let head =
+                if self.active & class_bit(slot.id) == 0 { Ok(Some(watermark)) } else { self.head(context, index) };
             self.refused |= head.is_err();
             let Some(head) = head.ok().flatten().filter(|head| *head > counted) else { continue };
             self.services[index].counted = head;
@@ -237,9 +240,16 @@ impl ResponseReader {
             self.channel.topic,
             self.channel.match_key,
             &mut |found| {
-                let at = services.iter().position(|service| service.slot == found.slot).unwrap_or_else(|| {
+                let at = services.iter().position(|service| service.slot.id == found.slot).unwrap_or_else(|| {
                     let (context, views) = (found.hot.owner().0, PeerViews::new(found.hot.ctx_id()));
-                    services.push(KnownService { slot: found.slot, context, views, hint: 0, watermark: 0, counted: 0 });
+                    services.push(KnownService {
+                        slot: KnownSlot::new(found.slot),
+                        context,
+                        views,
+                        hint: 0,
+                        watermark: 0,
+                        counted: 0,
+                    });
                     services.len() - 1
                 });
                 services.swap(count, at);
@@ -261,7 +271,7 @@ impl ResponseReader {
 
     /// The number of a service's next unread response. An error: this process cannot map the service's table now.
     fn unread(&mut self, context: &Context, index: usize) -> Result<Option<u64>> {
-        if self.active & class_bit(self.services[index].slot) == 0 {
+        if self.active & class_bit(self.services[index].slot.id) == 0 {
             return Ok(None);
         }
         let Some(head) = self.head(context, index)? else { return Ok(None) };
@@ -276,25 +286,30 @@ impl ResponseReader {
     }
 
     /// The number of a service's newest response to this client. `None`: there is no response, or the service has gone.
+    #[inline(always)]
     fn head(&mut self, context: &Context, index: usize) -> Result<Option<u64>> {
         let service = &mut self.services[index];
-        let registry = context.registry();
-        let Some(table) = registry.graph().hot(service.slot.index).map(HotCell::response_table) else {
-            return Ok(None);
-        };
+        let words = context.registry().slot_words();
+        let table = words.cell(service.slot.cell).response_table();
         let memory = service.views.memory(context.peers());
         let Some((_, head)) = find_head(&memory, table, self.gid.0, &mut service.hint) else {
             return memory.granted().map(|()| None);
         };
-        Ok(registry.graph().slot_state(service.slot).map(|_| head))
+        Ok(words.is_registered(&service.slot).then_some(head))
     }
 
     /// Reads the next response of one service. `Ok(None)`: that response is gone.
-    fn read(&mut self, context: &Context, index: usize, sink: Sink<'_>) -> Result<Option<Result<SlotMeta>>> {
-        let Some(sequence) = self.unread(context, index)? else { return Ok(None) };
-        let hazard = hazard(context.registry())?;
+    fn read(
+        &mut self,
+        context: &Context,
+        index: usize,
+        sequence: u64,
+        sink: Sink<'_>,
+    ) -> Result<Option<Result<SlotMeta>>> {
+        let hazard = LazyHazard::new(context.registry());
         let service = &mut self.services[index];
-        let Some(hot) = context.registry().graph().hot(service.slot.index) else { return Ok(None) };
+        let words = context.registry().slot_words();
+        let hot = words.cell(service.slot.cell);
         let memory = service.views.memory(context.peers());
         let Some((entry, _)) = find_head(&memory, hot.response_table(), self.gid.0, &mut service.hint) else {
             return memory.granted().map(|()| None);
@@ -304,15 +319,14 @@ impl ResponseReader {
         let read = ring::read(&memory, entry.ring(), owner, sequence, &hazard, buffer, |meta, body| {
             // The service's table of response rings may have been replaced since the entry was found, or the slot may
             // have a new owner. Then the bytes are no response to this client.
-            if !entry.is_current(hot.response_table()) {
+            if !entry.is_current(hot.response_table()) || !words.is_registered(&slot) {
                 return None;
             }
-            context.registry().graph().slot_state(slot)?;
             Some(sink(Incoming::of(&meta, body)).map(|()| meta))
         });
         let read = match read {
             Ok(read) => read,
-            Err(_) => memory.granted().map(|()| None)?,
+            Err(_) => memory.granted().and(hazard.granted()).map(|()| None)?,
         };
         if read.is_none() && !entry.is_current(hot.response_table()) {
             // The next round finds the entry in the new table.
@@ -339,18 +353,17 @@ impl ResponseReader {
     fn prune(&mut self, context: &Context) {
         for bit in bits(self.active) {
             let unread = (0..self.services.len()).any(|index| {
-                class_bit(self.services[index].slot) == bit && !matches!(self.unread(context, index), Ok(None))
+                class_bit(self.services[index].slot.id) == bit && !matches!(self.unread(context, index), Ok(None))
             });
             if unread {
                 continue;
             }
             self.active &= !bit;
-            if self.services.iter().any(|service| context.registry().graph().slot_state(service.slot).is_none()) {
+            let words = context.registry().slot_words();
+            if !self.services.iter().all(|service| words.is_registered(&service.slot)) {
                 self.scan(context.registry());
             }
-            if let Ok(hot) = hot_cell(context.registry(), self.client) {
-                unread::finish(hot.draining(), bit);
-            }
+            unread::finish(words.cell(self.own_cell).draining(), bit);
         }
     }
 }

@@ -25,7 +25,8 @@ pub(crate) fn mono_ns() -> u64 {
 /// Converts a time of CLOCK_MONOTONIC to nanoseconds since 1970, according to the current setting of the wall clock.
 #[inline]
 pub(crate) fn wall_at(moment: u64) -> i64 {
-    i64::try_from(moment).unwrap_or(i64::MAX).saturating_add(wall_ahead())
+    // A peer may have written any `moment`. The limit is 146 years.
+    (moment.min(1 << 62) as i64).wrapping_add(wall_ahead())
 }
 
 /// How far the wall clock is ahead of the host's CLOCK_MONOTONIC. That changes only when the wall clock is set or the
@@ -37,7 +38,7 @@ fn wall_ahead() -> i64 {
     // Two readings that give the known difference again need no check.
     let ahead = coarse_wall_nanos() - coarse_monotonic_nanos();
     let ahead = if ahead == WALL_AHEAD.load(Ordering::Relaxed) { ahead } else { measure_wall_ahead() };
-    ahead.saturating_add(Deadline::offset())
+    ahead.wrapping_add(Deadline::offset())
 }
 
 /// The difference between the coarse clocks, from readings between which there was no tick.

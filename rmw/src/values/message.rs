@@ -4,7 +4,7 @@ pub(crate) use shoal_message::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
 
 use shoal_registry::{Gid, TypeHash};
 
-use crate::values::error::Result;
+use crate::values::error::{Error, Result};
 use crate::values::relayed::Relayed;
 
 /// The message or service type of an endpoint. The graph shows only its name and hash.
@@ -20,7 +20,7 @@ pub struct TypeInfo {
     pub loanable_size: Option<usize>,
 }
 
-/// A message that is being sent.
+/// A message that is being sent. Its endpoint is locked meanwhile, so no method may use the endpoint.
 pub trait Outgoing {
     /// Bytes of the CDR body, without the encapsulation header.
     ///
@@ -34,8 +34,19 @@ pub trait Outgoing {
     /// # Errors
     /// The same as for [`size`](Self::size).
     fn write(&self, out: &mut [u8]) -> Result<usize>;
-    /// Called after the message is written, and before any reader can find it. The endpoint is locked meanwhile, so the
-    /// implementation must not use the endpoint.
+    /// Returns the [`size`](Self::size), and writes the body to the start of `out` if it fits. An implementation may do
+    /// both in one pass.
+    ///
+    /// # Errors
+    /// The same as for [`size`](Self::size).
+    fn write_if_it_fits(&self, out: &mut [u8]) -> Result<usize> {
+        let size = self.size()?;
+        if let Some(room) = out.get_mut(..size) {
+            write_exactly(self, room)?;
+        }
+        Ok(size)
+    }
+    /// Called after the message is written, and before any reader can find it.
     fn stamped(&self, _stamp: Stamp) {}
     /// The origin of the message, if its publisher only relays it. `None` if the publisher is the origin.
     fn relayed(&self) -> Option<Relayed> {
@@ -47,6 +58,21 @@ pub trait Outgoing {
     fn age(&self) -> std::time::Duration {
         std::time::Duration::ZERO
     }
+}
+
+/// Writes a body into `out`, which has the size that the message has announced.
+#[inline(always)]
+pub(crate) fn write_exactly(message: &(impl Outgoing + ?Sized), out: &mut [u8]) -> Result<()> {
+    let written = message.write(out)?;
+    if written != out.len() {
+        return Err(has_changed(written, out.len()));
+    }
+    Ok(())
+}
+
+#[cold]
+fn has_changed(written: usize, announced: usize) -> Error {
+    Error::Other(format!("the message changed while it was serialized: {written} bytes written, {announced} announced"))
 }
 
 /// Identifies a sample among all samples of its endpoint.

@@ -7,7 +7,9 @@
 use std::cell::Cell;
 use std::sync::atomic::Ordering;
 
-use crate::waiting::waitable::Waitable;
+use shoal_registry::HotCell;
+
+use crate::waiting::waitable::{Item, Waitable};
 
 /// Only one of so many waits is examined.
 const PERIOD: u32 = 4;
@@ -17,26 +19,33 @@ thread_local! {
     static LAST_PROGRESS: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// Call this after a wait that has found items ready at once. Returns whether the thread should yield.
-#[inline]
-pub(super) fn is_stuck(items: &[Waitable<'_>], ready: &[bool]) -> bool {
-    WAITS.set((WAITS.get() + 1) % PERIOD);
-    if WAITS.get() != 0 {
-        return false;
+/// A hash of the ready subscriptions and of how much each has taken. `None`: no subscription is ready.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Progress(Option<u64>);
+
+impl Progress {
+    #[inline]
+    pub(super) fn add(&mut self, subscription: &HotCell) {
+        let identity = (std::ptr::from_ref(subscription).addr() as u64) << 36;
+        let intake = subscription.intake().load(Ordering::Relaxed);
+        self.0 = Some(self.0.unwrap_or(0).wrapping_add(intake).wrapping_add(identity));
     }
-    let progress = progress(items, ready);
-    LAST_PROGRESS.replace(progress) == progress && progress.is_some()
 }
 
-/// A hash of the ready subscriptions and of how much each has taken. `None`: no subscription is ready.
-#[inline(never)]
-fn progress(items: &[Waitable<'_>], ready: &[bool]) -> Option<u64> {
-    let mut hash: Option<u64> = None;
+/// Call this after a wait that has found items ready at once. Returns whether to examine it with [`is_stuck`].
+#[inline]
+pub(super) fn is_examined() -> bool {
+    WAITS.set((WAITS.get() + 1) % PERIOD);
+    WAITS.get() == 0
+}
+
+/// Whether the thread should yield. `progress` is that of the skipped items.
+pub(super) fn is_stuck(mut progress: Progress, items: &[impl Item], ready: &[bool]) -> bool {
     for (item, is_ready) in items.iter().zip(ready) {
-        let (Waitable::Subscription(subscription), true) = (item, is_ready) else { continue };
-        let index = subscription.data_reader().slot().index;
-        let intake = subscription.registry().graph().hot(index)?.intake().load(Ordering::Relaxed);
-        hash = Some(hash.unwrap_or(0).wrapping_add(intake).wrapping_add(u64::from(index) << 48));
+        let (Waitable::Subscription(subscription), true) = (item.waitable(), is_ready) else { continue };
+        if let Some(cell) = subscription.registry().graph().hot(subscription.data_reader().slot().index) {
+            progress.add(cell);
+        }
     }
-    hash
+    LAST_PROGRESS.replace(progress.0) == progress.0 && progress.0.is_some()
 }

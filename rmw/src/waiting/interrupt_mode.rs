@@ -25,15 +25,23 @@ impl InterruptMode {
     /// Whether this thread's wait must end because of an interruption. In [`InterruptMode::Once`], returns true only
     /// once per interruption.
     pub(super) fn is_interrupted(self) -> bool {
-        let pending = self.would_interrupt();
-        if pending && self == InterruptMode::Once {
+        if !self.would_interrupt() {
+            return false;
+        }
+        if self == InterruptMode::Once {
             TOLD.set(interruption().count);
         }
-        pending
+        true
     }
 
     pub(super) fn would_interrupt(self) -> bool {
         let now = interruption();
-        now.raised && (self == InterruptMode::UntilResumed || TOLD.get() != now.count)
+        now.raised && self.is_ended_by(now.count)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn is_ended_by(self, interruption: u64) -> bool {
+        self == InterruptMode::UntilResumed || TOLD.get() != interruption
     }
 }

@@ -1,17 +1,44 @@
 //! What a wait needs of its list of items.
 
-use crate::waiting::waitable::Waitable;
+use shoal_shm::doorbell::DoorbellId;
 
-/// The items of a wait. A wait checks the *active* items. It skips the others until they are *due*.
-pub(super) trait Items<'a> {
-    fn active(&self) -> &[Waitable<'a>];
+use crate::domain::context::Context;
+use crate::waiting::busy_loop::Progress;
+use crate::waiting::waitable::{Item, Waitable};
+
+/// The items of a wait. A wait asks the *active* items, and the list watches the *skipped* ones.
+///
+/// A skipped item belongs to the waiting context, and its senders wake this thread. So activating it needs no new
+/// preparation for a sleep.
+pub(super) trait Items {
+    type Item: Item;
+
+    /// The doorbell of the waiting thread.
+    fn doorbell(&self) -> DoorbellId;
+    fn active(&self) -> &[Self::Item];
     /// The active items, and room for whether each is ready.
-    fn with_results(&mut self) -> (&[Waitable<'a>], &mut [bool]);
-    fn is_skipped_item_due(&self) -> bool;
-    /// Activates the items that are due. A skipped item belongs to the waiting context, and after the first call its
-    /// senders wake this thread. So a later activation needs no new preparation for a sleep.
-    fn activate_due_items(&mut self);
-    fn activate_all(&mut self);
+    fn with_results(&mut self) -> (&[Self::Item], &mut [bool]);
+
+    fn skips_guard(&self) -> bool {
+        false
+    }
+
+    /// Whether [`collect_skipped`](Self::collect_skipped) has anything to do.
+    fn is_skipped_item_due(&self, _context: &Context) -> bool {
+        false
+    }
+
+    /// Reports the skipped items that are ready, and activates those that may be. If it returns true, it has reported
+    /// an item, and the wait must end.
+    fn collect_skipped(&mut self, _context: &Context) -> bool {
+        false
+    }
+
+    fn progress_of_skipped(&self, _context: &Context) -> Progress {
+        Progress::default()
+    }
+
+    fn activate_all(&mut self) {}
 }
 
 /// Items of which none is skipped.
@@ -20,7 +47,13 @@ pub(super) struct AllActive<'a> {
     pub(super) ready: &'a mut [bool],
 }
 
-impl<'a> Items<'a> for AllActive<'a> {
+impl<'a> Items for AllActive<'a> {
+    type Item = Waitable<'a>;
+
+    fn doorbell(&self) -> DoorbellId {
+        DoorbellId::of_thread()
+    }
+
     fn active(&self) -> &[Waitable<'a>] {
         self.items
     }
@@ -28,12 +61,4 @@ impl<'a> Items<'a> for AllActive<'a> {
     fn with_results(&mut self) -> (&[Waitable<'a>], &mut [bool]) {
         (self.items, self.ready)
     }
-
-    fn is_skipped_item_due(&self) -> bool {
-        false
-    }
-
-    fn activate_due_items(&mut self) {}
-
-    fn activate_all(&mut self) {}
 }

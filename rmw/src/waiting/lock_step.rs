@@ -17,14 +17,13 @@ use crate::domain::lock_step::gate::{Gate, Passed, Scope, Waiter};
 use crate::domain::lock_step::thread::Awaited;
 use crate::entities::events::status::EventKind;
 use crate::waiting::interrupt_mode::InterruptMode;
-use crate::waiting::waitable::{collect_ready, Waitable};
+use crate::waiting::waitable::{collect_ready, Item, Waitable};
 
 /// Registers the thread as a waiter on each endpoint, also if the thread finds work and never sleeps. A run that begins
 /// later learns from this that the thread spins. After the first wait it is one load for each endpoint.
 #[inline]
-pub(super) fn announce(items: &[Waitable<'_>]) {
-    let doorbell = DoorbellId::of_thread();
-    for item in items {
+pub(super) fn announce(items: &[impl Item], doorbell: DoorbellId) {
+    for item in items.iter().map(Item::waitable) {
         if matches!(item, Waitable::Subscription(_) | Waitable::Service(_) | Waitable::Client(_)) {
             item.listen(doorbell);
         }
@@ -38,10 +37,11 @@ pub(super) fn wait(
     gate: &Gate,
     mode: InterruptMode,
     context: &Context,
-    items: &[Waitable<'_>],
+    items: &[impl Item],
     ready: &mut [bool],
     limit: Option<(Duration, Deadline)>,
 ) -> Option<Outcome> {
+    let items: &[_] = &items.iter().map(Item::waitable).collect::<Vec<_>>();
     let timed = limit.map(|(timeout, end)| {
         let waited = timeout.saturating_sub(end.remaining());
         let now = Instant::now();

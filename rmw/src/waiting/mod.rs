@@ -1,13 +1,16 @@
 //! Waiting and callbacks: how a user's thread learns that there is something to do.
 
+pub(crate) mod active;
+pub(crate) mod anchor;
 mod busy_loop;
+pub(crate) mod entries;
 pub(crate) mod interrupt_mode;
 mod items;
 mod join;
 mod lock_step;
 mod notify;
 pub(crate) mod orphaned;
+pub(crate) mod plan;
 mod sleeper;
 pub(crate) mod wait;
-pub(crate) mod wait_list;
 pub(crate) mod waitable;

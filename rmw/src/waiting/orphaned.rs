@@ -6,7 +6,7 @@ use shoal_shm::wait::Outcome;
 
 use super::interrupt_mode::InterruptMode;
 use super::sleeper::LAST_TRIGGER;
-use super::waitable::{collect_ready, Waitable};
+use super::waitable::{collect_ready, Item};
 
 /// How often the wait polls the guard conditions.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -20,9 +20,10 @@ pub fn is_interrupted() -> bool {
 /// Like [`wait_in`](super::wait::wait_in), for when every context of the caller was finalized. Only guard conditions of
 /// the user can still be set. There is no futex word of a context to sleep on, so this function polls the conditions. A
 /// wait without a timeout ends soon, as every wait does after a shutdown.
+#[cold]
 pub(super) fn wait_without_context(
     mode: InterruptMode,
-    items: &[Waitable<'_>],
+    items: &[impl Item],
     ready: &mut [bool],
     timeout: Option<Duration>,
 ) -> Outcome {

@@ -9,9 +9,10 @@ use shoal_shm::futex::{wait_any, Deadline};
 
 use crate::domain::context::Context;
 use crate::domain::marks::SWEEP_PERIOD;
+use crate::values::error::Result;
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::items::Items;
-use crate::waiting::waitable::Waitable;
+use crate::waiting::waitable::{Item, Waitable};
 
 /// How long a wait without a timeout continues after a shutdown, so that a guard condition can report the shutdown.
 pub(super) const LAST_TRIGGER: Duration = Duration::from_secs(1);
@@ -19,7 +20,7 @@ pub(super) const LAST_TRIGGER: Duration = Duration::from_secs(1);
 /// A thread that has asked the senders to its items for wake-ups.
 pub(super) struct Sleeper<'a> {
     mode: InterruptMode,
-    context: &'a Context,
+    context: &'a Arc<Context>,
     /// When the wait times out.
     pub(super) at: Option<Deadline>,
     /// Whether the context was shut down during an endless wait. `at` then says how long to wait for the guard
@@ -47,32 +48,40 @@ impl<'a> Sleeper<'a> {
     pub(super) fn new(
         mode: InterruptMode,
         context: &'a Arc<Context>,
-        items: &[Waitable<'_>],
+        items: &impl Items,
         at: Option<Deadline>,
     ) -> Self {
-        let mut sleeper = Sleeper { mode, context, at, ends_as_ready: false, is_guarded: false, others: None };
-        let doorbell = DoorbellId::of_thread();
+        let is_guarded = items.skips_guard();
+        let mut sleeper = Sleeper { mode, context, at, ends_as_ready: false, is_guarded, others: None };
+        if !items.active().is_empty() {
+            sleeper.listen(items.active(), items.doorbell());
+        }
+        sleeper
+    }
+
+    #[inline(never)]
+    fn listen(&mut self, items: &[impl Item], doorbell: DoorbellId) {
+        let context = self.context;
         let mut waits_for_graph = false;
-        for item in items {
+        for item in items.iter().map(Item::waitable) {
             item.listen(doorbell);
             if let Some(registry) = item.context_registry() {
-                sleeper.watch(registry);
+                self.watch(registry);
             }
             let Waitable::Guard(guard) = item else { continue };
             waits_for_graph |= guard.is_graph();
-            sleeper.is_guarded |= !guard.is_graph();
+            self.is_guarded |= !guard.is_graph();
             if let Some(home) = guard.home_beside(context) {
-                sleeper.watch(home.registry());
-                sleeper.others.get_or_insert_default().homes.push(home);
+                self.watch(home.registry());
+                self.others.get_or_insert_default().homes.push(home);
             }
         }
         if waits_for_graph {
             context.registry().watch_graph();
-            for registry in sleeper.other_registries() {
+            for registry in self.other_registries() {
                 registry.watch_graph();
             }
         }
-        sleeper
     }
 
     #[inline]
@@ -90,11 +99,20 @@ impl<'a> Sleeper<'a> {
     /// After a shutdown, gives an endless wait a time limit. rclpy's handler of SIGTERM triggers a guard condition
     /// first, and then shuts down. A thread that is back in its wait in between misses the trigger. Executors check the
     /// context after each wait, so ending the wait without a ready item is enough to inform them.
-    pub(super) fn check_shutdown(&mut self, now: Deadline) {
+    ///
+    /// # Errors
+    /// The domain's registry file was truncated, so no other process could end this wait any more.
+    #[cold]
+    pub(super) fn note_end_of_context(&mut self, now: Deadline) -> Result<()> {
+        if self.was_cut_short() {
+            self.at = Some(now);
+            return Ok(());
+        }
         if self.has_unseen_shutdown() {
             self.at = Some(now.plus(LAST_TRIGGER));
             self.ends_as_ready = true;
         }
+        self.context.check_whole()
     }
 
     fn has_unseen_shutdown(&self) -> bool {
@@ -102,28 +120,27 @@ impl<'a> Sleeper<'a> {
     }
 
     /// Whether a shutdown of the context ends this wait at once. That is so if the wait has no guard conditions.
-    pub(super) fn was_cut_short(&self) -> bool {
+    fn was_cut_short(&self) -> bool {
         !self.is_guarded && self.context.is_shut_down()
     }
 
     /// Whether an item is ready, or the wait has to react to a shutdown or an interruption.
-    #[inline]
-    fn must_stay_awake<'i>(&self, items: &impl Items<'i>) -> bool {
-        self.was_cut_short()
-            || self.has_unseen_shutdown()
+    #[inline(always)]
+    fn must_stay_awake(&self, items: &impl Items) -> bool {
+        self.context.is_shut_down() && (self.was_cut_short() || self.has_unseen_shutdown())
             || self.mode.would_interrupt()
-            || items.active().iter().any(|item| item.is_ready(self.mode))
-            || items.is_skipped_item_due()
+            || !items.active().is_empty() && is_any_ready(self.mode, items.active())
+            || items.is_skipped_item_due(self.context)
     }
 
     /// Parks until a doorbell rings, unless something is ready by then. The caller checks again, whatever ended the
     /// sleep.
-    #[inline]
-    pub(super) fn sleep<'i>(&self, items: &impl Items<'i>) {
-        let own = self.context.registry().park();
+    #[inline(always)]
+    pub(super) fn sleep(&self, items: &impl Items) {
+        let own = self.context.registry().park_at(items.doorbell());
         if self.others.is_none() {
             if self.may_sleep(items) {
-                own.sleep(self.wake_up_time(items.active()));
+                own.sleep(if items.active().is_empty() { self.at } else { self.wake_up_time(items.active()) });
             }
         } else {
             self.sleep_in_several_contexts(own, items);
@@ -131,7 +148,7 @@ impl<'a> Sleeper<'a> {
     }
 
     #[cold]
-    fn sleep_in_several_contexts<'i>(&self, own: Parked<'_>, items: &impl Items<'i>) {
+    fn sleep_in_several_contexts(&self, own: Parked<'_>, items: &impl Items) {
         let mut parked = vec![own];
         parked.extend(self.other_registries().iter().map(|registry| registry.park()));
         if self.may_sleep(items) {
@@ -141,19 +158,19 @@ impl<'a> Sleeper<'a> {
     }
 
     /// The last check, after the thread has parked. Anything that arrives later wakes the thread.
-    #[inline]
-    fn may_sleep<'i>(&self, items: &impl Items<'i>) -> bool {
+    #[inline(always)]
+    fn may_sleep(&self, items: &impl Items) -> bool {
         self.context.registry().is_whole() && self.context.gate().is_none() && !self.must_stay_awake(items)
     }
 
     /// The earliest of the end of the wait, the next sweep for killed processes, and the times at which items may
     /// become ready by themselves. Call this after [`may_sleep`](Self::may_sleep), which updates the items' times.
-    #[inline(always)]
-    fn wake_up_time(&self, items: &[Waitable<'_>]) -> Option<Deadline> {
+    #[inline(never)]
+    fn wake_up_time(&self, items: &[impl Item]) -> Option<Deadline> {
         let mut earliest = self.at;
         let mut include = |time: Deadline| earliest = Some(earliest.map_or(time, |earliest| earliest.min(time)));
         let mut needs_sweeps = false;
-        for item in items {
+        for item in items.iter().map(Item::waitable) {
             needs_sweeps |= item.needs_sweeps();
             if let Some(moment) = item.next_moment() {
                 include(Deadline::at(moment));
@@ -164,4 +181,9 @@ impl<'a> Sleeper<'a> {
         }
         earliest
     }
+}
+
+#[inline(never)]
+fn is_any_ready(mode: InterruptMode, items: &[impl Item]) -> bool {
+    items.iter().any(|item| item.waitable().is_ready(mode))
 }

@@ -14,13 +14,14 @@ use shoal_shm::wait::{give_way, Outcome};
 
 use crate::domain::adaptive_spin::{self, SlowWait};
 use crate::domain::context::Context;
+use crate::domain::lock_step::gate::Gate;
 use crate::values::error::{Error, Result};
 use crate::waiting::busy_loop;
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::items::{AllActive, Items};
 use crate::waiting::lock_step;
 use crate::waiting::sleeper::Sleeper;
-use crate::waiting::waitable::{collect_ready, Waitable};
+use crate::waiting::waitable::{collect_ready, Item, Waitable};
 
 /// Waits until an item is ready or the time is over. `ready[i]` says whether `items[i]` is.
 ///
@@ -63,33 +64,39 @@ pub fn wait_in(
 }
 
 #[inline]
-pub(super) fn wait_for<'a>(
+pub(super) fn wait_for(
     mode: InterruptMode,
     context: &Arc<Context>,
-    items: &mut impl Items<'a>,
+    items: &mut impl Items,
     timeout: Option<Duration>,
 ) -> Result<Outcome> {
     context.check_not_forked()?;
-    let start = timeout.filter(|timeout| !timeout.is_zero()).map(|_| Deadline::now());
-    let limit = timeout.map(|timeout| (timeout, start.map_or(Deadline::at(0), |start| start.plus(timeout))));
     if mode == InterruptMode::UntilResumed {
         // A caller that asks why a wait ended wants to know of streams that end.
         for item in items.active() {
-            item.watch_streams();
+            item.waitable().watch_streams();
         }
     }
-    let mut wait = Wait { mode, context, items, limit };
+    let mut wait = Wait { mode, context, items, timeout, start: None };
     // A busy executor finds work at once, and need not prepare to sleep.
     if let Some(outcome) = wait.check() {
-        let (items, ready) = items.with_results();
-        lock_step::announce(items);
+        lock_step::announce(items.active(), items.doorbell());
         adaptive_spin::end_wait(None, true);
-        if busy_loop::is_stuck(items, ready) {
-            give_way();
+        if busy_loop::is_examined() {
+            give_way_if_stuck(context, items);
         }
         return Ok(outcome);
     }
-    wait.poll_and_sleep(start.unwrap_or_else(Deadline::now))
+    wait.poll_and_sleep()
+}
+
+#[inline(never)]
+fn give_way_if_stuck(context: &Context, items: &mut impl Items) {
+    let progress = items.progress_of_skipped(context);
+    let (items, ready) = items.with_results();
+    if busy_loop::is_stuck(progress, items, ready) {
+        give_way();
+    }
 }
 
 #[cold]
@@ -102,22 +109,24 @@ struct Wait<'w, I> {
     mode: InterruptMode,
     context: &'w Arc<Context>,
     items: &'w mut I,
-    /// The caller's timeout, and when it ends.
-    limit: Option<(Duration, Deadline)>,
+    timeout: Option<Duration>,
+    /// When the wait first needed the time. A wait that finds work at once reads no clock.
+    start: Option<Deadline>,
 }
 
-impl<'a, I: Items<'a>> Wait<'_, I> {
+impl<I: Items> Wait<'_, I> {
     /// The rest of a wait whose first check has found nothing ready.
-    fn poll_and_sleep(&mut self, mut now: Deadline) -> Result<Outcome> {
-        let mut sleeper = Sleeper::new(self.mode, self.context, self.items.active(), self.limit.map(|(_, end)| end));
+    fn poll_and_sleep(&mut self) -> Result<Outcome> {
+        let mut now = Deadline::now();
+        let start = *self.start.get_or_insert(now);
+        let end = self.timeout.map(|timeout| start.plus(timeout));
+        let mut sleeper = Sleeper::new(self.mode, self.context, self.items, end);
         let mut pause: Option<SlowWait> = None;
         loop {
-            if !sleeper.was_cut_short() {
-                // If the domain's registry file was truncated, no other process could end this wait any more.
-                self.context.check_whole()?;
+            if !self.context.is_usable() {
+                sleeper.note_end_of_context(now)?;
             }
-            sleeper.check_shutdown(now);
-            if sleeper.was_cut_short() || sleeper.at.is_some_and(|end| end <= now) {
+            if sleeper.at.is_some_and(|end| end <= now) {
                 adaptive_spin::end_wait(pause, false);
                 return Ok(if sleeper.ends_as_ready { Outcome::Ready } else { Outcome::TimedOut });
             }
@@ -142,37 +151,49 @@ impl<'a, I: Items<'a>> Wait<'_, I> {
     /// works at a time), this first waits for the thread's turn.
     #[inline(never)]
     fn check(&mut self) -> Option<Outcome> {
-        let Wait { mode, context, limit, .. } = *self;
+        let Wait { mode, context, .. } = *self;
         context.registry().file_check().heed_alert();
-        let gate = context.gate();
-        if gate.is_some() {
-            self.items.activate_all();
-        } else {
-            self.items.activate_due_items();
-        }
-        let (items, ready) = self.items.with_results();
-        if let Some(gate) = gate {
-            if let Some(outcome) = lock_step::wait(gate, mode, context, items, ready, limit) {
-                return Some(outcome);
-            }
+        if let Some(outcome) = context.gate().and_then(|gate| self.wait_for_turn(gate)) {
+            return Some(outcome);
         }
         if mode.is_interrupted() {
-            ready.fill(false);
+            self.items.with_results().1.fill(false);
             return Some(Outcome::Interrupted);
         }
-        if items.iter().any(Waitable::needs_sweeps) {
+        let of_skipped = self.items.collect_skipped(context).then_some(Outcome::Ready);
+        if self.items.active().is_empty() {
+            return of_skipped;
+        }
+        self.ask_active_items().or(of_skipped)
+    }
+
+    #[inline(never)]
+    fn ask_active_items(&mut self) -> Option<Outcome> {
+        let (items, ready) = self.items.with_results();
+        if items.iter().any(|item| item.waitable().needs_sweeps()) {
             sweep(items);
         }
-        collect_ready(mode, items, ready)
+        collect_ready(self.mode, items, ready)
+    }
+
+    #[cold]
+    fn wait_for_turn(&mut self, gate: &Gate) -> Option<Outcome> {
+        let start = *self.start.get_or_insert_with(Deadline::now);
+        let limit = self.timeout.map(|timeout| (timeout, start.plus(timeout)));
+        self.items.activate_all();
+        let (items, ready) = self.items.with_results();
+        lock_step::wait(gate, self.mode, self.context, items, ready, limit)
     }
 }
 
 /// Checks for killed processes in the domains of the items that depend on them.
 #[cold]
 #[inline(never)]
-fn sweep(items: &[Waitable<'_>]) {
+fn sweep(items: &[impl Item]) {
     let mut swept = std::ptr::null();
-    for registry in items.iter().filter(|item| item.needs_sweeps()).filter_map(Waitable::context_registry) {
+    for registry in
+        items.iter().map(Item::waitable).filter(Waitable::needs_sweeps).filter_map(|item| item.context_registry())
+    {
         if std::mem::replace(&mut swept, Arc::as_ptr(registry)) != Arc::as_ptr(registry) {
             registry.sweep();
         }

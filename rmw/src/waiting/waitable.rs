@@ -12,7 +12,7 @@ use crate::entities::extensions::relay::Relay;
 use crate::entities::guard_condition::GuardCondition;
 use crate::entities::service::Service;
 use crate::entities::subscription::Subscription;
-use crate::reading::data_reader::DataReader;
+use crate::reading::data_reader::extensions::streams::ReaderStreams;
 use crate::waiting::interrupt_mode::InterruptMode;
 
 /// An item that a wait can wait for.
@@ -35,6 +35,17 @@ pub enum Waitable<'a> {
     Event(Event<'a>),
 }
 
+/// An element of a wait's list.
+pub(super) trait Item {
+    fn waitable(&self) -> Waitable<'_>;
+}
+
+impl Item for Waitable<'_> {
+    fn waitable(&self) -> Waitable<'_> {
+        *self
+    }
+}
+
 /// The result of checking one item.
 #[derive(Clone, Copy)]
 enum Report {
@@ -44,14 +55,14 @@ enum Report {
     Stream(Outcome),
 }
 
-impl Waitable<'_> {
+impl<'a> Waitable<'a> {
     pub(super) fn is_ready(&self, mode: InterruptMode) -> bool {
         match self {
             Waitable::Subscription(subscription) => {
                 subscription.has_data()
-                    || streams_of(subscription).is_some_and(|data_reader| match mode {
-                        InterruptMode::Once => data_reader.has_stream_news(false),
-                        InterruptMode::UntilResumed => data_reader.stream_outcome().is_some(),
+                    || streams_of(subscription).is_some_and(|streams| match mode {
+                        InterruptMode::Once => streams.has_stream_news(false),
+                        InterruptMode::UntilResumed => streams.stream_outcome().is_some(),
                     })
             }
             Waitable::Relay(relay) => relay.has_news(),
@@ -67,10 +78,8 @@ impl Waitable<'_> {
         let ready = match self {
             Waitable::Guard(guard) => guard.consume(),
             Waitable::Subscription(subscription) => match streams_of(subscription) {
-                Some(data_reader) if mode == InterruptMode::UntilResumed => {
-                    return report_stream(subscription, data_reader)
-                }
-                Some(data_reader) if !subscription.has_data() => data_reader.has_stream_news(true),
+                Some(streams) if mode == InterruptMode::UntilResumed => return report_stream(subscription, streams),
+                Some(streams) if !subscription.has_data() => streams.has_stream_news(true),
                 Some(_) => true,
                 None => subscription.has_data(),
             },
@@ -84,8 +93,8 @@ impl Waitable<'_> {
     }
 
     /// The registry of the item's context. `None` for a user's guard condition, which may have outlived its context.
-    pub(super) fn context_registry(&self) -> Option<&Arc<Registry>> {
-        match self {
+    pub(super) fn context_registry(&self) -> Option<&'a Arc<Registry>> {
+        match *self {
             Waitable::Subscription(subscription) => Some(subscription.registry()),
             Waitable::Relay(relay) => Some(relay.data_reader().context().registry()),
             Waitable::Service(service) => Some(service.registry()),
@@ -110,7 +119,7 @@ impl Waitable<'_> {
 
     pub(super) fn watch_streams(&self) {
         if let Waitable::Subscription(subscription) = self {
-            subscription.data_reader().watch_streams();
+            ReaderStreams(subscription.data_reader()).watch();
         }
     }
 
@@ -143,31 +152,31 @@ impl Waitable<'_> {
     }
 }
 
-/// The data reader of a subscription, if the user watches for the ends of its streams.
-fn streams_of(subscription: &Subscription) -> Option<&DataReader> {
-    Some(subscription.data_reader()).filter(|data_reader| data_reader.watches_streams())
+/// The streams of a subscription, if the user watches for their ends.
+fn streams_of(subscription: &Subscription) -> Option<ReaderStreams<'_>> {
+    Some(ReaderStreams(subscription.data_reader())).filter(ReaderStreams::are_watched)
 }
 
 /// Checks a subscription for a caller that handles streams: the result is samples, a stream event, or nothing.
 #[cold]
-fn report_stream(subscription: &Subscription, data_reader: &DataReader) -> Report {
+fn report_stream(subscription: &Subscription, streams: ReaderStreams<'_>) -> Report {
     // Ask for samples first. Then the check below also finds the end of a day (a publisher's session) that comes before
     // these samples.
     let has_data = subscription.has_data();
-    match data_reader.outcome_before_samples() {
+    match streams.outcome_before_samples() {
         Some(outcome) => Report::Stream(outcome),
         None if has_data => Report::Ready,
-        None => data_reader.stream_outcome().map_or(Report::Nothing, Report::Stream),
+        None => streams.stream_outcome().map_or(Report::Nothing, Report::Stream),
     }
 }
 
 /// Reports which items are ready, and consumes what it reports. Ready samples take priority over stream events, except
 /// for events after which the stream continues.
 #[inline(always)]
-pub(super) fn collect_ready(mode: InterruptMode, items: &[Waitable<'_>], ready: &mut [bool]) -> Option<Outcome> {
+pub(super) fn collect_ready(mode: InterruptMode, items: &[impl Item], ready: &mut [bool]) -> Option<Outcome> {
     let mut found: Option<Outcome> = None;
     for (item, ready) in items.iter().zip(ready.iter_mut()) {
-        let report = item.report(mode);
+        let report = item.waitable().report(mode);
         *ready = !matches!(report, Report::Nothing);
         match report {
             Report::Nothing => {}

@@ -93,13 +93,13 @@ impl RingMemory<'_> {
     }
 
     /// Retires the samples beyond the window, and makes sure that the ring has a slot for the next one.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn make_slot(&mut self, ring: &AtomicU64) -> Result<(), AllocError> {
         self.retire_surplus();
-        if self.writer.growth() == 0 {
-            return Ok(());
+        if self.writer.is_full() {
+            self.grow_ring(ring)?;
         }
-        self.grow_ring(ring)
+        Ok(())
     }
 
     #[cold]
@@ -112,7 +112,7 @@ impl RingMemory<'_> {
 
     /// Lets other processes evict the large samples. The readers must have their marks, because an evictor concludes
     /// from a missing mark that a reader has read everything.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn offer_samples(&mut self) {
         let route = Route { sender: self.info.slot.word(), addressee: 0 };
         self.writer.offer(self.cache, route, |chunk| self.readers.is_read_by_user(chunk));
@@ -149,7 +149,7 @@ impl RingMemory<'_> {
     }
 
     /// Retires the samples that are older than the ring's window.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn retire_surplus(&mut self) {
         self.writer
             .retire_surplus(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
@@ -163,7 +163,7 @@ impl RingMemory<'_> {
 
     /// After the sample was sent: gives back the memory that the data writer may not or need not keep.
     /// `deepest` is the largest history depth among the readers just before the sample was sent.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn settle(&mut self, ring: &AtomicU64, deepest: u32) {
         if self.cache.bytes() > self.budget.share().min(KEEP) {
             self.settle_slow(ring, deepest);
@@ -360,7 +360,7 @@ impl RingMemory<'_> {
         }
         let lifespan = self.info.qos.lifespan;
         let is_expired = |sequence| {
-            let sent_at = self.writer.sent_at(&*self.cache, sequence);
+            let sent_at = self.writer.sent_at(sequence);
             sent_at.is_some_and(|sent_at| sent_at.saturating_add(lifespan as u64) <= mono_ns())
         };
         // A bridge backdates its samples, so the second one may expire first.

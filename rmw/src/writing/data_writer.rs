@@ -13,20 +13,20 @@ pub(crate) mod progress;
 use std::sync::Arc;
 
 use shoal_registry::{
-    retention, Carries, Durability, HotCell, HotQos, Kind, OwnSlot, Qos, ReaderFacts, Record, SlotId, WriterFacts,
+    retention, Carries, Durability, HotCell, HotQos, Kind, KnownSlot, OwnSlot, Qos, ReaderFacts, Record, SlotId,
+    WriterFacts,
 };
 use shoal_shm::arena::Cache;
 use shoal_shm::crash_point;
 use shoal_shm::ring::Writer;
-use shoal_shm::sync::Mutex;
 
+use crate::domain::adaptive_spin;
 use crate::domain::closed::WriterMemory;
 use crate::domain::context::Context;
-use crate::domain::marks::hot_cell;
+use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
 use crate::domain::matching::{kept, Channel};
 use crate::values::error::{Error, Result};
 use crate::values::message::{Outgoing, Stamp};
-use crate::values::relayed::Related;
 use crate::writing::attached::Attached;
 use crate::writing::back_pressure::{in_flight, BackPressure};
 use crate::writing::budget::{Budget, RingMemory};
@@ -34,18 +34,20 @@ use crate::writing::early::FirstSamples;
 use crate::writing::key_table::KeyTable;
 use crate::writing::lent::{Lent, PublisherLoans};
 use crate::writing::readers::{Readers, WriterInfo};
-use crate::writing::sample::{no_memory, stride_for, Prepared, Sample, Scratch};
+use crate::writing::sample::{no_memory, room, stride_for, Prepared, Sample, Scratch};
 use mode::{Mode, ModeRules};
 
 /// Owns a ring in this context's memory, and a slot in the registry.
 pub(crate) struct DataWriter {
     context: Arc<Context>,
     info: WriterInfo,
-    state: Mutex<WriterState>,
+    own_slot: KnownSlot,
+    state: EndpointLock<WriterState>,
 }
 
 /// What a data writer keeps under its lock.
 struct WriterState {
+    plan: SendPlan,
     writer: Writer,
     /// The shared memory of the ring and of the loans.
     cache: Cache,
@@ -73,6 +75,27 @@ struct WriterState {
     acknowledged: u64,
 }
 
+/// What the last [refresh](DataWriter::refresh) has decided, beside what each reader wants.
+#[derive(Default)]
+struct SendPlan {
+    /// The generation of the topic's readers for which the plan holds. `None`: it holds for one sample only.
+    generation: Option<u64>,
+    /// How many samples stay when all readers have read everything, including the next sample.
+    least_window: u32,
+    /// Late joiners read their history from the ring.
+    has_history: bool,
+    /// A sample that all readers have read may be retired before the next one is written.
+    reuses_chunk: bool,
+    /// A stream, a work queue, a journal or keys take part in the commit.
+    has_hooks: bool,
+}
+
+impl Invalidate for WriterState {
+    fn invalidate(&mut self) {
+        self.plan.generation = None;
+    }
+}
+
 impl WriterState {
     fn set_mode(&mut self, mode: Mode) {
         self.rules = mode.rules();
@@ -95,7 +118,8 @@ struct SendState<'a> {
 }
 
 /// When a send retires the sample that leaves the window.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy)]
+#[repr(u8)]
 enum Retire {
     WithCommit,
     /// The new sample is written into the old one's chunk, which is still in the CPU's caches.
@@ -113,6 +137,8 @@ enum Retire {
 enum Content<'a> {
     /// A message that the send has to serialize.
     Message(&'a dyn Outgoing),
+    /// A short message that is serialized in the scratch buffer already.
+    InScratch(&'a dyn Outgoing),
     /// A chunk on loan, the offset at which the user's message begins in it, and a function that works like
     /// [`Outgoing::stamped`].
     OnLoan(Lent, u16, &'a dyn Fn(Stamp)),
@@ -126,6 +152,7 @@ impl DataWriter {
         let is_latched = info.readers == Kind::Subscription && info.qos.durability == Durability::TransientLocal;
         let history = if is_latched { kept(info.qos.history, info.qos.depth) } else { 0 };
         let state = WriterState {
+            plan: SendPlan::default(),
             writer: Writer::new(context.registry().context_index(), stride_for(fixed_size), history.max(1)),
             cache: context.new_cache(),
             budget: Budget::default(),
@@ -143,7 +170,7 @@ impl DataWriter {
             asks_progress: false,
             acknowledged: 0,
         };
-        Self { context: context.clone(), info, state: Mutex::new(state) }
+        Self { context: context.clone(), own_slot: KnownSlot::new(info.slot), info, state: EndpointLock::new(state) }
     }
 
     pub(crate) fn context(&self) -> &Arc<Context> {
@@ -162,8 +189,8 @@ impl DataWriter {
         &self.info.qos
     }
 
-    pub(crate) fn hot(&self) -> Result<&HotCell> {
-        hot_cell(self.context.registry(), self.info.slot)
+    pub(crate) fn hot(&self) -> &HotCell {
+        self.context.registry().slot_words().cell(self.own_slot.cell)
     }
 
     /// Keeps the first samples until the bag recorders that run now have subscribed. The data writer is in the graph
@@ -179,13 +206,41 @@ impl DataWriter {
     /// # Errors
     /// The message cannot be serialized, there is no shared memory for it, or a reliable KEEP_ALL reader is still too
     /// far behind after the wait. Nothing was sent then.
+    #[inline(always)]
     pub(crate) fn send(&self, message: &dyn Outgoing) -> Result<u64> {
-        self.send_when_there_is_room(message.size()?, Content::Message(message))
+        let state = &mut *self.state.lock_to_run();
+        let slot_size = state.writer.inline_capacity();
+        let size = message.write_if_it_fits(room(&mut state.scratch, slot_size))?;
+        if size > slot_size {
+            return self.send_locked(state, size, Content::Message(message));
+        }
+        if state.plan.has_hooks || !self.is_planned(state) {
+            return self.send_locked(state, size, Content::InScratch(message));
+        }
+        // The compiler specializes `run` for this most frequent case.
+        self.run(state, size, Content::InScratch(message), false)
     }
 
-    /// Waits until the readers have room for one more sample of `size` bytes, and sends it.
-    fn send_when_there_is_room(&self, size: usize, content: Content<'_>) -> Result<u64> {
-        let state = &mut *self.state.lock();
+    #[inline(always)]
+    fn is_planned(&self, state: &WriterState) -> bool {
+        state.plan.generation == Some(self.context.registry().graph().readers_generation(self.info.channel.topic))
+    }
+
+    fn send_locked(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
+        if !self.is_planned(state) {
+            self.refresh(state, size, content)?;
+        }
+        self.send_planned(state, size, content)
+    }
+
+    #[inline(never)]
+    fn send_planned(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
+        self.run(state, size, content, state.plan.has_hooks)
+    }
+
+    /// Finds the readers, waits until they have room for a sample of `size` bytes, and plans the next sends.
+    #[inline(never)]
+    fn refresh(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<()> {
         if state.finished {
             return Err(Error::Finished);
         }
@@ -194,9 +249,10 @@ impl DataWriter {
             self.wait_for_lossless(state, size, content)?;
         }
         if state.readers.any_waited_for() {
-            self.back_pressure(state)?.wait_for_bounded(&mut state.readers);
+            self.back_pressure(state).wait_for_bounded(&mut state.readers);
         }
-        self.send_now(state, size, content)
+        self.plan(state, size);
+        Ok(())
     }
 
     /// Waits until the samples that may not be dropped leave room for one more, in number and in the share of memory.
@@ -215,7 +271,7 @@ impl DataWriter {
         let affordable = if can_wait { self.memory(state, size).0.affordable_window(more) } else { None };
         let affordable = affordable.map(u64::from).filter(|affordable| *affordable < window);
         let waited =
-            self.back_pressure(state)?.wait(&mut state.readers, affordable.unwrap_or(window), state.mode.queue());
+            self.back_pressure(state).wait(&mut state.readers, affordable.unwrap_or(window), state.mode.queue());
         state.update_acknowledged();
         match waited {
             Err(Error::Timeout(why)) if affordable.is_some() => Err(Error::Timeout(format!(
@@ -228,19 +284,19 @@ impl DataWriter {
         }
     }
 
-    fn back_pressure(&self, state: &WriterState) -> Result<BackPressure<'_>> {
-        Ok(BackPressure {
+    fn back_pressure(&self, state: &WriterState) -> BackPressure<'_> {
+        BackPressure {
             context: &self.context,
             info: &self.info,
-            hot: self.hot()?,
+            hot: self.hot(),
             head: state.writer.head(),
             wake_at: state.mode.wake_at(),
             acknowledged: state.acknowledged,
-        })
+        }
     }
 
     /// Splits the state into the memory for a sample of `size` bytes, and what else a send needs.
-    #[inline]
+    #[inline(always)]
     fn memory<'a>(&'a self, state: &'a mut WriterState, size: usize) -> (RingMemory<'a>, SendState<'a>) {
         let (facts, acknowledged) = (self.facts(state), state.acknowledged);
         let WriterState { writer, cache, budget, readers, scratch, loans, mode, keys, .. } = state;
@@ -251,18 +307,18 @@ impl DataWriter {
         )
     }
 
-    /// Writes a sample into the ring, and notifies the readers. The caller has updated the list of readers, and has
-    /// done any waiting for slow readers.
-    fn send_now(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
-        let (registry, info, hot) = (self.context.registry(), &self.info, self.hot()?);
-        let (window, retire) = self.window(state, hot, size, content);
+    /// Writes a sample into the ring, and notifies the readers. The caller has a valid plan.
+    #[inline(always)]
+    fn run(&self, state: &mut WriterState, size: usize, content: Content<'_>, has_hooks: bool) -> Result<u64> {
+        let (registry, info, hot) = (self.context.registry(), &self.info, self.hot());
+        let (window, retire) = self.window(state, content);
         let deepest = state.readers.deepest();
         let (mut memory, SendState { scratch, loans, mode, mut keys }) = self.memory(state, size);
         memory.writer.set_window(window);
-        if retire == Retire::First {
+        if matches!(retire, Retire::First) {
             memory.retire_all();
         }
-        if let Mode::Queue(queue) = mode {
+        if let (true, Mode::Queue(queue)) = (has_hooks, &mut *mode) {
             queue.open_item(memory.writer.head() + 1)?;
         }
         memory.make_slot(hot.ring()).map_err(|source| no_memory(size, source))?;
@@ -270,14 +326,15 @@ impl DataWriter {
         if matches!(retire, Retire::AfterWakeUp | Retire::UnlessJoined(_)) {
             memory.writer.set_window(window.saturating_add(1));
         }
-        let sequence = match &mut keys {
-            None => mode.commit(sample, &mut memory, scratch, hot)?,
-            Some(keys) => mode.commit_keyed(keys, sample, &mut memory, scratch, hot)?,
+        let sequence = if has_hooks {
+            mode.commit_with_keys(keys.as_deref_mut(), sample, &mut memory, scratch, hot)?
+        } else {
+            memory.commit(sample, scratch, hot)?
         };
-        registry.own(info.slot).note_sent(memory.writer.last_meta().sent_at);
+        registry.note_sent(&self.own_slot, memory.writer.last_meta().sent_at);
         memory.readers.notify(registry, info, memory.writer.head());
         memory.offer_samples();
-        if let Some(keys) = keys {
+        if let (true, Some(keys)) = (has_hooks, keys) {
             keys.offer_newest(memory.cache, info.slot);
         }
         let is_retired_now = match retire {
@@ -295,44 +352,65 @@ impl DataWriter {
 
     /// How many of the newest samples have to stay in the ring, including the one that is about to be sent. Those are
     /// the history for late joiners, and the samples that a matched reader has not read, up to that reader's depth.
-    fn window(&self, state: &mut WriterState, hot: &HotCell, size: usize, content: Content<'_>) -> (u32, Retire) {
-        let mut facts = self.facts(state);
-        let WriterState { writer, readers, early, rules, budget, .. } = state;
-        let backlog = readers.backlog(&self.context, &self.info, writer.head(), size);
-        if let Some(window) = rules.queue_window {
-            return (backlog.max(window as u32), Retire::WithCommit);
-        }
-        let first_samples = early.kept(readers, writer.head(), size);
-        self.show_kept(hot, backlog > 0, first_samples > 0);
-        facts.backlog = backlog.max(first_samples).into();
-        if self.info.readers == Kind::Service && readers.deepest() == 0 {
-            // A bridge that restarts reads the requests that were sent while it was gone.
-            facts.backlog = kept(self.info.qos.history, self.info.qos.depth).into();
-        }
-        let without_readers = retention(&facts, &ReaderFacts::default()).wanted;
-        let unread = readers.wanted(&self.context, &self.info, &facts, writer, budget.share());
-        let window = unread.unwrap_or(0).min(rules.max_unread.into()).max(without_readers).max(1) as u32;
+    #[inline(always)]
+    fn window(&self, state: &WriterState, content: Content<'_>) -> (u32, Retire) {
+        let WriterState { plan, readers, writer, .. } = state;
+        let unread = readers.wanted(self.context.registry(), self.info.bit());
         let retire = match content {
-            _ if facts.history > 0 && !rules.is_on_disk => Retire::UnlessJoined(readers.settled_generation()),
-            _ if unread.is_some() || window > 1 || facts.history > 0 || !writer.last_is_chunk() => Retire::WithCommit,
-            Content::Message(_) | Content::Attached(_) => Retire::First,
+            _ if plan.has_history => Retire::UnlessJoined(readers.settled_generation()),
+            _ if writer.kept_bytes() == 0 || unread > 0 || !plan.reuses_chunk || !writer.last_is_chunk() => {
+                Retire::WithCommit
+            }
+            Content::Message(_) | Content::InScratch(_) | Content::Attached(_) => Retire::First,
             Content::OnLoan(..) => Retire::AfterWakeUp,
         };
-        (if rules.is_on_disk { in_flight(window, size) } else { window }, retire)
+        (unread.max(plan.least_window), retire)
+    }
+
+    /// Decides which samples stay, before a sample of `size` bytes is sent. An extension for which that depends on the
+    /// sample, or on how far a reader has read, gets a plan for this sample only.
+    fn plan(&self, state: &mut WriterState, size: usize) {
+        let mut facts = self.facts(state);
+        let WriterState { plan, writer, readers, early, mode, keys, rules, budget, .. } = state;
+        let (context, info) = (&self.context, &self.info);
+        let backlog = readers.backlog(context, info, writer.head(), size);
+        if let Some(window) = rules.queue_window {
+            readers.decide_wanted(context, info, &facts, writer, budget.share(), 1);
+            *plan = SendPlan { least_window: backlog.max(window as u32), has_hooks: true, ..SendPlan::default() };
+            return;
+        }
+        let first_samples = early.kept(readers, writer.head(), size);
+        self.show_kept(backlog > 0, first_samples > 0);
+        facts.backlog = backlog.max(first_samples).into();
+        if info.readers == Kind::Service && readers.deepest() == 0 {
+            // A bridge that restarts reads the requests that were sent while it was gone.
+            facts.backlog = kept(info.qos.history, info.qos.depth).into();
+        }
+        let limit = |window| if rules.is_on_disk { in_flight(window, size) } else { window };
+        readers.decide_wanted(context, info, &facts, writer, budget.share(), limit(rules.max_unread));
+        let without_readers = retention(&facts, &ReaderFacts::default()).wanted.max(1) as u32;
+        let is_steady = matches!(mode, Mode::Plain) && !info.is_lossless() && !early.expects_recorder();
+        *plan = SendPlan {
+            generation: readers.generation_if_steady().filter(|_| is_steady),
+            least_window: limit(without_readers),
+            has_history: facts.history > 0 && !rules.is_on_disk,
+            reuses_chunk: without_readers == 1 && facts.history == 0,
+            has_hooks: !matches!(mode, Mode::Plain) || keys.is_some(),
+        };
     }
 
     /// Whether the QoS word of any matched reader has this property.
     pub(crate) fn any_reader(&self, has_property: fn(HotQos) -> bool) -> bool {
         let Ok(_using) = self.context.using() else { return false };
-        let (registry, readers) = (self.context.registry(), &mut self.state.lock().readers);
+        let (registry, readers) = (self.context.registry(), &mut self.state.lock_to_run().readers);
         readers.refresh_if_moved(registry, &self.info);
         readers.any_with(registry, has_property)
     }
 
     /// Tells evictors of the samples that are kept for readers which may not be in the registry.
     #[inline]
-    fn show_kept(&self, hot: &HotCell, has_backlog: bool, has_first_samples: bool) {
-        let shown = hot.qos();
+    fn show_kept(&self, has_backlog: bool, has_first_samples: bool) {
+        let shown = self.hot().qos();
         if shown.has_backlog() != has_backlog || shown.has_first_samples() != has_first_samples {
             self.context.registry().own(self.info.slot).show_kept(has_backlog, has_first_samples);
         }
@@ -422,6 +500,7 @@ impl DataWriter {
 }
 
 /// Serializes a message into reserved memory, or ends the loan of the chunk that contains the message.
+#[inline(always)]
 fn prepare<'a>(
     content: Content<'a>,
     size: usize,
@@ -430,10 +509,11 @@ fn prepare<'a>(
     loans: &mut PublisherLoans,
 ) -> Result<Prepared<'a>> {
     match content {
+        Content::InScratch(message) => Ok(Sample::of(message, size).written(memory.writer.reserve_slot(size))),
         Content::Message(message) => {
-            let related = message.relayed().map_or(Related::Nothing, Related::Relayed);
+            adaptive_spin::note_copy(size);
             let reserved = memory.reserve().map_err(|source| no_memory(size, source))?;
-            Sample { message, size, related }.prepare(reserved, memory.cache, memory.writer, scratch)
+            Sample::of(message, size).prepare(reserved, memory.cache, memory.writer, scratch)
         }
         Content::Attached(sample) => sample.prepare(memory, scratch),
         Content::OnLoan(lent, skip, stamped) => {
@@ -450,7 +530,7 @@ impl Drop for DataWriter {
         if let Ok(_using) = self.context.using() {
             self.memory(&mut self.state.lock(), 0).0.end_history();
         }
-        let endpoint = self.hot().ok().map(|hot| hot.owner().1);
+        let endpoint = Some(self.hot().owner().1);
         let WriterState { writer, cache, loans, mode, keys, .. } = self.state.get_mut();
         for reserved in loans.end_all() {
             writer.abandon(cache, reserved);

@@ -5,8 +5,8 @@
 //! Only the acknowledgements of reliable KEEP_ALL readers are in their own memory ([`shoal_shm::credit`]).
 
 use shoal_registry::{
-    gid, retention, Durability, Found, HotQos, Kind, Qos, ReaderFacts, Registry, Reliability, SlotId, SlotState,
-    WriterFacts, KEEP_ALL_DEPTH,
+    gid, retention, Durability, Found, HotQos, Kind, KnownCell, Qos, ReaderFacts, Registry, Reliability, SlotId,
+    SlotState, WriterFacts, KEEP_ALL_DEPTH,
 };
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
@@ -51,6 +51,9 @@ impl WriterInfo {
 
 pub(crate) struct MatchedReader {
     pub(crate) slot: SlotId,
+    cell: KnownCell,
+    /// How many samples the ring keeps while the reader has unread ones, including the next sample.
+    wanted: u32,
     context: u16,
     pub(crate) context_id: u64,
     /// The reader has finished joining, so it gets every sample that is sent from now on.
@@ -92,13 +95,12 @@ impl MatchedReader {
 
     /// Like [`done`](Self::done), but also after the samples that the reader's filter has dealt with.
     fn released(&mut self, context: &Context, info: &WriterInfo) -> Option<u64> {
-        self.acknowledged(context, released_key(info.slot, context.registry().graph().hot(self.slot.index)?))
+        self.acknowledged(context, released_key(info.slot, context.registry().slot_words().cell(self.cell)))
     }
 
     fn acknowledged(&mut self, context: &Context, key: u64) -> Option<u64> {
         let registry = context.registry();
-        let said =
-            read_by(&self.views.memory(context.peers()), registry.graph().hot(self.slot.index)?.ack_table(), key);
+        let said = read_by(&self.views.memory(context.peers()), registry.slot_words().cell(self.cell).ack_table(), key);
         registry.graph().slot_state(self.slot).map(|_| said.unwrap_or(0).max(self.start))
     }
 
@@ -138,6 +140,7 @@ pub(crate) struct Readers {
 
 impl Readers {
     /// Scans the registry again if the readers of the topic have changed since the last scan.
+    #[inline(always)]
     pub(crate) fn refresh_if_moved(&mut self, registry: &Registry, info: &WriterInfo) {
         // The generation is read first, so that the next call sees a change that happens during the scan.
         let now = registry.graph().readers_generation(info.channel.topic);
@@ -146,6 +149,7 @@ impl Readers {
 
     /// After the commit of sample `head`: finds the readers that the sample must reach. A reader that registers later
     /// finds the new head itself.
+    #[inline(always)]
     pub(crate) fn refresh_after_commit(&mut self, registry: &Registry, info: &WriterInfo, head: u64) {
         let now = registry.graph().readers_after_commit(info.channel.topic);
         self.refresh(registry, info, now);
@@ -159,6 +163,7 @@ impl Readers {
         self.announce(registry, info.bit());
     }
 
+    #[inline(always)]
     fn refresh(&mut self, registry: &Registry, info: &WriterInfo, now: u64) {
         if self.generation != Some(now) {
             // At generation 0 the topic never had a reader, so skip the scan. A scan for each of many publishers would
@@ -212,6 +217,8 @@ impl Readers {
         let own_qos = requested.has_filter().then(|| registry.graph().qos_of(found.slot)).flatten();
         MatchedReader {
             slot: found.slot,
+            cell: KnownCell::new(found.slot.index),
+            wanted: 0,
             context: found.hot.owner().0,
             context_id,
             joined: found.has_joined(),
@@ -261,7 +268,7 @@ impl Readers {
     fn add_to_backlog(&mut self, context: &Context, info: &WriterInfo, head: u64, size: usize) -> u32 {
         let Some(backlog) = &mut self.backlog else { return 0 };
         let arrived = self.list.iter_mut().filter(|reader| reader.remote.is_some()).map(|reader| {
-            let table = context.registry().graph().hot(reader.slot.index)?.ack_table();
+            let table = context.registry().slot_words().cell(reader.cell).ack_table();
             read_by(&reader.views.memory(context.peers()), table, arrived_key(info.slot))
         });
         let least = arrived.map(|arrived| arrived.unwrap_or(0)).min();
@@ -272,7 +279,7 @@ impl Readers {
     /// data writer from committing meanwhile.
     pub(crate) fn request_recheck(&mut self, registry: &Registry, bit: u64, head: u64) {
         for reader in &mut self.list {
-            let Some(hot) = registry.graph().hot(reader.slot.index) else { continue };
+            let hot = registry.slot_words().cell(reader.cell);
             match unread::request_recheck(hot.pending(), hot.draining(), bit) {
                 Recheck::HasReadAll => reader.known = head,
                 Recheck::Marked => registry.waker().wake(reader.context),
@@ -357,7 +364,7 @@ impl Readers {
         let registry = context.registry();
         let mut wanted = None;
         for reader in self.list.iter_mut().filter(|reader| reader.waited_for) {
-            let Some(cell) = registry.graph().hot(reader.slot.index) else { continue };
+            let cell = registry.slot_words().cell(reader.cell);
             let floor = (head + 1).saturating_sub(reader.depth.into());
             let has_room = floor == 0
                 || is_drained(cell, info.bit())
@@ -385,32 +392,43 @@ impl Readers {
     }
 
     pub(crate) fn any_with(&self, registry: &Registry, has_property: fn(HotQos) -> bool) -> bool {
-        self.list.iter().filter_map(|reader| registry.graph().hot(reader.slot.index)).any(|hot| has_property(hot.qos()))
+        self.list.iter().any(|reader| has_property(registry.slot_words().cell(reader.cell).qos()))
     }
 
-    /// How many samples the ring keeps for the readers that have unread samples, including the next one. `None`: all
-    /// readers have read everything. `share` is the data writer's share of memory.
-    #[inline]
-    pub(crate) fn wanted(
+    /// Decides how many samples each reader wants, up to `limit`. `share` is the data writer's share of memory.
+    pub(crate) fn decide_wanted(
         &mut self,
         context: &Context,
         info: &WriterInfo,
         facts: &WriterFacts,
         ring: &Writer,
         share: u64,
-    ) -> Option<u64> {
-        let mut wanted = None;
+        limit: u32,
+    ) {
+        let words = context.registry().slot_words();
         for reader in &mut self.list {
-            let may_want_more = wanted.is_none_or(|wanted| u64::from(reader.facts.depth) > wanted);
-            if !may_want_more
-                || context.registry().graph().hot(reader.slot.index).is_none_or(|hot| is_drained(hot, info.bit()))
-            {
-                continue;
-            }
-            if let Some(depth) = reader.filter_depth {
+            if let Some(depth) = reader.filter_depth.filter(|_| !is_drained(words.cell(reader.cell), info.bit())) {
                 reader.count_unfiltered(context, info, depth, ring, share);
             }
-            wanted = wanted.max(Some(retention(facts, &reader.facts).wanted));
+            reader.wanted = retention(facts, &reader.facts).wanted.min(limit.into()).max(1) as u32;
+        }
+    }
+
+    /// The generation of the list, if only a change of the list changes what the readers want.
+    pub(crate) fn generation_if_steady(&self) -> Option<u64> {
+        let varies = |reader: &MatchedReader| reader.waited_for || reader.filter_depth.is_some();
+        self.generation.filter(|_| self.backlog.is_none() && !self.list.iter().any(varies))
+    }
+
+    /// How many samples the ring keeps for the readers that have unread samples, including the next one. 0: all readers
+    /// have read everything.
+    #[inline(always)]
+    pub(crate) fn wanted(&self, registry: &Registry, bit: u64) -> u32 {
+        let mut wanted = 0;
+        for reader in &self.list {
+            if reader.wanted > wanted && !is_drained(registry.slot_words().cell(reader.cell), bit) {
+                wanted = reader.wanted;
+            }
         }
         wanted
     }
@@ -421,9 +439,7 @@ impl Readers {
     pub(crate) fn deepest_unread(&self, registry: &Registry, bit: u64) -> u32 {
         let mut deepest = 0;
         for reader in &self.list {
-            if reader.depth > deepest
-                && registry.graph().hot(reader.slot.index).is_some_and(|hot| !is_drained(hot, bit))
-            {
+            if reader.depth > deepest && !is_drained(registry.slot_words().cell(reader.cell), bit) {
                 deepest = reader.depth;
             }
         }
@@ -436,7 +452,7 @@ impl Readers {
     pub(crate) fn deepest_unread_by_key(&mut self, registry: &Registry, bit: u64) -> u32 {
         let mut deepest = 0;
         for reader in &mut self.list {
-            if registry.graph().hot(reader.slot.index).is_none_or(|hot| is_drained(hot, bit)) {
+            if is_drained(registry.slot_words().cell(reader.cell), bit) {
                 reader.needs_key_history = false;
             } else if reader.depth < KEEP_ALL_DEPTH || reader.needs_key_history {
                 let unfiltered = reader.filter_depth.map_or(0, |_| reader.facts.unread.min(KEEP_ALL_DEPTH.into()));
@@ -450,17 +466,19 @@ impl Readers {
     /// For readers of its own context, the sending thread runs the callbacks itself: see
     /// [`CallsBack`](crate::domain::sender::CallsBack).
     fn announce(&self, registry: &Registry, bit: u64) {
+        let words = registry.slot_words();
         for reader in &self.list {
-            if let Some(hot) = registry.graph().hot(reader.slot.index) {
-                unread::mark(hot.pending(), bit);
-            }
+            unread::mark(words.cell(reader.cell).pending(), bit);
         }
         crash_point!("publish.marked");
         let waker = registry.waker();
-        for readers in self.list.chunk_by(|one, next| one.context == next.context) {
-            let names =
-                readers.iter().map(|reader| names_to_ring(registry, waker, reader.slot)).fold(0, |all, one| all | one);
-            waker.wake_named(readers[0].context, names);
+        let mut names = 0;
+        for (index, reader) in self.list.iter().enumerate() {
+            names |= names_to_ring(registry, waker, reader.slot, words.cell(reader.cell));
+            // The list is sorted by context, and each doorbell is rung once.
+            if self.list.get(index + 1).is_none_or(|next| next.context != reader.context) {
+                waker.wake_named(reader.context, std::mem::take(&mut names));
+            }
         }
     }
 

@@ -1,7 +1,7 @@
 //! Responses: the service has a table in its memory, with one small ring for each client. So a response wakes only the
 //! client that asked, and can overwrite only that client's earlier responses.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use shoal_registry::{Gid, Registry, SlotId, SERVICE_DEPTH};
@@ -12,6 +12,7 @@ use shoal_shm::ring::Writer;
 use shoal_shm::sync::AtomicU64;
 use shoal_shm::unread;
 
+use crate::domain::adaptive_spin;
 use crate::domain::closed::WriterMemory;
 use crate::domain::context::Context;
 use crate::domain::marks::{class_bit, hot_cell, is_drained};
@@ -28,7 +29,7 @@ use crate::writing::sample::{no_memory, stride_for, Sample, Scratch};
 /// The response rings of one service.
 pub(crate) struct Responses {
     service: SlotId,
-    clients: HashMap<Gid, ClientRing>,
+    clients: BTreeMap<ClientKey, ClientRing>,
     table: Option<ResponseTable>,
     free: Vec<usize>,
     scratch: Scratch,
@@ -37,8 +38,11 @@ pub(crate) struct Responses {
     closing: Vec<Writer>,
     /// The clients whose rings have [`LARGE`] responses, which are freed once they are read. Smaller responses stay
     /// until the client's next one.
-    with_large: Vec<Gid>,
+    with_large: Vec<ClientKey>,
 }
+
+/// A client's GID as a number, which compares faster than bytes.
+type ClientKey = u128;
 
 struct ClientRing {
     client: SlotId,
@@ -50,7 +54,7 @@ impl Responses {
     pub(crate) fn new(context: &Context, service: SlotId) -> Self {
         Self {
             service,
-            clients: HashMap::new(),
+            clients: BTreeMap::new(),
             table: None,
             free: Vec::new(),
             scratch: Scratch::new(),
@@ -62,6 +66,7 @@ impl Responses {
 
     /// Notes the registry slot of a client whose request was taken, and forgets clients that are gone.
     pub(crate) fn remember(&mut self, context: &Context, client: Gid, slot: SlotId) {
+        let client = ClientKey::from_ne_bytes(client.0);
         if self.clients.contains_key(&client) {
             return;
         }
@@ -82,7 +87,7 @@ impl Responses {
         self.clients.insert(client, ClientRing { client: slot, ring: None, allowance: Allowance::default() });
     }
 
-    fn forget(&mut self, client: Gid) {
+    fn forget(&mut self, client: ClientKey) {
         let Some((index, writer)) = self.clients.remove(&client).and_then(|client| client.ring) else { return };
         if let Some(table) = &self.table {
             table.leave(&self.cache, index);
@@ -101,6 +106,7 @@ impl Responses {
     ) -> Result<()> {
         let registry = context.registry();
         let size = message.size()?;
+        let client = ClientKey::from_ne_bytes(client.0);
         let Some(known) = self.clients.get(&client).filter(|known| registry.graph().slot_state(known.client).is_some())
         else {
             return Ok(());
@@ -115,13 +121,14 @@ impl Responses {
             }
         }
         written?;
+        adaptive_spin::note_copy(size);
         let cell = hot_cell(registry, slot)?;
         unread::mark_after_commit(cell.pending(), class_bit(self.service));
         if let Some(ClientRing { ring: Some((_, writer)), .. }) = self.clients.get_mut(&client) {
             writer.offer(&self.cache, Route { sender: self.service.word(), addressee: slot.word() }, |_| false);
         }
         let waker = registry.waker();
-        waker.wake_named(cell.owner().0, names_to_ring(registry, waker, slot));
+        waker.wake_named(cell.owner().0, names_to_ring(registry, waker, slot, cell));
         if self.cache.bytes() > KEEP {
             self.cache.tidy(mono_ns());
         }
@@ -145,7 +152,7 @@ impl Responses {
         });
     }
 
-    fn write(&mut self, context: &Context, client: Gid, slot: SlotId, sample: &Sample<'_>) -> Result<()> {
+    fn write(&mut self, context: &Context, client: ClientKey, slot: SlotId, sample: &Sample<'_>) -> Result<()> {
         let registry = context.registry();
         self.make_ring(context, client).map_err(|source| no_memory(sample.size, source))?;
         self.free_read(registry);
@@ -175,12 +182,12 @@ impl Responses {
     }
 
     /// How many bytes the client's ring needs for the slot of the next response.
-    fn growth_for(&self, client: Gid) -> u64 {
+    fn growth_for(&self, client: ClientKey) -> u64 {
         self.clients.get(&client).and_then(|known| known.ring.as_ref()).map_or(0, |(_, writer)| writer.growth())
     }
 
     /// Gives the client a ring and an entry in the table, unless the client has them already.
-    fn make_ring(&mut self, context: &Context, client: Gid) -> std::result::Result<(), AllocError> {
+    fn make_ring(&mut self, context: &Context, client: ClientKey) -> std::result::Result<(), AllocError> {
         if self.clients.get(&client).is_none_or(|known| known.ring.is_some()) {
             return Ok(());
         }
@@ -189,7 +196,7 @@ impl Responses {
             None => self.next_index(context.registry())?,
         };
         let Some(table) = &self.table else { return Ok(()) };
-        table.enter(&self.cache, index, client.0);
+        table.enter(&self.cache, index, client.to_ne_bytes());
         if let Some(known) = self.clients.get_mut(&client) {
             known.ring = Some((index, Writer::new(context.registry().context_index(), stride_for(None), 1)));
         }
@@ -211,7 +218,8 @@ impl Responses {
 
     /// The memory of all rings, which outlives the service: responses stay until they are read.
     pub(crate) fn take_memory(&mut self, context: &Context) -> WriterMemory {
-        let rings = self.clients.drain().filter_map(|(_, client)| client.ring).map(|(_, writer)| writer);
+        let rings =
+            std::mem::take(&mut self.clients).into_values().filter_map(|client| client.ring).map(|(_, writer)| writer);
         let writers = rings.chain(self.closing.drain(..)).collect();
         let cache = std::mem::replace(&mut self.cache, context.new_cache());
         WriterMemory { cache, writers, table: self.table.take().map(|table| table.block()), queue: None, journal: None }

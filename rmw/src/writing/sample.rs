@@ -11,7 +11,7 @@ use crate::journal::format::Head;
 use crate::journal::writer::{Undo, Writer as Journal};
 use crate::values::clock::{mono_ns, wall_at};
 use crate::values::error::{Error, Result};
-use crate::values::message::{Encapsulation, Outgoing, Stamp, CDR_LITTLE_ENDIAN};
+use crate::values::message::{write_exactly, Encapsulation, Outgoing, Stamp, CDR_LITTLE_ENDIAN};
 use crate::values::relayed::Related;
 
 /// The size of a ring's slots in bytes, for types whose size varies. Short strings and poses fit.
@@ -28,6 +28,25 @@ pub(crate) struct Sample<'a> {
 }
 
 impl<'a> Sample<'a> {
+    /// A message of a topic, or a request.
+    #[inline(always)]
+    pub(crate) fn of(message: &'a dyn Outgoing, size: usize) -> Self {
+        Sample { message, size, related: message.relayed().map_or(Related::Nothing, Related::Relayed) }
+    }
+
+    /// The sample, once its body is in the reserved chunk or in the scratch buffer.
+    #[inline(always)]
+    pub(crate) fn written(&self, reserved: Reservation) -> Prepared<'a> {
+        let encapsulation = self.message.encapsulation();
+        Prepared {
+            reserved,
+            encapsulation,
+            related: self.related,
+            stamped: Stamped::Message(self.message),
+            logged: None,
+        }
+    }
+
     /// Serializes the message into reserved memory. A body that goes into a slot is in `scratch` afterwards.
     #[inline(always)]
     pub(crate) fn prepare(
@@ -38,30 +57,15 @@ impl<'a> Sample<'a> {
         scratch: &mut Scratch,
     ) -> Result<Prepared<'a>> {
         let written = match reserved.body(cache) {
-            Some(mut chunk) => self.message.write(&mut chunk),
-            None => self.message.write(room(scratch, self.size)),
+            Some(mut chunk) => write_exactly(self.message, &mut chunk),
+            None => write_exactly(self.message, room(scratch, self.size)),
         };
-        let problem = match written {
-            Ok(written) if written == self.size => {
-                return Ok(Prepared {
-                    reserved,
-                    encapsulation: self.message.encapsulation(),
-                    related: self.related,
-                    stamped: Stamped::Message(self.message),
-                    logged: None,
-                });
-            }
-            Ok(written) => has_changed(written, self.size),
-            Err(error) => error,
-        };
-        writer.abandon(cache, reserved);
-        Err(problem)
+        if let Err(error) = written {
+            writer.abandon(cache, reserved);
+            return Err(error);
+        }
+        Ok(self.written(reserved))
     }
-}
-
-#[cold]
-fn has_changed(written: usize, announced: usize) -> Error {
-    Error::Other(format!("the message changed while it was serialized: {written} bytes written, {announced} announced"))
 }
 
 #[cold]
@@ -85,11 +89,12 @@ enum Stamped<'a> {
     OnLoan(&'a dyn Fn(Stamp)),
 }
 
-/// The buffer in which a short sample is serialized before it goes into its slot. The buffer is as long as the longest
-/// such sample so far, so an endpoint that sends nothing has no buffer.
+/// The buffer in which a short sample is serialized before it goes into its slot. An endpoint that sends nothing has no
+/// buffer.
 pub(crate) type Scratch = Vec<u8>;
 
-fn room(scratch: &mut Scratch, size: usize) -> &mut [u8] {
+#[inline]
+pub(crate) fn room(scratch: &mut Scratch, size: usize) -> &mut [u8] {
     if scratch.len() < size {
         scratch.resize(size, 0);
     }
@@ -141,7 +146,6 @@ impl<'a> Prepared<'a> {
         let (size, encapsulation) = (size as u32, self.encapsulation);
         let undo =
             journal.append(Head { size, encapsulation, number, source_timestamp, sent_at, body_checksum: 0 }, body)?;
-        drop(chunk);
         self.logged = Some(meta);
         Ok(undo)
     }
@@ -175,7 +179,10 @@ impl<'a> Prepared<'a> {
         ring: &AtomicU64,
         hold: &mut dyn FnMut(u64) -> bool,
     ) -> Result<u64> {
-        let meta = self.logged.unwrap_or_else(|| self.stamp(writer.head() + 1));
+        let meta = match self.logged {
+            Some(meta) => meta,
+            None => self.stamp(writer.head() + 1),
+        };
         let size = self.reserved.size();
         let inline = scratch.get(..size).unwrap_or_default();
         writer.commit(cache, self.reserved, meta, inline, head, ring, hold).map_err(|source| no_memory(size, source))

@@ -44,7 +44,7 @@ fn the_fates_of_a_subscription_add_up_to_what_was_sent() {
     }
 }
 
-/// A message of nines. A late joiner subscribes while the publisher serializes it.
+/// A message of nines. A late joiner subscribes after the publisher has decided which samples stay.
 struct Interrupted {
     size: usize,
     node: Arc<Node>,
@@ -61,9 +61,12 @@ impl Outgoing for Interrupted {
     }
 
     fn write(&self, out: &mut [u8]) -> Result<usize> {
-        self.joiner.get_or_init(|| subscription(&self.node, "/t", latched(10)));
         out.fill(9);
         Ok(out.len())
+    }
+
+    fn stamped(&self, _: shoal_rmw::Stamp) {
+        self.joiner.get_or_init(|| subscription(&self.node, "/t", latched(10)));
     }
 }
 
@@ -78,7 +81,7 @@ fn a_subscription_that_joins_during_a_publish_loses_none_of_its_history() {
         }
         let message = Interrupted { size, node: node(&context(domain), "s"), joiner: OnceCell::new() };
         publisher.publish(&message).expect("there is room");
-        let joiner = message.joiner.get().expect("the message was serialized");
+        let joiner = message.joiner.get().expect("the message was stamped");
         let taken: Vec<u8> = take_all(joiner).iter().map(|body| body[0]).collect();
         assert_eq!((&taken[..], joiner.fates().lost), (expected, 0), "a history of {history}, {size} bytes");
     }

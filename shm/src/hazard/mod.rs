@@ -90,20 +90,20 @@ impl<'a> HazardTable<'a> {
 
     /// Acquires one hazard word, which can announce one chunk at a time. `None` if all words are in use.
     #[inline]
-    pub fn acquire(&self) -> Option<HazardSlot<'a>> {
+    pub fn acquire(&self) -> Option<HazardSlot<'_>> {
         self.acquire_beside(0)
     }
 
     /// Like [`acquire`](Self::acquire), for a word that may be in use for a long time. Also returns `None` if the only
     /// free words are those reserved for ordinary reads.
     #[inline]
-    pub fn acquire_for_loan(&self) -> Option<HazardSlot<'a>> {
+    pub fn acquire_for_loan(&self) -> Option<HazardSlot<'_>> {
         self.acquire_beside(KEPT_FOR_READS)
     }
 
     /// Acquires one hazard word, provided that `others` more words stay free.
     #[inline]
-    fn acquire_beside(&self, others: usize) -> Option<HazardSlot<'a>> {
+    fn acquire_beside(&self, others: usize) -> Option<HazardSlot<'_>> {
         let usable = MAX_HAZARDS.min(self.words.len().saturating_sub(1));
         let mut taken = self.taken.load(Ordering::Relaxed);
         loop {
@@ -129,7 +129,7 @@ impl<'a> HazardTable<'a> {
     }
 
     #[inline]
-    fn slot(&self, word: &'a AtomicU64, index: usize) -> HazardSlot<'a> {
+    fn slot(&self, word: &'a AtomicU64, index: usize) -> HazardSlot<'_> {
         if self.words[0].load(Ordering::Relaxed) < index as u64 {
             // Word 0 is raised before any announcement in the new word, and the reader's fence keeps that order. So a
             // writer that sees the announcement also sees the raised index.
@@ -138,14 +138,14 @@ impl<'a> HazardTable<'a> {
         // A dead context that used this table before may have left a chunk id in the word. That id would look like a
         // read in progress.
         word.store(0, Ordering::Relaxed);
-        HazardSlot { word, taken: self.taken.clone(), bit: 1 << index, kept: false, not_sync: PhantomData }
+        HazardSlot { word, taken: &self.taken, bit: 1 << index, kept: false, not_sync: PhantomData }
     }
 }
 
 /// Exclusive use of one hazard word. Dropping the slot frees the word.
 pub struct HazardSlot<'a> {
     word: &'a AtomicU64,
-    taken: Arc<AtomicU64>,
+    taken: &'a AtomicU64,
     bit: u64,
     /// Whether a ticket has taken over the word, so that dropping the slot must not free it.
     kept: bool,
@@ -189,7 +189,7 @@ impl Drop for HazardSlot<'_> {
     #[inline]
     fn drop(&mut self) {
         if !self.kept {
-            release(self.word, &self.taken, self.bit);
+            release(self.word, self.taken, self.bit);
         }
     }
 }

@@ -57,7 +57,8 @@ fn the_scan_is_as_short_as_the_table_was_ever_used() {
 fn a_slot_of_a_table_that_a_dead_context_left_is_usable() {
     let words = words(64);
     words[1].store(5, Ordering::Relaxed);
-    let slot = HazardTable::new(&words).acquire().unwrap();
+    let hazards = HazardTable::new(&words);
+    let slot = hazards.acquire().unwrap();
     assert!(!scan(&words, 5));
     assert!(slot.announce(6).is_some());
 }

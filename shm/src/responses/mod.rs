@@ -237,7 +237,8 @@ pub struct TableView<'a> {
 
 impl<'a> TableView<'a> {
     /// `None`: there is no valid table, or it has just been replaced. Checks every size, because a peer wrote the table.
-    pub fn open(segments: &'a dyn Segments, name: &AtomicU64) -> Option<Self> {
+    #[inline(always)]
+    pub fn open(segments: &'a (impl Segments + ?Sized), name: &AtomicU64) -> Option<Self> {
         // ORDERING(responses.table): Acquire: a new table's entries come before its location in `name`. Pairs with
         // ResponseTable::replaced.
         let table = name.load(Ordering::Acquire);
@@ -270,8 +271,9 @@ impl<'a> TableView<'a> {
 ///
 /// The search is repeated if the table was replaced meanwhile. An old table may be gone or overwritten, so it cannot
 /// show whether the client has an entry.
+#[inline(always)]
 pub fn find_head<'a>(
-    segments: &'a dyn Segments,
+    segments: &'a (impl Segments + ?Sized),
     name: &AtomicU64,
     client: [u8; 16],
     hint: &mut usize,
@@ -279,8 +281,9 @@ pub fn find_head<'a>(
     find_head_with::<Full>(segments, name, client, hint)
 }
 
+#[inline(always)]
 fn find_head_with<'a, S: Strength>(
-    segments: &'a dyn Segments,
+    segments: &'a (impl Segments + ?Sized),
     name: &AtomicU64,
     client: [u8; 16],
     hint: &mut usize,
@@ -296,8 +299,9 @@ fn find_head_with<'a, S: Strength>(
 }
 
 /// Finds the entry of `client`.
+#[inline(always)]
 fn find_entry<'a, S: Strength>(
-    segments: &'a dyn Segments,
+    segments: &'a (impl Segments + ?Sized),
     name: &AtomicU64,
     client: [u8; 16],
     hint: &mut usize,

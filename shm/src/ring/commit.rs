@@ -14,9 +14,16 @@ impl<S: Strength> Writer<S> {
     #[inline]
     pub fn reserve(&mut self, arena: &mut impl BlockAllocator, size: usize) -> Result<Reservation, AllocError> {
         if size <= self.inline_capacity() {
-            return Ok(Reservation { size: size as u32, skip: 0, block: None });
+            return Ok(self.reserve_slot(size));
         }
         self.reserve_chunk(arena, size)
+    }
+
+    /// Like [`reserve`](Writer::reserve), for a body that fits into a slot.
+    #[inline(always)]
+    pub fn reserve_slot(&self, size: usize) -> Reservation {
+        assert!(size <= self.inline_capacity(), "the body is longer than a slot");
+        Reservation { size: size as u32, skip: 0, block: None }
     }
 
     /// Like [`reserve`](Writer::reserve), but always with a chunk, so that the caller can write the body in place.
@@ -60,15 +67,19 @@ impl<S: Strength> Writer<S> {
     ) -> Result<u64, AllocError> {
         self.retire_surplus(arena, hazard_held);
         let seq = self.head + 1;
-        if let Err(why) = self.make_room(arena, desc).and_then(|()| self.fill(arena, seq, &reservation, meta, inline)) {
+        if let Err(why) = self.make_room(arena, desc) {
             self.abandon(arena, reservation);
             return Err(why);
         }
+        self.fill(seq, &reservation, meta, inline);
         crash_point!("ring.slot_committed");
         self.head = seq;
         self.last_meta = meta;
-        self.chunks.push_back(reservation.block);
-        self.kept_bytes += reservation.block.map_or(0, |block| block.len);
+        self.kept += 1;
+        if let Some(block) = reservation.block {
+            self.chunks.push_back((seq, block));
+            self.kept_bytes += block.len;
+        }
         head.store(seq, S::HEAD);
         crash_point!("ring.head_moved");
         self.retire_surplus(arena, hazard_held);
@@ -77,26 +88,17 @@ impl<S: Strength> Writer<S> {
 
     /// Writes the sample into its slot.
     #[inline(always)]
-    fn fill(
-        &self,
-        arena: &impl BlockAllocator,
-        seq: u64,
-        reservation: &Reservation,
-        meta: SlotMeta,
-        inline: &[u8],
-    ) -> Result<(), AllocError> {
+    fn fill(&self, seq: u64, reservation: &Reservation, meta: SlotMeta, inline: &[u8]) {
         let (chunk, body) = match reservation.block.and_then(chunk_ref) {
             Some(chunk) => (chunk.skipping(reservation.skip).word(), &[][..]),
             None => (0, &inline[..reservation.size()]),
         };
         let header = Header { meta, size: reservation.size, chunk };
-        // The ring has a region by now, so the slot is missing only if the arena is closed.
-        let slot = self.slot(arena, seq).ok_or(AllocError::Closed)?;
-        slot.write::<S>(seq, &header, body);
-        Ok(())
+        self.slot(seq).expect("the ring has made room").write::<S>(seq, &header, body);
     }
 
     /// Gives a reservation back without publishing anything.
+    #[inline(always)]
     pub fn abandon(&mut self, arena: &mut impl BlockAllocator, reservation: Reservation) {
         if let Some(block) = reservation.block {
             arena.free(block);
@@ -107,7 +109,7 @@ impl<S: Strength> Writer<S> {
 impl Slot<'_> {
     /// Writes sample `seq` into the slot, whose previous sample is retired (no longer readable). If the process dies in
     /// here, the state stays odd ("being written"), and nobody reads the slot.
-    #[inline]
+    #[inline(always)]
     pub(super) fn write<S: Strength>(&self, seq: u64, header: &Header, inline: &[u8]) {
         self.state().store(writing(seq), Ordering::Relaxed);
         S::slot_opened();
@@ -120,7 +122,7 @@ impl Slot<'_> {
 }
 
 /// Stores bytes as words, and pads the last word with zeros. Bytes that do not fit into `words` are dropped.
-#[inline]
+#[inline(always)]
 fn store_bytes(words: &[AtomicU64], bytes: &[u8]) {
     let whole = bytes.chunks_exact(8);
     let rest = whole.remainder();
@@ -131,7 +133,10 @@ fn store_bytes(words: &[AtomicU64], bytes: &[u8]) {
         return;
     }
     if let Some(word) = words.get(bytes.len() / 8) {
-        let last = rest.iter().rev().fold(0, |last, byte| last << 8 | u64::from(*byte));
+        let last = match bytes.last_chunk() {
+            Some(end) => u64::from_le_bytes(*end) >> (64 - 8 * rest.len()),
+            None => rest.iter().rev().fold(0, |last, byte| last << 8 | u64::from(*byte)),
+        };
         word.store(last.to_le(), Ordering::Relaxed);
     }
 }

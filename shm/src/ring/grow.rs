@@ -3,10 +3,11 @@
 
 use super::desc::RingDesc;
 use super::memory::BlockAllocator;
+use super::region::Region;
 use super::slot::{left_behind, Slot};
 use super::strength::Strength;
-use super::writer::{slot_at, too_large, Region, Writer};
-use crate::arena::{AllocError, Block};
+use super::writer::{too_large, Writer};
+use crate::arena::AllocError;
 use crate::crash_point;
 use crate::sync::{AtomicU64, Ordering, EXHAUSTIVE};
 
@@ -18,15 +19,28 @@ impl<S: Strength> Writer<S> {
     ///
     /// # Errors
     /// There is no memory for a larger region. Nothing has changed.
-    #[inline]
+    #[inline(always)]
     pub fn make_room(&mut self, arena: &mut impl BlockAllocator, desc: &AtomicU64) -> Result<(), AllocError> {
-        self.next_log2().map_or(Ok(()), |log2_capacity| self.grow_slow(arena, desc, log2_capacity))
+        if self.is_full() {
+            self.grow_slow(arena, desc, self.next_log2())?;
+        }
+        Ok(())
+    }
+
+    /// Whether the ring has no free slot for the next sample.
+    #[inline]
+    pub fn is_full(&self) -> bool {
+        self.region.as_ref().is_none_or(|region| self.kept >= region.capacity())
     }
 
     /// How many bytes [`make_room`](Self::make_room) would allocate.
     #[inline]
     pub fn growth(&self) -> u64 {
-        self.next_log2().map_or(0, |log2_capacity| (self.stride as u64) << log2_capacity)
+        if self.is_full() {
+            (self.stride as u64) << self.next_log2()
+        } else {
+            0
+        }
     }
 
     /// Moves the ring to the smallest region with room for the kept samples and the next one, if that is smaller.
@@ -34,21 +48,16 @@ impl<S: Strength> Writer<S> {
     /// # Errors
     /// There is no memory for the smaller region. Nothing has changed.
     pub fn shrink(&mut self, arena: &mut impl BlockAllocator, desc: &AtomicU64) -> Result<(), AllocError> {
-        let log2_capacity = (self.chunks.len() + 1).next_power_of_two().ilog2().max(FIRST_LOG2);
-        if self.region.is_some_and(|region| log2_capacity < region.log2_capacity) {
+        let log2_capacity = (self.kept + 1).next_power_of_two().ilog2().max(FIRST_LOG2);
+        if self.region.as_ref().is_some_and(|region| log2_capacity < region.capacity().ilog2()) {
             self.grow_slow(arena, desc, log2_capacity)?;
         }
         Ok(())
     }
 
-    /// The base-2 logarithm of the capacity that the ring needs for the next sample. `None` if the ring has a free
-    /// slot.
-    #[inline]
-    fn next_log2(&self) -> Option<u32> {
-        match self.region {
-            Some(region) => (self.chunks.len() >= 1 << region.log2_capacity).then_some(region.log2_capacity + 1),
-            None => Some(FIRST_LOG2),
-        }
+    /// The base-2 logarithm of the capacity to which a full ring grows.
+    fn next_log2(&self) -> u32 {
+        self.region.as_ref().map_or(FIRST_LOG2, |region| region.capacity().ilog2() + 1)
     }
 
     /// Moves the ring to a new region. If the process dies before the descriptor is stored, readers see no change. If
@@ -66,8 +75,12 @@ impl<S: Strength> Writer<S> {
             arena.free(block);
             return Err(too_large(self.stride << log2_capacity, 1 << 34));
         };
+        let Some(region) = Region::new(arena, block, log2_capacity, self.stride) else {
+            arena.free(block);
+            return Err(AllocError::Closed);
+        };
         self.withdraw_offers(arena);
-        self.prepare(arena, block, log2_capacity);
+        self.prepare(&region, log2_capacity);
         crash_point!("ring.region_prepared");
         // ORDERING(ring.move): Release: a reader that sees the descriptor sees the copied slots. Pairs with
         // `reader::SlotLookup::find`.
@@ -75,29 +88,26 @@ impl<S: Strength> Writer<S> {
         crash_point!("ring.moved");
         S::moved();
         self.generation = generation;
-        if let Some(old) = self.region.replace(Region { block, log2_capacity }) {
-            arena.free_later(old.block);
+        if let Some(old) = self.region.replace(region) {
+            arena.free_later(old.into_block());
         }
         Ok(())
     }
 
     /// Gives each slot of a new region the state that it would have if the ring had always been that large.
-    fn prepare(&self, arena: &impl BlockAllocator, block: Block, log2_capacity: u32) {
-        let words = arena.words(block);
+    fn prepare(&self, region: &Region, log2_capacity: u32) {
         for index in 0..1 << log2_capacity {
-            if let Some(to) = slot_at(words, log2_capacity, self.stride, index) {
-                self.prepare_slot(arena, to, last_in(index, self.head, log2_capacity));
-            }
+            self.prepare_slot(region.slot(index), last_in(index, self.head, log2_capacity));
         }
     }
 
-    fn prepare_slot(&self, arena: &impl BlockAllocator, to: Slot<'_>, seq: Option<u64>) {
+    fn prepare_slot(&self, to: Slot<'_>, seq: Option<u64>) {
         let state = match seq {
             // A reader may still ask for this sample, which the writer no longer keeps. The slot must show that the
             // sample is gone, instead of not yet written.
-            Some(seq) if self.head - seq >= self.chunks.len() as u64 => left_behind(seq),
+            Some(seq) if self.head - seq >= self.kept as u64 => left_behind(seq),
             Some(seq) => {
-                if let Some(from) = self.slot(arena, seq) {
+                if let Some(from) = self.slot(seq) {
                     from.copy_to(to);
                 }
                 return;

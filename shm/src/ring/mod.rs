@@ -110,6 +110,7 @@ mod memory;
 mod offering;
 mod payload;
 mod reader;
+mod region;
 mod reservation;
 mod retire;
 mod segments;

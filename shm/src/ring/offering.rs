@@ -13,23 +13,21 @@ impl<S: Strength> Writer<S> {
     /// process reads that chunk without a hazard.
     #[inline]
     pub fn offer(&mut self, arena: &impl BlockAllocator, route: Route, is_in_use: impl Fn(u64) -> bool) {
-        let new = self.head - std::mem::replace(&mut self.offered, self.head);
+        let offered = std::mem::replace(&mut self.offered, self.head);
         if self.kept_bytes >= LARGE {
-            self.offer_newest(arena, new, route, is_in_use);
+            self.offer_newest(arena, offered, route, is_in_use);
         }
     }
 
     #[inline(never)]
-    fn offer_newest(&self, arena: &impl BlockAllocator, new: u64, route: Route, is_in_use: impl Fn(u64) -> bool) {
-        let Some(region) = self.region else { return };
-        for (chunk, sequence) in self.chunks.iter().rev().zip((self.head + 1 - new..=self.head).rev()) {
-            let Some(block) = *chunk else { continue };
+    fn offer_newest(&self, arena: &impl BlockAllocator, offered: u64, route: Route, is_in_use: impl Fn(u64) -> bool) {
+        let Some(region) = &self.region else { return };
+        for &(sequence, block) in self.chunks.iter().rev().take_while(|(sequence, _)| *sequence > offered) {
             if chunk_ref(block).is_some_and(|chunk| is_in_use(chunk.id(self.owner_ctx))) {
                 continue;
             }
-            let Some(sent_at) = self.sent_at(arena, sequence) else { continue };
-            let offset = region.block.offset + (sequence & ((1 << region.log2_capacity) - 1)) * self.stride as u64;
-            let slot = Location { segment: region.block.segment, offset };
+            let Some(sent_at) = self.sent_at(sequence) else { continue };
+            let slot = Location { segment: region.block.segment, offset: region.offset_of(sequence) };
             arena.offer(block, Sample { slot, sequence, route }, sent_at);
         }
     }
@@ -37,8 +35,8 @@ impl<S: Strength> Writer<S> {
     /// Makes the next [`offer`](Self::offer) include the chunk with this id, which is no longer in use.
     pub fn offer_again(&mut self, id: u64) {
         let is_it = |block| chunk_ref(block).is_some_and(|chunk| chunk.id(self.owner_ctx) == id);
-        if let Some(newer) = self.chunks.iter().rev().position(|chunk| chunk.is_some_and(is_it)) {
-            self.offered = self.offered.min(self.head - newer as u64 - 1);
+        if let Some((sequence, _)) = self.chunks.iter().rev().find(|(_, block)| is_it(*block)) {
+            self.offered = self.offered.min(sequence - 1);
         }
     }
 
@@ -46,11 +44,11 @@ impl<S: Strength> Writer<S> {
     /// sample only in that region, so the writer retires such a sample before the slots are copied.
     pub(super) fn withdraw_offers(&mut self, arena: &impl BlockAllocator) {
         self.offered = 0;
-        for (chunk, sequence) in self.chunks.iter().rev().zip((1..=self.head).rev()) {
-            if chunk.is_none_or(|block| arena.withdraw(block)) {
+        for &(sequence, block) in self.chunks.iter().rev() {
+            if arena.withdraw(block) {
                 continue;
             }
-            if let Some(slot) = self.slot(arena, sequence) {
+            if let Some(slot) = self.slot(sequence) {
                 slot.retire(sequence);
             }
         }

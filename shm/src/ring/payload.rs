@@ -169,6 +169,7 @@ impl Loan<'_> {
 
     /// Turns the loan into a ticket, which does not borrow the hazard table. The body stays unchanged until the ticket
     /// is ended. `None` if the body is a copy, which is dropped.
+    #[inline]
     pub fn into_ticket(self) -> Option<HazardTicket> {
         match self.body {
             LoanedBody::Chunk(_, slot) => Some(slot.into_ticket()),

@@ -57,7 +57,7 @@ struct SlotLookup<'a> {
 
 impl<'a> SlotLookup<'a> {
     /// Finds the slot for sample `seq`, without checking which sample it holds.
-    #[inline]
+    #[inline(always)]
     fn find<S: Strength>(
         segs: &'a (impl Segments + ?Sized),
         desc: &'a AtomicU64,
@@ -80,7 +80,7 @@ impl<'a> SlotLookup<'a> {
     }
 
     /// Finds the slot, and checks that it holds the sample.
-    #[inline]
+    #[inline(always)]
     fn open<S: Strength>(
         segs: &'a (impl Segments + ?Sized),
         desc: &'a AtomicU64,
@@ -120,14 +120,15 @@ impl<'a> SlotLookup<'a> {
 
     /// Copies the header, and an inline body into `buf`, and checks that both belong to the sample. For a body in a
     /// chunk the check is left to the caller, which must announce the chunk first.
-    #[inline]
+    #[inline(always)]
     fn copy<S: Strength>(&self, buf: &mut impl Buffer) -> Result<(SlotMeta, BodyLocation), Miss> {
         let header = Header::load(self.slot.header);
         let location = header.location(self.inline);
         match location {
             Ok(BodyLocation::Chunk(..)) => {}
             Ok(BodyLocation::Inline(len)) => {
-                for (to, from) in buf.room(len.div_ceil(8)).iter_mut().zip(self.slot.body) {
+                let count = len.div_ceil(8);
+                for (to, from) in buf.room(count).iter_mut().zip(&self.slot.body[..count]) {
                     *to = from.load(Ordering::Relaxed);
                 }
                 self.validate::<S>()?;
@@ -298,7 +299,7 @@ fn copy_bytes(words: &[AtomicU64], within: usize, out: &mut [u8]) -> Option<()> 
 ///
 /// `f` runs at most once. `desc` is in a slot of the registry, which may belong to another writer by now. So `f` must
 /// check that slot's directory word (its state and incarnation) again before it uses the body.
-#[inline]
+#[inline(always)]
 pub fn read<R>(
     segs: &(impl Segments + ?Sized),
     desc: &AtomicU64,
@@ -311,7 +312,7 @@ pub fn read<R>(
     read_with::<Full, R>(segs, desc, owner_ctx, seq, hazard, buf, f)
 }
 
-#[inline]
+#[inline(always)]
 pub(super) fn read_with<S: Strength, R>(
     segs: &(impl Segments + ?Sized),
     desc: &AtomicU64,
@@ -360,6 +361,7 @@ fn locate<'a, S: Strength>(
 }
 
 /// Like [`read`], but the sample stays readable as long as the loan lives. An inline body is copied.
+#[inline]
 pub fn read_loan<'a>(
     segs: &(impl Segments + ?Sized),
     desc: &AtomicU64,

@@ -6,7 +6,6 @@ use crate::arena::Block;
 use crate::segment::Segment;
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
-use std::sync::Arc;
 
 /// Room for one sample, which the writer must commit or abandon. If a reservation is just dropped, its chunk stays
 /// allocated until the arena closes.
@@ -32,6 +31,7 @@ impl Reservation {
 
     /// Moves the start of the body to `skip` bytes after the start of its chunk, but not past the end of the body. The
     /// end of the body does not move. Does nothing for an inline body.
+    #[inline]
     pub fn begin_at(&mut self, skip: u16) {
         if self.block.is_some() {
             let end = self.size + u32::from(self.skip);
@@ -41,6 +41,7 @@ impl Reservation {
     }
 
     /// Makes the body shorter than it was reserved. A longer `size` changes nothing.
+    #[inline]
     pub fn shrink(&mut self, size: usize) {
         self.size = self.size.min(u32::try_from(size).unwrap_or(u32::MAX));
     }
@@ -51,7 +52,7 @@ pub struct Body<'a> {
     at: *mut u8,
     len: usize,
     /// Keeps the memory mapped.
-    _segment: Arc<Segment>,
+    _segment: &'a Segment,
     /// Borrows the reservation, so that only one `Body` exists at a time, and none after the commit.
     reservation: PhantomData<&'a mut Reservation>,
 }
@@ -60,9 +61,9 @@ impl Reservation {
     /// The bytes of the chunk, to write the body into them. No reader sees them before the commit. `None` if the body
     /// is inline.
     #[inline(always)]
-    pub fn body<'a>(&'a mut self, arena: &impl BlockAllocator) -> Option<Body<'a>> {
+    pub fn body<'a>(&'a mut self, arena: &'a impl BlockAllocator) -> Option<Body<'a>> {
         let block = self.block?;
-        let segment = arena.segment(block.segment)?.clone();
+        let segment = arena.segment(block.segment)?;
         let at = segment.bytes_mut_ptr(usize::try_from(block.offset).ok()? + usize::from(self.skip), self.size())?;
         Some(Body { at, len: self.size(), _segment: segment, reservation: PhantomData })
     }

@@ -12,43 +12,47 @@ impl<S: Strength> Writer<S> {
     /// Retires the samples that are older than the newest `window` samples.
     #[inline]
     pub fn retire_surplus(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
-        while self.chunks.len() > self.window as usize {
+        while self.kept > self.window as usize {
             self.retire_oldest(arena, hazard_held);
         }
     }
 
     /// Whether the last sample has a chunk and is still kept.
     pub fn last_is_chunk(&self) -> bool {
-        self.chunks.back().is_some_and(Option::is_some)
+        self.chunks.back().is_some_and(|(seq, _)| *seq == self.head)
     }
 
     /// Retires all samples, even the last one. The caller knows that no reader needs them: every reader has read them
     /// all, and a reader that joins later starts after the head.
     pub fn retire_all(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
-        while !self.chunks.is_empty() {
+        while self.kept > 0 {
             self.retire_oldest(arena, hazard_held);
         }
     }
 
     /// Retires the oldest sample, even if it is within the window. A reader that has not read it gets
     /// `ReadError::Lapped`.
-    #[inline(never)]
+    #[inline(always)]
     pub fn retire_oldest(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
-        let seq = self.head + 1 - self.chunks.len() as u64;
-        let Some(chunk) = self.chunks.pop_front() else { return };
-        if let Some(slot) = self.slot(arena, seq) {
+        if self.kept == 0 {
+            return;
+        }
+        let seq = self.oldest();
+        self.kept -= 1;
+        if let Some(slot) = self.slot(seq) {
             slot.retire(seq);
         }
         crash_point!("ring.retired");
-        if let Some(block) = chunk {
-            self.kept_bytes -= block.len;
-            self.release(arena, block, hazard_held);
+        if self.chunks.front().is_some_and(|(of, _)| *of == seq) {
+            self.release_oldest(arena, hazard_held);
         }
     }
 
     /// Frees the chunk of a slot that was just retired, and the chunks in limbo that no hazard names any more.
     #[inline(never)]
-    fn release(&mut self, arena: &mut impl BlockAllocator, block: Block, hazard_held: &mut dyn FnMut(u64) -> bool) {
+    fn release_oldest(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
+        let Some((_, block)) = self.chunks.pop_front() else { return };
+        self.kept_bytes -= block.len;
         S::retired();
         if !self.limbo.is_empty() {
             self.reclaim(arena, hazard_held);
@@ -111,7 +115,7 @@ impl<S: Strength> Writer<S> {
         desc.store(0, Ordering::Release);
         S::moved();
         if let Some(region) = self.region.take() {
-            arena.free_later(region.block);
+            arena.free_later(region.into_block());
         }
         self.reclaim(arena, hazard_held);
         self.limbo.is_empty()

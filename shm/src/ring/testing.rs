@@ -176,7 +176,8 @@ impl<S: super::Strength> Bench<S> {
 
     /// Reads a sample with a hazard of its own.
     pub(super) fn read(&self, seq: u64) -> Result<(SlotMeta, Vec<u8>), ReadError> {
-        let hazard = HazardTable::new(&self.cell.other_table).acquire().expect("a hazard");
+        let hazards = HazardTable::new(&self.cell.other_table);
+        let hazard = hazards.acquire().expect("a hazard");
         read(&self.peer, &self.cell.desc, OWNER, seq, &hazard, &mut InlineBuf::new(), |meta, at| (meta, at.to_vec()))
     }
 

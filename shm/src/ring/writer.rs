@@ -2,23 +2,15 @@
 //! keeps it.
 
 use super::desc::{ChunkRef, LINE, MAX_STRIDE};
-use super::memory::BlockAllocator;
+use super::region::Region;
 use super::slot::{Header, Slot, SlotMeta, HEADER};
 use super::strength::{Full, Strength};
 use crate::arena::{AllocError, Block};
-use crate::sync::AtomicU64;
 use std::collections::VecDeque;
 use std::marker::PhantomData;
 
 /// The most samples that a writer keeps.
 pub const MAX_WINDOW: u32 = (1 << 24) - 1;
-
-/// The memory that holds the slots.
-#[derive(Copy, Clone, Debug)]
-pub(super) struct Region {
-    pub block: Block,
-    pub log2_capacity: u32,
-}
 
 /// The writer's state of one ring. The caller protects it with a lock. Readers never see this state.
 #[derive(Debug)]
@@ -30,8 +22,10 @@ pub struct Writer<S = Full> {
     pub(super) last_meta: SlotMeta,
     pub(super) generation: u64,
     pub(super) region: Option<Region>,
-    /// The samples that are kept, with the chunk of each that has one. The last one is sample `head`.
-    pub(super) chunks: VecDeque<Option<Block>>,
+    /// How many samples are kept. The last one is sample `head`.
+    pub(super) kept: usize,
+    /// The kept samples that have a chunk, oldest first.
+    pub(super) chunks: VecDeque<(u64, Block)>,
     /// The total length of the blocks in `chunks`, in bytes.
     pub(super) kept_bytes: u64,
     /// Chunks of retired samples that a reader may still be reading.
@@ -61,6 +55,7 @@ impl<S: Strength> Writer<S> {
             last_meta: SlotMeta::default(),
             generation: 0,
             region: None,
+            kept: 0,
             chunks: VecDeque::new(),
             kept_bytes: 0,
             limbo: Vec::new(),
@@ -81,7 +76,7 @@ impl<S: Strength> Writer<S> {
 
     /// How many samples are not retired.
     pub fn kept(&self) -> usize {
-        self.chunks.len()
+        self.kept
     }
 
     /// How many bytes the chunks of the samples that are not retired take.
@@ -91,12 +86,18 @@ impl<S: Strength> Writer<S> {
 
     /// The chunk of each sample that is not retired, oldest first. `None` for an inline sample.
     pub fn chunks(&self) -> impl Iterator<Item = Option<Block>> + '_ {
-        self.chunks.iter().copied()
+        let mut chunks = self.chunks.iter().peekable();
+        (self.oldest()..=self.head).map(move |seq| chunks.next_if(|(of, _)| *of == seq).map(|(_, block)| *block))
+    }
+
+    /// The oldest sample that is kept, or the next one if none is.
+    pub(super) fn oldest(&self) -> u64 {
+        self.head + 1 - self.kept as u64
     }
 
     /// How many bytes the slots take.
     pub fn region_bytes(&self) -> u64 {
-        self.region.map_or(0, |region| region.block.len)
+        self.region.as_ref().map_or(0, |region| region.block.len)
     }
 
     /// The last committed sequence number. 0 before the first one.
@@ -110,11 +111,11 @@ impl<S: Strength> Writer<S> {
     }
 
     /// When a sample was sent, in ns of CLOCK_MONOTONIC. `None` if the writer does not keep the sample.
-    pub fn sent_at(&self, arena: &impl BlockAllocator, seq: u64) -> Option<u64> {
-        if self.head.checked_sub(seq)? >= self.chunks.len() as u64 {
+    pub fn sent_at(&self, seq: u64) -> Option<u64> {
+        if self.head.checked_sub(seq)? >= self.kept as u64 {
             return None;
         }
-        self.slot(arena, seq).map(|slot| Header::load(slot.header).meta.sent_at)
+        self.slot(seq).map(|slot| Header::load(slot.header).meta.sent_at)
     }
 
     /// The longest inline body, in bytes.
@@ -124,17 +125,9 @@ impl<S: Strength> Writer<S> {
 
     /// The slot of a sequence number. `None` before the first commit.
     #[inline(always)]
-    pub(super) fn slot<'m>(&self, arena: &'m impl BlockAllocator, seq: u64) -> Option<Slot<'m>> {
-        let region = self.region?;
-        slot_at(arena.words(region.block), region.log2_capacity, self.stride, seq)
+    pub(super) fn slot(&self, seq: u64) -> Option<Slot<'_>> {
+        Some(self.region.as_ref()?.slot(seq))
     }
-}
-
-/// The slot of a sequence number in a region's words.
-#[inline]
-pub(super) fn slot_at(words: &[AtomicU64], log2_capacity: u32, stride: usize, seq: u64) -> Option<Slot<'_>> {
-    let index = (seq & ((1 << log2_capacity) - 1)) as usize;
-    Slot::new(words.get(index * (stride / 8)..)?.get(..stride / 8)?)
 }
 
 /// The word with which a slot names a chunk.

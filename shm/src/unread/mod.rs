@@ -7,8 +7,8 @@
 //! # The two words of a reader
 //! - `pending`: writers set bits, and only the reader clears them. A set bit means: a writer of this class has
 //!   published something since the reader last took the bit.
-//! - `draining`: only the reader writes it. A set bit means: the reader has taken the bit from `pending`, but has not
-//!   read everything of that class yet.
+//! - `draining`: only the reader writes it, and one thread at a time. A set bit means: the reader has taken the bit
+//!   from `pending`, but has not read everything of that class yet.
 //!
 //! # The same two words of a writer
 //! Every endpoint has a cell in the registry with these two words, `HotCell::pending()` and `HotCell::draining()`. A
@@ -35,6 +35,10 @@
 //! # When a process dies
 //! If a writer dies between commit and mark, the process that cleans up after the writer marks its class. If a reader
 //! dies, its words are freed with its slot in the registry, and no writer waits for them.
+
+mod watermarks;
+
+pub use watermarks::Watermarks;
 
 use crate::crash_point;
 use crate::sync::{fence, AtomicBool, AtomicU64, Ordering};
@@ -95,6 +99,12 @@ pub fn keep(draining: &AtomicU64, bits: u64) {
 #[inline]
 pub fn is_drained(pending: &AtomicU64, draining: &AtomicU64, bits: u64) -> bool {
     drained_with::<Full>(pending, draining, bits)
+}
+
+/// The classes that a reader has not read completely. It loads the words as [`is_idle`] does.
+#[inline(always)]
+pub fn classes(pending: &AtomicU64, draining: &AtomicU64) -> u64 {
+    classes_with::<Full>(pending, draining)
 }
 
 /// Whether a thread may skip a reader without taking the reader's lock, while other threads use that reader. The
@@ -171,7 +181,8 @@ pub(crate) fn take_with<S: Strength>(pending: &AtomicU64, draining: &AtomicU64) 
         return old;
     }
     if S::COVERED {
-        draining.fetch_or(bits, Ordering::Relaxed);
+        // This store repeats that the other classes are finished, so it has the order of `finish`.
+        draining.store(old | bits, S::FINISHED);
     }
     crash_point!("drain.covered");
     // ORDERING(drain.cover): Release: a writer that sees the bits gone from here sees them in `draining`. Pairs with
@@ -180,7 +191,7 @@ pub(crate) fn take_with<S: Strength>(pending: &AtomicU64, draining: &AtomicU64) 
     pending.fetch_and(!bits, Ordering::AcqRel);
     crash_point!("drain.taken");
     if !S::COVERED {
-        draining.fetch_or(bits, Ordering::Relaxed);
+        draining.store(old | bits, S::FINISHED);
     }
     S::taken();
     old | bits
@@ -188,7 +199,7 @@ pub(crate) fn take_with<S: Strength>(pending: &AtomicU64, draining: &AtomicU64) 
 
 #[inline]
 pub(crate) fn finish_with<S: Strength>(draining: &AtomicU64, bits: u64) {
-    draining.fetch_and(!bits, S::FINISHED);
+    draining.store(draining.load(Ordering::Relaxed) & !bits, S::FINISHED);
 }
 
 #[inline]
@@ -205,9 +216,12 @@ fn idle_with<S: Strength, const N: usize>(
     draining: &AtomicU64,
     reasons: [&AtomicBool; N],
 ) -> bool {
-    pending.load(S::IDLE_PENDING) == 0
-        && draining.load(S::IDLE_DRAINING) == 0
-        && !reasons.iter().any(|reason| reason.load(Ordering::Relaxed))
+    classes_with::<S>(pending, draining) == 0 && !reasons.iter().any(|reason| reason.load(Ordering::Relaxed))
+}
+
+#[inline(always)]
+fn classes_with<S: Strength>(pending: &AtomicU64, draining: &AtomicU64) -> u64 {
+    pending.load(S::IDLE_PENDING) | draining.load(S::IDLE_DRAINING)
 }
 
 #[cfg(test)]

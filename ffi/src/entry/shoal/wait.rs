@@ -38,7 +38,7 @@ fn wait(
 ) -> Result<(), Failure> {
     let set = wait_set.handle()?;
     outcome.pointer()?;
-    let arrays = Arrays::new(subscriptions, guards, services, clients, events)?;
+    let arrays = &Arrays::new(subscriptions, guards, services, clients, events)?;
     outcome.write(code(wait_in(InterruptMode::UntilResumed, set, arrays, timeout)?))
 }
 

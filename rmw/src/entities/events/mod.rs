@@ -178,7 +178,7 @@ impl Events {
     }
 }
 
-impl Event<'_> {
+impl<'a> Event<'a> {
     /// How often the event has happened since the endpoint was created. This number only grows.
     pub fn happened(&self) -> u64 {
         self.events.counts(self.kind).0
@@ -260,7 +260,7 @@ impl Event<'_> {
         })
     }
 
-    pub(crate) fn registry(&self) -> &Arc<Registry> {
+    pub(crate) fn registry(&self) -> &'a Arc<Registry> {
         &self.events.endpoint.registry
     }
 }

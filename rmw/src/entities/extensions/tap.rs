@@ -14,6 +14,7 @@ use super::recorder::FoundPublisher;
 use crate::domain::keys::installed_keys;
 use crate::entities::node::Node;
 use crate::entities::subscription::{Subscription, SubscriptionOptions};
+use crate::reading::data_reader::extensions::tap::TappedReader;
 use crate::reading::data_reader::setup::TapScope;
 use crate::reading::data_reader::tapped::Origin;
 use crate::values::bounds::LagBounds;
@@ -116,7 +117,7 @@ impl Tap {
             sample.append_to(out);
             Ok(())
         })?;
-        Ok(taken.map(|taken| (subscription.info(&taken), reader.origin(&taken))))
+        Ok(taken.map(|taken| (subscription.info(&taken), TappedReader(reader).origin(&taken))))
     }
 
     /// Limits how far the tap may be behind each publisher.
@@ -130,6 +131,6 @@ impl Tap {
 
     /// How many messages the tap has not got: those that were overwritten, dropped for lack of memory, or expired.
     pub fn lost(&self) -> u64 {
-        self.subscriptions.iter().map(|subscription| subscription.data_reader().skipped()).sum()
+        self.subscriptions.iter().map(|subscription| TappedReader(subscription.data_reader()).skipped()).sum()
     }
 }

@@ -55,15 +55,8 @@ impl Scan<'_> {
 
     /// Scans after data writers have marked these classes. While a large system starts, the topic changes all the time.
     /// So a reader with many sources scans only the marked classes, and all classes once per [`FULL_SCAN_PERIOD`].
-    #[inline]
-    pub(super) fn after_marks(self, classes: u64) {
-        if self.has_changed() {
-            self.after_marks_slow(classes);
-        }
-    }
-
     #[cold]
-    fn after_marks_slow(mut self, classes: u64) {
+    pub(super) fn after_marks(mut self, classes: u64) {
         let is_large = self.sources.len() >= MANY_SOURCES && classes.count_ones() <= FEW_CLASSES;
         let needs_all = self.sources.has_acks() || self.sources.setup.watches_streams();
         let is_due = || self.last_full.is_none_or(|at| at.elapsed() >= FULL_SCAN_PERIOD);

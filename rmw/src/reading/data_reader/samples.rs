@@ -35,6 +35,7 @@ pub(super) struct Samples {
 
 impl Samples {
     /// Reads one sample into the sink.
+    #[inline(never)]
     pub(super) fn read(&mut self, sources: &Sources, source: &Source, sequence: u64, sink: Sink<'_>) -> ReadResult {
         self.visit(sources, source, sequence, |meta, message| sink(message).map(|()| meta))
     }
@@ -43,6 +44,7 @@ impl Samples {
     ///
     /// # Errors
     /// This process cannot map the sample now.
+    #[inline(always)]
     pub(super) fn visit<R>(
         &mut self,
         sources: &Sources,
@@ -251,6 +253,7 @@ impl Samples {
 /// Whether a sample that was found in the ring is sample `sequence` of this source. The registry slot may belong to
 /// another data writer by now. Or the publisher has begun a journal that the reader does not know yet, and numbers its
 /// samples differently.
+#[inline(always)]
 pub(super) fn is_wanted_sample(sources: &Sources, source: &Source, meta: &SlotMeta, sequence: u64) -> bool {
     is_registered(sources, source)
         && match (Related::of_sample(meta), source.journal) {
@@ -262,6 +265,7 @@ pub(super) fn is_wanted_sample(sources: &Sources, source: &Source, meta: &SlotMe
 }
 
 /// Whether the source still has its registry slot.
+#[inline(always)]
 fn is_registered(sources: &Sources, source: &Source) -> bool {
-    source.id.slot().and_then(|slot| sources.registry.graph().slot_state(slot)).is_some()
+    source.slot.as_ref().is_some_and(|slot| sources.registry.slot_words().is_registered(slot))
 }

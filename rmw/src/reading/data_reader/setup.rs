@@ -5,6 +5,7 @@ use std::sync::Arc;
 use shoal_registry::{Durability, HotCell, HotQos, Kind, Qos, SlotId};
 use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
 
+use super::unread_samples::UnreadSamples;
 use crate::domain::callbacks::ArrivalTotal;
 use crate::domain::context::Context;
 use crate::domain::matching::{kept, Channel};
@@ -48,6 +49,7 @@ pub(crate) struct ReaderSetup {
     pub(crate) is_retired: AtomicBool,
     /// The samples that were counted for the user's callback.
     pub(crate) arrived: ArrivalTotal,
+    pub(crate) unread: Arc<UnreadSamples>,
     pub(crate) undecodable: Undecodable,
     pub(crate) warnings: Warnings,
 }
@@ -86,6 +88,7 @@ impl ReaderSetup {
             must_retry: AtomicBool::new(false),
             is_retired: AtomicBool::new(false),
             arrived: ArrivalTotal::default(),
+            unread: Arc::new(UnreadSamples::new(channel.topic)),
             undecodable: Undecodable::default(),
             warnings: Warnings::default(),
         }

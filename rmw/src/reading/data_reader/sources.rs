@@ -2,7 +2,7 @@
 //! classes. A user who holds a sample's credit has taken the sample, but lets the publisher count it as unread.
 //!
 //! Other modules get only shared references to a [`Source`], so [`Sources`] alone keeps these invariants:
-//! 1. The sources are sorted by class, so the sources of one class are contiguous.
+//! 1. The copy of a watermark that waits see is never below the watermark.
 //! 2. Each active class has its bit in the reader's `draining` word. A class stays active while one of its sources has
 //!    an unread sample, and the data writers of an active class keep their memory.
 //! 3. When a sample is taken or skipped, the table of acknowledgements is updated in the same call. The table never
@@ -10,22 +10,25 @@
 //! 4. Each sample that a watermark passes is counted with its [`Fate`].
 
 mod acknowledgements;
+mod list;
 mod source;
 
 use std::cell::Cell;
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
-use shoal_registry::{Found, History, HotCell, Kind, Registry, SlotState, KEEP_ALL_DEPTH, SERVICE_DEPTH};
+use shoal_registry::{Found, History, HotCell, Kind, KnownSlot, Registry, SlotState, KEEP_ALL_DEPTH, SERVICE_DEPTH};
 use shoal_shm::sync::AtomicU64;
 use shoal_shm::{ring, unread};
 
 use super::fate::{Cause, Fate, Fates};
+use super::hooks::Hooks;
 use super::setup::ReaderSetup;
 use crate::domain::matching::{is_lossless, Channel};
 use crate::reading::warnings::Warning;
 use crate::values::clock::mono_ns;
 use acknowledgements::{Acknowledgements, Arrival};
+use list::SourceList;
 
 pub(super) use source::{JournalLink, KeyCheck, SendTime, Source, SourceId, SourceStatus};
 
@@ -52,6 +55,8 @@ pub(super) struct ScanResult {
 pub(super) struct Sources {
     pub(super) setup: Arc<ReaderSetup>,
     pub(super) registry: Arc<Registry>,
+    pub(super) own_slot: KnownSlot,
+    pub(super) hooks: Hooks,
     /// How many unread samples the reader keeps, of all sources together.
     pub(super) depth: u64,
     /// How many of each source's newest samples the reader reads.
@@ -71,7 +76,7 @@ pub(super) struct Sources {
     pub(super) has_keys: bool,
     /// The user has limited how far the reader may lag.
     pub(super) is_bounded: bool,
-    list: Vec<Source>,
+    list: SourceList,
     fates: Fates,
     /// The *active* classes, one bit each: those that may have unread samples.
     active: u64,
@@ -94,6 +99,8 @@ impl Sources {
     pub(super) fn new(setup: Arc<ReaderSetup>, needs_acks: bool) -> Self {
         Self {
             registry: setup.context.registry().clone(),
+            own_slot: KnownSlot::new(setup.slot),
+            hooks: Hooks::UNDECIDED,
             depth: setup.depth.max(1).into(),
             window: setup.depth_per_writer.max(1).into(),
             overflow: if is_lossless(&setup.qos) { Overflow::ReadJournal } else { Overflow::Skip },
@@ -104,7 +111,7 @@ impl Sources {
             has_lifespan: false,
             has_keys: false,
             is_bounded: false,
-            list: Vec::new(),
+            list: SourceList::new(),
             fates: Fates::default(),
             active: 0,
             news: 0,
@@ -114,8 +121,23 @@ impl Sources {
         }
     }
 
+    /// Forgets what the last refresh has decided. Call this before changing anything but marks and watermarks.
+    pub(super) fn invalidate(&mut self) {
+        self.hooks = Hooks::UNDECIDED;
+        self.setup.unread.watermarks.hide();
+    }
+
+    /// Lets waits compare the sources' heads with their watermarks, until [`invalidate`](Self::invalidate).
+    pub(super) fn show_watermarks(&self) {
+        let Some(generation) = self.generation else { return };
+        let read = self.list.iter().enumerate().filter(|(_, source)| source.is_reading());
+        let entries =
+            read.filter_map(|(index, source)| Some((index, source.id.slot()?.index, source.in_ring(source.watermark))));
+        self.setup.unread.watermarks.show(generation, entries);
+    }
+
     pub(super) fn find(&self, id: SourceId) -> Option<usize> {
-        position(&self.list, id)
+        self.list.find(id)
     }
 
     /// Compares the sources of some classes with the registry. `create` makes the source of a new data writer.
@@ -126,6 +148,7 @@ impl Sources {
         create: impl Fn(&ReaderSetup, &Found<'_>) -> Source,
         on_gone: impl FnOnce(&ReaderSetup, &[Source], &[Source]),
     ) -> ScanResult {
+        self.invalidate();
         let (list, setup, mut result) = (&mut self.list, &*self.setup, ScanResult::default());
         let known = list.len();
         let visit = &mut |found: Found<'_>| {
@@ -133,7 +156,7 @@ impl Sources {
             // registry cell stores the location of its responses in place of that table's location.
             result.needs_acks |= setup.data_writers == Kind::Publisher && found.hot.qos().asks_progress();
             result.has_journal |= found.hot.qos().is_journaled();
-            match position(&list[..known], SourceId::Writer(found.slot)) {
+            match list.find(SourceId::Writer(found.slot)) {
                 Some(index) => list[index].is_found = true,
                 None => list.push(create(setup, &found)),
             }
@@ -148,28 +171,16 @@ impl Sources {
             dropped.note_found(mono_ns());
         }
         self.count_dropped();
-        // The sources that remain move to the front, so that a scan allocates nothing.
-        let (list, setup, mut count) = (&mut self.list, &*self.setup, 0);
-        for index in 0..list.len() {
-            let Source { id, is_found, waiting, .. } = &mut list[index];
-            if std::mem::take(is_found) || 1 << id.class() & classes == 0 || id.slot().is_none() || waiting.is_some() {
-                list.swap(count, index);
-                count += 1;
-            }
-        }
-        let (remaining, gone) = list.split_at_mut(count);
-        if !gone.is_empty() || has_new || result.needs_acks || result.has_journal {
+        let stays = |Source { id, is_found, waiting, .. }: &mut Source| {
+            std::mem::take(is_found) || 1 << id.class() & classes == 0 || id.slot().is_none() || waiting.is_some()
+        };
+        self.list.update(stays, |gone, remaining| on_gone(&self.setup, gone, remaining));
+        if has_new || self.list.len() < known || result.needs_acks || result.has_journal {
             self.acks.mark_stale();
         }
-        if !gone.is_empty() {
-            gone.sort_unstable_by_key(|source| source.id.order());
-            on_gone(setup, gone, remaining);
-            list.truncate(count);
-        }
         if has_new {
-            list.sort_unstable_by_key(|source| source.id.order());
             self.ready.clear();
-            self.ready.reserve(list.capacity());
+            self.ready.reserve(self.list.capacity());
         }
         result
     }
@@ -177,9 +188,7 @@ impl Sources {
     /// Adds a journal without a publisher, whose last message is `last`. Returns its index.
     pub(super) fn add_journal(&mut self, id: u64, last: u64) -> usize {
         let source = Source::new(SourceId::Journal(id), id, last, last);
-        let index = self.list.partition_point(|other| other.id.order() < source.id.order());
-        self.list.insert(index, Source { journal: JournalLink::Found { id, base: 0 }, ..source });
-        index
+        self.list.insert(Source { journal: JournalLink::Found { id, base: 0 }, ..source })
     }
 
     pub(super) fn set_journal(&mut self, index: usize, journal: JournalLink) {
@@ -193,7 +202,7 @@ impl Sources {
     /// The data writer's cell in the registry.
     #[inline]
     pub(super) fn cell(&self, source: &Source) -> Option<&HotCell> {
-        self.registry.graph().hot(source.id.slot()?.index)
+        Some(self.registry.slot_words().cell(source.slot.as_ref()?.cell))
     }
 
     /// Whether the source is a data writer that has not left the graph.
@@ -203,16 +212,17 @@ impl Sources {
     }
 
     /// The source's newest sample. `None`: the registry slot no longer belongs to the data writer.
-    #[inline]
+    #[inline(always)]
     pub(super) fn head(&self, source: &Source) -> Option<u64> {
-        let SourceId::Writer(slot) = source.id else { return Some(source.bound) };
-        let head = ring::newest(self.registry.graph().hot(slot.index)?.head());
-        self.registry.graph().slot_state(slot).map(|_| source.base() + head)
+        let Some(slot) = &source.slot else { return Some(source.bound) };
+        let words = self.registry.slot_words();
+        let head = ring::newest(words.cell(slot.cell).head());
+        words.is_registered(slot).then(|| source.base() + head)
     }
 
     /// Whether the reader reads the source, and the source has samples above the watermark.
     pub(super) fn is_behind(&self, source: &Source) -> bool {
-        source.is_reading() && self.head(source).is_some_and(|head| head > source.watermark)
+        self.head(source).is_some_and(|head| source.is_behind(head))
     }
 
     pub(super) fn has_unread(&self, source: &Source) -> bool {
@@ -240,7 +250,8 @@ impl Sources {
 
     /// Notes which data writers have keys. A data writer may get them after the reader has found it.
     pub(super) fn find_keyed(&mut self) {
-        for source in &mut self.list {
+        self.invalidate();
+        for source in self.list.iter_mut() {
             let cell = source.id.slot().and_then(|slot| self.registry.graph().hot(slot.index));
             source.is_keyed = cell.is_some_and(|cell| cell.qos().is_keyed());
         }
@@ -275,8 +286,8 @@ impl Sources {
 /// The active classes.
 impl Sources {
     #[inline]
-    pub(super) fn own_cell(&self) -> Option<&HotCell> {
-        self.registry.graph().hot(self.setup.slot.index)
+    pub(super) fn own_cell(&self) -> &HotCell {
+        self.registry.slot_words().cell(self.own_slot.cell)
     }
 
     pub(super) fn active(&self) -> u64 {
@@ -293,17 +304,13 @@ impl Sources {
     }
 
     /// Activates the classes that data writers have marked. Returns all classes that the reader has to check.
+    #[inline(always)]
     pub(super) fn take_marks(&mut self) -> u64 {
-        self.take_marks_if(|_| true).unwrap_or(0)
-    }
-
-    /// Works like [`take_marks`](Self::take_marks), if `is_due` returns true for the reader's own cell.
-    pub(super) fn take_marks_if(&mut self, is_due: impl FnOnce(&HotCell) -> bool) -> Option<u64> {
-        let own = self.own_cell().filter(|own| is_due(own))?;
+        let own = self.own_cell();
         let marked = unread::take_pending(own.pending(), own.draining());
         self.active |= marked;
         self.news += 1;
-        Some(marked)
+        marked
     }
 
     /// Activates the class of a source, even if no data writer has marked it.
@@ -311,9 +318,7 @@ impl Sources {
         let bit = 1 << self.list[index].id.class();
         self.active |= bit;
         self.news += 1;
-        if let Some(own) = self.own_cell() {
-            unread::keep(own.draining(), bit);
-        }
+        unread::keep(self.own_cell().draining(), bit);
     }
 
     pub(super) fn activate_if_behind(&mut self, index: usize) {
@@ -323,34 +328,35 @@ impl Sources {
     }
 
     /// The indices of the sources of the class with this bit.
-    #[inline]
+    #[inline(always)]
     pub(super) fn class(&self, bit: u64) -> Range<usize> {
-        let class = bit.trailing_zeros();
-        if let [only] = &self.list[..] {
-            return 0..usize::from(only.id.class() == class);
-        }
-        range_of_class(&self.list, class)
+        self.list.class(bit)
     }
 
     /// Deactivates the classes that have no unread samples. `last_visit` gets each of their sources before that, because
     /// the data writers may free their registry slots afterwards.
+    #[inline(always)]
     pub(super) fn deactivate_read(&mut self, mut last_visit: impl FnMut(&Self, &Source)) {
-        for bit in bits(self.active) {
+        'classes: for bit in bits(self.active) {
             let class = self.class(bit);
-            if self.list[class.clone()].iter().any(|source| self.has_unread(source)) {
-                continue;
+            let mut is_any_gone = false;
+            for source in &self.list[class.clone()] {
+                let head = self.head(source);
+                if source.waiting.is_some() || head.is_some_and(|head| source.is_behind(head)) {
+                    continue 'classes;
+                }
+                is_any_gone |= head.is_none();
             }
-            let is_gone = |slot| self.registry.graph().slot_state(slot).is_none();
-            if self.list[class.clone()].iter().any(|source| source.id.slot().is_some_and(is_gone)) {
+            if is_any_gone {
                 self.count_dropped();
             }
-            for source in &self.list[class] {
-                last_visit(self, source);
+            if self.hooks.has(Hooks::REPORTS) {
+                for source in &self.list[class] {
+                    last_visit(self, source);
+                }
             }
             self.active &= !bit;
-            if let Some(own) = self.own_cell() {
-                unread::finish(own.draining(), bit);
-            }
+            unread::finish(self.own_cell().draining(), bit);
         }
     }
 
@@ -363,17 +369,27 @@ impl Sources {
         for bit in bits(self.active) {
             for index in self.class(bit) {
                 let source = &self.list[index];
-                let head = self.head(source).filter(|head| source.is_reading() && *head > source.watermark);
-                let Some(head) = head else { continue };
-                let is_too_far = head - source.watermark > self.reach() && !self.reads_by_key(source);
-                if is_too_far && self.overflow != Overflow::Shed && !self.reads_whole_journal(source) {
-                    self.skip_to(index, head - self.reach());
+                let Some(head) = self.head(source).filter(|head| source.is_behind(*head)) else { continue };
+                let mut unread = head - source.watermark;
+                if unread > 1 {
+                    unread = self.skip_beyond_reach(index, head);
                 }
-                total = total.saturating_add(head - self.list[index].watermark);
+                total = total.saturating_add(unread);
                 self.ready.push(index);
             }
         }
         total
+    }
+
+    /// Returns how many samples up to `head` stay unread.
+    #[inline(never)]
+    fn skip_beyond_reach(&mut self, index: usize, head: u64) -> u64 {
+        let source = &self.list[index];
+        let is_too_far = head - source.watermark > self.reach() && !self.reads_by_key(source);
+        if is_too_far && self.overflow != Overflow::Shed && !self.reads_whole_journal(source) {
+            self.skip_to(index, head - self.reach());
+        }
+        head - self.list[index].watermark
     }
 
     pub(super) fn ready(&self) -> &[usize] {
@@ -386,6 +402,22 @@ impl Sources {
     /// Moves the watermark up to sample `last`, and updates the table of acknowledgements.
     #[inline(always)]
     pub(super) fn pass(&mut self, index: usize, last: u64, fate: Fate) {
+        self.hide_from_waits(index, last);
+        self.pass_hidden(index, last, fate);
+    }
+
+    /// Keeps waits from reporting the samples up to `last` without the reader's lock.
+    #[inline(always)]
+    pub(super) fn hide_from_waits(&self, index: usize, last: u64) {
+        let source = &self.list[index];
+        if let Some(slot) = &source.slot {
+            self.setup.unread.watermarks.set(index, slot.id.index, source.in_ring(last));
+        }
+    }
+
+    /// The rest of [`pass`](Self::pass), after [`hide_from_waits`](Self::hide_from_waits).
+    #[inline(always)]
+    pub(super) fn pass_hidden(&mut self, index: usize, last: u64, fate: Fate) {
         let source = &mut self.list[index];
         let count = last - source.watermark;
         match fate {
@@ -657,7 +689,7 @@ impl Sources {
     /// From now on only [`confirm`](Self::confirm) moves the watermarks. The remote subscription may be older than
     /// this reader, so it counts as behind each data writer until it has confirmed something.
     pub(super) fn begin_relay(&mut self) {
-        self.list.retain(|source| source.id.slot().is_some());
+        self.list.update(|source| source.id.slot().is_some(), |_, _| ());
         for index in 0..self.list.len() {
             let source = &mut self.list[index];
             if !source.is_muted() {
@@ -683,22 +715,14 @@ impl Sources {
     }
 }
 
-#[inline(never)]
-fn range_of_class(sorted: &[Source], class: u32) -> Range<usize> {
-    let from = sorted.partition_point(|source| source.id.class() < class);
-    from..from + sorted[from..].iter().take_while(|source| source.id.class() == class).count()
-}
-
-fn position(sorted: &[Source], id: SourceId) -> Option<usize> {
-    let index = sorted.binary_search_by_key(&id.order(), |source| source.id.order()).ok()?;
-    (sorted[index].id == id).then_some(index)
-}
-
 /// The bits that are set in a mask, one at a time.
 pub(crate) fn bits(mut mask: u64) -> impl Iterator<Item = u64> {
     std::iter::from_fn(move || {
+        if mask == 0 {
+            return None;
+        }
         let bit = mask & mask.wrapping_neg();
-        mask &= !bit;
-        (bit != 0).then_some(bit)
+        mask &= mask - 1;
+        Some(bit)
     })
 }

@@ -4,15 +4,18 @@ use std::sync::Arc;
 
 use shoal_message::filter::SampleFilter;
 use shoal_registry::KEEP_ALL_DEPTH;
-use shoal_shm::sync::{Mutex, Ordering};
+use shoal_shm::sync::Ordering;
 
 use super::arrivals::Arrivals;
 use super::filter::{self, Filtered};
-use super::take::{ReadOne, SampleQueue, Taken};
+use super::hooks::Hooks;
+use super::samples::ReadResult;
+use super::take::{Location, SampleQueue, Taken};
 use super::work::Work;
 use super::{counting, joining};
 use crate::domain::callbacks::{ArrivalCount, QueueDepth};
 use crate::domain::context::Context;
+use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
 use crate::domain::sender::wake_thread;
 use crate::values::demand::Demand;
 use crate::values::error::{Error, Result};
@@ -42,8 +45,17 @@ impl ReaderState {
         Self { queue, delivery: Delivery::Direct, has_demand: false, least_depth: 1 }
     }
 
-    #[inline]
-    pub(super) fn take(&mut self, read: ReadOne<'_>) -> Result<Option<Taken>> {
+    /// Decides what all takes and waits need until the reader or its data writers change.
+    #[cold]
+    fn refresh(&mut self) {
+        self.queue.refresh();
+        if matches!(self.delivery, Delivery::Direct) && !self.queue.sources.hooks.has(Hooks::SKIPS) {
+            self.queue.sources.show_watermarks();
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn take(&mut self, read: &mut impl FnMut(Location<'_>) -> ReadResult) -> Result<Option<Taken>> {
         let taken = match &mut self.delivery {
             Delivery::Direct => self.queue.take(read),
             Delivery::Filtered(filtered) => {
@@ -55,16 +67,18 @@ impl ReaderState {
                 return invalid("this subscription shares work: claim items instead of taking messages")
             }
         };
-        if let (Ok(Some(taken)), Some(record)) =
-            (&taken, self.queue.sources.registry.graph().record(self.queue.sources.setup.slot))
-        {
-            record.took(taken.meta.sent_at);
+        if let Ok(Some(taken)) = &taken {
+            let sources = &self.queue.sources;
+            sources.registry.slot_words().record(&sources.own_slot).took(taken.meta.sent_at);
         }
         // Clear the marks of the classes that have nothing unread now. Their data writers keep the samples until then.
         self.queue.prune();
         if matches!(taken, Ok(None)) {
             // The take may have found only samples that are gone, and no later sample may come.
             self.queue.report_intake();
+        }
+        if self.queue.sources.hooks == Hooks::UNDECIDED {
+            self.refresh();
         }
         taken
     }
@@ -151,6 +165,7 @@ impl ReaderState {
                 sources.count_to(index, sources[index].watermark());
             }
             if filtered.is_over() {
+                sources.invalidate();
                 self.delivery = Delivery::Direct;
             }
         }
@@ -221,9 +236,16 @@ impl ReaderState {
     }
 }
 
+impl Invalidate for ReaderState {
+    fn invalidate(&mut self) {
+        self.queue.sources.invalidate();
+    }
+}
+
 impl Drop for ReaderState {
     fn drop(&mut self) {
         let setup = self.queue.sources.setup.clone();
+        setup.unread.end();
         if !setup.is_retired.load(Ordering::Relaxed) && setup.context.must_withdraw() {
             if let Delivery::Work(work) = &self.delivery {
                 work.give_back_all(setup.context.registry());
@@ -236,7 +258,7 @@ impl Drop for ReaderState {
     }
 }
 
-impl QueueDepth for Mutex<ReaderState> {
+impl QueueDepth for EndpointLock<ReaderState> {
     fn set_keeps_all(&self, on: bool) {
         let setup = self.lock().queue.sources.setup.clone();
         let Ok(_using) = setup.context.using() else { return };

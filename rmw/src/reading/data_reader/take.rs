@@ -17,6 +17,7 @@ use super::counting::{self, ArrivalCounter};
 use super::credit::HeldCredit;
 use super::discovery::Scan;
 use super::fate::Fate;
+use super::hooks::Hooks;
 use super::relayed::RelayedSeen;
 use super::samples::{ReadResult, Samples};
 use super::sources::{bits, JournalLink, Overflow, SendTime, Source, SourceId, Sources};
@@ -87,20 +88,38 @@ impl SampleQueue {
         }
     }
 
+    /// Decides which hooks the reader's extensions need, and reserves the memory of a take.
+    pub(super) fn refresh(&mut self) {
+        let sources = &self.sources;
+        let reports = sources.has_remote || self.credit.is_some() || sources.setup.watches_streams();
+        self.sources.hooks = Hooks::new(self.may_skip(), reports);
+        self.by_time.clear();
+        self.by_time.reserve(self.sources.len());
+    }
+
+    fn may_skip(&self) -> bool {
+        self.sources.has_lifespan || self.sources.has_keys || self.sources.has_remote || self.bounds.is_set()
+    }
+
     /// Takes the oldest unread sample that `read` still finds.
-    pub(super) fn take(&mut self, read: ReadOne<'_>) -> Result<Option<Taken>> {
+    #[inline(always)]
+    pub(super) fn take(&mut self, read: &mut impl FnMut(Location<'_>) -> ReadResult) -> Result<Option<Taken>> {
         // The loop is bounded, because a broken data writer may keep raising its newest sequence number without writing
         // a sample.
         for _ in 0..self.sources.window.saturating_add(EXTRA_TRIES) {
             self.poll_and_count();
             let Some((index, sequence)) = self.next() else { return Ok(None) };
-            if self.skip_relayed(index) {
+            if self.sources.hooks.has(Hooks::SKIPS) && self.skip_relayed(index) {
                 continue;
             }
+            // A long read must not make other threads report the sample again and again.
+            self.sources.hide_from_waits(index, sequence);
             match read(Location::Source(&mut self.samples, &self.sources, &self.sources[index], sequence))? {
                 Some(Ok(meta)) => {
-                    self.hold_credit(index, sequence);
-                    self.sources.pass(index, sequence, Fate::Delivered);
+                    if self.sources.hooks.has(Hooks::REPORTS) {
+                        self.hold_credit(index, sequence);
+                    }
+                    self.sources.pass_hidden(index, sequence, Fate::Delivered);
                     return Ok(Some(self.describe(index, sequence, meta)));
                 }
                 Some(Err(error)) => {
@@ -118,12 +137,16 @@ impl SampleQueue {
 
     /// Notes which classes of data writers have announced samples, which makes those classes *active*, and finds new
     /// data writers. Returns false if there was nothing to do.
+    #[inline(always)]
     pub(super) fn poll(&mut self) -> bool {
-        let must_retry = self.sources.setup.must_retry.load(Ordering::Relaxed);
-        let classes = self.sources.take_marks_if(|own| must_retry || unread::is_marked(own.pending()));
-        let Some(classes) = classes else { return false };
-        self.scan().after_marks(classes);
-        self.by_time.reserve(self.sources.len());
+        let is_marked = unread::is_marked(self.sources.own_cell().pending());
+        if !is_marked && !self.sources.setup.must_retry.load(Ordering::Relaxed) {
+            return false;
+        }
+        let classes = self.sources.take_marks();
+        if self.sources.generation != Some(self.sources.setup.writers_generation()) {
+            self.scan().after_marks(classes);
+        }
         if self.sources.has_remote {
             self.sources.count_lost_on_the_way(classes);
         }
@@ -131,6 +154,7 @@ impl SampleQueue {
     }
 
     /// Polls, and counts the new samples for the user's callback.
+    #[inline(always)]
     pub(super) fn poll_and_count(&mut self) {
         if self.poll() && self.counter.is_on {
             counting::count(&mut self.sources);
@@ -143,15 +167,21 @@ impl SampleQueue {
     }
 
     /// The source and the number of the next sample. First skips the samples that KEEP_LAST does not keep.
+    #[inline(always)]
     fn next(&mut self) -> Option<(usize, u64)> {
         self.skip_unwanted();
         let total = self.sources.find_ready();
-        let index = if let [only] = *self.sources.ready() { only } else { self.oldest_within_depth(total)? };
+        let index = match *self.sources.ready() {
+            [] => return None,
+            [only] => only,
+            _ => self.oldest_within_depth(total)?,
+        };
         Some((index, self.sources[index].watermark() + 1))
     }
 
     /// Of the sources with `total` unread samples, the one whose next sample was sent first. Skips the oldest samples
     /// that exceed the depth.
+    #[inline(never)]
     fn oldest_within_depth(&mut self, total: u64) -> Option<usize> {
         let by_key = if self.sources.has_keys { self.unread_by_key() } else { 0 };
         let surplus = total.saturating_sub(by_key).saturating_sub(self.sources.depth);
@@ -209,7 +239,7 @@ impl SampleQueue {
     /// have replaced, or that exceed the bounds.
     #[inline]
     fn skip_unwanted(&mut self) {
-        if self.sources.has_lifespan || self.sources.has_keys || self.sources.has_remote || self.bounds.is_set() {
+        if self.sources.hooks.has(Hooks::SKIPS) && self.may_skip() {
             self.skip_unwanted_slow();
         }
     }
@@ -314,12 +344,14 @@ impl SampleQueue {
     /// What the user learns of a sample that was just counted as delivered.
     #[inline(always)]
     pub(super) fn describe(&mut self, index: usize, sequence: u64, meta: SlotMeta) -> Taken {
-        self.relayed.note(&mut self.sources, index, &meta);
+        if self.sources.hooks.has(Hooks::REPORTS) {
+            self.relayed.note(&mut self.sources, index, &meta);
+        }
         let source = &self.sources[index];
         self.last_received = self.last_received.max(meta.sent_at);
         self.report_intake();
-        let sequence = match Related::of_sample(&meta) {
-            Related::JournalNumber(number) if source.journal == JournalLink::Damaged => number,
+        let sequence = match (source.journal, Related::of_sample(&meta)) {
+            (JournalLink::Damaged, Related::JournalNumber(number)) => number,
             _ => sequence,
         };
         let (received, &Source { id, endpoint, context_id, .. }) = (wall_at(self.last_received), source);
@@ -333,10 +365,13 @@ impl SampleQueue {
 
     /// Shows observers of the domain how many samples were taken and missed. A service reports nothing, because its
     /// cell in the registry has no room for the counts.
+    #[inline(always)]
     pub(super) fn report_intake(&self) {
-        if let Some(own) = self.sources.own_cell().filter(|_| self.sources.setup.is_subscription()) {
+        if self.sources.setup.is_subscription() {
             let fates = self.sources.fates();
-            own.tell_intake(Intake { taken: fates.delivered as u32, missed: fates.missed() as u32 });
+            self.sources
+                .own_cell()
+                .tell_intake(Intake { taken: fates.delivered as u32, missed: fates.missed() as u32 });
         }
     }
 }

@@ -57,7 +57,7 @@ fn a_head_that_always_runs_away_holds_no_reader() {
     let (slot, channel, readers) = (slot(&node, Kind::Publisher, &qos), channel(), Kind::Subscription);
     let data_writer = DataWriter::new(context, WriterInfo { slot, channel, qos, readers }, None);
     let data_reader = joined(&node, qos, 5);
-    let head = data_writer.hot().expect("a cell").head();
+    let head = data_writer.hot().head();
     head.store(1, Ordering::Relaxed);
     let hot = hot_cell(context.registry(), data_reader.slot()).expect("a cell");
     hot.pending().fetch_or(class_bit(data_writer.slot()), Ordering::Relaxed);

@@ -23,6 +23,6 @@ impl DataWriter {
 
     /// Works like [`send`](Self::send).
     pub(crate) fn send_attached(&self, sample: &Attached<'_>) -> Result<u64> {
-        self.send_when_there_is_room(sample.size()?, Content::Attached(sample))
+        self.send_locked(&mut self.state.lock_to_run(), sample.size()?, Content::Attached(sample))
     }
 }

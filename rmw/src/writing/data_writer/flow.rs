@@ -78,8 +78,8 @@ impl DataWriter {
     /// Undoes [`begin_stream`](Self::begin_stream). The publisher continues as an ordinary publisher.
     pub(crate) fn end_stream(&self) {
         self.state.lock().set_mode(Mode::Plain);
-        if let (Ok(_using), Ok(hot)) = (self.context.using(), self.hot()) {
-            credit::stop_asking(hot.wake_at());
+        if let Ok(_using) = self.context.using() {
+            credit::stop_asking(self.hot().wake_at());
         }
     }
 
@@ -98,7 +98,8 @@ impl DataWriter {
             StreamState { over: true, .. } => Ok(Offered::Finished),
             StreamState { available: 0, .. } => Ok(Offered::Full),
             StreamState { .. } => {
-                self.send_now(state, size, Content::Message(message))?;
+                self.plan(state, size);
+                self.send_planned(state, size, Content::Message(message))?;
                 Ok(Offered::Sent)
             }
         }
@@ -120,7 +121,7 @@ impl DataWriter {
     }
 
     fn check_or_request_credit(&self, state: &mut WriterState) -> Result<bool> {
-        let wanted = self.hot()?.wake_at();
+        let wanted = self.hot().wake_at();
         let now = self.measure(state, 1)?;
         let wake_at = (!now.ends_a_wait()).then(|| (state.writer.head() + 1).saturating_sub(now.window).max(1));
         let Mode::Stream(flow) = &mut state.mode else { return Ok(true) };

@@ -39,7 +39,7 @@ impl DataWriter {
             return Err(Error::InvalidArgument(format!("this publisher {what}; create another one for the queue")));
         }
         let registry = self.context.registry();
-        let (_, endpoint) = self.hot()?.owner();
+        let (_, endpoint) = self.hot().owner();
         state.set_mode(Mode::Queue(queue::create(registry.dir(), registry.context_id(), endpoint, window, lease)?));
         Ok(())
     }

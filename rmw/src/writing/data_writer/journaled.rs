@@ -20,7 +20,7 @@ impl DataWriter {
             ));
         }
         let _using = self.context.using()?;
-        if self.hot()?.qos().is_remote() {
+        if self.hot().qos().is_remote() {
             return Err(Error::InvalidArgument(
                 "this publisher represents one on another computer; a journal belongs to the original publisher".into(),
             ));
@@ -38,7 +38,7 @@ impl DataWriter {
         let journal =
             Journal::open(options, self.context.home(), &TopicInfo { topic, type_name, type_hash, reliable })?;
         let (base, folder) = (journal.last(), journal.root().to_owned());
-        let (_, endpoint) = self.hot()?.owner();
+        let (_, endpoint) = self.hot().owner();
         Notice { journal: journal.journal(), base, folder }.write(registry.dir(), registry.context_id(), endpoint)?;
         state.set_mode(Mode::Journal(Box::new(Journaled { journal, base })));
         if state.keys.is_some() {

@@ -21,7 +21,7 @@ impl DataWriter {
     /// Lends memory for a body of `size` bytes, which starts on a cache line. The memory is not cleared.
     pub(crate) fn borrow_loan(&self, size: usize) -> Result<Lent> {
         let _using = self.context.using()?;
-        let state = &mut *self.state.lock();
+        let state = &mut *self.state.lock_to_run();
         let (owned, lent) = (state.cache.bytes(), state.loans.len() + state.readers.read_by_user.len());
         let mut reserved = self.memory(state, size).0.reserve_chunk().map_err(|source| no_memory(size, source))?;
         let WriterState { writer, cache, loans, .. } = state;
@@ -59,7 +59,7 @@ impl DataWriter {
         if self.context.registry().is_forked() {
             return Err(Error::Forked);
         }
-        self.state.lock().loans.find(at).ok_or_else(|| not_on_loan(at, "publisher"))
+        self.state.lock_to_run().loans.find(at).ok_or_else(|| not_on_loan(at, "publisher"))
     }
 
     /// Sends a message on loan without copying it. The message is the part `body` of the memory, or all of it with
@@ -67,7 +67,8 @@ impl DataWriter {
     ///
     /// [`Outgoing::stamped`]: crate::values::message::Outgoing::stamped
     pub(crate) fn send_loan(&self, lent: Lent, body: Option<Range<usize>>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
-        let size = self.state.lock().loans.get(lent).ok_or_else(|| lent.error())?.size();
+        let state = &mut *self.state.lock_to_run();
+        let size = state.loans.get(lent).ok_or_else(|| lent.error())?.size();
         let body = body.unwrap_or(0..size);
         let skip = u16::try_from(body.start).ok().filter(|_| body.end <= size).ok_or_else(|| {
             Error::InvalidArgument(format!(
@@ -75,7 +76,7 @@ impl DataWriter {
                  the {size} bytes that were lent"
             ))
         })?;
-        self.send_when_there_is_room(body.len(), Content::OnLoan(lent, skip, stamped))
+        self.send_locked(state, body.len(), Content::OnLoan(lent, skip, stamped))
     }
 
     /// Keeps the memory of a loan unchanged after the loan was sent, until [`return_loan`](Self::return_loan).
@@ -96,7 +97,7 @@ impl DataWriter {
 
     /// Whether this loan has not ended yet. In a forked child, all loans count as ended.
     pub(crate) fn is_on_loan(&self, lent: Lent) -> bool {
-        !self.context.registry().is_forked() && self.state.lock().loans.get(lent).is_some()
+        !self.context.registry().is_forked() && self.state.lock_to_run().loans.get(lent).is_some()
     }
 
     /// Whether the user may still write into memory of this data writer, or reads a loan that it has sent and kept.

@@ -61,8 +61,7 @@ impl Mode {
     }
 
     /// Commits a sample. Returns the number under which readers get the sample.
-    #[inline(always)]
-    pub(super) fn commit(
+    fn commit(
         &mut self,
         sample: Prepared<'_>,
         memory: &mut RingMemory<'_>,
@@ -79,17 +78,17 @@ impl Mode {
         Ok(sequence)
     }
 
-    /// Works like [`commit`](Self::commit), and then stores a copy of the sample with its key.
-    #[cold]
+    /// Works like [`commit`](Self::commit), and then stores a copy of the sample with its key, if it has one.
     #[inline(never)]
-    pub(super) fn commit_keyed(
+    pub(super) fn commit_with_keys(
         &mut self,
-        keys: &mut KeyTable,
+        keys: Option<&mut KeyTable>,
         mut sample: Prepared<'_>,
         memory: &mut RingMemory<'_>,
         scratch: &Scratch,
         hot: &HotCell,
     ) -> Result<u64> {
+        let Some(keys) = keys else { return self.commit(sample, memory, scratch, hot) };
         let (registry, info) = (memory.context.registry(), memory.info);
         let history = if memory.facts.carries == Carries::Messages { memory.facts.history } else { 0 };
         // This is read before the commit. A reader that has read everything by then needs no earlier sample.

@@ -93,7 +93,7 @@ impl DataWriter {
             registry.sweep();
         };
         let _using = self.context.using()?;
-        cancel_wake_up(self.state.lock().mode.wake_at(), self.hot()?.wake_at());
+        cancel_wake_up(self.state.lock().mode.wake_at(), self.hot().wake_at());
         Ok(ended)
     }
 
@@ -102,7 +102,7 @@ impl DataWriter {
         // The context may have been shut down while the caller slept: then the data writer's registry cell may be
         // another process's, and must not be written.
         let _using = self.context.using()?;
-        request_wake_up(self.state.lock().mode.wake_at(), self.hot()?.wake_at(), target);
+        request_wake_up(self.state.lock().mode.wake_at(), self.hot().wake_at(), target);
         Ok(())
     }
 
@@ -161,7 +161,7 @@ impl DataWriter {
 
     /// The size of the samples after `read` and up to `target`, as far as the ring still has them.
     fn bytes_between(&self, own: &mut PeerViews, read: u64, target: u64) -> Result<u64> {
-        let (peers, ring) = (self.context.peers(), self.hot()?.ring());
+        let (peers, ring) = (self.context.peers(), self.hot().ring());
         let memory = own.memory(peers);
         // Newest first: if a sample is gone from the ring, all earlier ones are.
         let sizes =

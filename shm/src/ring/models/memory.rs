@@ -55,7 +55,7 @@ fn eviction<E: Strength>() {
     let mut bench: Bench = Bench::on_heap((64 << FIRST_LOG2) + 64, 64, 1);
     bench.publish(1, SIZE).expect("room");
     let reader = ModelReader::of(&bench);
-    let (pages, ring) = (Arc::new(Witness::default()), bench.writer.region.expect("a region").block);
+    let (pages, ring) = (Arc::new(Witness::default()), bench.writer.region.as_ref().expect("a region").block);
     let (theirs, cell, segment) = (pages.clone(), bench.cell.clone(), bench.pool.segment.clone());
     let chunk = id_of(bench.writer.chunks().flatten().next().expect("a chunk"));
     let evictor = thread::spawn(move || {

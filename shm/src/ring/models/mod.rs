@@ -58,7 +58,8 @@ impl ModelReader {
 
 impl<P: Segments> ModelReader<P> {
     fn read<S: Strength, R>(&self, seq: u64, f: impl FnOnce(SlotMeta, Payload) -> R) -> Result<R, ReadError> {
-        let hazard = HazardTable::new(&self.cell.table).acquire().expect("a hazard");
+        let hazards = HazardTable::new(&self.cell.table);
+        let hazard = hazards.acquire().expect("a hazard");
         read_with::<S, R>(&self.peer, &self.cell.desc, OWNER, seq, &hazard, &mut InlineBuf::new(), f)
     }
 

@@ -62,7 +62,8 @@ fn a_body_can_begin_at_any_byte_of_its_chunk_and_a_hazard_keeps_that_chunk() {
         writer.commit(arena, room, SlotMeta::default(), &[], head, desc, &mut |_| false).unwrap();
         assert_eq!(preview(arena, desc, 1).unwrap().start.as_ref(), bytes.first_chunk());
         assert_eq!(crate::ring::copy_start(arena, desc, 1, 99).unwrap(), bytes[..bytes.len().min(99)]);
-        let loan = read_loan(arena, desc, OWNER, 1, HazardTable::new(table).acquire().unwrap()).unwrap();
+        let hazards = HazardTable::new(table);
+        let loan = read_loan(arena, desc, OWNER, 1, hazards.acquire().unwrap()).unwrap();
         writer.retire_all(arena, &mut |id| scan(table, id));
         assert_eq!((writer.in_limbo(), arena.body_of(&loan).unwrap().to_vec()), (1, bytes), "from byte {skip} on");
     }
@@ -73,7 +74,8 @@ fn lives_and_closes(arena: Arena) {
     let sizes = [0, 464, 465, 4096, 70_000, 13];
     for seq in 1..=60 {
         assert_eq!(ring.publish(seq, sizes[seq as usize % 6]).unwrap(), seq);
-        let hazard = HazardTable::new(&ring.table).acquire().unwrap();
+        let hazards = HazardTable::new(&ring.table);
+        let hazard = hazards.acquire().unwrap();
         for kept in seq.saturating_sub(4).max(1)..=seq {
             assert_eq!(ring.read(kept, &hazard), body(kept, sizes[kept as usize % 6]));
         }
@@ -131,7 +133,8 @@ fn a_full_arena_is_an_error_and_the_ring_goes_on_when_there_is_room() {
         assert!(last < 8, "the budget holds no eight of them");
     }
     assert!(last > 0);
-    let hazard = HazardTable::new(&ring.table).acquire().unwrap();
+    let hazards = HazardTable::new(&ring.table);
+    let hazard = hazards.acquire().unwrap();
     assert!((1..=last).all(|seq| ring.read(seq, &hazard) == body(seq, 50_000)), "nothing is lost");
     drop(hazard);
     ring.writer.set_window(1);
@@ -159,7 +162,8 @@ fn a_chunk_reserved_for_a_loan_may_be_shortened_and_empty() {
         room.shrink(5000);
         let Ring { arena, writer, head, desc, table } = &mut ring;
         let seq = writer.commit(arena, room, SlotMeta::default(), &[], head, desc, &mut |id| scan(table, id)).unwrap();
-        let hazard = HazardTable::new(&ring.table).acquire().unwrap();
+        let hazards = HazardTable::new(&ring.table);
+        let hazard = hazards.acquire().unwrap();
         assert_eq!(ring.read(seq, &hazard), body(1, used));
     }
 }

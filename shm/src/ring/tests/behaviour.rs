@@ -58,7 +58,7 @@ fn a_ring_that_retires_everything_goes_on_and_gives_the_next_sample_the_same_chu
         for seq in 1..=9 {
             assert_eq!(bench.publish(seq, 5000).unwrap(), seq);
             assert!(bench.writer.last_is_chunk());
-            let place = bench.writer.chunks.back().copied().flatten().map(|block| block.offset);
+            let place = bench.writer.chunks().last().flatten().map(|block| block.offset);
             let seen = preview(&bench.peer, &bench.cell.desc, seq).unwrap();
             bench.writer.retire_all(&mut bench.pool, &mut |_| false);
             assert_eq!(preview(&bench.peer, &bench.cell.desc, seq), Some(Preview { start: None, ..seen }));

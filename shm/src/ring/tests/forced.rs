@@ -50,7 +50,8 @@ fn read_interrupted(bench: &RefCell<Bench>, seq: u64) -> Result<(SlotMeta, Vec<u
     // SAFETY: there is one thread. The reader uses only the peer's view and the shared words, and the writer in the
     // hooks changes those only by atomic operations.
     let (peer, cell) = unsafe { (&(*at).peer, (*at).cell.clone()) };
-    let hazard = HazardTable::new(&cell.table).acquire().unwrap();
+    let hazards = HazardTable::new(&cell.table);
+    let hazard = hazards.acquire().unwrap();
     let buf = &mut InlineBuf::new();
     read_with::<Interrupted, _>(peer, &cell.desc, OWNER, seq, &hazard, buf, |meta, at| (meta, at.to_vec()))
 }
@@ -126,7 +127,7 @@ fn a_chunk_reused_between_look_and_announcement_is_not_read() {
     on_both(ROOM, 64, 1, |bench| {
         let bench = shared(bench);
         bench.borrow_mut().publish(1, 500).unwrap();
-        let chunk = bench.borrow().writer.chunks[0].unwrap();
+        let chunk = bench.borrow().writer.chunks[0].1;
         let hook = bench.clone();
         AT_ANNOUNCED.set(Some(Box::new(move || {
             // Imitate a writer that checked for readers of the chunk before this reader announced it, and so found
@@ -136,7 +137,7 @@ fn a_chunk_reused_between_look_and_announcement_is_not_read() {
             bench.cell.table[1].store(0, Ordering::Relaxed);
             bench.publish(2, 500).unwrap();
             bench.publish(3, 500).unwrap();
-            assert_eq!(bench.writer.chunks[0], Some(chunk), "the chunk has a new sample in it");
+            assert_eq!(bench.writer.chunks[0].1, chunk, "the chunk has a new sample in it");
             bench.cell.table[1].store(id_of(chunk), Ordering::Relaxed);
         })));
         assert_eq!(read_interrupted(&bench, 1), Err(ReadError::Lapped));
@@ -176,7 +177,8 @@ fn a_writer_that_died_inside_of_a_slot_leaves_everything_else_readable() {
 fn a_read_inside_of_a_read_with_the_same_hazard_is_refused() {
     on_both(ROOM, 64, 2, |mut bench| {
         bench.publish(1, 500).unwrap();
-        let hazard = HazardTable::new(&bench.cell.table).acquire().unwrap();
+        let hazards = HazardTable::new(&bench.cell.table);
+        let hazard = hazards.acquire().unwrap();
         let read = |f: &dyn Fn() -> bool| {
             super::super::read(&bench.peer, &bench.cell.desc, OWNER, 1, &hazard, &mut InlineBuf::new(), |_, _| f())
         };

@@ -113,7 +113,8 @@ fn a_descriptor_that_never_rests_ends_in_an_error() {
     }
     let mut bench: Bench = Bench::on_heap(ROOM, 64, 1);
     bench.publish(1, 8).unwrap();
-    let hazard = HazardTable::new(&bench.cell.table).acquire().unwrap();
+    let hazards = HazardTable::new(&bench.cell.table);
+    let hazard = hazards.acquire().unwrap();
     let segs = Restless(&bench.cell.desc, &bench);
     let result = read(&segs, &bench.cell.desc, OWNER, 1, &hazard, &mut InlineBuf::new(), |meta: SlotMeta, _| meta);
     assert!(matches!(result, Err(ReadError::Invalid(_))), "{result:?}");

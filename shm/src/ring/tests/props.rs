@@ -79,7 +79,7 @@ fn run(mut bench: Bench, steps: &[Step]) {
                     assert_eq!(bench.pool.grants, 0, "refused only when told to");
                     // A smaller window (how many samples the writer keeps) takes effect with the next commit, even if
                     // the commit fails.
-                    let kept = bench.writer.chunks.len();
+                    let kept = bench.writer.kept();
                     model.kept.drain(..model.kept.len() - kept);
                     assert!(kept >= model.window.min(kept));
                 }

@@ -18,7 +18,8 @@ fn size_of(seq: u64) -> usize {
 type Counts = (u64, u64);
 
 fn follow(cell: &super::super::testing::Cell, peer: &super::super::testing::Peer) -> Counts {
-    let hazard = HazardTable::new(&cell.table).acquire().unwrap();
+    let hazards = HazardTable::new(&cell.table);
+    let hazard = hazards.acquire().unwrap();
     let mut buf = InlineBuf::new();
     let (mut next, mut counts) = (1, (0, 0));
     while next <= SAMPLES {

@@ -3,7 +3,7 @@
 
 use std::cell::Cell;
 
-use shoal_registry::{gid, Gid, Kind, SlotId};
+use shoal_registry::{gid, Gid, Kind, KnownSlot, SlotId};
 
 use crate::reading::data_reader::remote_losses::RemoteLosses;
 
@@ -90,6 +90,8 @@ pub(crate) struct KeyCheck {
 #[derive(Clone)]
 pub(crate) struct Source {
     pub(crate) id: SourceId,
+    /// `None` for a journal.
+    pub(crate) slot: Option<KnownSlot>,
     pub(crate) context: u16,
     pub(crate) context_id: u64,
     pub(crate) endpoint: u32,
@@ -142,6 +144,7 @@ impl Source {
     pub(crate) fn new(id: SourceId, context_id: u64, start: u64, bound: u64) -> Self {
         Self {
             id,
+            slot: id.slot().map(KnownSlot::new),
             context: 0,
             context_id,
             endpoint: 0,
@@ -176,6 +179,11 @@ impl Source {
 
     pub(crate) fn is_reading(&self) -> bool {
         self.status == SourceStatus::Reading
+    }
+
+    /// Whether the reader has still to read samples up to `head`.
+    pub(super) fn is_behind(&self, head: u64) -> bool {
+        head > self.watermark && self.is_reading()
     }
 
     pub(crate) fn is_muted(&self) -> bool {

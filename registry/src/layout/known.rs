@@ -1,0 +1,97 @@
+//! Where the words of a slot are in the registry file. An endpoint computes that once, and not for each sample.
+
+use super::detail::LAST_SENT;
+use super::hot::HotCell;
+use super::record::Record;
+use super::seqlock;
+use super::sizes::{Table, DETAILS, DIRECTORY, HOT, MAX_SLOTS};
+use crate::ident::SlotId;
+use shoal_shm::sync::AtomicU64;
+use std::marker::PhantomData;
+use std::num::NonZeroU32;
+use std::ptr::NonNull;
+
+/// The location of a slot's hot cell.
+#[derive(Clone, Copy, Debug)]
+pub struct KnownCell(NonZeroU32);
+
+impl KnownCell {
+    /// `index` is that of a slot for which [`KnownSlot::new`] may be called.
+    #[inline]
+    pub fn new(index: u32) -> KnownCell {
+        KnownCell(offset(&HOT, index))
+    }
+}
+
+/// A slot with the locations of its words.
+#[derive(Clone, Copy, Debug)]
+pub struct KnownSlot {
+    /// The slot's index and incarnation.
+    pub id: SlotId,
+    /// The location of its hot cell.
+    pub cell: KnownCell,
+    word: NonZeroU32,
+    detail: NonZeroU32,
+}
+
+impl KnownSlot {
+    /// The caller has claimed the slot, or has found it in the directory. Any other slot may be beyond the end of the
+    /// file, and using it would make the registry count as damaged.
+    pub fn new(id: SlotId) -> KnownSlot {
+        let cell = KnownCell::new(id.index);
+        KnownSlot { id, cell, word: offset(&DIRECTORY, id.index), detail: offset(&DETAILS, id.index) }
+    }
+}
+
+/// The offset of an entry. The entry is within the longest possible registry, whatever the index.
+#[inline]
+fn offset(table: &Table, index: u32) -> NonZeroU32 {
+    NonZeroU32::new(table.offset(index as usize % MAX_SLOTS) as u32).expect("the header comes first")
+}
+
+/// The words of known slots in one registry.
+#[derive(Clone, Copy)]
+pub struct SlotWords<'a> {
+    start: NonNull<u8>,
+    mapping: PhantomData<&'a AtomicU64>,
+}
+
+impl<'a> SlotWords<'a> {
+    /// # Safety
+    /// The longest possible registry is mapped at `start` during `'a`.
+    #[inline(always)]
+    pub(super) unsafe fn new(start: NonNull<u8>) -> Self {
+        Self { start, mapping: PhantomData }
+    }
+
+    /// The hot cell of a slot.
+    #[inline(always)]
+    pub fn cell(self, cell: KnownCell) -> &'a HotCell {
+        HotCell::of(self.entry(&HOT, cell.0)).expect("a whole cell")
+    }
+
+    /// Whether the slot has a [state](crate::Graph::slot_state), so that its words still belong to the same endpoint.
+    #[inline(always)]
+    pub fn is_registered(self, slot: &KnownSlot) -> bool {
+        let word = seqlock::load(&self.entry(&DIRECTORY, slot.word)[0]);
+        word.incarnation() == slot.id.incarnation && word.is_readable()
+    }
+
+    /// The slot's [record](crate::Graph::record).
+    #[inline(always)]
+    pub fn record(self, slot: &KnownSlot) -> Record<'a> {
+        Record::of(self.entry(&DETAILS, slot.detail)).expect("a whole detail slot")
+    }
+
+    #[inline(always)]
+    pub(crate) fn last_sent(self, slot: &KnownSlot) -> &'a AtomicU64 {
+        &self.entry(&DETAILS, slot.detail)[LAST_SENT]
+    }
+
+    #[inline(always)]
+    fn entry(self, table: &Table, offset: NonZeroU32) -> &'a [AtomicU64] {
+        // SAFETY: each caller above passes what `offset` has computed for the same table, so the entry is aligned and
+        // mapped. All processes access it atomically. If the file is too short, the handler of faults adds the page.
+        unsafe { std::slice::from_raw_parts(self.start.add(offset.get() as usize).cast().as_ptr(), table.entry / 8) }
+    }
+}

@@ -1,0 +1,65 @@
+//! What the callback thread does with a reader: it counts arrivals, and runs the content filter.
+
+use std::sync::{Arc, Weak};
+
+use crate::domain::callbacks::{after_refusal, ArrivalCount, Countable, QueueDepth, SOON};
+use crate::domain::endpoint_lock::EndpointLock;
+use crate::reading::data_reader::state::{Delivery, ReaderState};
+use crate::reading::data_reader::DataReader;
+
+impl Countable for DataReader {
+    fn count_arrivals(&self) -> ArrivalCount {
+        self.state.lock_to_run().count_arrivals(self.context())
+    }
+
+    fn count_arrivals_soon(&self) -> Option<(ArrivalCount, bool)> {
+        let state = &mut *self.state.try_lock_to_run(SOON)?;
+        let count = state.count_arrivals(self.context());
+        let shares_work = matches!(state.delivery, Delivery::Work(_));
+        Some((count, state.queue.counter.is_incomplete || shares_work || self.next_retry().is_some()))
+    }
+
+    fn total_if_idle(&self) -> Option<u64> {
+        let total = self.setup.arrived.if_drained(self.context().registry(), self.slot())?;
+        self.slot_if_marks_suffice().map(|_| total)
+    }
+
+    fn next_moment(&self) -> Option<u64> {
+        let recount = self.state.lock_to_run().queue.counter.is_incomplete.then(after_refusal);
+        [self.next_retry(), self.of_work(|_, work| work.next_lease_end_for_callback), recount]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    fn needs_sweeps(&self) -> bool {
+        self.has_open_work()
+    }
+
+    fn clear_stale_marks(&self) {
+        self.has_data();
+    }
+
+    fn queue_depth(&self) -> Option<Weak<dyn QueueDepth>> {
+        let state: Weak<EndpointLock<ReaderState>> = Arc::downgrade(&self.state);
+        self.setup.is_subscription().then_some(state as Weak<dyn QueueDepth>)
+    }
+}
+
+/// Makes the callback thread filter the samples of a reader as they arrive. It counts nothing, so no call is ever due.
+pub(crate) struct BackgroundFilter(pub(crate) DataReader);
+
+impl Countable for BackgroundFilter {
+    fn count_arrivals(&self) -> ArrivalCount {
+        // In a lock-step run, unread samples decide whose turn it is.
+        let context = self.0.context();
+        if let (Ok(_using), false) = (context.using(), context.registry().turns().is_in_lock_step()) {
+            self.0.state.lock().keep_filter_up();
+        }
+        ArrivalCount::default()
+    }
+
+    fn next_moment(&self) -> Option<u64> {
+        Countable::next_moment(&self.0).filter(|_| self.0.context().check().is_ok())
+    }
+}

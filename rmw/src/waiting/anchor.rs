@@ -1,0 +1,120 @@
+//! References to entities that cost nothing to copy, and stay safe after the handle is destroyed.
+//!
+//! A wait needs such a reference for each item that it skips, because another thread may destroy the item's handle
+//! meanwhile. A lifecycle node of rclcpp does that with its services when it is dropped. Cloning a `Weak` would touch
+//! the idle entity. So each handle has a *place* with a `Weak`, and places are reused instead of freed.
+
+use std::any::Any;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+
+use shoal_shm::lock::ForkSafe;
+use shoal_shm::sync::Mutex;
+use shoal_shm::wait::IdleNote;
+
+/// How many handles have ended. It needs no memory order: a handle that gets the address of an ended one is created
+/// after the count was raised, and its creator has to synchronize with a thread that waits for it.
+static ENDED_HANDLES: AtomicU64 = AtomicU64::new(0);
+
+/// Call this before a key of a [`WaitPlan`](crate::WaitPlan) gets another meaning. Dropping an [`Anchor`] does so.
+pub fn outdate_plans() {
+    ENDED_HANDLES.fetch_add(1, Ordering::Relaxed);
+}
+
+#[inline]
+pub(super) fn ended_handles() -> u64 {
+    ENDED_HANDLES.load(Ordering::Relaxed)
+}
+
+#[derive(Default)]
+struct Place {
+    /// How many anchors have had this place before.
+    generation: u32,
+    entity: Option<Weak<dyn Any + Send + Sync>>,
+}
+
+static SPARE: ForkSafe<Vec<AnchorRef>> = ForkSafe::new(Vec::new());
+
+/// Refers to an entity for as long as its [`Anchor`] lives.
+#[derive(Clone, Copy)]
+pub(super) struct AnchorRef {
+    place: &'static Mutex<Place>,
+    generation: u32,
+}
+
+impl AnchorRef {
+    /// The entity. `None` if it has ended.
+    #[inline(always)]
+    pub(super) fn get<T: Any + Send + Sync>(self) -> Option<Arc<T>> {
+        let place = self.place.lock();
+        let entity = place.entity.as_ref().filter(|_| place.generation == self.generation)?.upgrade()?;
+        drop(place);
+        entity.downcast().ok()
+    }
+}
+
+/// What waits need of an entity. Store it in the entity's handle.
+///
+/// It owns a place. In a forked child, the lock of a place may be held for ever. So an anchor never waits for that
+/// lock, and gives up a place that is locked.
+pub struct Anchor {
+    reference: AnchorRef,
+    pub(super) notes: IdleNotes,
+}
+
+/// What a wait has found out about an endpoint. With a valid note, a plan is repaired without touching the endpoint.
+#[derive(Default)]
+pub(super) struct IdleNotes {
+    /// Only a mark can make the reader ready. The value is the index of its slot.
+    pub(super) reader: IdleNote,
+    /// The event is not ready, and only a change of the graph can make it ready.
+    pub(super) incompatible_qos: IdleNote,
+    pub(super) incompatible_type: IdleNote,
+}
+
+impl Anchor {
+    /// An anchor for a publisher, subscription, service or client.
+    pub fn new(entity: Weak<dyn Any + Send + Sync>) -> Anchor {
+        let notes = IdleNotes::default();
+        let spare = SPARE.lock().pop();
+        if let Some((reference, mut place)) = spare.and_then(|spare| Some((spare, spare.place.try_lock()?))) {
+            place.entity = Some(entity);
+            return Anchor { reference, notes };
+        }
+        let place = Box::leak(Box::new(Mutex::new(Place { generation: 0, entity: Some(entity) })));
+        Anchor { reference: AnchorRef { place, generation: 0 }, notes }
+    }
+
+    /// A reference to the entity.
+    #[inline]
+    pub(super) fn to_ref(&self) -> AnchorRef {
+        self.reference
+    }
+}
+
+impl Drop for Anchor {
+    fn drop(&mut self) {
+        outdate_plans();
+        let Some(mut place) = self.reference.place.try_lock() else { return };
+        let generation = place.generation.wrapping_add(1);
+        *place = Place { generation, entity: None };
+        drop(place);
+        SPARE.lock().push(AnchorRef { generation, ..self.reference });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reference_never_reaches_the_next_entity_of_its_place() {
+        let (old, new) = (Arc::new(1u8), Arc::new(2u8));
+        let anchor = Anchor::new(Arc::<u8>::downgrade(&old));
+        let reference = anchor.to_ref();
+        assert_eq!(reference.get(), Some(old.clone()));
+        drop(anchor);
+        let next = Anchor::new(Arc::<u8>::downgrade(&new));
+        assert_eq!((reference.get::<u8>(), next.to_ref().get()), (None, Some(new)));
+    }
+}

@@ -1,0 +1,114 @@
+//! What a [plan](super::plan) knows of each entry of a wait.
+
+use std::sync::Arc;
+
+use shoal_registry::{KnownCell, SlotWords};
+use shoal_shm::unread;
+
+use super::active::{ActiveItems, Entity, Wanted};
+use super::anchor::AnchorRef;
+use super::waitable::Waitable;
+use crate::entities::guard_condition::GuardCondition;
+use crate::reading::data_reader::unread_samples::UnreadSamples;
+
+/// How many entries a wait has. The *position* of an entry counts through the three kinds, in this order.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct WaitCounts {
+    /// Subscriptions, services and clients.
+    pub readers: usize,
+    /// Guard conditions.
+    pub guards: usize,
+    /// Events.
+    pub events: usize,
+}
+
+#[derive(Default)]
+pub(super) struct Reader {
+    pub(super) key: usize,
+    /// `None` while the entry is active.
+    pub(super) skipped: Option<(KnownCell, AnchorRef, Wanted)>,
+    /// Known once the reader was active at this position.
+    pub(super) samples: Option<Arc<UnreadSamples>>,
+}
+
+#[derive(Default)]
+pub(super) struct Guard {
+    pub(super) key: usize,
+    pub(super) skipped: Option<Arc<GuardCondition>>,
+}
+
+#[derive(Default)]
+pub(super) struct Event {
+    pub(super) key: (usize, u32),
+    pub(super) skipped: Option<(AnchorRef, Wanted)>,
+}
+
+impl Reader {
+    /// The classes that a skipped reader has not read completely.
+    #[inline(always)]
+    pub(super) fn marks(&self, words: SlotWords<'_>) -> u64 {
+        let Some((cell, ..)) = self.skipped else { return 0 };
+        let cell = words.cell(cell);
+        unread::classes(cell.pending(), cell.draining())
+    }
+
+    #[cold]
+    pub(super) fn activate(&mut self, position: usize, active: &mut ActiveItems) {
+        let Some((_, anchor, wanted)) = self.skipped.take() else { return };
+        let data_reader = match active.add_endpoint(position, anchor, wanted) {
+            Some(Waitable::Subscription(subscription)) => subscription.data_reader(),
+            Some(Waitable::Service(service)) => service.data_reader(),
+            _ => return,
+        };
+        self.samples.get_or_insert_with(|| data_reader.unread_samples().clone());
+    }
+}
+
+/// The entries of one wait, by position.
+#[derive(Default)]
+pub(super) struct Entries {
+    pub(super) readers: Vec<Reader>,
+    pub(super) guards: Vec<Guard>,
+    pub(super) events: Vec<Event>,
+}
+
+impl Entries {
+    #[inline(always)]
+    pub(super) fn counts(&self) -> WaitCounts {
+        WaitCounts { readers: self.readers.len(), guards: self.guards.len(), events: self.events.len() }
+    }
+
+    /// Makes room for `total` entries of any kinds, which is more than there are.
+    pub(super) fn reserve(&mut self, total: usize) {
+        self.readers.reserve(total - self.readers.len());
+        self.guards.reserve(total - self.guards.len());
+        self.events.reserve(total - self.events.len());
+    }
+
+    pub(super) fn resize(&mut self, counts: WaitCounts) {
+        self.readers.resize_with(counts.readers, Reader::default);
+        self.guards.resize_with(counts.guards, Guard::default);
+        self.events.resize_with(counts.events, Event::default);
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.resize(WaitCounts::default());
+    }
+
+    pub(super) fn activate_all(&mut self, active: &mut ActiveItems) {
+        let mut positions = 0..;
+        for (reader, position) in self.readers.iter_mut().zip(&mut positions) {
+            reader.activate(position, active);
+        }
+        for (guard, position) in self.guards.iter_mut().zip(&mut positions) {
+            if let Some(condition) = guard.skipped.take() {
+                active.add(position, Entity::Guard(condition));
+            }
+        }
+        for (event, position) in self.events.iter_mut().zip(positions) {
+            if let Some((anchor, wanted)) = event.skipped.take() {
+                active.add_endpoint(position, anchor, wanted);
+            }
+        }
+    }
+}
