@@ -31,6 +31,9 @@ KILLS = scaled(600)
 # The releases that need a copy of each buffer on a device.
 WITHOUT_DEVICES = ("42232c2", "8db5e678")
 
+# The releases whose subscriptions cannot count the messages of ended processes that are dropped.
+WITHOUT_DROPS = ("42232c2", "8db5e678", "adb1b2a6")
+
 # More crash points than a victim passes before its work repeats.
 CRASH_STEPS = 400
 
@@ -198,11 +201,15 @@ def ended_processes_beyond_the_budget_stay_for_an_old_subscription_and_count_for
     t.equal([old.expect(), new.expect()], ["ready", "ready"], "the subscriptions")
     for number in range(count):
         t.fork(command, number).result()
-    old.tell("take")
-    t.equal(old.result(), (count, 0), "what the old subscription has got and lost")
-    new.tell("take")
-    got, lost = new.result()
-    t.check(got + lost == count and lost > 0, f"the new subscription has got {got} and lost {lost}")
+    counting = {"old": old, "new": new}
+    if os.environ["SHOAL_TEST_RELEASE"] in WITHOUT_DROPS:
+        old.tell("take")
+        t.equal(old.result(), (count, 0), "what the old subscription has got and lost")
+        del counting["old"]
+    for name, subscriber in counting.items():
+        subscriber.tell("take")
+        got, lost = subscriber.result()
+        t.check(got + lost == count and lost > 0, f"the {name} subscription has got {got} and lost {lost}")
 
 
 def listener(me: Me, release: int) -> None:
