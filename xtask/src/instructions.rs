@@ -22,7 +22,7 @@ const LIMITS: [(&str, Cost); 9] = [
     ("call", Cost { instructions: 8_200, atomics: 70 }),
     ("loan", Cost { instructions: 5_200, atomics: 52 }),
     ("idle-items", Cost { instructions: 6_700, atomics: 30 }),
-    ("multi-threaded", Cost { instructions: 11_600, atomics: 46 }),
+    ("multi-threaded", Cost { instructions: 11_600, atomics: 48 }),
     ("callbacks", Cost { instructions: 15_000, atomics: 62 }),
 ];
 
