@@ -44,6 +44,10 @@ ON_GPU = ("source=gpu,place=robot,reader=plain,durability=volatile,depth=10|1,si
 LOST_HISTORY = ("place=robot,reader=plain|echo,trouble=restarted-bridge,size=over-quota,"
                 "durability=latched,depth=all,reliability=reliable,joins=late")
 
+#: A link ends while the bridge is in the middle of sending a long message.
+CUT_SEND = ("source=lock-step-node,trouble=restarted-bridge,reader=echo,size=8MB,place=zenoh,durability=volatile,"
+            "depth=all,reliability=best-effort,joins=early,memory=64MB")
+
 #: Combinations that force one situation, by their names. They always ask `shoal why`, and can be expected failures.
 FORCED = {
     "forwarded-loss": "source=dds,place=zenoh,size=over-quota,reliability=reliable",
@@ -112,6 +116,7 @@ def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
         return tasks, "they cover every value of every choice"
     tasks += [(f"gap-{index}", choices.draw(index, choices.parse(GAP_RACE))) for index in range(8)]
     tasks += [(f"gpu-{index}", choices.draw(index, choices.parse(ON_GPU))) for index in range(1, 5)]
+    tasks += [(f"cut-send-{index}", choices.draw(index, choices.parse(CUT_SEND))) for index in range(1, 5)]
     for source in ("dds", "zenoh"):
         tasks.append((f"lost-history-{source}", choices.draw(1, choices.parse(f"source={source},{LOST_HISTORY}"))))
     if IS_LONG:

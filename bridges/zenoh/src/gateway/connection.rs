@@ -22,7 +22,7 @@ use shoal_bridge_feed::path::LinkState;
 use socket2::SockRef;
 use std::convert::Infallible;
 use std::io::{self, ErrorKind, IoSlice};
-use std::net::SocketAddr;
+use std::net::{Shutdown, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
@@ -58,6 +58,9 @@ const SPARE: usize = 64 << 20;
 
 /// How long the last messages may take when Zenoh closes the link.
 const FLUSH_TIME: Duration = Duration::from_secs(2);
+
+/// How long Zenoh has to notice that its writes fail, before its input ends too.
+const WRITE_FAILURE_TIME: Duration = Duration::from_millis(100);
 
 /// A link that has sent so many segments again counts as one that loses packets.
 const MANY_RETRANSMISSIONS: u32 = 500;
@@ -144,13 +147,19 @@ pub(super) async fn run(
         end = connection.watch() => end,
     };
     let outcome = connection.end(end);
-    // Keep reading and discarding what Zenoh writes, so that it does not block on a full socket while it closes the
-    // link.
-    tokio::spawn(async move {
-        let _ = local.shutdown().await;
-        let _ = timeout(Duration::from_secs(60), tokio::io::copy(&mut local, &mut tokio::io::sink())).await;
-    });
+    tokio::spawn(close_local(local));
     outcome
+}
+
+/// Closes Zenoh's socket so that a write in progress fails before a read does.
+///
+/// If Zenoh 1.10 first sees the end of its input, it flushes its queue under a lock. A `put` of a long message holds
+/// that lock while it waits for room in the same queue, and the two deadlock. After a failed write there is no flush.
+async fn close_local(mut local: UnixStream) {
+    let _ = SockRef::from(&local).shutdown(Shutdown::Read);
+    // Emptying the socket wakes a write that waits for room.
+    let _ = tokio::io::copy(&mut local, &mut tokio::io::sink()).await;
+    tokio::time::sleep(WRITE_FAILURE_TIME).await;
 }
 
 type End = io::Result<Infallible>;
