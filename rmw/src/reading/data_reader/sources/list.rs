@@ -6,7 +6,7 @@ use super::source::{Source, SourceId};
 
 const CLASSES: usize = u64::BITS as usize;
 
-/// A list of sources in which those of one class are contiguous. Nobody changes the id of a source in it.
+/// A list of sources in which those of one class are contiguous. Callers must not change the id of a listed source.
 pub(super) struct SourceList {
     sorted: Vec<Source>,
     /// The index at which each class begins, and then the length of the list.
