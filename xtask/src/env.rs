@@ -25,15 +25,24 @@ pub fn variables(prefix: &Prefix, lib: Option<&Path>) -> Vec<(&'static str, OsSt
         vars.push(("RMW_LIB", lib.into()));
         vars.push(("RMW_IMPLEMENTATION", "rmw_shoal".into()));
         if prefix.wheels {
-            vars.push(("LD_PRELOAD", lib.into()));
+            vars.push(("LD_PRELOAD", preloaded(lib).into()));
         }
     }
     vars
 }
 
+/// The loader splits LD_PRELOAD at spaces. So it has to search LD_LIBRARY_PATH for a library whose path has one.
+fn preloaded(lib: &Path) -> &OsStr {
+    lib.file_name().filter(|_| has_space(lib)).unwrap_or(lib.as_os_str())
+}
+
+fn has_space(path: &Path) -> bool {
+    path.to_string_lossy().contains(' ')
+}
+
 fn library_path(prefix: &Prefix, lib: Option<&Path>) -> OsString {
     let mut dirs: Vec<_> = std::env::split_paths(&prefix.library_path()).collect();
-    if let Some(dir) = lib.and_then(Path::parent).filter(|_| !prefix.wheels) {
+    if let Some(dir) = lib.and_then(Path::parent).filter(|dir| !prefix.wheels || has_space(dir)) {
         dirs.retain(|d| d != dir);
         dirs.insert(0, dir.to_owned());
     }
@@ -63,11 +72,26 @@ fn quoted(value: &OsStr) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run;
+    use std::process::Command;
 
     #[test]
     fn quotes_for_a_shell() {
         assert_eq!(quoted(OsStr::new("/a b/c")), "'/a b/c'");
         assert_eq!(quoted(OsStr::new("it's")), r"'it'\''s'");
+    }
+
+    #[test]
+    fn the_loader_finds_a_plugin_whose_path_has_a_space() -> Result<(), Failure> {
+        let folder = shoal_test_support::TempDir::on_disk();
+        let lib = folder.join("My Projects/librmw_shoal.so");
+        std::fs::create_dir(folder.join("My Projects")).expect("a folder");
+        let mut gcc = Command::new("gcc");
+        run::run(gcc.env_remove("LD_PRELOAD").args(["-shared", "-xc", "/dev/null", "-o"]).arg(&lib))?;
+        let wheels = Prefix { distro: Distro::Jazzy, root: "/p".into(), wheels: true };
+        let maps = run::captured(Command::new("cat").arg("/proc/self/maps").envs(variables(&wheels, Some(&lib))))?;
+        assert!(maps.contains("My Projects/librmw_shoal.so"), "{maps}");
+        Ok(())
     }
 
     #[test]
