@@ -112,10 +112,11 @@ pub fn find_or_make(distro: Option<Distro>) -> Result<Prefix, Failure> {
 }
 
 /// The ROS 2 in AMENT_PREFIX_PATH and ROS_DISTRO, if it is the requested distribution. Prefixes that we have made do
-/// not count: `cargo xtask env` sets these variables, too.
+/// not count: `cargo xtask env` sets these variables, too. Nor does a pip install, which lacks what the tests use.
 pub fn installed(asked: Option<Distro>) -> Result<Option<Prefix>, Failure> {
     let ours = paths::ros_home();
-    let Some(root) = listed("AMENT_PREFIX_PATH").into_iter().find(|dir| is_ros(dir) && !dir.starts_with(&ours)) else {
+    let counts = |dir: &PathBuf| is_ros(dir) && !dir.starts_with(&ours) && !is_pip_install(dir);
+    let Some(root) = listed("AMENT_PREFIX_PATH").into_iter().find(counts) else {
         return Ok(None);
     };
     let distro = Distro::parse(&std::env::var("ROS_DISTRO").unwrap_or_default())?;
@@ -125,6 +126,11 @@ pub fn installed(asked: Option<Distro>) -> Result<Option<Prefix>, Failure> {
 
 fn is_ros(prefix: &Path) -> bool {
     layout::has_rmw(prefix) && layout::library_dirs(prefix, ARCH).iter().any(|dir| dir.join("librmw.so").exists())
+}
+
+/// Whether this is a virtual environment with the wheel rmw-shoal. `packaging/check` has the same rule.
+fn is_pip_install(prefix: &Path) -> bool {
+    prefix.join("pyvenv.cfg").exists() && prefix.join("share/rmw_shoal").exists()
 }
 
 /// A Python alone proves nothing: a prefix of conda has one, too.

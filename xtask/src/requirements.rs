@@ -157,6 +157,22 @@ mod tests {
     }
 
     #[test]
+    fn the_environment_of_a_pip_install_is_no_sourced_ros() {
+        let venv = TempDir::on_disk();
+        for package in ["share/rmw", "share/rmw_shoal"] {
+            std::fs::create_dir_all(venv.join(package)).expect("a folder");
+        }
+        let path = venv.display().to_string();
+        let wants_test_messages = || {
+            let checked = check("test", &[], &[("AMENT_PREFIX_PATH", &path)]);
+            String::from_utf8_lossy(&checked.stderr).contains("test_msgs")
+        };
+        assert!(wants_test_messages());
+        std::fs::write(venv.join("pyvenv.cfg"), "").expect("a file");
+        assert!(!wants_test_messages());
+    }
+
+    #[test]
     fn on_arm64_only_the_ways_with_a_sourced_ros_are_accepted() {
         let ros = TempDir::on_disk();
         for package in ["share/rmw", "share/ament_cmake"] {
