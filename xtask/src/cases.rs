@@ -135,6 +135,10 @@ pub fn is_chosen(name: &str, only: &str) -> bool {
 pub fn python(prefix: &Prefix, lib: Option<&Path>, script: impl AsRef<Path>) -> Command {
     let mut c = Command::new(prefix.python());
     c.env_remove("LD_PRELOAD").env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
+    if prefix.wheels {
+        // The packages of another sourced ROS would hide those of the wheels.
+        c.env_remove("PYTHONPATH");
+    }
     c.envs(env::variables(prefix, lib)).arg(paths::ros_scripts().join(script));
     c
 }
@@ -259,6 +263,15 @@ pub fn table(mut list: Command) -> Result<Vec<Case>, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_an_installed_ros_gets_the_pythonpath_of_the_shell() {
+        for wheels in [false, true] {
+            let prefix = Prefix { distro: Distro::Jazzy, root: "/p".into(), wheels };
+            let command = Suite::new("demo", &prefix, None).command_for("demo");
+            assert_eq!(command.get_envs().any(|variable| variable == (OsStr::new("PYTHONPATH"), None)), wheels);
+        }
+    }
 
     #[test]
     fn the_lists_of_this_release_and_of_older_ones_are_read() {
